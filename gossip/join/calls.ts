@@ -70,6 +70,8 @@ export const answerSchema = object({
   isListed: optional(literal(true)),
   /** Sent by a node without a place. A cluster is founded with database 15 only if all founders accept it. */
   acceptsDatabase15: optional(boolean()),
+  /** Not sent by earlier versions, which take each worker for a machine, and would replace or remove it alone. */
+  knowsWorkers: optional(literal(true)),
   /** Sent by a node that has a place, even if it is still starting. */
   datacenter: optional(string()),
   clusterId: optional(string()),

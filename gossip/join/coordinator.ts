@@ -8,6 +8,7 @@ import type { Random } from "../../core/system/random.ts";
 import { addressOf } from "../../core/system/transport.ts";
 import { type Answer, type Call, CallError, type Grant, JoinBlocked, type JoinParts, type Place } from "./calls.ts";
 import { choosePlace, type ClusterState, findSuccessor, firstWorkers, grownPlace, lossAt, rackOf } from "./places.ts";
+import { hasWorkers } from "./workers.ts";
 
 /** How long a place stays reserved. After that, a node that hasn't taken its place no longer blocks other joins. */
 const RESERVED_MS = 30_000;
@@ -21,6 +22,7 @@ const LACKS_DATABASE = new JoinBlocked(
   "the cluster has 16 databases, and this node 15. Run the cluster's version here; with a Redis server, give it 17 " +
     "databases and add --set databases=16. Or, if database 15 is empty, restart each member with --set databases=15",
 );
+const LACKS_WORKERS = new JoinBlocked("the cluster has machines with workers; run the cluster's version here");
 
 export interface CoordinatorParts extends JoinParts {
   readonly datacenter: string;
@@ -80,6 +82,7 @@ export class JoinCoordinator {
     const claim = call.type === "hello" ? call.claim : undefined;
     return {
       ...self,
+      knowsWorkers: true,
       datacenter,
       clusterId: clusterId(),
       cluster: { members: [...this.state.members], usher: this.address, options: readOptions() },
@@ -100,6 +103,7 @@ export class JoinCoordinator {
     if (reached instanceof CallError) return new JoinBlocked(`${self.address} says: ${reached.message}; ${hint}`);
     if (reached.id !== call.id) return new JoinBlocked(`${self.address} reaches another node at ${address}; ${hint}`);
     const { state } = this;
+    if (!reached.knowsWorkers && hasWorkers(state.members)) return LACKS_WORKERS;
     const isMember = call.type === "place" && state.members.some((node) => addressOf(node) === address);
     const obstacle = isMember ? undefined : this.#findTurn(state, address);
     if (obstacle !== undefined) return new JoinBlocked(obstacle);

@@ -22,6 +22,7 @@ import {
   type Place,
 } from "./calls.ts";
 import { isFounder } from "./places.ts";
+import { hasWorkers } from "./workers.ts";
 
 /** What a node remembers from its last start. */
 export interface Remembered {
@@ -30,6 +31,8 @@ export interface Remembered {
   readonly addresses: readonly string[];
   /** The other members. */
   readonly members: readonly Member[];
+  /** The workers of this machine, if it had several. */
+  readonly workers?: readonly Member[] | undefined;
   readonly cluster?: string | undefined;
   readonly memberId?: string | undefined;
 }
@@ -100,7 +103,7 @@ export class Joiner {
   answer({ type, address }: Call): Answer {
     const isSearch = type === "search" && !this.#options.ignoresSearches;
     if (isSearch && this.#callers.size < CALLERS_MAX) this.#callers.add(address);
-    const { self } = this.#parts;
+    const self = { ...this.#parts.self, knowsWorkers: true } as const;
     const { acceptsDatabase15 } = this.#options.request;
     return this.#place
       ? { ...self, datacenter: this.#place.datacenter, clusterId: this.#remembered.cluster }
@@ -124,7 +127,10 @@ export class Joiner {
     const aloneAt = clock.now() + (this.#options.ignoresSearches ? 0 : SEARCH_MS);
     for (;; await sleep(this.#isSpare ? SPARE_RETRY_MS : RETRY_MS, clock)) {
       const mayBeAlone = clock.now() >= aloneAt;
-      const outcome = await (this.#place ? this.#return(this.#place, mayBeAlone) : this.#enter(mayBeAlone));
+      let outcome = await (this.#place ? this.#return(this.#place, mayBeAlone) : this.#enter(mayBeAlone));
+      if (!(outcome instanceof JoinBlocked) && outcome.how === "returned" && this.#remembered.workers === undefined) {
+        outcome = await this.#checkVersions(outcome.members) ?? outcome;
+      }
       if (this.#options.isCancelled?.()) throw new Error("the node was stopped while it was joining");
       if (!(outcome instanceof JoinBlocked)) {
         this.#place = outcome.place;
@@ -212,12 +218,12 @@ export class Joiner {
     const { self, call } = this.#parts;
     const { usher: coordinator, options, members } = cluster!;
     const request = { datacenter: datacenter!, copies: Number(options.copies), ...this.#options.request };
+    const blocked = await this.#checkVersions(members);
+    if (blocked !== undefined) return blocked;
     const answer = await call(coordinator, { type: "place", ...self, wish: request });
     if (isAnswer(answer) && answer.place !== undefined && !areOtherClusters(answer.clusterId, clusterId)) {
       const { workerTokens, ...place } = answer.place;
-      if (workerTokens?.length !== request.workers) {
-        throw new Error(`workers: expected 1, because ${coordinator} runs an earlier version; upgrade all nodes first`);
-      }
+      if (workerTokens?.length !== request.workers) throw new Error(describeEarlier(coordinator));
       return {
         ...arrivalAt(place, answer.cluster!.members),
         how: "admitted",
@@ -229,6 +235,18 @@ export class Joiner {
     // Store the members: the only node in the `join` list may be the one that fails and must be replaced.
     this.#options.onMembers(this.#members = members.filter((node) => addressOf(node) !== self.address));
     return new JoinBlocked(isAnswer(answer) ? answer.obstacle ?? `${coordinator} is starting` : answer.message);
+  }
+
+  /** Throws if this is the first machine with workers, and a member runs an earlier version. All have to answer. */
+  async #checkVersions(members: readonly Member[]): Promise<JoinBlocked | undefined> {
+    if (this.#options.request.workers === undefined || hasWorkers(members)) return undefined;
+    const { self, call } = this.#parts;
+    const others = members.map(addressOf).filter((address) => address !== self.address && isCallable(address));
+    const results = await Promise.all(others.map((address) => call(address, { type: "hello", ...self })));
+    const earlier = results.filter(isAnswer).find(({ knowsWorkers }) => !knowsWorkers);
+    if (earlier !== undefined) throw new Error(describeEarlier(earlier.address));
+    const error = results.find((result) => result instanceof CallError);
+    return error && new JoinBlocked(`${error.message}; the first machine with --workers needs all members to be up`);
   }
 
   /** Rejoins with the stored place. Doesn't wait for other members, because they may be waiting for this node. */
@@ -299,6 +317,9 @@ export function describeMissed(member: string): string {
 export function describeSwapped(owner: string, address: string): string {
   return `these files belong to ${owner}, and ${address} is another member. Start each node with its own files, ` +
     "or give this one a name or port that no member has";
+}
+function describeEarlier(member: string): string {
+  return `workers: expected 1, because ${member} runs an earlier version; upgrade all nodes first`;
 }
 function describeStranger(address: string, isAlone: boolean): string {
   return `this node ${isAlone ? "has founded" : "is a member of"} a cluster, and ${address} belongs to another one. ` +

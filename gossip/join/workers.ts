@@ -19,7 +19,7 @@ export function workersAt(machine: string, count: number): Omit<Member, keyof Pl
 
 /**
  * The members that are workers of a machine, in order, with gaps for those that aren't in the ring. The number of a
- * leaving worker isn't known, so the first `count` workers are also recognized by their addresses.
+ * leaving worker may be unknown, so the first `count` workers are also recognized by their addresses.
  */
 export function findWorkers(members: readonly Member[], machine: string, count = 1): (Member | undefined)[] {
   const addresses = workersAt(machine, count).map(addressOf);
@@ -40,6 +40,10 @@ export function divideMachine(others: RackTokens, known: readonly (number[] | un
   const names = [...own.keys()];
   const rack = balance(new Map([...others, ...own]), names.filter((name) => own.get(name)!.length === 0), names);
   return names.map((name) => [...rack.get(name)!]);
+}
+
+export function hasWorkers(members: readonly Member[]): boolean {
+  return members.some(({ worker }) => worker !== undefined);
 }
 
 /** Why a member can't start with fewer workers than it has in the ring. */
