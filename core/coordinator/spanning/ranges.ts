@@ -1,7 +1,7 @@
 /** The key ranges of one view of the cluster, and their primaries. */
 import type { Consistency } from "../../pipeline/consistency.ts";
 import type { ClientCommand, EntryId, KeyName } from "../../effects/effect.ts";
-import { encodeLatin1 } from "../../lib/bytes.ts";
+import { ByteWriter } from "../../lib/bytes.ts";
 import { Failure, FailureKind } from "../../pipeline/reply.ts";
 import type { Request } from "../../pipeline/request.ts";
 import type { Partitioner } from "../../ring/partitioner.ts";
@@ -40,6 +40,7 @@ export class Ranges implements SpanContext {
   readonly #parts: SpanParts;
   readonly #cluster: ClusterView;
   readonly #tokens = new Map<number, number>();
+  readonly #key = new ByteWriter();
 
   constructor(parts: SpanParts) {
     this.#parts = parts;
@@ -72,8 +73,10 @@ export class Ranges implements SpanContext {
     return this.#cluster.logs.includes(range);
   }
   readonly rangeOf = ({ key, database }: KeyName): number => {
-    const bytes = encodeLatin1(key);
-    const token = this.#parts.partitioner.tokenOf(bytes, 0, bytes.length, database);
+    const bytes = this.#key;
+    bytes.clear();
+    for (let i = 0; i < key.length; i++) bytes.byte(key.charCodeAt(i));
+    const token = this.#parts.partitioner.tokenOf(bytes.bytes, 0, bytes.length, database);
     const range = this.#cluster.logs[this.#cluster.topology.replicaSetOf(token).id]!;
     this.#tokens.set(range, token);
     return range;

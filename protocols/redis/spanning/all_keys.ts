@@ -1,10 +1,10 @@
 /** The commands for all keys of a database, in a request that runs on scratch copies. */
-import { decodeLatin1, encode, encodeLatin1 } from "../../../core/lib/bytes.ts";
+import { decodeLatin1, encode } from "../../../core/lib/bytes.ts";
 import type { Reply } from "../../../core/pipeline/reply.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import type { Random } from "../../../core/system/random.ts";
 import { allDatabases } from "../effects/replica_requests.ts";
-import { dataOf, replyOf } from "./commands.ts";
+import { dataOf, replyOf, wordOf } from "./commands.ts";
 import type { ScanFilter, ScanPage } from "./fetched_keys.ts";
 
 export interface AllKeys {
@@ -30,11 +30,11 @@ const RING_TAGS = 1021;
 
 /** The arguments are valid. Replies are in RESP2. */
 export const commandsForAllKeys: Readonly<Record<string, (command: Request, keys: AllKeys) => Reply>> = {
-  keys: (command, keys) => dataOf(keys.list(command.database, command.arg(1)).map(encodeLatin1)),
+  keys: (command, keys) => dataOf(keys.list(command.database, command.arg(1)).map(wordOf)),
   dbsize: ({ database }, keys) => dataOf(keys.list(database, ANY).length),
   randomkey({ database }, keys) {
     const all = keys.list(database, ANY);
-    return all.length === 0 ? replyOf("$-1\r\n") : dataOf(encodeLatin1(all[keys.random.below(all.length)]!));
+    return all.length === 0 ? replyOf("$-1\r\n") : dataOf(wordOf(all[keys.random.below(all.length)]!));
   },
   scan,
   flushdb: ({ database }, keys) => flush([database], keys),
@@ -68,7 +68,7 @@ function scan(command: Request, keys: AllKeys): Reply {
     cursor = page?.next ?? "0";
   } while (cursor === "0" && ++index < ranges.length && found.length < count);
   const next = index === ranges.length ? 0n : CURSOR_MIN + BigInt(cursor) * places + BigInt(index * RING_TAGS + tag);
-  return dataOf([String(next), found.map(encodeLatin1)]);
+  return dataOf([String(next), found.map(wordOf)]);
 }
 
 function flush(databases: readonly number[], keys: AllKeys): Reply {

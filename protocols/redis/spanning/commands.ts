@@ -1,7 +1,7 @@
 /** Splits a request into its commands, and batches the commands that each range runs in their place. */
 import { type ClientCommand, CommandKind, type KeyName, plainCommand } from "../../../core/effects/effect.ts";
 import { assert } from "../../../core/lib/assert.ts";
-import { ByteWriter, decodeLatin1, encode } from "../../../core/lib/bytes.ts";
+import { ByteWriter, decodeLatin1, encode, encodeLatin1, isAscii } from "../../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import { Access, KeyList, Request } from "../../../core/pipeline/request.ts";
 import type { ByRange } from "../../../core/contracts/spanning.ts";
@@ -59,6 +59,10 @@ export function keysOf(command: Request): KeyName[] {
     if (other !== undefined) names.push({ database: other, key });
   }
   return names;
+}
+/** Converts latin-1 text, and avoids the cost of an array where it can. */
+export function wordOf(text: string): Word {
+  return isAscii(text) ? text : encodeLatin1(text);
 }
 export function textOf({ database, key }: KeyName): string {
   return `${database} ${key}`;

@@ -39,8 +39,8 @@ repeat
   ARGV[2]=pages[#pages][1]
 until ARGV[2]=='0' or #pages==tonumber(ARGV[1])
 return pages`;
-/** One read visits at most this many keys, unless a single page has more. */
-const SCANNED_MAX = 100_000;
+/** Once a read visits this many keys, further reads only double the number of pages. */
+const SCANNED_MANY = 100_000;
 
 export interface ScanFilter {
   readonly database: number;
@@ -77,6 +77,8 @@ export class ReadError extends Error {
 export class FetchedKeys {
   /** The size of the whole values. */
   byteCount = 0;
+  /** The number of keys in the pages of scans. */
+  scannedCount = 0;
   readonly #context: Pick<SpanContext, "rangeOf" | "ranges" | "countReceivers">;
   readonly #keys = new Map<string, FetchedKey>();
   readonly #replies = new Map<string, Reply>();
@@ -175,7 +177,8 @@ export class FetchedKeys {
   page({ database, words, count }: ScanFilter, range: number, cursor: string): ScanPage | undefined {
     const idOf = (cursor: string) => JSON.stringify([database, words, count, range, cursor]);
     const add = (reads: Batch) => {
-      const ahead = cursor === "0" ? 0 : Math.min(16 * this.#pages.size, Math.floor(SCANNED_MAX / count));
+      const known = Math.ceil(this.#pages.size / this.ranges.length);
+      const ahead = cursor === "0" ? 0 : Math.min(4 * known ** 2, Math.max(known, Math.floor(SCANNED_MANY / count)));
       const scan = [
         "EVAL_RO",
         SCAN,
@@ -193,6 +196,7 @@ export class FetchedKeys {
           const next = pages.next().next().text;
           const keys = textsOf(pages.next()).filter((key) => this.#context.rangeOf({ database, key }) === range);
           this.#pages.set(idOf(from), { keys, next });
+          this.scannedCount += keys.length;
           from = next;
         }
       };

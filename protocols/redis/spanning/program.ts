@@ -8,7 +8,7 @@
  * A command that may share a key with one of the last kind runs on the copies, too. So both groups have keys of their own,
  * and their order doesn't matter.
  */
-import type { Effect, KeyName } from "../../../core/effects/effect.ts";
+import type { KeyName } from "../../../core/effects/effect.ts";
 import { decodeLatin1 } from "../../../core/lib/bytes.ts";
 import { Failure, failureFrom, FailureKind, type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import { Access, type Request, Routing } from "../../../core/pipeline/request.ts";
@@ -30,6 +30,7 @@ import {
   replyOf,
   textOf,
   type Word,
+  wordOf,
   wordsOf,
 } from "./commands.ts";
 import { FetchedKeys, ReadError } from "./fetched_keys.ts";
@@ -58,8 +59,9 @@ interface Planned {
 
 type Next = ReturnType<Program["decide"]>;
 
-/** Values of this size take about `UNANNOUNCED_MS` to load and to write back. */
+/** Values of this size, or this many keys, take about `UNANNOUNCED_MS` to load and to write back. */
 const UNANNOUNCED_BYTES = 4 * 2 ** 20;
+const UNANNOUNCED_KEYS = 20_000;
 const NOTHING: ScratchResult = { replies: [], writes: [], messages: [] };
 
 export function programOf(request: Request, parts: ProgramParts): Program | Failure {
@@ -95,12 +97,14 @@ export function programOf(request: Request, parts: ProgramParts): Program | Fail
 }
 
 /** Consecutive deletions in a range become one command, which costs its owner much less. */
-function addWrites(writes: readonly Effect[], steps: Batch, rangeOf: SpanContext["rangeOf"]): LaterReply[] {
+function addWrites(writes: ScratchResult["writes"], steps: Batch, rangeOf: SpanContext["rangeOf"]): LaterReply[] {
   const deletions = new Map<number, { readonly database: number; readonly words: Word[] }>();
   return writes.flatMap(({ database, keys, bytes }) => {
-    const [range, words] = [rangeOf({ database, key: keys[0]! }), wordsIn(bytes)];
+    const range = rangeOf({ database, key: keys[0]! });
+    const deletes = bytes === undefined || isDeletion(bytes, 0);
+    const words = deletes ? ["DEL", wordOf(keys[0]!)] : wordsIn(bytes);
     const last = deletions.get(range);
-    if (!isDeletion(bytes, 0)) deletions.delete(range);
+    if (!deletes) deletions.delete(range);
     else if (last?.database !== database || last.words.length > KEYS_MAX) deletions.set(range, { database, words });
     else {
       last.words.push(words[1]!);
@@ -160,7 +164,7 @@ function onCopies(
         wallMs: Math.floor(context.clock.wall()),
         seed: context.random.below(2 ** 32),
       };
-      isLong ||= fetched.byteCount > UNANNOUNCED_BYTES;
+      isLong ||= fetched.byteCount > UNANNOUNCED_BYTES || fetched.count + fetched.scannedCount > UNANNOUNCED_KEYS;
       return (isLong ? undefined : run(work, UNANNOUNCED_MS)) ?? runAnnounced(work);
     });
   };

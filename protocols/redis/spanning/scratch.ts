@@ -2,7 +2,6 @@
  * Runs commands and scripts on scratch copies of their keys, in an embedded engine that is empty before and afterwards.
  * The result is their replies, and writes that do the same to the real keys.
  */
-import type { Effect } from "../../../core/effects/effect.ts";
 import { ByteWriter, equalBytes, NO_BYTES } from "../../../core/lib/bytes.ts";
 import { type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import type { ValueWriter } from "../../../core/pipeline/reply_writer.ts";
@@ -20,7 +19,7 @@ import { RespWriter } from "../wire/encode.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
 import { replyOf, type Word } from "./commands.ts";
 import type { FetchedKeys } from "./fetched_keys.ts";
-import { type RunParts, ScratchRun } from "./scratch_run.ts";
+import { type RunParts, ScratchRun, type ScratchWrite } from "./scratch_run.ts";
 import { dialectOf } from "../engine/scripts/dialect.ts";
 
 export interface ScratchCommand {
@@ -42,8 +41,8 @@ export interface ScratchWork {
 /** The result of a run. It is invalid if `ScratchWork.keys` has missing keys afterwards. */
 export interface ScratchResult {
   readonly replies: readonly Reply[];
-  /** The writes for the real keys. Each write has one key. */
-  readonly writes: readonly Effect[];
+  /** The writes for the real keys. */
+  readonly writes: readonly ScratchWrite[];
   readonly messages: readonly (readonly Uint8Array[])[];
   readonly hasFlushed?: boolean;
 }
@@ -160,7 +159,7 @@ function replay({ bytes, start, end }: Reply, out: ValueWriter): void {
     else if (type === "*") out.array(cursor.count);
     else if (type === "~") out.set(cursor.count);
     else if (type === "+") out.status(cursor.text);
-    else if (type === ":") out.integer(BigInt(cursor.text));
+    else if (type === ":") out.integer(cursor.end - cursor.start < 16 ? cursor.integer : BigInt(cursor.text));
     else if (type === ",") out.double(Number(cursor.text.replace("inf", "Infinity")), cursor.text);
     else out.bulk(cursor.value);
   }

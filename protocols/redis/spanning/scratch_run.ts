@@ -42,9 +42,13 @@ export interface RunParts {
   readonly dialect: Dialect;
 }
 
+/** A write of one key. Without `bytes`, it deletes the key. */
+export type ScratchWrite = Pick<Effect, "kind" | "database" | "keys"> & { readonly bytes?: Uint8Array };
+
 /** A void run is ended after this many commands that need nothing new: it may otherwise never end. */
 const IDLE_COMMANDS_MAX = 1000;
 const ENDED = replyOf("-ERR the run on copies has ended\r\n");
+const ONE = dataOf(1);
 
 /** A guess can keep a loop going that would have ended, so a run guesses only until it has asked for this much. */
 const GUESSES_MAX = 10_000;
@@ -64,19 +68,16 @@ export class ScratchRun implements AllKeys, WriteRecorder {
   readonly random: Random;
   readonly #parts: RunParts;
   readonly #fetched: FetchedKeys;
-  /** The writes that make the same changes to the real keys. Each write has one key. */
-  readonly #writes: Effect[] = [];
-  /** The keys whose state the engine has, by `textOf`. */
-  readonly #loaded = new Set<string>();
+  /** The writes that make the same changes to the real keys. */
+  readonly #writes: ScratchWrite[] = [];
+  /** By `textOf`. A `listed` key is only known to exist; the engine has the state of the others. */
+  readonly #keys = new Map<string, "listed" | "loaded" | "written">();
   readonly #partial = new Map<string, PartialCopy>();
   readonly #changed = new Set<PartialCopy>();
   /** The expiry times that the loaded keys have at their owners. */
   readonly #loadedTimes = new Map<string, number>();
   readonly #timed = new Map<string, KeyName>();
-  /** Keys that are known to exist. */
-  readonly #listed = new Set<string>();
-  /** The keys that writes have named, and those that they had named when each scan began. */
-  readonly #written = new Set<string>();
+  /** The keys that were written before each scan began. */
   readonly #scanned = new Map<string, ReadonlySet<string>>();
   /** The names in the database of the partial copies. */
   readonly #aside = new Set<string>();
@@ -108,21 +109,21 @@ export class ScratchRun implements AllKeys, WriteRecorder {
     }
     const keys = keysOf(command).filter(({ database }) => database < this.databases);
     const isOfDatastore = name === "info" || (OF_DATASTORE.test(name) && keys.length === 1);
-    if (isOfDatastore && !isResp3(replyFormat) && !keys.some((key) => this.#written.has(textOf(key)))) {
+    if (isOfDatastore && !isResp3(replyFormat) && !keys.some(this.#isWritten)) {
       const key = keys[0] ?? { database: command.database, key: "" };
       return this.#orGuess(command, this.#readAtOwner(command, key));
     }
     if (row.run === undefined) return this.#refuse(`only the server knows ${name.toUpperCase()}`);
     if (routing === Routing.AllNodes) return this.#answerForAll(command);
     if ((name === "del" || name === "unlink") && keys.every(this.#isOnlyListed)) {
-      const { length } = this.#writes;
-      for (const key of keys) if (this.#isOnlyListed(key)) this.#deleteUnloaded(key);
-      return replyOf(`:${this.#writes.length - length}\r\n`);
+      const distinct = keys.length === 1 ? keys : [...new Map(keys.map((name) => [name.key, name])).values()];
+      for (const key of distinct) this.#deleteUnloaded(key);
+      return distinct.length === 1 ? ONE : dataOf(distinct.length);
     }
     for (const key of keys) this.#load(key, name);
     if (command.command.access === Access.Write) {
       this.#noteTimed(keys);
-      for (const key of keys) this.#written.add(textOf(key));
+      for (const key of keys) this.#keys.set(textOf(key), "written");
     }
     if (name === "sort" || name === "sort_ro") this.#loadSorted(command, keys[0]!);
     const partial = keys.filter((key) => this.#isPartial(key));
@@ -164,12 +165,13 @@ export class ScratchRun implements AllKeys, WriteRecorder {
   /** Loads a key into the engine for the command `user`. */
   #load(name: KeyName, user: string): void {
     const id = textOf(name);
-    if (this.#loaded.has(id)) return;
-    this.#loaded.add(id);
+    const state = this.#keys.get(id);
+    if (state === "loaded" || state === "written") return;
+    this.#keys.set(id, "loaded");
     const key = encodeLatin1(name.key);
     const here = (command: string, ...args: Word[]) => this.#here(name.database, [command, key, ...args]);
     // Only the existence of such a key matters.
-    if ((user === "del" || user === "unlink") && this.#listed.has(id)) {
+    if ((user === "del" || user === "unlink") && state === "listed") {
       return this.#parts.engine.dataset(name.database).strings.set(key, key);
     }
     const { value, expiresAt } = this.#fetched.get(name) ??
@@ -312,9 +314,7 @@ export class ScratchRun implements AllKeys, WriteRecorder {
     return checked?.kind === ReplyKind.Error ? checked : commandsForAllKeys[name]!(command, this);
   }
   list(database: number, pattern: Uint8Array): readonly string[] {
-    const others =
-      this.#fetched.list(database, pattern)?.filter((key) => !this.#loaded.has(textOf({ database, key }))) ?? [];
-    for (const key of others) this.#listed.add(textOf({ database, key }));
+    const others = this.#fetched.list(database, pattern)?.filter((key) => this.#noteListed({ database, key })) ?? [];
     return others.concat(textsOf(new ReplyCursor().begin(this.#here(database, ["KEYS", pattern]))));
   }
   get ranges(): readonly number[] {
@@ -322,36 +322,41 @@ export class ScratchRun implements AllKeys, WriteRecorder {
   }
   beginScan({ database, words }: ScanFilter): readonly string[] {
     const reply = this.#here(database, bytesOf(["SCAN", 0, "COUNT", 2 ** 30, ...words]));
-    const keys = textsOf(new ReplyCursor().begin(reply).next().next());
-    this.#scanned.set(JSON.stringify([database, words]), new Set(this.#written));
-    return keys.filter((key) => this.#written.has(textOf({ database, key })));
+    const keys = textsOf(new ReplyCursor().begin(reply).next().next()).filter((key) =>
+      this.#isWritten({ database, key })
+    );
+    this.#scanned.set(
+      JSON.stringify([database, words]),
+      new Set(this.#keys.keys().filter((id) => this.#keys.get(id) === "written")),
+    );
+    return keys;
   }
   page(filter: ScanFilter, range: number, cursor: string): ScanPage | undefined {
     const { database, words } = filter;
     const page = this.#fetched.page(filter, range, cursor);
     const scanned = this.#scanned.get(JSON.stringify([database, words]));
     const { keyspace } = this.#parts.engine.dataset(database);
-    const isShown = (key: string) => {
-      const id = textOf({ database, key });
-      if (this.#loaded.has(id)) return !scanned?.has(id) && keyspace.peek(encodeLatin1(key)) !== 0;
-      this.#listed.add(id);
-      return true;
-    };
+    const isShown = (key: string) =>
+      this.#noteListed({ database, key }) ||
+      (!scanned?.has(textOf({ database, key })) && keyspace.peek(encodeLatin1(key)) !== 0);
     return page && { keys: page.keys.filter(isShown), next: page.next };
   }
-  readonly #isOnlyListed = (name: KeyName): boolean => {
+  /** Notes that an owner has the key. Returns false if the engine has its state, which may be newer. */
+  #noteListed(name: KeyName): boolean {
     const id = textOf(name);
-    return this.#listed.has(id) && !this.#loaded.has(id);
-  };
+    const state = this.#keys.get(id);
+    if (state === undefined) this.#keys.set(id, "listed");
+    return state === undefined || state === "listed";
+  }
+  readonly #isOnlyListed = (name: KeyName): boolean => this.#keys.get(textOf(name)) === "listed";
+  readonly #isWritten = (name: KeyName): boolean => this.#keys.get(textOf(name)) === "written";
   delete(database: number, key: string): void {
     this.#parts.engine.dataset(database).keyspace.delete(encodeLatin1(key));
     this.#deleteUnloaded({ database, key });
   }
   #deleteUnloaded(name: KeyName): void {
-    const id = textOf(name);
-    this.#loaded.add(id);
-    this.#written.add(id);
-    this.#writes.push(deletionOf(name));
+    this.#keys.set(textOf(name), "written");
+    this.#writes.push({ kind: EffectKind.Overwrite, database: name.database, keys: [name.key] });
   }
 
   // ---- Writes
@@ -392,9 +397,9 @@ export class ScratchRun implements AllKeys, WriteRecorder {
    * A time that the run has set can pass before the writes reach their owner, and would then delete its key in the middle
    * of them. So such a key gets its time last, or its whole value if the run has replaced that anyway.
    */
-  get writes(): readonly Effect[] {
+  get writes(): readonly ScratchWrite[] {
     if (this.#timed.size === 0 && this.#loadedTimes.size === 0) return this.#writes;
-    const idOf = ({ database, keys }: Effect) => textOf({ database, key: keys[0]! });
+    const idOf = ({ database, keys }: ScratchWrite) => textOf({ database, key: keys[0]! });
     const replaced = new Set(this.#writes.filter(({ kind }) => kind === EffectKind.Overwrite).map(idOf));
     const kept = this.#writes.filter((write) =>
       !this.#timed.has(idOf(write)) || (!replaced.has(idOf(write)) && write.kind !== EffectKind.Expiry)

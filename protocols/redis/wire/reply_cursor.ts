@@ -1,10 +1,10 @@
 /** Reads the values of a reply one after the other, without copying them. RESP2 and RESP3 look the same. */
-import { CR, decode, decodeLatin1, LF, MINUS, ZERO } from "../../../core/lib/bytes.ts";
+import { CR, decode, decodeLatin1, LF, MINUS, NO_BYTES, ZERO } from "../../../core/lib/bytes.ts";
 import type { Reply } from "../../../core/pipeline/reply.ts";
 import { ARRAY, BULK, BULK_ERROR, ERROR, MAP, NULL, PUSH, SET, VERBATIM } from "./type_bytes.ts";
 
 export class ReplyCursor {
-  bytes: Uint8Array = new Uint8Array(0);
+  bytes: Uint8Array = NO_BYTES;
   /** A string, a number or an error is `bytes[start, end)`. The range is empty for other values. */
   start = 0;
   end = 0;
