@@ -18,7 +18,7 @@ import { seed } from "../support/seed.ts";
 /** All keys are here, except those that begin with `far`. */
 const placement = new Partitioner(hashByName.murmur, undefined, ["far", ""]);
 
-function guarded(script: string, args: Args = []): Args {
+function guarded(script: string, args: Args = [], flags: string = GuardFlag.Final): Args {
   const request = redisRequest(
     "EVAL",
     script,
@@ -27,7 +27,7 @@ function guarded(script: string, args: Args = []): Args {
     ...args.map((arg) => arg instanceof Uint8Array ? arg : String(arg)),
   );
   const guard = guardOf([protocol.effects.scripts.learn(request, 1)], protocol.table);
-  return ["EVAL", guard, ...guardArguments([request], () => 1, [], GuardFlag.Final, placement)];
+  return ["EVAL", guard, ...guardArguments([request], () => 1, [], flags, placement)];
 }
 const STATE: readonly Args[] = [
   ["DEBUG", "DIGEST"],
@@ -68,6 +68,19 @@ for (const program of ["redis-server", ...Object.keys(redisPackages)]) {
     const { items } = await client.call(...guarded(LOOP, loopArguments(added.map((line) => line.split(" ")))));
     const ids = (await client.call("XRANGE", "x", "-", "+")).items!.map(({ items }) => items![0]!.text);
     assertEquals(items!.map(({ text }) => text), [...ids, "97", "2"]);
+
+    const assertUndone = async (script: string, error = UNDONE, flags?: string) => {
+      const before = await stateOf();
+      assertMatch((await client.call(...guarded(`${script} redis.call('GET', 'far')`, [], flags))).text, error);
+      assertEquals(await stateOf(), before, script);
+    };
+    await assertUndone("table.remove(redis.call('SPOP', 't', 3))");
+    // Only in Redis 7.0 does time pass during a script.
+    await assertUndone(`redis.call('PEXPIRE', 'h', 100) redis.call('HSET', 'h', 1, 2)
+      while redis.REDIS_VERSION_NUM < 0x70200 and redis.call('PTTL', 'h') > 0 do end`);
+    await client.call("ACL", "SETUSER", "default", "-restore");
+    await assertUndone("redis.call('LPOP', 'l') redis.call('DEL', 'h')", /was undone at DEL/, "");
+    await client.call("ACL", "SETUSER", "default", "+restore");
 
     const far = "function() redis.call('INCR', 'n') redis.call('GET', 'far') end";
     for (const call of [`pcall(${far})`, `xpcall(${far}, type)`, `coroutine.resume(coroutine.create(${far}))`]) {

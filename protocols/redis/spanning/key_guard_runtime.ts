@@ -83,9 +83,12 @@ end`;
 /**
  * Before a write, `save` adds the steps that reverse it. A small key is saved whole, once. Of a large one, the rule of
  * its type saves the elements that the command touches; it returns false if that isn't enough.
+ *
+ * An expiry time that the script has set (`retimed`) isn't saved. It may have passed when it is put back, and Redis 7.0
+ * would then delete the key before the earlier steps restore it.
  */
 const SAVING = String.raw`
-local steps,whole,version={},{},redis.REDIS_VERSION_NUM or 0
+local steps,whole,retimed,version={},{},{},redis.REDIS_VERSION_NUM or 0
 local function failed(value) return type(value)=='table' and value.err end
 local function must(...)
   local value=call(...)
@@ -95,12 +98,14 @@ end
 local function add(...) steps[#steps+1]={...} end
 local function now() local time=must('TIME') return time[1]*1000+math.floor(time[2]/1000) end
 local function saveTime(key)
+  if retimed[database..' '..key] then return end
   local time=must(version>0 and 'PEXPIRETIME' or 'PTTL',key)
   if time>=0 then add(version>0 and 'PEXPIREAT' or 'PEXPIRE',key,format('%.0f',math.min(time,2^63-1024))) end
   return time
 end
 local function saveWhole(key,isMissing)
   local value=not isMissing and must('DUMP',key)
+  if value and version>0 and not redis.acl_check_cmd('RESTORE',key,0,'') then error() end
   if value then saveTime(key) add('RESTORE',key,0,value,'REPLACE') else add('DEL',key) end
   whole[key]=#steps
 end
@@ -121,10 +126,10 @@ function rules.HLEN(name,key,a)
 end
 function rules.SCARD(name,key,a)
   if name=='spop' then
-    steps[#steps+1]=function()
-      local popped=type(a.reply)=='table' and a.reply or {a.reply}
-      for member in pairs(popped.set or {}) do must('SADD',key,member) end
-      for _,member in ipairs(popped) do must('SADD',key,member) end
+    a.after=function(reply)
+      local popped=type(reply)=='table' and reply or {reply}
+      for member in pairs(popped.set or {}) do add('SADD',key,member) end
+      for _,member in ipairs(popped) do add('SADD',key,member) end
     end
   else
     for i=#name==5 and 4 or 3,#a do add(must('SISMEMBER',key,a[i])==1 and 'SADD' or 'SREM',key,a[i]) end
@@ -187,6 +192,7 @@ local function saveParts(name,key,a,index)
     if find(name,'at$') then ms=version>0 and ms-now() or 0 end
     if ms<100 then return false end
     if saveTime(key)==-1 then add('PERSIST',key) end
+    a.after=function() retimed[database..' '..key]=true end
     return
   end
   local counter,small=counterOf(' '..name..' ')
@@ -291,12 +297,12 @@ local function run(a)
   local reply=prepare(name,a)
   if resp==3 then redis.setresp(3) end
   if reply then return reply end
-  a.reply=call(unpack(a))
-  if a.steps and failed(a.reply) then
+  reply=call(unpack(a))
+  if a.steps and failed(reply) then
     for i=#steps,a.steps+1,-1 do steps[i]=nil end
     for _,key in ipairs(a) do if (whole[key] or 0)>a.steps then whole[key]=nil end end
-  end
-  return a.reply
+  elseif a.after then a.after(reply) end
+  return reply
 end
 local function lineAt(level)
   local _,place=pcall(error,'',level+2)
