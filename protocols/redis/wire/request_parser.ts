@@ -109,7 +109,8 @@ export class RedisRequestParser implements RequestParser {
           ? this.#checkLineLength(frame, end, "too big mbulk count string")
           : this.#fail("invalid multibulk length");
       }
-      if (this.#value > ARGUMENTS_MAX) return this.#fail("invalid multibulk length");
+      // The writes of a script can have more arguments than any client's request.
+      if (this.#value > ARGUMENTS_MAX && this.#bytesMax < Infinity) return this.#fail("invalid multibulk length");
       if (this.#value > UNAUTHENTICATED_ARGUMENTS_MAX && this.#isUnauthenticated) {
         return this.#fail("unauthenticated multibulk length");
       }

@@ -231,3 +231,12 @@ Deno.test("RedisRequestParser returns any arguments unchanged", () => {
     ),
   );
 });
+
+Deno.test("RedisRequestParser takes any number of arguments from the node itself", () => {
+  const count = 2 ** 20 + 1;
+  const bytes = new TextEncoder().encode(`*${count}\r\n${"$0\r\n\r\n".repeat(count)}`);
+  assertEquals(
+    new RedisRequestParser(table, { maxRequestBytes: Infinity }).parse(bytes, 0, bytes.length),
+    bytes.length,
+  );
+});
