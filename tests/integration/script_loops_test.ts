@@ -1,6 +1,7 @@
 /**
  * Scripts that run on copies must reply like the datastore, and leave the same values. They loop over random commands,
- * on small and large collections. `SCRIPT_LOOPS=<count>` makes a run longer, and gives each version the largest size.
+ * on small and large collections. `SCRIPT_LOOPS=<count>` makes a run longer, and runs all commands at the largest
+ * size beside each version.
  */
 import { assertEquals, assertLess } from "@std/assert";
 import { Choose } from "../../conf/cli/torture/oracle/generators/choose.ts";
@@ -28,6 +29,8 @@ const PLAIN_ERRORS = LOOP.replace(
 );
 /** Once a script has written their key, these follow Redis 7.0 in their digits and in which arguments they accept. */
 const BY_VERSION = /^(geopos|bitcount|bitpos)$/i;
+/** So does the estimate of a consumer group's lag. */
+const LAG = /(?<=\$"lag" )[^ \]]+/g;
 const DIALECT = `local all = {redis.REDIS_VERSION, redis.REDIS_VERSION_NUM, redis.SERVER_NAME or '',
     (pcall(function() return server.call('PING') end)), (pcall(function() return os.clock() + 1 end)),
     string.match(redis.call('INFO', 'server'), 'redis_version:%S+')}
@@ -55,7 +58,9 @@ for (const program of ["redis-server", ...Object.keys(redisPackages)]) {
     ) as [RespClient, RespClient, ...RespClient[]];
     const compare = async (script: string, commands: readonly Args[] = []) => {
       const call = ["EVAL", `${ON_COPIES} ${script}`, 0, ...loopArguments(commands)];
-      const [actual, expected] = (await Promise.all([client.call(...call), redis.call(...call)])).map(showValue);
+      const [actual, expected] = (await Promise.all([client.call(...call), redis.call(...call)])).map((reply) =>
+        showValue(reply).replace(LAG, "")
+      );
       assertEquals(actual, expected, `seed ${seed}: ${commands.map(showCommand).join("; ") || script}`);
     };
     const digestsOf = async (...clients: RespClient[]) =>
@@ -65,14 +70,16 @@ for (const program of ["redis-server", ...Object.keys(redisPackages)]) {
     const sentBytes = async () =>
       (await Promise.all(owners.map((owner) => owner.call("INFO", "stats"))))
         .reduce((sum, { text }) => sum + Number(/total_net_output_bytes:(\d+)/.exec(text)![1]), 0);
+    const fill = (size: number) =>
+      Promise.all([client, redis].map(async (one) => {
+        for (const command of [["FLUSHALL"], ...filling(size)]) await one.call(...command);
+      }));
     const choose = new Choose(new SeededRandom(seed));
 
     if (wanted !== undefined || program.endsWith("8.8")) {
       const loops = new ScriptLoops(choose, 100_000, false);
       // A single rack starts its logs with its first script on copies, so these writes aren't logged.
-      await Promise.all([client, redis].map(async (one) => {
-        for (const command of filling(loops.size)) await one.call(...command);
-      }));
+      await fill(loops.size);
       for (const loop of LONG_LOOPS) await compare(`local sum = 0 ${loop} return sum`);
       for (let i = 0; i < rounds; i++) {
         const [commands, before] = [loops.narrow().filter(([, key]) => key !== "s"), await sentBytes()];
@@ -82,10 +89,10 @@ for (const program of ["redis-server", ...Object.keys(redisPackages)]) {
       assertEquals(await digestsOf(...owners), await digestsOf(redis));
     }
     await compare(DIALECT);
-    for (const size of [10, ELEMENTS_MAX + 20]) {
+    for (const size of [10, ELEMENTS_MAX + 20, ...wanted === undefined ? [] : [100_000]]) {
       const loops = new ScriptLoops(choose, size, program.endsWith("8.8"));
       for (let i = 0; i < rounds; i++) {
-        if (i % 15 === 0) { for (const one of [client, redis]) await one.pipeline([["FLUSHALL"], ...filling(size)]); }
+        if (i % 15 === 0) await fill(size);
         const commands = loops.mixed(true).filter((args) => isComparable(args) && !BY_VERSION.test(String(args[0])));
         // Lua returns the fields of a map in any order.
         const hasMap = commands.some(([name]) => /^x(info|read)/i.test(String(name)));
