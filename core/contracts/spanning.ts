@@ -16,6 +16,8 @@ export type ByRange<T> = ReadonlyMap<number, T>;
 
 /** The logic of a cross-shard request. A program has no side effects, so it can be dropped at any point. */
 export interface Program {
+  /** True if the reads may fetch large values or many keys. */
+  readonly mayTakeLong?: boolean;
   /** The keys to lock. `ANY_KEY` stands for all keys of all ranges. */
   readonly keys: readonly KeyName[];
   /** The reads that each range runs once it has locked its keys. */

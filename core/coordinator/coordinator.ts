@@ -79,7 +79,7 @@ export interface CoordinatorParts {
   /** The time limits for reads that are retried on other replicas. */
   readonly times?: RetryTimes;
   /** What the coordinator needs for replica sets with a replication log. */
-  readonly logs?: Pick<SpanParts, "router" | "random" | "partitioner" | "limitMs" | "advice">;
+  readonly logs?: Pick<SpanParts, "router" | "random" | "partitioner" | "limitMs" | "stepBytesMax" | "advice">;
   readonly sampler?: PipelineSampler | undefined;
   readonly privateCopies?: PrivateCopies | undefined;
   /** Called when a replica has missed a write that others may have. */

@@ -10,8 +10,21 @@ import type { ClientCommand, Effect, KeyName } from "./effect.ts";
 /** The number of the hidden database with the transaction records. Clients' databases have lower numbers. */
 export const LOCKS_DATABASE = 1024;
 
-/** Limit for what a transaction reads from one range before it decides, and for what it writes there. */
-export const STEP_BYTES_MAX = 32 * 2 ** 20;
+/** What a transaction may read from one range, and write there, however low `max_request_bytes` is. */
+export const STEP_BYTES = 32 * 2 ** 20;
+/** The limit for what a transaction reads from one range, and for what it writes there: any request's value fits. */
+export function stepBytesMaxOf(maxRequestBytes: number): number {
+  return Math.max(STEP_BYTES, maxRequestBytes + 128 * 1024);
+}
+
+/** A step of this size can block its nodes for longer than the usual timeouts allow. */
+export const LARGE_STEP_BYTES = 256 * 1024;
+/** How slowly a busy node restores a collection of small elements. */
+const SLOW_BYTES_PER_MS = 2048;
+/** The time that a step of this size may take beyond the usual timeouts, in ms. */
+export function extraMsOf(byteCount: number): number {
+  return byteCount < LARGE_STEP_BYTES ? 0 : byteCount / SLOW_BYTES_PER_MS;
+}
 
 /** The hash with the records of a log. */
 export function recordsOf(log: number): KeyName {

@@ -20,6 +20,7 @@ import { otherMachines } from "./client_ids.ts";
 import { ClusterClients } from "./cluster_clients.ts";
 import { Coordinator } from "../coordinator/coordinator.ts";
 import { estimateReceivers, messageReceiver } from "../coordinator/datastore_messages.ts";
+import { stepBytesMaxOf } from "../effects/locks.ts";
 import { Planner } from "../coordinator/planner.ts";
 import { RequestTracing } from "../coordinator/request_tracing.ts";
 import type { DataStore } from "../contracts/datastore.ts";
@@ -256,6 +257,7 @@ export class Node implements NodeView {
         partitioner: this.partitioner,
         advice: sampler ?? this.groupedKeys.own,
         limitMs: () => limitMs() || Infinity,
+        stepBytesMax: stepBytesMaxOf(options.maxRequestBytes),
       },
       sampler,
       privateCopies: options.privateCopies,

@@ -18,6 +18,7 @@ import type { TopologyNode } from "../ring/topology.ts";
 import { addressOf } from "../system/transport.ts";
 import type { ReplyQueue } from "../pipeline/reply_queue.ts";
 import type { Verifier } from "../verify/verifier.ts";
+import { stepBytesMaxOf } from "../effects/locks.ts";
 import { withFields } from "../system/logger.ts";
 import { heapBudgetOf } from "../system/process_info.ts";
 
@@ -73,7 +74,10 @@ export function createReplication(options: NodeOptions, parts: NodeParts, owner:
     readWait: READ_WAIT_MS,
     outageWait: OUTAGE_TIMEOUTS * primaryTimeout,
   };
-  const sizes = logSizes(Math.min(LOG_BYTES_MAX, heapBudgetOf(processInfo) * HEAP_SHARE));
+  const sizes = logSizes(
+    Math.min(LOG_BYTES_MAX, heapBudgetOf(processInfo) * HEAP_SHARE),
+    stepBytesMaxOf(options.maxRequestBytes),
+  );
   const requestBytesMax = Math.min(REQUEST_BYTES_MAX, backpressure.requests.limitBytes / 2);
   const offersLog = options.logs?.areOffered ?? false;
   const hasGossip = parts.gossip !== undefined;

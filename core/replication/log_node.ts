@@ -187,6 +187,8 @@ export interface LogNode {
   isTransferring(peer: number): boolean;
   /** True while the peer runs a long script that it has announced. */
   isPaused(peer: number): boolean;
+  /** Lets a peer that is up be silent for `ms` without counting as down. */
+  expectSilence(peer: number, ms: number): void;
   send(peer: number, replicaSet: LogReplicaSet, message: Message): void;
   /** Runs `task` after `ms`, with `now` refreshed. */
   after(ms: number, task: () => void): void;

@@ -4,6 +4,7 @@
  * None of them limits the size of a value: a message, a log segment or a link always accepts one more entry, which may
  * be as large as a request.
  */
+import { STEP_BYTES } from "../effects/locks.ts";
 import { assert } from "../lib/assert.ts";
 
 export interface LogSizes {
@@ -20,6 +21,8 @@ export interface LogSizes {
   readonly inFlight: number;
   /** A request or reply of this size isn't sent to a follower that has it already (replica/own_values.ts). */
   readonly value: number;
+  /** The most bytes that a cross-shard transaction reads from one range. */
+  readonly step: number;
   readonly moves: MoveLimits;
 }
 
@@ -36,10 +39,18 @@ export const SLOW_MOVES: MoveLimits = { periodMs: 2_000, requests: 2_000, restMs
 const MB = 2 ** 20;
 
 /** Derives all limits from the memory that is available for entries. */
-export function logSizes(logBytes: number): LogSizes {
+export function logSizes(logBytes: number, step: number = STEP_BYTES): LogSizes {
   const inFlight = Math.min(16 * MB, logBytes / 4);
   const portion = Math.min(MB, inFlight / 2);
-  return checkSizes({ log: logBytes, keyNames: 1_000_000, portion, inFlight, value: 16 * 1024, moves: SLOW_MOVES });
+  return checkSizes({
+    log: logBytes,
+    keyNames: 1_000_000,
+    portion,
+    inFlight,
+    value: 16 * 1024,
+    step,
+    moves: SLOW_MOVES,
+  });
 }
 
 export function checkSizes(sizes: LogSizes): LogSizes {

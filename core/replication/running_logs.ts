@@ -362,6 +362,7 @@ export class RunningLogs implements LogNode, Flushable {
     if (wasPaused) {
       this.#states.paused(now);
       for (const replica of this.#replicas) replica.paused();
+      for (const { primary } of this.#replicas) primary.transactions.prolong();
     }
     this.#checkDatastore();
   }
@@ -530,6 +531,9 @@ export class RunningLogs implements LogNode, Flushable {
   }
   isPaused(peer: number): boolean {
     return this.#states.isPaused(peer, this.now);
+  }
+  expectSilence(peer: number, ms: number): void {
+    this.#states.expectSilence(peer, this.now, ms);
   }
   onHeartbeat(peer: number, { isDatastoreDown, clock, pace }: Heartbeat): void {
     if (this.#isStopped) return;

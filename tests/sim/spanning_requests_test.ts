@@ -1,7 +1,7 @@
 /** Requests whose keys are in several ranges, on three racks of two nodes (docs/internals/transactions.md). */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Consistency } from "../../core/pipeline/consistency.ts";
-import { STEP_BYTES_MAX } from "../../core/effects/locks.ts";
+import { LARGE_STEP_BYTES, STEP_BYTES } from "../../core/effects/locks.ts";
 import { testOrdered } from "../support/ordered_cluster.ts";
 import { racks, show, SimCluster } from "../support/sim_cluster.ts";
 import { exec, keysOf } from "../support/spanning_keys.ts";
@@ -180,13 +180,76 @@ Deno.test("a script gets the keys of several nodes, and its messages reach subsc
 });
 
 Deno.test("a request that needs too much from one node changes nothing, and says why", async () => {
-  await using cluster = await SimCluster.start(racks(2, 2));
+  await using cluster = await SimCluster.start(racks(2, 2), { conf: { maxRequestBytes: 2 ** 20 } });
   await cluster.ready();
   const { a, b } = keysOf(cluster);
-  await cluster.call(0, "SETRANGE", a, STEP_BYTES_MAX, "x");
-  assertMatch(await cluster.call(0, "RENAME", a, b), /more than 32 MB from one node/);
+  await cluster.call(0, "SETRANGE", a, STEP_BYTES, "x");
+  assertMatch(await cluster.call(0, "RENAME", a, b), /more than max_request_bytes from one node/);
   assertEquals([await cluster.call(0, "EXISTS", a), await cluster.call(0, "EXISTS", b)], ["1", "0"]);
   assertEquals(openTransactions(cluster), 0);
+});
+
+Deno.test("a value of max_request_bytes can be renamed", async () => {
+  await using cluster = await SimCluster.start(racks(1, 2), { conf: { maxRequestBytes: STEP_BYTES + 1 } });
+  const { a, b } = keysOf(cluster);
+  await cluster.call(0, "SETRANGE", a, STEP_BYTES, "x");
+  assertEquals(await cluster.call(0, "RENAME", a, b), "OK");
+  assertEquals([await cluster.call(0, "EXISTS", a), await cluster.call(0, "GETRANGE", b, STEP_BYTES, -1)], ["0", "x"]);
+});
+
+testOrdered("a large value has one name, at whichever step of RENAME a primary dies", async (start) => {
+  await using cluster = await start(racks(3, 2), quorum);
+  const { a, b } = keysOf(cluster);
+  await cluster.call(4, "SETRANGE", a, LARGE_STEP_BYTES - 1, "x");
+  const client = await cluster.connect(4);
+  for (let [step, from, to] = [0, a, b]; step < 12; step++) {
+    client.send([["RENAME", from, to]]);
+    await cluster.clock.run(step);
+    const node = replicasOf(cluster, step % 3 === 0 ? from : to)[0]!;
+    await cluster.crash(node);
+    await cluster.clock.run(4000);
+    const reply = show(client.arrived.pop()!);
+    const isUnknown = reply !== "OK" && !reply.includes("discarded");
+    if (isUnknown ? await cluster.call(5, "EXISTS", to) === "1" : reply === "OK") [from, to] = [to, from];
+    assertEquals(await exec(client, ["STRLEN", from], ["EXISTS", to]), `[${LARGE_STEP_BYTES} 0]`, reply);
+    await cluster.restart(node);
+    await cluster.ready();
+    await cluster.clock.run(1000);
+  }
+  assertEquals(openTransactions(cluster), 0);
+});
+
+Deno.test("a large transaction outlasts followers that take seconds to apply it", async () => {
+  await using cluster = await SimCluster.start(racks(3, 2), { conf: quorum });
+  await cluster.ready();
+  const { a, b } = keysOf(cluster);
+  const client = await cluster.connect(0);
+  assertEquals(await client.call("MSETNX", a, 1, b, 1), "1");
+  client.send([["MULTI"], ["SET", a, "a".repeat(6 * 2 ** 20 + 9)], ["SET", b, "b".repeat(6 * 2 ** 20)], ["EXEC"]]);
+  await cluster.clock.until(() => openTransactions(cluster) > 0);
+  const followers = replicasOf(cluster, b).slice(1).map((node) => cluster.nodes[node]!.host);
+  for (const host of followers) host.freeze();
+  await cluster.clock.run(3000);
+  for (const host of followers) host.thaw();
+  await cluster.clock.until(() => client.arrived.length === 4);
+  assertEquals([show(client.arrived[3]!), cluster.nodes[0]!.running.node.stats.spanning_restarts], ["[OK OK]", 0]);
+});
+
+testOrdered("a client's node that stalls at any step gets the replies of what was committed", async (start) => {
+  await using cluster = await start(racks(3, 2), quorum);
+  const { a, b } = keysOf(cluster);
+  const [client, { host }] = [await cluster.connect(5), cluster.nodes[5]!];
+  for (let ms = 1; ms < 14; ms++) {
+    await client.call("DEL", a, b);
+    client.send([["MULTI"], ["INCR", a], ["INCR", b], ["EXEC"]]);
+    await cluster.clock.run(ms);
+    host.freeze();
+    await cluster.clock.run(2500);
+    host.thaw();
+    await cluster.clock.run(1000);
+    const reply = client.arrived.splice(0).map(show).at(-1)!;
+    assertEquals(await client.call("MGET", a, b), reply.startsWith("-") ? "[nil nil]" : reply, reply);
+  }
 });
 
 Deno.test("a node that can't keep records makes such requests fail with its address", async () => {

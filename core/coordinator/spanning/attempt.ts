@@ -4,8 +4,8 @@
  *
  *     lock       locks the ranges in a fixed order, and reads what the commands depend on
  *     try-lock   locks additional keys that a script discovers, in as many rounds as it takes
- *     prepare    prepares all ranges that write, except the first; read-only ranges run their commands and are done
- *     commit     commits the first range that writes. This is the commit point
+ *     prepare    prepares all ranges that write, except one; read-only ranges run their commands and are done
+ *     commit     commits that range, which decides. This is the commit point
  *     finish     executes the commands in the prepared ranges
  *
  * Before the commit, the attempt can be aborted without a trace. After it, the primaries complete the transaction even
@@ -21,9 +21,9 @@ import {
   type KeyName,
   StepKind,
 } from "../../effects/effect.ts";
-import { STEP_BYTES_MAX } from "../../effects/locks.ts";
+import { extraMsOf, LARGE_STEP_BYTES } from "../../effects/locks.ts";
 import { ANY_KEY } from "../../effects/replica_datastore.ts";
-import { Answer, answerOf, stepCommand } from "../../replication/transactions/steps.ts";
+import { Answer, answerOf, renewalOf, stepCommand } from "../../replication/transactions/steps.ts";
 import { Failure, FailureKind, Reply, ReplyKind } from "../../pipeline/reply.ts";
 import type { ByRange, Decision, Program } from "../../contracts/spanning.ts";
 import type { Ranges, SpanParts, StepReply } from "./ranges.ts";
@@ -33,6 +33,8 @@ import type { Ranges, SpanParts, StepReply } from "./ranges.ts";
  */
 const KEYS_MAX = 100_000;
 const ROUNDS_MAX = 500;
+/** How often a long transaction tells its ranges that it is still running, in ms. */
+const RENEWAL_MS = 150;
 
 /** What a client watches in one range. */
 export type RangeWatch = Pick<ClientCommand, "awaited" | "deadline"> & {
@@ -73,6 +75,7 @@ export class Attempt {
   #discovered: readonly KeyName[] = [];
   /** `committing`: the deciding range has been sent `Commit`, and hasn't confirmed it. */
   #phase: "undecided" | "committing" | "committed" = "undecided";
+  #stopRenewals: (() => void) | undefined;
 
   constructor(parts: SpanParts, ranges: Ranges, level: Consistency, watches: ByRange<RangeWatch>, name?: string) {
     this.#parts = parts;
@@ -83,11 +86,12 @@ export class Attempt {
   }
 
   /** Runs the attempt. `discovered` lists the undeclared keys that the previous attempt discovered. */
-  async run({ keys, reads, decide }: Program, discovered: readonly KeyName[]): Promise<Outcome> {
+  async run({ keys, reads, decide, mayTakeLong }: Program, discovered: readonly KeyName[]): Promise<Outcome> {
     const watched = [...this.#watches.values()].flatMap(({ watched }) => watched.keys);
     if (keys.length > KEYS_MAX && distinct(keys).length > KEYS_MAX) return tooMany;
     this.#discovered = discovered;
     this.#unlocked = [...this.#byRange([...keys, ...watched, ...discovered])].sort(([a], [b]) => a - b);
+    if (mayTakeLong) this.#startRenewals();
     try {
       let next = decide(reads.size === 0 ? new Map() : await this.#lock(reads));
       for (let round = 0; "decide" in next; round++) {
@@ -103,7 +107,25 @@ export class Attempt {
       for (const range of this.#tickets.keys()) void this.#run(range, StepKind.Abort, this.#safeLevel);
       if (error instanceof Ended) return error.outcome;
       throw error;
+    } finally {
+      this.#stopRenewals?.();
     }
+  }
+
+  #checkSize(byteCount: number): void {
+    if (byteCount > this.#parts.stepBytesMax) throw new Ended(tooLarge);
+    if (byteCount >= LARGE_STEP_BYTES) this.#startRenewals();
+  }
+  /** While one range works on a long step, the others mustn't conclude that the transaction is abandoned. */
+  #startRenewals(): void {
+    const renewing = new Set<number>();
+    this.#stopRenewals ??= this.#parts.clock.every(RENEWAL_MS, () => {
+      for (const range of this.#tickets.keys()) {
+        if (renewing.has(range)) continue;
+        renewing.add(range);
+        this.#ranges.run(range, renewalOf(this.#transaction), Consistency.One).then(() => renewing.delete(range));
+      }
+    });
   }
 
   /** Records need a majority: otherwise two ranges could act on different decisions. */
@@ -144,15 +166,18 @@ export class Attempt {
     const { reply, entry } = this.#check(await this.#run(range, kind, Consistency.One, parts));
     this.#tickets.set(range, entry);
     this.#readBytes.set(range, (this.#readBytes.get(range) ?? 0) + reply.length);
-    if (this.#readBytes.get(range)! > STEP_BYTES_MAX) throw new Ended(tooLarge);
+    this.#checkSize(this.#readBytes.get(range)!);
     return reply;
   }
 
   // ---- The decision
   async #decide({ commands, reply, messages, needsNoReplies }: Decision): Promise<Outcome> {
-    if (commands.values().some(({ start, end }) => end - start > STEP_BYTES_MAX)) throw new Ended(tooLarge);
+    const sizeOf = (range: number) => commands.get(range)!.end - commands.get(range)!.start;
+    for (const range of commands.keys()) this.#checkSize(sizeOf(range));
     const writers = [...commands].filter(([, { kind }]) => kind === CommandKind.Write).map(([range]) => range);
-    const [decider, ...prepared] = writers.sort((a, b) => a - b);
+    // The commands of the deciding range aren't stored in a record, which halves the cost of large ones.
+    const weightOf = (range: number) => Math.max(LARGE_STEP_BYTES, sizeOf(range));
+    const [decider, ...prepared] = writers.sort((a, b) => weightOf(b) - weightOf(a) || a - b);
     const replies = new Map<number, Uint8Array>();
     const prepare = async (range: number, keys: readonly KeyName[] = []) => {
       const own = { commands: commands.get(range), keys };
@@ -170,9 +195,7 @@ export class Attempt {
     const others = [...this.#tickets.keys()].filter((range) => range !== decider);
     if (last !== undefined) await prepare(...last);
     await all(others.map((range) => prepare(range)));
-    const failure = decider === undefined
-      ? undefined
-      : await this.#commit(decider, prepared, commands.get(decider)!, replies);
+    const failure = decider === undefined ? undefined : await this.#commit(decider, prepared, commands, replies);
     if (failure !== undefined) return failure;
     if (!needsNoReplies && !prepared.every((range) => replies.has(range))) return unanswered;
     for (const message of messages) this.#parts.publish(message);
@@ -185,7 +208,7 @@ export class Attempt {
   async #commit(
     decider: number,
     prepared: readonly number[],
-    commands: ClientCommand,
+    commands: ByRange<ClientCommand>,
     replies: Map<number, Uint8Array>,
   ): Promise<Failure | undefined> {
     assert(this.#phase === "undecided", "a transaction is decided once");
@@ -193,22 +216,31 @@ export class Attempt {
     assert(this.#tickets.size <= prepared.length + 1, "only ranges that write hold locks at the commit");
     this.#phase = "committing";
     const level = prepared.length > 0 ? this.#safeLevel : this.#level;
-    const outcome = await this.#run(decider, StepKind.Commit, level, { commands, others: prepared });
+    const outcome = await this.#run(decider, StepKind.Commit, level, {
+      commands: commands.get(decider),
+      others: prepared,
+    });
     // The outcome is unknown, so nothing is aborted. The prepared ranges will ask the deciding range.
     if (outcome instanceof Failure && !outcome.canRetry) return outcome;
     replies.set(decider, this.#check(outcome).reply);
     this.#phase = "committed";
     this.#tickets.clear();
-    const areDone = await Promise.all(prepared.map((range) => this.#finish(range, replies)));
+    const areDone = await Promise.all(prepared.map((range) => this.#finish(range, commands.get(range)!, replies)));
     if (areDone.includes(false)) return unanswered;
     const haveReplied = prepared.every((range) => replies.has(range));
     if (prepared.length > 0 && haveReplied) void this.#run(decider, StepKind.Abort, Consistency.Quorum);
     return undefined;
   }
-  async #finish(range: number, replies: Map<number, Uint8Array>): Promise<boolean> {
-    const outcome = await this.#run(range, StepKind.Finish, this.#safeLevel);
+  async #finish(range: number, { start, end }: ClientCommand, replies: Map<number, Uint8Array>): Promise<boolean> {
+    const { clock } = this.#parts;
+    // The step is small, so its timeout doesn't allow for the commands in the record.
+    const deadline = clock.now() + extraMsOf(end - start);
+    let outcome;
+    do outcome = await this.#run(range, StepKind.Finish, this.#safeLevel); while (
+      outcome instanceof Failure && outcome.kind === FailureKind.Timeout && clock.now() < deadline
+    );
     if (outcome instanceof Failure) return false;
-    // The range has already finished the transaction through recovery.
+    // The range has finished the transaction through recovery, and no longer has the reply.
     if (answerOf(outcome.reply) !== undefined) return true;
     const { protocol } = this.#parts;
     const { reply } = outcome;
@@ -288,7 +320,7 @@ const contended = new Failure(
 const tooLarge = new Failure(
   FailureKind.Overloaded,
   "Dynomite",
-  `The request needs more than ${STEP_BYTES_MAX / 2 ** 20} MB from one node or on one node, which exceeds the ` +
+  "The request needs more than max_request_bytes from one node or on one node, which exceeds the " +
     "cross-shard limit; a common hash tag keeps its keys together (option hash_tag)",
   undefined,
   false,

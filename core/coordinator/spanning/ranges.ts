@@ -21,6 +21,8 @@ export interface SpanParts extends LogParts, Pick<SpanContext, "countReceivers" 
   readonly stats: Stats;
   readonly advice: Pick<GroupAdvice, "add">;
   readonly databases: number;
+  /** The most bytes that a transaction reads from one range, or writes there. */
+  readonly stepBytesMax: number;
   cluster(): ClusterView;
   /** The time after which a transaction is no longer retried, in ms. */
   limitMs(): number;

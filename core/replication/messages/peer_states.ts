@@ -13,6 +13,8 @@ interface PeerState {
   hasDatastore: boolean;
   /** When it last announced a pause. */
   pausedAt?: number;
+  /** Until then, it may be busy with work that this node has sent it. */
+  busyUntil?: number;
 }
 
 /** A timer may be late by this fraction of the timeout before this node counts as too busy to hear its peers. */
@@ -44,7 +46,14 @@ export class PeerStates {
     if (state === undefined) return true;
     const listenedUntil = Math.min(now, this.#busyFrom);
     if (listenedUntil - state.upAt <= this.#timeout) return false;
-    return state.upAt === -Infinity || listenedUntil - this.#pace.restsUntil(peer) > this.#timeout;
+    const excusedUntil = Math.max(this.#pace.restsUntil(peer), state.busyUntil ?? -Infinity);
+    return state.upAt === -Infinity || listenedUntil - excusedUntil > this.#timeout;
+  }
+  /** Excuses the peer's silence for `ms`. One that is already overdue gets no more time. */
+  expectSilence(peer: number, now: number, ms: number): void {
+    const state = this.#peers[peer];
+    if (state === undefined || Math.min(now, this.#busyFrom) - state.upAt > this.#timeout) return;
+    state.busyUntil = Math.max(state.busyUntil ?? now, now + ms);
   }
   /**
    * Called from a timer that should fire again in `ms`. Returns how long this node was stalled since the last call, and

@@ -405,8 +405,8 @@ export class LogCoordinator {
     this.#sendInOrder(lost);
     this.batched.sendNew();
   }
-  #isOverdue({ isBlocked, sentAt, relayedAt }: PendingRequest): boolean {
-    if (!isBlocked) return this.#silenceSince(sentAt) > this.#retryAfter;
+  #isOverdue({ isBlocked, sentAt, relayedAt, extraMs }: PendingRequest): boolean {
+    if (!isBlocked) return this.#silenceSince(sentAt) > this.#retryAfter + extraMs;
     // A relay may cancel a blocked request for as long as it remembers it, so the request is resent during that time.
     // If it is still blocked, it keeps its position at the primary.
     const { now, timings } = this.#node;
@@ -598,7 +598,12 @@ export class LogCoordinator {
   #complete(from: number, id: RequestId, attempt: number, outcome: Outcome): void {
     const key = this.#keyOf(id);
     const pending = this.#pending.get(key) ?? this.#takeBatched(id, from);
-    if (pending === undefined || pending.target !== from) return;
+    if (pending === undefined) return;
+    // The primary is slow rather than unreachable. More attempts would only queue up there, each too late to be used.
+    if (outcome.type === "done" && attempt < pending.attempt && from === this.known.peer) {
+      pending.extraMs = Math.max(pending.extraMs, this.#node.now - pending.openSince);
+    }
+    if (pending.target !== from) return;
     // Count this as progress. Otherwise the tail of a long retried pipeline would time out and be resent over and over.
     if (outcome.type === "done" && pending.isOrdered) this.#repliedAt = this.#node.now;
     // The reply to an earlier attempt may be that of an outdated primary.

@@ -6,6 +6,7 @@
  */
 import type { Consistency } from "../../pipeline/consistency.ts";
 import { type ClientCommand, type EntryId, isBlocking } from "../../effects/effect.ts";
+import { extraMsOf } from "../../effects/locks.ts";
 import type { RequestId } from "../../effects/log_entry.ts";
 import { type Failure, Reply, ReplyKind, type ReplySink } from "../../pipeline/reply.ts";
 import type { LogNode } from "../log_node.ts";
@@ -36,6 +37,8 @@ export class PendingRequest {
   /** The send time of the earliest attempt that may have been executed. */
   openSince: number;
   deadline: number;
+  /** How much longer than usual an attempt may take before the next one is sent, in ms. */
+  extraMs: number;
   /** True while the request is blocked at the primary, like a BLPOP on an empty list. */
   isBlocked = false;
   /**
@@ -69,7 +72,8 @@ export class PendingRequest {
     readonly reader?: number,
   ) {
     this.sentAt = this.openSince = now;
-    this.deadline = isBlocking(command.kind) ? Infinity : now + timings.requestTimeout;
+    this.extraMs = command.step === undefined ? 0 : extraMsOf(command.end - command.start);
+    this.deadline = isBlocking(command.kind) ? Infinity : now + timings.requestTimeout + this.extraMs;
   }
 
   /** True if an attempt has been sent that may have been executed. */

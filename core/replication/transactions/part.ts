@@ -13,6 +13,7 @@ import { added, BinaryReader, byteString, integer, latin1, list, struct, union }
 import { ByteWriter, decode, encodeLatin1 } from "../../lib/bytes.ts";
 import type { ExpiringKey } from "../../effects/locks.ts";
 import type { OldLocks } from "../../reports/node_report.ts";
+import type { LogRequest } from "../messages/messages.ts";
 import { ExpiryTimes } from "./expiry_times.ts";
 import { ALL } from "./key_locks.ts";
 
@@ -52,6 +53,8 @@ export class Part {
   readonly names: Set<string> = new Set();
   /** When recovery last queried the other ranges; Infinity while a query is in flight. */
   askedAt = -Infinity;
+  /** The latest attempt of the `Lock` step whose read is running in the datastore. */
+  reader: { readonly from: number; readonly request: LogRequest } | undefined;
   readonly times: ExpiryTimes = new ExpiryTimes();
   /** The datastore's error if it couldn't return some expiry times. The transaction can then read, but not write. */
   timesError: Uint8Array | undefined;

@@ -13,9 +13,9 @@
 import { assert } from "../../lib/assert.ts";
 import { type ClientCommand, CommandKind, type KeyName, NO_CLIENT, type Step, StepKind } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
-import { LOCKS_DATABASE, recordsOf, STEP_BYTES_MAX } from "../../effects/locks.ts";
+import { extraMsOf, LOCKS_DATABASE, recordsOf } from "../../effects/locks.ts";
 import { Reply, ReplyKind } from "../../pipeline/reply.ts";
-import { nameOf } from "../log/entry_log.ts";
+import { nameOf, textOf } from "../log/entry_log.ts";
 import { TIMESTAMPS_PER_MS, wallTimeOf } from "../log/hybrid_clock.ts";
 import type { LockHost } from "../log_node.ts";
 import type { LogRequest, Outcome } from "../messages/messages.ts";
@@ -24,6 +24,7 @@ import type { SharedReplica } from "../replica/shared.ts";
 import { BatchedRequest, keepRequest } from "../requests/batched_request.ts";
 import { ALL, KeyLocks, type Names, type Waiter } from "./key_locks.ts";
 import { Part, type PartState, readRecord } from "./part.ts";
+import { FinishReplies } from "./finish_replies.ts";
 import { recover, type RunStep } from "./recovery.ts";
 import { writeOfStep } from "./step_writes.ts";
 import { Answer, replyOf } from "./steps.ts";
@@ -85,6 +86,7 @@ export class Participant {
   #phase: "unread" | "loading" | "serving" = "unread";
   readonly #parts = new Map<string, Part>();
   #locks = new KeyLocks<Part, WaitingRequest>();
+  #finished = new FinishReplies();
   /** True if waiting requests may have become runnable. */
   #isDue = false;
   readonly #effects = new EffectList();
@@ -145,6 +147,7 @@ export class Participant {
     this.#phase = "unread";
     this.#parts.clear();
     this.#locks = new KeyLocks();
+    this.#finished = new FinishReplies();
     this.isActive = this.#isDue = false;
     for (const { from, request } of waiting) this.#primary.failed(from, request, REFUSED);
   }
@@ -196,6 +199,7 @@ export class Participant {
   holds(from: number, request: LogRequest): boolean {
     const takesLocks = this.#takesLocks(request.command);
     const { step } = request.command;
+    if (step !== undefined && this.#joinsRead(from, request)) return true;
     if (this.#phase === "serving" && step?.kind === StepKind.TryLock) this.#tryLock(from, step);
     // Steps that acquire no new locks never wait.
     if (this.#phase === "serving" && !takesLocks && step !== undefined && step.kind !== StepKind.Wake) return false;
@@ -207,6 +211,13 @@ export class Participant {
       transaction: step?.transaction,
       names: this.#namesOf(request.command),
     });
+  }
+  /** A retry of a slow read gets the reply of that read, because the keys have been locked since it began. */
+  #joinsRead(from: number, request: LogRequest): boolean {
+    const part = this.#parts.get(request.command.step!.transaction);
+    if (part?.reader === undefined || textOf(part.reader.request.id) !== textOf(request.id)) return false;
+    if (request.attempt > part.reader.request.attempt) part.reader = { from, request };
+    return true;
   }
   #holds(waiter: WaitingRequest): boolean {
     const { from, request, names, takesLocks, transaction } = waiter;
@@ -224,6 +235,7 @@ export class Participant {
   }
   #tryLock(from: number, { transaction, ticket, keys }: Step): void {
     const part = this.#parts.get(transaction);
+    if (part !== undefined) part.since = this.#replica.node.now;
     const names = namesOf(keys);
     const isOpen = part === undefined ? ticket === undefined : part.state.type === "locked";
     if (!isOpen || this.#locks.findHolder(names, part) !== undefined) return;
@@ -287,7 +299,7 @@ export class Participant {
     if (find().length > 0) this.#replica.datastore.whenAnswered(() => find().forEach((part) => this.#remove(part)));
   }
 
-  /** Restarts the timeouts of the unrecorded locks, because a long script may have delayed their next steps. */
+  /** Restarts the timeouts of the unrecorded locks, because a pause may have delayed their next steps. */
   prolong(): void {
     for (const part of this.#parts.values()) {
       if (part.state.type === "locked" && !this.#replica.node.isDown(part.state.from)) {
@@ -303,6 +315,10 @@ export class Participant {
     // The paused peer may be a coordinator, or a primary that one waits for.
     const { node } = this.#replica;
     if (node.peers.some((peer) => node.isPaused(peer))) this.prolong();
+    for (const part of this.#parts.values()) {
+      // The next step, or a renewal, may be queued behind a large message.
+      if (part.state.type === "locked" && node.isTransferring(part.state.from)) part.since = node.now;
+    }
     this.#dropLocked((part) => this.#isOlder(part, STEP_TIMEOUTS));
     for (const part of [...this.#parts.values()]) if (this.#isAbandoned(part)) this.#recover(part);
     if (this.#phase === "serving") this.#reportWaiting();
@@ -354,8 +370,13 @@ export class Participant {
     assert(this.#phase === "serving", "no step runs before the primary has the records");
     const part = this.#parts.get(transaction);
     const state = part?.state.type;
+    // A renewal may have waited for the datastore, and the coordinator sends no other meanwhile.
+    if (kind === StepKind.TryLock && part !== undefined) part.since = this.#replica.node.now;
     const reply = (answer: Answer, isLogged = false) => this.#primary.reply(from, request, replyOf(answer), isLogged);
-    if (kind === StepKind.Finish) return state === "prepared" ? this.#primary.run(from, request) : reply(Answer.Absent);
+    if (kind === StepKind.Finish) {
+      if (state === "prepared") return this.#primary.run(from, request);
+      return this.#primary.reply(from, request, this.#finished.get(transaction) ?? replyOf(Answer.Absent), false);
+    }
     if (kind === StepKind.Abort || kind === StepKind.Ask) {
       if (state === "locked") this.#remove(part!);
       if (state === undefined || state === "locked") return reply(Answer.Absent, kind === StepKind.Ask);
@@ -433,19 +454,28 @@ export class Participant {
    * present.
    */
   #replyToLock(from: number, request: LogRequest, refusal: Answer | undefined): void {
-    const { datastore, log } = this.#replica;
+    const { datastore, log, node } = this.#replica;
     const { command } = request;
     if (refusal !== undefined) return this.#primary.replyAt(from, request, log.end, replyOf(refusal));
-    const { state } = this.#parts.get(command.step!.transaction)!;
+    const part = this.#parts.get(command.step!.transaction)!;
+    const { state } = part;
     assert(state.type === "locked" && state.ticket !== undefined, "confirmed locks have a ticket");
     const { epoch } = log.epoch;
-    const replied = (reply: Uint8Array) => {
-      if (!this.#replica.isPrimary || log.epoch.epoch !== epoch) return this.#primary.failed(from, request);
-      const fits = reply.length <= STEP_BYTES_MAX;
+    part.reader = { from, request };
+    const replied = (reply?: Uint8Array) => {
+      if (part.reader !== undefined && textOf(part.reader.request.id) === textOf(request.id)) {
+        ({ from, request } = part.reader);
+        part.reader = undefined;
+      }
+      if (reply === undefined || !this.#replica.isPrimary || log.epoch.epoch !== epoch) {
+        return this.#primary.failed(from, request);
+      }
+      part.since = node.now;
+      const fits = reply.length <= node.sizes.step;
       this.#primary.replyAt(from, request, state.ticket!, fits ? reply : replyOf(Answer.TooLarge));
     };
     if (command.end === command.start) return replied(replyOf(Answer.Done));
-    datastore.read(asRead(command), new Reading({ replied, failed: () => this.#primary.failed(from, request) }));
+    datastore.read(asRead(command), new Reading({ replied, failed: () => replied() }));
   }
 
   /** Returns the command that the datastore executes for a step. */
@@ -484,9 +514,22 @@ export class Participant {
     const isLate = codec.isLate(reply);
     // The part is missing if the replica has stepped down meanwhile.
     const part = this.#parts.get(transaction);
-    if (part !== undefined && !isLate && reply.kind !== ReplyKind.Error) this.#advance(part);
-    else if (part?.state.type === "locked") this.#remove(part);
+    if (part !== undefined && !isLate && reply.kind !== ReplyKind.Error) {
+      const extraMs = extraMsOf(
+        part.state.type === "prepared" ? part.state.commands.length : command.end - command.start,
+      );
+      if (extraMs > 0) this.#awaitFollowers(extraMs);
+      if (kind === StepKind.Finish && (part.askedAt > -Infinity || extraMs > 0)) {
+        this.#finished.add(transaction, reply.copyBytes());
+      }
+      this.#advance(part);
+    } else if (part?.state.type === "locked") this.#remove(part);
     return isLate ? Reply.of(replyOf(Answer.Absent)) : reply;
+  }
+  /** A follower is silent while it applies a large step, which mustn't cost this primary its majority. */
+  #awaitFollowers(ms: number): void {
+    const { node, peers } = this.#replica;
+    for (const peer of peers) node.expectSilence(peer, ms);
   }
   #advance(part: Part): void {
     const { node } = this.#replica;

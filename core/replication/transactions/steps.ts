@@ -14,7 +14,7 @@ export const Answer = {
   Changed: 2,
   Prepared: 3,
   Committed: 4,
-  /** The values that the step has read exceed `STEP_BYTES_MAX`. */
+  /** The values that the step has read exceed `LogSizes.step`. */
   TooLarge: 5,
 } as const;
 export type Answer = typeof Answer[keyof typeof Answer];
@@ -25,6 +25,14 @@ export function replyOf(answer: Answer): Uint8Array {
 /** Decodes an `Answer`. Returns undefined for a datastore's reply. */
 export function answerOf(reply: Uint8Array): Answer | undefined {
   return reply[0] === 0 ? reply[1] as Answer : undefined;
+}
+
+/**
+ * A step that only restarts the timeout of a transaction's part: a `TryLock` without keys. Its ticket is invalid, so
+ * every version answers `Absent`.
+ */
+export function renewalOf(transaction: string): ClientCommand {
+  return stepCommand({ kind: StepKind.TryLock, transaction, ticket: { epoch: 0, position: 0 } });
 }
 
 /** Builds the command for a step. `commands` is what the datastore executes for it, if anything. */

@@ -40,7 +40,7 @@ import { librariesQuery } from "./function_scripts.ts";
 import { isNearLimit, memoryQuery, sendPastLimit } from "./memory_limit.ts";
 import { isOutOfMemory } from "./full_server.ts";
 import type { Journal } from "./journal.ts";
-import { LOCKS_DATABASE, STEP_BYTES_MAX } from "../../../core/effects/locks.ts";
+import { LOCKS_DATABASE, STEP_BYTES } from "../../../core/effects/locks.ts";
 import { KeyCopies } from "./key_copies.ts";
 import { wasNotQueued } from "./own_transactions.ts";
 import { BatchedCalls, BatchedKind } from "./batched_calls.ts";
@@ -49,7 +49,7 @@ import { ReportedKeys } from "./reported_keys.ts";
 import { runScript, type ScriptParts, type ScriptReplica } from "./script_calls.ts";
 import type { ServerCursors } from "./server_cursors.ts";
 import { isDenied, reasonOf, refusalOf } from "./server_rights.ts";
-import { SlowApply } from "./slow_apply.ts";
+import { SlowCall } from "./slow_call.ts";
 import type { DeletedKey } from "./deleted_keys.ts";
 import { SCAN_START, timeOfExpiry } from "./replica_codec.ts";
 import { asWrite, deletionOf } from "../effects/key_commands.ts";
@@ -261,6 +261,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     task: ExecuteTask,
   ): void {
     const { link, effects, protocol, transactions } = this.parts;
+    if (write.end - write.start > LARGE_BYTES) task = new SlowCall(link, task);
     const execution = new Execution(this, write.copy(), now, kind, needsState, task);
     // The server must not block: the primary tracks blocked requests itself.
     const sent = write.command.byPrimary === "block" ? protocol.blocking!.copy(write) : write;
@@ -281,6 +282,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
   }
   #sendRead(request: Request, task: ExecuteTask, isAtPrimary: boolean): void {
     if (request.command.byPrimary !== undefined) {
+      if (this.parts.codec.hasSlowRead(request)) task = new SlowCall(this.parts.link, task);
       return this.#send(request, new Reading(this, request.copy(), task, isAtPrimary));
     }
     this.#batched.push(isAtPrimary ? BatchedKind.ReadAtPrimary : BatchedKind.Read, request, 0, task);
@@ -459,7 +461,9 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
    */
   #applyPastLimit(all: readonly Effect[], memory: Memory | undefined, task: ApplyTask): void {
     const effects = EffectList.of(all);
-    const extraBytes = all.some(({ database }) => database === LOCKS_DATABASE) ? 2 * STEP_BYTES_MAX : 0;
+    const extraBytes = all.some(({ database }) => database === LOCKS_DATABASE)
+      ? 2 * Math.max(STEP_BYTES, effects.byteCount)
+      : 0;
     const allowed = memory !== undefined && isNearLimit(memory, extraBytes) ? memory : undefined;
     this.#isAtLimit = sendPastLimit(this.parts.link, allowed, effects.byteCount, () => this.#apply(effects, task));
   }
@@ -470,7 +474,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     const start = link.out.length;
     const replyCount = codec.writeEffects(effects, link.out);
     const isLarge = effects.byteCount > LARGE_BYTES;
-    const applying = new Applying(this, replyCount, isLarge ? new SlowApply(link, task) : task);
+    const applying = new Applying(this, replyCount, isLarge ? new SlowCall(link, task) : task);
     applying.hasUncheckedValues = codec.writesUncheckedValues;
     effects.rewind();
     applying.isScript = replyCount === 1 && effects.next() && codec.runsScript(effects);

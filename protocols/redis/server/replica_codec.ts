@@ -160,6 +160,11 @@ export class RedisReplicaCodec {
     const { value, isError } = this.#cursor.begin(reply);
     this.#payloadVersion = isError ? 0 : versionOf(value);
   }
+  /** True if a read of the transaction can keep the server busy for long. */
+  hasSlowRead(transaction: Request): boolean {
+    const isSlow = ({ command }: Request) => command.mayTakeLong === true || command.name === "dump";
+    return hasCommand(this.#protocol.table, transaction, this.#part, isSlow);
+  }
   /** Returns a write in a form that the server reads: RESTORE can have a value of another version. */
   toServer(write: Request): Request {
     const { table } = this.#protocol;

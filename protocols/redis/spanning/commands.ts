@@ -150,7 +150,9 @@ export class Batch {
       const bytes = replies.get(range)!;
       const { length } = own.commands;
       const offsets = own.isPlain || isError(bytes, 0) ? undefined : elementsOf({ bytes, start: 0 }).slice(-length - 1);
-      own.replies = own.commands.map((_, i) => offsets === undefined ? bytes : bytes.slice(offsets[i], offsets[i + 1]));
+      own.replies = own.commands.map((_, i) =>
+        offsets === undefined ? bytes : bytes.subarray(offsets[i], offsets[i + 1])
+      );
     }
   }
 }

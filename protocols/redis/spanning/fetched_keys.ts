@@ -123,11 +123,12 @@ export class FetchedKeys {
   }
   /** Asks for the whole value, whatever its size. */
   wantWhole(name: KeyName): void {
+    if (this.#keys.get(textOf(name))?.value instanceof Uint8Array) return;
     const add = (reads: Batch) => {
       const [dumped, expiry] = ["DUMP", "PEXPIRETIME"].map((command) => this.#readKey(reads, name, command));
       return () => {
         const { isNull, value } = cursorOf(dumped!);
-        this.#set(name, isNull ? undefined : value, cursorOf(expiry!).integer);
+        this.set(name, isNull ? undefined : value, cursorOf(expiry!).integer);
       };
     };
     this.#asked.set(`whole ${textOf(name)}`, { name, add });
@@ -141,7 +142,7 @@ export class FetchedKeys {
       return () => {
         this.#replies.set(id, reply());
         // A lock doesn't keep a key from expiring.
-        if (exists !== undefined && integerOf(exists()) === 0) this.#set(name, undefined, 0);
+        if (exists !== undefined && integerOf(exists()) === 0) this.set(name, undefined, 0);
       };
     };
     if (!this.#replies.has(id)) this.#asked.set(id, { name, add });
@@ -238,12 +239,12 @@ export class FetchedKeys {
         const isLarge = cursor.next().count > 2;
         const expiry = cursor.next().integer;
         if (isLarge) {
-          this.#set(
+          this.set(
             name,
             { type: cursor.next().text, size: cursor.next().integer, lastId: cursor.next().text },
             expiry,
           );
-        } else this.#set(name, cursor.next().isNull ? undefined : cursor.value, expiry);
+        } else this.set(name, cursor.next().isNull ? undefined : cursor.value, expiry);
       }
     };
   }
@@ -251,7 +252,7 @@ export class FetchedKeys {
     return reads.add(this.#context.rangeOf({ database, key }), database, Access.Read, [command, encodeLatin1(key)]);
   }
   /** `expiry`: the reply to PEXPIRETIME, which is -2 for a key that has expired since its value was read. */
-  #set({ database, key }: KeyName, value: FetchedKey["value"], expiry: number): void {
+  set({ database, key }: KeyName, value: FetchedKey["value"], expiry: number): void {
     if (value instanceof Uint8Array) this.byteCount += value.length;
     const expiresAt = Math.max(0, Math.min(expiry, Number.MAX_SAFE_INTEGER));
     this.#keys.set(textOf({ database, key }), { database, key, value: expiry === -2 ? undefined : value, expiresAt });

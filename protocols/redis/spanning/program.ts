@@ -2,7 +2,7 @@
  * Turns a command or a transaction whose keys are in several ranges into commands for each range.
  *
  *     keys of one range                     it runs there as it is
- *     a rule (rules.ts)                     a few reads, then a few commands
+ *     a rule (rules.ts, transfer.ts)        a few reads, then a few commands
  *     any other command, and a script       runs on copies of its keys (scratch.ts)
  *
  * A command that may share a key with one of the last kind runs on the copies, too. So both groups have keys of their own,
@@ -37,6 +37,7 @@ import { FetchedKeys, ReadError } from "./fetched_keys.ts";
 import type { KnownScripts } from "./known_scripts.ts";
 import { type Rule, type RuleCall, ruleOf, whole } from "./rules.ts";
 import type { ScratchCommand, ScratchResult, ScratchWork } from "./scratch.ts";
+import { transferOf, UnportableValue } from "./transfer.ts";
 import { UNANNOUNCED_MS } from "../engine/scripts/attempt.ts";
 import { isDeletion, KEYS_MAX } from "../effects/deletions.ts";
 
@@ -64,9 +65,11 @@ const UNANNOUNCED_BYTES = 4 * 2 ** 20;
 const UNANNOUNCED_KEYS = 20_000;
 const NOTHING: ScratchResult = { replies: [], writes: [], messages: [] };
 
-export function programOf(request: Request, parts: ProgramParts): Program | Failure {
+/** `fetched` has the value that a transfer has declined. */
+export function programOf(request: Request, parts: ProgramParts, fetched?: FetchedKeys): Program | Failure {
   const { table, context: { rangeOf } } = parts;
-  const planned = plan(commandsOf(request, table), parts);
+  const transfer = fetched === undefined ? transferOf(request) : undefined;
+  const planned = plan(commandsOf(request, table), parts, transfer);
   const copied = planned.filter(({ rule }) => rule === undefined);
   const [unknown] = copied.flatMap(({ command }) => serverCommandOf(command) ?? []);
   if (unknown !== undefined) return refusal(`only the server knows ${unknown.toUpperCase()}`);
@@ -92,8 +95,18 @@ export function programOf(request: Request, parts: ProgramParts): Program | Fail
       },
     };
   };
-  if (copied.length > 0) return { ...onCopies(copied, anyKey, reads, finish, parts), keys };
-  return afterReads(keys, reads, () => finish(NOTHING));
+  if (copied.length > 0) return { ...onCopies(copied, anyKey, reads, finish, parts, fetched), keys, mayTakeLong: true };
+  const program = afterReads(keys, reads, () => {
+    try {
+      return finish(NOTHING);
+    } catch (error) {
+      if (!(error instanceof UnportableValue)) throw error;
+      const source = new FetchedKeys(parts.context);
+      source.set(named[0]!, error.payload, error.expiry);
+      return programOf(request, parts, source);
+    }
+  });
+  return transfer === undefined ? program : { ...program, mayTakeLong: true };
 }
 
 /** Consecutive deletions in a range become one command, which costs its owner much less. */
@@ -102,7 +115,7 @@ function addWrites(writes: ScratchResult["writes"], steps: Batch, rangeOf: SpanC
   return writes.flatMap(({ database, keys, bytes }) => {
     const range = rangeOf({ database, key: keys[0]! });
     const deletes = bytes === undefined || isDeletion(bytes, 0);
-    const words = deletes ? ["DEL", wordOf(keys[0]!)] : wordsIn(bytes);
+    const words = deletes ? ["UNLINK", wordOf(keys[0]!)] : wordsIn(bytes);
     const last = deletions.get(range);
     if (!deletes) deletions.delete(range);
     else if (last?.database !== database || last.words.length > KEYS_MAX) deletions.set(range, { database, words });
@@ -137,8 +150,8 @@ function onCopies(
   first: Batch,
   finish: (ran: ScratchResult) => Decision,
   { context, scripts, runOnCopies, limitMs }: ProgramParts,
+  fetched = new FetchedKeys(context),
 ): Program {
-  const fetched = new FetchedKeys(context);
   const scripted = copied.filter(({ command }) => command.command.scripts === "run");
   for (const name of copied.flatMap(({ keys }) => keys)) {
     if (scripted.length > 0) fetched.get(name);
@@ -192,7 +205,11 @@ function usesUnnamedKeys(command: Request, scripts: ProgramParts["scripts"]): bo
   return scripts.reachOf(command).keys !== "declared" || scripts.find(command)!.selects;
 }
 
-function plan(commands: readonly Request[], { scripts, context: { rangeOf } }: ProgramParts): Planned[] {
+function plan(
+  commands: readonly Request[],
+  { scripts, context: { rangeOf } }: ProgramParts,
+  transfer: Rule | undefined,
+): Planned[] {
   const sharesAll = commands.some((command) => usesUnnamedKeys(command, scripts));
   const written = new Set<string>();
   const planned = commands.map((command): Planned => {
@@ -202,7 +219,7 @@ function plan(commands: readonly Request[], { scripts, context: { rangeOf } }: P
       keyArgsOf(command).isComplete;
     if (isKeyless && !isScript) return { command, keys, rule: withoutKeys };
     const isInOneRange = new Set(keys.map(rangeOf)).size === 1;
-    const rule = isScript || sharesAll ? undefined : isInOneRange ? whole : ruleOf(command);
+    const rule = isScript || sharesAll ? undefined : isInOneRange ? whole : transfer ?? ruleOf(command);
     const readsOldValue = rule?.isBlind !== true && keys.some((key) => written.has(textOf(key)));
     if (command.command.access === Access.Write) { for (const key of keys) written.add(textOf(key)); }
     return { command, keys, rule: readsOldValue ? undefined : rule };

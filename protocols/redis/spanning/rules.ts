@@ -35,7 +35,7 @@ export interface Rule {
 const isError = (reply: Reply) => reply.kind === ReplyKind.Error;
 const keysOf = (command: Request) => keyArgsOf(command).args.map((arg) => command.arg(arg));
 /** The first error of the commands that have run, or else `reply`. */
-const unlessFailed = (ran: readonly LaterReply[], reply: Reply): LaterReply => () =>
+export const unlessFailed = (ran: readonly LaterReply[], reply: Reply): LaterReply => () =>
   ran.map((later) => later()).find(isError) ?? reply;
 
 /** MGET, MSET, DEL and the like: each range gets its keys, and the replies are merged. */

@@ -5,6 +5,9 @@ import { ARRAY, BULK } from "./type_bytes.ts";
 
 type Word = string | Uint8Array;
 
+const LARGE_BYTES = 2 ** 20;
+const TAIL_BYTES = 4096;
+
 const scratch = new ByteWriter();
 
 /** The part of the command table that finds the command of a request. */
@@ -27,6 +30,8 @@ export function writeLine(type: number, value: number, out: ByteWriter): void {
 export function writeBulk(bytes: Uint8Array, start: number, end: number, out: ByteWriter): number {
   writeLine(BULK, end - start, out);
   const offset = out.length;
+  // Without room for what follows a large string, the buffer would be doubled for it.
+  if (end - start > LARGE_BYTES) out.reserve(end - start + TAIL_BYTES);
   out.copy(bytes, start, end);
   out.byte(CR);
   out.byte(LF);

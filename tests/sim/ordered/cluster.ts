@@ -93,6 +93,7 @@ export class Cluster {
     const sizes = {
       log,
       keyNames: 1000,
+      step: 2 ** 20,
       moves,
       value: settings.hasLargeValues ? 1 : Infinity,
       ...hasLargeValues ? SMALL_SIZES : LARGE_SIZES,

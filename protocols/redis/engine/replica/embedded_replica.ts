@@ -16,12 +16,13 @@ import { messageOf } from "../../../../core/system/logger.ts";
 import type { Protocol, RequestParser } from "../../../../core/contracts/protocol.ts";
 import type { ApplyTask, ExecuteTask, KeyRange } from "../../../../core/effects/replica_datastore.ts";
 import { Reply, ReplyKind } from "../../../../core/pipeline/reply.ts";
-import { Access, KeyList, type Request } from "../../../../core/pipeline/request.ts";
+import { Access, KeyList, Request } from "../../../../core/pipeline/request.ts";
 import type { DatastoreStats } from "../../../../core/stats/upstream_stats.ts";
 import type { Executor, WriteRecorder } from "../../../../core/storage/embedded/embedded_datastore.ts";
 import { UpcomingKeys } from "../../../../core/storage/embedded/upcoming_keys.ts";
 import type { Engine } from "../../../../core/storage/embedded/engine.ts";
 import { ExpiryMode } from "../../../../core/storage/embedded/expiry.ts";
+import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { copyOf } from "./key_copies.ts";
 import { EngineReplica } from "../../../../core/storage/embedded/replica/engine_replica.ts";
 import { ReplyFormat, RespWriter } from "../../wire/encode.ts";
@@ -32,6 +33,9 @@ import { pauseMsOf, UNANNOUNCED_MS } from "../scripts/attempt.ts";
 
 /** A script that repeatedly finishes within this time is expected to be quick again. */
 const QUICK_MS = 50;
+/** This many arguments, elements or bytes can take as long as a script. */
+const HUGE_COUNT = 20_000;
+const HUGE_BYTES = 2 * 2 ** 20;
 /** Effects per prefetch batch. With more, the first records would leave the L1 cache before they are used. */
 const PREFETCHED_EFFECTS = 48;
 
@@ -71,6 +75,8 @@ export class EmbeddedReplica extends EngineReplica {
   #isAnnounced = false;
   #runningNeeds: Needs = Needs.Nothing;
   #runningSince = 0;
+  /** One command of a transaction. */
+  #part: Request | undefined;
 
   constructor(parts: ReplicaParts, range: KeyRange) {
     super(parts, range);
@@ -259,8 +265,24 @@ export class EmbeddedReplica extends EngineReplica {
     this.#takeReply(request);
   }
   #read(request: Request): void {
-    if (request.command.scripts === "run") this.#runScripts(request);
-    else this.#run(request);
+    const { scripts, byPrimary } = request.command;
+    if (scripts === "run") this.#runScripts(request);
+    else if (byPrimary === "transaction" && !this.#isAnnounced && this.#dumpsLargeKey(request)) {
+      this.#isPostponed = true;
+    } else this.#run(request);
+  }
+  /** True for the read with which a cross-shard request fetches a large value. */
+  #dumpsLargeKey(transaction: Request): boolean {
+    const { engine, protocol } = this.#parts;
+    const { firstCommand, readCommand } = protocol.transactions!;
+    const part = this.#part ??= new Request(transaction.command);
+    for (let arg = firstCommand; arg < transaction.argCount && transaction.database < engine.databases;) {
+      arg = readCommand(transaction, arg, part);
+      const { keyspace } = engine.dataset(transaction.database);
+      if (part.command.name !== "dump" || keyspace.peek(part.arg(1)) === 0) continue;
+      if (keyspace.count > (keyspace.type === KeyType.String ? HUGE_BYTES : HUGE_COUNT)) return true;
+    }
+    return false;
   }
   /** Scripts that take long without an announced pause are undone, and postponed. */
   #runScripts(request: Request): void {
@@ -325,6 +347,8 @@ export class EmbeddedReplica extends EngineReplica {
   }
 
   // ---- Effects and keys
+  /** Effects that wait for a postponed command aren't stored yet, so they mustn't be acknowledged. */
+  readonly canRefuse = true;
   protected applyNow(effects: EffectList, task: ApplyTask): void {
     const { engine, engine: { expiry }, executor } = this.#parts;
     const { refusesLaterWrites = false } = executor;
@@ -391,5 +415,5 @@ export class EmbeddedReplica extends EngineReplica {
 
 /** True for a transaction that can take as long as a script, such as the writes of one that has run on copies. */
 function isHuge({ argCount, start, end }: Request): boolean {
-  return argCount > 20_000 || end - start > 8 * 2 ** 20;
+  return argCount > HUGE_COUNT || end - start > HUGE_BYTES;
 }

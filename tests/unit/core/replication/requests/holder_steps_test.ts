@@ -8,7 +8,7 @@ import { stepCommand } from "../../../../../core/replication/transactions/steps.
 
 const PRIMARY = 1;
 
-Deno.test("LogCoordinator sends the steps of transactions past the requests that may wait for their locks", () => {
+function start() {
   const sent: LogRequest[] = [];
   let number = 0;
   const node = {
@@ -29,6 +29,11 @@ Deno.test("LogCoordinator sends the steps of transactions past the requests that
     { replicas: [PRIMARY] } as unknown as LogReplicaSet,
   );
   coordinator.known.peer = PRIMARY;
+  return { node, coordinator, sent };
+}
+
+Deno.test("LogCoordinator sends the steps of transactions past the requests that may wait for their locks", () => {
+  const { coordinator, sent } = start();
   const submit = (transaction: string, kind: StepKind, rest: Partial<Step> = {}) =>
     coordinator.submit(stepCommand({ transaction, kind, ...rest }), Consistency.One, { replied() {}, failed() {} });
   const [keys, ticket] = [[{ database: 0, key: "k" }], { epoch: 1, position: 1 }];
@@ -49,4 +54,19 @@ Deno.test("LogCoordinator sends the steps of transactions past the requests that
   submit("commits", StepKind.Commit, { ticket });
   submit("aborts", StepKind.Abort);
   assertEquals(sent.map(({ command }) => command.step?.transaction), ["is new", "locks more", "commits", "aborts"]);
+});
+
+Deno.test("LogCoordinator stops retrying when a late reply shows that the primary is only slow", () => {
+  const { node, coordinator, sent } = start();
+  let isAnswered = false;
+  const sink = { replied: () => isAnswered = true, failed() {} };
+  coordinator.submit(stepCommand({ transaction: "slow", kind: StepKind.Lock }), Consistency.One, sink);
+  const outcome = { type: "done", reply: new Uint8Array(), entry: undefined, missingVote: undefined } as const;
+  for (node.now = 100; node.now <= 3000; node.now += 100) {
+    coordinator.resend();
+    if (node.now % 1500 !== 0) continue;
+    const { id, attempt } = sent.shift()!;
+    coordinator.onReply(PRIMARY, { type: "reply", id, attempt, outcome, primary: 0 });
+  }
+  assertEquals([isAnswered, sent], [true, []]);
 });
