@@ -79,7 +79,7 @@ export class Tls {
       const stream = new ConnectionStream(connection, received);
       // One server per connection, because nothing else shows which connection a socket belongs to.
       const server = createServer({ ...this.#options, requestCert, rejectUnauthorized: false }, (socket) => {
-        finish(socket, connection, () => requestCert && this.#check(socket), resolve, reject);
+        finish(socket, stream, () => requestCert && this.#check(socket), resolve, reject);
       });
       server.on("tlsClientError", (error) => reject(handshakeError(error.message)));
       // Load balancers close a connection with the last message of the handshake. The server emits no event then.
@@ -100,13 +100,14 @@ export class Tls {
 
   #connect(connection: Connection, host: string | undefined, check: (socket: TLSSocket) => void): Promise<Connection> {
     return new Promise((resolve, reject) => {
+      const stream = new ConnectionStream(connection);
       const socket = connect({
         ...this.#options,
-        socket: new ConnectionStream(connection),
+        socket: stream,
         servername: host === undefined || isIP(host) ? "" : host,
         rejectUnauthorized: false,
         checkServerIdentity: () => undefined,
-      }, () => finish(socket, connection, () => check(socket), resolve, reject));
+      }, () => finish(socket, stream, () => check(socket), resolve, reject));
       socket.on("error", (error) => reject(handshakeError(error.message)));
       socket.on("close", () => reject(handshakeError("closed by the other side")));
     });
@@ -143,14 +144,14 @@ export class Tls {
 /** Ends a handshake with `check`, which throws if the other side is refused. */
 function finish(
   socket: TLSSocket,
-  connection: Connection,
+  stream: ConnectionStream,
   check: () => void,
   resolve: (connection: Connection) => void,
   reject: (error: unknown) => void,
 ): void {
   try {
     check();
-    resolve(new TlsConnection(socket, connection));
+    resolve(new TlsConnection(socket, stream));
   } catch (error) {
     socket.destroy();
     reject(error);

@@ -17,7 +17,7 @@ export interface TransportSubject {
   readonly transport: Transport;
   /** An unused address; the port may be 0. */
   readonly address: Address;
-  /** Removes the files of the address. */
+  /** Called after each test, for example to remove the files of the address. */
   clean?(): void;
 }
 

@@ -2,7 +2,10 @@ import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { DenoTransport } from "../../core/net/deno_transport.ts";
 import { Tls } from "../../core/net/tls.ts";
 import { TlsTransport } from "../../core/net/tls_transport.ts";
-import type { Address } from "../../core/system/transport.ts";
+import { TlsRecords } from "../../core/net/tls_records.ts";
+import { decode, encode } from "../../core/lib/bytes.ts";
+import { settled } from "../support/settled.ts";
+import type { Address, Connection } from "../../core/system/transport.ts";
 import { testTransport } from "../conformance/transport.ts";
 import { silentLogger } from "../../core/system/logger.ts";
 import { TestAuthority } from "../support/certificates.ts";
@@ -34,6 +37,58 @@ testTransport("TlsTransport", () => ({
   transport: new TlsTransport(new DenoTransport(), new Tls(files), silentLogger),
   address: { kind: "tcp", host: "127.0.0.1", port: 0 },
 }));
+
+testTransport("TlsTransport on a runtime that needs the streams", () => {
+  const { of } = TlsRecords;
+  TlsRecords.of = () => undefined;
+  return {
+    transport: new TlsTransport(new DenoTransport(), new Tls(files), silentLogger),
+    address: { kind: "tcp", host: "127.0.0.1", port: 0 },
+    clean: () => void (TlsRecords.of = of),
+  };
+});
+
+/** Runs `test` with both ends of a TLS connection, and the socket beneath the first one. */
+async function withTls(test: (near: Connection, far: Connection, socket: Connection) => Promise<void>): Promise<void> {
+  const [transport, tls] = [new DenoTransport(), new Tls(files)];
+  const listener = transport.listen({ kind: "tcp", host: "127.0.0.1", port: 0 });
+  const [socket, accepted] = await Promise.all([transport.connect(listener.address, 5_000), listener.accept()]);
+  const [near, far] = await Promise.all([tls.connect(socket, undefined), tls.accept(accepted)]);
+  try {
+    await test(near, far, socket);
+  } finally {
+    for (const resource of [near, far, listener]) resource.close();
+    await settled();
+  }
+}
+
+Deno.test({
+  name: "TlsConnection bypasses the streams with the pinned version of Deno",
+  ignore: !Deno.readTextFileSync(new URL("../../.ci/run", import.meta.url)).includes(`=${Deno.version.deno}\n`),
+  fn: async () => {
+    const { of } = TlsRecords;
+    const results: (TlsRecords | undefined)[] = [];
+    TlsRecords.of = (...args) => results[results.length] = of(...args);
+    await withTls(() => Promise.resolve()).finally(() => TlsRecords.of = of);
+    assertEquals(results.map((records) => records !== undefined), [true, true]);
+  },
+});
+
+Deno.test("TlsConnection encrypts, joins the parts of a record, and refuses one that was changed", () =>
+  withTls(async (near, far, socket) => {
+    const [write, into] = [socket.write.bind(socket), new Uint8Array(100)];
+    let sent = "";
+    socket.write = async (bytes) => {
+      await settled();
+      sent += String.fromCharCode(bytes[0]!);
+      return write(bytes.subarray(0, 1));
+    };
+    const [count] = await Promise.all([far.read(into), near.write(encode("plaintext"))]);
+    assertEquals([decode(into.subarray(0, count!)), sent.includes("plaintext")], ["plaintext", false]);
+    socket.write = (bytes) => write(bytes.with(-1, bytes.at(-1)! ^ 1));
+    await near.write(encode("changed"));
+    await assertRejects(() => far.read(into));
+  }));
 
 function hasIpv6(): boolean {
   try {
