@@ -38,11 +38,10 @@ import { DroppedRequests, type LoggedRequest } from "./dropped_requests.ts";
 import { EntryStore } from "./entry_store.ts";
 import type { LogMemory } from "./log_memory.ts";
 import { RequestIndex } from "./request_index.ts";
+import { RequestRanges } from "./request_ranges.ts";
 import { VersionVector } from "./version_vector.ts";
 import { LOCKS_DATABASE } from "../../effects/locks.ts";
 
-/** The request index is discarded after this many entries without a lookup. */
-const UNUSED_MAX = 100_000;
 /**
  * If more entries than this stay in the log, the requests of dropped entries aren't saved in `DroppedRequests`. The log
  * itself can then deduplicate far more retries than that small cache could add.
@@ -85,13 +84,9 @@ export class EntryLog {
   newestTimestamp = 0;
   /** The entries that the log has, or had. */
   readonly version: VersionVector = new VersionVector();
-  /**
-   * Maps request ids to positions. It exists only while retries are being looked up after a fault, because maintaining
-   * it costs more than all other work on an entry.
-   */
-  #requests: RequestIndex | undefined;
-  /** The end of the log when a request was last looked up. */
-  #lookedUpAt = 0;
+  /** The requests up to the position `#indexedEnd`. Only a lookup adds more, so this costs nothing without retries. */
+  readonly #requests = new RequestRanges();
+  #indexedEnd = 0;
   readonly #retried = new RequestIndex();
   readonly #droppedRequests = new DroppedRequests();
 
@@ -189,25 +184,20 @@ export class EntryLog {
     if (timestamp > this.newestTimestamp) this.newestTimestamp = timestamp;
     this.#addBytes(endOfEntry(bytes, offset) - offset);
     this.version.addEntry(epoch, positionOf(bytes, offset));
-    if (this.#requests === undefined && !hasFlag(bytes, offset, EntryFlags.Retry)) return;
-    if (!hasFlag(bytes, offset, EntryFlags.Request)) return;
-    const [origin, number] = [originOf(bytes, offset), numberOf(bytes, offset)];
-    if (this.end - this.#lookedUpAt > UNUSED_MAX) this.#requests = undefined;
-    this.#requests?.set(origin, number, this.end);
-    if (hasFlag(bytes, offset, EntryFlags.Retry)) this.#retried.set(origin, number, this.end);
+    if (isRetry(bytes, offset)) this.#retried.set(originOf(bytes, offset), numberOf(bytes, offset), this.end);
   }
   #addBytes(count: number): void {
     this.bytes += count;
     this.#memory.bytes += count;
   }
-  /** Updates the size and the request indexes for an entry that is about to be removed. */
+  /** Updates the size and the index of retries for an entry that is about to be removed. */
   #remove(bytes: Uint8Array, offset: number): void {
     this.#addBytes(offset - endOfEntry(bytes, offset));
-    if (!hasFlag(bytes, offset, EntryFlags.Request)) return;
-    this.#requests?.delete(originOf(bytes, offset), numberOf(bytes, offset));
-    if (hasFlag(bytes, offset, EntryFlags.Retry)) {
-      this.#retried.delete(originOf(bytes, offset), numberOf(bytes, offset));
-    }
+    if (isRetry(bytes, offset)) this.#retried.delete(originOf(bytes, offset), numberOf(bytes, offset));
+  }
+  #clearRequests(): void {
+    this.#requests.drop(Infinity);
+    this.#indexedEnd = 0;
   }
 
   /** Removes the entries after `end`. `base` summarizes the entries that were dropped earlier. */
@@ -215,6 +205,7 @@ export class EntryLog {
     this.#forEach(end, this.end, (bytes, offset) => this.#remove(bytes, offset));
     this.#entries.truncate(end);
     this.#runEpoch = NaN;
+    this.#clearRequests();
     this.version.clear();
     this.version.addAll(base.version);
     this.#forEach(this.after, end, (bytes, offset) => {
@@ -226,6 +217,7 @@ export class EntryLog {
     this.#forEach(this.after, this.end, (bytes, offset) => this.#remove(bytes, offset));
     this.#entries.clear(after);
     this.#runEpoch = NaN;
+    this.#clearRequests();
     this.newestTimestamp = timestamp;
     this.#memory.names -= this.#dropped.count;
     this.#dropped.clear(after);
@@ -240,7 +232,7 @@ export class EntryLog {
     this.#memory.names -= this.#dropped.count;
     const keepsRequests = this.end - end < FEW_ENTRIES;
     const keepsNames = this.needsNames(end);
-    const needsEach = keepsNames || keepsRequests || this.#requests !== undefined || this.#retried.count > 0;
+    const needsEach = keepsNames || keepsRequests || this.#retried.count > 0;
     // These entries left the CPU cache long ago, so they are read at most once. In a run of one epoch with ascending
     // timestamps, reading the last entry is enough.
     const skipped = needsEach || this.#runStart > this.after + 1 ? this.after : Math.max(this.after, end - 1);
@@ -253,6 +245,7 @@ export class EntryLog {
     if (!keepsNames) this.#dropped.clear(end);
     if (!keepsRequests) this.#droppedRequests.clear(newBase.timestamp);
     this.#memory.names += this.#dropped.count;
+    this.#requests.drop(end);
     this.#drop(end, base);
     return newBase;
   }
@@ -470,20 +463,28 @@ export class EntryLog {
     return this.#droppedRequests.forgotten;
   }
   #positionOf(request: RequestId): number | undefined {
-    this.#lookedUpAt = this.end;
-    if (this.#requests === undefined) {
-      const requests = this.#requests = new RequestIndex();
-      this.#forEach(this.after, this.end, (bytes, offset, position) => {
-        if (!hasFlag(bytes, offset, EntryFlags.Request)) return;
-        requests.set(originOf(bytes, offset), numberOf(bytes, offset), position);
+    this.#forEach(Math.max(this.after, this.#indexedEnd), this.end, (bytes, offset, position) => {
+      if (!hasFlag(bytes, offset, EntryFlags.Request)) return;
+      this.#requests.add(originOf(bytes, offset), numberOf(bytes, offset), position);
+    });
+    this.#indexedEnd = this.end;
+    let found: number | undefined;
+    for (const { after, end } of this.#requests.blocksOf(request)) {
+      this.#forEach(Math.max(this.after, after), end, (bytes, offset, position) => {
+        if (!hasFlag(bytes, offset, EntryFlags.Request) || numberOf(bytes, offset) !== request.number) return;
+        if (originOf(bytes, offset) === request.origin) found = position;
       });
     }
-    return this.#requests.get(request);
+    return found;
   }
   /** True if a retry of the request is in the log. Its first attempt may still arrive. */
   wasRetried(request: RequestId): boolean {
     return this.#retried.count > 0 && this.#retried.get(request) !== undefined;
   }
+}
+
+function isRetry(bytes: Uint8Array, offset: number): boolean {
+  return hasFlag(bytes, offset, EntryFlags.Retry) && hasFlag(bytes, offset, EntryFlags.Request);
 }
 
 /** Filter for `changedKeys`: true if the effect's result depends on other keys, too. */

@@ -42,7 +42,9 @@ export class LogMemory {
     while (this.names > this.maxNames) {
       const log = largest(logs, ({ nameCount }) => nameCount);
       if (log === undefined) return;
-      log.dropNames(Math.ceil(log.nameCount * PORTION));
+      // Each call reads all names of the log.
+      const excess = (this.names - this.maxNames) / this.names;
+      log.dropNames(Math.ceil(log.nameCount * Math.max(PORTION, excess)));
     }
   }
 }

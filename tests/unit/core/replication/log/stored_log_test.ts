@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { Entry, EpochStart } from "../../../../../core/effects/log_entry.ts";
+import type { Entry, EpochStart, RequestId } from "../../../../../core/effects/log_entry.ts";
 import { equalBytes } from "../../../../../core/lib/bytes.ts";
 import { isDerived } from "../../../../../core/replication/log/entry_log.ts";
 import { LogMemory } from "../../../../../core/replication/log/log_memory.ts";
@@ -22,6 +22,21 @@ Deno.test("StoredLog finds entries by position and by request", () => {
   assertEquals([log.after, log.end, log.at(3).timestamp], [0, 5, 3]);
   assertEquals(log.findRequest({ origin: 5, number: 4 })?.position, 4);
   assertEquals(log.findRequest({ origin: 6, number: 4 }), undefined);
+});
+
+Deno.test("StoredLog finds requests that are out of order, while it grows, drops and replaces entries", () => {
+  const log = logOf(0);
+  const requests: RequestId[] = [];
+  for (let round = 0; round < 6; round++) {
+    for (let i = 0; i < 700; i++) {
+      const request = { origin: i % 3, number: (i * 37 % 700) * 10 + round };
+      log.append(entryAt(requests.push(request), [], { request }));
+    }
+    for (const [i, request] of requests.entries()) assertEquals(log.findRequest(request)?.position, i + 1);
+    if (round % 2 === 0) log.drop(300);
+    else log.truncate(log.end - 300);
+    for (const request of requests.splice(log.end)) assertEquals(log.findRequest(request), undefined);
+  }
 });
 
 Deno.test("StoredLog knows the last requests whose entries were dropped", () => {
