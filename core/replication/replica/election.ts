@@ -81,7 +81,7 @@ export class Election {
     const { node, log, peers, replicaSet } = replica;
     if (this.#ballot !== undefined || node.now < this.#notBefore || node.isDatastoreDown || this.#awaitsWinner) return;
     // The followers must receive this primary's latest entries before they promise another epoch.
-    if (replica.isPrimary) replica.primary.flush();
+    if (replica.isPrimary) replica.primary.flush(true);
     const number = replicaSet.datacenter * RACKS_MAX + replicaSet.replicas.indexOf(node.self);
     const epoch = nextEpoch(log.promised, node.timestamps.wall, number);
     replica.promise(epoch);

@@ -2,6 +2,10 @@
  * A primary's view of its followers: sends them the replication log, and counts their acknowledgements toward a quorum.
  * A *round* is one numbered broadcast of `append` messages.
  *
+ * Messages cost more than the entries in them. So while several requests wait for a quorum, a round goes only to their
+ * coordinators, and to as many of the fastest followers as a majority needs. The others are *skipped*, and get the
+ * entries of many rounds in one message. Time only decides when a message is sent, never whether a vote counts.
+ *
  * Terms used in this file:
  * - An epoch (the term of one primary) is *full* if a majority elected the primary. Otherwise it is *degraded*, and
  *   serves only `dc_one`.
@@ -27,6 +31,11 @@ type Append = Message & { type: "append" };
  */
 const SLOW_TIMEOUTS = 2;
 const SLOW_SHARE = 1 / 4;
+/** A follower is skipped for at most about this long, and until it lacks this share of `LogSizes.portion`. */
+const SKIP_MS = 20;
+const SKIP_SHARE = 1 / 4;
+/** The skipped followers are asked, too, if a round has had no majority for this long. */
+const HEDGE_MS = 4;
 /** A special position that makes a follower see a gap in its log, and join again. */
 export const GAP = Number.MAX_SAFE_INTEGER;
 
@@ -34,6 +43,11 @@ class FollowerProgress {
   readonly peer: number;
   /** The last entry that was sent. */
   sent: number;
+  /** When it was last sent a round. */
+  sentAt = -Infinity;
+  isSkipped = false;
+  /** True if it has coordinated a request of the next round. */
+  isCoordinator = false;
   /** Upper bound on the bytes of unacknowledged entries. It is recomputed when it reaches the limit. */
   inFlight = 0;
   /** True if its window was too full for the entries of the last round. */
@@ -80,6 +94,7 @@ class FollowerProgress {
 
 export class Followers {
   readonly #replica: SharedReplica;
+  /** Under load, the followers that were the first to acknowledge a round come first. */
   #followers: FollowerProgress[] = [];
   /** The last acknowledged position of each former follower. */
   readonly #lastEnds = new Map<number, number>();
@@ -88,6 +103,13 @@ export class Followers {
   #roundIsDue = false;
   /** True if the followers must acknowledge the next round immediately. */
   #areAcksDue = false;
+  /** True if the next round must not skip a follower. */
+  #isForAll = false;
+  /** When several requests were last waiting for a quorum. */
+  #crowdedAt = -Infinity;
+  /** The last round that had to be acknowledged. */
+  #awaitedRound = -1;
+  #isWatchingSkipped = false;
   /** Followers that were too slow to wait for. They stay in this set until they have caught up. */
   readonly #slow = new Set<number>();
   /**
@@ -104,6 +126,7 @@ export class Followers {
   clear(): void {
     for (const { peer } of this.#followers) this.remove(peer);
     this.#lastCopies.clear();
+    this.#awaitedRound = -1;
     this.hasUnsent = this.isBehind = false;
     this.#replica.log.neededAfter = Infinity;
   }
@@ -192,33 +215,46 @@ export class Followers {
 
   // ---- Rounds
   /**
-   * Schedules a round for the end of the tick. A follower that acknowledges it had no newer primary when the round
-   * began. Unless `isAwaited`, followers acknowledge it at their next heartbeat.
+   * Schedules a round to all followers for the end of the tick. A follower that acknowledges it had no newer primary
+   * when the round began.
    */
-  requestRound(isAwaited = true): void {
-    this.#roundIsDue = true;
-    this.#areAcksDue ||= isAwaited;
+  requestRound(): void {
+    this.#roundIsDue = this.#areAcksDue = this.#isForAll = true;
     this.#replica.scheduleFlush();
   }
   /**
    * Schedules a round for a reply to the coordinator `node`. If that node is a follower, it adds its own vote, and no
-   * other acknowledgement may be needed.
+   * other acknowledgement may be needed. Then followers acknowledge the round at their next heartbeat.
    */
   requestRoundFor(node: number): void {
-    if (!this.#areAcksDue) this.requestRound(!this.hasMajority(Infinity, Infinity, node));
+    const coordinator = this.#find(node);
+    if (coordinator !== undefined) coordinator.isCoordinator = true;
+    this.#roundIsDue = true;
+    this.#areAcksDue ||= !this.hasMajority(Infinity, Infinity, node);
+    this.#replica.scheduleFlush();
   }
-  flush(): void {
-    const { log } = this.#replica;
-    if (this.#roundIsDue || this.#followers.some(({ sent }) => sent < log.end)) this.sendRound();
+  /** `waiting`: the number of replies that wait for a quorum. With `isForAll`, skipped followers catch up, too. */
+  flush(waiting: number, isForAll: boolean): void {
+    const { log, node: { now } } = this.#replica;
+    if (waiting > 1) this.#crowdedAt = now;
+    const isDue = this.#roundIsDue ||
+      this.#followers.some(({ sent, isSkipped }) => sent < log.end && (isForAll || !isSkipped));
+    if (isDue) this.sendRound(!isForAll && !this.#isForAll && this.#isCrowded);
   }
-  sendRound(): void {
+  get #isCrowded(): boolean {
+    return this.#replica.node.now - this.#crowdedAt < SKIP_MS;
+  }
+  sendRound(maySkip = false): void {
     const replica = this.#replica;
     const { log } = replica;
-    const isAwaited = this.#areAcksDue || this.#areAcksAwaited;
-    this.#roundIsDue = this.#areAcksDue = false;
+    const needsAll = this.#areAcksAwaited;
+    const isAwaited = this.#areAcksDue || needsAll;
+    let missingVotes = maySkip && !needsAll ? (isAwaited ? replica.majority - 1 : 0) : Infinity;
+    this.#roundIsDue = this.#areAcksDue = this.#isForAll = false;
     this.hasUnsent = this.isBehind = false;
     log.neededAfter = Infinity;
     replica.round++;
+    if (isAwaited) this.#awaitedRound = replica.round;
     // Followers that have the same entries get the same message.
     let message: Append | undefined;
     for (const follower of this.#followers) {
@@ -227,16 +263,42 @@ export class Followers {
         this.restart(follower.peer);
         continue;
       }
+      follower.isSkipped = missingVotes <= 0 && this.#canSkip(follower);
+      if (follower.isSkipped) {
+        log.neededAfter = Math.min(log.neededAfter, follower.sent);
+        this.#watchSkipped();
+        continue;
+      }
       message = this.#sendTo(follower, isAwaited, message);
+      follower.sentAt = replica.node.now;
+      follower.isCoordinator = false;
       follower.isBehind = false;
       follower.hasUnsent = follower.sent < log.end;
       if (follower.hasUnsent) this.#noteUnsent(follower);
       else follower.allowance = 0;
+      if (follower.canVote && !follower.hasUnsent) missingVotes--;
     }
     // A reply needn't wait for followers that are still catching up, if another one has been sent its entry.
     if (log.neededAfter < Infinity) {
       this.hasUnsent ||= !this.#followers.some(({ sent, canVote }) => canVote && sent === log.end);
     }
+  }
+  #canSkip({ canVote, isCoordinator, hasUnsent, sent, sentAt }: FollowerProgress): boolean {
+    const { log, node } = this.#replica;
+    return canVote && !isCoordinator && !hasUnsent && node.now - sentAt < SKIP_MS &&
+      log.bytesBetween(sent, log.end) < SKIP_SHARE * this.#sizes.portion;
+  }
+  /** Sends the skipped followers a round when the others are slow, or no more rounds follow. */
+  #watchSkipped(): void {
+    if (this.#isWatchingSkipped) return;
+    this.#isWatchingSkipped = true;
+    const [{ round }, awaited] = [this.#replica, this.#awaitedRound];
+    this.#replica.node.after(HEDGE_MS, () => {
+      this.#isWatchingSkipped = false;
+      if (!this.#followers.some(({ isSkipped }) => isSkipped)) return;
+      if (this.#replica.round === round || !this.hasMajority(0, awaited)) this.requestRound();
+      else this.#watchSkipped();
+    });
   }
   #noteUnsent(follower: FollowerProgress): void {
     const { log } = this.#replica;
@@ -334,7 +396,10 @@ export class Followers {
     follower.canVote = canVote && learners?.includes(from) !== true;
     follower.remembersRequests = remembersRequests;
     if (end === follower.sent) follower.inFlight = 0;
-    if (follower.sent < log.end) this.requestRound();
+    if (follower.hasUnsent) this.requestRound();
+    if (this.#isCrowded && follower !== this.#followers[0]) {
+      this.#followers = this.#followers.toSorted((a, b) => b.round - a.round);
+    }
     follower.copy?.continue();
     if (log.initialKeys !== undefined) this.#endBeginning();
     return true;

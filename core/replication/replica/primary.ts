@@ -190,7 +190,7 @@ export class Primary {
   stepDown(): void {
     const replica = this.#replica;
     // The requests of this tick were executed as the primary, so their entries and replies are still sent.
-    this.flush();
+    this.flush(true);
     replica.role.becomeAlone();
     this.#roundToConfirm = 0;
     this.#unmetSince.fill(Infinity);
@@ -622,11 +622,11 @@ export class Primary {
     this.#replica.coordinator.answer(from, { origin, number }, attempt, outcome);
   }
 
-  /** At the end of a tick: sends its entries, then the replies. */
-  flush(): void {
+  /** At the end of a tick: sends its entries, then the replies. With `isForAll`, no follower is left behind. */
+  flush(isForAll = false): void {
     if (!this.#replica.datastore.isDeferring) this.#serveBlocked();
     this.transactions.flush();
-    this.followers.flush();
+    this.followers.flush(this.replies.waitingCount, isForAll || this.replies.hasAtOnce);
     // After a pause of the process, earlier replies wait too, because a new primary may not have their entries.
     if (this.#roundToConfirm === 0 && !this.followers.hasUnsent) this.replies.sendAtOnce();
     this.sendReadyReplies();

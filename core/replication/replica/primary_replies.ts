@@ -26,6 +26,8 @@ const RETRY: Outcome = { type: "retry" };
 export class PrimaryReplies {
   /** The primary has acknowledged nothing beyond this position at a quorum level. */
   acknowledged = 0;
+  /** True if replies at `dc_one` are queued. */
+  hasAtOnce = false;
   readonly #replica: ReplyingReplica;
   readonly #followers: Followers;
   /** Replies at `dc_one`. */
@@ -54,6 +56,7 @@ export class PrimaryReplies {
     const { log, replicaSet } = this.#replica;
     this.#replica.scheduleFlush();
     if (level === Consistency.One) {
+      this.hasAtOnce = true;
       let replies = this.#atOnce.get(from);
       if (replies === undefined) this.#atOnce.set(from, replies = new TickReplies());
       return replies.add(request, reply, isLogged ? position : undefined);
@@ -66,6 +69,12 @@ export class PrimaryReplies {
     } else repliesTo(from, this.#pending).push(request, position, round, reply, isLogged);
   }
 
+  /** The number of replies that wait for a majority in this datacenter. */
+  get waitingCount(): number {
+    let count = 0;
+    for (const waiting of this.#pending.values()) count += waiting.count;
+    return count;
+  }
   /** Bytes of the replies that wait for their majority, or for the end of the tick. */
   bytesTo(node: number): number {
     return (this.#atOnce.get(node)?.byteCount ?? 0) + (this.#pending.get(node)?.byteCount ?? 0) +
@@ -113,6 +122,7 @@ export class PrimaryReplies {
   /** Sends the replies at `dc_one`. */
   sendAtOnce(): void {
     const { coordinator, log: { epoch: { epoch } } } = this.#replica;
+    this.hasAtOnce = false;
     for (const [from, replies] of this.#atOnce) replies.send(from, coordinator, epoch);
   }
   /**
