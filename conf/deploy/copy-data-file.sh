@@ -6,7 +6,8 @@
 set -eu
 umask 077
 
-if [ $# -ne 2 ] || [ ! -f "$1" ]; then
+# While a segment begins, the name briefly passes from one file to DATA_FILE.next.
+if [ $# -ne 2 ] || { [ ! -f "$1" ] && [ ! -f "$(realpath "$1").next" ] && [ ! -f "$1" ]; }; then
   echo "usage: $0 DATA_FILE NEW_FOLDER" >&2
   exit 2
 fi
@@ -20,22 +21,24 @@ links=$(mktemp -d "$file-links.XXXXXX")
 trap 'rm -rf "$links"' EXIT
 trap 'exit 1' HUP INT TERM
 
-names() { echo "$file".[1-9]*; }
+names() { echo "$file".[1-9]* "$file".nex[t]; }
 link() {
   for path in "$file" "$file".[1-9]*; do
     [ "$path" = "$file.[1-9]*" ] || ln "$path" "$links" || return
   done
+  [ ! -e "$file.next" ] || ln "$file.next" "$links"
 }
 
 # The node may begin or delete a file meanwhile.
 attempts=0
 until before=$(names) && link && [ "$before" = "$(names)" ]; do
   attempts=$((attempts + 1))
-  if [ $attempts -eq 10 ]; then
+  if [ $attempts -eq 50 ]; then
     echo "$0: can't link the files of $file" >&2
     exit 1
   fi
   rm -f "$links"/*
+  sleep 0.1
 done
 cp "$links"/* "$target"
 # A node with --host has its place and its secret there. The file is replaced as a whole, so cp gets one version of it.

@@ -32,14 +32,16 @@ export const denoFileSystem: FileSystem = {
   createFolder: (path) => Deno.mkdirSync(path, { mode: 0o700 }),
   removeFolder: (path) => Deno.removeSync(path, { recursive: true }),
   flushFolder(path) {
-    // Windows and some network file systems have no way to fsync a folder.
-    if (Deno.build.os === "windows") return;
-    using folder = Deno.openSync(path);
+    using folder = openFolder(path);
     try {
-      folder.syncSync();
+      folder?.syncSync();
     } catch (error) {
-      if ((error as { readonly code?: string }).code !== "EINVAL") throw error;
+      throwIfSupported(error);
     }
+  },
+  async flushFolderInBackground(path) {
+    using folder = openFolder(path);
+    await folder?.sync().catch(throwIfSupported);
   },
   cacheId: pageCacheId,
   space(folder) {
@@ -57,6 +59,15 @@ export const denoFileSystem: FileSystem = {
   },
   now: () => Date.now(),
 };
+
+/** Windows has no way to fsync a folder. */
+function openFolder(path: string): Deno.FsFile | undefined {
+  return Deno.build.os === "windows" ? undefined : Deno.openSync(path);
+}
+/** Some network file systems can't fsync a folder. */
+function throwIfSupported(error: unknown): void {
+  if ((error as { readonly code?: string }).code !== "EINVAL") throw error;
+}
 
 export interface TemporaryFile extends OpenFile {
   /** Empties the file on another thread, and then closes it. `close` would block for a time that grows with its size. */

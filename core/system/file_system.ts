@@ -28,6 +28,7 @@ export interface FileSystem {
   /** Removes a folder with all that is in it. */
   removeFolder(path: string): void;
   flushFolder(path: string): void;
+  flushFolderInBackground(path: string): Promise<void>;
   /**
    * Identifies the page cache that holds a folder's writes until they are fsynced. It changes when the machine boots,
    * and when the volume is mounted again. Undefined if that can't be detected.

@@ -5,6 +5,7 @@ import { SeededRandom } from "../../core/system/random.ts";
 import { Engine } from "../../core/storage/embedded/mod.ts";
 import { EmbeddedRedis } from "../support/embedded_redis.ts";
 import { SimClock } from "../support/sim_clock.ts";
+import { compact, finishCompaction } from "../support/compaction.ts";
 
 Deno.test("with noeviction and a file, strings that weren't used for long are only in the file", async () => {
   const folder = await Deno.makeTempDir();
@@ -127,8 +128,7 @@ Deno.test("with noeviction and a file, collections that weren't used for long ar
       check(redis);
 
       // The file is rewritten, with the values that are only there.
-      engine.file!.compact();
-      for (let i = 0; i < 1000; i++) engine.maintain();
+      await compact(engine);
       check(redis);
       engine.commit();
     }
@@ -157,8 +157,7 @@ Deno.test("hashes whose fields expire stay in the memory, also after a start", a
       redis.run(`CONFIG SET maxmemory ${redis.engine.arena.usedBytes >> 1}`);
       for (const key of hashes.slice(0, 50)) redis.check([[`HEXPIRE ${key} 100 FIELDS 1 a`, "[1]"]]);
       assert(redis.engine.parts.records.coldBytes > 0);
-      redis.engine.file!.compact();
-      for (let i = 0; i < 100; i++) redis.engine.maintain();
+      await compact(redis.engine);
     }
     const clock = new SimClock();
     const engine = new Engine({ path, maxMemoryBytes: 1, clock, random: new SeededRandom(1) });
@@ -199,7 +198,7 @@ Deno.test("with a full memory, a string is written once, and only repeated reads
     redis.check([["BGREWRITEAOF", "Background append only file rewriting started"]]);
     const isRewriting = () => String(redis.run("INFO persistence")).includes("aof_rewrite_in_progress:1");
     assert(isRewriting());
-    for (let i = 0; i < 1000 && isRewriting(); i++) engine.maintain();
+    await finishCompaction(engine);
     assert(!isRewriting() && engine.file!.bytes < 1.1 * all);
     readAll();
   } finally {

@@ -57,13 +57,13 @@ Deno.test("DataFile.load() finds the batches of all segments in their order", as
   await inFolder((path) => {
     const texts = ["one", "two", "x".repeat(10_000_000), "four"];
     {
-      using subject = open(path);
+      using subject = open(path, "full");
       for (const text of texts) {
         subject.write(text);
         subject.file.beginSegment();
       }
     }
-    using subject = open(path);
+    using subject = open(path, "full");
     assertEquals(subject.found.map(({ length }) => length), texts.map(({ length }) => length));
     assertEquals(subject.found[3], "four");
     assertEquals(subject.file.lastNumber, 5);
@@ -118,7 +118,7 @@ Deno.test("DataFile.load() tells damage from what a power failure leaves", async
 Deno.test("DataFile refuses files that are damaged, missing, in use, of another program or of a later version", async () => {
   await inFolder((path) => {
     {
-      using subject = open(path);
+      using subject = open(path, "full");
       subject.write("first");
       subject.file.beginSegment();
       subject.write("second");
@@ -154,7 +154,7 @@ Deno.test("DataFile refuses files that are damaged, missing, in use, of another 
 Deno.test("DataFile neither reads nor deletes other files that are named like segments", async () => {
   await inFolder((path) => {
     const rotate = (text: string) => {
-      using subject = open(path);
+      using subject = open(path, "full");
       subject.write(text);
       subject.file.beginSegment();
       subject.file.deleteBefore(subject.file.lastNumber - 1);
@@ -175,20 +175,20 @@ Deno.test("DataFile neither reads nor deletes other files that are named like se
 Deno.test("DataFile goes on if the process was stopped while a segment began", async () => {
   await inFolder((path) => {
     {
-      using subject = open(path);
+      using subject = open(path, "full");
       subject.write("first");
       subject.file.beginSegment();
     }
     // The new segment didn't have its name yet.
     Deno.renameSync(path, `${path}.next`);
     {
-      using subject = open(path);
+      using subject = open(path, "full");
       assertEquals([subject.found, subject.file.lastNumber], [["first"], 2]);
       subject.write("second");
     }
     // It wasn't complete.
     Deno.writeTextFileSync(`${path}.next`, "x");
-    using subject = open(path);
+    using subject = open(path, "full");
     assertEquals(subject.found, ["first", "second"]);
   });
 });
@@ -196,7 +196,7 @@ Deno.test("DataFile goes on if the process was stopped while a segment began", a
 Deno.test("DataFile.deleteBefore() deletes the first segments, whose loss is noticed otherwise", async () => {
   await inFolder((path) => {
     {
-      using subject = open(path);
+      using subject = open(path, "full");
       for (const text of ["first", "second", "third"]) {
         subject.write(text);
         subject.file.beginSegment();
@@ -204,7 +204,7 @@ Deno.test("DataFile.deleteBefore() deletes the first segments, whose loss is not
       subject.file.deleteBefore(3);
     }
     {
-      using subject = open(path);
+      using subject = open(path, "full");
       assertEquals(subject.found[0], "third");
     }
     Deno.removeSync(`${path}.3`);
@@ -215,7 +215,7 @@ Deno.test("DataFile.deleteBefore() deletes the first segments, whose loss is not
 Deno.test("DataFile.deleteBefore() gives up all segments at once, and a restart deletes those that are left", async () => {
   await inFolder((path) => {
     {
-      using subject = open(path);
+      using subject = open(path, "full");
       for (const text of ["first", "second", "third", "fourth"]) {
         subject.write(text);
         subject.file.beginSegment();
@@ -226,7 +226,7 @@ Deno.test("DataFile.deleteBefore() gives up all segments at once, and a restart 
         subject.file.beginSegment();
       }
     }
-    using subject = open(path);
+    using subject = open(path, "full");
     assertEquals(subject.found[0], "fourth");
     assertThrows(() => Deno.statSync(`${path}.3`), Deno.errors.NotFound);
   });

@@ -4,6 +4,8 @@ import { FORMAT_VERSION } from "../../core/storage/embedded/file/segment_format.
 import { TestPosition } from "../support/log_position.ts";
 import { TestReplica } from "../support/replica.ts";
 import { logWrites } from "../support/replica_writer.ts";
+import { compact } from "../support/compaction.ts";
+import { until } from "../support/until.ts";
 import { SimClock } from "../support/sim_clock.ts";
 import { dirname } from "node:path";
 
@@ -31,7 +33,7 @@ function writesOf(count: number, length: number): string[][] {
 
 for (const [count, length, batch] of [[2_000, 1_000, 1], [2_000, 1_000, 100], [12, 200_000, 3]] as const) {
   Deno.test(`the file of a replica has each value once (${length} bytes, ${batch} in a batch)`, () =>
-    inFolder((path) => {
+    inFolder(async (path) => {
       const entries: Uint8Array[] = [];
       let lengths: string[];
       {
@@ -49,8 +51,11 @@ for (const [count, length, batch] of [[2_000, 1_000, 1], [2_000, 1_000, 100], [1
         using test = new TestReplica(new SimClock(), path);
         assertEquals(entriesOf(test), entries, step);
         assertEquals(lengthsOf(test), lengths, step);
-        test.engine.file!.compact();
-        while ([...Deno.readDirSync(dirname(path))].some(({ name }) => /\.\d+$/.test(name))) test.engine.maintain();
+        await compact(test.engine);
+        await until(
+          "the old segments are deleted",
+          () => !Deno.readDirSync(dirname(path)).some(({ name }) => /\.\d+$/.test(name)),
+        );
       }
     }));
 }

@@ -1,6 +1,8 @@
 /** What the embedded engine has in memory and what it finds in its file must be the same, after any commands. */
 import { assertEquals, assertGreater } from "@std/assert";
 import { SeededRandom } from "../../core/system/random.ts";
+import { finishCompaction } from "../support/compaction.ts";
+import { until } from "../support/until.ts";
 import { EmbeddedRedis } from "../support/embedded_redis.ts";
 import { Choose } from "../../conf/cli/torture/oracle/generators/choose.ts";
 import { expiringFields, laterGenerators } from "../../conf/cli/torture/oracle/generators/later.ts";
@@ -59,7 +61,7 @@ for (const [name, generator] of Object.entries({ ...generators, ...laterGenerato
 }
 
 Deno.test("the file of an engine doesn't grow without end", async () => {
-  await inFolder((path) => {
+  await inFolder(async (path) => {
     const value = "x".repeat(10_000);
     {
       using redis = new EmbeddedRedis(path);
@@ -68,9 +70,11 @@ Deno.test("the file of an engine doesn't grow without end", async () => {
         if (i % 10 === 0) {
           redis.clock.advance(100);
           redis.engine.maintain();
+          await finishCompaction(redis.engine);
         }
       }
-      assertGreater(60_000_000, sizeOf(path));
+      assertGreater(60_000_000, redis.engine.file!.bytes);
+      await until("the old segments are deleted", () => sizeOf(path) < 60_000_000);
     }
     using redis = new EmbeddedRedis(path);
     assertEquals(redis.run("DBSIZE"), "100");

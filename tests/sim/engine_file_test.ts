@@ -223,8 +223,8 @@ class Run {
     try {
       this.#engine.maintain();
     } finally {
-      // The flush in the background ends.
-      for (let i = 0; i < 4; i++) await Promise.resolve();
+      // The flushes in the background end. Otherwise they advance by a step now and then, between other actions.
+      await settled();
     }
     if (this.#level !== "off" && fault === this.#fault) this.#flushed = this.#acknowledged;
   }

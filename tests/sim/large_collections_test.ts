@@ -8,6 +8,8 @@ import { payloadOf } from "../../protocols/redis/engine/dump/rdb_file.ts";
 import { EngineSnapshot } from "../../protocols/redis/snapshots/engine_snapshot.ts";
 import { EmbeddedRedis } from "../support/embedded_redis.ts";
 import { DATA_FILE, racks, SimCluster } from "../support/sim_cluster.ts";
+import { completeSegments } from "../../core/storage/embedded/file/segment_names.ts";
+import { settled } from "../support/settled.ts";
 import { SimDisk } from "../support/sim_disk.ts";
 
 /** On a simulated disk, this is large. */
@@ -112,7 +114,7 @@ function start(seed: number, path: string) {
 }
 const contentOf = (redis: EmbeddedRedis) => READS.map((read) => `${read}: ${redis.run(read)}`);
 
-Deno.test("compaction rewrites large collections in steps, and the process can stop after any of them", () => {
+Deno.test("compaction rewrites large collections in steps, and the process can stop after any of them", async () => {
   for (let seed = 1; seed <= SEEDS; seed++) {
     const { redis, disk, random, write } = start(seed, DATA_FILE);
     const assertStored = () => {
@@ -123,9 +125,13 @@ Deno.test("compaction rewrites large collections in steps, and the process can s
     const file = redis.engine.file!;
     let steps = 0;
     for (let round = 0; round < 2; round++) {
-      for (file.compact(); file.compactionPauseMs !== undefined; write()) {
+      file.compact();
+      await settled();
+      const old = completeSegments(disk.files, DATA_FILE);
+      for (; old.some((path) => disk.files.stat(path) !== undefined); write()) {
         assertLess(++steps, 5000, `seed ${seed}`);
         file.maintain();
+        await Promise.resolve();
         if (random.below(30) === 0) assertStored();
       }
       assertStored();

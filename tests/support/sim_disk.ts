@@ -192,6 +192,8 @@ export class SimDisk {
    * throw an error of the disk; then the operation isn't done.
    */
   onStep: ((step: string) => void) | undefined;
+  /** A flush in the background ends when this has resolved. */
+  delay = (): Promise<void> => Promise.resolve();
   readonly #random: Random;
   readonly #unitBytes: number;
   #volume = new Volume();
@@ -307,7 +309,7 @@ export class SimDisk {
     return this.#volume.remains(() => this.#random.next() < survivalRate);
   }
   #startProcess(): Process {
-    return new Process(this.#volume, this.#unitBytes, (step) => this.onStep?.(step));
+    return new Process(this.#volume, this.#unitBytes, (step) => this.onStep?.(step), () => this.delay());
   }
 }
 
@@ -319,6 +321,7 @@ class Process implements FileSystem {
     readonly volume: Volume,
     readonly unitBytes: number,
     readonly onStep: (step: string) => void,
+    readonly delay = () => Promise.resolve(),
   ) {}
 
   step(step: string): void {
@@ -377,6 +380,10 @@ class Process implements FileSystem {
     const isHere = ({ from, to }: NameChange) => from?.[0] === folder || to?.[0] === folder;
     for (const change of this.volume.pending.filter(isHere)) applyNameChange(change, ({ flushed }) => flushed);
     this.volume.pending = this.volume.pending.filter((change) => !isHere(change));
+  }
+  async flushFolderInBackground(path: string): Promise<void> {
+    await this.delay();
+    this.flushFolder(path);
   }
   cacheId(): string {
     return this.volume.bootId;
@@ -455,7 +462,7 @@ class Handle implements OpenFile {
   }
   async flushInBackground(): Promise<void> {
     const finish = this.file.beginFlush();
-    await Promise.resolve();
+    await this.process.delay();
     this.process.step(`flush ${this.path}`);
     finish();
   }

@@ -5,6 +5,7 @@
 import { FIXED_BYTES, readFixed } from "../../../core/lib/binary_codec.ts";
 import { Seal } from "../../../core/storage/embedded/file/seal.ts";
 import { Segment } from "../../../core/storage/embedded/file/segment.ts";
+import { hasSuccessor } from "../../../core/storage/embedded/file/segment_names.ts";
 import { denoFileSystem } from "../../../core/system/deno_file_system.ts";
 import { sleep } from "../../../core/system/clock.ts";
 
@@ -38,6 +39,7 @@ export async function failPower(path: string, kill: () => Promise<void>): Promis
 
 /** Reads the header and size of the current segment. Returns undefined while segments are being switched. */
 function inspect(path: string): Record<"number" | "first" | "fileBytes", number> | undefined {
+  if (hasSuccessor(denoFileSystem, path)) return undefined;
   try {
     const segment = Segment.open(denoFileSystem, path);
     const { header: { number, first }, fileBytes } = segment;

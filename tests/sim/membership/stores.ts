@@ -22,9 +22,12 @@ export function memoryStore(): Store {
 
 /** Makes compactions rare: they are slow, and other tests cover them. */
 const UNIT_BYTES = 16 * 1024;
+/** Long enough for faults to strike while a segment begins. */
+const FLUSH_MS = 50;
 
-export function fileStore(random: Random): Store {
+export function fileStore(random: Random, clock: SimClock): Store {
   const disk = new SimDisk(random, UNIT_BYTES);
+  disk.delay = () => new Promise((resolve) => clock.after(FLUSH_MS, resolve));
   return {
     server: { kind: "embedded", path: DATA_FILE, name: "embedded" },
     disk,

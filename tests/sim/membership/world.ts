@@ -66,7 +66,7 @@ export class World {
   createStore(): Store {
     const { store } = this.layout;
     if (store === "redis") return redisStore(this.network, this.clock, this.#stores++);
-    return store === "file" ? fileStore(this.random) : memoryStore();
+    return store === "file" ? fileStore(this.random, this.clock) : memoryStore();
   }
   add(number: number, place: Place): Machine {
     if (this.machines.some((other) => other.number === number)) throw new Error(`node ${number} exists`);

@@ -79,7 +79,7 @@ export class World {
 
   createVolume(): Volume {
     const { layout, random, network, clock } = this;
-    const store = layout.store === "file" ? fileStore(random) : redisStore(network, clock, this.#servers++);
+    const store = layout.store === "file" ? fileStore(random, clock) : redisStore(network, clock, this.#servers++);
     const volume = { store, nodeFile: undefined };
     this.volumes.add(volume);
     return volume;

@@ -209,7 +209,7 @@ export class Compaction {
     let first = file.firstNumber;
     while (first < file.lastNumber && this.#liveIn(first) === 0) first++;
     const isWorthRotating = first === file.lastNumber && file.lastBytes > DEAD_UNITS_MIN * file.unitBytes;
-    if (isWorthRotating && this.#liveIn(first) === 0) {
+    if (isWorthRotating && !file.isBusy && this.#liveIn(first) === 0) {
       file.beginSegment();
       first++;
     }
@@ -232,7 +232,7 @@ export class Compaction {
     this.#dataBytesMax = Math.max(this.#dataBytesMax, dataBytes);
     if (file.firstNumber >= this.#end) {
       this.#otherBytes = Math.max(0, this.#writtenBytes - this.#dataBytesMax);
-      if (!this.#isWorthIt) return false;
+      if (file.isBusy || !this.#isWorthIt) return false;
       this.start(false);
       // Let the replication logs be trimmed first, so that their entries needn't be copied.
       if (file.isFull) return false;

@@ -11,9 +11,13 @@
  * others are read without them: changes of a key that doesn't exist are skipped until its full state follows. What
  * belongs to no key isn't copied: each segment begins with it, before the segment gets its name.
  *
+ * Beginning and deleting segments takes several fsyncs. They run in the background (ordered_steps.ts), unless a write
+ * has to be fsynced, or the space is needed soon.
+ *
  * While the disk is full (disk_space.ts) or fails, the engine refuses commands that add data (`Command.denyOom`).
  * Changes that can't be written wait in memory, and are written with the next ones.
  */
+import { dirname } from "node:path";
 import { BinaryReader, byteString } from "../../../lib/binary_codec.ts";
 import type { FileStatus, FileSystem } from "../../../system/file_system.ts";
 import { messageOf } from "../../../system/logger.ts";
@@ -21,18 +25,21 @@ import { isNoSpace } from "./allocated_file.ts";
 import type { ChangeBuffer } from "./change_buffer.ts";
 import { FileDamage, UnreadableValue } from "./damage.ts";
 import { DiskSpace } from "./disk_space.ts";
-import { type Provenance, Seal } from "./seal.ts";
+import { OrderedSteps } from "./ordered_steps.ts";
+import { joined, type Provenance, Seal, type Sealed } from "./seal.ts";
 import { type BatchVisitor, Segment } from "./segment.ts";
 import { FORMAT_VERSION } from "./segment_format.ts";
 import {
   createReplacement,
   freeNextPath,
   giveNumber,
+  hasSuccessor,
   isOldFile,
+  nextPath,
   openSegments,
+  renamingSteps,
   replaceOldFile,
   retire,
-  takeName,
 } from "./segment_names.ts";
 
 /** Number of segments that the keys can distinguish (`RecordedKeys.segmentOf`). */
@@ -74,16 +81,19 @@ export class DataFile {
   readonly #segments: Segment[];
   /** The first segment that the next start would read. Those before it are only waiting to be deleted. */
   #firstNeeded: number;
+  /** The value of `#firstNeeded` when the steps are done. */
+  #firstPlanned: number;
+  readonly #steps = new OrderedSteps();
   readonly #seal: Seal;
   /** The status of the last segment at startup. */
-  readonly #found: FileStatus;
+  #found: FileStatus;
+  /** The status of `node.db.next` at startup. */
+  readonly #foundNext: FileStatus | undefined;
   /** Length of the buffer when it couldn't be written; 0 if nothing waits. */
   #failedLength = 0;
   /** The next batch is fsynced, regardless of `synchronous`. */
   #isFlushDue = false;
   #isSealDue = false;
-  /** The last segment doesn't have its name on the disk yet, so it can't take changes. */
-  #isRenameDue = false;
   /** The size of the last segment when it began; 0 if that was before the start. */
   #beginningBytes = 0;
   #checkedAt = -Infinity;
@@ -103,6 +113,7 @@ export class DataFile {
       if (!this.space.tryLock()) throw new Error("it is in use by another process");
       this.#seal = seal = new Seal(files, path);
       this.isOld = isOldFile(files, path);
+      this.#foundNext = files.stat(nextPath(path));
       this.#segments = this.isOld ? [createReplacement(files, path)] : openSegments(files, path);
     } catch (error) {
       // The system reports a failed fsync only once.
@@ -111,13 +122,17 @@ export class DataFile {
       this.space.close();
       throw error;
     }
-    this.#firstNeeded = this.firstNumber;
+    this.#firstNeeded = this.#firstPlanned = this.firstNumber;
     this.#found = this.#last.status;
     this.#useLast();
   }
 
   get #last(): Segment {
     return this.#segments.at(-1)!;
+  }
+  get #sealed(): Sealed {
+    const former = this.#segments.at(-2);
+    return this.#last.path === this.path || former === undefined ? this.#last : joined(former, this.#last);
   }
   get bytes(): number {
     return this.#segments.reduce((sum, { size }) => sum + size, 0);
@@ -160,16 +175,39 @@ export class DataFile {
   load(visit: BatchVisitor): number {
     let cut = 0;
     for (const [i, segment] of this.#segments.entries()) {
-      const slot = this.#buffer.segment = slotOfSegment(segment.number);
-      const visitInSlot = (bytes: Uint8Array, start: number, end: number, offset: number) =>
-        visit(bytes, start, end, slot * ADDRESS_FACTOR + offset);
-      cut = segment.read(visitInSlot, segment === this.#last);
+      cut = this.#read(segment, visit, segment === this.#last);
       if (this.#segments[i + 1]?.follows(segment) === false) throw FileDamage.at(segment.path, segment.size);
     }
+    if (this.#steps.isEmpty && hasSuccessor(this.#files, this.path)) cut += this.#loadSuccessor(visit);
     // Upgrade the header first, so that older versions refuse a file that may contain newer kinds of changes.
     if (this.#last.header.version < FORMAT_VERSION) this.#last.writeHeader();
     this.#useLast();
     this.#maintainSpace();
+    return cut;
+  }
+  #read(segment: Segment, visit: BatchVisitor, mayEndEarly: boolean): number {
+    const slot = this.#buffer.segment = slotOfSegment(segment.number);
+    return segment.read(
+      (bytes, start, end, offset) => visit(bytes, start, end, slot * ADDRESS_FACTOR + offset),
+      mayEndEarly,
+    );
+  }
+  /** Continues with the segment that didn't get its name, if nothing is missing before it. */
+  #loadSuccessor(visit: BatchVisitor): number {
+    const [former, next] = [this.#last, Segment.open(this.#files, nextPath(this.path), true)];
+    this.#segments.push(next);
+    this.#useLast();
+    const cut = next.follows(former) ? this.#read(next, visit, true) : next.fileBytes - next.size;
+    // Without its first batch, it would lack what each segment begins with.
+    if (next.isEmpty) {
+      this.#segments.pop()!.close();
+      freeNextPath(this.#files, this.path);
+      this.#files.flushFolder(dirname(this.path));
+    } else {
+      next.sync();
+      this.#found = this.#foundNext!;
+      this.#planRotation();
+    }
     return cut;
   }
   #useLast(): void {
@@ -178,7 +216,11 @@ export class DataFile {
   }
   /** To be called once, after `load`. */
   checkSeal(): Provenance {
-    return this.#seal.check(this.#last, this.#found);
+    const [{ number, size, synced }, former] = [this.#last, this.#segments.at(-2)];
+    const wasNext = this.#foundNext?.id === this.#found.id;
+    const last = { number, size, synced, status: wasNext ? this.#foundNext! : this.#found };
+    const isJoined = wasNext && former !== undefined && former.number === this.#seal.number;
+    return this.#seal.check(this.#sealed, isJoined ? joined(former, last) : last);
   }
 
   /** Replaces the old SQLite file once all its data is migrated. Returns the path of the backup. */
@@ -282,7 +324,7 @@ export class DataFile {
     const isSynced = this.#isFlushDue || this.synchronous === "full";
     try {
       if (this.#abandonedFor !== undefined) throw this.#abandonedFor;
-      if (this.#isRenameDue) this.#rename();
+      if (isSynced) this.#steps.finish();
       this.space.use(out.length, () => this.#last.append(out.bytes.subarray(0, out.length), isSynced));
     } catch (error) {
       this.#failedLength = out.length;
@@ -299,7 +341,6 @@ export class DataFile {
   #writeAll(): void {
     if (this.#abandonedFor !== undefined) throw this.#abandonedFor;
     if (!this.#buffer.isEmpty) this.#write();
-    else if (this.#isRenameDue) this.#rename();
   }
   #fail(error: unknown): void {
     if (isNoSpace(error)) this.space.noteNoSpace(this.#failedLength);
@@ -316,7 +357,7 @@ export class DataFile {
   // ---- Maintenance
   /** To be called often, but not within a tick that has made changes. `now`: monotonic ms. */
   maintain(now: number): void {
-    if (!this.#isRenameDue) this.#seal.renew(this.#last);
+    this.#seal.renew(this.#sealed);
     if (now - this.#checkedAt < CHECK_PERIOD_MS) return;
     this.#checkedAt = now;
     try {
@@ -325,9 +366,10 @@ export class DataFile {
         throw new Error(`${lost.path} was deleted or replaced; BGREWRITEAOF writes all data again`);
       }
       this.#writeAll();
+      this.#runSteps();
       // If the disk has failed, this finds out whether it works again.
       if (this.problem !== undefined) this.#last.sync();
-      if (this.#last.markFlushed()) this.#seal.renew(this.#last);
+      if (this.#last.markFlushed()) this.#seal.renew(this.#sealed);
       this.problem = undefined;
     } catch (error) {
       return this.#fail(error);
@@ -340,14 +382,15 @@ export class DataFile {
     const isDue = this.synchronous === "full" ? this.#last.synced < this.#last.size : this.synchronous === "normal";
     if (isComplete || isDue) this.#syncInBackground(isComplete);
   }
-  /** Fsyncs the last segment in the background. With `isComplete`, then rotates it, which is quick by that time. */
+  /** Fsyncs the last segment in the background. With `isComplete`, then rotates it. */
   async #syncInBackground(isComplete: boolean): Promise<void> {
     if (this.#isSyncing) return;
     this.#isSyncing = true;
     const last = this.#last;
     try {
       await last.syncInBackground();
-      if (isComplete && !this.#isClosed && this.#buffer.isEmpty && last === this.#last) this.beginSegment();
+      const canRotate = !this.#isClosed && !this.isBusy && this.#buffer.isEmpty && last === this.#last;
+      if (isComplete && canRotate) this.beginSegment();
     } catch (error) {
       if (!this.#isClosed) this.#fail(error);
     } finally {
@@ -357,19 +400,32 @@ export class DataFile {
 
   /** Fsyncs and seals the file at shutdown. A file without changes isn't modified. */
   finish(hasChanged: boolean): void {
+    this.#steps.finish();
     if (hasChanged) this.#last.writeHeader({ keys: this.countKeys() });
     else this.#last.sync();
-    if (!this.#isRenameDue) this.#seal.finish(this.#last);
+    this.#seal.finish(this.#last);
   }
   /** Closes the files without writing the changes that wait. */
   close(): void {
     this.#isClosed = true;
+    this.#steps.cancel();
     for (const segment of this.#segments) segment.close();
     this.#seal.close();
     this.space.close();
   }
 
   // ---- Segments
+  /** True while segments are renamed or given up in the background. `beginSegment` would block until that is done. */
+  get isBusy(): boolean {
+    return !this.#steps.isEmpty && this.#mayLag;
+  }
+  get #mayLag(): boolean {
+    return this.synchronous !== "full" && this.space.isAmple && this.problem === undefined && this.damage === undefined;
+  }
+  #runSteps(): void {
+    if (!this.#mayLag) return this.#steps.finish();
+    this.#steps.runInBackground().catch((error) => void (this.#isClosed || this.#fail(error)));
+  }
   /** The last segment has grown too fast for `maintain`, and has to be rotated now. */
   get isSegmentOverdue(): boolean {
     return this.lastBytes > this.space.segmentBytesMax && this.#segments.length < SEGMENTS_MAX;
@@ -377,7 +433,7 @@ export class DataFile {
   /** Rotates to a new segment. Must not be called within a tick that has made changes. */
   beginSegment(): void {
     this.#writeAll();
-    this.#last.sync();
+    this.#steps.finish();
     try {
       this.onSegment?.();
       this.#segments.push(this.space.use(this.#buffer.out.length, () => this.#createSegment()));
@@ -386,43 +442,49 @@ export class DataFile {
     }
     this.#beginningBytes = this.#last.size;
     this.#useLast();
-    this.#isRenameDue = true;
-    this.#rename();
+    this.#seal.renew(this.#sealed);
+    this.#planRotation();
+    this.#runSteps();
   }
-  /** Creates the next segment with the changes of the buffer, and fsyncs it. */
+  /** Creates the next segment with the changes of the buffer. */
   #createSegment(): Segment {
     const path = freeNextPath(this.#files, this.path);
     const segment = Segment.create(this.#files, path, this.#last, this.#firstNeeded, this.countKeys());
     const { out, isEmpty } = this.#buffer;
     try {
-      if (!isEmpty) segment.append(out.bytes.subarray(0, out.length), true);
+      if (!isEmpty) segment.append(out.bytes.subarray(0, out.length), false);
     } catch (error) {
       segment.close();
       throw error;
     }
     return segment;
   }
-  #rename(): void {
-    const former = this.#segments.at(-2)!;
-    takeName(this.#files, this.#last, this.path, () => {
+  #planRotation(): void {
+    const [former, last] = [this.#segments.at(-2)!, this.#last];
+    const renaming = renamingSteps(this.#files, this.path, () => {
       // It may have been deleted.
-      if (former.path === this.path && former.exists()) giveNumber(this.#files, former);
+      if (former.exists()) giveNumber(this.#files, former);
+    }, () => {
+      last.rename(this.path);
+      this.#seal.renew(last);
     });
-    this.#isRenameDue = false;
-    this.#seal.renew(this.#last);
+    this.#steps.add(former, last, ...renaming, this.#seal);
   }
 
   /**
-   * Deletes about `bytesMax` of the segments with numbers below `first`, when the changes that replace them are on the
-   * disk. The header gives up all of them at once, because an fsync between two deletions would wait for the first one.
+   * Deletes about `bytesMax` of the segments with numbers below `first`, if the changes that replace them are on the
+   * disk. Otherwise a later call does. The header gives up all of them at once, because an fsync between two deletions
+   * would wait for the first one.
    */
   deleteBefore(first: number, bytesMax = Infinity): void {
-    if (this.#firstNeeded <= this.firstNumber) {
+    if (this.#firstPlanned <= this.firstNumber) {
       this.#writeAll();
-      this.#last.writeHeader({ first, keys: this.countKeys() });
-      this.#firstNeeded = first;
-      this.#seal.renew(this.#last);
+      this.#firstPlanned = first;
+      const [syncChanges, writeHeader, syncHeader] = this.#last.headerSteps({ first, keys: this.countKeys() });
+      const renewSeal = () => this.#seal.renew(this.#last);
+      this.#steps.add(syncChanges, writeHeader, renewSeal, syncHeader, () => this.#firstNeeded = first);
     }
+    this.#runSteps();
     for (let bytes = 0; bytes < bytesMax && this.firstNumber < this.#firstNeeded;) {
       bytes += this.#segments[0]!.size;
       retire(this.#files, this.path, this.#segments.shift()!, this.space.isAmple);

@@ -11,7 +11,15 @@ import { FileDamage } from "./damage.ts";
 import { NodeChanges } from "./node_changes.ts";
 import { type BatchVisitor, peekHeader, Segment } from "./segment.ts";
 import { BATCH_HEAD_BYTES } from "./segment_format.ts";
-import { completeSegments, createDamageFolder, damageFolders, freeNextPath, takeName } from "./segment_names.ts";
+import {
+  completeSegments,
+  createDamageFolder,
+  damageFolders,
+  freeNextPath,
+  hasSuccessor,
+  nextPath,
+  takeName,
+} from "./segment_names.ts";
 import { recordRemovalOfLogs } from "./stored_logs.ts";
 
 /**
@@ -60,13 +68,14 @@ function replaceFile(
   reserve.truncate(0);
   const complete = completeSegments(files, path);
   const last = files.stat(path) === undefined ? [] : [path];
+  const next = hasSuccessor(files, path) ? [nextPath(path)] : [];
   const folder = createDamageFolder(files, path);
-  if ([...complete, ...last].some(isExpendable)) files.createFolder(`${folder}/intact`);
+  if ([...complete, ...last, ...next].some(isExpendable)) files.createFolder(`${folder}/intact`);
   const moveAside = (name: string) =>
     files.rename(name, `${folder}/${isExpendable(name) ? "intact/" : ""}${basename(name)}`);
-  const target = Segment.create(files, `${folder}/${basename(path)}.next`);
+  const target = Segment.create(files, `${folder}/${basename(path)}.new`);
   try {
-    fill(target, [...complete, ...last]);
+    fill(target, [...complete, ...last, ...next]);
     target.writeHeader();
     files.flushFolder(folder);
   } catch (error) {
@@ -76,6 +85,7 @@ function replaceFile(
   }
   try {
     if (files.stat(`${path}-seal`) !== undefined) files.remove(`${path}-seal`);
+    next.forEach(moveAside);
     target.rename(freeNextPath(files, path));
     takeName(files, target, path, () => last.forEach(moveAside));
   } finally {

@@ -16,8 +16,18 @@ import { dirname } from "node:path";
 import { crc32 } from "node:zlib";
 import { FIXED_BYTES, readFixed, readLength, writeFixed, writeLength } from "../../../lib/binary_codec.ts";
 import { decodeLatin1, encode } from "../../../lib/bytes.ts";
-import type { FileStatus, FileSystem, OpenFile } from "../../../system/file_system.ts";
+import type { FileSystem, OpenFile } from "../../../system/file_system.ts";
+import type { Syncable } from "./ordered_steps.ts";
 import type { Segment } from "./segment.ts";
+
+/** What a seal describes: a segment, or the result of `joined`. */
+export type Sealed = Pick<Segment, "number" | "size" | "synced" | "status">;
+
+/** Until a new segment has its name, a power failure may remove it. So it counts as unsynced bytes of the former one. */
+export function joined({ number, size, synced, status }: Sealed, next: Pick<Sealed, "size" | "status">): Sealed {
+  const { changedAt, size: nextBytes } = next.status;
+  return { number, size: size + next.size, synced, status: { id: status.id, size: size + nextBytes, changedAt } };
+}
 
 /** What the seal proves about the files at startup. */
 export type Provenance =
@@ -49,7 +59,7 @@ const NO_CACHE = " ".repeat(DIGEST_BYTES);
 const NUMBERS = ["number", "size", "synced", "changedAt", "until"] as const;
 const CHECKSUM_AT = 2 * DIGEST_BYTES + NUMBERS.length * FIXED_BYTES;
 
-export class Seal {
+export class Seal implements Syncable {
   readonly #files: FileSystem;
   readonly #path: string;
   readonly #cache: string;
@@ -71,13 +81,17 @@ export class Seal {
     this.#record = readSealRecord(this.#file);
   }
 
+  /** The number of the segment that the seal describes. */
+  get number(): number | undefined {
+    return this.#record?.number;
+  }
   /**
-   * To be called once, when the files have been read. `found`: the status of the last segment before it was read. Until
-   * `begin`, a later start gets no better result.
+   * To be called once, when the files have been read. `found` has the status from before they were read. Until `begin`,
+   * a later start gets no better result.
    */
-  check(last: Segment, found: FileStatus): Provenance {
+  check(last: Sealed, found: Sealed): Provenance {
     if (this.#file === undefined) return "unknown";
-    const provenance = this.#record ? provenanceOf(this.#record, last, found, this.#cache) : "outdated";
+    const provenance = this.#record ? provenanceOf(this.#record, found, this.#cache) : "outdated";
     if (provenance === "complete" || provenance === "flushed") {
       this.#write(this.#describe(last, provenance === "complete" ? this.#cache : NO_CACHE), true);
     } else if (this.#record) {
@@ -88,20 +102,33 @@ export class Seal {
     return provenance;
   }
   /** Starts a new seal. The files must no longer contain a vote that `check` couldn't confirm. */
-  begin(last: Segment): void {
+  begin(last: Sealed): void {
     this.#write(this.#describe(last, this.#mayHaveLostWrites ? NO_CACHE : this.#cache), true);
   }
   /** To be called several times a second. */
-  renew(last: Segment): void {
+  renew(last: Sealed): void {
     const old = this.#record;
     if (old === undefined) return;
     const isSame = old.number === last.number && old.size === last.size && old.synced === last.synced &&
       old.changedAt === last.status.changedAt;
     if (isSame && Math.abs(old.until - VALID_MS - this.#files.now()) < VALID_MS / 2) return;
-    this.#write(this.#describe(last, old.cache), old.number !== last.number);
+    this.#write(this.#describe(last, old.cache), false);
+  }
+  /** A seal that describes a new segment must be fsynced before another segment begins. */
+  sync(): void {
+    if (this.#record) this.#write(this.#record, true);
+  }
+  async syncInBackground(): Promise<void> {
+    if (this.#record === undefined) return;
+    try {
+      using file = this.#files.open(this.#path, "write");
+      await file.flushInBackground();
+    } catch {
+      this.#hasFailed = true;
+    }
   }
   /** Closes the seal. The segment must be fsynced, and must not change any more. */
-  finish(last: Segment): void {
+  finish(last: Sealed): void {
     if (this.#record) this.#write({ ...this.#describe(last, this.#record.cache), until: CLOSED }, true);
   }
   /** The page cache may have dropped writes, as it does after a failed fsync. */
@@ -119,7 +146,7 @@ export class Seal {
     this.#record = undefined;
   }
 
-  #describe({ number, size, synced, status: { id, changedAt } }: Segment, cache: string): SealRecord {
+  #describe({ number, size, synced, status: { id, changedAt } }: Sealed, cache: string): SealRecord {
     return { file: digestOf(id), cache, number, size, synced, changedAt, until: this.#files.now() + VALID_MS };
   }
   #write(record: SealRecord, isFlushed: boolean): void {
@@ -137,12 +164,8 @@ export class Seal {
   }
 }
 
-function provenanceOf(
-  sealed: SealRecord,
-  last: Segment,
-  { id, size, changedAt }: FileStatus,
-  cache: string,
-): Provenance {
+function provenanceOf(sealed: SealRecord, last: Sealed, cache: string): Provenance {
+  const { id, size, changedAt } = last.status;
   const isSameSegment = last.number === sealed.number;
   if (last.number < sealed.number || (isSameSegment && last.size < sealed.synced)) return "outdated";
   if (isSameSegment && digestOf(id) !== sealed.file) return "unknown";

@@ -10,6 +10,7 @@ import { BinaryReader, integer } from "../../../lib/binary_codec.ts";
 import { NO_BYTES } from "../../../lib/bytes.ts";
 import type { FileStatus, FileSystem, OpenFile } from "../../../system/file_system.ts";
 import { FileDamage } from "./damage.ts";
+import { type FileStep, runStep } from "./ordered_steps.ts";
 import { PageChecksums } from "./page_checksums.ts";
 import {
   BATCH_HEAD_BYTES,
@@ -37,6 +38,8 @@ const LENGTH_BYTES = 8;
  * Takes the changes of a batch: `bytes[start, end)`, borrowed. `offset + i` is the offset of `bytes[i]` in the file.
  */
 export type BatchVisitor = (bytes: Uint8Array, start: number, end: number, offset: number) => void;
+
+type HeaderChanges = Partial<Pick<Header, "first" | "keys">>;
 
 interface Window {
   bytes: Uint8Array;
@@ -84,8 +87,11 @@ export class Segment {
   get number(): number {
     return this.header.number;
   }
+  get isEmpty(): boolean {
+    return this.size === sizeOfHeader(this.header);
+  }
 
-  /** Creates the first segment, or the one after `former`. Replaces the file if it exists. */
+  /** Creates and fsyncs the first segment, or only creates the one after `former`. Replaces the file if it exists. */
   static create(files: FileSystem, path: string, former?: Segment, first = 1, keys = 0): Segment {
     const file = files.open(path, "replace");
     try {
@@ -97,7 +103,8 @@ export class Segment {
       };
       const number = (former?.number ?? 0) + 1;
       const segment = new Segment(files, path, file, { version: FORMAT_VERSION, number, first, keys, extension });
-      segment.writeHeader();
+      if (former === undefined) segment.writeHeader();
+      else segment.#writeHeader();
       return segment;
     } catch (error) {
       file.close();
@@ -105,11 +112,16 @@ export class Segment {
     }
   }
   /** Changes the header on the disk, after all batches are there. */
-  writeHeader(changes: Partial<Pick<Header, "first" | "keys">> = {}): void {
-    this.sync();
-    Object.assign(this.header, changes, { version: FORMAT_VERSION });
-    this.#writeHeader();
-    this.sync();
+  writeHeader(changes: HeaderChanges = {}): void {
+    this.headerSteps(changes).forEach(runStep);
+  }
+  /** The steps of `writeHeader`. Batches may be appended between them. */
+  headerSteps(changes: HeaderChanges): [FileStep, FileStep, FileStep] {
+    const write = () => {
+      Object.assign(this.header, changes, { version: FORMAT_VERSION });
+      this.#writeHeader();
+    };
+    return [this, write, this];
   }
   /** Records the fsynced size in the header. Returns false if that size hasn't changed. */
   markFlushed(): boolean {
@@ -179,7 +191,7 @@ export class Segment {
       if (length < batchBytes) throw this.#damageAt(this.size);
     }
     const { extension, first, number, keys } = this.header;
-    const lacksKeys = keys > 0 && first === number && this.size === sizeOfHeader(this.header);
+    const lacksKeys = keys > 0 && first === number && this.isEmpty;
     if (lacksKeys || this.size < (extension?.flushed ?? 0)) throw this.#damageAt(this.size);
     const rest = fileBytes - this.size;
     if (rest > 0) {
@@ -388,7 +400,11 @@ export function peekHeader(files: FileSystem, path: string): Header & { readonly
 
 /** True if the file is empty, or has zeros in place of a header that a power failure has kept from the disk. */
 export function isBlank(files: FileSystem, path: string): boolean {
+  return files.stat(path)!.size <= HEADER_BYTES && hasBlankHeader(files, path);
+}
+export function hasBlankHeader(files: FileSystem, path: string): boolean {
   using file = files.open(path, "read");
-  const bytes = new Uint8Array(HEADER_BYTES + 1);
-  return file.read(bytes, 0) <= HEADER_BYTES && bytes.every((byte) => byte === 0);
+  const bytes = new Uint8Array(HEADER_BYTES);
+  file.read(bytes, 0);
+  return bytes.every((byte) => byte === 0);
 }

@@ -1,7 +1,8 @@
 /**
  * The names of segments: `node.db.5`, `node.db.6`, and `node.db` for the last one. A new one is created as
- * `node.db.next`. Then the last one gets its number, and the new one its name. If the process stops in between, the
- * next start completes the steps.
+ * `node.db.next`, and takes changes at once. When both are fsynced, the former one gets its number, and the new one its
+ * name. If the process stops in between, the next start completes the steps, unless a power failure has taken the end
+ * of the former segment: then the new one is discarded, like any writes after a lost one.
  *
  * The folder is fsynced after each of these steps, because a power failure could keep a later step and undo an earlier
  * one. A deleted segment may come back: the header of the last one says that it isn't needed.
@@ -13,16 +14,14 @@ import { basename, dirname } from "node:path";
 import { encode, equalBytes } from "../../../lib/bytes.ts";
 import type { FileSystem } from "../../../system/file_system.ts";
 import { FileDamage } from "./damage.ts";
-import { isBlank, peekHeader, Segment } from "./segment.ts";
+import { type FileStep, folderOf, runStep } from "./ordered_steps.ts";
+import { hasBlankHeader, isBlank, peekHeader, Segment } from "./segment.ts";
 import { BATCH_HEAD_BYTES } from "./segment_format.ts";
-
-/** A segment up to this size is deleted quickly (`FileSystem.unitBytes`). */
-const QUICK_UNITS_MAX = 8;
 
 function numberedPath(path: string, number: number): string {
   return `${path}.${number}`;
 }
-function nextPath(path: string): string {
+export function nextPath(path: string): string {
   return `${path}.next`;
 }
 
@@ -35,7 +34,7 @@ export function openSegments(files: FileSystem, path: string): Segment[] {
   if (files.stat(next) !== undefined) {
     files.flushFolder(dirname(path));
     if (files.stat(path) === undefined && peekHeader(files, next) !== undefined) files.rename(next, path);
-    else freeNextPath(files, path);
+    else if (!hasSuccessor(files, path)) freeNextPath(files, path);
   }
   const exists = files.stat(path) !== undefined;
   // An empty file may have been created to give it an owner.
@@ -71,20 +70,26 @@ export function openSegments(files: FileSystem, path: string): Segment[] {
   return segments;
 }
 
-/**
- * Gives the new segment the name `path`, which `renameFormer` frees. The segment must be on the disk. If this throws,
- * it can be called again, and does what is left.
- */
+/** True if `node.db.next` was begun as the segment after `node.db`. */
+export function hasSuccessor(files: FileSystem, path: string): boolean {
+  const [next, last] = [peekHeader(files, nextPath(path)), peekHeader(files, path)];
+  if (next?.extension === undefined || last === undefined || next.number !== last.number + 1) return false;
+  return last.extension === undefined || last.extension.lineage === next.extension.lineage;
+}
+
+/** Gives the new segment the name `path`, which `renameFormer` frees. The segment must be on the disk. */
 export function takeName(files: FileSystem, segment: Segment, path: string, renameFormer: () => void): void {
-  const folder = dirname(path);
-  if (segment.path !== path) {
-    files.flushFolder(folder);
-    renameFormer();
-    moveForeign(files, path);
-    files.flushFolder(folder);
-    segment.rename(path);
-  }
-  files.flushFolder(folder);
+  renamingSteps(files, path, renameFormer, () => segment.rename(path)).forEach(runStep);
+}
+/** The steps of `takeName`. */
+export function renamingSteps(
+  files: FileSystem,
+  path: string,
+  renameFormer: () => void,
+  renameNew: () => void,
+): FileStep[] {
+  const folder = folderOf(files, dirname(path));
+  return [folder, renameFormer, folder, () => moveForeign(files, path), renameNew, folder];
 }
 
 /** The numbers of all files that are named like complete segments, in ascending order. */
@@ -120,7 +125,7 @@ export function freeNextPath(files: FileSystem, path: string): string {
   if (files.stat(next) === undefined) return next;
   const [header, last] = [peekHeader(files, next), peekHeader(files, path)];
   const isOwn = header?.isCopy === false && header.number === (last?.number ?? 0) + 1;
-  if (isOwn || isBlank(files, next)) files.remove(next);
+  if (isOwn || hasBlankHeader(files, next)) files.remove(next);
   else moveForeign(files, next);
   return next;
 }
@@ -148,14 +153,17 @@ export function createDamageFolder(files: FileSystem, path: string): string {
   files.flushFolder(dirname(path));
   return `${parent}/${number}`;
 }
-/** Closes a segment that is no longer needed, and deletes it unless it is damaged. With `mayLag`, that may end later. */
+/**
+ * Closes a segment that is no longer needed, and deletes it unless it is damaged. With `mayLag`, a large one is deleted
+ * in the background.
+ */
 export function retire(files: FileSystem, path: string, segment: Segment, mayLag: boolean): void {
   const exists = segment.exists();
   // The blocks of an open file would be freed by the call that closes it.
   segment.close();
   if (!exists) return;
   if (segment.damage !== undefined) segment.rename(`${createDamageFolder(files, path)}/${basename(segment.path)}`);
-  else if (mayLag && segment.size > QUICK_UNITS_MAX * files.unitBytes) files.removeInBackground(segment.path);
+  else if (mayLag && segment.size > files.unitBytes) files.removeInBackground(segment.path);
   else files.remove(segment.path);
 }
 

@@ -1,0 +1,111 @@
+/** Segments begin and are deleted without blocking on the disk, and the process can end at any point of that. */
+import { assert, assertEquals, assertGreater } from "@std/assert";
+import { decode, encode } from "../../core/lib/bytes.ts";
+import { ChangeBuffer } from "../../core/storage/embedded/file/change_buffer.ts";
+import { DataFile } from "../../core/storage/embedded/file/data_file.ts";
+import { salvageFile } from "../../core/storage/embedded/file/salvage.ts";
+import { SeededRandom } from "../../core/system/random.ts";
+import { settled } from "../support/settled.ts";
+import { SimDisk } from "../support/sim_disk.ts";
+
+const PATH = "/node.db";
+
+function open({ files }: SimDisk) {
+  const buffer = new ChangeBuffer();
+  const file = new DataFile(files, PATH, "normal", buffer);
+  const texts: string[] = [];
+  file.load((bytes, start, end) => void texts.push(decode(bytes.subarray(start, end))));
+  const write = () => {
+    buffer.out.copy(encode(texts[texts.length] = `batch ${texts.length}`));
+    file.commit();
+  };
+  return { file, texts, write, provenance: file.checkSeal() };
+}
+
+/** A sealed file with an unsynced batch. Its background fsyncs end only with `endFlush`. */
+function create() {
+  const disk = new SimDisk(new SeededRandom(1));
+  const waiting: (() => void)[] = [];
+  disk.delay = () => new Promise((resolve) => waiting.push(resolve));
+  const opened = open(disk);
+  opened.file.sealTick();
+  opened.write();
+  opened.write();
+  const endFlush = () => {
+    waiting.shift()!();
+    return settled();
+  };
+  return { ...opened, disk, endFlush };
+}
+
+/** Yields a new file for each fsync of a rotation, stopped there, with writes before and after each earlier fsync. */
+async function* interruptedRotations() {
+  for (let count = 0, isBusy = true; isBusy; count++) {
+    const subject = create();
+    subject.file.beginSegment();
+    subject.write();
+    for (let i = 0; i < count; i++, subject.write()) await subject.endFlush();
+    isBusy = subject.file.isBusy;
+    assert(isBusy || count > 0, "the rotation has blocked");
+    yield subject;
+  }
+}
+
+Deno.test("DataFile begins and deletes a segment without a blocking fsync", async () => {
+  const { disk, file, write, endFlush } = create();
+  let [flushes, inBackground] = [0, 0];
+  disk.onStep = (step) => void (step.startsWith("flush") && flushes++);
+  file.beginSegment();
+  for (file.deleteBefore(2); file.firstNumber < 2; file.deleteBefore(2), inBackground++) {
+    write();
+    await endFlush();
+  }
+  assertGreater(flushes, 0);
+  assertEquals(flushes, inBackground);
+  assertEquals(disk.files.list("/").sort(), ["node.db", "node.db-reserve", "node.db-seal"]);
+});
+
+Deno.test("DataFile has all writes, and can prove it, after kills during a rotation", async () => {
+  for await (const { disk, texts } of interruptedRotations()) {
+    for (let kills = 0; kills < 2; kills++) {
+      disk.kill();
+      const found = open(disk);
+      assertEquals([found.texts, found.provenance], [texts, "complete"]);
+    }
+  }
+});
+
+Deno.test("DataFile has no gap in its writes after a power failure during a rotation", async () => {
+  for await (const { disk, texts } of interruptedRotations()) {
+    for (let i = 0; i < 50; i++) {
+      const found = open(disk.afterPowerFailure());
+      assertEquals([found.texts, found.provenance], [texts.slice(0, Math.max(1, found.texts.length)), "flushed"]);
+    }
+  }
+});
+
+Deno.test("DataFile.flushTick() completes a rotation", async () => {
+  for await (const { disk, file, texts, write } of interruptedRotations()) {
+    file.flushTick();
+    write();
+    assertEquals(open(disk.afterPowerFailure(0)).texts, texts);
+  }
+});
+
+Deno.test("the seal shows that a segment is missing which didn't have its name yet", () => {
+  const { disk, file, write } = create();
+  file.beginSegment();
+  write();
+  disk.kill();
+  disk.putFile(`${PATH}.next`, undefined);
+  assertEquals(open(disk).provenance, "flushed");
+});
+
+Deno.test("salvageFile() includes a segment that didn't have its name yet", () => {
+  const { disk, file, texts, write } = create();
+  file.beginSegment();
+  write();
+  disk.kill();
+  salvageFile(disk.files, PATH);
+  assertEquals(open(disk).texts.slice(0, -1), texts);
+});
