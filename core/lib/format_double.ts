@@ -1,3 +1,5 @@
+import { digitsOf } from "./bytes.ts";
+
 /**
  * Formats a double as C's `%g` does with `precision` digits, 17 in the replies of Redis 7.0: 3, 3.1000000000000001,
  * 1e+20, inf, -inf, nan.
@@ -12,7 +14,7 @@ export function formatDouble(value: number, precision = 17): string {
   if (Number.isNaN(value)) return "nan";
   if (!Number.isFinite(value)) return value > 0 ? "inf" : "-inf";
   if (value === 0) return Object.is(value, -0) ? "-0" : "0";
-  if (Number.isInteger(value) && Math.abs(value) < Math.min(1e15, 10 ** precision)) return String(value);
+  if (Number.isInteger(value) && Math.abs(value) < 1e15 && digitsOf(Math.abs(value)) <= precision) return String(value);
   if (precision === 17 && Math.abs(value) >= 1e-4 && Math.abs(value) < 1e15) {
     // Up to 10 binary places, the shortest text is exact: 1.5, 0.125.
     if (Number.isInteger(value * 2 ** 10) && Math.abs(value) < 1e6) return String(value);

@@ -33,6 +33,14 @@ export const commands: Readonly<Record<string, Measure>> = {
   SADD: measure("sadd"),
 };
 
+/** What a queue or a rate limiter does: four calls, and JSON in both directions. */
+const SCRIPT = `
+local job = cjson.decode(redis.call("GET", KEYS[1]) or '{"name":"mail","to":"ann@example.com","tries":0}')
+job.tries = redis.call("INCR", KEYS[2])
+redis.call("SET", KEYS[1], cjson.encode(job))
+redis.call("PEXPIRE", KEYS[2], ARGV[1])
+return job.tries`;
+
 /** Those of the embedded engine. */
 export const dataCommands: Readonly<Record<string, Measure>> = {
   GET: measure("get"),
@@ -48,6 +56,11 @@ export const dataCommands: Readonly<Record<string, Measure>> = {
     await client.call("DEL", "elements");
     await client.call("RPUSH", "elements", ...new Array(100).fill("xxx"));
     return await measure(undefined, "LRANGE", "elements", "0", "99")(target, ...load);
+  },
+  EVALSHA: async (target, ...load) => {
+    using client = await RespClient.connect(target.port);
+    const { text: hash } = await client.call("SCRIPT", "LOAD", SCRIPT);
+    return await measure(undefined, "EVALSHA", hash, "2", "job", "tries", "60000")(target, ...load);
   },
 };
 

@@ -23,7 +23,7 @@ const escapes: readonly (string | undefined)[] = Array.from({ length: 256 }, (_,
 });
 
 class JsonWriter {
-  readonly out = new ByteWriter(256);
+  readonly out = new ByteWriter();
   readonly #lua: Lua;
   readonly #options: JsonOptions;
 
@@ -50,10 +50,12 @@ class JsonWriter {
   }
   #string(index: number): void {
     const { out } = this;
-    const bytes = this.#lua.toBytes(index)!;
-    out.reserve(bytes.length + 2);
+    const start = this.#lua.findBytes(index);
+    const { memory, foundLength } = this.#lua;
+    out.reserve(foundLength + 2);
     out.byte(QUOTE);
-    for (const byte of bytes) {
+    for (let i = start; i < start + foundLength; i++) {
+      const byte = memory[i]!;
       const escape = escapes[byte];
       if (escape === undefined) out.byte(byte);
       else out.ascii(escape);
@@ -159,6 +161,7 @@ export function openCjson(lua: Lua): void {
     precision: 14,
     keepsBuffer: true,
   };
+  const writer = new JsonWriter(lua, options);
   const pushed = (push: (lua: Lua) => void, max = 1) => (lua: Lua) => {
     checkArguments(lua, max);
     push(lua);
@@ -167,14 +170,15 @@ export function openCjson(lua: Lua): void {
   pushLibrary(lua, {
     encode(lua) {
       if (lua.top !== 1) lua.argumentError(1, "expected 1 argument");
-      const writer = new JsonWriter(lua, options);
+      writer.out.clear();
       writer.value(0);
       lua.pushBytes(writer.out.bytes, 0, writer.out.length);
+      writer.out.reset();
       return 1;
     },
     decode(lua) {
       if (lua.top !== 1) lua.argumentError(1, "expected 1 argument");
-      new JsonReader(lua, options, lua.checkBytes(1).slice()).read();
+      new JsonReader(lua, options, lua.findBytes(1) || lua.typeError(1, "string")).read(lua.foundLength);
       return 1;
     },
     encode_sparse_array: pushed((lua) => {

@@ -7,7 +7,8 @@
  * An error in Lua unwinds the stack with a JavaScript exception, through host functions too. Other exceptions of a host
  * function pass through Lua, whose state is then undefined: `isBroken`.
  */
-import { copyBytes, decodeToZero, encode } from "../../../../core/lib/bytes.ts";
+import { readLength } from "../../../../core/lib/binary_codec.ts";
+import { copyBytes, decodeToZero, encode, isAscii } from "../../../../core/lib/bytes.ts";
 import { type LuaFunctions, LuaModule, wrap } from "./lua_module.ts";
 
 /** Types of values, as `typeOf` returns them. */
@@ -50,8 +51,7 @@ export class Lua {
   #onInterrupt: (() => void) | undefined;
   /** Zero-terminated names, which never change. */
   readonly #names = new Map<string, number>();
-  #buffer = 0;
-  #bufferBytes = 0;
+  readonly #buffer = this.#wasm.malloc(RETAINED_BYTES);
   readonly #length: number;
 
   /** Creates an interpreter with the libraries base, table, string, math and debug. */
@@ -137,11 +137,19 @@ export class Lua {
    * string. Undefined for other types.
    */
   toBytes(index: number): Uint8Array | undefined {
-    const start = this.#wasm.lua_tolstring(this.#state, index, this.#length);
-    if (start === 0) return undefined;
-    const memory = this.#module.memory;
-    const length = new DataView(memory.buffer).getUint32(this.#length, true);
-    return memory.subarray(start, start + length);
+    const start = this.findBytes(index);
+    return start === 0 ? undefined : this.memory.subarray(start, start + this.foundLength);
+  }
+  /** Like `toBytes`, without a view: returns the offset in `memory`, or 0. A zero byte follows the `foundLength` bytes. */
+  findBytes(index: number): number {
+    return this.#wasm.lua_tolstring(this.#state, index, this.#length);
+  }
+  get foundLength(): number {
+    return readLength(this.memory, this.#length);
+  }
+  /** Replaced by any call that can allocate memory. The offset of a string is valid while it is on the stack. */
+  get memory(): Uint8Array {
+    return this.#module.memory;
   }
   /** Like `toBytes`, up to the first zero byte, as C reads it. Empty for other types. */
   toText(index: number): string {
@@ -164,12 +172,8 @@ export class Lua {
   }
   pushBytes(bytes: Uint8Array, start = 0, end: number = bytes.length): void {
     const length = end - start;
+    if (bytes === this.memory) return void this.#wasm.lua_pushlstring(this.#state, start, length);
     const isLarge = length > RETAINED_BYTES;
-    if (!isLarge && this.#bufferBytes < length) {
-      this.#wasm.free(this.#buffer);
-      this.#bufferBytes = Math.min(RETAINED_BYTES, Math.max(1024, length * 2));
-      this.#buffer = this.#allocate(this.#bufferBytes);
-    }
     const target = isLarge ? this.#allocate(length) : this.#buffer;
     copyBytes(bytes, start, end, this.#module.memory, target);
     try {
@@ -179,7 +183,10 @@ export class Lua {
     }
   }
   pushText(text: string): void {
-    this.pushBytes(encode(text));
+    if (text.length > RETAINED_BYTES || !isAscii(text)) return this.pushBytes(encode(text));
+    const { memory } = this;
+    for (let i = 0; i < text.length; i++) memory[this.#buffer + i] = text.charCodeAt(i);
+    this.#wasm.lua_pushlstring(this.#state, this.#buffer, text.length);
   }
   pushFunction(call: HostFunction): void {
     this.pushNumber(this.#hostFunctions.push(call) - 1);

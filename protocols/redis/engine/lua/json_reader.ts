@@ -2,7 +2,16 @@
  * Reads JSON and pushes it as Lua values, with the errors of cjson. `null` becomes a null pointer, because a table
  * can't hold nil.
  */
-import { BACKSLASH, ByteWriter, decodeLatin1, encode, QUOTE } from "../../../../core/lib/bytes.ts";
+import {
+  BACKSLASH,
+  ByteWriter,
+  decodeLatin1,
+  digitsOf,
+  encode,
+  NINE,
+  QUOTE,
+  ZERO,
+} from "../../../../core/lib/bytes.ts";
 import type { Lua } from "./interpreter.ts";
 
 export interface JsonOptions {
@@ -53,23 +62,30 @@ const escapes: Readonly<Record<string, number>> = {
 export class JsonReader {
   readonly #lua: Lua;
   readonly #options: JsonOptions;
-  readonly #bytes: Uint8Array;
-  #offset = 0;
+  /** The text is a string in Lua's memory, so it ends with a zero byte. */
+  readonly #textStart: number;
+  #offset: number;
   /** The current token: its name, where it begins, and its value. */
   #token = "";
   #start = 0;
   #number = 0;
-  readonly #string = new ByteWriter(64);
+  /** The value of a string with escapes. Other strings are pushed from the text. */
+  #string: ByteWriter | undefined;
+  #hasEscapes = false;
 
-  constructor(lua: Lua, options: JsonOptions, bytes: Uint8Array) {
+  constructor(lua: Lua, options: JsonOptions, start: number) {
     this.#lua = lua;
     this.#options = options;
-    this.#bytes = bytes;
+    this.#textStart = this.#offset = start;
   }
 
-  read(): void {
+  get #bytes(): Uint8Array {
+    return this.#lua.memory;
+  }
+
+  read(length: number): void {
     const bytes = this.#bytes;
-    if (bytes.length >= 2 && (bytes[0] === 0 || bytes[1] === 0)) {
+    if (length >= 2 && (bytes[this.#offset] === 0 || bytes[this.#offset + 1] === 0)) {
       this.#lua.error("JSON parser does not support UTF-16 or UTF-32");
     }
     this.#next();
@@ -78,7 +94,9 @@ export class JsonReader {
   }
 
   #fail(expected: string): never {
-    return this.#lua.error(`Expected ${expected} but found ${this.#token} at character ${this.#start + 1}`);
+    return this.#lua.error(
+      `Expected ${expected} but found ${this.#token} at character ${this.#start - this.#textStart + 1}`,
+    );
   }
   /** Records an invalid token. */
   #invalid(problem: string): void {
@@ -105,7 +123,18 @@ export class JsonReader {
       this.#token = sign;
       this.#offset++;
     } else if (byte === QUOTE) this.#readString();
-    else this.#readWord(byte);
+    else if (!this.#readInteger()) this.#readWord(byte);
+  }
+  /** Reads the most common kind of number. Returns false if the token is anything else. */
+  #readInteger(): boolean {
+    const bytes = this.#bytes;
+    let [end, value] = [this.#offset, 0];
+    for (; bytes[end]! >= ZERO && bytes[end]! <= NINE; end++) value = 10 * value + (bytes[end]! - ZERO);
+    if (!Number.isSafeInteger(value) || digitsOf(value) !== end - this.#offset || isWordByte(bytes[end])) return false;
+    this.#token = "T_NUMBER";
+    this.#number = value;
+    this.#offset = end;
+    return true;
   }
   #readWord(first: number): void {
     let end = this.#offset;
@@ -132,7 +161,16 @@ export class JsonReader {
 
   #readString(): void {
     const bytes = this.#bytes;
-    const out = this.#string;
+    let end = this.#offset + 1;
+    while (bytes[end] !== QUOTE && bytes[end] !== BACKSLASH && bytes[end] !== 0) end++;
+    this.#hasEscapes = bytes[end] !== QUOTE;
+    if (this.#hasEscapes) return this.#readEscaped();
+    this.#offset = end + 1;
+    this.#token = "T_STRING";
+  }
+  #readEscaped(): void {
+    const bytes = this.#bytes;
+    const out = this.#string ??= new ByteWriter();
     out.clear();
     this.#offset++;
     for (;;) {
@@ -182,7 +220,7 @@ export class JsonReader {
     const lua = this.#lua;
     switch (this.#token) {
       case "T_STRING":
-        return lua.pushBytes(this.#string.bytes, 0, this.#string.length);
+        return this.#pushString();
       case "T_NUMBER":
         return lua.pushNumber(this.#number);
       case "T_BOOLEAN":
@@ -196,9 +234,15 @@ export class JsonReader {
     }
     this.#fail("value");
   }
+  #pushString(): void {
+    if (this.#hasEscapes) this.#lua.pushBytes(this.#string!.bytes, 0, this.#string!.length);
+    else this.#lua.pushBytes(this.#bytes, this.#start + 1, this.#offset - 1);
+  }
   #descend(depth: number): number {
     if (depth >= this.#options.decodeDepth) {
-      this.#lua.error(`Found too many nested data structures (${depth + 1}) at character ${this.#offset}`);
+      this.#lua.error(
+        `Found too many nested data structures (${depth + 1}) at character ${this.#offset - this.#textStart}`,
+      );
     }
     this.#lua.reserve(4);
     return depth + 1;
@@ -209,7 +253,7 @@ export class JsonReader {
     let token = this.#next();
     while (token !== "T_OBJ_END") {
       if (token !== "T_STRING") this.#fail("object key string");
-      lua.pushBytes(this.#string.bytes, 0, this.#string.length);
+      this.#pushString();
       if (this.#next() !== "T_COLON") this.#fail("colon");
       this.#next();
       this.#value(depth);

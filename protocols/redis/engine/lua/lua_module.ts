@@ -91,20 +91,18 @@ export function wrap(
 export class LuaModule {
   readonly functions: LuaFunctions;
   readonly #exports: Exports;
-  #heap: Uint8Array = new Uint8Array(0);
+  /** A view of the module's memory. It is replaced when the memory grows, which any call can cause. */
+  memory: Uint8Array;
+  /** The functions that run in protected calls, by pointer. Reading the module's table is slow. */
+  readonly #protected = new Map<number, (first: number, second: number) => void>();
 
   constructor() {
     const imports = this.#imports(wasm);
     this.functions = this.#exports = new WebAssembly.Instance(wasm, imports).exports as unknown as Exports;
+    this.memory = new Uint8Array(this.#exports.memory.buffer);
     this.#exports.__wasm_call_ctors();
   }
 
-  /** A view of the module's memory. It is replaced when the memory grows, which any call can cause. */
-  get memory(): Uint8Array {
-    const { buffer } = this.#exports.memory;
-    if (this.#heap.buffer !== buffer) this.#heap = new Uint8Array(buffer);
-    return this.#heap;
-  }
   /** A pointer by which Lua can call a function that `wrap` returned, or one of its own. */
   pointerTo(call: (...args: number[]) => number): number {
     const { __indirect_function_table: table } = this.#exports;
@@ -133,8 +131,9 @@ export class LuaModule {
   #callProtected(pointer: number, first: number, second: number): void {
     const { stackSave, stackRestore, setThrew, __indirect_function_table: table } = this.#exports;
     const stack = stackSave();
+    if (!this.#protected.has(pointer)) this.#protected.set(pointer, table.get(pointer) as () => void);
     try {
-      table.get(pointer)!(first, second);
+      this.#protected.get(pointer)!(first, second);
     } catch (error) {
       if (error !== longJump) throw error;
       stackRestore(stack);
@@ -148,6 +147,7 @@ export class LuaModule {
     const current = memory.buffer.byteLength / PAGE_BYTES;
     if (pages > MEMORY_PAGES_MAX) return 0;
     memory.grow(Math.min(MEMORY_PAGES_MAX, Math.max(pages, Math.ceil(current * 1.5))) - current);
+    this.memory = new Uint8Array(memory.buffer);
     return 1;
   }
 }

@@ -1,5 +1,6 @@
 /** EVAL, EVALSHA, their read-only forms, and SCRIPT. Scripts are kept in memory only, as in Redis. */
 import { createHash } from "node:crypto";
+import { equalsIgnoreCase } from "../../../../core/lib/bytes.ts";
 import { CommandError, fail } from "../../../../core/storage/embedded/command_error.ts";
 import type { Engine } from "../../../../core/storage/embedded/engine.ts";
 import type { Call, Handler } from "../call.ts";
@@ -27,6 +28,8 @@ export class Scripts {
   /** The sandbox for which the cached scripts were compiled. */
   #sandbox: unknown;
   #bytes = 0;
+  /** Recent hashes, by their first digits. Comparing with one is much faster than decoding it again. */
+  readonly #hashes: string[] = new Array(256).fill("");
 
   constructor(host: ScriptHost, engine: Engine) {
     this.#engine = engine;
@@ -71,8 +74,11 @@ export class Scripts {
     return this.#scripts.get(hash);
   }
   #evalHash(call: Call, isReadOnly: boolean): void {
-    const hash = call.word(1);
-    if (hash.length !== HASH_LENGTH) throw new CommandError(noScript);
+    const [{ bytes }, start, end] = [call, call.startOf(1), call.endOf(1)];
+    if (end - start !== HASH_LENGTH) throw new CommandError(noScript);
+    const slot = (16 * bytes[start]! + bytes[start + 1]!) % this.#hashes.length;
+    if (!equalsIgnoreCase(bytes, start, end, this.#hashes[slot]!)) this.#hashes[slot] = call.word(1);
+    const hash = this.#hashes[slot]!;
     this.#eval(call, () => this.#find(hash) === undefined ? fail(noScript) : hash, isReadOnly);
   }
   /** Compiles a script unless it is known. Returns its SHA-1. */

@@ -3,10 +3,10 @@
  * too long. While a script runs, the node does nothing else, as in Redis.
  */
 import { assert } from "../../../../core/lib/assert.ts";
-import { ByteWriter, decode, decodeToZero, encode } from "../../../../core/lib/bytes.ts";
+import { ByteWriter, decode, decodeToZero, DOLLAR, STAR } from "../../../../core/lib/bytes.ts";
 import { Access, type Command, Request } from "../../../../core/pipeline/request.ts";
 import { CommandError, outOfMemory } from "../../../../core/storage/embedded/command_error.ts";
-import { writeBulk } from "../../wire/build_request.ts";
+import { writeBulk, writeLine } from "../../wire/build_request.ts";
 import { type HostFunction, type Lua, LuaType } from "../lua/interpreter.ts";
 import type { Call } from "../call.ts";
 import type { ScriptFlag } from "./flags.ts";
@@ -220,17 +220,16 @@ export class ScriptRunner {
     const out = this.#arguments;
     // A whole frame, because the message of a PUBLISH is forwarded.
     out.clear();
-    out.ascii(`*${count}\r\n`);
+    writeLine(STAR, count, out);
     for (let index = 1; index <= count; index++) {
       const type = lua.typeOf(index);
       if (type !== LuaType.Number && type !== LuaType.String) {
         return "Lua redis lib command arguments must be strings or integers";
       }
-      const arg = type === LuaType.Number
-        ? encode(this.host.dialect.formatNumber(lua.toNumber(index)))
-        : lua.toBytes(index)!;
-      const offset = writeBulk(arg, 0, arg.length, out);
-      request.setArg(index - 1, offset, offset + arg.length);
+      const offset = type === LuaType.Number
+        ? writeText(this.host.dialect.formatNumber(lua.toNumber(index)), out)
+        : writeString(lua, index, out);
+      request.setArg(index - 1, offset, out.length - "\r\n".length);
     }
     lua.top = 0;
     request.bytes = out.bytes;
@@ -268,11 +267,25 @@ export class ScriptRunner {
   }
 }
 
+/** Writes a bulk string, and returns the offset of its content. */
+function writeString(lua: Lua, index: number, out: ByteWriter): number {
+  const start = lua.findBytes(index);
+  return writeBulk(lua.memory, start, start + lua.foundLength, out);
+}
+/** Like `writeString`, for an ASCII text. */
+function writeText(text: string, out: ByteWriter): number {
+  writeLine(DOLLAR, text.length, out);
+  const offset = out.length;
+  out.ascii(text);
+  out.ascii("\r\n");
+  return offset;
+}
+
 function pushArguments(lua: Lua, call: Call, start: number, end: number): void {
   lua.reserve(4);
   lua.pushTable(end - start);
   for (let arg = start; arg < end; arg++) {
-    lua.pushBytes(call.arg(arg));
+    lua.pushBytes(call.bytes, call.startOf(arg), call.endOf(arg));
     lua.rawSetIndex(-2, arg - start + 1);
   }
 }

@@ -39,7 +39,7 @@ export class LuaValueWriter implements ReusableValueWriter {
     this.replyFormat = replyFormat;
     this.isError = false;
     this.#bottom = this.#lua.top;
-    this.#open.length = 0;
+    if (this.#open.length > 0) this.#open.length = 0;
   }
 
   status(text: string): void {
@@ -82,7 +82,7 @@ export class LuaValueWriter implements ReusableValueWriter {
     });
   }
   bulk(bytes: Uint8Array, start = 0, end: number = bytes.length): void {
-    this.#lua.pushBytes(bytes.subarray(start, end));
+    this.#lua.pushBytes(bytes, start, end);
     this.#complete();
   }
   bulkText(text: string): void {
