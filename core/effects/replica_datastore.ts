@@ -113,6 +113,8 @@ export interface StoredReplica {
  * themselves.
  */
 export interface LogPosition {
+  /** The size of the entries in memory. */
+  readonly bytes: number;
   /** The entries in memory follow this position. */
   readonly after: number;
   readonly end: number;

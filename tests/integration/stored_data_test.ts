@@ -1,6 +1,7 @@
 /** What the embedded engine has in memory and what it finds in its file must be the same, after any commands. */
 import { assertEquals, assertGreater } from "@std/assert";
 import { SeededRandom } from "../../core/system/random.ts";
+import { denoFileSystem } from "../../core/system/deno_file_system.ts";
 import { finishCompaction } from "../support/compaction.ts";
 import { until } from "../support/until.ts";
 import { EmbeddedRedis } from "../support/embedded_redis.ts";
@@ -26,7 +27,7 @@ async function inFolder(test: (path: string) => void | Promise<void>): Promise<v
 function sizeOf(path: string): number {
   const folder = path.slice(0, path.lastIndexOf("/"));
   const names = [...Deno.readDirSync(folder)].map(({ name }) => name).filter((name) => !/-(reserve|seal)$/.test(name));
-  return names.reduce((sum, name) => sum + Deno.statSync(`${folder}/${name}`).size, 0);
+  return names.reduce((sum, name) => sum + (denoFileSystem.stat(`${folder}/${name}`)?.size ?? 0), 0);
 }
 
 const shortFields = expiringFields((choose) => ["PX", 1 + choose.below(500)]);

@@ -42,6 +42,8 @@ const PAUSE_MS_MIN = 1;
 const ROUND_PART = 1 / 4;
 /** Compaction begins when the file is twice as large as it has to be, and larger than this (`FileSystem.unitBytes`). */
 const FILE_UNITS_MIN = 16;
+/** Compaction can end between two rounds, when the file is less than this many times as large as it has to be. */
+const ENOUGH_FACTOR = 1.75;
 /** The active segment is rotated at this size if no segment has live keys, so that it can be deleted. */
 const DEAD_UNITS_MIN = 1 / 4;
 /** Elements of a collection by which its size is estimated. */
@@ -169,7 +171,8 @@ export class Compaction {
 
   /** The estimated file size after compaction. */
   get #neededBytes(): number {
-    return this.#engine.dataBytes + this.#otherBytes;
+    const logBytes = this.#file.space.isAmple ? this.#logs.bytes : 0;
+    return this.#engine.dataBytes + Math.max(this.#otherBytes, logBytes);
   }
 
   /** The time until the next slice; undefined if no work is left. */
@@ -230,6 +233,7 @@ export class Compaction {
     const file = this.#file;
     const { dataBytes } = this.#engine;
     this.#dataBytesMax = Math.max(this.#dataBytesMax, dataBytes);
+    if (this.#hasFreedEnough) this.#end = 0;
     if (file.firstNumber >= this.#end) {
       this.#otherBytes = Math.max(0, this.#writtenBytes - this.#dataBytesMax);
       if (file.isBusy || !this.#isWorthIt) return false;
@@ -243,6 +247,11 @@ export class Compaction {
     for (let room = file.space.freeBytes / 2; end < last && (room -= file.bytesOf(end)) > 0;) end++;
     this.#copying = this.#copy(end);
     return true;
+  }
+  /** The newer segments hold the replication logs and the busy keys, which will soon be outdated without being copied. */
+  get #hasFreedEnough(): boolean {
+    const { space, bytes, damage } = this.#file;
+    return !this.#isRequested && damage === undefined && space.isAmple && bytes < ENOUGH_FACTOR * this.#neededBytes;
   }
   get #isWorthIt(): boolean {
     const { space, bytes, unitBytes, problem } = this.#file;

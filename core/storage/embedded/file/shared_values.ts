@@ -10,6 +10,7 @@
  *
  * Values are found by comparing bytes, in the order of the changes. One that is missed is only stored twice.
  */
+import { Buffer } from "node:buffer";
 import { BinaryReader, integer } from "../../../lib/binary_codec.ts";
 import { ByteWriter } from "../../../lib/bytes.ts";
 
@@ -19,6 +20,8 @@ export const SHARED_BYTES_MIN = 24;
 const TRIES = 4;
 /** Limits the comparisons for an entry to this multiple of its length. */
 const EFFORT = 8;
+/** Beyond this length, the runtime compares faster than a loop. */
+const LOOP_BYTES_MAX = 256;
 /** A longer list of values is freed with its batch. */
 const RETAINED_LENGTH_MAX = 1 << 16;
 
@@ -86,12 +89,19 @@ export class SharedValues {
   /** The offset of `batch[start, start + length)` in the entry, from `from` on; -1 if it isn't found. */
   #find(entry: Uint8Array, from: number, batch: Uint8Array, start: number, length: number): number {
     const first = batch[start];
+    const looped = Math.min(length, LOOP_BYTES_MAX);
     const last = Math.min(entry.length - length, from + this.#comparisonsLeft);
     for (let offset = from; offset <= last; offset++) {
       if (entry[offset] !== first) continue;
       let equal = 1;
-      while (equal < length && entry[offset + equal] === batch[start + equal]) equal++;
+      while (equal < looped && entry[offset + equal] === batch[start + equal]) equal++;
       if (equal === length) return offset;
+      if (equal === looped) {
+        if (Buffer.compare(entry.subarray(offset, offset + length), batch.subarray(start, start + length)) === 0) {
+          return offset;
+        }
+        equal = length;
+      }
       if ((this.#comparisonsLeft -= equal) < 0) return -1;
     }
     this.#comparisonsLeft -= Math.max(0, last - from);

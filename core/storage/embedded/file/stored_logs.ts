@@ -91,7 +91,7 @@ export function recordRemovalOfLogs(changes: NodeChanges): void {
 export class StoredLogs {
   /** The logs by the id of their replica set. */
   readonly #logs = new Map<number, StoredLog>();
-  /** The logs that running replicas have in memory. They replace entries that are damaged in the file. */
+  /** The logs that running replicas have in memory. Compaction copies their entries from there. */
   readonly #inMemory = new Map<number, LogPosition>();
   readonly #changes: NodeChanges;
   readonly #file: DataFile;
@@ -151,18 +151,18 @@ export class StoredLogs {
       return undefined;
     }
   }
-  #readOrRecover(replicaSet: number, position: number, address: number): Uint8Array {
+  /** The result is borrowed. */
+  #entryAt(replicaSet: number, position: number, address: number): Uint8Array {
+    const log = this.#inMemory.get(replicaSet);
+    if (log !== undefined && position > log.after && position <= log.end) {
+      const { bytes, start, end } = log.rangeAfter(position - 1, 0);
+      return bytes.subarray(start, end);
+    }
     try {
       return this.#read(address);
     } catch (error) {
-      if (!(error instanceof FileDamage)) throw error;
-      const log = this.#inMemory.get(replicaSet);
-      if (log === undefined || position <= log.after || position > log.end) {
-        this.#file.onLoss?.(error, true);
-        throw error;
-      }
-      const { bytes, start, end } = log.rangeAfter(position - 1, 0);
-      return bytes.subarray(start, end);
+      if (error instanceof FileDamage) this.#file.onLoss?.(error, true);
+      throw error;
     }
   }
   #read(address: number): Uint8Array {
@@ -286,6 +286,10 @@ export class StoredLogs {
   }
 
   // ---- Segments of the file
+  /** The size of the running replicas' entries. */
+  get bytes(): number {
+    return this.#inMemory.values().reduce((sum, { bytes }) => sum + bytes, 0);
+  }
   /** Number of entries in the segment `slot`. */
   liveIn(slot: number): number {
     return this.#live[slot]!;
@@ -302,7 +306,7 @@ export class StoredLogs {
         const address = log.addresses.at(position - log.after - 1);
         if (address === undefined) continue;
         if (isCompacted(slotOfAddress(Math.abs(address)))) {
-          const entry = this.#readOrRecover(replicaSet, position, address);
+          const entry = this.#entryAt(replicaSet, position, address);
           this.saveEntry(replicaSet, position, entry);
           bytes += entry.length;
         }
