@@ -67,6 +67,9 @@ interface DeferredTask {
   readonly passes?: ((calls: number) => boolean) | undefined;
 }
 
+/** After `hurry`, no tasks are held for this long, because this node has clients of its own. */
+const HURRIED_MS = 100;
+
 const ignore = () => {};
 
 export class DatastoreLink implements ExecuteTask, ApplyTask, CopyTask {
@@ -82,6 +85,9 @@ export class DatastoreLink implements ExecuteTask, ApplyTask, CopyTask {
   /** Later tasks wait for the answer to this call. */
   #exclusive: DatastoreCall | undefined;
   #isRunningDeferred = false;
+  /** Tasks are deferred until `release`, although the datastore could take them. */
+  #isHeld = false;
+  #hurriedAt = -Infinity;
   /** When the datastore answered last, or this process resumed after a pause. */
   #heardAt = -Infinity;
 
@@ -147,12 +153,28 @@ export class DatastoreLink implements ExecuteTask, ApplyTask, CopyTask {
   }
   /** True if `inOrder` would defer a task. */
   get isDeferring(): boolean {
-    return this.#exclusive !== undefined || (this.#deferred.length > 0 && !this.#isRunningDeferred);
+    return this.#isHeld || this.#exclusive !== undefined || (this.#deferred.length > 0 && !this.#isRunningDeferred);
   }
 
   /** True if a read may overtake the deferred tasks. It can then see data that isn't in the log yet. */
   get takesReads(): boolean {
     return !this.isDown && this.#barriers === 0;
+  }
+
+  /** Defers tasks, so that they can be combined. If it returns true, `release` must follow soon. */
+  hold(): boolean {
+    if (this.#isHeld || this.#deferred.length > 0 || this.#now() - this.#hurriedAt < HURRIED_MS) return false;
+    return this.#isHeld = true;
+  }
+  release(): void {
+    if (!this.#isHeld) return;
+    this.#isHeld = false;
+    this.#runDeferred();
+  }
+  /** To be called when something waits for the deferred tasks. */
+  hurry(): void {
+    this.#hurriedAt = this.#now();
+    this.release();
   }
 
   /** Calls `run` after all deferred tasks. Calls `failed` instead if the datastore is down, or goes down first. */
@@ -163,6 +185,7 @@ export class DatastoreLink implements ExecuteTask, ApplyTask, CopyTask {
    * Like `inOrder`, but also waits until the datastore has answered all earlier calls, or until `passes` returns true.
    */
   whenAnswered(run: () => void, failed: () => void = ignore, passes?: DeferredTask["passes"]): void {
+    this.release();
     this.#runOrDefer({ run, failed, needsAnswers: true, passes });
   }
   #mustWait({ needsAnswers, passes }: DeferredTask): boolean {
@@ -178,7 +201,7 @@ export class DatastoreLink implements ExecuteTask, ApplyTask, CopyTask {
   #runDeferred(): void {
     if (this.#isRunningDeferred) return;
     this.#isRunningDeferred = true;
-    while (this.#deferred.length > 0 && this.#exclusive === undefined) {
+    while (this.#deferred.length > 0 && this.#exclusive === undefined && !this.#isHeld) {
       if (this.#mustWait(this.#deferred.at(0)!)) break;
       const task = this.#deferred.shift()!;
       if (task.needsAnswers) this.#barriers--;

@@ -27,6 +27,7 @@ type Append = Message & { type: "append" };
 
 /** Waiting `append` messages are coalesced into batches of about this size. */
 const BYTES_MAX = 1024 * 1024;
+const COLLECT_MS = 5;
 /** Size of the buffer pool: as many buffers as `LogSizes.inFlight` can fill. */
 const BUFFERS_MAX = 16;
 /**
@@ -89,11 +90,18 @@ export class Follower {
   onAppend(from: number, message: Append): void {
     const { datastore } = this.#replica;
     const isAccepted = this.#follows(from, message.epoch);
+    if (datastore.deletesExpired) this.#collect(message, isAccepted);
     // The message may follow a `catchup` that the datastore is still applying.
     if (datastore.isDeferring) this.#wait(from, message, isAccepted);
     else if (isAccepted) this.#append(from, message, isAccepted);
     // The refusal tells an old primary that it was replaced, even if it can't reach the new one.
     else if (this.#isOutdated(message.epoch)) this.#refuse(from, message.epoch);
+  }
+  /** A round trip to a server costs more than several small entries. So they are collected while nothing waits for them. */
+  #collect({ isAwaited, entries: { count, start, end } }: Append, isAccepted: boolean): void {
+    const { datastore, node } = this.#replica;
+    if (isAwaited || !isAccepted || end - start >= node.sizes.value) datastore.release();
+    else if (count > 1 && datastore.hold()) node.after(COLLECT_MS, () => datastore.release());
   }
   #refuse(primary: number, epoch: number): void {
     this.#replica.send(primary, { type: "refused", epoch, promised: this.#replica.log.promised, primary: undefined });

@@ -46,6 +46,7 @@ export class LocalReads {
    */
   read(command: ClientCommand, after: EntryId | undefined, sink: LocalReadSink): void {
     const { log, node } = this.#replica;
+    this.#replica.datastore.hurry();
     if (after !== undefined && !log.has(after)) {
       this.#waiting.push({ command, after, sink, deadline: node.now + node.timings.readWait });
     } else this.#read(command, sink);

@@ -37,6 +37,7 @@ export class OwnVote {
   }
   /** Calls `use` as soon as the replica can add its vote, or `fail` if it can't. Either may be called synchronously. */
   wait(vote: EntryId | undefined, use: () => void, fail: () => void): void {
+    if (vote !== undefined) this.#owner.replica?.datastore.hurry();
     if (this.completes(vote)) use();
     else if (!this.#mayGetEntry(vote!)) fail();
     else this.#waiting.push({ vote: vote!, deadline: this.#node.now + this.#node.timings.readWait, use, fail });
