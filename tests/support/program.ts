@@ -24,10 +24,10 @@ export interface Launch {
   readonly env?: Readonly<Record<string, string>>;
 }
 
+/** Runs the bundle, or without one the sources, with the permissions of the executable. */
+export const bundleCommand: readonly string[] = [Deno.execPath(), "run", "--no-prompt", ...startFlags, ...main];
 /** The command that starts the program, without the arguments of the program itself. */
-export const ownCommand: readonly string[] = binary
-  ? [binary]
-  : [Deno.execPath(), "run", "--no-prompt", ...startFlags, ...main];
+export const ownCommand: readonly string[] = binary ? [binary] : bundleCommand;
 
 /** Environment variables that `ownCommand` needs: those of `deno task start`, unless ours has them already. */
 export const ownEnvironment: Readonly<Record<string, string>> = binary ? {} : Object.fromEntries(
