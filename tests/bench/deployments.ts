@@ -1,4 +1,5 @@
 /** Three copies of the data, as `deno task bench replicas` compares them. */
+import { CertificateFolder, TestAuthority } from "../support/certificates.ts";
 import { LocalMachines } from "../support/local_machines.ts";
 import { freePort, until } from "../support/program.ts";
 import { startRedis } from "../support/real_servers.ts";
@@ -21,23 +22,39 @@ export interface Deployment {
   /** Clients send `WAIT 1 0` behind their writes. */
   readonly waits?: boolean;
   readonly isWriteOnly?: boolean;
+  /** True if it has all commands that BullMQ needs. */
+  readonly runsJobs?: boolean;
 }
 
 type Start = (folder: string, stack: AsyncDisposableStack) => Promise<Deployment>;
 
-const replicatedRedis: Start = async (folder, stack) => {
-  const args = ["--repl-diskless-sync-delay", "0", "--client-output-buffer-limit", "replica 0 0 0"];
-  const start = async (...more: string[]) =>
-    stack.use(await startRedis({ folder: await Deno.makeTempDir({ dir: folder }), args: [...args, ...more] }));
-  const master = await start();
-  const follow = ["--replicaof", "127.0.0.1", String(master.port)];
-  const servers = [master, await start(...follow), await start(...follow)];
-  using client = await RespClient.connect(master.port);
-  await until("both replicas follow", async () => {
-    return (await client.call("INFO", "replication")).text.match(/state=online/g)?.length === 2;
-  });
-  return { ports: [master.port], pids: servers.map(({ pid }) => pid) };
-};
+const AOF = ["--appendonly", "yes"];
+
+/** `usesTls`: between the servers. */
+function replicatedRedis(options: readonly string[] = [], usesTls = false): Start {
+  return async (folder, stack) => {
+    const args = ["--repl-diskless-sync-delay", "0", "--client-output-buffer-limit", "replica 0 0 0", ...options];
+    if (usesTls) {
+      const files = stack.use(new CertificateFolder()).write("redis", await (await TestAuthority.create()).issue());
+      args.push("--tls-cert-file", files.tlsCertFile, "--tls-key-file", files.tlsKeyFile);
+      args.push("--tls-ca-cert-file", files.authorities, "--tls-replication", "yes");
+    }
+    const start = async (...more: string[]) =>
+      stack.use(await startRedis({ folder: await Deno.makeTempDir({ dir: folder }), args: [...args, ...more] }));
+    const tlsPort = freePort();
+    const master = await start(...usesTls ? ["--tls-port", String(tlsPort)] : []);
+    const follow = ["--replicaof", "127.0.0.1", String(usesTls ? tlsPort : master.port)];
+    const servers = [master, await start(...follow), await start(...follow)];
+    using client = await RespClient.connect(master.port);
+    await until("both replicas follow", async () => {
+      return (await client.call("INFO", "replication")).text.match(/state=online/g)?.length === 2;
+    });
+    return { ports: [master.port], pids: servers.map(({ pid }) => pid), runsJobs: true };
+  };
+}
+function withWait(start: Start): Start {
+  return async (...args) => ({ ...await start(...args), waits: true, isWriteOnly: true });
+}
 
 /** Three racks of one node. `isSpread`: clients use all nodes, and not only the first. */
 function racks(launcher: Launcher, datastore: "embedded" | "Redis", level = "DC_ONE", isSpread = false): Start {
@@ -67,7 +84,7 @@ ${seeds.map((seed) => `  - ${seed}\n`).join("")}  data_store: 0
       return node.port;
     }));
     await untilReplicated(ports);
-    return { ports: isSpread ? ports : ports.slice(0, 1), pids };
+    return { ports: isSpread ? ports : ports.slice(0, 1), pids, runsJobs: !isSpread && launcher !== originalLauncher };
   };
 }
 
@@ -79,7 +96,7 @@ function joined({ program, args, env = {} }: Launcher): Start {
     const flags = `--data node.db --join a.example,b.example,c.example --secret ${crypto.randomUUID()}`;
     await Promise.all(nodes.map((node) => node.start(`--host ${node.name} ${flags}`, [program, ...args]).ready()));
     await nodes[0]!.reports("healthy: dc1 has 3 nodes and 3 copies of each key");
-    return { ports: [nodes[0]!.site.port], pids: nodes.map(({ pid }) => pid!) };
+    return { ports: [nodes[0]!.site.port], pids: nodes.map(({ pid }) => pid!), runsJobs: true };
   };
 }
 
@@ -115,7 +132,9 @@ export function deployments(baseline: string | undefined): Readonly<Record<strin
   return {
     "with --host": joined(ownLauncher),
     ...before && { "baseline, with --host": joined(before) },
-    "Redis, 2 replicas": replicatedRedis,
+    "Redis, AOF": replicatedRedis(AOF),
+    "Redis, AOF, TLS, WAIT 1": withWait(replicatedRedis(AOF, true)),
+    "Redis, 2 replicas": replicatedRedis(),
     floor: floor("embedded"),
     "floor with log": floor("embedded", "--log"),
     "floor with log and engine": floor("embedded", "--log", "--engine"),
@@ -123,11 +142,7 @@ export function deployments(baseline: string | undefined): Readonly<Record<strin
     ...before && { "baseline, embedded": racks(before, "embedded") },
     "embedded, clients at all nodes": racks(ownLauncher, "embedded", "DC_ONE", true),
     ...before && { "baseline, embedded, clients at all nodes": racks(before, "embedded", "DC_ONE", true) },
-    "Redis, 2 replicas, WAIT 1": async (...args) => ({
-      ...await replicatedRedis(...args),
-      waits: true,
-      isWriteOnly: true,
-    }),
+    "Redis, 2 replicas, WAIT 1": withWait(replicatedRedis()),
     "embedded, dc_quorum": racks(ownLauncher, "embedded", "DC_QUORUM"),
     ...before && { "baseline, embedded, dc_quorum": racks(before, "embedded", "DC_QUORUM") },
     "floor with Redis": floor("Redis"),

@@ -2,6 +2,7 @@
  * `deno task bench replicas`: clusters of three nodes, beside Redis with two replicas and C Dynomite. All run at the same
  * time, and each load is measured for one right after the other, in reversed order every second round.
  */
+import { runJobs } from "./bullmq_jobs.ts";
 import { ORIGINAL } from "./contenders.ts";
 import { type Deployment, deployments } from "./deployments.ts";
 import { median } from "./estimate.ts";
@@ -11,18 +12,28 @@ import { measureValues } from "./redis_benchmark.ts";
 import { setAndWait } from "./waiting_writers.ts";
 
 const CLIENTS = 50;
+
+interface Case {
+  readonly title: string;
+  readonly command: "SET" | "GET" | "job";
+  readonly bytes: number;
+  readonly depth: number;
+  readonly clients: number;
+}
 /** Writes come first, so that reads find their keys. */
-const CASES = [
-  { command: "SET", size: "100 B", bytes: 100, depth: 16 },
-  { command: "SET", size: "100 B", bytes: 100, depth: 1 },
-  { command: "GET", size: "100 B", bytes: 100, depth: 16 },
-  { command: "GET", size: "100 B", bytes: 100, depth: 1 },
-  { command: "SET", size: "4 KB", bytes: 4_000, depth: 1 },
-  { command: "GET", size: "4 KB", bytes: 4_000, depth: 1 },
-  { command: "SET", size: "100 KB", bytes: 100_000, depth: 1 },
-  { command: "GET", size: "100 KB", bytes: 100_000, depth: 1 },
-] as const;
-type Case = typeof CASES[number];
+const CASES: readonly Case[] = ([
+  { title: "SET 100 B, 16 deep", command: "SET", depth: 16 },
+  { title: "SET 100 B", command: "SET" },
+  { title: "SET 100 B, one client", command: "SET", clients: 1 },
+  { title: "GET 100 B, 16 deep", command: "GET", depth: 16 },
+  { title: "GET 100 B", command: "GET" },
+  { title: "GET 100 B, one client", command: "GET", clients: 1 },
+  { title: "BullMQ jobs", command: "job", clients: 1 },
+  { title: "SET 4 KB", command: "SET", bytes: 4_000 },
+  { title: "GET 4 KB", command: "GET", bytes: 4_000 },
+  { title: "SET 100 KB", command: "SET", bytes: 100_000 },
+  { title: "GET 100 KB", command: "GET", bytes: 100_000 },
+] as const).map((load) => ({ bytes: 100, depth: 1, clients: CLIENTS, ...load }));
 const KEYS_MAX = 100_000;
 const DATA_BYTES_MAX = 50_000_000;
 /** Duration of a measurement, and of the warm-up before the first one of a case. */
@@ -34,6 +45,7 @@ const BAR_WIDTH = 20;
 
 interface Sample {
   readonly requestsPerSecond: number;
+  readonly p50Ms: number;
   readonly p99Ms: number;
   readonly cpuUs: number;
 }
@@ -49,14 +61,16 @@ export async function benchReplicas(flags: BenchFlags, stop: AbortSignal): Promi
     if (isSelected(flags.contenders, name)) running.set(name, await start(folder, stack));
   }
   for (const [name, deployment] of flags.quick ? [] : running) {
-    if (name !== ORIGINAL) await measure(deployment, CASES[0], WARM_UP_REQUESTS, stop);
+    if (name !== ORIGINAL) await measure(deployment, CASES[0]!, WARM_UP_REQUESTS, stop);
   }
   const results = new Map<string, ReadonlyMap<string, Sample>>();
   for (const load of CASES) {
-    const title = `${load.command} ${load.size}${load.depth > 1 ? `, ${load.depth} deep` : ""}`;
+    const { title, command, clients } = load;
     if (!isSelected(flags.commands, title)) continue;
-    if (flags.loads.length > 0 && !flags.loads.includes(`${CLIENTS}x${load.depth}`)) continue;
-    const measured = [...running].filter(([, { isWriteOnly }]) => !isWriteOnly || load.command === "SET");
+    if (flags.loads.length > 0 && !flags.loads.includes(`${clients}x${load.depth}`)) continue;
+    const measured = [...running].filter(([, { ports, isWriteOnly, runsJobs }]) =>
+      ports.length <= clients && (!isWriteOnly || command === "SET") && (runsJobs || command !== "job")
+    );
     try {
       results.set(title, await compare(measured, load, flags, stop));
     } catch (error) {
@@ -78,7 +92,7 @@ async function compare(
   const entries = running.map(([name, deployment]) => ({
     name,
     deployment,
-    requests: quick ? QUICK_REQUESTS : Math.ceil(load.depth * 2e8 / (load.bytes + 20_000)),
+    requests: quick ? QUICK_REQUESTS : Math.ceil(load.depth * (load.clients > 1 ? 2e8 : 4e7) / (load.bytes + 20_000)),
     samples: [] as Sample[],
   }));
   // The rounds before the first one warm up, and find the number of requests.
@@ -91,21 +105,30 @@ async function compare(
   }
   return new Map(entries.map(({ name, samples }) => {
     const of = (field: keyof Sample) => median(samples.map((sample) => sample[field]));
-    return [name, { requestsPerSecond: of("requestsPerSecond"), p99Ms: of("p99Ms"), cpuUs: of("cpuUs") }];
+    return [name, {
+      requestsPerSecond: of("requestsPerSecond"),
+      p50Ms: of("p50Ms"),
+      p99Ms: of("p99Ms"),
+      cpuUs: of("cpuUs"),
+    }];
   }));
 }
 
 async function measure(
   { ports, pids, waits }: Deployment,
-  { command, bytes, depth }: Case,
+  { command, bytes, depth, clients }: Case,
   requests: number,
   stop: AbortSignal,
 ): Promise<Sample> {
   const values = { bytes, keys: Math.min(KEYS_MAX, DATA_BYTES_MAX / bytes) };
-  const load = { name: command, clients: Math.round(CLIENTS / ports.length), depth };
+  const load = { name: command, clients: Math.round(clients / ports.length), depth };
   const share = Math.ceil(requests / ports.length);
   const usedUs = () => pids.reduce((sum, pid) => sum + cpuTimeUs(pid), 0);
   const before = usedUs();
+  if (command === "job") {
+    const requestsPerSecond = await runJobs("mail", requests, { host: "127.0.0.1", port: ports[0]! });
+    return { requestsPerSecond, p50Ms: NaN, p99Ms: NaN, cpuUs: (usedUs() - before) / requests };
+  }
   const parts = await Promise.all(
     ports.map((port) =>
       waits ? setAndWait(port, load, share, values) : measureValues(command, values)({ port }, load, share, stop)
@@ -113,6 +136,7 @@ async function measure(
   );
   return {
     requestsPerSecond: ports.length * Math.min(...parts.map(({ requestsPerSecond }) => requestsPerSecond)),
+    p50Ms: Math.max(...parts.map(({ p50Ms }) => p50Ms)),
     p99Ms: Math.max(...parts.map(({ p99Ms }) => p99Ms)),
     cpuUs: (usedUs() - before) / (share * ports.length),
   };
@@ -121,16 +145,18 @@ async function measure(
 function reportOf(results: ReadonlyMap<string, ReadonlyMap<string, Sample>>, rounds: number): string {
   const rows = [...results].flatMap(([title, samples]) => {
     const most = Math.max(...samples.values().map(({ cpuUs }) => cpuUs));
-    return [...samples].map(([name, { requestsPerSecond, p99Ms, cpuUs }]) => {
+    return [...samples].map(([name, { requestsPerSecond, p50Ms, p99Ms, cpuUs }]) => {
       const bar = "█".repeat(Math.round(BAR_WIDTH * cpuUs / most) || 0);
       const rate = Math.round(requestsPerSecond).toLocaleString("en");
-      return `| ${title} | ${name} | ${rate} | ${p99Ms.toFixed(1)} | ${cpuUs.toFixed(1)} | ${bar} |`;
+      const latencies = [p50Ms, p99Ms].map((ms) => Number.isNaN(ms) ? "" : ms.toFixed(2)).join(" | ");
+      return `| ${title} | ${name} | ${rate} | ${latencies} | ${cpuUs.toFixed(1)} | ${bar} |`;
     });
   });
-  return `Medians of ${rounds} rounds with ${CLIENTS} clients. "CPU us" is that of all servers together, and the bars show it.
+  return `Medians of ${rounds} rounds, with ${CLIENTS} clients unless noted.
+"CPU us" is that of all servers together, and the bars show it.
 
-| load | three copies | requests/s | p99 ms | CPU us | |
-| --- | --- | ---: | ---: | ---: | --- |
+| load | three copies | requests/s | p50 ms | p99 ms | CPU us | |
+| --- | --- | ---: | ---: | ---: | ---: | --- |
 ${rows.join("\n")}
 `;
 }

@@ -68,12 +68,13 @@ testWith(programs, "bench replicas compares three racks with Redis and its repli
   const { rows } = await bench(
     "replicas",
     "--commands",
-    "SET 4 KB",
+    "SET 4 KB,BullMQ",
     "--contenders",
-    "replicas,all nodes,in front,floor",
+    "TLS,replicas,all nodes,in front,floor",
   );
   const measured = rows.filter((row) => row[1] === "SET 4 KB" && Number(row[4]) > 0).map((row) => row[2]);
   const names = [
+    "Redis, AOF, TLS, WAIT 1",
     "Redis, 2 replicas",
     "floor",
     "floor with log",
@@ -85,6 +86,8 @@ testWith(programs, "bench replicas compares three racks with Redis and its repli
     "in front of Redis",
   ];
   assertEquals(measured, names);
+  const jobs = rows.filter((row) => row[1] === "BullMQ jobs" && parseInt(row[3]!) > 0).map((row) => row[2]);
+  assertEquals(jobs, ["Redis, 2 replicas", "in front of Redis"]);
 });
 
 testWith(programs, "bench transfers prints an import and a backup of each size", async () => {
