@@ -23,6 +23,7 @@ import { SeededRandom } from "../../core/system/random.ts";
 import { RedisExecutor } from "../../protocols/redis/engine/executor.ts";
 import { RedisProtocol } from "../../protocols/redis/mod.ts";
 import { ReplyFormat } from "../../protocols/redis/wire/encode.ts";
+import { TestPosition } from "../support/log_position.ts";
 import { redisRequest } from "../support/redis_request.ts";
 import { settled } from "../support/settled.ts";
 import { SimClock } from "../support/sim_clock.ts";
@@ -425,4 +426,30 @@ Deno.test("a collection that stays in the file at startup can be read, whatever 
     assertEquals([keyspace.records.isCold(id), sets.all(id)], [true, [encode("a")]]);
   }
   loaded.close();
+});
+
+Deno.test("compaction bounds the file of a busy replica, and hardly copies its log", async () => {
+  const [random, clock] = [new SeededRandom(1), new SimClock()];
+  const engine = new Engine({ files: new SimDisk(random).files, path: PATH, synchronous: "normal", clock, random });
+  const executor = new RedisExecutor(engine, protocol);
+  const file = engine.file!;
+  const [entry, kept, count] = [new Uint8Array(500), 200, 2000];
+  let copied = 0;
+  const rangeAfter = () => (copied++, { bytes: entry, start: 0, end: entry.length, count: 1 });
+  const log = Object.assign(new TestPosition(), { bytes: kept * entry.length, rangeAfter });
+  file.logs.load(REPLICA_SET, log);
+  file.logs.saveState(REPLICA_SET, stateOf(1));
+  for (let end = 1; end <= count; end++) {
+    executor.execute(redisRequest("SET", `key${random.below(100)}`, "v"), ReplyFormat.Resp2, new ByteWriter());
+    Object.assign(log, { after: Math.max(0, end - kept), end });
+    file.logs.saveEntry(REPLICA_SET, end, entry);
+    file.logs.trim(REPLICA_SET, log.after, end);
+    engine.commit();
+    if (end % 10 !== 0) continue;
+    clock.advance(1000);
+    engine.maintain();
+    await settled();
+    assertGreater(3 * (log.bytes + engine.dataBytes), file.bytes);
+  }
+  assertGreater(count / 10, copied);
 });
