@@ -27,7 +27,8 @@ type Append = Message & { type: "append" };
 
 /** Waiting `append` messages are coalesced into batches of about this size. */
 const BYTES_MAX = 1024 * 1024;
-const COLLECT_MS = 5;
+/** How long a follower in front of a server may collect entries before it applies them. */
+const COLLECT_MS = 20;
 /** Size of the buffer pool: as many buffers as `LogSizes.inFlight` can fill. */
 const BUFFERS_MAX = 16;
 /**

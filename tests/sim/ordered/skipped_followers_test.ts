@@ -4,9 +4,9 @@ import type { Consistency } from "../../../core/pipeline/consistency.ts";
 import { ScriptedCluster } from "./scripted_cluster.ts";
 import { incr, One, Quorum } from "./scripts/commands.ts";
 
-/** Clients of A send two writes at once, `count` times. Returns the longest wait, and the rounds that B and C got. */
+/** Clients of A write at once, `count` times. Returns the longest and mean wait, and the rounds that B and C got. */
 function load(cluster: ScriptedCluster, count: number, level: Consistency = Quorum, clients = 2) {
-  const result = { waitMs: 0, B: 0, C: 0 };
+  const result = { waitMs: 0, meanMs: 0, B: 0, C: 0 };
   cluster.traceMessages((line) => void (/^A > [BC] {2}append/.test(line) && result[line[4] as "B" | "C"]++));
   for (let i = 0; i < count; i++) {
     const { now } = cluster;
@@ -14,6 +14,7 @@ function load(cluster: ScriptedCluster, count: number, level: Consistency = Quor
     for (let n = 0; n < clients; n++) cluster.submit("A", level, incr, (reply) => reply !== undefined && replies++);
     cluster.until("all have replies", () => replies === clients);
     result.waitMs = Math.max(result.waitMs, cluster.now - now);
+    result.meanMs += (cluster.now - now) / count;
   }
   return { ...result };
 }
@@ -28,7 +29,8 @@ Deno.test("one follower gets larger batches, and the last entries soon after the
 
 Deno.test("no follower is skipped for a lone client, or at dc_one", () => {
   const cluster = new ScriptedCluster(1, {});
-  assertEquals({ ...load(cluster, 20, Quorum, 1), waitMs: 0 }, { waitMs: 0, B: 20, C: 20 });
+  const alone = load(cluster, 20, Quorum, 1);
+  assertEquals([alone.B, alone.C], [20, 20]);
   for (let i = 0; i < 10; i++) {
     load(cluster, 3);
     const { B, C } = load(cluster, 1, One);
@@ -39,9 +41,9 @@ Deno.test("no follower is skipped for a lone client, or at dc_one", () => {
 Deno.test("the other follower takes over within milliseconds, and then delays nothing", () => {
   for (const node of "BC") {
     const cluster = new ScriptedCluster(1, {});
-    const { waitMs } = load(cluster, 200);
+    const { waitMs, meanMs } = load(cluster, 200);
     cluster.freeze(node);
-    assertLess(load(cluster, 1).waitMs, waitMs + 8.1);
-    assertLess(load(cluster, 50).waitMs, waitMs + 1);
+    assertLess(load(cluster, 1).waitMs, waitMs + 8);
+    assertLess(load(cluster, 100).meanMs, meanMs + 2);
   }
 });

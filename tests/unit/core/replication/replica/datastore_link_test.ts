@@ -99,3 +99,17 @@ Deno.test("DatastoreLink.silence counts from the last answer, or from a pause of
   clock.now += 10;
   assertEquals(link.silence, 10);
 });
+
+Deno.test("DatastoreLink.hold() defers tasks until they are released, or a barrier or a client needs them", () => {
+  const { link, events, clock } = setUp();
+  for (const end of [() => link.release(), () => link.whenAnswered(() => {}), () => link.hurry()]) {
+    assertEquals([link.hold(), link.hold()], [true, false]);
+    link.inOrder(() => events.push("ran"));
+    assertEquals(events, []);
+    end();
+    assertEquals([events.splice(0), link.isDeferring], [["ran"], false]);
+  }
+  assertEquals(link.hold(), false);
+  clock.now += 1000;
+  assertEquals(link.hold(), true);
+});
