@@ -81,7 +81,11 @@ Deno.test("a lone node follows a symbolic link, and names the damage and the way
     using client = await a.connect();
     const { ino } = Deno.statSync(`${a.disk}/node.db`);
     await client.call("BGREWRITEAOF");
-    await until("a new segment has begun", () => Deno.statSync(`${a.disk}/node.db`).ino !== ino);
+    await until(
+      "the compaction has ended",
+      async () => /aof_rewrite_in_progress:0/.test((await client.call("INFO")).text),
+    );
+    assert(Deno.statSync(`${a.disk}/node.db`).ino !== ino);
     await fill(a);
     await a.stop();
     assertEquals([...Deno.readDirSync(a.disk)].filter(({ isFile }) => isFile), []);

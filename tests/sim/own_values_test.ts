@@ -34,9 +34,8 @@ for (const [name, options] of [["memory", {}], ["files", { hasDisks: true }], ["
     const client = await cluster.connect(follower);
     const writes = [["SET", "a", valueOf("a")], ["INCR", "n"], ["SET", "b", valueOf("b")], ["SET", "a", valueOf("c")]];
     const write = async () => assertEquals((await client.pipeline(writes)).map(show), ["OK", "1", "OK", "OK"]);
-    assertEquals(await countSent(write), 6);
+    assertEquals(await countSent(() => write().then(() => cluster.clock.run(100))), 6);
     client.close();
-    await cluster.clock.run(100);
     for (const found of await cluster.engines("MGET", "a", "b", "n")) {
       assert(found === `[${valueOf("c")} ${valueOf("b")} 1]`);
     }
