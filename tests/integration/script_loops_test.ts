@@ -97,6 +97,8 @@ for (const program of ["redis-server", ...Object.keys(redisPackages)]) {
         // Lua returns the fields of a map in any order.
         const hasMap = commands.some(([name]) => /^x(info|read)/i.test(String(name)));
         await compare(i % 5 === 0 && !hasMap ? `redis.setresp(3) ${PLAIN_ERRORS}` : PLAIN_ERRORS, commands);
+        // The digests of the largest collections take seconds.
+        if (size > 1000 && i % 15 < 14 && i < rounds - 1) continue;
         assertEquals(await digestsOf(...owners), await digestsOf(redis), commands.map(showCommand).join("; "));
       }
     }
