@@ -130,6 +130,9 @@ async function grow(machines: LocalMachines, application: Application, flags: Be
     );
   }
   await load.drain();
+  if (load.unfinished.size > 0) {
+    for (const { name, output } of machines.all) console.error(`---- ${name}\n${output}`);
+  }
   const { automatic } = await fetchJson<GroupsBody>(first, "/keep_together");
   const groups = automatic!.groups.map(({ name }) => `\`${name}\``).join("; ");
   return {
