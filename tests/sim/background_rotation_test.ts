@@ -1,5 +1,5 @@
 /** Segments begin and are deleted without blocking on the disk, and the process can end at any point of that. */
-import { assert, assertEquals, assertGreater } from "@std/assert";
+import { assert, assertEquals, assertGreater, assertThrows } from "@std/assert";
 import { decode, encode } from "../../core/lib/bytes.ts";
 import { ChangeBuffer } from "../../core/storage/embedded/file/change_buffer.ts";
 import { DataFile } from "../../core/storage/embedded/file/data_file.ts";
@@ -108,4 +108,25 @@ Deno.test("salvageFile() includes a segment that didn't have its name yet", () =
   disk.kill();
   salvageFile(disk.files, PATH);
   assertEquals(open(disk).texts.slice(0, -1), texts);
+});
+
+Deno.test("a copy of the whole folder has all writes at any point of a rotation", async () => {
+  for await (const { disk, texts } of interruptedRotations()) {
+    disk.restoreFiles(disk.copyFiles());
+    assertEquals(open(disk).texts, texts);
+  }
+});
+
+Deno.test("an old copy named node.db.next doesn't replace a missing node.db", () => {
+  const { disk, file, write } = create();
+  file.beginSegment();
+  file.flushTick();
+  write();
+  const copy = disk.copyFiles().get(PATH)!;
+  write();
+  disk.kill();
+  disk.putFile(`${PATH}.next`, copy);
+  disk.putFile(PATH, undefined);
+  assertThrows(() => open(disk), Error, `${PATH} is missing`);
+  assertEquals(disk.copyFiles().get(`${PATH}.next-foreign`), copy);
 });

@@ -400,11 +400,7 @@ export function peekHeader(files: FileSystem, path: string): Header & { readonly
 
 /** True if the file is empty, or has zeros in place of a header that a power failure has kept from the disk. */
 export function isBlank(files: FileSystem, path: string): boolean {
-  return files.stat(path)!.size <= HEADER_BYTES && hasBlankHeader(files, path);
-}
-export function hasBlankHeader(files: FileSystem, path: string): boolean {
   using file = files.open(path, "read");
-  const bytes = new Uint8Array(HEADER_BYTES);
-  file.read(bytes, 0);
-  return bytes.every((byte) => byte === 0);
+  const bytes = new Uint8Array(HEADER_BYTES + 1);
+  return file.read(bytes, 0) <= HEADER_BYTES && bytes.every((byte) => byte === 0);
 }

@@ -15,7 +15,7 @@ import { encode, equalBytes } from "../../../lib/bytes.ts";
 import type { FileSystem } from "../../../system/file_system.ts";
 import { FileDamage } from "./damage.ts";
 import { type FileStep, folderOf, runStep } from "./ordered_steps.ts";
-import { hasBlankHeader, isBlank, peekHeader, Segment } from "./segment.ts";
+import { isBlank, peekHeader, Segment } from "./segment.ts";
 import { BATCH_HEAD_BYTES } from "./segment_format.ts";
 
 function numberedPath(path: string, number: number): string {
@@ -33,7 +33,7 @@ export function openSegments(files: FileSystem, path: string): Segment[] {
   const next = nextPath(path);
   if (files.stat(next) !== undefined) {
     files.flushFolder(dirname(path));
-    if (files.stat(path) === undefined && peekHeader(files, next) !== undefined) files.rename(next, path);
+    if (files.stat(path) === undefined && awaitsName(files, path)) files.rename(next, path);
     else if (!hasSuccessor(files, path)) freeNextPath(files, path);
   }
   const exists = files.stat(path) !== undefined;
@@ -70,11 +70,22 @@ export function openSegments(files: FileSystem, path: string): Segment[] {
   return segments;
 }
 
-/** True if `node.db.next` was begun as the segment after `node.db`. */
-export function hasSuccessor(files: FileSystem, path: string): boolean {
-  const [next, last] = [peekHeader(files, nextPath(path)), peekHeader(files, path)];
+/**
+ * True if `node.db.next` was begun as the segment after the file `former`. A copy counts only if `former` is one too,
+ * as when the whole folder was copied.
+ */
+export function hasSuccessor(files: FileSystem, path: string, former = path): boolean {
+  const [next, last] = [peekHeader(files, nextPath(path)), peekHeader(files, former)];
   if (next?.extension === undefined || last === undefined || next.number !== last.number + 1) return false;
-  return last.extension === undefined || last.extension.lineage === next.extension.lineage;
+  if (last.extension === undefined) return true;
+  return last.extension.lineage === next.extension.lineage && (last.isCopy || !next.isCopy);
+}
+/** If `node.db` is missing: true if `node.db.next` was about to take its name. */
+function awaitsName(files: FileSystem, path: string): boolean {
+  const next = peekHeader(files, nextPath(path));
+  if (next === undefined) return false;
+  const isMigrated = next.number === 1 && files.stat(backupPath(path)) !== undefined;
+  return !next.isCopy || isMigrated || hasSuccessor(files, path, numberedPath(path, next.number - 1));
 }
 
 /** Gives the new segment the name `path`, which `renameFormer` frees. The segment must be on the disk. */
@@ -125,7 +136,7 @@ export function freeNextPath(files: FileSystem, path: string): string {
   if (files.stat(next) === undefined) return next;
   const [header, last] = [peekHeader(files, next), peekHeader(files, path)];
   const isOwn = header?.isCopy === false && header.number === (last?.number ?? 0) + 1;
-  if (isOwn || hasBlankHeader(files, next)) files.remove(next);
+  if (isOwn || isBlank(files, next)) files.remove(next);
   else moveForeign(files, next);
   return next;
 }
