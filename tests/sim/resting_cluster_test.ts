@@ -87,7 +87,7 @@ for (const [name, writes] of Object.entries(largerThanKeys)) {
     await cluster.ready();
     await (await cluster.connect(0)).pipeline(writes);
     // The reserve grows by one step a second.
-    await cluster.clock.run(10_000);
+    await cluster.clock.run(20_000);
     const steps = new Set<string>();
     for (const disk of cluster.disks) disk.onStep = (step) => void steps.add(step);
     await cluster.clock.run(5_000);
