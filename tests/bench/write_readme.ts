@@ -34,8 +34,13 @@ export function summaryOf(results: string): string {
   return [circumstances, ...tables].map((part) => part.trim()).join("\n\n") + "\n";
 }
 
-const LOADS = ["SET 100 B", "SET 100 B, 16 deep", "SET 100 KB", "GET 100 B", "GET 100 B, 16 deep", "GET 100 KB"];
-const CONTENDERS = ["with --host", "embedded", "Redis, 2 replicas", "in front of Redis", "C Dynomite"];
+const LOADS = [
+  ...["SET", "GET"].flatMap((command) => ["100 B", "100 B, 16 deep", "100 KB"].map((size) => `${command} ${size}`)),
+  "BullMQ jobs",
+  "SET 100 B, one client",
+  "GET 100 B, one client",
+];
+const CONTENDERS = ["with --host", "Redis, AOF", "Redis, AOF, TLS, WAIT 1", "in front of Redis", "C Dynomite"];
 
 /** For README.md: three racks, compared, and how busy the machine was. `results`: those of `bench replicas`. */
 export function headlinesOf(results: string): string {
@@ -43,8 +48,9 @@ export function headlinesOf(results: string): string {
   const rows = LOADS.map((load) => [
     load,
     ...CONTENDERS.map((name) => {
-      const [, , , rate, , cpuUs] = cells.find((row) => row[1] === load && row[2] === name)!;
-      return `${rate} (${cpuUs})`;
+      const [, , , rate, p50Ms, , cpuUs] = cells.find((row) => row[1] === load && row[2] === name) ?? [];
+      if (rate === undefined) return "";
+      return load.endsWith("one client") ? `${p50Ms} ms` : `${rate} (${cpuUs})`;
     }),
   ]);
   const head = ["", ...CONTENDERS];
