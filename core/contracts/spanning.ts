@@ -141,6 +141,8 @@ export interface SpanningCodec {
    * Rewrites a client's request with `Command.scripts` so that it runs at any owner, whichever has cached the script.
    */
   forAnyOwner(request: Request, session: Session, context: ScriptContext): Request;
+  /** The part of `forAnyOwner` that a cluster with a single range needs. */
+  forAnyPrimary(request: Request, session: Session): Request;
   /** For a client's request with `Command.scripts`: asks for the scripts that it names, and that this node doesn't know. */
   askForScripts(request: Request): readonly PeerQuery[];
   askForReceivers(message: Request, add: (count: number) => void): PeerQuery;

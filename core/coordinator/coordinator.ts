@@ -234,8 +234,9 @@ export class Coordinator implements RequestSink {
   #withScript(received: Request, { session }: Client): Request {
     const { users, spanning } = this.#parts.protocol;
     const request = users?.forUser(received, session) ?? received;
-    if (!this.cluster.partitioned || request.scope !== Scope.Ring || this.#scriptContext === undefined) return request;
-    return spanning?.forAnyOwner(request, session, this.#scriptContext) ?? request;
+    if (spanning === undefined || request.scope !== Scope.Ring || this.#scriptContext === undefined) return request;
+    if (this.cluster.partitioned) return spanning.forAnyOwner(request, session, this.#scriptContext);
+    return this.cluster.logs.length > 0 ? spanning.forAnyPrimary(request, session) : request;
   }
 
   /** Lets the local datastore execute a brief request. Returns false if it can't. */

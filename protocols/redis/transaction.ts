@@ -31,6 +31,8 @@ export class QueuedTransaction implements Transaction {
   readonly refused = new Map<number, string>();
   /** The user's `selectors` at MULTI, to detect a change of permissions before EXEC. */
   rights: unknown;
+  /** The hashes of the scripts whose text it contains. */
+  scripts: Set<string> | undefined;
   bytesMax = 0;
   #databases = 0;
   readonly #forDatastore: CommandList;
@@ -52,7 +54,7 @@ export class QueuedTransaction implements Transaction {
     this.commands.length = 0;
     if (this.selected.size > 0) this.selected.clear();
     if (this.refused.size > 0) this.refused.clear();
-    this.rights = undefined;
+    this.rights = this.scripts = undefined;
     this.#forDatastore.clear();
     this.#forNode = undefined;
   }

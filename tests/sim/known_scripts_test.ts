@@ -109,3 +109,38 @@ Deno.test("a slow join ends although nodes keep reloading a script", async () =>
   }
   assertGreater(seconds, 12);
 });
+
+for (const [nodesPerRack, hasRedis] of [[1, false], [1, true], [2, false]] as const) {
+  const name = `${3 * nodesPerRack} nodes, ${hasRedis ? "server" : "embedded engine"}`;
+  Deno.test(`a transaction with EVALSHA runs whole at a primary that has never seen its script (${name})`, async () => {
+    await using cluster = await SimCluster.start(racks(3, nodesPerRack), { hasRedis });
+    await cluster.ready();
+    let count = 0;
+    for (const own of [0, nodesPerRack]) {
+      const client = await cluster.connect(own);
+      if (own === 0) assertEquals(await client.call("EVAL", SCRIPT, 1, "key"), String(++count));
+      else assertEquals(await exec(client, ["EVAL", SCRIPT, 1, "key"]), `[${++count}]`);
+      for (const node of cluster.nodes.keys().filter((node) => node !== own)) {
+        await cluster.crash(node);
+        await cluster.restart(node);
+        await cluster.ready();
+        await cluster.clock.run(1_000);
+        const call = ["EVALSHA", HASH, 1, "key"];
+        assertEquals(await exec(client, ["INCR", "key"], call, call), `[${++count} ${++count} ${++count}]`);
+      }
+    }
+    // A simulated server lacks CLIENT TRACKING, which a node uses for a script that it doesn't know.
+    if (hasRedis) return;
+    await cluster.call(0, "SCRIPT", "FLUSH");
+    await cluster.clock.run(100);
+    assertMatch(await exec(await cluster.connect(nodesPerRack), ["EVALSHA", HASH, 1, "key"]), /NOSCRIPT/);
+  });
+}
+
+Deno.test("a transaction with many calls of a long script stays within max_request_bytes", async () => {
+  await using cluster = await SimCluster.start(racks(3), { conf: { maxRequestBytes: 2 ** 20 } });
+  await cluster.ready();
+  const client = await cluster.connect(0);
+  const hash = await client.call("SCRIPT", "LOAD", SCRIPT.padEnd(20_000));
+  assertMatch(await exec(client, ...new Array(100).fill(["EVALSHA", hash, 1, "key"])), / 99 100\]$/);
+});

@@ -138,9 +138,27 @@ export class KnownScripts {
         (this.#reachOf(script).countsReceivers ? GuardFlag.CountsReceivers : "");
       return this.guarded([request], [], flags, context, !isQueued);
     }
+    const asText = this.forAnyPrimary(request, session);
+    if (asText !== request) return asText;
     // The scripts of limited users are always sent as text.
     const staysAsIs = !name.startsWith("evalsha") || (session.user.isUnrestricted && this.#isLoaded(script, context));
     return staysAsIs ? request : this.#calling(request, name.replace("sha", ""), script.text);
+  }
+
+  /**
+   * Sends the first call of each script in a transaction as text. The primary can change unnoticed, and if the new one
+   * answered NOSCRIPT, the other commands would still run, so the client couldn't retry.
+   */
+  forAnyPrimary(request: Request, session: RedisSession): Request {
+    const { name } = request.command;
+    if (session.transaction === undefined || !name.startsWith("eval")) return request;
+    // This also learns the script of an EVAL.
+    const script = this.find(request);
+    const sent = session.transaction.scripts ??= new Set();
+    // A text for each of thousands of calls could exceed the size limit of a request.
+    if (script === undefined || sent.has(script.hash)) return request;
+    sent.add(script.hash);
+    return name.includes("sha") ? this.#calling(request, name.replace("sha", ""), script.text) : request;
   }
 
   /**

@@ -43,6 +43,7 @@ export function spanningCodec(
   const part = new Request(table.unknown);
   return {
     forAnyOwner: (request, session, context) => scripts.forAnyOwner(request, session as RedisSession, context),
+    forAnyPrimary: (request, session) => scripts.forAnyPrimary(request, session as RedisSession),
     askForScripts: (request) => scripts.askFor(request),
     askForReceivers: (message, add) => ({
       request: buildQuery(table, message.command.name, message.arg(1)),
