@@ -98,7 +98,7 @@ export class Follower {
     // The refusal tells an old primary that it was replaced, even if it can't reach the new one.
     else if (this.#isOutdated(message.epoch)) this.#refuse(from, message.epoch);
   }
-  /** A round trip to a server costs more than several small entries. So they are collected while nothing waits for them. */
+  /** Batches small entries that nothing is waiting for, to save round trips to the server. */
   #collect({ isAwaited, entries: { count, start, end } }: Append, isAccepted: boolean): void {
     const { datastore, node } = this.#replica;
     if (isAwaited || !isAccepted || end - start >= node.sizes.value) datastore.release();

@@ -31,7 +31,7 @@ type Append = Message & { type: "append" };
  */
 const SLOW_TIMEOUTS = 2;
 const SLOW_SHARE = 1 / 4;
-/** A follower is skipped for at most about this long, and until it lacks this share of `LogSizes.portion`. */
+/** A skipped follower is sent its entries after this time, or once they fill this share of `LogSizes.portion`. */
 const SKIP_MS = 20;
 const SKIP_SHARE = 1 / 4;
 /** The skipped followers are asked, too, if a round has had no majority for this long. */

@@ -248,7 +248,7 @@ export class Compaction {
     this.#copying = this.#copy(end);
     return true;
   }
-  /** The newer segments hold the replication logs and the busy keys, which will soon be outdated without being copied. */
+  /** True if compaction can stop early. The log entries and hot keys in newer segments will soon be superseded. */
   get #hasFreedEnough(): boolean {
     const { space, bytes, damage } = this.#file;
     return !this.#isRequested && damage === undefined && space.isAmple && bytes < ENOUGH_FACTOR * this.#neededBytes;

@@ -192,7 +192,7 @@ export class DataFile {
       mayEndEarly,
     );
   }
-  /** Continues with the segment that didn't get its name, if nothing is missing before it. */
+  /** Loads `node.db.next` after an interrupted rotation, or discards it if earlier writes are missing. */
   #loadSuccessor(visit: BatchVisitor): number {
     const [former, next] = [this.#last, Segment.open(this.#files, nextPath(this.path), true)];
     this.#segments.push(next);

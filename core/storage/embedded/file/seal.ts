@@ -23,7 +23,7 @@ import type { Segment } from "./segment.ts";
 /** What a seal describes: a segment, or the result of `joined`. */
 export type Sealed = Pick<Segment, "number" | "size" | "synced" | "status">;
 
-/** Until a new segment has its name, a power failure may remove it. So it counts as unsynced bytes of the former one. */
+/** Counts `node.db.next` as unsynced bytes of the former segment, because a power failure may still remove it. */
 export function joined({ number, size, synced, status }: Sealed, next: Pick<Sealed, "size" | "status">): Sealed {
   const { changedAt, size: nextBytes } = next.status;
   return { number, size: size + next.size, synced, status: { id: status.id, size: size + nextBytes, changedAt } };

@@ -140,7 +140,7 @@ export class Lua {
     const start = this.findBytes(index);
     return start === 0 ? undefined : this.memory.subarray(start, start + this.foundLength);
   }
-  /** Like `toBytes`, without a view: returns the offset in `memory`, or 0. A zero byte follows the `foundLength` bytes. */
+  /** Like `toBytes`, but returns the string's offset in `memory`, or 0. It has `foundLength` bytes, then a zero. */
   findBytes(index: number): number {
     return this.#wasm.lua_tolstring(this.#state, index, this.#length);
   }
