@@ -91,6 +91,13 @@ export const integer: Codec<number> = {
   },
 };
 
+/** The number of bytes that `integer` writes for a value. */
+export function sizeOfInteger(value: number): number {
+  let size = 1;
+  for (let limit = 128; value >= limit; limit *= 128) size++;
+  return size;
+}
+
 /** Bytes of an integer that `writeFixed` has written. */
 export const FIXED_BYTES = 7;
 /** Writes an integer from 0 to 2 ** 53 - 1, the lowest byte first. Faster than `integer` for large ones. */

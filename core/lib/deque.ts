@@ -30,10 +30,6 @@ export class Deque<T> {
   #placeOf(index: number): number {
     return (this.#head + index) & (this.#items.length - 1);
   }
-  /** Replaces the item at `index`. */
-  set(index: number, item: T): void {
-    this.#items[this.#placeOf(index)] = item;
-  }
   push(item: T): void {
     if (this.#length === this.#items.length) this.#resize(Math.max(SIZE_MIN, 2 * this.#length));
     this.#items[this.#placeOf(this.#length++)] = item;
@@ -44,11 +40,6 @@ export class Deque<T> {
     this.#items[this.#head] = undefined;
     this.#head = this.#placeOf(1);
     if (--this.#length === 0) this.clear();
-    return item;
-  }
-  pop(): T | undefined {
-    const item = this.at(this.#length - 1);
-    this.truncate(this.#length - 1);
     return item;
   }
   /** Removes all items from `length` on. */

@@ -126,7 +126,7 @@ export class RedisScriptRecorder {
     this.#functions = new WeakMap();
     this.#originals.clear();
     this.#loaded = new Map();
-    while (this.#running.length > 0) this.#running.pop();
+    this.#running.clear();
     this.#clear();
     this.#changed = new Set();
     this.#wasFlushed = false;

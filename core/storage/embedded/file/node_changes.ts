@@ -33,20 +33,18 @@ export class NodeChanges {
     this.#buffer.unsharedBytes(state);
   }
   /** Returns the index of the entry's length in the buffer, negated if it refers to values (shared_values.ts). */
-  logEntry(replicaSet: number, position: number, entry: Uint8Array): number {
+  logEntry(replicaSet: number, position: number, bytes: Uint8Array, start: number, end: number): number {
     const buffer = this.#buffer;
     const kindIndex = buffer.out.length;
     if (!this.#begin(ChangeKind.LogEntry)) return 0;
     buffer.number(replicaSet);
     buffer.number(position);
     const index = buffer.out.length;
-    const shared = buffer.values.share(entry, buffer.out.bytes, index);
-    if (shared === undefined) {
-      buffer.unsharedBytes(entry);
+    if (!buffer.values.writeEntry(bytes, start, end, buffer.out)) {
+      buffer.unsharedBytes(bytes, start, end);
       return index;
     }
     buffer.out.bytes[kindIndex] = ChangeKind.SharedLogEntry;
-    buffer.unsharedBytes(shared.bytes, 0, shared.length);
     return -index;
   }
   /** Keeps only the entries at positions `(after, end]`. */

@@ -11,8 +11,9 @@
  * Values are found by comparing bytes, in the order of the changes. One that is missed is only stored twice.
  */
 import { Buffer } from "node:buffer";
-import { BinaryReader, integer } from "../../../lib/binary_codec.ts";
+import { BinaryReader, integer, sizeOfInteger } from "../../../lib/binary_codec.ts";
 import { ByteWriter } from "../../../lib/bytes.ts";
+import { memoized } from "../../../lib/memoized.ts";
 
 /** A reference to a shorter value saves too little. */
 export const SHARED_BYTES_MIN = 24;
@@ -20,10 +21,13 @@ export const SHARED_BYTES_MIN = 24;
 const TRIES = 4;
 /** Limits the comparisons for an entry to this multiple of its length. */
 const EFFORT = 8;
-/** Beyond this length, the runtime compares faster than a loop. */
+/** Beyond this length, the runtime compares and copies faster than a loop. */
 const LOOP_BYTES_MAX = 256;
 /** A longer list of values is freed with its batch. */
 const RETAINED_LENGTH_MAX = 1 << 16;
+
+/** A view reads four bytes as fast as an array reads one. Batches and logs keep their memory, so few are created. */
+const viewOf = memoized((bytes: Uint8Array) => new DataView(bytes.buffer, bytes.byteOffset, bytes.length));
 
 export class SharedValues {
   /** The start and the end of each value in the batch. */
@@ -34,7 +38,11 @@ export class SharedValues {
   /** What `#next` was for the latest entry that had new values. */
   #latest = 0;
   #comparisonsLeft = 0;
-  readonly #out = new ByteWriter();
+  /** For each value that was found in the current entry: its offset there, and its index in `#values`. */
+  readonly #matches: number[] = [];
+  #matchesLength = 0;
+  /** How far into the previous entry its first value was. Consecutive commands often have the same layout. */
+  #usualOffset = 0;
 
   /** The batch has a value at `[start, end)`. */
   add(start: number, end: number): void {
@@ -44,74 +52,125 @@ export class SharedValues {
   /** Another batch begins. */
   clear(): void {
     this.#length = this.#next = this.#latest = 0;
-    if (this.#values.length > RETAINED_LENGTH_MAX) this.#values.length = 0;
-    this.#out.reset();
+    if (this.#values.length > RETAINED_LENGTH_MAX) this.#values.length = this.#matches.length = 0;
   }
 
   /**
-   * Returns the form of an entry that is to be written at `entryOffset` in the batch, valid until the next call.
-   * Returns undefined if it has none of the values.
+   * Appends the shared form of the entry `bytes[start, end)` to the batch, prefixed with its length. Returns false,
+   * and writes nothing, if the entry has none of the values.
    */
-  share(entry: Uint8Array, batch: Uint8Array, entryOffset: number): ByteWriter | undefined {
+  writeEntry(bytes: Uint8Array, start: number, end: number, batch: ByteWriter): boolean {
     const next = this.#next;
-    this.#out.clear();
-    this.#comparisonsLeft = EFFORT * entry.length;
-    let offset = this.#replace(next, entry, 0, batch, entryOffset);
-    if (offset > 0) this.#latest = next;
+    this.#matchesLength = 0;
+    this.#comparisonsLeft = EFFORT * (end - start);
+    let offset = this.#matchUsual(bytes, start, end, batch.bytes);
+    if (offset === start) offset = this.#match(next, bytes, start, end, batch.bytes);
+    if (offset > start) this.#latest = next;
     // An entry has the elements of some commands twice (effect.ts), and can have the values of the one before it.
-    offset = this.#replace(this.#latest, entry, offset, batch, entryOffset);
-    if (offset === 0) return undefined;
-    writeOwn(entry, offset, entry.length, this.#out);
-    return this.#out;
+    if (this.#match(this.#latest, bytes, offset, end, batch.bytes) === start) return false;
+    this.#usualOffset = this.#matches[0]! - start;
+    this.#write(bytes, start, end, batch);
+    return true;
   }
 
-  /**
-   * Writes the entry from `offset` on, with references to the values from index `first` on. Returns the offset after
-   * the last value that was replaced.
-   */
-  #replace(first: number, entry: Uint8Array, offset: number, batch: Uint8Array, entryOffset: number): number {
-    const values = this.#values;
+  /** Like `#match`, but only checks whether a single new value is at the usual offset. */
+  #matchUsual(bytes: Uint8Array, start: number, end: number, batch: Uint8Array): number {
+    const index = this.#next;
+    if (index + 2 !== this.#length) return start;
+    const offset = start + this.#usualOffset;
+    const length = this.#lengthAt(index);
+    const isThere = offset + length <= end && this.#isEqual(bytes, offset, batch, this.#values[index]!, length);
+    return isThere ? this.#addMatch(offset, index) : start;
+  }
+  /** Finds the values from index `first` on in `bytes[offset, end)`. Returns the offset after the last match. */
+  #match(first: number, bytes: Uint8Array, offset: number, end: number, batch: Uint8Array): number {
     for (let i = first; i < this.#length && i < first + 2 * TRIES; i += 2) {
-      const start = values[i]!;
-      const length = values[i + 1]! - start;
-      const found = this.#find(entry, offset, batch, start, length);
+      const found = this.#find(bytes, offset, end, batch, i);
       if (found < 0) continue;
-      writeOwn(entry, offset, found, this.#out);
-      integer.write(entryOffset - start, this.#out);
-      integer.write(length, this.#out);
-      offset = found + length;
+      offset = this.#addMatch(found, i);
       first = i + 2;
-      this.#next = Math.max(this.#next, first);
     }
     return offset;
   }
+  /** Returns the offset after the value. */
+  #addMatch(offset: number, index: number): number {
+    this.#matches[this.#matchesLength++] = offset;
+    this.#matches[this.#matchesLength++] = index;
+    this.#next = Math.max(this.#next, index + 2);
+    return offset + this.#lengthAt(index);
+  }
+  #lengthAt(index: number): number {
+    return this.#values[index + 1]! - this.#values[index]!;
+  }
 
-  /** The offset of `batch[start, start + length)` in the entry, from `from` on; -1 if it isn't found. */
-  #find(entry: Uint8Array, from: number, batch: Uint8Array, start: number, length: number): number {
+  /** The offset of the value at `index` in `bytes[from, end)`; -1 if it isn't found. */
+  #find(bytes: Uint8Array, from: number, end: number, batch: Uint8Array, index: number): number {
+    const start = this.#values[index]!;
+    const length = this.#lengthAt(index);
     const first = batch[start];
-    const looped = Math.min(length, LOOP_BYTES_MAX);
-    const last = Math.min(entry.length - length, from + this.#comparisonsLeft);
+    const last = Math.min(end - length, from + this.#comparisonsLeft);
     for (let offset = from; offset <= last; offset++) {
-      if (entry[offset] !== first) continue;
-      let equal = 1;
-      while (equal < looped && entry[offset + equal] === batch[start + equal]) equal++;
-      if (equal === length) return offset;
-      if (equal === looped) {
-        if (Buffer.compare(entry.subarray(offset, offset + length), batch.subarray(start, start + length)) === 0) {
-          return offset;
-        }
-        equal = length;
-      }
-      if ((this.#comparisonsLeft -= equal) < 0) return -1;
+      if (bytes[offset] !== first) continue;
+      if (this.#isEqual(bytes, offset, batch, start, length)) return offset;
+      if (this.#comparisonsLeft < 0) return -1;
     }
     this.#comparisonsLeft -= Math.max(0, last - from);
     return -1;
   }
+  /** Charges a mismatch to `#comparisonsLeft`. */
+  #isEqual(bytes: Uint8Array, offset: number, batch: Uint8Array, start: number, length: number): boolean {
+    const a = viewOf(bytes);
+    const b = viewOf(batch);
+    const looped = Math.min(length, LOOP_BYTES_MAX);
+    let equal = 0;
+    while (equal + 4 <= looped && a.getInt32(offset + equal, true) === b.getInt32(start + equal, true)) equal += 4;
+    while (equal < looped && bytes[offset + equal] === batch[start + equal]) equal++;
+    if (equal === length) return true;
+    const isEqual = equal === looped &&
+      Buffer.compare(bytes.subarray(offset, offset + length), batch.subarray(start, start + length)) === 0;
+    if (!isEqual) this.#comparisonsLeft -= equal === looped ? length : equal;
+    return isEqual;
+  }
+
+  #write(bytes: Uint8Array, start: number, end: number, batch: ByteWriter): void {
+    const entryOffset = batch.length;
+    integer.write(this.#sharedLength(start, end, entryOffset), batch);
+    for (let i = 0; i < this.#matchesLength; i += 2) {
+      const found = this.#matches[i]!;
+      const index = this.#matches[i + 1]!;
+      writeOwn(bytes, start, found, batch);
+      integer.write(entryOffset - this.#values[index]!, batch);
+      integer.write(this.#lengthAt(index), batch);
+      start = found + this.#lengthAt(index);
+    }
+    writeOwn(bytes, start, end, batch);
+  }
+  /** The number of bytes that `#write` adds after the length. */
+  #sharedLength(start: number, end: number, entryOffset: number): number {
+    let sum = 0;
+    for (let i = 0; i < this.#matchesLength; i += 2) {
+      const own = this.#matches[i]! - start;
+      const index = this.#matches[i + 1]!;
+      const length = this.#lengthAt(index);
+      sum += sizeOfInteger(own) + own + sizeOfInteger(entryOffset - this.#values[index]!) + sizeOfInteger(length);
+      start += own + length;
+    }
+    return sum + sizeOfInteger(end - start) + end - start;
+  }
 }
 
-function writeOwn(entry: Uint8Array, start: number, end: number, out: ByteWriter): void {
-  integer.write(end - start, out);
-  out.copy(entry, start, end);
+function writeOwn(bytes: Uint8Array, start: number, end: number, out: ByteWriter): void {
+  const length = end - start;
+  integer.write(length, out);
+  if (length < SHARED_BYTES_MIN || length > LOOP_BYTES_MAX) return out.copy(bytes, start, end);
+  out.reserve(length);
+  const source = viewOf(bytes);
+  const target = viewOf(out.bytes);
+  const offset = out.length;
+  for (let i = 0; i < length - 4; i += 4) target.setInt32(offset + i, source.getInt32(start + i, true), true);
+  // The last four bytes may overlap those before them.
+  target.setInt32(offset + length - 4, source.getInt32(end - 4, true), true);
+  out.length += length;
 }
 
 /** Returns the entry whose shared form is `shared`. `read` returns a value, which is borrowed. */

@@ -11,8 +11,8 @@
  * Only the addresses of entries are kept in memory: a replica has the entries itself while it runs.
  */
 import { added, BinaryReader, type Codec, flag, integer, list, struct } from "../../../lib/binary_codec.ts";
-import { ByteWriter, NO_BYTES } from "../../../lib/bytes.ts";
-import { Deque } from "../../../lib/deque.ts";
+import { type ByteRange, ByteWriter, NO_BYTES } from "../../../lib/bytes.ts";
+import { NumberQueue } from "../../../lib/number_queue.ts";
 import { epochStart, logBase } from "../../../effects/log_codec.ts";
 import {
   type LogPosition,
@@ -69,7 +69,7 @@ interface StoredLog {
    * The address of each entry in the file, negated if it refers to values (shared_values.ts). 0 while the file is read,
    * if the entry comes later.
    */
-  readonly addresses: Deque<number>;
+  readonly addresses: NumberQueue;
 }
 
 /** Entries that `move` looks at in a step, and the bytes after which a step ends. */
@@ -143,7 +143,7 @@ export class StoredLogs {
     const log = this.#logs.get(replicaSet);
     if (log === undefined || log.state.length === 0) return undefined;
     try {
-      const entries = log.addresses.slice(0).map((address) => this.#read(address));
+      const entries = Array.from({ length: log.addresses.length }, (_, i) => this.#read(log.addresses.at(i)));
       return { state: readState(log.state).state, after: log.after, entries };
     } catch (error) {
       if (!(error instanceof FileDamage)) throw error;
@@ -152,14 +152,12 @@ export class StoredLogs {
     }
   }
   /** The result is borrowed. */
-  #entryAt(replicaSet: number, position: number, address: number): Uint8Array {
+  #entryAt(replicaSet: number, position: number, address: number): ByteRange {
     const log = this.#inMemory.get(replicaSet);
-    if (log !== undefined && position > log.after && position <= log.end) {
-      const { bytes, start, end } = log.rangeAfter(position - 1, 0);
-      return bytes.subarray(start, end);
-    }
+    if (log !== undefined && position > log.after && position <= log.end) return log.rangeAfter(position - 1, 0);
     try {
-      return this.#read(address);
+      const bytes = this.#read(address);
+      return { bytes, start: 0, end: bytes.length };
     } catch (error) {
       if (error instanceof FileDamage) this.#file.onLoss?.(error, true);
       throw error;
@@ -236,9 +234,9 @@ export class StoredLogs {
     this.#isSealed = true;
     this.#file.sealTick();
   }
-  /** Appends an entry, or replaces the entry at `position`. */
-  saveEntry(replicaSet: number, position: number, entry: Uint8Array): void {
-    const index = this.#changes.logEntry(replicaSet, position, entry);
+  /** Appends the entry `bytes[start, end)`, or replaces the entry at `position`. */
+  saveEntry(replicaSet: number, position: number, bytes: Uint8Array, start = 0, end: number = bytes.length): void {
+    const index = this.#changes.logEntry(replicaSet, position, bytes, start, end);
     this.restoreEntry(replicaSet, position, this.#file.addressOf(Math.abs(index)), index < 0);
   }
   /** Keeps only the entries at positions `(after, end]`. */
@@ -246,18 +244,22 @@ export class StoredLogs {
     const log = this.#logs.get(replicaSet);
     if (log === undefined) return;
     this.#changes.trimLog(replicaSet, after, end);
-    const { addresses } = log;
-    const length = Math.max(0, end - log.after);
-    while (addresses.length > length) this.#count(addresses.pop(), -1);
-    for (; log.after < after && addresses.length > 0; log.after++) this.#count(addresses.shift(), -1);
+    const length = Math.min(log.addresses.length, Math.max(0, end - log.after));
+    this.#keep(log, Math.min(length, Math.max(0, after - log.after)), length);
     log.after = after;
+  }
+  /** Keeps only the addresses at the indexes `[start, end)`. */
+  #keep({ addresses }: StoredLog, start: number, end: number): void {
+    for (let i = 0; i < start; i++) this.#count(addresses.at(i), -1);
+    for (let i = end; i < addresses.length; i++) this.#count(addresses.at(i), -1);
+    addresses.keep(start, end);
   }
   delete(replicaSet: number): void {
     this.#inMemory.delete(replicaSet);
     const log = this.#logs.get(replicaSet);
     if (log === undefined) return;
     this.#changes.removeLog(replicaSet);
-    while (log.addresses.length > 0) this.#count(log.addresses.pop(), -1);
+    this.#keep(log, 0, 0);
     this.#logs.delete(replicaSet);
   }
 
@@ -265,24 +267,23 @@ export class StoredLogs {
   restoreState(replicaSet: number, after: number, state: Uint8Array): void {
     const log = this.#logs.get(replicaSet);
     if (log !== undefined && replicaSet !== MAP) log.state = state.slice();
-    else this.#logs.set(replicaSet, { state: state.slice(), after, addresses: new Deque() });
+    else this.#logs.set(replicaSet, { state: state.slice(), after, addresses: new NumberQueue() });
   }
   restoreEntry(replicaSet: number, position: number, address: number, isShared: boolean): void {
     let log = this.#logs.get(replicaSet);
     if (log === undefined) {
-      log = { state: NO_BYTES, after: position - 1, addresses: new Deque() };
+      log = { state: NO_BYTES, after: position - 1, addresses: new NumberQueue() };
       this.#logs.set(replicaSet, log);
     }
     // The entry has already been trimmed.
     if (position <= log.after) return;
     const index = position - log.after - 1;
-    while (log.addresses.length <= index) log.addresses.push(0);
     this.#count(log.addresses.at(index), -1);
     log.addresses.set(index, isShared ? -address : address);
     this.#count(address, 1);
   }
-  #count(address: number | undefined, difference: number): void {
-    if (address) this.#live[slotOfAddress(Math.abs(address))]! += difference;
+  #count(address: number, difference: number): void {
+    if (address !== 0) this.#live[slotOfAddress(Math.abs(address))]! += difference;
   }
 
   // ---- Segments of the file
@@ -304,11 +305,11 @@ export class StoredLogs {
     for (const [replicaSet, log] of this.#logs) {
       for (let position = log.after + 1; position <= log.after + log.addresses.length; position++) {
         const address = log.addresses.at(position - log.after - 1);
-        if (address === undefined) continue;
+        if (address === 0) continue;
         if (isCompacted(slotOfAddress(Math.abs(address)))) {
           const entry = this.#entryAt(replicaSet, position, address);
-          this.saveEntry(replicaSet, position, entry);
-          bytes += entry.length;
+          this.saveEntry(replicaSet, position, entry.bytes, entry.start, entry.end);
+          bytes += entry.end - entry.start;
         }
         if (position % STEP_ENTRIES !== 0 && bytes < STEP_BYTES) continue;
         bytes = 0;

@@ -165,7 +165,7 @@ export abstract class EngineReplica extends SequentialReplica implements Replica
     this.#stored?.saveState(this.#range.replicaSet, state);
   }
   saveEntry(position: number, bytes: Uint8Array, start: number, end: number): void {
-    this.#stored?.saveEntry(this.#range.replicaSet, position, bytes.subarray(start, end));
+    this.#stored?.saveEntry(this.#range.replicaSet, position, bytes, start, end);
   }
   trimEntries(after: number, end: number): void {
     this.#stored?.trim(this.#range.replicaSet, after, end);
