@@ -344,9 +344,10 @@ export class Replication {
   // ---- The status that this node announces
   #announce(): void {
     const { announcement: value } = this.#reconfigurator;
-    if (this.#announced !== undefined && isRepetition(value, this.#announced)) return;
+    const last = this.#announced;
+    // Keep even a repetition, because the next one shares its objects, and so is compared faster.
     this.#announced = value;
-    this.#links.announce(value);
+    if (last === undefined || !isRepetition(value, last)) this.#links.announce(value);
   }
   get #dataStatus(): DataStatus {
     const { datastore, missedWrites } = this.#parts;

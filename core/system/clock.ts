@@ -143,7 +143,8 @@ export class Tick {
     this.#hasBegun = false;
     this.#endIsQueued = false;
     for (let i = 0; i < items.length; i++) items[i]!.flush();
-    items.length = 0;
+    // Setting the length is a call into the runtime, and frees the memory that the next tick needs.
+    while (items.length > 0) items.pop();
   }
   #flushFirst(): void {
     const items = this.#first;

@@ -145,9 +145,9 @@ export function isOneRack(ring: readonly Place[]): boolean {
   return ring.every(({ datacenter, rack }) => datacenter === ring[0]!.datacenter && rack === ring[0]!.rack);
 }
 /** True if each rack has one node, so that all keys have the same owners. */
-export function isOneRange(ring: readonly Place[]): boolean {
-  return new Set(ring.map(({ datacenter, rack }) => `${datacenter}/${rack}`)).size === ring.length;
-}
+export const isOneRange: (ring: readonly Place[]) => boolean = memoized((ring: readonly Place[]) =>
+  new Set(ring.map(({ datacenter, rack }) => `${datacenter}/${rack}`)).size === ring.length
+);
 export function includesPlace(nodes: readonly Place[] | undefined, place: Place): boolean {
   return nodes !== undefined && byIdentity(nodes).has(identityOf(place));
 }

@@ -408,7 +408,7 @@ export class Reconfigurator {
     const view = this.#membershipView;
     const { nodes, voters, config: { changing } } = view;
     const plan = this.#plan(view);
-    const id = plan && changeId(plan.config);
+    const id = plan && nodes.values().some(({ membership }) => !membership) ? changeId(plan.config) : undefined;
     const isRequested = id !== undefined &&
       nodes.values().some(({ membership, ready, status }) => !membership && (ready === id || status?.proposed === id));
     const self = identityOf(this.desired.self);

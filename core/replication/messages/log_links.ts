@@ -202,7 +202,7 @@ export class LogLinks implements RunningLogsLinks, Flushable {
       peer.isWritten = false;
       if (isCommitted) peer.link?.flush();
     }
-    this.#written.length = 0;
+    while (this.#written.length > 0) this.#written.pop();
   }
   /** The link to a node, which is flushed with this tick; undefined if it has no connection. */
   #use(peer: PeerState): PeerLink | undefined {

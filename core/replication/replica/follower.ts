@@ -291,8 +291,8 @@ export class Follower {
       replica.votesChanged();
     }
     const { remembersRequests } = replica;
-    const position = { epoch: joinedEpoch, end: this.end, round };
-    replica.send(known.peer, { type: "ack", ...position, canVote: log.canVote, remembersRequests });
+    const { canVote } = log;
+    replica.send(known.peer, { type: "ack", epoch: joinedEpoch, end: this.end, round, canVote, remembersRequests });
   }
   /**
    * True if this replica, after losing its state, has relearned every epoch that it may have promised. That is the case
