@@ -64,7 +64,7 @@ export class SharedValues {
     this.#matchesLength = 0;
     this.#comparisonsLeft = EFFORT * (end - start);
     let offset = this.#matchUsual(bytes, start, end, batch.bytes);
-    if (offset === start) offset = this.#match(next, bytes, start, end, batch.bytes);
+    offset = this.#match(this.#next, bytes, offset, end, batch.bytes);
     if (offset > start) this.#latest = next;
     // An entry has the elements of some commands twice (effect.ts), and can have the values of the one before it.
     if (this.#match(this.#latest, bytes, offset, end, batch.bytes) === start) return false;
@@ -73,10 +73,10 @@ export class SharedValues {
     return true;
   }
 
-  /** Like `#match`, but only checks whether a single new value is at the usual offset. */
+  /** Like `#match`, but only checks whether the next value is at the usual offset. */
   #matchUsual(bytes: Uint8Array, start: number, end: number, batch: Uint8Array): number {
     const index = this.#next;
-    if (index + 2 !== this.#length) return start;
+    if (index === this.#length) return start;
     const offset = start + this.#usualOffset;
     const length = this.#lengthAt(index);
     const isThere = offset + length <= end && this.#isEqual(bytes, offset, batch, this.#values[index]!, length);
@@ -85,6 +85,7 @@ export class SharedValues {
   /** Finds the values from index `first` on in `bytes[offset, end)`. Returns the offset after the last match. */
   #match(first: number, bytes: Uint8Array, offset: number, end: number, batch: Uint8Array): number {
     for (let i = first; i < this.#length && i < first + 2 * TRIES; i += 2) {
+      if (this.#lengthAt(i) > end - offset) continue;
       const found = this.#find(bytes, offset, end, batch, i);
       if (found < 0) continue;
       offset = this.#addMatch(found, i);
