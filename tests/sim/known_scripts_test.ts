@@ -144,3 +144,16 @@ Deno.test("a transaction with many calls of a long script stays within max_reque
   const hash = await client.call("SCRIPT", "LOAD", SCRIPT.padEnd(20_000));
   assertMatch(await exec(client, ...new Array(100).fill(["EVALSHA", hash, 1, "key"])), / 99 100\]$/);
 });
+
+Deno.test("a transaction over two owners runs whole after they have lost its script", async () => {
+  await using cluster = await SimCluster.start(racks(3, 2));
+  await cluster.ready();
+  const { a, b } = keysOf(cluster);
+  const client = await cluster.connect(0);
+  await client.call("EVAL", SCRIPT, 1, "key");
+  assertEquals(await client.call("EVALSHA", HASH, 1, "key"), "2");
+  await cluster.clock.run(100);
+  await cluster.engines("SCRIPT", "FLUSH");
+  const calls = [a, b, b, a].map((key) => ["EVALSHA", HASH, 1, key]);
+  assertEquals(await exec(client, ...calls), "[1 1 2 2]");
+});
