@@ -112,3 +112,25 @@ Deno.test("writes of a cut off primary that no client was told of are logged whe
   );
   for (const client of clients) client.close();
 });
+
+Deno.test("one follower gets a lone client's large entries in batches, and small ones at once", async () => {
+  await using cluster = await SimCluster.start(racks(3), {
+    delayMs: 1,
+    conf: { writeConsistency: Consistency.Quorum },
+  });
+  await cluster.ready();
+  const client = await cluster.connect(0);
+  const differ = async () => new Set(await cluster.engines("STRLEN", "key")).size > 1;
+  const countLags = async (bytes: number) => {
+    let lags = 0;
+    for (let i = 0; i < 40; i++) {
+      await client.call("APPEND", "key", "x".repeat(bytes));
+      if (await differ()) lags++;
+    }
+    return lags;
+  };
+  assertEquals(await countLags(100), 0);
+  assert(await countLags(3_000) > 20);
+  await cluster.clock.run(12);
+  assertEquals(await differ(), false);
+});

@@ -34,6 +34,8 @@ const SLOW_SHARE = 1 / 4;
 /** A skipped follower is sent its entries after this time, or once they fill this share of `LogSizes.portion`. */
 const SKIP_MS = 20;
 const SKIP_SHARE = 1 / 4;
+/** An entry of this size counts as several requests, because a pipeline of scripts is logged as one entry. */
+const CROWDED_BYTES = 2048;
 /** The skipped followers are asked, too, if a round has had no majority for this long. */
 const HEDGE_MS = 4;
 /** A special position that makes a follower see a gap in its log, and join again. */
@@ -236,10 +238,15 @@ export class Followers {
   /** `waiting`: the number of replies that wait for a quorum. With `isForAll`, skipped followers catch up, too. */
   flush(waiting: number, isForAll: boolean): void {
     const { log, node: { now } } = this.#replica;
-    if (waiting > 1) this.#crowdedAt = now;
+    if (waiting > 1 || (waiting > 0 && this.#hasLargeNewEntry)) this.#crowdedAt = now;
     const isDue = this.#roundIsDue ||
       this.#followers.some(({ sent, isSkipped }) => sent < log.end && (isForAll || !isSkipped));
     if (isDue) this.sendRound(!isForAll && !this.#isForAll && this.#isCrowded);
+  }
+  get #hasLargeNewEntry(): boolean {
+    const { log } = this.#replica;
+    return log.end > log.after && this.#followers.every(({ sent }) => sent < log.end) &&
+      log.bytesBetween(log.end - 1, log.end) >= CROWDED_BYTES;
   }
   get #isCrowded(): boolean {
     return this.#replica.node.now - this.#crowdedAt < SKIP_MS;
