@@ -5,6 +5,7 @@
  *   have changed.
  */
 import { isReadOnlyScript, readOnlyFunctionsOf } from "./script_flags.ts";
+import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { decode, decodeLatin1, equalBytes } from "../../../core/lib/bytes.ts";
 import { Access, type Request, Routing } from "../../../core/pipeline/request.ts";
@@ -39,6 +40,7 @@ export interface Script {
 const BYTES_MAX = 16 * 1024 * 1024;
 /** The number of recent scripts whose texts are compared before a hash is computed. */
 const RECENT_MAX = 8;
+const LOOP_BYTES_MAX = 256;
 const FUNCTIONS_MAX = 1024;
 
 /** The scripts that this node has seen, by their SHA-1. */
@@ -57,7 +59,7 @@ export class Scripts {
   /** The script of EVAL or SCRIPT LOAD, whose text is in argument `arg`. */
   learn(request: Request, arg: number): Script {
     const text = request.arg(arg);
-    for (const script of this.#recent) if (equalBytes(script.text, 0, script.text.length, text)) return script;
+    for (const script of this.#recent) if (isSameText(script.text, text)) return script;
     const hash = createHash("sha1").update(text).digest("hex");
     let script = this.#byHash.get(hash);
     if (script === undefined) {
@@ -190,4 +192,10 @@ export function lineOfCall({ text }: Script): number {
 export function hasValidKeys(script: Request): boolean {
   const keyCount = numberAt(script, 2);
   return keyCount >= 0 && keyCount <= script.argCount - 3;
+}
+
+/** The scripts of job queues have tens of kilobytes, which the runtime compares much faster than a loop. */
+function isSameText(a: Uint8Array, b: Uint8Array): boolean {
+  return a.length === b.length &&
+    (a.length > LOOP_BYTES_MAX ? Buffer.compare(a, b) === 0 : equalBytes(a, 0, a.length, b));
 }
