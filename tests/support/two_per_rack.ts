@@ -21,9 +21,10 @@ export async function startTwoPerRack(hasServers: boolean, settings: Partial<Con
       [0, 1, 2].flatMap((rack) => [0, 2 ** 31].map((token) => ({ rack: `rack${rack}`, tokens: [token], settings }))),
     );
   stack.defer(async () => void await Promise.all(nodes.map((node) => node[Symbol.asyncDispose]())));
+  // After a slow start, nodes are ready before their logs have begun, and refuse MULTI until then.
   await until(
-    "all nodes are ready",
-    () => nodes.every(({ running }) => running.node.insight.whyNotReady() === undefined),
+    "all nodes are ready, and have logs",
+    () => nodes.every(({ running: { node } }) => node.logs.hasLogs && node.insight.whyNotReady() === undefined),
   );
   const started = stack.move();
   return { nodes, ports: nodes.map(({ port }) => port), [Symbol.asyncDispose]: () => started.disposeAsync() };
