@@ -2,9 +2,10 @@
  * A primary's view of its followers: sends them the replication log, and counts their acknowledgements toward a quorum.
  * A *round* is one numbered broadcast of `append` messages.
  *
- * Messages cost more than the entries in them. So while several requests wait for a quorum, a round goes only to their
- * coordinators, and to as many of the fastest followers as a majority needs. The others are *skipped*, and get the
- * entries of many rounds in one message. Time only decides when a message is sent, never whether a vote counts.
+ * Messages cost more than the entries in them. So while several requests or a large entry wait for a quorum, a round
+ * goes only to their coordinators, and to as many of the fastest followers as a majority needs. The others are
+ * *skipped*, and get the entries of many rounds in one message. Time only decides when a message is sent, never whether
+ * a vote counts.
  *
  * Terms used in this file:
  * - An epoch (the term of one primary) is *full* if a majority elected the primary. Otherwise it is *degraded*, and

@@ -27,7 +27,7 @@ Deno.test("one follower gets larger batches, and the last entries soon after the
   for (const node of "BC") assertEquals(cluster.replicaOf(node).log.end, cluster.replicaOf("A").log.end);
 });
 
-Deno.test("no follower is skipped for a lone client, or at dc_one", () => {
+Deno.test("no follower is skipped for a lone client's small writes, or at dc_one", () => {
   const cluster = new ScriptedCluster(1, {});
   const alone = load(cluster, 20, Quorum, 1);
   assertEquals([alone.B, alone.C], [20, 20]);
