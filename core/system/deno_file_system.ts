@@ -135,6 +135,9 @@ class DenoFile implements OpenFile {
   truncate(size: number): void {
     this.#file.truncateSync(size);
   }
+  truncateInBackground(size: number): Promise<void> {
+    return this.#file.truncate(size);
+  }
   flush(): void {
     this.#file.syncDataSync();
   }

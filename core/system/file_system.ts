@@ -66,6 +66,8 @@ export interface OpenFile extends Disposable {
   /** Writes all bytes, which are borrowed. If it throws, it may have written some. */
   write(bytes: Uint8Array, offset: number): void;
   truncate(size: number): void;
+  /** Truncates without blocking. Until it settles, the file can be used only through other handles. */
+  truncateInBackground(size: number): Promise<void>;
   /** Fsyncs the file's data. Needs a mode other than `read`, as `flushInBackground` does. */
   flush(): void;
   /** Fsyncs without blocking. Until it settles, the file can be used only through other handles. */

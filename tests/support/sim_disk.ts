@@ -456,6 +456,10 @@ class Handle implements OpenFile {
     this.process.step(`truncate ${this.path}`);
     this.file.change({ offset: size }, this.process.now());
   }
+  async truncateInBackground(size: number): Promise<void> {
+    await this.process.delay();
+    this.truncate(size);
+  }
   flush(): void {
     this.process.step(`flush ${this.path}`);
     this.file.beginFlush()();

@@ -17,17 +17,20 @@ export class AllocatedFile {
   /** Why the file couldn't grow, if that wasn't for lack of space. */
   problem: string | undefined;
   readonly #file: OpenFile;
+  readonly #openAgain: () => OpenFile;
+  #state: "idle" | "shrinking" | "closed" = "idle";
 
   /** Creates the file if it is missing. */
   constructor(files: FileSystem, path: string) {
     this.#file = files.open(path, "create");
+    this.#openAgain = () => files.open(path, "write");
     this.size = this.#file.stat().size;
   }
 
-  /** Appends random bytes until the file has `size` bytes. Returns false if that fails. */
+  /** Appends random bytes until the file has `size` bytes, unless it is shrinking. Returns false if that fails. */
   grow(size: number): boolean {
     this.problem = undefined;
-    if (this.size >= size) return true;
+    if (this.size >= size || this.#state === "shrinking") return true;
     // Others may have written to the file.
     this.size = this.#file.stat().size;
     const bytes = this.size < size ? randomBytes(Math.min(EXTENT_BYTES, size - this.size)) : undefined;
@@ -51,12 +54,35 @@ export class AllocatedFile {
     this.#file.truncate(size);
     this.size = size;
   }
+  /** Like `shrink`, without waiting for the disk. Never rejects. */
+  async shrinkInBackground(size: number): Promise<void> {
+    if (this.size <= size || this.#state !== "idle") return;
+    this.#state = "shrinking";
+    this.size = size;
+    try {
+      using file = this.#openAgain();
+      await file.truncateInBackground(size);
+    } catch {
+      // The process may be out of file descriptors. The open handle truncates the file then.
+    }
+    if (this.#state !== "shrinking") return;
+    this.#state = "idle";
+    const wanted = this.size;
+    try {
+      // If a later `shrink` has finished first, the file now ends in a hole, which holds no space.
+      this.size = this.#file.stat().size;
+      this.shrink(wanted);
+    } catch {
+      // `size` includes the surplus, so the next call returns it.
+    }
+  }
 
   /** The lock ends with the process, or when the file is closed. */
   tryLock(): boolean {
     return this.#file.tryLock();
   }
   close(): void {
+    this.#state = "closed";
     this.#file.close();
   }
 }

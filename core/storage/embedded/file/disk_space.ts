@@ -30,6 +30,8 @@ const SLACK_UNITS = 1;
 const FREE_UNITS_MIN = 2;
 /** The reserve grows by this much at once. */
 const RESERVE_STEP_UNITS = 8;
+/** While space is ample, the reserve may be this much too large. */
+const RESERVE_SURPLUS_UNITS = 1;
 /** The disk is measured again when this fraction of the free space has been written. */
 const MEASURED_PART = 1 / 16;
 
@@ -151,7 +153,8 @@ export class DiskSpace {
     const isGrown = reserve.grow(Math.min(wanted, reserve.size + Math.min(free, this.#units(RESERVE_STEP_UNITS))));
     this.#quota = reserve.size >= wanted ? Infinity : Math.max(this.#quota, this.#fileBytes + reserve.size);
     if (!isGrown && reserve.problem === undefined) this.#findQuota(0);
-    reserve.shrink(target);
+    if (!this.isAmple || wanted > target) reserve.shrink(target);
+    else if (reserve.size > target + this.#units(RESERVE_SURPLUS_UNITS)) reserve.shrinkInBackground(target);
     this.measure();
     if (this.freeBytes >= this.#units(FREE_UNITS_MIN)) this.isFull = false;
   }
