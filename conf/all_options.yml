@@ -314,6 +314,11 @@ dyn_o_mite:
   # clients.
   #max_client_pending: 4096
 
+  # If true, requests wait up to about 1 ms under heavy load, so that many clients share the messages
+  # between nodes and the writes to the data file. This saves CPU time and raises the peak throughput.
+  # Turn it off for the lowest median latency. With host, the default is true.
+  #coalesce_requests: false
+
   # Maximum number of unanswered requests on one connection to the datastore or a peer. Additional
   # requests fail immediately as overloaded. Raise it to absorb bursts; lower it to use less memory
   # when the other side is slow.

@@ -129,6 +129,7 @@ export const options = {
     maxRequestBytes: scalar("max_request_bytes", byteSize(1024, 512 * 1024 ** 2), { default: "64mb" }),
     bufferBudgetBytes: scalar("buffer_budget", autoOr(byteSize(1024 ** 2, 1024 ** 4)), { default: "auto" }),
     maxClientPending: scalar("max_client_pending", integer(1, 1048576), { default: "4096" }),
+    coalesceRequests: scalar("coalesce_requests", boolean, { default: "false" }),
     maxLinkPending: scalar("max_link_pending", integer(1, 16777216), { default: "65536" }),
     maxHeldWrites: scalar("max_held_writes", integer(1, 16777216), { default: "1000000" }),
     maxHeldBytes: scalar("max_held_bytes", byteSize(1024 ** 2, 1024 ** 4), { default: "256mb" }),

@@ -82,6 +82,7 @@ export function defaultsWithHost(textOf: (key: string) => string | undefined): S
     gos_interval: "1000",
     gos_forget_after: "0",
     hash_tag: "{}",
+    coalesce_requests: "true",
     ...isRedis && { hash: "redis_slots", redis_cluster: "true", auto_keep_together: "true" },
   };
 }

@@ -41,6 +41,7 @@ export function nodeOptions(
     clientsMax: conf.clientConnections,
     clientIdleMsMax: conf.clientIdleTimeoutMs,
     clientPendingMax: conf.maxClientPending,
+    coalesceRequests: conf.coalesceRequests,
     outputLimits: conf.clientOutputLimits,
     maxRequestBytes: conf.maxRequestBytes,
     databases: databasesOf(conf),

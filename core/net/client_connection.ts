@@ -78,6 +78,8 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
   #lastReadBytes = 0;
   /** No request was submitted since the last read. */
   #isNewRead = false;
+  /** When the requests of the last read began to wait for their replies; -Infinity if they didn't. */
+  #waitedAt = -Infinity;
   #queuedBytes = 0;
   /** Waits for the client to send, or for memory to read it. */
   #isReading = false;
@@ -182,7 +184,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
 
   /** Serves the connection until one side closes it. Never throws. */
   async run(): Promise<void> {
-    const { tick, stats, replies: { measures } } = this.#parts;
+    const { tick, stats, coalescer, replies: { measures } } = this.#parts;
     const input = this.#in;
     try {
       while (this.#state === State.Open) {
@@ -200,11 +202,20 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
         stats.bytes_in += count;
         this.lastRequestAt = tick.now;
         const wasIdle = this.replies.count === 0;
+        // A large read is worth a tick of its own.
+        const batch = wasIdle && input.end < READ_BYTES_IDLE ? coalescer?.join(this.#waitedAt) : undefined;
+        if (batch !== undefined) {
+          await batch;
+          tick.begin();
+        }
         while (!this.#submitRequests()) {
           await this.#waitToSubmit();
           tick.begin();
         }
-        if (wasIdle && this.#joinsReplies && this.replies.count > 0 && !this.replies.isBlocked) this.#out.delayFlush();
+        const beginsToWait = wasIdle && this.replies.count > 0 && !this.replies.isBlocked;
+        if (beginsToWait) coalescer?.count(this.#waitedAt);
+        this.#waitedAt = beginsToWait ? tick.now : -Infinity;
+        if (beginsToWait && this.#joinsReplies) this.#out.delayFlush();
         if (input.start < input.end) this.#role.receivePart?.();
         measures.outQueue.record(this.replies.count);
         const pause = this.#role.pause?.();

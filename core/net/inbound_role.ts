@@ -16,6 +16,7 @@ import { type ClientQueueOwner, ClientReplyQueue, type RequestStats } from "./cl
 import { countRequests, PeerRequestParser, writeNotice } from "./peer_messages.ts";
 import { PeerReplyQueue } from "./peer_reply_queue.ts";
 import type { Ends } from "../reports/client_view.ts";
+import type { RequestCoalescer } from "./request_coalescer.ts";
 
 /** Unsent bytes above which a peer is too slow to be told what clients subscribe to. */
 const WATCHER_BYTES_MAX = 4 * 1024 * 1024;
@@ -74,6 +75,7 @@ export interface ClientParts {
   readonly sink: RequestSink;
   /** Receives clients' pipelines in advance, for prefetching. */
   readonly dataStore?: Pick<DataStore, "lookAhead"> | undefined;
+  readonly coalescer?: RequestCoalescer | undefined;
   readonly node: NodeView;
   readonly tick: Tick;
   readonly backpressure: Backpressure;

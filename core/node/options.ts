@@ -49,6 +49,8 @@ export interface NodeOptions extends FixedOptions {
   readonly clientIdleMsMax: number;
   /** The maximum number of unanswered requests of one client. */
   readonly clientPendingMax: number;
+  /** Under heavy load, the requests of many clients begin together (net/request_coalescer.ts). */
+  readonly coalesceRequests?: boolean;
   /**
    * How long a client may hold memory that others need, and how long clients are given to read their last replies at
    * shutdown.

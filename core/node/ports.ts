@@ -14,6 +14,7 @@ import type { InboundMeasures } from "../stats/measures.ts";
 import type { Stats } from "../stats/stats.ts";
 import { type Address, bind, type Listener } from "../system/transport.ts";
 import type { Ends } from "../reports/client_view.ts";
+import { RequestCoalescer } from "../net/request_coalescer.ts";
 
 /** What the ports need of their node. */
 type PortsNode = NodeView & PeersNode & {
@@ -119,6 +120,8 @@ function serve(
   const hasClusterPort = options.kind === "client" && (node.options.redisCluster?.portOffset ?? 0) > 0;
   const sink = hasClusterPort ? node.clusterClients! : coordinator;
   const dataStore = options.kind === "client" ? node.dataStore : undefined;
-  const parts = { protocol, createRole, sink, dataStore, node, tick, backpressure, stats, replies };
+  const coalesces = options.kind === "client" && node.options.coalesceRequests;
+  const coalescer = coalesces ? new RequestCoalescer(node.clock, tick) : undefined;
+  const parts = { protocol, createRole, sink, dataStore, coalescer, node, tick, backpressure, stats, replies };
   return new ClientListener(listener, options, parts, nodeParts);
 }

@@ -360,6 +360,7 @@ const ours: readonly Row[] = [
     invalid: ["1mb", "0", "2tb", "''"],
   },
   { key: "max_client_pending", default: "4096", valid: [own("1"), own("1048576")], invalid: [...notIntegers, "0"] },
+  { key: "coalesce_requests", valid: [own("true"), own("false")], invalid: ["maybe"] },
   { key: "client_idle_timeout", default: "0", valid: [own("0"), own("300000")], invalid: notIntegers },
   {
     key: "client_output_buffer_limit",
