@@ -18,6 +18,7 @@ import { Engine } from "../../core/storage/embedded/mod.ts";
 import { RedisExecutor } from "../../protocols/redis/engine/executor.ts";
 import { ReplyFormat } from "../../protocols/redis/wire/encode.ts";
 import { RedisProtocol } from "../../protocols/redis/mod.ts";
+import { foregroundFiles } from "./foreground_files.ts";
 import { redisRequest } from "./redis_request.ts";
 import { SimClock } from "./sim_clock.ts";
 
@@ -31,7 +32,7 @@ export class EmbeddedRedis implements Disposable {
   /** The one that commands run in. */
   database = 0;
 
-  constructor(path = ":memory:", seed = 1, files?: FileSystem) {
+  constructor(path = ":memory:", seed = 1, files: FileSystem = foregroundFiles) {
     this.engine = new Engine({
       path,
       files,
