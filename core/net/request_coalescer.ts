@@ -30,7 +30,7 @@ export class RequestCoalescer {
   readonly #clock: Pick<Clock, "after">;
   readonly #tick: Pick<Tick, "now">;
   #periodStart = -Infinity;
-  /** The reads of this period, and the clients that they came from. */
+  /** The socket reads of this period, and the clients that they came from. */
   #reads = 0;
   #clients = 0;
   /** 0 while nothing has to wait. */
@@ -42,7 +42,7 @@ export class RequestCoalescer {
     this.#tick = tick;
   }
 
-  /** Counts a read whose requests couldn't be answered at once. `lastAt`: when its client was last counted. */
+  /** Counts a socket read whose requests couldn't be answered at once. `lastAt`: when its client was last counted. */
   count(lastAt: number): void {
     const { now } = this.#tick;
     const elapsed = now - this.#periodStart;
