@@ -332,6 +332,10 @@ dyn_o_mite:
   # Memory for the deferred writes of max_held_writes. Each takes its own size and about 400 bytes.
   #max_held_bytes: 256mb
 
+  # If true on any node, the cluster version doesn't rise when all nodes run a new release, so each
+  # can still return to the previous one. dynomite finish-upgrade raises it.
+  #hold_upgrade: false
+
   # Maximum bytes per second that this node, or each of its workers, sends for resyncs and ring
   # changes. While client latency is more than twice as high as before, the node throttles the
   # transfer, down to an eighth of this rate; the latency of nodes with fewer than 100 requests per

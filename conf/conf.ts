@@ -394,6 +394,11 @@ export type Conf = {
    */
   readonly maxHeldBytes: number;
   /**
+   * `hold_upgrade`: If true on any node, the cluster version doesn't rise when all nodes run a new release, so each can
+   * still return to the previous one. dynomite finish-upgrade raises it.
+   */
+  readonly holdUpgrade: boolean;
+  /**
    * `copy_rate`: Maximum bytes per second that this node, or each of its workers, sends for resyncs and ring changes.
    * While client latency is more than twice as high as before, the node throttles the transfer, down to an eighth of
    * this rate; the latency of nodes with fewer than 100 requests per second is ignored. Raise it to move keys faster;

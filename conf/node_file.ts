@@ -9,6 +9,7 @@ import { messageOf } from "../core/system/logger.ts";
 import { memberSchema, placeSchema } from "../core/ring/place_schema.ts";
 import { followLinks } from "./data_path.ts";
 import { ConfError } from "./conf_error.ts";
+import { findOption } from "./schema.ts";
 import { exists, readTextFileSync, replaceFile } from "./text_file.ts";
 
 const settingsSchema = record(string(), string());
@@ -33,6 +34,13 @@ const schema = object({
   memberId: optional(string()),
 });
 
+/**
+ * A release refuses unknown `flags`, which would prevent a downgrade. So those of options after 0.5 are stored apart,
+ * where unknown ones are dropped.
+ */
+const storedSchema = object({ ...schema.entries, laterFlags: optional(settingsSchema) });
+const isLater = ([key]: readonly [string, string]) => findOption(key)?.[1].isLater === true;
+
 export type NodeFile = InferOutput<typeof schema>;
 
 export const emptyNodeFile: NodeFile = { format: 1, flags: {}, inherited: {}, addresses: [], members: [] };
@@ -48,7 +56,8 @@ export function readNodeFile(path: string): NodeFile | undefined {
   let text: string | undefined;
   try {
     text = readTextFileSync(path);
-    return parse(schema, JSON.parse(text));
+    const { laterFlags = {}, ...file } = parse(storedSchema, JSON.parse(text));
+    return { ...file, flags: { ...file.flags, ...Object.fromEntries(Object.entries(laterFlags).filter(isLater)) } };
   } catch (error) {
     // The message of a parser can quote the secret.
     const damaged = "damaged, or written by a later version; delete it, and start with --host, --join and --secret";
@@ -58,5 +67,10 @@ export function readNodeFile(path: string): NodeFile | undefined {
 
 /** Replaces the node file atomically. Only its owner may read it, because it can contain secrets. */
 export function writeNodeFile(path: string, content: NodeFile): void {
-  replaceFile(path, ".new", encode(`${JSON.stringify(content, undefined, 2)}\n`));
+  const { first = [], later } = Object.groupBy(
+    Object.entries(content.flags),
+    (one) => isLater(one) ? "later" : "first",
+  );
+  const stored = { ...content, flags: Object.fromEntries(first), laterFlags: later && Object.fromEntries(later) };
+  replaceFile(path, ".new", encode(`${JSON.stringify(stored, undefined, 2)}\n`));
 }

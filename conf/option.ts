@@ -28,6 +28,8 @@ interface Row {
   readonly secret?: true;
   /** C Dynomite reads 0 as unset: it is accepted, and the default applies. */
   readonly zeroIsUnset?: true;
+  /** Release 0.5 refuses the option, so the node file stores it where that release doesn't look. */
+  readonly isLater?: true;
 }
 
 /** One option. `V` is the type of its field in `Conf`; `never` for deprecated options. */

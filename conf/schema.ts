@@ -133,6 +133,7 @@ export const options = {
     maxLinkPending: scalar("max_link_pending", integer(1, 16777216), { default: "65536" }),
     maxHeldWrites: scalar("max_held_writes", integer(1, 16777216), { default: "1000000" }),
     maxHeldBytes: scalar("max_held_bytes", byteSize(1024 ** 2, 1024 ** 4), { default: "256mb" }),
+    holdUpgrade: scalar("hold_upgrade", boolean, { default: "false", isLater: true }),
     copyRate: scalar("copy_rate", byteSize(1024, 1024 ** 4), { default: "32mb" }),
   }),
   ...group("Access", {

@@ -241,6 +241,11 @@ const addedRows: readonly NodeFlagRow[] = [
     doc: "with --host: found a cluster even if another cluster expects a member at this address",
   },
   {
+    long: "hold-upgrade",
+    option: "hold_upgrade",
+    doc: "keep the way back to the previous release open until dynomite finish-upgrade",
+  },
+  {
     long: "lose-keys",
     option: "lose_keys",
     doc: "start even if that drops this node's keys, or a lost member's writes",

@@ -11,6 +11,7 @@ import { formatHelp } from "./shared/getopt.ts";
 export function describeBriefly(): string {
   const rare: readonly CommandName[] = [
     "rotate",
+    "finish-upgrade",
     "describe",
     "ring",
     "keep-together",
@@ -24,8 +25,7 @@ export function describeBriefly(): string {
     "       dynomite COMMAND [...]            run a command; each has its own --help",
     "Commands:",
     ...formatHelp(common.map(({ name, doc }) => ({ usage: name, doc: doc.split(/[:,]/)[0]! })), 80),
-    `  also: ${rare.join(", ")}`,
-    "",
+    ...wrap(`also: ${rare.join(", ")}`, 78).map((line) => `  ${line}`),
     "Flags (dynomite --help options lists all, and those of configuration files):",
     ...formatHelp(describeCommonFlags(), 80),
   ].join("\n");

@@ -97,6 +97,7 @@ export function nodeOptions(
       areOffered: conf.replication === "ordered",
       primaryTimeoutMs: conf.primaryTimeoutMs,
       copyRate: conf.copyRate,
+      holdsUpgrade: conf.holdUpgrade,
     },
     startState: stateByPath[conf.startState]!,
     deferredWrites: { count: conf.maxHeldWrites, bytes: conf.maxHeldBytes },

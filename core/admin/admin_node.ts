@@ -4,6 +4,7 @@
  */
 import type { Notice } from "../reports/admin_bodies.ts";
 import type { ClientAddress } from "../reports/client_view.ts";
+import type { UpgradeStatus, Version } from "../contracts/cluster_version.ts";
 import type { DataStore } from "../contracts/datastore.ts";
 import type { DatacenterStatus, Unsent } from "../reports/datacenter_status.ts";
 import type { GossipPort } from "../contracts/gossip_port.ts";
@@ -158,6 +159,12 @@ export interface AdminNode extends NodeView {
     findMemory(isWanted?: (node: string) => boolean, limitMs?: number): Promise<ReadonlyMap<string, Memory>>;
   };
   readonly autoRepair: RepairStatus;
+  readonly clusterVersion: {
+    readonly current: Version;
+    readonly status: UpgradeStatus;
+    /** Starts to raise the version despite holds. Returns why that isn't possible, or undefined. */
+    finish(): string | undefined;
+  };
   readonly map: { readonly cluster: string | undefined; readonly dataId: string | undefined };
   readonly eventLog: { readonly events: readonly ClusterEvent[] };
   readonly ringChanges: {

@@ -14,6 +14,7 @@ import type { AdminNode, RingNode, RingNotice, Topology } from "./admin_node.ts"
 import { findDisagreements } from "./disagreements.ts";
 import { describeReplicaSet, replicasByNode } from "./replicas.ts";
 import { text } from "./responses.ts";
+import { noticesOfUpgrade } from "./upgrade.ts";
 
 /** The state of a node. READ_ONLY or UNAVAILABLE replaces NORMAL while its datastore has an outage. */
 export type NodeStatus = NodeState | "READ_ONLY" | "UNAVAILABLE";
@@ -55,7 +56,7 @@ export interface RingView {
   readonly automatic?: AutomaticBody;
   /** What is lost if the node is removed or replaced now. */
   lossOf?(node: RingNode): string | undefined;
-  /** The nodes that wait to become members. */
+  /** The nodes that wait to become members, and the progress of an upgrade. */
   readonly memberNotices?: readonly Notice[];
 }
 
@@ -75,7 +76,11 @@ export function ringOf(node: AdminNode, joinNotices: readonly Notice[] = []): Ri
       return node.autoGrouping.status;
     },
     lossOf: (one) => node.ringChanges.lossOf(one),
-    memberNotices: [...node.ringChanges.candidateNotices, ...joinNotices],
+    memberNotices: [
+      ...node.ringChanges.candidateNotices,
+      ...joinNotices,
+      ...noticesOfUpgrade(node.clusterVersion.status),
+    ],
     reportOf: (one) => node.insight.reportOf(addressOf(one)),
     get clientProblems() {
       return node.insight.findClientProblems();

@@ -5,6 +5,7 @@
  * Windows are left out because Prometheus computes quantiles from the histograms. Label values are names of nodes,
  * states and kinds, and of a limited number of clients, so the number of series depends on the size of the cluster.
  */
+import { formatVersion } from "../contracts/cluster_version.ts";
 import { FailureKind } from "../pipeline/reply.ts";
 import { Access } from "../pipeline/request.ts";
 import { usageFields } from "../stats/client_usage.ts";
@@ -41,6 +42,7 @@ export function renderMetrics(node: AdminNode, showsClients = false): string {
   writeLatencies(from, out);
   writeCluster(node, out);
   writeRepairs(node, out);
+  writeUpgrade(node, out);
   if (showsClients) writeClients(node, out);
   return out.toString();
 }
@@ -83,6 +85,16 @@ export const tableMetrics: readonly TableMetric[] = [
   ...poolFields.filter(isExported).map((field) => metricOf(field)),
   ...serverFields.filter(isExported).map((field) => metricOf(field, "server_")),
 ];
+
+function writeUpgrade({ clusterVersion }: AdminNode, out: MetricsText): void {
+  const { version, outdated, holding } = clusterVersion.status;
+  out.family("dynomite_cluster_version_info", "gauge", "Always 1; the label is the cluster version.")
+    .add(1, { version: formatVersion(version) });
+  out.family("dynomite_upgrade_outdated_nodes", "gauge", "Nodes that run an earlier release than this one.")
+    .add(outdated.length);
+  out.family("dynomite_upgrade_holding_nodes", "gauge", "Nodes that hold an unfinished upgrade (hold_upgrade).")
+    .add(holding.length);
+}
 
 function writeProcess(node: AdminNode, { memory }: StatsSnapshot, out: MetricsText): void {
   const { processInfo, dataStore, buffers, options: { rack, datacenter } } = node;

@@ -1,4 +1,5 @@
 /** The table of paths of the stats port. `/help`, the 404 response and the table in docs/reference/http.md are generated from it. */
+import { formatVersion } from "../contracts/cluster_version.ts";
 import type { RingNode } from "./admin_node.ts";
 import { describeCluster, describeTopology, dynoTokenMap, ringOf, showSeeds } from "./cluster.ts";
 import { metricsResponse } from "./metrics.ts";
@@ -22,6 +23,7 @@ import {
 import { setState, showState } from "./state.ts";
 import { statsInfo } from "./stats_table.ts";
 import { serveFile, servePage } from "./ui/mod.ts";
+import { finishUpgrade } from "./upgrade.ts";
 import { controlVerification, showVerification } from "./verify.ts";
 import { rotate } from "./credentials.ts";
 
@@ -111,6 +113,7 @@ export const routes: readonly Route[] = [
       json({
         protocol: node.parts.protocol.name,
         copies: joined?.copies,
+        cluster_version: formatVersion(node.clusterVersion.current),
         ...describeTopology(ringOf(node, joined?.notices()), node.options.hash, node.options.hashTag),
       }),
   },
@@ -212,6 +215,12 @@ export const routes: readonly Route[] = [
     changes: true,
     doc: "Changes the value on all nodes. For `dynomite rotate`, which signs the new value with the nodes' secret.",
     handle: rotate,
+  },
+  {
+    path: "/upgrade/finish",
+    changes: true,
+    doc: "For `dynomite finish-upgrade`: raises the cluster version despite `hold_upgrade`.",
+    handle: ({ node }) => finishUpgrade(node),
   },
   {
     path: "/verify",

@@ -55,7 +55,7 @@ export interface WorkersPortParts {
 /** A worker that takes longer is left out. */
 const ANSWER_MS = 5_000;
 /** Changes that one worker carries out for the machine. */
-const forOneWorker = /^\/(verify|keep_together|reload|setloglevel|loglevel|rotate|ring\/(remove|replace))/;
+const forOneWorker = /^\/(verify|keep_together|reload|setloglevel|loglevel|rotate|upgrade|ring\/(remove|replace))/;
 
 const checks = ["/readyz", "/safe_to_stop"];
 

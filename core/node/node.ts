@@ -556,6 +556,9 @@ export class Node implements NodeView {
   get topology(): Topology {
     return this.coordinator.cluster.topology;
   }
+  get clusterVersion(): Replication["version"] {
+    return this.logs.version;
+  }
   get hasPrimaries(): boolean {
     return this.logs.hasLogs || this.coordinator.cluster.hasPrimaries;
   }

@@ -90,6 +90,8 @@ export interface NodeOptions extends FixedOptions {
     /** Silence after which a replica counts as down. */
     readonly primaryTimeoutMs: number;
     readonly copyRate?: number;
+    /** The option `hold_upgrade`. */
+    readonly holdsUpgrade?: boolean;
   };
   /** The machines with several workers (`describeWorkers`), on which all nodes have to agree. */
   readonly workerLayout?: string | undefined;

@@ -25,6 +25,7 @@ import { LogManager } from "./log_manager.ts";
 import { isRepetition } from "./membership/abridged.ts";
 import type { Announcement } from "./membership/announcement.ts";
 import { compareConfigs, haveSameOrigin, includesPlace, isAgreed, Phase } from "./membership/cluster_config.ts";
+import type { ClusterVersion } from "./membership/cluster_version.ts";
 import { Members } from "./membership/members.ts";
 import { type DataStatus, Reconfigurator } from "./membership/reconfigurator.ts";
 import { type LogInput, LogLinks } from "./messages/log_links.ts";
@@ -120,6 +121,7 @@ export class Replication {
       links: this.#links,
       reports: this.#reports,
       now: () => clock.now(),
+      whyOutdated: (announcement) => this.version.refusalOf(announcement),
       roster: () => this.#reconfigurator.config.roster,
       onAnnouncement: (announcement) => this.#onAnnouncement(announcement),
       runningLogs: () => this.#logs.running,
@@ -128,6 +130,7 @@ export class Replication {
       isOrdered: options.offersLog,
       movesKeys: this.#supportsRingChanges,
       hasGossip: options.hasGossip,
+      holdsUpgrade: options.holdsUpgrade,
       startedAt,
     }, {
       ...parts,
@@ -179,6 +182,9 @@ export class Replication {
     datastore.onPause = (ms, run) => this.#logs.running === undefined ? run() : this.#logs.running.pause(ms, run);
   }
 
+  get version(): ClusterVersion {
+    return this.#reconfigurator.version;
+  }
   /** The cluster configuration has replication logs. */
   get hasLogs(): boolean {
     return this.routing.hasLogs;

@@ -24,6 +24,8 @@ export interface ReplicationOptions {
   /** Keys can move between nodes. With workers on several machines, that needs gossip. */
   readonly canChange: boolean;
   readonly hasGossip: boolean;
+  /** The option `hold_upgrade`. */
+  readonly holdsUpgrade: boolean;
   /** The limit for resyncs to all peers together, in bytes per second. */
   readonly copyRate: number | undefined;
   readonly timings: LogTimings;

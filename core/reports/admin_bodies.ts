@@ -107,6 +107,8 @@ export const topologyBody = looseObject({
   ),
   /** The option `copies` (the replication factor), if the node has the option `host`. */
   copies: optional(number()),
+  /** The cluster version, such as "0.6". Absent before 0.6.0. */
+  cluster_version: optional(string()),
   /** The client protocol. */
   protocol: optional(string()),
   notices: optional(array(notice), []),

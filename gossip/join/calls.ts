@@ -33,6 +33,8 @@ const joinRequestSchema = object({
   replaceAfterMs: optional(number()),
   /** False if database 15 is reserved in the node's server. Earlier versions lack it too, and don't send this. */
   acceptsDatabase15: optional(boolean()),
+  /** The node's release, as a cluster version. Releases before 0.6 don't send it. */
+  version: optional(number()),
 });
 /** The place of a node. With several workers, it is that of the first, and `workerTokens` has the tokens of each. */
 const grantSchema = object({ ...placeSchema.entries, workerTokens: optional(array(array(number()))) });

@@ -2,6 +2,7 @@
  * Answers join calls on a running member. The live member with the lowest address is the join coordinator. It assigns
  * one place at a time, so that each place is chosen for a ring that includes the previous one.
  */
+import { BASE_VERSION, describeOutdated, type Version } from "../../core/contracts/cluster_version.ts";
 import type { Notice } from "../../core/reports/admin_bodies.ts";
 import { isSamePlace } from "../../core/ring/topology.ts";
 import type { Random } from "../../core/system/random.ts";
@@ -33,6 +34,8 @@ export interface CoordinatorParts extends JoinParts {
   /** Returns the options that new nodes inherit. */
   readOptions(): Readonly<Record<string, string>>;
   clusterId(): string | undefined;
+  /** The earliest release that can join. */
+  requiredVersion(): Version;
   /** Checks the claim of a restarting node against the roster. */
   judge(place: Place, address: string, memberId: string): Answer["verdict"];
 }
@@ -95,6 +98,10 @@ export class JoinCoordinator {
     if (call.type === "hello") return void this.#noteWaiting(call);
     if (call.type === "search") return undefined;
     if (call.type === "replace") return this.#replace(call.node, call.losesKeys === true);
+    const required = this.#parts.requiredVersion();
+    if (call.type === "place" && (call.wish.version ?? BASE_VERSION) < required) {
+      return new JoinBlocked(`this node ${describeOutdated(required)}; upgrade it`);
+    }
     if (call.type === "place" && this.#parts.hasDatabase15 && !call.wish.acceptsDatabase15) return LACKS_DATABASE;
     const { self, clock, logger } = this.#parts;
     const { address } = call;

@@ -5,7 +5,7 @@
  */
 import { assert, assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
 import { describeFlags } from "../../conf/cli/flags.ts";
-import { findOption } from "../../conf/schema.ts";
+import { findOption, optionRows } from "../../conf/schema.ts";
 import * as dynomite from "../../mod.ts";
 import releases from "../fixtures/releases.json" with { type: "json" };
 import { freePort, until } from "../support/program.ts";
@@ -43,6 +43,11 @@ for (const [commit, release] of Object.entries(releases)) {
     assert((await get("/read_repairs")).startsWith("Read Repairs: DISABLED\r\n"));
   });
 }
+
+Deno.test("exactly the options that 0.5.0 lacks are marked as later, so that it can read the node file", () => {
+  const known = releases["2f73d507"].options.split(" ");
+  assertEquals(optionRows.filter(([, { key, isLater = false }]) => isLater === known.includes(key)), []);
+});
 
 const anyPort = { kind: "tcp", host: "127.0.0.1", port: 0 } as const;
 const CONF = "dyn_o_mite: { listen: '127.0.0.1:8102', servers: embedded, trace_sample_every: 1 }";

@@ -2,6 +2,9 @@
 import type { Launch } from "./program.ts";
 import { isInstalled, LOOPBACK_ADDRESSES, testWith } from "./real_servers.ts";
 
+/** The commit of 0.5.0, to which a node can return during an upgrade. */
+export const PREVIOUS_RELEASE = "2f73d507";
+
 const root = new URL("../../", import.meta.url).pathname;
 
 async function run(program: string, args: string[], cwd = root): Promise<void> {

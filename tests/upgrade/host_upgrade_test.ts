@@ -25,13 +25,15 @@ testWithRelease(
       const restart = async (node: Machine, version?: readonly string[]) => {
         await node.succeed("healthcheck --safe-to-stop --wait=60");
         assertEquals(await node.stop(), 0);
-        await node.start("--data node.db", version).ready();
+        await node.start(`--data node.db${version ? "" : " --hold-upgrade"}`, version).ready();
         await load.check(node);
       };
       for (const node of [b, a, c]) await restart(node);
       // One node goes back, and forth again.
       await restart(b, program);
       await restart(b);
+      await until("only the hold remains", async () => (await a.run("status")).stdout.includes("finish-upgrade"));
+      await a.succeed("finish-upgrade");
       await a.reports(HEALTHY);
 
       await Promise.all([b, c].map((node) => node.stop()));

@@ -24,6 +24,11 @@ export const commands = [
     doc: "change the password or the admin token on all nodes of a cluster with --host",
   },
   {
+    name: "finish-upgrade",
+    usage: "[host:port]",
+    doc: "raise the cluster version after an upgrade with --hold-upgrade",
+  },
+  {
     name: "top",
     usage: "[host:port] [--interval=seconds] [--once]",
     doc: "show a live table of the cluster: node states, throughput, latency, errors, queues and memory",

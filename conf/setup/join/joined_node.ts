@@ -13,6 +13,7 @@
  * that ends before that asks again.
  */
 import { resolve } from "node:path";
+import { OWN_VERSION } from "../../../core/contracts/cluster_version.ts";
 import type { Notice } from "../../../core/reports/admin_bodies.ts";
 import type { NodeEvent } from "../../../core/node/events.ts";
 import { whyNotSafeToStop } from "../../../core/node/readiness.ts";
@@ -343,6 +344,7 @@ export class JoinedNode implements RunningNode {
       readState: () => watcher.readState(),
       readOptions: () => sharedOptions(this.#running.conf, this.#file.credentials),
       clusterId: () => this.node.map.cluster || undefined,
+      requiredVersion: () => this.node.clusterVersion.required,
       judge: (place, address, id) => {
         const { members } = this.node.logs;
         return members.standingOf(place, id) === "unlisted"
@@ -500,6 +502,7 @@ function joinRequestOf(loaded: ProgramConf): Partial<JoinRequest> {
     ...conf.spare && { replaceAfterMs: conf.replaceAfterMs },
     ...conf.workers > 1 && { workers: conf.workers },
     acceptsDatabase15: acceptsDatabase15(loaded),
+    version: OWN_VERSION,
   };
 }
 

@@ -49,6 +49,8 @@ export interface LogPeersParts {
   now(): number;
   /** The member ids of this node's cluster configuration. */
   roster(): Roster | undefined;
+  /** Why the cluster version excludes the sender of this announcement; undefined if it doesn't. */
+  whyOutdated(announcement: Announcement): string | undefined;
   /** The node is up. */
   isUp(node: TopologyNode): boolean;
   /** The node is up, and doesn't run C Dynomite. */
@@ -80,6 +82,8 @@ export class LogPeers {
   readonly #connections = new Map<number, { readonly link: StartedLink; readonly address: string }>();
   /** Each peer's last announcement, even if the peer is down now. */
   readonly #announcements = new Map<number, Announcement>();
+  /** The announcements of the peers that were last refused for their release. */
+  readonly #outdated = new Map<number, Announcement>();
   readonly #refusing = new Set<number>();
   /** Nodes that are up and have announced nothing, and since when. */
   readonly #silentSince = new Map<number, number>();
@@ -155,12 +159,15 @@ export class LogPeers {
     this.#byNumber = nodes;
     this.#nodes = [...nodes.values()];
   }
-  /** Adopts the cluster id that peers announce, and drops peers that were replaced or belong to another cluster. */
+  /** Adopts the cluster id that peers announce, and drops peers that are replaced, outdated or of another cluster. */
   compareClusters(map: Pick<ClusterMapManager, "join" | "isForeign">, own: ClusterConfig): void {
-    for (const [peer, { cluster, config }] of this.#announcements) {
+    for (const [peer, announcement] of this.#announcements) {
+      const { cluster, config } = announcement;
       // If the peer bootstrapped separately, this node must adopt its configuration before its cluster id.
       if (haveSameOrigin(config, own)) map.join(cluster);
-      if (!map.isForeign(cluster) && this.#standingOf(peer) !== "replaced") continue;
+      const isOutdated = this.#parts.whyOutdated(announcement) !== undefined;
+      if (isOutdated) this.#outdated.set(peer, announcement);
+      else if (!map.isForeign(cluster) && this.#standingOf(peer) !== "replaced") continue;
       this.#announcements.delete(peer);
       this.#parts.links.dismiss(peer);
     }
@@ -194,6 +201,15 @@ export class LogPeers {
     if (holder !== undefined && !hasNewerRoster) {
       return new HandshakeRefusal(`the member ${addressOf(holder)} has its place`);
     }
+    const whyOutdated = this.#parts.whyOutdated(announcement);
+    if (whyOutdated !== undefined) {
+      this.#outdated.set(peer, announcement);
+      // The last announcement came from the node's previous process, and must not make this one count as live.
+      this.#announcements.delete(peer);
+      this.#parts.links.dismiss(peer);
+      return new HandshakeRefusal(whyOutdated);
+    }
+    this.#outdated.delete(peer);
     return hasNewerRoster || (standing === "member" && this.#standingOf(peer) === "candidate") || undefined;
   }
   /** True if the member is connected. Requests may not reach it yet if the ring has a candidate's address. */
@@ -335,6 +351,10 @@ export class LogPeers {
   /** The node's last announcement, even if the node is down now. */
   lastAnnouncementOf(node: TopologyNode): Announcement | undefined {
     return this.#announcements.get(this.numberOf(node));
+  }
+  /** The announcement of a node that is refused because of its release. */
+  refusedAnnouncementOf(node: TopologyNode): Announcement | undefined {
+    return this.#outdated.get(this.numberOf(node));
   }
   /** The `ProtocolLevel` that the peer last announced; undefined if it hasn't connected yet. */
   readonly levelOf = (peer: number): number | undefined => this.#announcements.get(peer)?.level;

@@ -28,6 +28,7 @@ import type { GroupName, GroupRequest, KeyGroup, KeyGroups } from "../../contrac
 import { ProtocolLevel } from "../messages/protocol_level.ts";
 import type { Vote } from "./ballots.ts";
 import { type ClusterConfig, Phase, type RingNode } from "./cluster_config.ts";
+import type { AnnouncedVersion } from "./upgrade.ts";
 import type { Roster } from "./roster.ts";
 
 /** How far a node has prepared for a change (ring_change.ts). */
@@ -182,6 +183,8 @@ export interface Announcement {
   readonly admission?: Admission | undefined;
   /** The automatic groups that the node asks for, if any. Undefined if its version doesn't support them. */
   readonly regrouping?: { readonly wanted: AutomaticGroups | undefined } | undefined;
+  /** The node's release, and its vote on the cluster version. Undefined before 0.6. */
+  readonly version?: AnnouncedVersion | undefined;
 }
 
 export function configsOf({ config, membership }: Announcement): ClusterConfig[] {
@@ -312,6 +315,7 @@ const written = struct<WrittenAnnouncement>({
     ),
   ),
   hasRollback: added(flag),
+  version: added(struct<AnnouncedVersion>({ program: integer, isHeld: flag, accepted: integer, agreed: integer })),
 });
 
 export const announcement: Codec<Announcement> = converted<Announcement, WrittenAnnouncement>(
@@ -340,12 +344,14 @@ export const announcement: Codec<Announcement> = converted<Announcement, Written
       rosters,
       regrouping,
       automatic,
+      version,
       ...rest
     },
   ) =>
     withConfigs({
       ...rest,
       ...admission && { admission },
+      ...version && { version },
       ...regrouping && { regrouping },
       ...changing && { canAbstain: true },
       ...groupRequests && { groupRequests },

@@ -25,6 +25,8 @@ import {
   union,
 } from "valibot";
 import { automaticGroupsSchema, type LearnedGroups, learnedGroupsSchema } from "../../contracts/automatic_groups.ts";
+import { BASE_VERSION } from "../../contracts/cluster_version.ts";
+import { usesAutomatic } from "../../contracts/key_groups.ts";
 import { decode, encode } from "../../lib/bytes.ts";
 import { isSamePlace, type NodeDescription, type Place, sharesToken } from "../../ring/topology.ts";
 import { type Setting, settingSchema } from "../../contracts/setting.ts";
@@ -32,6 +34,7 @@ import { addressOf } from "../../system/transport.ts";
 import type { LogEnd } from "./announcement.ts";
 import type { Vote } from "./ballots.ts";
 import { type ClusterConfig, includesPlace, Phase, withAddresses } from "./cluster_config.ts";
+import type { VersionVote } from "./upgrade.ts";
 
 /** This node, as its options describe it. */
 export interface OwnNode extends Place {
@@ -59,11 +62,13 @@ export interface Agreement {
   readonly hasOrphanedKeys: boolean;
   /** All members have moved the keys that scripts wrote on non-owners to their owners (keyspace.ts). */
   readonly hasOneKeyspace?: boolean | undefined;
+  /** This node's vote on the cluster version. Releases before 0.6 store none. */
+  readonly version?: VersionVote | undefined;
 }
 
 export interface ClusterMap {
-  /** 2 with `keep-together` groups, and 3 with automatic ones, so that versions without them reject the map. */
-  readonly format: 1 | 2 | 3;
+  /** See `formatOf`. */
+  readonly format: 1 | 2 | 3 | 4;
   /** The random id of the cluster. Without `host`, a cluster has no id until it has keys. */
   readonly cluster?: string | undefined;
   /** The node that has stored this map. */
@@ -115,6 +120,7 @@ const storedAgreement = object({
   frozen: optional(object({ ballot: number(), change: number(), logs: array(logEnd) })),
   hasStrays: boolean(),
   hasOneKeyspace: optional(boolean()),
+  version: optional(object({ accepted: number(), agreed: number() })),
 });
 /** An `Agreement` in JSON, where three fields have other names. Other versions read them, so they must not change. */
 type StoredAgreement = InferOutput<typeof storedAgreement>;
@@ -127,7 +133,7 @@ function toStored({ config, vote: { isDurable, ...vote }, frozen, hasOrphanedKey
 }
 
 const schema: GenericSchema<unknown, ClusterMap> = object({
-  format: picklist([1, 2, 3]),
+  format: picklist([1, 2, 3, 4]),
   cluster: optional(string()),
   node: object({
     ...place,
@@ -145,6 +151,15 @@ const schema: GenericSchema<unknown, ClusterMap> = object({
   users: string(),
   learned: optional(learnedGroupsSchema),
 });
+
+/**
+ * The format that makes a release refuse a map which it would misread: 2 with `keep-together` groups, 3 with automatic
+ * ones, and 4 with a cluster version. From 0.6 on, a release checks that version instead.
+ */
+export function formatOf(agreement: Agreement | undefined): ClusterMap["format"] {
+  if ((agreement?.version?.accepted ?? BASE_VERSION) > BASE_VERSION) return 4;
+  return agreement?.config.groups === undefined ? 1 : usesAutomatic(agreement.config.groups) ? 3 : 2;
+}
 
 export function writeMap(map: ClusterMap): Uint8Array {
   return encode(JSON.stringify({ ...map, agreement: map.agreement && toStored(map.agreement) }));

@@ -20,7 +20,7 @@
  * - The *roster* records the id of each member's data, which tells the member from another node with the same tokens.
  */
 import type { LearnedGroups } from "../../contracts/automatic_groups.ts";
-import { usesAutomatic } from "../../contracts/key_groups.ts";
+import { describeOutdated, OWN_VERSION } from "../../contracts/cluster_version.ts";
 import type { LogDatastore } from "../../effects/replica_datastore.ts";
 import { amount } from "../../lib/amounts.ts";
 import { assert } from "../../lib/assert.ts";
@@ -35,6 +35,7 @@ import {
   emptyMap,
   findDependence,
   findMismatch,
+  formatOf,
   isMember,
   isObsolete,
   isOutvoted,
@@ -209,6 +210,8 @@ export class ClusterMapManager {
     if (bytes.length > 0 && stored === undefined) {
       return this.#refuse("its cluster map is damaged, or was written by a later version");
     }
+    const { accepted = OWN_VERSION } = stored?.agreement?.version ?? {};
+    if (accepted > OWN_VERSION) return this.#refuse(`this node ${describeOutdated(accepted)}; upgrade it`);
     const problem = joined?.check(stored);
     if (problem !== undefined) return this.#refuse(problem);
     if (stored?.members.length === 0 && joined?.cluster !== undefined && stored.cluster === joined.cluster) {
@@ -327,7 +330,7 @@ export class ClusterMapManager {
     const before = this.#written;
     this.#change((map) => ({
       ...withMembers(map, isOrdered ? ring : []),
-      format: agreement?.config.groups === undefined ? 1 : usesAutomatic(agreement.config.groups) ? 3 : 2,
+      format: formatOf(isOrdered ? agreement : undefined),
       agreement: isOrdered ? agreement : undefined,
     }));
     if (this.#written === before && !await before) this.#store(NO_BYTES);

@@ -63,6 +63,7 @@ import {
   topologyOf,
   withAddresses,
 } from "./cluster_config.ts";
+import { ClusterVersion } from "./cluster_version.ts";
 import { changingFor, planNext } from "./next_config.ts";
 import { OwnKeys } from "./own_keys.ts";
 import {
@@ -93,6 +94,8 @@ export interface ReconfiguratorOptions {
   /** The node's options and datastore support moving keys between the nodes of a single rack. */
   readonly movesKeys: boolean;
   readonly hasGossip: boolean;
+  /** The option `hold_upgrade`. */
+  readonly holdsUpgrade: boolean;
   /** When this process started, wall ms. */
   readonly startedAt: number;
 }
@@ -169,6 +172,7 @@ export class Reconfigurator {
   /** The datastore may have keys that belong to other nodes now. */
   hasOrphanedKeys = false;
   readonly ownKeys: OwnKeys;
+  readonly version: ClusterVersion;
   readonly #keyspace: Keyspace;
   readonly #options: ReconfiguratorOptions;
   readonly #parts: ReconfiguratorParts;
@@ -196,6 +200,7 @@ export class Reconfigurator {
     this.desired = new DesiredState(listed, parts.peers);
     this.topology = listed;
     this.ownKeys = new OwnKeys(parts.datastore, parts.clock, parts.update);
+    this.version = new ClusterVersion(options.holdsUpgrade, this, parts);
     const onMoved = (count: number) => {
       this.hasOrphanedKeys ||= count > 0;
       parts.update();
@@ -213,6 +218,12 @@ export class Reconfigurator {
 
   get config(): ClusterConfig {
     return this.#state.config;
+  }
+  /** This node has started, has no agreed ring, and knows of no other node. */
+  get isAlone(): boolean {
+    const { map, peers } = this.#parts;
+    return this.desired.listed.nodes.length === 1 && this.#initialOwners !== undefined && !isAgreed(this.config) &&
+      map.map?.agreement === undefined && !peers.hasNonMembers;
   }
   /** The logs that must not change until the members have decided; undefined if this node waits for no decision. */
   get frozenLogs(): readonly number[] | undefined {
@@ -359,6 +370,7 @@ export class Reconfigurator {
       config,
       ready: changeAt(Stage.Ready),
       level: OWN_LEVEL,
+      version: this.version.announced,
       cluster: map.cluster,
       keyspace: this.#keyspace.stage,
       canAbstain: true,
@@ -543,6 +555,7 @@ export class Reconfigurator {
       if (next.config.roster !== this.config.roster && !this.#mayAdopt(next.config)) return;
       this.#applyState(next);
     }
+    if (this.#initialOwners !== undefined) this.version.update(peers.all);
     this.#store();
     this.#pauseClients();
   }
@@ -555,6 +568,7 @@ export class Reconfigurator {
     this.#stored = { config: NO_CONFIG, vote, frozen: undefined, hasOrphanedKeys: false };
     if (stored === undefined) return;
     this.hasOrphanedKeys = stored.hasOrphanedKeys;
+    if (haveSameOrigin(stored.config, config)) this.version.reset(stored.version);
     if (compareConfigs(stored.config, config) < 0 && stored.frozen?.change !== changeId(config)) return;
     this.#keyspace.reset(stored.hasOneKeyspace === true);
     const isDurable = stored.vote.isDurable && datastore!.mapStore!.isDurable;
@@ -582,6 +596,7 @@ export class Reconfigurator {
     }
     this.desired.groups = this.desired.groups.filter((request) => !isGranted(config.groups, request));
     this.desired.automatic = undefined;
+    if (!isAgreed(config) || !haveSameOrigin(config, last)) this.version.reset();
     this.#topologyInputs = [];
     this.#updateTopology();
     this.awaited = undefined;
@@ -612,15 +627,16 @@ export class Reconfigurator {
     const frozen = participation.name === "frozen" ? participation : undefined;
     if (stored === undefined || this.#isStoring) return;
     const hasOneKeyspace = this.#keyspace.stage === KeyspaceStage.Whole;
+    const { vote: version } = this.version;
     const isSame = stored.config === config && stored.vote === vote && stored.frozen === frozen &&
       stored.hasOrphanedKeys === hasOrphanedKeys && stored.hasOneKeyspace === hasOneKeyspace &&
-      this.#storedTopology === topology;
+      stored.version === version && this.#storedTopology === topology;
     if (isSame) return;
     this.#isStoring = true;
     // Wait until the datastore has executed all commands first. After a restart, a stored configuration is taken as
     // proof that its logs have begun, and a stored freeze as proof that all entries have been applied.
     if (stored.config.number !== config.number || stored.frozen !== frozen) await drain();
-    const agreement = { config, vote, frozen, hasOrphanedKeys, hasOneKeyspace };
+    const agreement = { config, vote, frozen, hasOrphanedKeys, hasOneKeyspace, version };
     const isLeaderless = config.ring.length === 0 && (config.number > 0 || this.#parts.peers.hasSilentPeer);
     const isStored = await (
       isAgreed(config) ? map.useRing(topology.voters, agreement) : !isLeaderless || map.useRing([], undefined)
@@ -629,6 +645,7 @@ export class Reconfigurator {
     if (!isStored || this.#isClosed) return;
     if (isAgreed(config)) this.#parts.datastore?.mapStore?.confirmVote();
     this.#stored = agreement;
+    this.version.onStored(version);
     this.#storedTopology = topology;
     update();
   }

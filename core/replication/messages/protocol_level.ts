@@ -1,7 +1,6 @@
 /**
- * Versions of the replication protocol. A node announces its level, and is sent only what that level supports. Trailing
- * fields and new message types need no new level, because readers skip them (message_codec.ts). Any other change that
- * an older version would misread needs a new level.
+ * Versions of the replication protocol up to release 0.5. A node announces its level, and is sent only what that level
+ * supports. This list is complete: later changes ask the cluster version (contracts/cluster_version.ts).
  */
 export const ProtocolLevel = {
   /**

@@ -433,6 +433,7 @@ const ours: readonly Row[] = [
   { key: "copies", default: "3", valid: [own("1"), own("7")], invalid: [...notIntegers, "0", "8"] },
   { key: "spare", default: "false", valid: [own("true")], invalid: notBooleans },
   { key: "replace_after", default: "0", valid: [["30m", "1800000"]], invalid: notIntegers },
+  { key: "hold_upgrade", default: "false", valid: [own("true")], invalid: notBooleans },
   { key: "new_cluster", default: "false", valid: [own("true")], invalid: notBooleans },
   { key: "lose_keys", default: "false", valid: [own("true")], invalid: notBooleans },
   { key: "insecure", default: "false", valid: [own("true")], invalid: notBooleans },

@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import { BASE_VERSION } from "../../../../core/contracts/cluster_version.ts";
 import { CallError, type CallNetwork, type Member } from "../../../../gossip/join/calls.ts";
 import { Joiner } from "../../../../gossip/join/joiner.ts";
 import { JoinCoordinator } from "../../../../gossip/join/coordinator.ts";
@@ -21,7 +22,13 @@ async function start(seed: number, lists: Readonly<Record<string, string>>, with
     return await pause(300).then(() => answer && random.below(20) > 0 ? answer : new CallError("no answer"));
   };
   const readState = () => ({ members, downMs: new Map(), activity: undefined, lossOf: () => undefined });
-  const cluster = { readState, readOptions: () => ({ copies: "3" }), clusterId: () => "1", judge: () => undefined };
+  const cluster = {
+    readState,
+    readOptions: () => ({ copies: "3" }),
+    clusterId: () => "1",
+    requiredVersion: () => BASE_VERSION,
+    judge: () => undefined,
+  };
   const resolve = (host: string) => Promise.resolve(host === "*" ? Object.keys(lists) : [host]);
   Object.entries(lists).forEach(async ([host, list]) => {
     const self = { id: host, address: `${host}:1` };
@@ -91,6 +98,7 @@ function mixedCluster(host: string, state: { c: "down" | "earlier" | "current" }
     readState: () => ({ members, downMs: new Map(), activity: undefined, lossOf: () => undefined }),
     readOptions: () => ({ copies: "3" }),
     clusterId: () => "1",
+    requiredVersion: () => BASE_VERSION,
     judge: () => undefined,
   });
   return { ...parts, members, self: { id: host, address: `${host}:1` } };

@@ -29,7 +29,7 @@ Deno.test("readMap() reads the map of 0.4.0, skips fields of later versions, and
     '"settings":[{"name":"hz","value":"5","at":7,"overrides":["e3b0c442"]}],"users":"deleted 7 eve\\n"}';
   assertEquals(writeMap(readMap(encode(text))!), encode(text));
   assertEquals(readMap(encode(text.replace('"cluster"', '"ranges":[],"cluster"'))), readMap(encode(text)));
-  for (const wrong of [text.replace(":1,", ":4,"), text.slice(0, -1), "[]"]) {
+  for (const wrong of [text.replace(":1,", ":5,"), text.slice(0, -1), "[]"]) {
     assertEquals(readMap(encode(wrong)), undefined);
   }
 });

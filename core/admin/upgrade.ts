@@ -1,0 +1,47 @@
+/** The cluster version for operators: the notice about an unfinished upgrade, and `/upgrade/finish`. */
+import { formatVersion, OWN_VERSION, type UpgradeStatus } from "../contracts/cluster_version.ts";
+import type { Notice } from "../reports/admin_bodies.ts";
+import { sleep } from "../system/clock.ts";
+import type { AdminNode } from "./admin_node.ts";
+import { okUnless, text } from "./responses.ts";
+
+/** How long to wait for the agreement. Shorter than the default timeout of a CLI command. */
+const AGREE_MS = 1_500;
+const CHECK_MS = 10;
+
+export function noticesOfUpgrade({ version, outdated, unready, holding, isAlone }: UpgradeStatus): Notice[] {
+  const [current, own] = [formatVersion(version), formatVersion(OWN_VERSION)];
+  if (version === OWN_VERSION) {
+    return outdated.map((name) => ({
+      about: "members",
+      name,
+      state: "outdated",
+      problem: true,
+      text: `${name} runs an earlier release than the cluster version, ${current}, and is refused`,
+      remedy: "Upgrade it.",
+    }));
+  }
+  const lists = { "not upgraded": outdated, "down or catching up": unready, "held by": holding };
+  const reasons = Object.entries(lists).filter(([, names]) => names.length > 0)
+    .map(([what, names]) => `${what}: ${names.join(", ")}`);
+  if (reasons.length === 0) return [];
+  const isOnlyHeld = outdated.length + unready.length === 0;
+  const step = isAlone ? "Restart the node with hold_upgrade: false" : "Run dynomite finish-upgrade";
+  return [{
+    about: "members",
+    name: null,
+    state: "upgrading",
+    problem: false,
+    text: `the upgrade from cluster version ${current} to ${own} is unfinished; ${reasons.join("; ")}`,
+    ...isOnlyHeld && { remedy: `${step}. After that, no node can return to ${current}.` },
+  }];
+}
+
+export async function finishUpgrade({ clusterVersion, clock }: AdminNode): Promise<Response> {
+  const refusal = clusterVersion.finish();
+  if (refusal !== undefined) return okUnless(refusal, 409);
+  for (const deadline = clock.now() + AGREE_MS; clusterVersion.current < OWN_VERSION; await sleep(CHECK_MS, clock)) {
+    if (clock.now() >= deadline) return text("the members haven't agreed yet; check with dynomite status\n", 503);
+  }
+  return text(`the cluster version is ${formatVersion(OWN_VERSION)}\n`);
+}

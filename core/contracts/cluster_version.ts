@@ -1,0 +1,46 @@
+/**
+ * The cluster version: the latest release whose formats a node may write and send. It follows the program's version
+ * only once all members run that program (replication/membership/upgrade.ts), so that each can be downgraded until then.
+ *
+ * Anything that the previous release would refuse or misread, in a file or a message, gets a row in `Feature`, and its
+ * writer asks `VersionGate`. Readers never ask, because a peer may learn of the new version first.
+ */
+
+/** A release without its patch number, as `100 * major + minor`. */
+export type Version = number;
+
+/** The release of this program. */
+export const OWN_VERSION: Version = 6;
+/** The version of a cluster that hasn't agreed on one. It also stands for all releases that announce none. */
+export const BASE_VERSION: Version = 5;
+
+/** The cluster version that each new format needs. */
+export const Feature = {} as const satisfies Record<string, Version>;
+
+export interface VersionGate {
+  /** True if this node may use a `Feature`. Ask for each use: a node that was alone can get an older peer. */
+  allows(feature: Version): boolean;
+}
+
+/** Formats a version, such as `0.6`. */
+export function formatVersion(version: Version): string {
+  return `${Math.floor(version / 100)}.${version % 100}`;
+}
+
+/** Why a program that is older than the cluster version can't take part, as a phrase to follow the node's name. */
+export function describeOutdated(cluster: Version): string {
+  return `runs a release before ${formatVersion(cluster)}, the cluster version`;
+}
+
+/** The progress of an upgrade. The lists have the `host:port` of machines. */
+export interface UpgradeStatus {
+  readonly version: Version;
+  /** The node has no peers, so only its own hold decides. */
+  readonly isAlone: boolean;
+  /** They run an earlier release than this node. */
+  readonly outdated: readonly string[];
+  /** They are down or catching up, while the cluster version is below this node's release. */
+  readonly unready: readonly string[];
+  /** They keep the cluster version from rising, with `hold_upgrade`. */
+  readonly holding: readonly string[];
+}

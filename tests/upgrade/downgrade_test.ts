@@ -1,0 +1,183 @@
+/** Nodes can return to the previous release with their data until the cluster version rises, and not afterwards. */
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { Choose } from "../../conf/cli/torture/oracle/generators/choose.ts";
+import { laterGenerators } from "../../conf/cli/torture/oracle/generators/later.ts";
+import { generators } from "../../conf/cli/torture/oracle/generators/mod.ts";
+import { SeededRandom } from "../../core/system/random.ts";
+import { LocalMachines } from "../support/local_machines.ts";
+import type { Machine } from "../support/machines.ts";
+import { ProcessCluster } from "../support/process_cluster.ts";
+import { startRedis } from "../support/real_servers.ts";
+import { PREVIOUS_RELEASE, testWithRelease } from "../support/releases.ts";
+import type { Arg, Args, RespClient } from "../support/resp_client.ts";
+import { showValue } from "../support/resp_value.ts";
+import { seed } from "../support/seed.ts";
+import { until } from "../support/until.ts";
+
+const REDIS = "redis-server-8.8";
+const JOIN = `--data node.db --join a.example,b.example,c.example --secret ${"5e".repeat(20)}`;
+const LATER = Date.UTC(2100, 0);
+const SMALL = 3;
+/** A collection of this size is compacted and copied in parts. */
+const LARGE = 6_000;
+
+/** For each form of value: the commands that write an element for each number. */
+const writers: Readonly<Record<string, (key: string, numbers: number[]) => Args[]>> = {
+  string: (key, numbers) => [["SET", key, numbers.join(".".repeat(200))], ["APPEND", key, "end"]],
+  counter: (key, { length }) => [["INCRBY", key, length]],
+  bitmap: (key, { length }) => [["SETBIT", key, 1_000 * length, 1], ["SETBIT", key, length, 1]],
+  hyperloglog: (key, numbers) => [["PFADD", key, ...numbers]],
+  list: (key, numbers) => [["RPUSH", key, ...numbers]],
+  integers: (key, numbers) => [["SADD", key, ...numbers]],
+  set: (key, numbers) => [["SADD", key, ...numbers.map((i) => `member ${i}`)]],
+  hash: (key, numbers) => [["HSET", key, ...fieldsOf(numbers)]],
+  expiringFields: (key, numbers) => [["HSETEX", key, "PXAT", LATER, "FIELDS", numbers.length, ...fieldsOf(numbers)]],
+  zset: (key, numbers) => [["ZADD", key, ...numbers.flatMap((i) => [i / 4, `member ${i}`])]],
+  stream: (key, numbers) => [
+    ...numbers.map((i) => ["XADD", key, `${i + 1}-0`, "field", i]),
+    ["XGROUP", "CREATE", key, "group", 0],
+    ["XREADGROUP", "GROUP", "group", "consumer", "STREAMS", key, ">"],
+  ],
+  array: (key, numbers) => [["ARSET", key, 0, ...numbers]],
+};
+const fieldsOf = (numbers: number[]) => numbers.flatMap((i) => [`field ${i}`, i]);
+const readers: Readonly<Record<string, (key: Arg) => Args[]>> = {
+  none: () => [],
+  string: (key) => [["GET", key]],
+  list: (key) => [["LRANGE", key, 0, -1]],
+  set: (key) => [["SORT_RO", key, "ALPHA"]],
+  hash: (key) => [["HGETALL", key], ["HPEXPIRETIME", key, "FIELDS", 1, "field 2"]],
+  zset: (key) => [["ZRANGE", key, 0, -1, "WITHSCORES"]],
+  stream: (key) => [["XRANGE", key, "-", "+"], ["XPENDING", key, "group"]],
+  array: (key) => [["ARGETRANGE", key, 0, LARGE]],
+};
+
+async function succeed(client: RespClient, commands: readonly Args[]): Promise<void> {
+  assertEquals((await client.pipeline(commands)).find(({ type }) => type === "-")?.text, undefined);
+}
+
+/** Writes every form of value in each size, and all else that a node stores. Returns the keys. */
+async function fill(client: RespClient, name: string): Promise<string[]> {
+  const keys: string[] = [];
+  for (const size of [SMALL, LARGE]) {
+    for (const [form, write] of Object.entries(writers)) {
+      const key = `${name} ${form} ${size}`;
+      keys.push(key);
+      await succeed(client, [...write(key, [...Array(size).keys()]), ["PEXPIREAT", key, LATER]]);
+    }
+  }
+  const flushed = Array.from({ length: LARGE }, (_, i) => `flushed ${i}`);
+  await succeed(client, [["SELECT", 1], ["MSET", ...flushed], ["FLUSHDB"], ["SELECT", 0]]);
+  await succeed(client, [
+    ["FUNCTION", "LOAD", `#!lua name=${name}\nredis.register_function('${name}', function() return 7 end)`],
+    ["ACL", "SETUSER", name, "on", ">pw", "~*", "+@all", "-config"],
+    ["AUTH", name, "pw"],
+    ["EVAL", "return redis.call('INCR', KEYS[1])", 1, `${name} counter ${SMALL}`],
+    ["RESET"],
+  ]);
+  // Random keys may expire at any time, so they aren't compared. The previous release still has to read their records.
+  const choose = new Choose(new SeededRandom(seed + name.length));
+  const { databases: _, ...ofKeys } = generators;
+  const random = Object.values({ ...ofKeys, ...laterGenerators })
+    .flatMap((generate) => Array.from({ length: 100 }, () => generate(choose)));
+  await client.pipeline([["SELECT", 2], ...random.filter(([command]) => command !== "FLUSHALL"), ["SELECT", 0]]);
+  return keys;
+}
+
+async function contentsAt(machine: Machine, keys: readonly string[]): Promise<string[]> {
+  using client = await machine.connect();
+  const contents = [];
+  for (const key of keys) {
+    const { text: type } = await client.call("TYPE", key);
+    const [expiry, value, ...others] = await client.pipeline([["PEXPIRETIME", key], ...readers[type]!(key)]);
+    assert(value !== undefined && value.type !== "-", `${key}: ${value?.text}`);
+    const items = value.items?.map(showValue) ?? [value.raw.toHex()];
+    const pairs = () => items.flatMap((field, i) => i % 2 === 0 ? `${field}=${items[i + 1]}` : []).sort();
+    contents.push([key, expiry!.text, type === "hash" ? pairs() : items, others.map(showValue)].join(" "));
+  }
+  const calls = ["before", "after"].flatMap((name) => [["FCALL", name, 0], ["ACL", "DRYRUN", name, "GET", "k"]]);
+  assertEquals((await client.pipeline(calls)).map(({ text }) => text), ["7", "OK", "7", "OK"]);
+  return contents;
+}
+
+async function compact(machine: Machine): Promise<void> {
+  using client = await machine.connect();
+  await succeed(client, [["BGREWRITEAOF"]]);
+  const isDone = async () => (await client.call("INFO", "persistence")).text.includes("aof_rewrite_in_progress:0");
+  await until("the compaction has ended", isDone);
+}
+
+for (const hasServers of [false, true]) {
+  const name = `nodes return to the previous release until the upgrade is finished (${hasServers ? "Redis" : "files"})`;
+  testWithRelease(PREVIOUS_RELEASE, hasServers ? [REDIS] : [], name, async ({ program: previous }) => {
+    await using stack = new AsyncDisposableStack();
+    const machines = stack.use(new LocalMachines());
+    const nodes = [..."abc"].map((letter) => machines.get(letter)) as [Machine, Machine, Machine];
+    const [a, b, c] = nodes;
+    const untilStatus = (node: Machine, text: string) =>
+      until(`status says "${text}"`, async () => machines.toShown((await node.run("status")).stdout).includes(text));
+    const restart = async (node: Machine, flags = "", program?: readonly string[]) => {
+      await node.succeed("healthcheck --safe-to-stop --wait=60");
+      assertEquals(await node.stop(), 0);
+      await node.start(`--data node.db${flags}`, program).ready();
+    };
+    await machines.explain(async () => {
+      for (const node of nodes) {
+        const server = hasServers ? ` --servers 127.0.0.1:${stack.use(await startRedis({ program: REDIS })).port}` : "";
+        node.start(`--host ${node.name} ${JOIN}${server}`, previous);
+      }
+      await Promise.all(nodes.map((node) => node.ready()));
+      await restart(a, " --hold-upgrade");
+      await restart(b);
+      await untilStatus(b, "0.5 to 0.6 is unfinished; not upgraded: c.example:8101; held by: a.example:8101\n");
+      assertStringIncludes(machines.toShown((await b.run("finish-upgrade")).stderr), "upgrade c.example:8101 first");
+      await restart(c);
+      // The hold is remembered.
+      await restart(a);
+      await untilStatus(c, "Run dynomite finish-upgrade");
+
+      using client = await b.connect();
+      const keys = await fill(client, "before");
+      if (!hasServers) await Promise.all(nodes.map(compact));
+      keys.push(...await fill(client, "after"));
+      const expected = await contentsAt(b, keys);
+
+      // All return at once, so that no upgraded node can supply what the previous release fails to read.
+      await Promise.all([a.stop(), b.stop(), c.stop("SIGKILL")]);
+      await Promise.all(nodes.map((node) => node.start("--data node.db", previous).ready()));
+      assertEquals(await contentsAt(c, keys), expected);
+      await a.succeed("verify");
+
+      for (const node of nodes) await restart(node);
+      for (const node of nodes) await node.says("the cluster version is 0.6");
+      await c.stop();
+      assertEquals(await c.start("--data node.db", previous).ended, 1);
+      assertStringIncludes(c.output, "was written by a later version");
+      await c.start("--data node.db").ready();
+      assertEquals(await contentsAt(c, keys), expected);
+      await machines.get("d").start(`--host d.example ${JOIN}`, previous)
+        .says("this node runs a release before 0.6, the cluster version; upgrade it");
+    });
+  });
+}
+
+testWithRelease(PREVIOUS_RELEASE, [], "a node without files is refused after a late downgrade", async (release) => {
+  await using cluster = await ProcessCluster.start([..."abc"].map((rack) => ({ rack, tokens: [0] })), []);
+  const untilShown = (index: number, path: string, text: string) =>
+    until(`${path} has ${text}`, async () => (await cluster.fetch(index, path)).body.includes(text));
+  for (const index of [0, 1, 2]) await untilShown(index, "/metrics", 'dynomite_cluster_version_info{version="0.6"}');
+  using client = await cluster.connect(0);
+  await succeed(client, [["SET", "key", "1"]]);
+  await cluster.stop(2);
+  await cluster.restart(2, release);
+  await untilShown(0, "/topology", "runs an earlier release than the cluster version, 0.6, and is refused");
+  await untilShown(0, "/metrics", "dynomite_upgrade_outdated_nodes 1");
+  using outdated = await cluster.connect(2);
+  for (const command of [["GET", "key"], ["INCR", "key"]]) assertEquals((await outdated.call(...command)).type, "-");
+  assertEquals((await cluster.fetch(2, "/readyz")).status, 503);
+  assertEquals((await client.call("INCR", "key")).text, "2");
+  await cluster.stop(2);
+  await cluster.restart(2);
+  await untilShown(2, "/readyz", "OK");
+  await untilShown(0, "/metrics", "dynomite_upgrade_outdated_nodes 0");
+});
