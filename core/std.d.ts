@@ -117,7 +117,7 @@ declare module "luaparse" {
   const luaparse: {
     parse(
       code: string,
-      options: { comments?: boolean; ranges?: boolean; encodingMode: string; onCreateNode?(node: Node): void },
+      options: { comments?: boolean; ranges?: boolean; scope?: boolean; encodingMode: string },
     ): Node;
   };
   export default luaparse;

@@ -165,7 +165,7 @@ export class RedisProtocol implements Protocol {
     lostMessages: (lost, next, names) => lostMessages(lost, next, names, this.table),
     datastoreMessages: datastoreMessages(this.table, handshake),
     datastoreChanges: datastoreChanges(this.table, handshake),
-    tracking: trackingCodec(this.table),
+    tracking: trackingCodec(this.table, this.effects.scripts),
   };
   readonly describeAdmin = (request: Request): string | undefined => describeAdmin(request, secretArgs);
   readonly isError = isError;
@@ -202,7 +202,7 @@ export class RedisProtocol implements Protocol {
     for (let arg = 3; arg < request.argCount; arg++) {
       if (request.isWord(arg, "publish") || request.isWord(arg, "spublish")) return true;
     }
-    return this.effects.scriptOf(request)?.publishes !== false;
+    return this.effects.scriptOf(request)?.facts.publishes !== false;
   }
   answer(request: Request, client: ClientView, node: NodeView, out: ByteWriter) {
     if (request.command === this.table.ask) return answerQuery(request, this.effects.scripts, this.feeds, node, out);

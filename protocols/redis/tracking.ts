@@ -1,7 +1,7 @@
 /** Client-side caching, as far as it depends on Redis' commands and messages. See core/pubsub/tracking.ts. */
 import type { ClientView } from "../../core/reports/client_view.ts";
 import { ChangeKind } from "../../core/contracts/datastore.ts";
-import { ByteWriter, concatBytes, decode, encode, equalBytes, LF } from "../../core/lib/bytes.ts";
+import { ByteWriter, concatBytes, encode, equalBytes, LF } from "../../core/lib/bytes.ts";
 import type { Credentials, Handshake, PubSubCodec } from "../../core/contracts/protocol.ts";
 import type { TrackingCodec } from "../../core/pubsub/tracking.ts";
 import { type Reply, ReplyKind } from "../../core/pipeline/reply.ts";
@@ -9,6 +9,7 @@ import { Access, KeyList, Request } from "../../core/pipeline/request.ts";
 import { buildRedirected } from "./answers/redirects.ts";
 import { buildRequest } from "./wire/build_request.ts";
 import type { CommandTable } from "./commands/command_table.ts";
+import type { Scripts } from "./effects/scripts.ts";
 import { isResp3, ReplyFormat, RespWriter } from "./wire/encode.ts";
 import { findKeys, findWrittenKeys } from "./commands/multi_key.ts";
 import { integerAt, integerOf } from "./wire/reply_cursor.ts";
@@ -20,11 +21,8 @@ import { ARRAY } from "./wire/type_bytes.ts";
 const CHANNEL = "__redis__:invalidate";
 const scripts = new Set(["eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro"]);
 const ALWAYS_CHANGES = /^(mset|p?setex|(in|de)cr(by)?|append|hm?set|hincrby|[lr]push)$/;
-/** The calls in a script, and the commands that they name. */
-const CALL = /\.p?call\b/g;
-const NAMED_CALL = /\.p?call\s*\(\s*(["'])([\w|.-]+)\1/g;
 
-export function trackingCodec(table: CommandTable): TrackingCodec {
+export function trackingCodec(table: CommandTable, known: Scripts): TrackingCodec {
   const exec = table.find("exec")!;
   const part = new Request(table.unknown);
   const keys = new KeyList();
@@ -32,10 +30,8 @@ export function trackingCodec(table: CommandTable): TrackingCodec {
   /** Only the datastore knows if a script reads its keys. False if its text shows that it doesn't. */
   const mayRead = (script: Request): boolean => {
     if (!script.command.name.startsWith("eval") || script.command.name.startsWith("evalsha")) return true;
-    const text = decode(script.arg(1));
-    const names = Array.from(text.matchAll(NAMED_CALL), ([, , name]) => name!.toLowerCase());
-    return names.length < [...text.matchAll(CALL)].length ||
-      names.some((name) => table.find(name)?.metadata.flags.includes("readonly") ?? true);
+    const { namesAll, commands } = known.learn(script, 1).facts;
+    return !namesAll || commands.some(({ metadata }) => metadata.flags.includes("readonly"));
   };
 
   /**

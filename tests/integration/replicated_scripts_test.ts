@@ -1,7 +1,8 @@
 /** Scripts on a Redis server whose data is replicated: see protocols/redis/server/script_recorder.ts. */
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { type Effect, EffectKind } from "../../core/effects/effect.ts";
-import { commandOf } from "../../protocols/redis/wire/build_request.ts";
+import { RedisProtocol } from "../../protocols/redis/mod.ts";
+import { commandOf, resolvedRequest } from "../../protocols/redis/wire/build_request.ts";
 import { EffectPair, RedisRunner } from "../support/effects.ts";
 import { parse } from "../support/examples/mod.ts";
 import { scripts } from "../support/examples/scripts.ts";
@@ -94,7 +95,7 @@ for (const [server, options] of Object.entries(servers)) {
           assertMatch((await expected.call(...args)).text, /^NOSCRIPT/);
           continue;
         }
-        if (options !== servers["a usual server"] && /\b(_G|load|loadstring|[gs]etfenv)\b/.test(script)) {
+        if (options !== servers["a usual server"] && /\b(_G|load|loadstring|[gs]etfenv)\b(?! =)/.test(script)) {
           assertMatch(reply!, /refuses CLIENT TRACKING/, script);
           continue;
         }
@@ -372,6 +373,17 @@ testWith(["redis-server"], "a function is logged as what it did, and replies as 
     await effectsOf("FCALL", "add", 1, "n");
     assertEquals((await client.call("GET", "n")).text, "4");
     assertEquals(await differenceIn(0), undefined);
+  });
+});
+
+testWith(["redis-server"], "a comment or a restricted user doesn't change how a script is logged", async () => {
+  const protocol = new RedisProtocol();
+  const users = protocol.users.createDirectory(undefined);
+  users.set("app", ["~*", "+@all", "-flushall"]);
+  const code = "-- safe under load\nreturn redis.call('RPUSH', KEYS[1], #redis.sha1hex(''))";
+  const guarded = protocol.guard.guarded(resolvedRequest(protocol.table, ["EVAL", code, "0"]), users.find("app")!);
+  await withReplicas(async ({ run }) => {
+    for (const text of [code, guarded.arg(1)]) assertEquals((await run("EVAL", text, 1, "jobs"))[1], ["RPUSH jobs 40"]);
   });
 });
 

@@ -11,7 +11,10 @@ const noChannel = "ERR The user executing the script can't publish to the channe
 const library = `#!lua name=lib
 local function get(keys, args) return redis.call('GET', args[1]) end
 redis.register_function('get', get)
-redis.register_function{function_name='put', callback=function(keys, args) return redis.call('SET', keys[1], args[1]) end}`;
+redis.register_function{function_name='put', callback=function(keys, args) return redis.call('SET', keys[1], args[1]) end}
+local function set(keys) return redis.call('SET', keys[1], 'written') end
+redis.register_function{function_name='peek', callback=set, flags={'no-writes'}}
+redis.register_function{function_name='computed', callback=set, flags={'no-' .. 'writes'}}`;
 
 /** Ways to the library of the datastore. */
 const escapes = [
@@ -79,6 +82,22 @@ testOnAllLayouts("scripts of users", {
     assertEquals((await client.call("FCALL", "put", "1", "{u}a1", "7")).text, "OK");
     assertEquals((await client.call("FCALL", "get", "1", "{u}a1", "{u}a1")).text, "7");
     assertMatch((await client.call("FCALL", "get", "1", "{u}a1", "{u}secret")).text, /^ERR The user executing/);
+  },
+
+  "keep the flags of functions": async ([port]) => {
+    using client = await RespClient.connect(port);
+    await client.call("AUTH", "s", "pw");
+    for (const name of ["peek", "computed"]) {
+      assertMatch(
+        (await client.call("FCALL", name.toUpperCase(), "1", "{u}a1")).text,
+        new RegExp(`^ERR Write commands are not allowed from read-only scripts. script: ${name}, on @user_function`),
+      );
+    }
+    assertMatch(
+      (await client.call("FCALL_RO", "get", "1", "{u}a1", "{u}a1")).text,
+      /^ERR Can not execute a script with/,
+    );
+    assertEquals((await client.call("GET", "{u}a1")).text, "7");
   },
 
   "run with these rights in transactions": async ([port]) => {

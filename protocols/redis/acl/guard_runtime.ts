@@ -7,47 +7,26 @@
  *
  * script_guard.ts fills in these placeholders:
  *
- *     SPECS        the keys of commands: {' get strlen ', {needs, first, from, last, step, limit, count}}
- *     CONTAINERS   ' config object ': commands with subcommands
- *     SELECTORS    {commands=' get ', keys={{needs, pattern}}, channels={pattern}, all=reads all keys}
+ *     SPECS        the functions that find the keys of commands (lua/key_specs.ts)
+ *     SELECTORS    {commands=' get ', allows={}, keys={{needs, pattern}}, channels={pattern}, all=reads all keys}
  *
- * Argument indexes start at 0 in these tables, and at 1 in Lua.
+ * After `forbid_writes()`, the script can only read.
  */
 export const GUARD = String.raw`
-local redis,server,_G,load,loadstring,getfenv,setfenv=(function(redis)
-  local find,lower,upper,floor,format,gsub,byte=string.find,string.lower,string.upper,math.floor,string.format,string.gsub,string.byte
+local redis,server,forbid_writes,_G,load,loadstring,getfenv,setfenv=(function(redis)
+  local find,lower,upper,format,gsub,byte=string.find,string.lower,string.upper,string.format,string.gsub,string.byte
   local type,unpack,ipairs,select,tonumber=type,unpack,ipairs,select,tonumber
   local function text(value) return type(value)=='number' and format('%.17g',value) or type(value)=='string' and value or '' end
   local call,pcall,raise=redis.call,redis.pcall,error
   local READ,WRITE=1,2
-  local specs,containers,selectors=SPECS,CONTAINERS,SELECTORS
+  local selectors,isReadOnly=SELECTORS
+  SPECS
   local function word(a,i) return upper(text(a[i+1])) end
-  local function addSpec(spec,a,n,keys)
-    local needs,first,from,last,step,limit,count=unpack(spec)
-    if type(first)=='string' then
-      local direction=from<0 and -1 or 1
-      local i,found=from<0 and n+from or from,nil
-      while i>0 and i<n and not found do if word(a,i)==first then found=i+1 end i=i+direction end
-      if not found then return true end
-      first=found
-    end
-    if first>=n then return true end
-    if count>=0 then
-      local digits=text(a[first+count+1])
-      local number=find(digits,'^%d+$') and tonumber(digits) or 0
-      first=first+from
-      last=first+(number-1)*step
-      if number<1 or last>=n then return false end
-    elseif limit>1 then last=first+floor((n-first)/limit)-1
-    else last=last<0 and n+last or first+last end
-    for i=first,last,step do if i<n then keys[#keys+1]={a[i+1],needs} end end
-    return true
-  end
   local special={}
   function special.set(a,n,keys)
     local needs=WRITE
     for i=3,n-1 do if word(a,i)=='GET' then needs=READ+WRITE end end
-    keys[1]={a[2],needs}
+    keys[1]={2,needs}
   end
   function special.bitfield(a,n,keys)
     local i,needs=2,READ
@@ -55,15 +34,15 @@ local redis,server,_G,load,loadstring,getfenv,setfenv=(function(redis)
       local option=word(a,i)
       if option=='GET' and i+2<n then i=i+3 elseif option=='OVERFLOW' and i+1<n then i=i+2 else needs=READ+WRITE end
     end
-    keys[1]={a[2],needs}
+    keys[1]={2,needs}
   end
   function special.sort(a,n,keys)
-    keys[1]={a[2],READ}
+    keys[1]={2,READ}
     local i,store=2,nil
     while i<n do
       local option=word(a,i)
       if option=='LIMIT' then i=i+2
-      elseif option=='STORE' then i=i+1 store=a[i+1]
+      elseif option=='STORE' then i=i+1 store=a[i+1] and i+1
       elseif option=='BY' then i=i+1 if find(text(a[i+1]),'*',1,true) then keys.option=keys.option or 'BY' end
       elseif option=='GET' then i=i+1 keys.option=keys.option or 'GET' end
       i=i+1
@@ -71,19 +50,10 @@ local redis,server,_G,load,loadstring,getfenv,setfenv=(function(redis)
     if store then keys[2]={store,WRITE} end
   end
   special.sort_ro=special.sort
-  local commands={}
-  local function describe(name)
-    local found,word={specs={}},' '..name..' '
-    for i,selector in ipairs(selectors) do found[i]=find(selector.commands,word,1,true)~=nil end
-    for _,group in ipairs(specs) do if find(group[1],word,1,true) then found.specs=group end end
-    commands[name]=found
-    return found
-  end
-  local function keysOf(name,a,n,specs)
-    local keys={}
-    if special[name] then special[name](a,n,keys) return keys end
-    for i=2,#specs do if not addSpec(specs[i],a,n,keys) then return {} end end
-    return keys
+  local function usedKeys(name,a,n,specs)
+    if special[name] and n>1 then local keys={} special[name](a,n,keys) return keys end
+    local keys,isInvalid=keysOf(a,specs or {})
+    return isInvalid and {} or keys
   end
   local function matches(patterns,name)
     for _,pattern in ipairs(patterns) do if find(name,pattern) then return true end end
@@ -100,26 +70,30 @@ local redis,server,_G,load,loadstring,getfenv,setfenv=(function(redis)
     "can't access at least one of the keys mentioned in the command arguments",
     "can't publish to the channel mentioned in the command"
   }
+  local readOnly='ERR Write commands are not allowed from read-only scripts.'
   local function check(...)
     local a,n={...},select('#',...)
-    local name=lower(text(a[1]))
-    if n>1 and find(containers,' '..name..' ',1,true) then name=name..'|'..lower(text(a[2])) end
+    for i=1,math.max(n,1) do if type(a[i])~='string' and type(a[i])~='number' then a[i]='' end end
+    local name,specs,writes=commandOf(a)
     local worst,object,option,keys=1,name,nil,nil
-    local command=commands[name] or describe(name)
-    for i,selector in ipairs(selectors) do
+    for _,selector in ipairs(selectors) do
       local reason,refused=nil,nil
-      local isAllowed=command[i] or n>1 and find(selector.commands,' '..name..'|'..lower(text(a[2]))..' ',1,true)
+      selector.allows[name]=selector.allows[name] or find(selector.commands,' '..name..' ',1,true)
+      local isAllowed=selector.allows[name] or n>1 and find(selector.commands,' '..name..'|'..lower(text(a[2]))..' ',1,true)
       if not isAllowed then reason=1 refused=name end
       if not reason and selector.keys then
-        keys=keys or keysOf(name,a,n,command.specs)
+        keys=keys or usedKeys(name,a,n,specs)
         for _,key in ipairs(keys) do
-          if not allowsKey(selector,key[1],key[2]) then reason=2 refused=text(key[1]) break end
+          if not allowsKey(selector,a[key[1]],key[2]) then reason=2 refused=text(a[key[1]]) break end
         end
       end
       if not reason and selector.channels and (name=='publish' or name=='spublish') then
         if not matches(selector.channels,text(a[2])) then reason=3 refused=text(a[2]) end
       end
-      if not reason and (selector.all or not keys or not keys.option) then return nil end
+      if not reason and (selector.all or not keys or not keys.option) then
+        local isRefused=isReadOnly and (writes or name=='publish' or name=='spublish')
+        return isRefused and readOnly or nil
+      end
       if not reason then option=keys.option elseif reason>worst then worst=reason object=refused end
     end
     if option then return 'ERR '..option..' option of SORT denied due to insufficient ACL permissions.' end
@@ -139,9 +113,8 @@ local redis,server,_G,load,loadstring,getfenv,setfenv=(function(redis)
     return pcall(...)
   end
   function library.acl_check_cmd(...)
-    local name=lower(text((...)))
-    if not find(KNOWN,' '..name..' ',1,true) then raise({err='ERR Invalid command passed to redis.acl_check_cmd()'}) end
-    return check(...)==nil
+    if describe(lower(text((...))))==nil then raise({err='ERR Invalid command passed to redis.acl_check_cmd()'}) end
+    return (check(...) or readOnly)==readOnly
   end
-  return library,library
+  return library,library,function() isReadOnly=true end
 end)(redis); `.replaceAll(/\s*\n\s*/g, " ").trimStart();

@@ -163,7 +163,7 @@ export class RedisEffects {
     let mayTakeLong = false;
     this.#forEachScript(
       write,
-      (script) => mayTakeLong ||= !script.isSimple && (this.#quickRuns.get(script) ?? 0) < QUICK_RUNS,
+      (script) => mayTakeLong ||= !script.facts.isSimple && (this.#quickRuns.get(script) ?? 0) < QUICK_RUNS,
     );
     return mayTakeLong;
   }

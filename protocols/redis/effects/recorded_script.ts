@@ -22,7 +22,7 @@ import { Access } from "../../../core/pipeline/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { rows } from "../commands/rows.ts";
 import { laterStreamWrites } from "./later_streams.ts";
-import type { Script } from "./scripts.ts";
+import { type Script, startOfCode } from "./scripts.ts";
 
 export interface RecordedScript {
   readonly text: Uint8Array;
@@ -212,6 +212,7 @@ local function wrap(raises)
   end
 end
 local library=setmetatable({call=wrap(true),pcall=wrap(false)},{__index=redis})
+if lists then for name in pairs(redis) do library[name]=library[name] end end
 RUN`;
 
 /** Returns the options of a command: `{4,NX=0,EX=1}`. An index is one higher in Lua. */
@@ -236,11 +237,9 @@ export class ScriptWriter {
     this.#channel = channel;
   }
 
-  write({ text, hash: ownHash }: Script): RecordedScript {
-    // A script can begin with a line such as `#!lua flags=allow-oom`.
-    const hasFirstLine = text[0] === 0x23 && text[1] === 0x21;
-    const codeStart = hasFirstLine ? text.indexOf(LF) + 1 : 0;
-    const end = encode(`\nend local hash='${ownHash}' `);
+  write({ text, hash: ownHash, facts }: Script): RecordedScript {
+    const codeStart = startOfCode(text);
+    const end = encode(`\nend local hash,lists='${ownHash}',${facts.listsLibrary} `);
     const code = [text.subarray(0, codeStart), HEAD, text.subarray(codeStart), end, this.#findRuntime()];
     const loadedText = concatBytes(...code, encode(" "));
     const lastLine = text.reduce((count, byte) => byte === LF ? count + 1 : count, 1);

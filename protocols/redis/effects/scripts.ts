@@ -1,39 +1,36 @@
 /**
  * What a node knows about Lua scripts. In front of a server, their effects are found in two ways:
- * - The server records the commands of a script (recorded_script.ts), or of a simple function that runs as a script.
+ * - The server records the commands of a script (recorded_script.ts), or of a function that runs as a script.
  * - For other functions, and for scripts whose code isn't known or that load code, the server reports which keys they
  *   have changed.
  */
-import { isReadOnlyScript, readOnlyFunctionsOf } from "./script_flags.ts";
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
-import { decode, decodeLatin1, equalBytes } from "../../../core/lib/bytes.ts";
-import { Access, type Request, Routing } from "../../../core/pipeline/request.ts";
-import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
+import { decode, equalBytes, LF } from "../../../core/lib/bytes.ts";
+import type { Request } from "../../../core/pipeline/request.ts";
+import type { CommandTable } from "../commands/command_table.ts";
 import { numberAt } from "../transaction_codec.ts";
-import { GUARD_START } from "../try_codec.ts";
+import { factsOf, type ScriptFacts } from "../lua/script_facts.ts";
 
-export interface Script {
-  readonly text: Uint8Array;
-  /** The script's SHA-1. Empty for a library of functions. */
-  readonly hash: string;
-  /** True if the script has no loops, names all its commands, and uses only its declared keys. */
-  readonly isSimple: boolean;
-  /** True if the script can't bypass the functions that record its commands. */
-  readonly isRecordable: boolean;
-  /** True if the script may change keys in other databases. */
-  readonly selects: boolean;
-  /** True if the script's text mentions PUBLISH or SPUBLISH. */
-  readonly publishes: boolean;
-  /** True if the script may choose RESP3. */
-  readonly setsProtocol: boolean;
-  /** True for the guard around the scripts of a try. */
-  readonly isGuard: boolean;
-  /** The additional commands that a server must run to find the effects of the script's commands. */
-  readonly queries: readonly string[];
-  /** False if all commands that the script names are reads. */
-  readonly writes: boolean;
-  readonly readOnlyFunctions?: readonly string[];
+export class Script {
+  #facts: ScriptFacts | (() => ScriptFacts);
+
+  /** `hash` is the SHA-1 of `text`, or empty for a library of functions. */
+  constructor(readonly text: Uint8Array, readonly hash: string, facts: ScriptFacts | (() => ScriptFacts)) {
+    this.#facts = facts;
+  }
+  /** The text is parsed on first use, which never comes on a node without peers. */
+  get facts(): ScriptFacts {
+    return typeof this.#facts === "function" ? this.#facts = this.#facts() : this.#facts;
+  }
+  set facts(facts: ScriptFacts) {
+    this.#facts = facts;
+  }
+}
+
+/** The offset after a first line such as `#!lua flags=no-writes`; 0 if there is none. */
+export function startOfCode(text: Uint8Array): number {
+  return text[0] === 0x23 && text[1] === 0x21 ? text.indexOf(LF) + 1 : 0;
 }
 
 /** Memory limit for the texts of all scripts. */
@@ -42,12 +39,15 @@ const BYTES_MAX = 16 * 1024 * 1024;
 const RECENT_MAX = 8;
 const LOOP_BYTES_MAX = 256;
 const FUNCTIONS_MAX = 1024;
+const LIBRARIES_MAX = 256;
 
 /** The scripts that this node has seen, by their SHA-1. */
 export class Scripts {
   readonly #table: CommandTable;
   readonly #byHash = new Map<string, Script>();
   readonly #functions = new Map<string, Script>();
+  /** The libraries that were parsed last. */
+  readonly #libraries: Script[] = [];
   /** The scripts most recently looked up by text. Most clients send a few texts often, or hashes. */
   #recent: Script[] = [];
   #bytes = 0;
@@ -58,12 +58,15 @@ export class Scripts {
 
   /** The script of EVAL or SCRIPT LOAD, whose text is in argument `arg`. */
   learn(request: Request, arg: number): Script {
-    const text = request.arg(arg);
+    return this.add(request.arg(arg));
+  }
+  /** The script with this text, which is borrowed. */
+  add(text: Uint8Array): Script {
     for (const script of this.#recent) if (isSameText(script.text, text)) return script;
     const hash = createHash("sha1").update(text).digest("hex");
     let script = this.#byHash.get(hash);
     if (script === undefined) {
-      script = { text: text.slice(), hash, ...analyze(decode(text), this.#table) };
+      script = this.#create(text.slice(), hash);
       this.#bytes += text.length;
       // The oldest ones come first in a Map.
       for (const [old, { text }] of this.#byHash) {
@@ -76,6 +79,9 @@ export class Scripts {
     if (this.#recent.length === RECENT_MAX) this.#recent.pop();
     this.#recent.unshift(script);
     return script;
+  }
+  #create(text: Uint8Array, hash: string): Script {
+    return new Script(text, hash, () => factsOf(text, this.#table));
   }
   /** Forgets all scripts, for SCRIPT FLUSH. */
   clear(): void {
@@ -102,90 +108,42 @@ export class Scripts {
     if (name !== "function|load") return;
     const code = request.arg(request.argCount - 1);
     // Without REPLACE a library that exists stays as it is.
-    const isKnown = [...decode(code).matchAll(FUNCTION)].some(([, name, named]) =>
-      this.#functions.has((name ?? named)!)
-    );
+    const isKnown = this.#libraryOf(code).facts.functions.keys().some((name) => this.#functions.has(name));
     if (request.argCount > 3 || !isKnown) this.addLibrary(code);
   }
   /** Records the functions of a library. */
   addLibrary(code: Uint8Array): void {
-    const text = code.slice();
-    const readOnlyFunctions = readOnlyFunctionsOf(decodeLatin1(text));
-    const library = { text, hash: "", readOnlyFunctions, ...analyze(decode(text), this.#table) };
+    const library = this.#libraryOf(code);
     if (this.#functions.size >= FUNCTIONS_MAX) this.#functions.clear();
-    for (const [, name, named] of decode(text).matchAll(FUNCTION)) this.#functions.set((name ?? named)!, library);
+    for (const name of library.facts.functions.keys()) this.#functions.set(name, library);
+  }
+  #libraryOf(code: Uint8Array): Script {
+    const libraries = this.#libraries;
+    let library = libraries.find(({ text }) => isSameText(text, code));
+    if (library !== undefined) return library;
+    const bytes = libraries.reduce((sum, { text }) => sum + text.length, 0);
+    if (libraries.length === LIBRARIES_MAX || bytes > BYTES_MAX) libraries.length = 0;
+    libraries.push(library = this.#create(code.slice(), ""));
+    return library;
   }
   /** The library of FCALL's function, if it is known. */
   findFunction(request: Request): Script | undefined {
-    return this.#functions.get(decode(request.arg(1)));
+    return this.#functions.get(functionNameOf(request));
   }
   /** True if the request runs a script or function that is known to have the flag `no-writes`. */
   writesNothing(request: Request): boolean {
     const { name } = request.command;
     if (name === "fcall") {
-      return this.findFunction(request)?.readOnlyFunctions?.includes(decode(request.arg(1))) === true;
+      return this.findFunction(request)?.facts.functions.get(functionNameOf(request))?.includes("no-writes") === true;
     }
     const text = name === "eval" ? request.arg(1) : name === "evalsha" ? this.find(request)?.text : undefined;
-    return text !== undefined && isReadOnlyScript(decode(text));
+    return text !== undefined && /\bflags=\S*\bno-writes\b/.test(decode(text, 0, startOfCode(text)));
   }
 }
 
-/** Matches `redis.call("SET", KEYS[1]`, and whether the key is the last argument. Functions use `keys` instead. */
-const CALL =
-  /\bredis\s*\.\s*p?call\s*\(\s*(?:'([\w.]+)'|"([\w.]+)")\s*(?:,\s*((?:KEYS|keys)\s*\[\s*\d+\s*\])\s*(?:,|(\))))?/g;
-/** `redis.register_function("name", ...` and `function_name = "name"` */
-const FUNCTION = /\bregister_function\s*\(\s*["'](\w+)["']|\bfunction_name\s*=\s*["'](\w+)["']/g;
-/** Each use of the library `redis`, and its functions that a script may use besides `call` and `pcall`. */
-const USE = /\bredis\b/g;
-const HARMLESS = /\bredis\s*\.\s*(?:sha1hex|error_reply|status_reply|log|setresp|register_function|LOG_[A-Z]+)\b/g;
-/** Matches dynamically loaded code, indirect access to the library `redis`, and assignments to `redis`. */
-const HIDDEN = /\bloadstring\b|\bload\b|\bgetfenv\b|\bsetfenv\b|\b_G\b|^[ \t]*redis\s*=[^=]/m;
-/** Matches code that may use undeclared keys or run long, and options of SET that older servers don't support. */
-const COMPLEX =
-  /\bif(?:eq|ne|deq|dne)\b|\brawget\b|\bserver\b|\bfor\b|\bwhile\b|\brepeat\b|\bkeys\b\s*(?:\[[^\]]*\]\s*)?=[^=]/i;
-
-/** Matches a use of the table KEYS that could modify it. */
-const WHOLE_KEYS = /(?<!#)\bKEYS\b(?!\s*\[)/;
-
-/** Examines the text only. So a word in a comment or a string can make a script count as not simple. */
-export function analyze(text: string, table: CommandTable): Omit<Script, "text" | "hash"> {
-  const calls = [...text.matchAll(CALL)].map(([, single, double, key, end]) => ({
-    name: (single ?? double)!.toLowerCase(),
-    usesKey: key !== undefined,
-    isLast: end !== undefined,
-  }));
-  const uses = text.match(USE)?.length ?? 0;
-  const isRecordable = !HIDDEN.test(text);
-  const isSimple = isRecordable && !COMPLEX.test(text) && !WHOLE_KEYS.test(text) &&
-    uses === calls.length + (text.match(HARMLESS)?.length ?? 0) &&
-    calls.every(({ name, usesKey, isLast }) => {
-      const row = table.find(name);
-      const hasOneKey = row?.routing === Routing.Owner || (row?.routing === Routing.Split && isLast);
-      return usesKey && hasOneKey && row.subcommands === undefined && !row.isLearned && !row.namesDatabases;
-    });
-  return {
-    isSimple,
-    isRecordable,
-    selects: /\bselect\b|\bmove\b|\bcopy\b/i.test(text),
-    publishes: /publish/i.test(text),
-    setsProtocol: text.includes("setresp"),
-    isGuard: text.replace(/^#!.*\n/, "").startsWith(GUARD_START),
-    queries: calls.flatMap(({ name }) => queriesOf(table.find(name), table)),
-    writes: calls.some(({ name }) => table.find(name)?.access !== Access.Read),
-  };
-}
-
-function queriesOf(command: RedisCommand | undefined, table: CommandTable): string[] {
-  const { name = "", expiresFrom, effect } = command ?? {};
-  if (effect === "values") return ["DUMP", "PEXPIRETIME"];
-  if (expiresFrom !== undefined) return ["PEXPIRETIME"];
-  if (name === "xadd" || name === "xtrim") return ["XLEN"];
-  return name.startsWith("hincr") && table.find("hpexpiretime") !== undefined ? ["HMGET"] : [];
-}
-
-/** Returns the line of the first `return redis.call(...)`, because Lua loses the line number of a tail call. */
-export function lineOfCall({ text }: Script): number {
-  return decodeLatin1(text).split(/\breturn\s+[\w.]*call\b/)[0]!.split("\n").length;
+/** The name of FCALL's function in lower case, because Redis ignores its case. */
+export function functionNameOf(request: Request): string {
+  return decode(request.arg(1)).toLowerCase();
 }
 
 /** True if the script's key count is valid. Otherwise the server refuses to run it. */

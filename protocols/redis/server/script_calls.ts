@@ -18,6 +18,8 @@ import { reasonOf, refusalOf, type ServerRights } from "./server_rights.ts";
 import type { OwnTransactions } from "./own_transactions.ts";
 import type { WriteLink } from "./write_link.ts";
 import type { RedisReplicaCodec } from "./replica_codec.ts";
+import { decode } from "../../../core/lib/bytes.ts";
+import { commandOf } from "../wire/build_request.ts";
 import { copyReply } from "./datastore_calls.ts";
 
 export interface ScriptParts {
@@ -159,6 +161,10 @@ function runWatched(replica: ScriptReplica, write: Request, task: ExecuteTask, d
     if (replica.refuses(watching)) throw new Error("the server is unavailable");
     if (watching.kind === ReplyKind.Error) {
       refusal = scripts.isUnknownHash(write) ? NO_SCRIPT : refusalOf("CLIENT TRACKING", reasonOf(watching));
+      if (write.command.name !== "eval") return;
+      // A script is also watched if it doesn't parse. Then the server's error says more.
+      const { bytes, start, end } = await link.ask(commandOf("SCRIPT", "LOAD", write.arg(1)));
+      refusal = /^-(ERR Error compiling .*)/.exec(decode(bytes, start, end))?.[1] ?? refusal;
       return;
     }
     [, reply] = await Promise.all([

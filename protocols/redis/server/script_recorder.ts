@@ -20,9 +20,10 @@ import { otherDatabaseOf } from "../databases.ts";
 import { isScript } from "../effects/effects.ts";
 import { Packed, PackedReader } from "../effects/message_pack.ts";
 import { type RecordedScript, ScriptWriter, UNRECORDED } from "../effects/recorded_script.ts";
-import { hasValidKeys, lineOfCall, type Script } from "../effects/scripts.ts";
+import { hasValidKeys, type Script } from "../effects/scripts.ts";
 import type { LoggedEffects } from "../effects/logged_effects.ts";
-import { asFunctionError, scriptsOf } from "./function_scripts.ts";
+import { asFunctionError } from "../lua/function_script.ts";
+import { canRunAsScript, scriptsOf } from "./function_scripts.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
 import { isError } from "../wire/reply_parser.ts";
 import { FIRST_COMMAND, hasCommand, numberAt, readCommand } from "../transaction_codec.ts";
@@ -192,8 +193,8 @@ export class RedisScriptRecorder {
   #runOfCommand(write: Request): ScriptRun {
     if (!isScript(write) || !hasValidKeys(write)) return ScriptRun.Plain;
     const script = this.#scriptOf(write);
-    if (script?.isSimple && !script.writes) return ScriptRun.Plain;
-    return script?.isRecordable ? ScriptRun.Recorded : ScriptRun.Watched;
+    if (script?.facts.isSimple && !script.facts.writes) return ScriptRun.Plain;
+    return script === undefined || script.facts.keys === "hidden" ? ScriptRun.Watched : ScriptRun.Recorded;
   }
   /** Returns the write's script. For FCALL, that is the script that substitutes for the function. */
   #scriptOf(write: Request): Script | undefined {
@@ -201,12 +202,12 @@ export class RedisScriptRecorder {
     if (write.command.name !== "fcall") return script;
     return script && this.#functions.get(script)?.get(decodeLatin1(write.arg(1)));
   }
-  /** A simple library that the write calls, and that `checkLibrary` hasn't seen. */
+  /** A library that the write calls, that can run as a script, and that `checkLibrary` hasn't seen. */
   findUnchecked(write: Request): Script | undefined {
     let library: Script | undefined;
     const isUnchecked = (command: Request) => {
       library = command.command.name === "fcall" ? this.#effects.scriptOf(command) : undefined;
-      return library?.isSimple === true && !this.#functions.has(library);
+      return library !== undefined && canRunAsScript(library) && !this.#functions.has(library);
     };
     return hasCommand(this.#table, write, this.#part, isUnchecked) ? library : undefined;
   }
@@ -214,12 +215,12 @@ export class RedisScriptRecorder {
   checkLibrary(library: Script, reply: Reply): void {
     this.#functions.set(library, scriptsOf(library, reply));
   }
-  /** The `Script.queries` of the scripts in a write; undefined if they may need any. */
+  /** The `ScriptFacts.queries` of the scripts in a write; undefined if they may need any. */
   queriesOf(write: Request): readonly string[] | undefined {
     if (this.mayUseAnyKey(write)) return undefined;
     const queries: string[] = [];
     hasCommand(this.#table, write, this.#part, (command) => {
-      if (isScript(command)) queries.push(...this.#effects.scriptOf(command)!.queries);
+      if (isScript(command)) queries.push(...this.#effects.scriptOf(command)!.facts.queries);
       return false;
     });
     return queries;
@@ -229,7 +230,7 @@ export class RedisScriptRecorder {
     return hasCommand(this.#table, write, this.#part, this.#mayUseAnyKey);
   }
   readonly #mayUseAnyKey = (command: Request) =>
-    isScript(command) && this.#effects.scriptOf(command)?.isSimple !== true;
+    isScript(command) && this.#effects.scriptOf(command)?.facts.isSimple !== true;
 
   // ---- Recorded scripts
   /**
@@ -345,7 +346,7 @@ export class RedisScriptRecorder {
     const isSingle = write.command === this.#table.transaction && this.#cursor.begin(reply).count === 1;
     const start = isSingle ? this.#cursor.offset : reply.start;
     if (!isError(reply.bytes, start)) return false;
-    const isGuard = (command: Request) => isScript(command) && this.#effects.scriptOf(command)?.isGuard === true;
+    const isGuard = (command: Request) => isScript(command) && this.#effects.scriptOf(command)?.facts.isGuard === true;
     return readUndone(Reply.of(reply.bytes.subarray(start, reply.end), ReplyKind.Error)) !== undefined &&
       hasCommand(this.#table, write, this.#part, isGuard);
   }
@@ -459,9 +460,12 @@ export class RedisScriptRecorder {
     if (script === undefined) return reply;
     const { lastLine } = this.#recordedOf(write);
     const text = decodeLatin1(reply.bytes, reply.start, reply.end).replace(HASH, script.hash)
-      .replace(LINE, (whole, before, at) => Number(at) > lastLine ? `${before}${line || lineOfCall(script)}` : whole);
+      .replace(
+        LINE,
+        (whole, before, at) => Number(at) > lastLine ? `${before}${line || script.facts.lineOfCall}` : whole,
+      );
     const bytes = encodeLatin1(
-      write.command.name === "fcall" ? asFunctionError(text, decodeLatin1(write.arg(1))) : text,
+      write.command.name === "fcall" ? asFunctionError(text, script.hash, decodeLatin1(write.arg(1))) : text,
     );
     return new Reply().set(bytes, 0, bytes.length, ReplyKind.Error);
   }
@@ -493,7 +497,7 @@ export class RedisScriptRecorder {
   #databasesOf(write: Request, databases: number): readonly number[] {
     const usesOthers = (command: Request) =>
       isScript(command)
-        ? this.#effects.scriptOf(command)?.selects !== false
+        ? this.#effects.scriptOf(command)?.facts.selects !== false
         : command.command.name === "select" || otherDatabaseOf(command) !== undefined;
     if (!hasCommand(this.#table, write, this.#part, usesOthers)) return [write.database];
     return Array.from({ length: databases }, (_, database) => database);

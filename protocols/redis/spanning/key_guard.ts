@@ -8,12 +8,11 @@
  * hashes no key: it accepts those in KEYS, and those that a prefix or a tag gives the same owner.
  */
 import type { KeyTags } from "../../../core/contracts/spanning.ts";
-import { decodeLatin1, encode, encodeLatin1 } from "../../../core/lib/bytes.ts";
-import { Access, type Request, Routing } from "../../../core/pipeline/request.ts";
-import { luaText } from "../acl/lua_pattern.ts";
-import type { KeySpec } from "../commands/command_metadata.ts";
-import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
-import { lineOfCall, type Script } from "../effects/scripts.ts";
+import { decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
+import type { Request } from "../../../core/pipeline/request.ts";
+import type { CommandTable } from "../commands/command_table.ts";
+import type { Script } from "../effects/scripts.ts";
+import { whenAmong, writeSpecs } from "../lua/key_specs.ts";
 import { numberAt } from "../transaction_codec.ts";
 import { GUARD_START } from "../try_codec.ts";
 import { keyArgsOf, type Word, wordsOf } from "./commands.ts";
@@ -53,15 +52,14 @@ export function guardOf(scripts: readonly Script[], table: CommandTable): Uint8A
   let linesBefore = 0;
   const functions = scripts.map((script) => {
     const code = decodeLatin1(script.text).slice(shebang.length);
-    const facts = `'${script.hash}',${linesBefore},${lineOfCall(script)}`;
+    const facts = `'${script.hash}',${linesBefore},${script.facts.lineOfCall}`;
     linesBefore += code.split("\n").length;
     return `{function(redis,server,KEYS,ARGV,pcall,xpcall,coroutine,...) ${code}\nend,${facts}}`;
   });
   const parts: Readonly<Record<string, string>> = {
     SPECS: writeSpecs(table),
     COUNTERS: COUNTERS.map(([counter, small, names]) => whenAmong(names, `'${counter}',${small}`)).join(" "),
-    // The prelude of a restricted user copies the library.
-    LIBRARY: scripts.every(({ isRecordable }) => isRecordable) ? "" : "for k,v in pairs(redis) do library[k]=v end",
+    LIBRARY: scripts.some(({ facts }) => facts.listsLibrary) ? "for k,v in pairs(redis) do library[k]=v end" : "",
   };
   const runtime = RUNTIME.replace(
     /\b(?:SPECS|COUNTERS|LIBRARY|SELECT|MOVE|COPY|PUBLISH)\b/g,
@@ -96,51 +94,7 @@ export function guardArguments(
   ];
 }
 
-/** With these words, the guard would seem to publish, to use other databases or to load code (effects/scripts.ts). */
+/** Primaries before 0.6 search the text for these words, and would replicate the whole values of a guard's keys. */
 function disguised(code: string): string {
   return code.replace(/select|copy|move|publish|load/g, (word) => `\\${word.charCodeAt(0)}${word.slice(1)}`);
-}
-
-function whenAmong(names: string, result: string): string {
-  return `if find(${luaText(encode(` ${names} `))},word,1,true) then return ${result} end`;
-}
-
-/**
- * Statements that return where a command has its keys, or false if it uses keys that it doesn't name, and whether it
- * writes. Without a statement, a command writes its first argument.
- */
-function writeSpecs(table: CommandTable): string {
-  const all = [...table.byName.values()];
-  const specsOf = ({ name, routing, access, publishesTo, metadata, subcommands, isLearned }: RedisCommand): string => {
-    if (subcommands !== undefined) {
-      const keyed = all.find((other) => other.name.startsWith(`${name}|`) && other.metadata.keys.first === 2);
-      return keyed === undefined ? "{}" : `{{2,2,1,true}},${keyed.access === Access.Write}`;
-    }
-    if (publishesTo !== undefined || metadata.flags.includes("noscript") && access === Access.None) return "{}";
-    const { first, last, step } = metadata.keys;
-    const specs = (metadata.key_specs ?? []).flatMap((spec) => specOf(spec, name));
-    if (specs.length === 0 && first > 0) specs.push(`{${first},${last},${step},true}`);
-    const isUnnamed = routing === Routing.AllNodes || (isLearned && specs.length === 0);
-    return `${isUnnamed ? "false" : `{${specs.join()}}`},${access === Access.Write}`;
-  };
-  return [...Map.groupBy(all.filter(({ name }) => !name.includes("|")), specsOf)]
-    .sort(([, a], [, b]) => b.length - a.length)
-    .map(([specs, group]) => whenAmong(group.map(({ name }) => name).join(" "), specs)).join(" ");
-}
-
-/**
- * `{first, last, step, is written}`. Without `last`, the number of keys is at `first`. If `first` is a word, the keys
- * follow it, and a fifth element says where the search begins.
- */
-function specOf({ begin_search: begin, find_keys: find, flags }: KeySpec, name: string): string[] {
-  if (begin.type === "unknown" || find.type === "unknown") return [];
-  // Redis calls the keys of XREADGROUP read-only, although it changes their consumer groups.
-  const rest = `${find.spec.keystep},${!flags.includes("RO") || name === "xreadgroup"}`;
-  if (find.type === "keynum") return begin.type === "index" ? [`{${begin.spec.index},false,${rest}}`] : [];
-  const { lastkey } = find.spec;
-  if (begin.type === "index") {
-    return [`{${begin.spec.index},${lastkey < 0 ? lastkey : begin.spec.index + lastkey},${rest}}`];
-  }
-  const { keyword, startfrom } = begin.spec;
-  return [`{${luaText(encode(keyword.toLowerCase()))},${lastkey},${rest},${Math.max(1, startfrom)}}`];
 }

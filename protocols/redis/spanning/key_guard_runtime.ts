@@ -51,33 +51,17 @@ local function unnamed(name,writes)
   if not has('${GuardFlag.SeesNode}') then stop(string.upper(name)) end
   incomplete=incomplete or writes
 end
-local function specsOf(word) SPECS return {{1,1,1,true}},true end
-local function keysOf(name,a,specs)
-  local found,written,count={},{},#a-1
-  for _,spec in ipairs(specs) do
-    local first,last,step,writes=unpack(spec)
-    if type(first)=='string' then
-      local word=first
-      first=count+1
-      for i=spec[5],count-1 do
-        if lower(a[i+1])==word then
-          if last<0 then first=i+1 break end
-          found[#found+1],written[i+2]=i+2,writes
-        end
-      end
-      last=(first+count-1)/2
-    elseif not last then first,last=first+1,first+(tonumber(a[first+1]) or 0)*step
-    elseif last<0 then last=count+last+1 end
-    for i=first,math.min(last,count),step do found[#found+1],written[i+1]=i+1,writes end
-  end
+SPECS
+local function usedKeys(name,a,specs)
+  local found=specs and keysOf(a,specs) or {a[2] and {2,0,true}}
   if name=='sort' or name=='sort_ro' then
-    for i=3,count do
+    for i=3,#a-1 do
       local word=lower(a[i])
-      if word=='store' then found[#found+1],written[i+1]=i+1,true
+      if word=='store' then found[#found+1]={i+1,0,true}
       elseif (word=='by' or word=='get') and find(a[i+1],'*',1,true) then unnamed(name) end
     end
   end
-  return found,written
+  return found
 end`;
 
 /**
@@ -255,7 +239,7 @@ end`;
 
 /** The library `redis` that the scripts get. The steps of a write that fails are dropped. */
 const CALLS = String.raw`
-local messages,described,begun,line={},{}
+local messages,begun,line={}
 local function switch(number)
   for key in pairs(streams) do settle(key,true) end
   local value=call(SELECT,number)
@@ -263,11 +247,12 @@ local function switch(number)
   return value
 end
 local function prepare(name,a)
-  described[name]=described[name] or {specsOf(' '..name..' ')}
-  local specs,writes=described[name][1],described[name][2] and not has('${GuardFlag.ReadOnly}')
-  if not specs then return unnamed(name,writes) end
-  local found,written=keysOf(name,a,specs)
-  for _,i in ipairs(found) do
+  local _,specs,writes=commandOf(a)
+  writes=(writes or specs==nil) and not has('${GuardFlag.ReadOnly}')
+  if specs==false then return unnamed(name,writes) end
+  local found=usedKeys(name,a,specs)
+  for _,key in ipairs(found) do
+    local i=key[1]
     if type(a[i])=='number' then a[i]=must('ECHO',a[i]) end
     check(a[i])
   end
@@ -275,7 +260,7 @@ local function prepare(name,a)
   local defers=found[1] and not whole[a[2]] and (name=='xlen' or writes and (name=='xadd' or name=='xtrim'))
   local reply=defers and defer(name,a[2],a)
   if reply then return reply end
-  for _,i in ipairs(found) do if streams[a[i]] then settle(a[i],true) end end
+  for _,key in ipairs(found) do if streams[a[key[1]]] then settle(a[key[1]],true) end end
   local other=(name==SELECT and #a==2 and a[2]) or (name==MOVE and a[3])
   if name==COPY then for i=4,#a-1 do if lower(a[i])=='db' then other=a[i+1] end end end
   if other and has('${GuardFlag.OneDatabase}') then stop(string.upper(name)) end
@@ -284,7 +269,7 @@ local function prepare(name,a)
   if other and writes and not failed(switch(other)) then save('',a[name==MOVE and 2 or 3]) switch(before) end
   if not writes then return end
   a.steps=#steps
-  for _,i in ipairs(found) do if written[i] then save(name,a[i],a,i) end end
+  for _,key in ipairs(found) do if key[3] then save(name,a[key[1]],a,key[1]) end end
 end
 local function run(a)
   if stopped then stop() end

@@ -6,7 +6,6 @@
  * the other nodes of its datacenter.
  */
 import { decode, decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
-import { memoized } from "../../../core/lib/memoized.ts";
 import { Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import type { KeyTags, PeerQuery, ScriptContext } from "../../../core/contracts/spanning.ts";
@@ -22,7 +21,7 @@ import { type Word, wordsOf } from "./commands.ts";
 import { guardArguments, guardOf } from "./key_guard.ts";
 import { GuardFlag } from "./key_guard_runtime.ts";
 import { buildQuery } from "./queries.ts";
-import { type Reach, reachOf, UNKNOWN_REACH } from "./script_reach.ts";
+import { type ScriptFacts, UNKNOWN_FACTS } from "../lua/script_facts.ts";
 
 /** A script in use is loaded again this often, because owners restart and change. */
 const RELOAD_MS = 10_000;
@@ -48,7 +47,6 @@ export class KnownScripts {
   readonly #originals = new WeakMap<Script, Script>();
   /** Scripts of which the log has said that they can make private copies. */
   readonly #reported = new WeakSet<Script>();
-  readonly #reachOf = memoized(({ text }: Script) => reachOf(text, this.#table));
 
   constructor(table: CommandTable, scripts: Scripts, guard: ScriptGuard) {
     this.#table = table;
@@ -58,9 +56,7 @@ export class KnownScripts {
 
   /** The script or library that a command runs, if this node knows it. */
   find(command: Request): Script | undefined {
-    const { name } = command.command;
-    if (name.startsWith("fcall")) return this.#guard.findLibrary(command);
-    return name.startsWith("evalsha") ? this.#scripts.find(command) : this.#scripts.learn(command, 1);
+    return this.#guard.find(command);
   }
   /** Takes the libraries that a function needs, from FUNCTION DUMP. Its next call may then need no transaction. */
   learnLibraries(command: Request, dump: Uint8Array): void {
@@ -75,29 +71,25 @@ export class KnownScripts {
     const hashes = name.startsWith("evalsha") ? [request.arg(1)] : name === "script|exists" ? wordsOf(request, 2) : [];
     const take = (answer: Reply) => {
       const { isNull, value } = new ReplyCursor().begin(answer);
-      if (!isNull) this.#learn(value);
+      if (!isNull) this.#scripts.add(value);
     };
     return hashes.filter((hash) => hash.length === UNKNOWN_HASH.length && !this.#scripts.has(decode(hash)))
       .slice(0, QUERIES_MAX).map((hash) => ({ request: buildQuery(this.#table, "script", hash), take }));
   }
-  #learn(text: Uint8Array): Script {
-    return this.#scripts.learn(resolvedRequest(this.#table, ["EVAL", text, "0"]), 1);
-  }
-  reachOf(command: Request): Reach {
-    const script = this.find(command);
-    return script === undefined ? UNKNOWN_REACH : this.#reachOf(script);
+  factsOf(command: Request): ScriptFacts {
+    return this.find(command)?.facts ?? UNKNOWN_FACTS;
   }
   /** True for a command whose script may use keys that another node owns. */
   mayLeave(command: Request, tags: KeyTags): boolean {
     const script = this.find(command);
     // EVALSHA gets NOSCRIPT.
     if (script === undefined) return command.command.name.startsWith("fcall");
-    const { keys, commands } = this.#reachOf(script);
+    const { keys, commands } = script.facts;
     return keys !== "declared" || (tags.hasDatabaseRule && commands.some(({ namesDatabases }) => namesDatabases));
   }
   /** How a script runs in a cluster without cross-shard transactions. */
   #wayAtOneNode(command: Request, script: Script, context: ScriptContext): "plain" | "guarded" | "refused" {
-    const { keys } = this.#reachOf(script);
+    const { keys } = script.facts;
     if (keys === "declared" || !hasValidKeys(command)) return "plain";
     const hasTag = findTag(command, context.tags) !== undefined;
     if (context.refusesPrivateCopies()) {
@@ -135,7 +127,7 @@ export class KnownScripts {
     if (way === "refused") return this.#calling(request, name.endsWith("_ro") ? "eval_ro" : "eval", REFUSAL);
     if (way === "guarded") {
       const flags = GuardFlag.Final + (findTag(request, context.tags) === undefined ? "" : GuardFlag.SeesNode) +
-        (this.#reachOf(script).countsReceivers ? GuardFlag.CountsReceivers : "");
+        (script.facts.countsReceivers ? GuardFlag.CountsReceivers : "");
       return this.guarded([request], [], flags, context, !isQueued);
     }
     const asText = this.forAnyPrimary(request, session);
@@ -194,7 +186,7 @@ export class KnownScripts {
     // SCRIPT FLUSH removes guards, too.
     if (guard !== undefined && this.#scripts.get(guard.hash) === guard) return guard;
     if (this.#guards.size >= GUARDS_MAX) this.#guards.clear();
-    this.#guards.set(name, guard = this.#learn(guardOf(scripts, this.#table)));
+    this.#guards.set(name, guard = this.#scripts.add(guardOf(scripts, this.#table)));
     this.#originals.set(guard, scripts[0]!);
     return guard;
   }

@@ -38,7 +38,7 @@ export function lockCodec(table: CommandTable, effects: LoggedEffects, parser: R
   const usesAnyKey = (request: Request) => {
     const { routing, scripts } = request.command;
     return routing === Routing.AllNodes || request.isWord(0, TRY) || !keyArgsOf(request).isComplete ||
-      (scripts === "run" && effects.scriptOf(request)?.isSimple !== true);
+      (scripts === "run" && effects.scriptOf(request)?.facts.isSimple !== true);
   };
   return {
     keysOf(command) {

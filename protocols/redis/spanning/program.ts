@@ -43,7 +43,7 @@ import { isDeletion, KEYS_MAX } from "../effects/deletions.ts";
 
 export interface ProgramParts {
   readonly table: CommandTable;
-  readonly scripts: Pick<KnownScripts, "find" | "reachOf" | "learnLibraries">;
+  readonly scripts: Pick<KnownScripts, "find" | "factsOf" | "learnLibraries">;
   readonly context: SpanContext;
   /** The time limit of a run on copies. */
   readonly limitMs: number;
@@ -172,7 +172,7 @@ function onCopies(
         keys: fetched,
         libraries: libraries && new ReplyCursor().begin(libraries()).value,
         commands,
-        countsReceivers: scripted.some(({ command }) => scripts.reachOf(command).countsReceivers),
+        countsReceivers: scripted.some(({ command }) => scripts.factsOf(command).countsReceivers),
         replyFormat: copied[0]!.command.replyFormat,
         wallMs: Math.floor(context.clock.wall()),
         seed: context.random.below(2 ** 32),
@@ -202,7 +202,7 @@ function onCopies(
 
 function usesUnnamedKeys(command: Request, scripts: ProgramParts["scripts"]): boolean {
   if (command.command.scripts !== "run") return command.command.routing === Routing.AllNodes || hasKeyPattern(command);
-  return scripts.reachOf(command).keys !== "declared" || scripts.find(command)!.selects;
+  return scripts.factsOf(command).keys !== "declared" || scripts.factsOf(command).selects;
 }
 
 function plan(

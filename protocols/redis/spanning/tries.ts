@@ -35,7 +35,7 @@ export class Tries implements TryCodec {
   }
 
   isShared(request: Request): boolean {
-    const isGuard = isScript(request) && hasValidKeys(request) && this.#scripts.find(request)?.isGuard === true;
+    const isGuard = isScript(request) && hasValidKeys(request) && this.#scripts.find(request)?.facts.isGuard === true;
     const arg = isGuard ? endOfKeys(request) : FLAGS_ARG;
     return (isGuard || isTry(request)) && arg < request.argCount &&
       decodeLatin1(request.arg(arg)).includes(TryFlag.Shared);
@@ -44,7 +44,7 @@ export class Tries implements TryCodec {
   combines(first: Request, next: Request, hasRollback: boolean): boolean {
     if (hasRollback) return true;
     const script = this.#guardable(first);
-    if (script === undefined || script.setsProtocol) return false;
+    if (script === undefined || script.facts.setsProtocol) return false;
     if (!isScript(next)) return fitsGuard(next) && isOrdinary(first, script);
     // Each combination of scripts would be one more script for the servers to keep.
     return next.command.access === first.command.access && this.#guardable(next) === script;
@@ -57,7 +57,7 @@ export class Tries implements TryCodec {
     if (context.scripts.tags.hasDatabaseRule && commands.some(({ command }) => command.namesDatabases)) {
       return undefined;
     }
-    const counts = commands.some((command) => isScript(command) && this.#scripts.reachOf(command).countsReceivers);
+    const counts = commands.some((command) => isScript(command) && this.#scripts.factsOf(command).countsReceivers);
     const flags = (counts ? TryFlag.CountsReceivers : "") +
       (requests.length > 1 ? TryFlag.Shared : isTransaction ? "" : TryFlag.Single);
     if (!context.hasRollback) return this.#guarded(requests, commands, flags, context);
@@ -77,7 +77,7 @@ export class Tries implements TryCodec {
 
   #guardable(command: Request): Script | undefined {
     const fits = command.command.name.startsWith("eval") && hasValidKeys(command) &&
-      this.#scripts.reachOf(command).keys !== "hidden";
+      this.#scripts.factsOf(command).keys !== "hidden";
     return fits ? this.#scripts.find(command) : undefined;
   }
 
@@ -120,7 +120,7 @@ export class Tries implements TryCodec {
    * function with a tag that calls a module, which can't run on copies.
    */
   #stays(command: Request, { scripts: { tags } }: TryContext): boolean {
-    const { commands, namesAll, countsReceivers } = this.#scripts.reachOf(command);
+    const { commands, namesAll, countsReceivers } = this.#scripts.factsOf(command);
     const tag = findTag(command, tags);
     const leaves = commands.some(({ routing, namesDatabases, publishesTo }) =>
       routing === Routing.AllNodes || namesDatabases || (publishesTo !== undefined && countsReceivers)
@@ -132,8 +132,8 @@ export class Tries implements TryCodec {
 }
 
 /** True if the script has no flags or protocol of its own, which would also apply to the others in its guard. */
-function isOrdinary({ command }: Request, { text, setsProtocol }: Script): boolean {
-  return !command.name.endsWith("_ro") && !setsProtocol && decodeLatin1(text.subarray(0, 2)) !== "#!";
+function isOrdinary({ command }: Request, { text, facts }: Script): boolean {
+  return !command.name.endsWith("_ro") && !facts.setsProtocol && decodeLatin1(text.subarray(0, 2)) !== "#!";
 }
 
 function done(replies: readonly Reply[]): TryOutcome {

@@ -3,6 +3,7 @@ import { assertEquals } from "@std/assert";
 import type { ClientView } from "../../../../core/reports/client_view.ts";
 import { encode } from "../../../../core/lib/bytes.ts";
 import { Tracking } from "../../../../core/pubsub/tracking.ts";
+import { Scripts } from "../../../../protocols/redis/effects/scripts.ts";
 import { trackingCodec } from "../../../../protocols/redis/tracking.ts";
 import { clientView } from "../../../support/client_view.ts";
 import { newSession, requestOf, table } from "../../../support/redis_requests.ts";
@@ -14,7 +15,7 @@ const [FIRST, SECOND] = [0, 7];
 
 function setUp({ prefixes }: { prefixes?: readonly string[] } = {}) {
   const clock = new SimClock();
-  const tracking = new Tracking(trackingCodec(table), clock, () => undefined);
+  const tracking = new Tracking(trackingCodec(table, new Scripts(table)), clock, () => undefined);
   const told: string[] = [];
   const connect = (name: string): ClientView => {
     const session = newSession(true);

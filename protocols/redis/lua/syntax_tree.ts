@@ -1,85 +1,16 @@
 /**
- * Recognizes scripts that can use only their declared keys. They need no try (tries.ts), so a client's later requests
- * don't wait for them, and a server saves no old values. Missing such a script costs only speed.
- *
- * The check ignores scopes: a name has a role only if all of its definitions give it that role.
+ * The syntax tree of a script, and what its variables stand for. Except in `isHidden`, scopes are ignored: a name has a
+ * role only if all of its definitions give it that role.
  */
 import luaparse, { type Node } from "luaparse";
-import { ByteWriter, decodeLatin1 } from "../../../core/lib/bytes.ts";
-import { Request, Routing } from "../../../core/pipeline/request.ts";
-import { findOwnCode } from "../acl/script_guard.ts";
-import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
-import { writeRequest } from "../wire/build_request.ts";
-import { keyArgsOf } from "./commands.ts";
-
-export interface Reach {
-  /** `hidden`: the script may get around a guard (key_guard.ts), or its text is invalid. */
-  readonly keys: "declared" | "any" | "hidden";
-  /** False if the text shows that nothing uses the reply to PUBLISH or SPUBLISH. */
-  readonly countsReceivers: boolean;
-  /** The commands that calls name in their first argument. */
-  readonly commands: readonly RedisCommand[];
-  /** True if the script can call no other command. */
-  readonly namesAll: boolean;
-}
-
-export const UNKNOWN_REACH: Reach = { keys: "hidden", countsReceivers: true, commands: [], namesAll: false };
 
 const HIDING = ["_G", "getfenv", "setfenv", "load", "loadstring"];
-/** Stands for an unknown argument. As a number of keys, it makes keys of all that follow. */
-const UNKNOWN = "99";
 
-export function reachOf(text: Uint8Array, table: CommandTable): Reach {
-  const code = decodeLatin1(text);
-  const { start, end } = findOwnCode(code);
-  let tree: Tree;
-  try {
-    tree = new Tree(code.slice(start, end));
-  } catch {
-    return UNKNOWN_REACH;
-  }
-  const commandOf = (call: Node) => {
-    const [name, sub] = call.arguments.slice(0, 2).map((arg) => textOf(arg)?.toLowerCase());
-    const command = table.find(name ?? "");
-    return command?.subcommands === undefined ? command : table.find(`${name}|${sub}`);
-  };
-  const messages = tree.nodes.filter((node) => /^s?publish$/i.test(textOf(node) ?? ""));
-  const countsReceivers = messages.length === 0 ||
-    messages.some((node) => tree.parentOf(tree.parentOf(node)).type !== "CallStatement");
-  const isHidden = HIDING.some((name) => tree.usesOf(name).length > 0);
-  const calls = isHidden ? undefined : tree.findRedisCalls();
-  const namesAll = calls?.every(commandOf) === true;
-  const isDeclared = namesAll && calls!.every((call) => {
-    const command = commandOf(call)!;
-    return command.publishesTo === undefined ? hasDeclaredKeys(call, command, tree) : !countsReceivers;
-  });
-  const commands = (calls ?? tree.nodes.filter(({ type }) => type === "CallExpression"))
-    .flatMap((call) => commandOf(call) ?? []);
-  return { keys: isHidden ? "hidden" : isDeclared ? "declared" : "any", countsReceivers, commands, namesAll };
-}
-
-function textOf(node: Node): string | undefined {
+export function textOf(node: Node): string | undefined {
   return /^(String|Numeric)Literal$/.test(node.type) ? String(node.value) : undefined;
 }
 
-function hasDeclaredKeys({ arguments: args }: Node, command: RedisCommand, tree: Tree): boolean {
-  const { routing, name, metadata } = command;
-  const hasKeyword = metadata.key_specs?.some(({ begin_search }) => begin_search.type !== "index");
-  if (routing === Routing.AllNodes || (hasKeyword && !name.startsWith("xread"))) return false;
-  const last = args.at(-1)!;
-  const isOpen = /CallExpression$|^VarargLiteral$/.test(last.type) && !tree.isCallOf(last, "tostring", "tonumber");
-  if (hasKeyword && isOpen) return false;
-  // MSET takes pairs, so both an odd and an even number of values are tried.
-  return (isOpen ? [3, 4] : [0]).every((count) => {
-    const list = [...args, ...Array<Node>(count).fill(last)];
-    const words = list.map((arg) => textOf(arg) ?? UNKNOWN);
-    const found = keyArgsOf(writeRequest(words, new Request(command), new ByteWriter()));
-    return found.isComplete && (found.args.length > 0 || !hasKeyword) &&
-      found.args.every((arg) => tree.isKey(list[arg]!));
-  });
-}
-
-class Tree {
+export class SyntaxTree {
   readonly nodes: Node[] = [];
   readonly #parents = new Map<Node, Node>();
   /** The identifiers that define or assign a variable, and those that read one, by name. */
@@ -88,12 +19,21 @@ class Tree {
 
   /** Throws if the code, which is in latin-1, is invalid. */
   constructor(code: string) {
-    this.nodes.push(luaparse.parse(code, { comments: false, encodingMode: "pseudo-latin1" }));
+    // Lua allows a semicolon after `break`, but the parser doesn't.
+    const source = code.replace(/(\bbreak\s*);/g, "$1 ");
+    this.nodes.push(
+      luaparse.parse(source, { comments: false, ranges: true, scope: true, encodingMode: "pseudo-latin1" }),
+    );
+    const add = (child: Node | null, parent: Node) => {
+      if (child?.type === undefined) return;
+      this.#parents.set(child, parent);
+      this.nodes.push(child);
+    };
     for (const node of this.nodes) {
-      for (const child of Object.values(node).flat() as (Node | null)[]) {
-        if (child?.type === undefined) continue;
-        this.#parents.set(child, node);
-        this.nodes.push(child);
+      for (const field in node) {
+        const value = node[field as "base" | "body"];
+        if (!Array.isArray(value)) add(value as Node, node);
+        else if (field !== "globals") { for (const child of value) add(child, node); }
       }
     }
     const variables = this.nodes.filter((node) => {
@@ -122,9 +62,32 @@ class Tree {
     return type === "CallExpression" && globals.includes(base.name) && !this.#definitions.has(base.name);
   }
 
+  /** True if a statement replaces the value of a variable with this name. */
+  isAssigned(name: string): boolean {
+    return this.#definitions.get(name)?.some((node) => {
+      const { type, identifier, isLocal } = this.parentOf(node);
+      return type === "AssignmentStatement" || (identifier === node && !isLocal);
+    }) ?? false;
+  }
+  /** True if the script calls this global function with the library `redis`. */
+  passesLibraryTo(name: string): boolean {
+    return this.#libraries.some((node) => this.isCallOf(this.parentOf(node), name));
+  }
+  get #libraries(): Node[] {
+    return [...this.usesOf("redis"), ...this.usesOf("server")];
+  }
+  /** True if the script may load code, or get past a local variable that replaces the library `redis`. */
+  get isHidden(): boolean {
+    // The parser takes the variables of a loop for local ones in its head, too.
+    const isOfLoop = (name: string) =>
+      this.#definitions.get(name)?.some((node) => /^For/.test(this.parentOf(node).type));
+    return HIDING.some((name) => this.usesOf(name).some(({ isLocal }) => !isLocal || isOfLoop(name))) ||
+      this.passesLibraryTo("getmetatable") || this.#definitions.get("redis")?.some(({ isLocal }) => !isLocal) === true;
+  }
+
   /** The calls of `redis.call` and `redis.pcall`; undefined if the script also passes them around. */
   findRedisCalls(): Node[] | undefined {
-    const members = ["redis", "server"].flatMap((name) => this.usesOf(name)).map((node) => this.parentOf(node));
+    const members = this.#libraries.map((node) => this.parentOf(node));
     if (members.some(({ indexer }) => indexer !== ".")) return undefined;
     const callees = members.filter(({ identifier }) => /^p?call$/.test(identifier.name)).flatMap((member) => {
       const { type, variables, init } = this.parentOf(member);

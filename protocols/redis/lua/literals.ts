@@ -1,4 +1,4 @@
-/** A glob pattern as a pattern of Lua 5.1, for scripts that check the keys of their caller (guard_runtime.ts). */
+/** Writes strings and glob patterns as literals of Lua 5.1. */
 import { BACKSLASH, STAR } from "../../../core/lib/bytes.ts";
 import { Glob } from "../../../core/lib/glob.ts";
 

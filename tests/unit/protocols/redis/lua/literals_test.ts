@@ -3,7 +3,7 @@ import { encode } from "../../../../../core/lib/bytes.ts";
 import { Glob } from "../../../../../core/lib/glob.ts";
 import { SeededRandom } from "../../../../../core/system/random.ts";
 import { Lua } from "../../../../../protocols/redis/engine/lua/interpreter.ts";
-import { luaPattern, luaText } from "../../../../../protocols/redis/acl/lua_pattern.ts";
+import { luaPattern, luaText } from "../../../../../protocols/redis/lua/literals.ts";
 
 Deno.test("luaPattern() matches what the glob pattern matches", () => {
   const lua = new Lua();
