@@ -15,7 +15,10 @@ export const OWN_VERSION: Version = 6;
 export const BASE_VERSION: Version = 5;
 
 /** The cluster version that each new format needs. */
-export const Feature = {} as const satisfies Record<string, Version>;
+export const Feature = {
+  /** A script's request has the rules of its user (protocols/redis/caller_codec.ts). */
+  ScriptCaller: 6,
+} as const satisfies Record<string, Version>;
 
 export interface VersionGate {
   /** True if this node may use a `Feature`. Ask for each use: a node that was alone can get an older peer. */

@@ -299,7 +299,7 @@ export interface UserCodec {
   /** The name of the error for clients that haven't authenticated. */
   readonly unauthenticatedError: string;
   /** Returns a request with `Command.scripts` as a datastore may run it for the client's user: usually unchanged. */
-  forUser(request: Request, session: Session): Request;
+  forUser(request: Request, session: Session, node: NodeView): Request;
   /** Returns an error of a datastore as the client gets it: usually unchanged. */
   explainError(error: Reply, client: ClientView, node: NodeView): Reply;
   /** Closes the connections that are no longer authorized after the users were replaced. */

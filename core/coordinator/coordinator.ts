@@ -233,7 +233,7 @@ export class Coordinator implements RequestSink {
   /** Returns the form in which a script request is sent, adapted to the client's user and to a sharded keyspace. */
   #withScript(received: Request, { session }: Client): Request {
     const { users, spanning } = this.#parts.protocol;
-    const request = users?.forUser(received, session) ?? received;
+    const request = users?.forUser(received, session, this.#parts.node) ?? received;
     if (spanning === undefined || request.scope !== Scope.Ring || this.#scriptContext === undefined) return request;
     if (this.cluster.partitioned) return spanning.forAnyOwner(request, session, this.#scriptContext);
     return this.cluster.logs.length > 0 ? spanning.forAnyPrimary(request, session) : request;

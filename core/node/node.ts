@@ -5,6 +5,7 @@
  *     start()  ports -> datastore -> map -> peer port serves -> seeds -> links to peers -> gossip -> client port serves
  *     stop()   last copies -> gossip -> client port (drained) -> peer port (drained) -> links to peers -> datastore
  */
+import { Feature } from "../contracts/cluster_version.ts";
 import { findClientProblems } from "../coordinator/client_problems.ts";
 import { type KeyPlan, ownsKey, planKey } from "../coordinator/key_plan.ts";
 import { assert } from "../lib/assert.ts";
@@ -571,6 +572,9 @@ export class Node implements NodeView {
   }
   otherMachines(): readonly Pick<Replica, "send">[] {
     return otherMachines(this);
+  }
+  get enginesCheckUsers(): boolean {
+    return this.logs.router.allAreEmbedded() && this.clusterVersion.allows(Feature.ScriptCaller);
   }
   get hasLegacyPeers(): boolean {
     return this.peers.list().some(({ legacy }) => legacy);

@@ -138,6 +138,14 @@ export class RequestRouter {
   allRollBack(): boolean {
     return this.#parts.datastore?.hasRollback === true && this.#routing.homePeers.every(this.#peers.mayRollBack);
   }
+  /** False if a node of any datacenter is known to have a server. Only the embedded engine announces a rollback. */
+  allAreEmbedded(): boolean {
+    if (this.#parts.datastore?.hasRollback !== true) return false;
+    for (const node of this.#routing.topology.nodes) {
+      if (node.index !== 0 && !this.#peers.mayRollBack(this.#peers.numberOf(node))) return false;
+    }
+    return true;
+  }
   /**
    * Records that a client has sent a cross-shard request. For a while afterwards, reads go to the primaries, which know
    * the locks. A cluster with a single rack also starts replication logs, which it doesn't otherwise need.

@@ -199,6 +199,8 @@ interface StorageView {
   /** The error for a command that adds data, if it is known in advance. */
   readonly memoryRefusal?: string | undefined;
   readonly rackData?: RackData;
+  /** True if the datastores of all nodes can check the permissions of a script's user. */
+  readonly enginesCheckUsers?: boolean;
 }
 
 /** What the current ring allows a node to serve. */

@@ -35,6 +35,7 @@ export function createRedis(): NodeProtocol {
       embedded = engine;
       protocol.guard.libraries = () => engine.libraries.codes();
       const executor: RedisExecutor = new RedisExecutor(engine, protocol, parts.logger);
+      executor.onCaughtDenial = (denial) => protocol.guard.noteCaught(denial, engine.clock.now());
       executor.snapshots = new Snapshots(snapshotCommand, () => new EngineSnapshot(engine, executor), parts);
       const changes = new EngineChanges(engine, executor, table);
       protocol.feeds = new Feeds((queue) => changes.open(queue), parts);

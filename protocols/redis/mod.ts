@@ -151,7 +151,7 @@ export class RedisProtocol implements Protocol {
       return users;
     },
     unauthenticatedError: "NOAUTH",
-    forUser: (request, session) => this.#forUser(request, session as RedisSession),
+    forUser: (request, session, node) => this.#forUser(request, session as RedisSession, node),
     explainError: (error, client, node) =>
       (client.session as RedisSession).user.isUnrestricted
         ? error
@@ -187,14 +187,16 @@ export class RedisProtocol implements Protocol {
       this.feeds,
     );
   }
-  #forUser(request: Request, { localOnly, user }: RedisSession): Request {
+  #forUser(request: Request, { localOnly, user, transaction }: RedisSession, node: NodeView): Request {
+    if (request.command.scripts === "run") transaction?.scriptCalls.set(transaction.commands.length, request.command);
     // `localOnly` covers clients that aren't logged in, and queued commands, which EXEC checks.
     if (localOnly || request.command.scripts === "ask") return request;
     if (request.command.scripts === "change") this.effects.learn(request);
-    else if (!user.isUnrestricted) return this.guard.guarded(request, user);
     // Clients use EVALSHA from now on, and `mayPublish` needs the text even on nodes where the script doesn't run.
     else if (request.command.name === "eval") this.effects.scripts.learn(request, 1);
-    return request;
+    return user.isUnrestricted || request.command.scripts !== "run"
+      ? request
+      : this.guard.restricted(request, user, node);
   }
   #mayPublish(request: Request): boolean {
     if (request.command.access !== Access.Write) return false;

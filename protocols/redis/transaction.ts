@@ -7,6 +7,7 @@ import { ByteWriter, digitsOf, LF } from "../../core/lib/bytes.ts";
 import { Pool } from "../../core/lib/pool.ts";
 import type { Transaction } from "../../core/contracts/protocol.ts";
 import { type Command, Request, Routing } from "../../core/pipeline/request.ts";
+import { endOfName } from "./caller_codec.ts";
 import type { CommandTable, RedisCommand } from "./commands/command_table.ts";
 import { FIRST_COMMAND, numberAt } from "./transaction_codec.ts";
 import { writeLine } from "./wire/build_request.ts";
@@ -33,6 +34,9 @@ export class QueuedTransaction implements Transaction {
   rights: unknown;
   /** The hashes of the scripts whose text it contains. */
   scripts: Set<string> | undefined;
+  /** The commands by which the client has called scripts, by their index. An EVALSHA may be queued as EVAL. */
+  readonly scriptCalls = new Map<number, Command>();
+  hasRestrictedScripts = false;
   bytesMax = 0;
   #databases = 0;
   readonly #forDatastore: CommandList;
@@ -50,7 +54,8 @@ export class QueuedTransaction implements Transaction {
   }
   /** Removes all commands. */
   clear(): void {
-    this.isAborted = this.isRefused = false;
+    this.isAborted = this.isRefused = this.hasRestrictedScripts = false;
+    if (this.scriptCalls.size > 0) this.scriptCalls.clear();
     this.commands.length = 0;
     if (this.selected.size > 0) this.selected.clear();
     if (this.refused.size > 0) this.refused.clear();
@@ -246,8 +251,9 @@ class CommandList {
     let next = FIRST_COMMAND;
     let left = 0;
     for (let arg = first; arg < Math.min(text.argCount, TEXT_ARGS_MAX); arg++) {
-      if (left === 0) left = numberAt(request, next++);
-      text.setArg(arg, request.argStart(next), request.argEnd(next));
+      const isName = left === 0;
+      if (isName) left = numberAt(request, next++);
+      text.setArg(arg, request.argStart(next), isName ? endOfName(request, next) : request.argEnd(next));
       next++;
       left--;
     }

@@ -66,7 +66,7 @@ export function readCommand(table: CommandResolver, transaction: Request, index:
     const arg = index + 1 + i;
     target.setArg(i, transaction.argStart(arg) - target.start, transaction.argEnd(arg) - target.start);
   }
-  table.resolve(target);
+  table.resolveOwn(target);
   return index + 1 + count;
 }
 

@@ -6,6 +6,7 @@ import type { TransactionObserver } from "../../core/contracts/protocol.ts";
 import { Reply, ReplyKind } from "../../core/pipeline/reply.ts";
 import { Request, Routing } from "../../core/pipeline/request.ts";
 import { answer } from "./answers/answer.ts";
+import { explainScriptError } from "./answers/denials.ts";
 import type { CommandTable } from "./commands/command_table.ts";
 import { RespWriter } from "./wire/encode.ts";
 import { isNil } from "./commands/multi_key.ts";
@@ -28,9 +29,10 @@ export function finishTransaction(
   if (selected.size > 0) client.session.database = transaction.request.database;
   // An error, or null because a watched key has changed: nothing was executed.
   if (reply !== undefined && (reply.kind === ReplyKind.Error || isNil(reply))) return reply;
-  const whole = reply === undefined || transaction.hasOwnReplies
+  let whole = reply === undefined || transaction.hasOwnReplies
     ? merge(transaction, reply, client, node, observer, table)
     : reply;
+  if (transaction.hasRestrictedScripts) whole = explainErrors(whole, client, node, table);
   countCalls(transaction, whole, durationUs, node);
   if (selected.size > 0) {
     const elements = elementsOf(whole);
@@ -54,6 +56,20 @@ export function sliceReply(reply: Reply, first: number, count?: number): Reply {
   const out = new ByteWriter();
   out.ascii(`*${count}\r\n`);
   out.copy(reply.bytes, start, elements[first + count]!);
+  return Reply.of(out);
+}
+
+function explainErrors(reply: Reply, client: ClientView, node: NodeView, table: CommandTable): Reply {
+  const { bytes, start } = reply;
+  const offsets = elementsOf(reply);
+  const starts = offsets.slice(0, -1);
+  if (!starts.some((offset) => isError(bytes, offset))) return reply;
+  const out = new ByteWriter();
+  out.copy(bytes, start, offsets[0]);
+  for (const [i, offset] of starts.entries()) {
+    const element = bytes.subarray(offset, offsets[i + 1]);
+    out.copy(isError(bytes, offset) ? explainScriptError(Reply.of(element), client, node, table).bytes : element);
+  }
   return Reply.of(out);
 }
 

@@ -64,6 +64,23 @@ export const dataCommands: Readonly<Record<string, Measure>> = {
   },
 };
 
+const LIMITER =
+  "local n = redis.call('INCR', KEYS[1]) if n == 1 then redis.call('PEXPIRE', KEYS[1], ARGV[1]) end return n";
+
+/** A rate limiter's EVALSHA, as the default user or as the restricted one of the production checklist. */
+export function measureLimiter(isRestricted: boolean): Measure {
+  return async (target, ...load) => {
+    using client = await RespClient.connect(target.port);
+    const { text: hash } = await client.call("SCRIPT", "LOAD", LIMITER);
+    await client.call("ACL", "SETUSER", "app", "on", ">secret", "~*", "&*", "+@all", "-flushall", "-config");
+    const login = isRestricted ? ["--user", "app", "-a", "secret"] : [];
+    return await measure(undefined, ...login, "-r", "1000", "EVALSHA", hash, "1", "limit:__rand_int__", "60000")(
+      target,
+      ...load,
+    );
+  };
+}
+
 /** Values of this size, in this many keys. */
 export interface Values {
   readonly bytes: number;

@@ -8,14 +8,15 @@ import { type Deployment, deployments } from "./deployments.ts";
 import { median } from "./estimate.ts";
 import type { BenchFlags } from "./main.ts";
 import { cpuTimeUs } from "./process_usage.ts";
-import { measureValues } from "./redis_benchmark.ts";
+import { measureLimiter, measureValues } from "./redis_benchmark.ts";
 import { setAndWait } from "./waiting_writers.ts";
 
 const CLIENTS = 50;
 
 interface Case {
   readonly title: string;
-  readonly command: "SET" | "GET" | "job";
+  readonly command: "SET" | "GET" | "job" | "EVALSHA";
+  readonly isRestricted?: boolean;
   readonly bytes: number;
   readonly depth: number;
   readonly clients: number;
@@ -29,6 +30,8 @@ const CASES: readonly Case[] = ([
   { title: "GET 100 B", command: "GET" },
   { title: "GET 100 B, one client", command: "GET", clients: 1 },
   { title: "BullMQ jobs", command: "job", clients: 1 },
+  { title: "EVALSHA, 16 deep", command: "EVALSHA", depth: 16 },
+  { title: "EVALSHA, 16 deep, restricted user", command: "EVALSHA", depth: 16, isRestricted: true },
   { title: "SET 4 KB", command: "SET", bytes: 4_000 },
   { title: "GET 4 KB", command: "GET", bytes: 4_000 },
   { title: "SET 100 KB", command: "SET", bytes: 100_000 },
@@ -69,7 +72,8 @@ export async function benchReplicas(flags: BenchFlags, stop: AbortSignal): Promi
     if (!isSelected(flags.commands, title)) continue;
     if (flags.loads.length > 0 && !flags.loads.includes(`${clients}x${load.depth}`)) continue;
     const measured = [...running].filter(([, { ports, isWriteOnly, runsJobs }]) =>
-      ports.length <= clients && (!isWriteOnly || command === "SET") && (runsJobs || command !== "job")
+      ports.length <= clients && (!isWriteOnly || command === "SET") &&
+      (runsJobs || command === "SET" || command === "GET")
     );
     try {
       results.set(title, await compare(measured, load, flags, stop));
@@ -116,7 +120,7 @@ async function compare(
 
 async function measure(
   { ports, pids, waits }: Deployment,
-  { command, bytes, depth, clients }: Case,
+  { command, bytes, depth, clients, isRestricted = false }: Case,
   requests: number,
   stop: AbortSignal,
 ): Promise<Sample> {
@@ -129,10 +133,9 @@ async function measure(
     const requestsPerSecond = await runJobs("mail", requests, { host: "127.0.0.1", port: ports[0]! });
     return { requestsPerSecond, p50Ms: NaN, p99Ms: NaN, cpuUs: (usedUs() - before) / requests };
   }
+  const run = command === "EVALSHA" ? measureLimiter(isRestricted) : measureValues(command, values);
   const parts = await Promise.all(
-    ports.map((port) =>
-      waits ? setAndWait(port, load, share, values) : measureValues(command, values)({ port }, load, share, stop)
-    ),
+    ports.map((port) => waits ? setAndWait(port, load, share, values) : run({ port }, load, share, stop)),
   );
   return {
     requestsPerSecond: ports.length * Math.min(...parts.map(({ requestsPerSecond }) => requestsPerSecond)),

@@ -387,6 +387,17 @@ testWith(["redis-server"], "a comment or a restricted user doesn't change how a 
   });
 });
 
+testWith(["redis-server"], "a server runs no script whose user only the embedded engine can check", async () => {
+  await withReplicas(async ({ run, client }) => {
+    const script = ['eval["app",["+eval"]]', "return redis.call('INCR', KEYS[1])", 1, "n"];
+    for (const args of [script, transaction(["INCR", "m"], script)]) {
+      assertMatch((await run(...args))[0]!, /^-TRYAGAIN/);
+    }
+    assertMatch((await run('eval_ro["app",["+eval_ro"]]', "return 1", 0))[0]!, /^-ERR unknown command/);
+    assertEquals((await client.call("EXISTS", "m", "n")).text, "0");
+  });
+});
+
 testWith(["redis-server"], "a script without loops needs only the queries of its own commands", async () => {
   await withReplicas(async ({ run }) => {
     assertEquals(await run("EVAL", "return redis.call('INCR', KEYS[1])", 1, "n"), [":1\r\n", ["INCR n"]]);

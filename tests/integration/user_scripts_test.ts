@@ -1,7 +1,9 @@
 /** Scripts and functions run with the rights of the user that calls them. */
 import { assertEquals, assertMatch } from "@std/assert";
 import { testOnAllLayouts } from "../support/framework_nodes.ts";
-import { RespClient } from "../support/resp_client.ts";
+import { REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
+import { startEmbeddedNode } from "../support/test_node.ts";
+import { type Args, RespClient } from "../support/resp_client.ts";
 
 const noCommand = "ERR The user executing the script can't run this command or subcommand";
 const noKey =
@@ -108,7 +110,90 @@ testOnAllLayouts("scripts of users", {
     await client.call("EVAL", "return redis.call('GET', '{u}secret')", "1", "{u}a1");
     await client.call("EVAL", "return redis.call('GET', '{u}a1')", "1", "{u}a1");
     const replies = (await client.call("EXEC")).items!;
-    assertMatch(replies[1]!.text, /^ERR The user executing the script can't access/);
+    assertMatch(replies[1]!.text, /^ERR The user executing the script can't access[^{]*$/);
     assertEquals(replies[2]!.text, "9");
   },
+});
+
+testWith(
+  ["redis-server"],
+  "the embedded engine gives a user's scripts the replies and the ACL LOG of Redis",
+  async () => {
+    await using server = await startRedis(REDIS_7_0);
+    await using node = await startEmbeddedNode();
+    const commands = [
+      "GET a",
+      "GET r",
+      "SET r 1",
+      "GET é",
+      "INCR a",
+      "INCR n",
+      "PUBLISH c 1",
+      "PUBLISH d 1",
+      "OBJECT FREQ a",
+      "SORT a BY w*",
+      "SELECT 0",
+      "SELECT 1",
+      "NOPE",
+    ];
+    const calls = [
+      "redis.call(",
+      "redis.pcall(",
+      "select(2, pcall(redis.call, ",
+      "redis.acl_check_cmd(",
+      "_G.redis.call(",
+    ];
+    const requests: Args[] = [
+      [
+        "ACL",
+        "SETUSER",
+        "s",
+        "on",
+        ">pw",
+        "~a*",
+        "%R~r",
+        "&c",
+        "+@all",
+        "-incr",
+        "-object|freq",
+        "-select",
+        "+select|0",
+        "(+incr ~n)",
+      ],
+      ["AUTH", "s", "pw"],
+      ...calls.flatMap((call) => {
+        const code = `\nlocal reply = ${call}unpack(ARGV))${call.startsWith("select") ? ")" : ""} return reply`;
+        return commands.map((command) => ["EVAL", code, 0, ...command.split(" ")]);
+      }),
+      [
+        "FUNCTION",
+        "LOAD",
+        "#!lua name=l\nlocal n = 0 redis.register_function('c' .. 1, function() n = n + 1 return n end)",
+      ],
+      ["FCALL", "c1", 0],
+      ["FCALL", "c1", 0],
+      ['eval["s",["~*","+@all"]]', "return 1", 0],
+      ["MULTI"],
+      ["EVAL_RO", "redis.call('SET', 'x', 1)", 0],
+      ["EXEC"],
+    ];
+    const [actual, expected] = await Promise.all([node, server].map(async ({ port }) => {
+      using client = await RespClient.connect(port);
+      const replies = (await client.pipeline(requests)).map(({ raw }) => new TextDecoder().decode(raw));
+      const log = (await client.call("ACL", "LOG", 100)).items!;
+      return [...replies, ...log.map(({ items }) => items!.slice(0, 10).map(({ text }) => text).join(" ")).sort()];
+    }));
+    assertEquals(actual, expected);
+  },
+);
+
+Deno.test("a user's script can leave no code behind for the scripts of others", async () => {
+  await using node = await startEmbeddedNode();
+  using admin = await RespClient.connect(node.port);
+  using client = await RespClient.connect(node.port);
+  await client.pipeline([["ACL", "SETUSER", "s", "on", ">pw", "+eval"], ["AUTH", "s", "pw"]]);
+  for (const name of ["newproxy", "getfenv", "setfenv"]) {
+    assertMatch((await client.call("EVAL", `return type(${name})`, 0)).text, /nonexistent global variable/);
+    assertEquals((await admin.call("EVAL", `return type(${name})`, 0)).text, "function");
+  }
 });

@@ -78,7 +78,7 @@ export const expectedFailures: readonly ExpectedFailures[] = [
   },
   {
     reason:
-      "it passes, but the tests behind it then run as a user with limits, whose scripts can't use `_G` and `load`",
+      "it passes, but the tests behind it then run as a user with limits, whose scripts lack some functions of Lua",
     neverRun: true,
     tests: { "unit/scripting": ["Script ACL check"] },
   },

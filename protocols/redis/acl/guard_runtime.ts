@@ -12,6 +12,8 @@
  *
  * After `forbid_writes()`, the script can only read.
  */
+import { SCRIPT_REASONS } from "./script_denials.ts";
+
 export const GUARD = String.raw`
 local redis,server,forbid_writes,_G,load,loadstring,getfenv,setfenv=(function(redis)
   local find,lower,upper,format,gsub,byte=string.find,string.lower,string.upper,string.format,string.gsub,string.byte
@@ -65,11 +67,7 @@ local redis,server,forbid_writes,_G,load,loadstring,getfenv,setfenv=(function(re
     end
     return false
   end
-  local reasons={
-    "can't run this command or subcommand",
-    "can't access at least one of the keys mentioned in the command arguments",
-    "can't publish to the channel mentioned in the command"
-  }
+  local reasons={"${Object.values(SCRIPT_REASONS).join('","')}"}
   local readOnly='ERR Write commands are not allowed from read-only scripts.'
   local function check(...)
     local a,n={...},select('#',...)

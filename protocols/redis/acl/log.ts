@@ -1,4 +1,6 @@
 /** The log of denied requests and failed logins (ACL LOG). */
+import { decode, encodeLatin1 } from "../../../core/lib/bytes.ts";
+
 export interface LogEntry {
   readonly reason: "auth" | "command" | "key" | "channel";
   readonly context: "toplevel" | "multi" | "lua";
@@ -15,6 +17,13 @@ export interface LogEntry {
 /** An event is merged with an equal entry that is at most this old and among the newest ones. */
 const SAME_MS = 60_000;
 const SAME_ENTRIES = 10;
+
+/** The line of a client of which only the user is known. Client libraries expect all fields of Redis 7.0. */
+export function unknownClient(username: string): string {
+  return "id=0 addr=?:0 laddr=?:0 fd=-1 name= age=0 idle=0 flags=N db=0 sub=0 psub=0 ssub=0 multi=-1 qbuf=0 qbuf-free=0 " +
+    "argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=0 events= cmd=NULL " +
+    `user=${decode(encodeLatin1(username))} redir=-1 resp=2`;
+}
 
 export class AclLog {
   /** The entries, newest first. */

@@ -1,7 +1,8 @@
 /**
- * Scripts and functions run with their caller's permissions, but the datastore knows only the node's user. So a
- * restricted user's script is sent with a prelude, the guard, that checks each command (guard_runtime.ts). EVALSHA and
- * FCALL become EVAL: the node remembers the source code from SCRIPT LOAD and FUNCTION LOAD.
+ * Scripts and functions run with their caller's permissions. The embedded engine checks those itself, and gets them with
+ * the request (caller_codec.ts). A server knows only the node's user, so it gets the script with a prelude, the guard,
+ * that checks each command (guard_runtime.ts). There, EVALSHA and FCALL become EVAL: the node remembers the source code
+ * from SCRIPT LOAD and FUNCTION LOAD.
  */
 import { ByteWriter, concatBytes, encode, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import { type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
@@ -12,6 +13,10 @@ import { functionNameOf, type Script, type Scripts, startOfCode } from "../effec
 import { asFunctionError, functionScript } from "../lua/function_script.ts";
 import { writeSpecs } from "../lua/key_specs.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
+import type { NodeView } from "../../../core/reports/node_view.ts";
+import { Callers } from "./callers.ts";
+import { AclLog, unknownClient } from "./log.ts";
+import type { ScriptDenial } from "./script_denials.ts";
 import { GUARD } from "./guard_runtime.ts";
 import { isFullyDescribed } from "./key_accesses.ts";
 import { luaPattern, luaText } from "../lua/literals.ts";
@@ -34,6 +39,8 @@ interface Guard {
 }
 
 export class ScriptGuard {
+  readonly log = new AclLog();
+  readonly #callers: Callers;
   readonly #table: CommandTable;
   readonly #scripts: Scripts;
   /** The guards by `User.selectors`. */
@@ -46,6 +53,7 @@ export class ScriptGuard {
 
   constructor(table: CommandTable, scripts: Scripts) {
     this.#table = table;
+    this.#callers = new Callers(table);
     this.#scripts = scripts;
   }
 
@@ -63,6 +71,20 @@ export class ScriptGuard {
     }
   }
 
+  /** Logs a denial that a script has caught, so that no error takes it to the client's node. `at` is in monotonic ms. */
+  noteCaught(denial: ScriptDenial, at: number): void {
+    this.log.note({ ...denial, context: "lua", client: unknownClient(denial.username), at });
+  }
+
+  /** Returns a request that runs a script with a restricted user's permissions, valid until the next call. */
+  restricted(request: Request, user: User, node: Pick<NodeView, "enginesCheckUsers">): Request {
+    return node.enginesCheckUsers ? this.#callers.attach(request, user) : this.guarded(request, user);
+  }
+  /** Replaces a request's caller, if it has one, with the guard. */
+  withPrelude(request: Request): Request {
+    const caller = this.#callers.of(request);
+    return caller === undefined ? request : this.guarded(request, caller);
+  }
   /** Rewrites a restricted user's EVAL, EVALSHA, FCALL or read-only variant so that it runs with the guard. */
   guarded(request: Request, user: User): Request {
     const { name } = request.command;

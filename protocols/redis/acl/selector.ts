@@ -116,7 +116,8 @@ export class Selector {
       if (!keys.areFound) keys.find(request);
       if (keys.isIncomplete) return Refused.Command;
       for (let i = 0; i < keys.count; i++) {
-        if (this.#allowsKey(request, keys.args[i]!, keys.needs[i]!)) continue;
+        // `redis.acl_check_cmd` can ask about a command without its arguments.
+        if (keys.args[i]! >= request.argCount || this.#allowsKey(request, keys.args[i]!, keys.needs[i]!)) continue;
         this.refusedArg = keys.args[i]!;
         return Refused.Key;
       }
@@ -136,7 +137,7 @@ export class Selector {
     const { name, publishesTo, subscribes } = request.command as RedisCommand;
     if (publishesTo === undefined && (!subscribes || name === "client|tracking")) return Refused.Nothing;
     const last = publishesTo === undefined ? request.argCount - 1 : 1;
-    for (let arg = 1; arg <= last; arg++) {
+    for (let arg = 1; arg <= last && arg < request.argCount; arg++) {
       if (this.allowsChannel(request.arg(arg), name === "psubscribe")) continue;
       this.refusedArg = arg;
       return Refused.Channel;
@@ -155,6 +156,15 @@ export class Selector {
     return this.hasAllKeys || this.keys.some(({ access, text }) => text === "*" && (access & READ) !== 0);
   }
 
+  /** The rules that make an equal selector out of one that allows nothing. */
+  get rules(): readonly string[] {
+    return [
+      // Unlike `~*`, the pattern `%RW~*` can be followed by others.
+      ...this.hasAllKeys ? ["~*"] : this.keys.map(({ access, text }) => prefixes[access]!.replace(/^~/, "%RW~") + text),
+      ...this.hasAllChannels ? ["&*"] : this.channels.map(({ text }) => `&${text}`),
+      ...this.commands.rules,
+    ];
+  }
   get keyText(): string {
     return this.hasAllKeys ? "~*" : this.keys.map(({ access, text }) => prefixes[access] + text).join(" ");
   }

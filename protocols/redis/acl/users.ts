@@ -3,7 +3,7 @@ import { decodeLatin1, encode, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import type { UserDirectory } from "../../../core/contracts/users.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { KeyAccesses } from "./key_accesses.ts";
-import { AclLog } from "./log.ts";
+import type { AclLog } from "./log.ts";
 import { problems } from "./problems.ts";
 import { joinSelectors, wordsOf } from "./rule_words.ts";
 import type { ScriptGuard } from "./script_guard.ts";
@@ -19,7 +19,7 @@ export function usersOf({ users }: { readonly users: UserDirectory | undefined }
 }
 
 export class Users implements UserDirectory {
-  readonly log = new AclLog();
+  readonly log: AclLog;
   readonly guard: ScriptGuard;
   readonly #context: UserContext;
   readonly #users = new Map<string, User>();
@@ -27,6 +27,7 @@ export class Users implements UserDirectory {
 
   constructor(table: CommandTable, guard: ScriptGuard) {
     this.guard = guard;
+    this.log = guard.log;
     this.#context = { table, keys: new KeyAccesses(), allowsChannels: false };
     this.#users.set(DEFAULT, this.#createDefault());
   }

@@ -5,6 +5,7 @@ import type { NodeView } from "../../../core/reports/node_view.ts";
 import { Reply } from "../../../core/pipeline/reply.ts";
 import { Request } from "../../../core/pipeline/request.ts";
 import type { LogEntry } from "../acl/log.ts";
+import { denialText, takeMarker } from "../acl/script_denials.ts";
 import type { Denial } from "../acl/user.ts";
 import { usersOf } from "../acl/users.ts";
 import type { CommandTable } from "../commands/command_table.ts";
@@ -58,7 +59,7 @@ export function deny(request: Request, client: ClientView, node: NodeView, table
 
 /** The error for SORT with a pattern of keys. `option` is BY or GET. */
 function patternError(option: string): string {
-  return `ERR ${option} option of SORT denied due to insufficient ACL permissions.`;
+  return `ERR ${denialText({ reason: "pattern", object: option })}`;
 }
 
 const whatIsDenied: Readonly<Record<Denial["reason"], string>> = {
@@ -79,21 +80,13 @@ export function denyQueued(request: Request, client: ClientView, node: NodeView)
     `This command is no longer allowed for the following reason: ${whatIsDenied[denial.reason]}`;
 }
 
-/** Matches the marker that the guard appends to a script's error when it denies a command (acl/guard_runtime.ts). */
-const SCRIPT_DENIAL = / \{refused ([123]) ([0-9a-f]*)\}/;
-const scriptReasons = ["command", "key", "channel"] as const;
-
 /** Rewrites the error of a restricted user's script for the client. Adds an ACL LOG entry if a command was denied. */
 export function explainScriptError(error: Reply, client: ClientView, node: NodeView, table: CommandTable): Reply {
   const { guard } = usersOf(node);
-  const text = decodeLatin1(error.bytes, error.start, error.end);
-  const [denial, reason, object] = SCRIPT_DENIAL.exec(text) ?? [];
-  if (denial !== undefined) {
-    const { user } = client.session as RedisSession;
-    const name = object!.replace(/../g, (digits) => String.fromCharCode(parseInt(digits, 16)));
-    const caller = { request: new Request(table.unknown), client, node };
-    note(scriptReasons[Number(reason) - 1]!, name, user.name, caller, "lua");
-  }
-  const explained = encodeLatin1(guard.explain(text.replace(SCRIPT_DENIAL, "")));
-  return Reply.of(explained, error.kind);
+  const { user } = client.session as RedisSession;
+  const text = takeMarker(
+    decodeLatin1(error.bytes, error.start, error.end),
+    (reason, object) => note(reason, object, user.name, { request: new Request(table.unknown), client, node }, "lua"),
+  );
+  return Reply.of(encodeLatin1(guard.explain(text)), error.kind);
 }

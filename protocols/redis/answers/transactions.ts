@@ -47,13 +47,17 @@ export function queue({ request, transaction, client, node, table, out }: QueueC
     transaction.isAborted = true;
     out.error(refusal);
   } else if (!transaction.add(isMissing ? table.selectMissing : request, database, storedAs)) {
-    out.error(`ERR the transaction is too large: expected at most ${transaction.bytesMax} bytes (max_request_bytes)`);
+    out.error(tooLarge(transaction));
   } else {
     client.queuedBytes = transaction.memoryBytes;
     out.status("QUEUED");
     return After.Queued;
   }
   return After.Continue;
+}
+
+function tooLarge({ bytesMax }: QueuedTransaction): string {
+  return `ERR the transaction is too large: expected at most ${bytesMax} bytes (max_request_bytes)`;
 }
 
 function multi({ session, node, out }: Call): void {
@@ -65,7 +69,7 @@ function multi({ session, node, out }: Call): void {
   out.error(`ERR MULTI: ${noPrimaries}`);
 }
 
-/** Rechecks the queued commands against the user's permissions, and adds the ACL guard to scripts. */
+/** Rechecks the queued commands against the user's permissions, which its scripts then run with. */
 function recheck({ client, session, node, table }: Call, queued: QueuedTransaction): QueuedTransaction {
   const { user } = session;
   const checked = session.transactions.begin(queued.bytesMax, node.options.databases);
@@ -77,12 +81,18 @@ function recheck({ client, session, node, table }: Call, queued: QueuedTransacti
     if (error === undefined) {
       if (queued.isForNode(command)) local = readCommand(table, queued.localRequest!, local, part);
       else stored = readCommand(table, queued.request, stored, part);
+      const sentAs = part.command;
+      part.command = queued.scriptCalls.get(i) ?? sentAs;
       error = denyQueued(part, client, node);
+      part.command = sentAs;
     }
     if (error !== undefined) checked.refuse(command, error);
     else {
       let request = standalone(part, client.id);
-      if (command.scripts === "run" && !user.isUnrestricted) request = usersOf(node).guard.guarded(request, user);
+      if (command.scripts === "run" && !user.isUnrestricted) {
+        request = usersOf(node).guard.restricted(request, user, node);
+        checked.hasRestrictedScripts = true;
+      }
       checked.add(request, queued.selected.get(i), command);
     }
   }
@@ -98,6 +108,10 @@ function exec(call: Call): After | void {
     const hasChanged = transaction.rights !== user.selectors;
     if (hasChanged || (!user.isUnrestricted && transaction.commands.some(({ scripts }) => scripts === "run"))) {
       session.transaction = recheck(call, transaction);
+      if (session.transaction.isAborted) {
+        endTransaction(client);
+        return out.error(`EXECABORT Transaction discarded because of: ${tooLarge(transaction)}`);
+      }
     }
     if (transaction.selected.size > 0) session.database = UNKNOWN_DATABASE;
     return After.Execute;

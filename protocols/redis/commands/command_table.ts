@@ -7,6 +7,7 @@ import { buildRequest } from "../wire/build_request.ts";
 import { type CommandMetadata, commandMetadata, noKeys } from "./command_metadata.ts";
 import { baseVersion, type DatastoreVersion } from "../datastore_version.ts";
 import type { KnownOptions } from "../effects/options.ts";
+import { endOfName, hasCaller } from "../caller_codec.ts";
 import { NameTable } from "./name_table.ts";
 import { isTransaction } from "../transaction_codec.ts";
 import type { EffectRule, Row } from "./row.ts";
@@ -250,9 +251,16 @@ export class CommandTable {
     request.keyArg = row.firstKey;
   }
 
-  /** Like `resolve`, for a request from another node, whose transactions are single requests. */
+  /** Like `resolve`, for a command that a node has written: a script can have a caller (caller_codec.ts). */
+  resolveOwn(request: Request): void {
+    if (!hasCaller(request)) return this.resolve(request);
+    const row = this.#names.find(request.bytes, request.argStart(0), endOfName(request));
+    request.command = row?.scripts === "run" && request.argCount >= -row.arity ? row : this.unknown;
+    request.keyArg = 0;
+  }
+  /** Like `resolveOwn`, for a request from another node, whose transactions are single requests. */
   resolveFromNode(request: Request): void {
-    this.resolve(request);
+    this.resolveOwn(request);
     const { command } = request;
     if (command === this.unknown) {
       if (request.isWord(0, this.changes.name)) request.command = this.changes;

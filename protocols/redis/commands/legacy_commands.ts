@@ -5,6 +5,7 @@
 import type { Request } from "../../../core/pipeline/request.ts";
 import { buildRequest, findWord } from "../wire/build_request.ts";
 import type { CommandTable } from "./command_table.ts";
+import { hasCaller } from "../caller_codec.ts";
 import { numberAt } from "../transaction_codec.ts";
 
 /** Number of arguments after the name, and after the subcommand if there is one. */
@@ -92,7 +93,7 @@ const rules = new Map<string, Rule>(
 /** True if a C Dynomite node handles this request correctly. */
 export function isLegacy(request: Request): boolean {
   const rule = rules.get(request.command.name);
-  if (rule === undefined) return false;
+  if (rule === undefined || hasCaller(request)) return false;
   const { arity, keys, nameArgs } = rule;
   const { argCount } = request;
   const given = argCount - nameArgs;
@@ -128,7 +129,7 @@ const olderNames: ReadonlyMap<string, string> = new Map([
 /** Returns the request under the command name that C Dynomite knows, or undefined if it has no older name. */
 export function legacyForm(request: Request, table: CommandTable): Request | undefined {
   const name = olderNames.get(request.command.name);
-  if (name === undefined) return undefined;
+  if (name === undefined || hasCaller(request)) return undefined;
   const args = Array.from({ length: request.argCount - 1 }, (_, i) => request.arg(i + 1));
   const renamed = buildRequest(table.find(name)!, name.toUpperCase(), ...args);
   renamed.copyOrigin(request);

@@ -36,6 +36,9 @@ export class Call {
     this.dataset = dataset;
     this.argCount = request.argCount;
   }
+  get request(): Request {
+    return this.#request;
+  }
   /** Returns a call for another handler, whose reply is the reply to this one. */
   withArgs(args: readonly Uint8Array[]): Call {
     const call = new Call(this.engine, this.out);

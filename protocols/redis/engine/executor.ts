@@ -19,6 +19,8 @@ import {
 import type { Executor, WriteRecorder } from "../../../core/storage/embedded/embedded_datastore.ts";
 import type { Engine } from "../../../core/storage/embedded/engine.ts";
 import type { Watch } from "../../../core/storage/embedded/watches.ts";
+import { Callers } from "../acl/callers.ts";
+import type { ScriptDenial } from "../acl/script_denials.ts";
 import { laterMetadata } from "../commands/command_metadata.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
 import { SNAPSHOT } from "../commands/rows.ts";
@@ -52,7 +54,7 @@ const changesAll = new Set(["flushall", "flushdb", "swapdb"]);
 /** What the executor needs of the Redis protocol. */
 export interface RedisCommands {
   /** Finds the commands of scripts. */
-  readonly table: ScriptHost["table"] & Pick<CommandTable, "learn" | "version">;
+  readonly table: CommandTable;
   readonly commands: readonly RedisCommand[];
   readonly transactions: TransactionCodec;
   isError(bytes: Uint8Array, start: number, end: number): boolean;
@@ -88,6 +90,8 @@ export class RedisExecutor implements Executor {
   countReceivers: ((message: Request) => number) | undefined;
   /** Called with each command of a script, borrowed. */
   onScriptCommand: ((request: Request, index: number) => void) | undefined;
+  /** Called for each denied command that hasn't ended its script. */
+  onCaughtDenial: ((denial: ScriptDenial) => void) | undefined;
   ownsKey: Executor["ownsKey"];
   scriptHooks: ScriptHooks | undefined;
   recorder: WriteRecorder | undefined;
@@ -166,6 +170,12 @@ export class RedisExecutor implements Executor {
       diskRefusal: () => engine.lacksRoom(0) ? this.refusalText(engine.file?.problem) : undefined,
       allowsDenied: () => settings.allowsDeniedCommands,
       nextSeed: () => this.scriptHooks?.nextSeed(),
+      callers: new Callers(table),
+      onCaughtDenial: (denial) => {
+        // A request that is undone runs again.
+        if (undo.isActive) undo.whenKept(() => this.onCaughtDenial?.(denial));
+        else this.onCaughtDenial?.(denial);
+      },
       logger,
       table,
       execute: (request, out) => this.#executeOfScript(request, out),

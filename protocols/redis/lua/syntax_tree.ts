@@ -16,6 +16,8 @@ export class SyntaxTree {
   /** The identifiers that define or assign a variable, and those that read one, by name. */
   readonly #definitions: ReadonlyMap<string, Node[]>;
   readonly #uses: ReadonlyMap<string, Node[]>;
+  /** The answers of `#isKeys`, by name. A generated script can have thousands of calls. */
+  readonly #keyTables = new Map<string, boolean>();
 
   /** Throws if the code, which is in latin-1, is invalid. */
   constructor(code: string) {
@@ -113,6 +115,10 @@ export class SyntaxTree {
   /** True for KEYS, or the first parameter of registered functions, if the script only reads that table. */
   #isKeys(node: Node | undefined): boolean {
     if (node?.type !== "Identifier" || node.name === "ARGV") return false;
+    if (!this.#keyTables.has(node.name)) this.#keyTables.set(node.name, this.#holdsKeys(node));
+    return this.#keyTables.get(node.name)!;
+  }
+  #holdsKeys(node: Node): boolean {
     const isGiven = (node.name === "KEYS" && !this.#definitions.has("KEYS")) ||
       this.#isAlways(node.name, (name, parent) => parent.parameters?.[0] === name && this.#isOnlyRegistered(parent));
     return isGiven && this.usesOf(node.name).every((use) => {

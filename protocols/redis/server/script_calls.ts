@@ -60,11 +60,17 @@ export interface ScriptReplica {
 
 /** Keys whose values are copied at once. */
 const KEYS_MAX = 1000;
+/** The coordinator sends the prelude instead once it has heard of this node's server. */
+const NEEDS_ENGINE = "TRYAGAIN The script of a restricted user was sent for the embedded engine, but reached a server";
 const NO_SCRIPT = "NOSCRIPT No matching script. Please use EVAL.";
 
 /** Runs a write with a script. Returns false if the script can't change data, and should run as an ordinary write. */
 export function runScript(replica: ScriptReplica, request: Request, task: ExecuteTask, deadline?: number): boolean {
   const { scripts, effects, clock, link, protocol, rights, codec } = replica.parts;
+  if (scripts.hasCaller(request)) {
+    replica.refuse(NEEDS_ENGINE, task);
+    return true;
+  }
   const run = scripts.runOf(request);
   if (run === ScriptRun.Plain) return false;
   const refusal = rights.allowsAll

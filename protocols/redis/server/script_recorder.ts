@@ -16,6 +16,7 @@ import { Access, Request } from "../../../core/pipeline/request.ts";
 import { commandOf } from "../wire/build_request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { CommandWriter } from "../wire/command_writer.ts";
+import { hasCaller } from "../caller_codec.ts";
 import { otherDatabaseOf } from "../databases.ts";
 import { isScript } from "../effects/effects.ts";
 import { Packed, PackedReader } from "../effects/message_pack.ts";
@@ -178,6 +179,10 @@ export class RedisScriptRecorder {
     this.#index.push({ run: number, start: offset, end: messages.length });
   }
 
+  /** True if the write has a script whose permissions only the embedded engine can check. */
+  hasCaller(write: Request): boolean {
+    return hasCommand(this.#table, write, this.#part, hasCaller);
+  }
   runOf(write: Request): ScriptRun {
     if (write.command !== this.#table.transaction) return this.#runOfCommand(write);
     let run: ScriptRun = ScriptRun.Plain;

@@ -10,6 +10,7 @@ import { Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import type { KeyTags, PeerQuery, ScriptContext } from "../../../core/contracts/spanning.ts";
 import { type ScriptGuard, UNKNOWN_HASH } from "../acl/script_guard.ts";
+import { renamed } from "../caller_codec.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { hasValidKeys, type Script, type Scripts } from "../effects/scripts.ts";
 import { readLibraries } from "../engine/dump/libraries.ts";
@@ -132,8 +133,7 @@ export class KnownScripts {
     }
     const asText = this.forAnyPrimary(request, session);
     if (asText !== request) return asText;
-    // The scripts of limited users are always sent as text.
-    const staysAsIs = !name.startsWith("evalsha") || (session.user.isUnrestricted && this.#isLoaded(script, context));
+    const staysAsIs = !name.startsWith("evalsha") || this.#isLoaded(script, context);
     return staysAsIs ? request : this.#calling(request, name.replace("sha", ""), script.text);
   }
 
@@ -164,6 +164,7 @@ export class KnownScripts {
     context: ScriptContext,
     mayUseHash: boolean,
   ): Request {
+    commands = commands.map((command) => this.#guard.withPrelude(command));
     const calls = new Map(commands.filter(({ command }) => command.scripts).map((call) => [call, this.find(call)!]));
     const scripts = [...new Set(calls.values())].sort((a, b) => a.hash < b.hash ? -1 : 1);
     const guard = this.#guardOf(scripts);
@@ -227,7 +228,7 @@ export class KnownScripts {
     return this.#inPlaceOf(request, words);
   }
   #calling(request: Request, name: string, script: Word): Request {
-    return this.#inPlaceOf(request, [name, script, ...wordsOf(request, 2)]);
+    return this.#inPlaceOf(request, [renamed(request, name), script, ...wordsOf(request, 2)]);
   }
   #inPlaceOf(request: Request, words: readonly Word[]): Request {
     const other = resolvedRequest(this.#table, words);

@@ -85,6 +85,7 @@ export function spanningCodec(
         scripts,
         context,
         limitMs: limitMs(),
+        onCaughtDenial: (denial) => protocol.guard.noteCaught(denial, context.clock.now()),
         runOnCopies: (work, ms) => scratchFor(context).run(work, ms, protocol.allowsDeniedCommands),
       }),
     flushReplyOf: (request) =>

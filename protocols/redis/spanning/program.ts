@@ -13,6 +13,8 @@ import { decodeLatin1 } from "../../../core/lib/bytes.ts";
 import { Failure, failureFrom, FailureKind, type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import { Access, type Request, Routing } from "../../../core/pipeline/request.ts";
 import type { Decision, Program, SpanContext } from "../../../core/contracts/spanning.ts";
+import type { ScriptDenial } from "../acl/script_denials.ts";
+import { renamed } from "../caller_codec.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
 import { hasKeyPattern } from "../commands/multi_key.ts";
 import { Problem } from "../problem.ts";
@@ -47,6 +49,7 @@ export interface ProgramParts {
   readonly context: SpanContext;
   /** The time limit of a run on copies. */
   readonly limitMs: number;
+  onCaughtDenial(denial: ScriptDenial): void;
   /** Returns undefined if the run has taken longer than `ms`. */
   runOnCopies(work: ScratchWork, ms: number): ScratchResult | Problem | undefined;
 }
@@ -149,7 +152,7 @@ function onCopies(
   anyKey: KeyName,
   first: Batch,
   finish: (ran: ScratchResult) => Decision,
-  { context, scripts, runOnCopies, limitMs }: ProgramParts,
+  { context, scripts, runOnCopies, limitMs, onCaughtDenial }: ProgramParts,
   fetched = new FetchedKeys(context),
 ): Program {
   const scripted = copied.filter(({ command }) => command.command.scripts === "run");
@@ -187,6 +190,7 @@ function onCopies(
     if (fetched.missingCount > 0) return { ...round(new Batch(ReplyFormat.Resp2)), asked: fetched.countReceivers() };
     if (ran instanceof Problem) return refusal(ran.text);
     if (called !== undefined) scripts.learnLibraries(called.command, work.libraries!);
+    ran.denials?.forEach(onCaughtDenial);
     if (ran.hasFlushed) context.onFlush();
     return finish(ran);
   };
@@ -277,7 +281,7 @@ function scratchCommandOf(command: Request, scripts: ProgramParts["scripts"]): S
   const { database, command: { name } } = command;
   if (!name.startsWith("eval")) return { database, words: wordsOf(command) };
   const text = scripts.find(command)?.text;
-  const head: Word[] = text === undefined ? [name, "unknown"] : [name.replace("sha", ""), text];
+  const head: Word[] = text === undefined ? [name, "unknown"] : [renamed(command, name.replace("sha", "")), text];
   return { database, words: [...head, ...wordsOf(command, 2)] };
 }
 

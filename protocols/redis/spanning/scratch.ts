@@ -12,6 +12,7 @@ import { Engine, IN_MEMORY } from "../../../core/storage/embedded/engine.ts";
 import { messageOf } from "../../../core/system/logger.ts";
 import { SeededRandom } from "../../../core/system/random.ts";
 import { type RedisCommands, RedisExecutor } from "../engine/executor.ts";
+import type { ScriptDenial } from "../acl/script_denials.ts";
 import { Problem } from "../problem.ts";
 import { transactionOf } from "../transaction.ts";
 import { resolvedRequest } from "../wire/build_request.ts";
@@ -44,6 +45,8 @@ export interface ScratchResult {
   /** The writes for the real keys. */
   readonly writes: readonly ScratchWrite[];
   readonly messages: readonly (readonly Uint8Array[])[];
+  /** The denials that scripts have caught. */
+  readonly denials?: readonly ScriptDenial[];
   readonly hasFlushed?: boolean;
 }
 
@@ -99,6 +102,7 @@ export class Scratch {
       executor.recorder =
         executor.scriptHooks =
         executor.onMessage =
+        executor.onCaughtDenial =
         executor.countReceivers =
           undefined;
       engine.clear();
@@ -119,6 +123,8 @@ export class Scratch {
     const run = executor.recorder = new ScratchRun(this.#parts, keys);
     const messages: Uint8Array[][] = [];
     executor.onMessage = (message) => void messages.push([0, 1, 2].map((arg) => message.arg(arg).slice()));
+    const denials: ScriptDenial[] = [];
+    executor.onCaughtDenial = (denial) => void denials.push(denial);
     executor.countReceivers = (message) => countsReceivers && keys.receiversOf(message) || 0;
     const answers = (command: Request, out: ValueWriter) => {
       const reply = run.answer(command, out.replyFormat);
@@ -137,7 +143,7 @@ export class Scratch {
     });
     if (isLate) return undefined;
     if (run.refusal !== undefined) return new Problem(run.refusal);
-    return { replies, writes: run.writes, messages, hasFlushed: run.hasFlushed };
+    return { replies, writes: run.writes, messages, denials, hasFlushed: run.hasFlushed };
   }
   #execute(request: Request): Reply {
     const { executor, table } = this.#parts;

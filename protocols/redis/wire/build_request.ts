@@ -14,7 +14,7 @@ const scratch = new ByteWriter();
 export interface CommandResolver {
   readonly unknown: Command;
   readonly transaction: Command;
-  resolve(request: Request): void;
+  resolveOwn(request: Request): void;
   find(name: string): Command | undefined;
 }
 
@@ -62,7 +62,7 @@ export function buildRequest(command: Command, ...words: readonly Word[]): Reque
 /** Like `buildRequest` for any number of words. The table finds the command and the first key. */
 export function resolvedRequest(table: CommandResolver, words: readonly Word[]): Request {
   const request = writeRequest(words, new Request(table.unknown), new ByteWriter(64));
-  table.resolve(request);
+  table.resolveOwn(request);
   return request;
 }
 

@@ -163,7 +163,7 @@ export class CommandWriter {
     if (isTransaction) {
       request.command = this.#table.transaction;
       request.keyArg = 0;
-    } else this.#table.resolve(request);
+    } else this.#table.resolveOwn(request);
     return request;
   }
 }

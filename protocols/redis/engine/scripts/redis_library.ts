@@ -8,6 +8,8 @@ import type { Logger } from "../../../../core/system/logger.ts";
 import { type HostFunction, type Lua, LuaType } from "../lua/interpreter.ts";
 import { pushError, raise } from "./values.ts";
 import type { UndoLog } from "../../../../core/storage/embedded/undo_log.ts";
+import type { Callers } from "../../acl/callers.ts";
+import type { ScriptDenial } from "../../acl/script_denials.ts";
 import type { Dialect } from "./dialect.ts";
 
 /** What scripts need of the engine. */
@@ -33,7 +35,10 @@ export interface ScriptHost {
     readonly unknown: Command;
     readonly wrongArity: Command;
     resolve(request: Request): void;
+    commandNamedBy(request: Request): Command | undefined;
   };
+  readonly callers: Pick<Callers, "of">;
+  onCaughtDenial(denial: ScriptDenial): void;
   /** Runs a command, and writes its reply to `out`. */
   execute(request: Request, out: ReusableValueWriter): void;
 }
@@ -107,7 +112,6 @@ export const redisLibrary = {
   replicate_commands: answer(true),
   breakpoint: answer(false),
   debug: () => 0,
-  acl_check_cmd: answer(true),
   REPL_NONE: 0,
   REPL_AOF: 1,
   REPL_SLAVE: 2,

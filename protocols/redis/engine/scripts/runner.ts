@@ -8,6 +8,8 @@ import { Access, type Command, Request } from "../../../../core/pipeline/request
 import { CommandError, outOfMemory } from "../../../../core/storage/embedded/command_error.ts";
 import { writeBulk, writeLine } from "../../wire/build_request.ts";
 import { type HostFunction, type Lua, LuaType } from "../lua/interpreter.ts";
+import { denialText, markerOf, type ScriptDenial } from "../../acl/script_denials.ts";
+import type { User } from "../../acl/user.ts";
 import type { Call } from "../call.ts";
 import type { ScriptFlag } from "./flags.ts";
 import { logFunction, logLevels, redisLibrary, type ScriptHost } from "./redis_library.ts";
@@ -25,6 +27,8 @@ const INSTRUCTIONS = 100_000;
 const COMMANDS = 16;
 /** The number of script runs between garbage collection steps. */
 const COLLECTION_PERIOD = 50;
+/** ACL LOG gets at most this many denials of one run, the last ones. */
+const DENIALS_MAX = 128;
 const needsMemory = "OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'";
 
 export interface Execution {
@@ -47,6 +51,9 @@ export class ScriptRunner {
   readonly #numbers = new Lrand48();
   /** This field and the following ones describe the running script. */
   #isRunning = false;
+  /** Undefined if the user is unrestricted. */
+  #caller: User | undefined;
+  readonly #denials: ScriptDenial[] = [];
   #isReadOnly = false;
   #allowsFullMemory = false;
   #hasWritten = false;
@@ -82,6 +89,7 @@ export class ScriptRunner {
         log,
         call: (lua) => this.#call(lua, true),
         pcall: (lua) => this.#call(lua, false),
+        acl_check_cmd: (lua) => this.#checkPermission(lua),
         setresp: (lua) => this.#setFormat(lua),
       },
       { ...versions, log, ...this.#whileLoading },
@@ -121,6 +129,8 @@ export class ScriptRunner {
     }
     const { sandbox } = this;
     const { lua } = sandbox;
+    this.#caller = this.host.callers.of(call.request);
+    sandbox.setRestricted(this.#caller !== undefined);
     const bottom = lua.top;
     this.#isReadOnly = isReadOnly;
     this.#replyFormat = 0;
@@ -142,12 +152,18 @@ export class ScriptRunner {
         const outcome = undo.rollBack(savepoint) ? "it has changed nothing" : "its writes could not be undone";
         call.out.error(`ERR Script stopped: it took longer than lua-time-limit, ${this.#exceeded} ms; ${outcome}`);
       } else if (succeeded) writeResult(lua, call.out, this.#replyFormat);
-      else call.out.error(describeError(lua, name));
+      else call.out.error(this.#withDenial(describeError(lua, name)));
     } finally {
+      while (this.#denials.length > 0) this.host.onCaughtDenial(this.#denials.shift()!);
       undo.close();
     }
     lua.top = bottom;
     if (++this.#count % COLLECTION_PERIOD === 0) lua.collectGarbage();
+  }
+  /** Marks the error of a script if its last denial has ended it. */
+  #withDenial(error: string): string {
+    const last = this.#denials.at(-1);
+    return last !== undefined && error.includes(denialText(last)) ? error + markerOf(this.#denials.pop()!) : error;
   }
 
   /** Runs the code of a library, which registers its functions. Throws a CommandError if it fails. */
@@ -249,6 +265,13 @@ export class ScriptRunner {
     if (command.isDeniedInScripts === true && !this.host.allowsDenied()) {
       return "This Redis command is not allowed from script";
     }
+    const denial = this.#caller?.check(this.#request);
+    if (denial !== undefined) {
+      const { reason, object } = denial;
+      if (reason !== "pattern") this.#denials.push({ reason, object, username: this.#caller!.name });
+      if (this.#denials.length > DENIALS_MAX) this.#denials.shift();
+      return denialText(denial);
+    }
     const changes = command.access === Access.Write || command.publishesTo !== undefined;
     if (this.#isReadOnly && changes) return "Write commands are not allowed from read-only scripts.";
     return undefined;
@@ -257,6 +280,17 @@ export class ScriptRunner {
   #refusalOf(command: Command): string | undefined {
     if (command.denyOom !== true || this.#hasWritten) return undefined;
     return this.host.diskRefusal() ?? (!this.#allowsFullMemory && this.host.isMemoryFull() ? outOfMemory : undefined);
+  }
+  /** `redis.acl_check_cmd`. As in Redis 7.0, it ignores the number of arguments, and the patterns of SORT. */
+  #checkPermission(lua: Lua): number {
+    const problem = this.#readRequest(lua);
+    if (problem !== undefined) raise(lua, problem);
+    const request = this.#request;
+    request.command = this.host.table.commandNamedBy(request) ??
+      raise(lua, "Invalid command passed to redis.acl_check_cmd()");
+    const denial = this.#caller?.check(request);
+    lua.pushBoolean(denial === undefined || denial.reason === "pattern");
+    return 1;
   }
   #setFormat(lua: Lua): number {
     if (lua.top !== 1) raise(lua, "redis.setresp() requires one argument.");

@@ -19,7 +19,7 @@ const readOnly = "Attempt to modify a readonly table";
 /**
  * Lua code that sets up the sandbox. Its arguments are the handlers for a write to a protected table and for a missing
  * global, and the globals for loading a function library. It returns the error handler, the real globals, their proxy,
- * the proxy's metatable, and the globals for loading.
+ * the proxy's metatable, the globals for loading, and the function behind `setRestricted`.
  */
 const protection = `
 local refuse, missing, loading = ...
@@ -119,7 +119,13 @@ local function describe(err)
   end
   return err
 end
-return describe, globals, environment, metatable, loading
+
+-- With these, a script could leave code behind that runs during the script of another user, such as a finalizer.
+local privileged = { getfenv = globals.getfenv, setfenv = globals.setfenv, newproxy = globals.newproxy }
+local function restrict(is_restricted)
+  for name, value in raw_pairs(privileged) do globals[name] = not is_restricted and value or nil end
+end
+return describe, globals, environment, metatable, loading, restrict
 `;
 
 export class Sandbox {
@@ -129,6 +135,8 @@ export class Sandbox {
   readonly #globals: number;
   readonly #metatable: number;
   readonly #loading: number;
+  readonly #restrict: number;
+  #isRestricted = false;
 
   /**
    * `redis`: the functions of the library `redis`. `whileLoading`: those that a library of functions has while it is
@@ -162,7 +170,8 @@ export class Sandbox {
     lua.pushTable();
     pushLibrary(lua, whileLoading);
     lua.setField(-2, "redis");
-    if (!lua.call(3, 5)) throw new Error(lua.toText(-1));
+    if (!lua.call(3, 6)) throw new Error(lua.toText(-1));
+    this.#restrict = lua.reference();
     this.#loading = lua.reference();
     this.#metatable = lua.reference();
     lua.replaceGlobals();
@@ -170,6 +179,15 @@ export class Sandbox {
     this.#handler = lua.reference();
   }
 
+  /** Removes the functions that restricted users may not call, or puts them back. */
+  setRestricted(isRestricted: boolean): void {
+    if (isRestricted === this.#isRestricted) return;
+    const { lua } = this;
+    lua.pushReference(this.#restrict);
+    lua.pushBoolean(isRestricted);
+    if (!lua.call(1, 0)) throw new Error(lua.toText(-1));
+    this.#isRestricted = isRestricted;
+  }
   pushHandler(): void {
     this.lua.pushReference(this.#handler);
   }
