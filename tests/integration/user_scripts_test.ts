@@ -102,6 +102,25 @@ testOnAllLayouts("scripts of users", {
     assertEquals((await client.call("GET", "{u}a1")).text, "7");
   },
 
+  "lose only the functions that are removed": async ([port]) => {
+    using client = await RespClient.connect(port);
+    await client.call("AUTH", "s", "pw");
+    const call = async (name: string) => (await client.call("FCALL", name, "1", "{u}a1", "{u}a1")).text;
+    for (const name of ["old", "new"]) {
+      await client.call(
+        "FUNCTION",
+        "LOAD",
+        "REPLACE",
+        `#!lua name=other\nredis.register_function('${name}', function() return 1 end)`,
+      );
+      assertEquals(await call(name), "1");
+    }
+    assertMatch(await call("old"), /^ERR Function not found/);
+    await client.call("FUNCTION", "DELETE", "other");
+    assertMatch(await call("new"), /^ERR Function not found/);
+    assertEquals(await call("get"), "7");
+  },
+
   "run with these rights in transactions": async ([port]) => {
     using client = await RespClient.connect(port);
     await client.call("AUTH", "s", "pw");

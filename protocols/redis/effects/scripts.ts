@@ -10,7 +10,8 @@ import { decode, equalBytes, LF } from "../../../core/lib/bytes.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { numberAt } from "../transaction_codec.ts";
-import { factsOf, type ScriptFacts } from "../lua/script_facts.ts";
+import { readFirstLine } from "../engine/scripts/flags.ts";
+import { factsOf, type ScriptFacts, UNKNOWN_FACTS } from "../lua/script_facts.ts";
 
 export class Script {
   #facts: ScriptFacts | (() => ScriptFacts);
@@ -104,12 +105,19 @@ export class Scripts {
   /** Updates the known functions for FUNCTION LOAD, and for commands that remove functions. */
   learnFunctions(request: Request): void {
     const { name } = request.command;
-    if (name === "function|flush" || name === "function|delete" || name === "function|restore") this.#functions.clear();
+    if (name === "function|flush" || name === "function|restore") this.#functions.clear();
+    if (name === "function|delete") this.#removeLibrary(decode(request.arg(2)));
     if (name !== "function|load") return;
     const code = request.arg(request.argCount - 1);
-    // Without REPLACE a library that exists stays as it is.
-    const isKnown = this.#libraryOf(code).facts.functions.keys().some((name) => this.#functions.has(name));
-    if (request.argCount > 3 || !isKnown) this.addLibrary(code);
+    const { functions } = this.#libraryOf(code).facts;
+    // The server refuses code that doesn't parse, and without REPLACE, a library that exists.
+    if (functions === UNKNOWN_FACTS.functions) return;
+    if (request.argCount > 3) this.#removeLibrary(libraryNameOf(code));
+    else if (functions.keys().some((name) => this.#functions.has(name))) return;
+    this.addLibrary(code);
+  }
+  #removeLibrary(library: string | undefined): void {
+    for (const [name, { text }] of this.#functions) if (libraryNameOf(text) === library) this.#functions.delete(name);
   }
   /** Records the functions of a library. */
   addLibrary(code: Uint8Array): void {
@@ -139,6 +147,10 @@ export class Scripts {
     const text = name === "eval" ? request.arg(1) : name === "evalsha" ? this.find(request)?.text : undefined;
     return text !== undefined && /\bflags=\S*\bno-writes\b/.test(decode(text, 0, startOfCode(text)));
   }
+}
+
+function libraryNameOf(code: Uint8Array): string | undefined {
+  return readFirstLine(code)?.words.find((word) => /^name=/i.test(word))?.slice("name=".length);
 }
 
 /** The name of FCALL's function in lower case, because Redis ignores its case. */
