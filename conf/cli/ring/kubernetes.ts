@@ -1,9 +1,13 @@
-/** The preStop hook. A pod isn't told whether it is restarted or removed, so the hook queries the Kubernetes API. */
+/**
+ * The preStop hook. A pod isn't told whether it is restarted or removed, so the hook queries the Kubernetes API.
+ * Kubernetes stops the pod as soon as the hook ends, whatever its exit code, so an error must not end it early.
+ */
 import { looseObject, number, optional } from "valibot";
 import { topologyBody } from "../../../core/reports/admin_bodies.ts";
 import { sleep } from "../../../core/system/clock.ts";
+import { messageOf } from "../../../core/system/logger.ts";
 import { readTextFile } from "../../text_file.ts";
-import { AdminClient, AdminError } from "../shared/admin_client.ts";
+import { AdminClient, AdminError, StatusError } from "../shared/admin_client.ts";
 
 const ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
 const API = { kind: "tcp", host: "kubernetes.default.svc", port: 443 } as const;
@@ -12,38 +16,86 @@ const scaleBody = looseObject({ spec: looseObject({ replicas: optional(number(),
 /** The time that Kubernetes needs to stop sending new clients to a pod. */
 const DRAIN_MS = 5_000;
 const POLL_MS = 1_000;
+/** How long the API or the node must keep failing before the hook acts on that. */
+const PATIENCE_MS = 60_000;
 /** With a lower replication factor, a quorum needs every replica, so no node is ever safe to stop. */
 const COPIES_MIN = 3;
 
-/** True if the StatefulSet was scaled down and no longer includes this pod. Scaling to 0 only stops the cluster. */
-export async function isScaledDown(): Promise<boolean> {
-  const { replicas, ordinal } = await readScale();
-  return replicas > 0 && ordinal >= replicas;
+export interface Pod {
+  readonly ordinal: number;
+  /** The size of its StatefulSet. */
+  readReplicas(): Promise<number>;
+  /** True if the other nodes can do without this one, or never will. */
+  mayStop(): Promise<boolean>;
+  /** Hands over its keys, and leaves the ring. */
+  leave(): Promise<unknown>;
 }
 
 /**
- * Settles when the other nodes can do without this one, or when the whole cluster is stopped. Rejects if the node
- * doesn't answer, or the StatefulSet is deleted; Kubernetes then stops the pod, as it does after the grace period.
+ * Settles when the pod has left its cluster, may stop, or stops with the whole cluster. Rejects if the node doesn't
+ * answer, or if it may stop but perhaps should have left; Kubernetes shows the reason as an event.
  */
-export async function awaitSafeStop(client: AdminClient): Promise<void> {
-  await sleep(DRAIN_MS);
-  const { copies = COPIES_MIN } = await client.getObject("/topology", topologyBody);
-  while ((await client.get("/safe_to_stop")).status !== 200) {
-    if (Math.min(copies, (await readScale()).replicas) < COPIES_MIN) return;
-    await sleep(POLL_MS);
+export async function prepareStop(pod: Pod, clock: AdminClient["clock"]): Promise<void> {
+  const startedAt = clock.now();
+  const hasLasted = (since: number) => clock.now() - since >= PATIENCE_MS;
+  let [authenticatedAt, answeredAt] = [startedAt, startedAt];
+  let replicas: number | undefined;
+  for (;; await sleep(POLL_MS, clock)) {
+    let failure: unknown;
+    try {
+      replicas = await pod.readReplicas();
+    } catch (error) {
+      failure = error;
+    }
+    const status = failure instanceof StatusError ? failure.status : undefined;
+    if (status !== 401) authenticatedAt = clock.now();
+    // The StatefulSet was deleted, perhaps with its service account. Like scaling to 0, that only stops the cluster.
+    if (status === 404 || hasLasted(authenticatedAt)) replicas = 0;
+    const isRemoved = replicas !== undefined && replicas > 0 && pod.ordinal >= replicas;
+    try {
+      if (isRemoved) return void await pod.leave();
+    } catch (error) {
+      failure = error;
+    }
+    const isRestart = replicas !== undefined && !isRemoved;
+    if (clock.now() - startedAt < (isRestart ? DRAIN_MS : PATIENCE_MS)) {
+      answeredAt = clock.now();
+      continue;
+    }
+    try {
+      const mayStop = (replicas ?? COPIES_MIN) < COPIES_MIN || await pod.mayStop();
+      answeredAt = clock.now();
+      if (!mayStop) continue;
+    } catch (error) {
+      if (hasLasted(answeredAt)) throw error;
+      continue;
+    }
+    if (isRestart) return;
+    throw new AdminError(`the node stops, and remains a member: ${messageOf(failure)}`);
   }
 }
 
-async function readScale(): Promise<{ readonly replicas: number; readonly ordinal: number }> {
+/** The pod in which this process runs. `client` reaches its node. */
+export function thisPod(client: AdminClient, leave: Pod["leave"]): Pod {
   const [, name, ordinal] = /^([^.]+)-(\d+)(?:\.|$)/.exec(Deno.hostname()) ?? [];
   if (name === undefined) throw new AdminError(`expected the host name of a pod, such as db-0, got ${Deno.hostname()}`);
   const read = (file: string) =>
     readTextFile(`${ACCOUNT}/${file}`).then((text) => text.trim(), ({ message }) => {
       throw new AdminError(`${ACCOUNT}/${file}: ${message}`);
     });
-  const https = { ca: await read("ca.crt"), anyHost: false };
-  const api = new AdminClient(API, { token: await read("token"), timeoutMs: 30_000, https });
-  const path = `/apis/apps/v1/namespaces/${await read("namespace")}/statefulsets/${name}/scale`;
-  const { spec: { replicas } } = await api.getObject(path, scaleBody);
-  return { replicas, ordinal: Number(ordinal) };
+  return {
+    ordinal: Number(ordinal),
+    leave,
+    async readReplicas() {
+      const https = { ca: await read("ca.crt"), anyHost: false };
+      const api = new AdminClient(API, { token: await read("token"), timeoutMs: 30_000, https });
+      const path = `/apis/apps/v1/namespaces/${await read("namespace")}/statefulsets/${name}/scale`;
+      return (await api.getObject(path, scaleBody)).spec.replicas;
+    },
+    async mayStop() {
+      if ((await client.get("/safe_to_stop")).status === 200) return true;
+      const { copies = COPIES_MIN } = await client.getObject("/topology", topologyBody);
+      return copies < COPIES_MIN;
+    },
+  };
 }

@@ -13,7 +13,7 @@ import { findSuccessor } from "../../../gossip/join/places.ts";
 import { type AdminClient, AdminError } from "../shared/admin_client.ts";
 import type { Command } from "../shared/command.ts";
 import { findActivity, isCandidate, nodesOf, remove, replacePath, say, showWhile, waitFor } from "./apply.ts";
-import { awaitSafeStop, isScaledDown } from "./kubernetes.ts";
+import { prepareStop, thisPod } from "./kubernetes.ts";
 import { losesKeys, planChange, type Rack, racksOf, tokensOf } from "./plan.ts";
 import { describeMoves, findShortages } from "./plan_text.ts";
 
@@ -21,10 +21,11 @@ interface NodeFlags {
   readonly operands: readonly string[];
   readonly dryRun: true;
 }
+type RemoveFlags = NodeFlags & { fewerCopies: true; loseKeys: true; ifScaledDown: true };
 const dryRun = { long: "dry-run", doc: "print what would happen, and change nothing" };
 const loseKeys = { long: "lose-keys", doc: "continue even if the node is down and its keys or writes would be lost" };
 
-export const removeCommand: Command<NodeFlags & { fewerCopies: true; loseKeys: true; ifScaledDown: true }> = {
+export const removeCommand: Command<RemoveFlags> = {
   operands: ["NODE"],
   insteadOfOperands: ["ifScaledDown"],
   flags: [
@@ -39,36 +40,40 @@ export const removeCommand: Command<NodeFlags & { fewerCopies: true; loseKeys: t
   details: "NODE is a host or host:port. The cluster must use gossip, as nodes with --host do; otherwise use " +
     "dynomite ring plan remove. If the command is interrupted, the nodes continue to move the keys.",
   async run(given, client) {
-    if (given.ifScaledDown && !await isScaledDown()) return await awaitSafeStop(client).then(() => 0);
-    const { ring, topology } = await readCluster(client);
-    const name = given.operands?.[0] ?? ring.self;
-    const joining = findWithoutKeys(topology, name);
-    if (joining !== undefined) {
-      say([`${joining} owns no keys`]);
-      if (!given.dryRun) await remove(client, [joining], false);
-      return 0;
-    }
-    const { node, rack } = findNode(topology, name);
-    // Several pods can leave at once.
-    const plan = given.ifScaledDown ? undefined : planChange(topology, { type: "remove", leaving: node });
-    if (plan !== undefined) say(describeMoves(plan, plan.steps[0]!, ring));
-    if (rack.nodes.length === 1 && !given.fewerCopies) {
-      const text = `${node} is the last node of ${rack.datacenter}/${rack.name}, which has a replica of every key`;
-      throw new AdminError(`${text}; remove a node of a larger rack, use dynomite replace, or add --fewer-copies`);
-    }
-    const mayLose = plan !== undefined && losesKeys(plan);
-    if (mayLose && !given.loseKeys) {
-      throw new AdminError("no other node may have this data: start the node again, or add --lose-keys");
-    }
-    const [shortage] = plan === undefined ? [] : findShortages(plan, ring);
-    if (shortage !== undefined) throw new AdminError(`${shortage}; raise it, or add a node first`);
-    if (given.dryRun) return 0;
-    await remove(client, [node], given.loseKeys === true);
-    if (given.ifScaledDown) await waitFor(client, findOwnKeys);
-    say([`${node} has left the ring${plan?.isDown ? "" : ", and can be stopped"}`]);
+    const leave = () => removeNode(given, client);
+    await (given.ifScaledDown ? prepareStop(thisPod(client, leave), client.clock) : leave());
     return 0;
   },
 };
+
+async function removeNode(given: Partial<RemoveFlags>, client: AdminClient): Promise<void> {
+  const { ring, topology } = await readCluster(client);
+  const name = given.operands?.[0] ?? ring.self;
+  const joining = findWithoutKeys(topology, name);
+  if (joining !== undefined) {
+    say([`${joining} owns no keys`]);
+    if (!given.dryRun) await remove(client, [joining], false);
+    return;
+  }
+  const { node, rack } = findNode(topology, name);
+  // Several pods can leave at once.
+  const plan = given.ifScaledDown ? undefined : planChange(topology, { type: "remove", leaving: node });
+  if (plan !== undefined) say(describeMoves(plan, plan.steps[0]!, ring));
+  if (rack.nodes.length === 1 && !given.fewerCopies) {
+    const text = `${node} is the last node of ${rack.datacenter}/${rack.name}, which has a replica of every key`;
+    throw new AdminError(`${text}; remove a node of a larger rack, use dynomite replace, or add --fewer-copies`);
+  }
+  const mayLose = plan !== undefined && losesKeys(plan);
+  if (mayLose && !given.loseKeys) {
+    throw new AdminError("no other node may have this data: start the node again, or add --lose-keys");
+  }
+  const [shortage] = plan === undefined ? [] : findShortages(plan, ring);
+  if (shortage !== undefined) throw new AdminError(`${shortage}; raise it, or add a node first`);
+  if (given.dryRun) return;
+  await remove(client, [node], given.loseKeys === true);
+  if (given.ifScaledDown) await waitFor(client, findOwnKeys);
+  say([`${node} has left the ring${plan?.isDown ? "" : ", and can be stopped"}`]);
+}
 
 /** Reports keys still stored on the queried node. Its volume will be reused when the StatefulSet grows again. */
 function findOwnKeys(topology: TopologyBody): string | undefined {

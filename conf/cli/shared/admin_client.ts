@@ -17,6 +17,13 @@ export class AdminError extends Error {
   override name = "AdminError";
 }
 
+/** A response with another status than 200. */
+export class StatusError extends AdminError {
+  constructor(readonly status: number, message: string) {
+    super(message);
+  }
+}
+
 export interface AdminResponse {
   readonly status: number;
   readonly body: string;
@@ -84,11 +91,12 @@ export class AdminClient {
     if (status === 200) return body;
     const what = `${this.name}${withoutQuery(path)}`;
     if (status === 401) {
-      throw new AdminError(
+      throw new StatusError(
+        status,
         `${what} requires the admin_token of the node: set DYNOMITE_ADMIN_TOKEN, or use -c or --token`,
       );
     }
-    throw new AdminError(`${what} failed with status ${status}: ${body.trim().split("\n")[0] ?? ""}`);
+    throw new StatusError(status, `${what} failed with status ${status}: ${body.trim().split("\n")[0] ?? ""}`);
   }
 
   /** The JSON body of a response with status 200. Throws an AdminError for any other, and if `schema` doesn't match. */
