@@ -21,14 +21,22 @@ export class DenoTransport implements Transport {
       removeStaleSocket(address.path);
       return new DenoListener(Deno.listen({ transport: "unix", path: address.path }), address);
     }
-    const listener = Deno.listen({
-      hostname: address.host,
-      port: address.port,
-      tcpBacklog: options.backlog,
-      ...(options.isShared ? { reusePort: true } : {}),
-    });
-    const { port } = listener.addr as Deno.NetAddr;
-    return new DenoListener(listener, { kind: "tcp", host: address.host, port });
+    const listenOn = (host: string) => {
+      const listener = Deno.listen({
+        hostname: host,
+        port: address.port,
+        tcpBacklog: options.backlog,
+        ...(options.isShared ? { reusePort: true } : {}),
+      });
+      return new DenoListener(listener, { kind: "tcp", host, port: listener.addr.port });
+    };
+    try {
+      return listenOn(address.host);
+    } catch (error) {
+      // `::` stands for every interface, even if the kernel has no IPv6.
+      if (address.host === "::" && lacksIpv6()) return listenOn("0.0.0.0");
+      throw error;
+    }
   }
 
   async connect(address: Address, timeoutMs: number): Promise<Connection> {
@@ -37,9 +45,7 @@ export class DenoTransport implements Transport {
       return new DenoConnection(await Deno.connect({ transport: "unix", path: address.path }));
     }
     try {
-      const conn = await Deno.connect({ hostname: address.host, port: address.port, signal });
-      conn.setNoDelay(true);
-      return new DenoConnection(conn);
+      return new DenoConnection(await Deno.connect({ hostname: address.host, port: address.port, signal }));
     } catch (error) {
       if (signal.aborted) throw new Error(`no connection within ${timeoutMs} ms`, { cause: error });
       throw error;
@@ -49,6 +55,16 @@ export class DenoTransport implements Transport {
   holdDescriptor(): Descriptor | undefined {
     if (this.#heldPath === undefined) this.#heldPath = HELD_PATHS.find(canOpen) ?? null;
     return this.#heldPath === null ? undefined : Deno.openSync(this.#heldPath);
+  }
+}
+
+/** True if IPv6 is missing or turned off, as in many containers. */
+export function lacksIpv6(): boolean {
+  try {
+    Deno.listen({ hostname: "::1", port: 0 }).close();
+    return false;
+  } catch (error) {
+    return !(error instanceof Deno.errors.NotCapable);
   }
 }
 
@@ -72,9 +88,7 @@ class DenoListener implements Listener {
   }
 
   async accept(): Promise<Connection> {
-    const conn = await this.#listener.accept();
-    if ("setNoDelay" in conn) (conn as Deno.TcpConn).setNoDelay(true);
-    return new DenoConnection(conn);
+    return new DenoConnection(await this.#listener.accept());
   }
 
   close(): void {
@@ -93,7 +107,12 @@ class DenoConnection implements Connection {
   readonly #conn: Deno.Conn;
   #closed = false;
 
-  constructor(conn: Deno.Conn) {
+  constructor(conn: Deno.Conn | Deno.TcpConn) {
+    if ("setNoDelay" in conn) {
+      conn.setNoDelay(true);
+      // A blocked client sends nothing, so only probes show that it has vanished. Deno can't set their timing.
+      conn.setKeepAlive(true);
+    }
     this.#conn = conn;
     this.local = describe(conn.localAddr);
     // The end of a unix socket that has connected has no path.
@@ -118,7 +137,8 @@ class DenoConnection implements Connection {
 
 function describe(address: Deno.Addr): string {
   if (address.transport === "tcp" || address.transport === "udp") {
-    return formatAddress({ kind: "tcp", host: address.hostname, port: address.port });
+    // A listener on `::` sees IPv4 addresses in a form that IPv4 clients couldn't connect to.
+    return formatAddress({ kind: "tcp", host: address.hostname.replace(/^::ffff:(?=\d+\.)/, ""), port: address.port });
   }
   return address.transport === "unix" ? address.path : address.transport;
 }

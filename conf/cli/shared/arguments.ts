@@ -5,6 +5,7 @@ import { nodeFileOf } from "../../node_file.ts";
 import type { Conf } from "../../schema.ts";
 import type { CredentialName } from "../../../core/contracts/credential.ts";
 import { describeReadError } from "../../../core/system/read_error.ts";
+import { lacksIpv6 } from "../../../core/net/deno_transport.ts";
 import { reachableHost } from "../../../core/system/transport.ts";
 import { integer, Problem, tcpAddress } from "../../value_types.ts";
 import { wrap } from "../../wrap.ts";
@@ -122,7 +123,7 @@ export async function connect(given: CommonArguments): Promise<AdminClient> {
   }
   const https = conf.statsTls ? await httpsWith(caFile ?? conf.tlsCaFile, address === undefined) : undefined;
   const listener = conf.statsListen as TcpAddress;
-  const own = { ...listener, host: reachableHost(listener.host) };
+  const own = { ...listener, host: listener.host === "::" && lacksIpv6() ? "127.0.0.1" : reachableHost(listener.host) };
   return new AdminClient(address ?? own, { ...options, token: options.token ?? conf.adminToken, https });
 }
 

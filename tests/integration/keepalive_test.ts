@@ -1,0 +1,65 @@
+/** Clients vanish without closing their connections, as when their machine loses power. */
+import { assertEquals } from "@std/assert";
+import { encode } from "../../core/lib/bytes.ts";
+import { TestAuthority } from "../support/certificates.ts";
+import { type Machine, Machines } from "../support/machines.ts";
+import { NAMESPACES, testWith } from "../support/real_servers.ts";
+import { until } from "../support/until.ts";
+
+async function addMachine(network: Machines): Promise<Machine> {
+  const machine = await network.add("a.example");
+  await machine.shell("for name in time intvl probes; do echo 1 >/proc/sys/net/ipv4/tcp_keepalive_$name; done");
+  return machine;
+}
+
+/** Unplugs the machine until its kernel has dropped the test's connections. */
+async function vanish(machine: Machine, { gateway }: Machines): Promise<void> {
+  const lacks = (pattern: string) => () =>
+    machine.shell(`all=$(ss -Htno dst ${gateway}); ! echo "$all" | grep -q '${pattern}'`).then(() => true, () => false);
+  await until("all replies are acknowledged", lacks("timer:(on"));
+  await machine.shell("ip link set eth0 down");
+  await until("the connections are dropped", lacks("ESTAB"));
+  await machine.shell("ip link set eth0 up");
+}
+
+for (const workers of [1, 2]) {
+  testWith([NAMESPACES], `vanished clients of all ports take no jobs, with ${workers} workers`, async () => {
+    await using network = await Machines.create();
+    const node = await addMachine(network);
+    const { certificate, key, authorities } = await (await TestAuthority.create()).issue([node.address]);
+    await Deno.writeTextFile(`${node.disk}/node.crt`, certificate);
+    await Deno.writeTextFile(`${node.disk}/node.key`, key);
+    const tls = "--set listen_tls=0.0.0.0:6380 --set tls_cert_file=node.crt --set tls_key_file=node.key";
+    await node.start(`--host a.example --data node.db --insecure --standalone-port --workers ${workers} ${tls}`)
+      .ready();
+    using stack = new DisposableStack();
+    const options = { hostname: node.address, caCerts: [authorities] };
+    const clients = await Promise.all([
+      ...[8102, 18102, 18101 + workers].map((port) => Deno.connect({ ...options, port })),
+      ...[6380, 16380].map((port) => Deno.connectTls({ ...options, port })),
+    ]);
+    // A pipeline never gets MOVED.
+    for (const client of clients) await stack.use(client).write(encode("PING\r\nBLPOP jobs 0\r\nPING\r\n"));
+    const call = async (...args: string[]) => {
+      using client = await node.connect();
+      return (await client.call(...args)).text;
+    };
+    const areBlocked = (count: number) => async () =>
+      (await call("CLIENT", "LIST")).split("flags=b").length === count + 1;
+    await until("all are blocked", areBlocked(clients.length));
+    await vanish(node, network);
+    await until("none is listed", areBlocked(0));
+    await call("RPUSH", "jobs", ..."12345");
+    assertEquals(await call("LLEN", "jobs"), "5");
+  });
+}
+
+testWith([NAMESPACES], "a vanished client of Memcached is dropped", async () => {
+  await using network = await Machines.create();
+  const node = await addMachine(network);
+  await node.start("--set data_store=memcached --set listen=0.0.0.0:11211").says("is ready");
+  using client = await Deno.connect({ hostname: node.address, port: 11211 });
+  await client.write(encode("get a\r\n"));
+  assertEquals(await client.read(new Uint8Array(100)), "END\r\n".length);
+  await vanish(node, network);
+});
