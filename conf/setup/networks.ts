@@ -3,7 +3,8 @@ import { type CertificateField, readCertificateFiles } from "../certificate_file
 import type { Conf } from "../schema.ts";
 import { messageOf, withFields } from "../../core/system/logger.ts";
 import { findOwnRefusal } from "../../core/net/own_handshake.ts";
-import { Tls } from "../../core/net/tls.ts";
+import type { Tls } from "../../core/net/tls.ts";
+import { openTls, warnOfSlowTls } from "../../core/net/tls_runtime.ts";
 import { TlsTransport } from "../../core/net/tls_transport.ts";
 import { openPeerNetwork, type PeerNetworkParts } from "./peer_network.ts";
 import type { Transport } from "../../core/system/transport.ts";
@@ -36,8 +37,8 @@ export async function openNetworks(conf: Conf, parts: PeerNetworkParts): Promise
     authorities: caField && files[caField],
   });
   const users = new Map<Tls, CertificateField | undefined>();
-  const createTls = (caField?: CertificateField, minVersion?: "TLSv1.3") => {
-    const tls = new Tls(filesFor(caField), minVersion);
+  const createTls = async (caField?: CertificateField, minVersion?: "TLSv1.3") => {
+    const tls = await openTls(filesFor(caField), minVersion);
     users.set(tls, caField);
     return tls;
   };
@@ -46,11 +47,11 @@ export async function openNetworks(conf: Conf, parts: PeerNetworkParts): Promise
   const { server, listenTls, tlsCaFile, tlsClientCaFile, statsTls } = conf;
   let tlsClients: Transport | undefined;
   if (listenTls !== undefined) {
-    const tls = createTls(tlsClientCaFile === undefined ? undefined : "tlsClientCaFile");
+    const tls = await createTls(tlsClientCaFile === undefined ? undefined : "tlsClientCaFile");
     if (tlsClientCaFile !== undefined) await findOwnRefusal(tls, transport);
     tlsClients = secure("clients", tls);
   }
-  const nodeTls = tlsCaFile === undefined ? undefined : createTls("tlsCaFile", "TLSv1.3");
+  const nodeTls = tlsCaFile === undefined ? undefined : await createTls("tlsCaFile", "TLSv1.3");
   if (nodeTls !== undefined) {
     const reason = await findOwnRefusal(nodeTls, transport);
     if (reason !== undefined) throw new Error(`tls_cert_file: other nodes would refuse this node: ${reason}`);
@@ -63,11 +64,15 @@ export async function openNetworks(conf: Conf, parts: PeerNetworkParts): Promise
     logger.notice("certificates reloaded");
   };
   const usesTlsServer = server.kind === "tcp" && server.usesTls === true;
+  const peers = await openPeerNetwork(conf, nodeTls, parts);
+  const datastore = usesTlsServer ? secure("datastore", await createTls("datastoreCaFile")) : transport;
+  const stats = statsTls ? secure("admin", await createTls()) : transport;
+  await warnOfSlowTls(logger);
   return {
     tlsClients,
-    peers: await openPeerNetwork(conf, nodeTls, parts),
-    datastore: usesTlsServer ? secure("datastore", createTls("datastoreCaFile")) : transport,
-    stats: statsTls ? secure("admin", createTls()) : transport,
+    peers,
+    datastore,
+    stats,
     get expiresAt() {
       return users.keys().next().value?.expiresAt;
     },

@@ -8,7 +8,8 @@ import { isSecured, type Location } from "../../core/contracts/link_security.ts"
 import { type Logger, messageOf, withFields } from "../../core/system/logger.ts";
 import { findOwnRefusal } from "../../core/net/own_handshake.ts";
 import { PeerTransport } from "../../core/net/peer_transport.ts";
-import { Tls } from "../../core/net/tls.ts";
+import type { Tls } from "../../core/net/tls.ts";
+import { openTls } from "../../core/net/tls_runtime.ts";
 import { TlsTransport } from "../../core/net/tls_transport.ts";
 import { tlsOfSecret } from "./secret_network.ts";
 import { DATASTORE_REPLY_BYTES_MAX } from "./datastore.ts";
@@ -63,7 +64,7 @@ async function openSharedKey(conf: Conf, parts: PeerNetworkParts) {
   try {
     const pem = (await readPemFile(conf, "pemKeyFile"))!;
     const key = new SharedKey(pem);
-    const tls = new Tls(await deriveIdentity(pem), "TLSv1.3");
+    const tls = await openTls(await deriveIdentity(pem), "TLSv1.3");
     await findOwnRefusal(tls, transport);
     if (isNeeded) {
       logger.warn(

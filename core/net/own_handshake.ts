@@ -1,5 +1,5 @@
 import { messageOf } from "../system/logger.ts";
-import type { Transport } from "../system/transport.ts";
+import type { Connection, Transport } from "../system/transport.ts";
 import { MissingCertificate, type Tls, UnsupportedRuntime } from "./tls.ts";
 
 /**
@@ -8,9 +8,7 @@ import { MissingCertificate, type Tls, UnsupportedRuntime } from "./tls.ts";
  * client.
  */
 export async function findOwnRefusal(tls: Tls, transport: Transport): Promise<string | undefined> {
-  const listener = await transport.listen({ kind: "tcp", host: "127.0.0.1", port: 0 });
-  const [near, far] = await Promise.all([transport.connect(listener.address, 5_000), listener.accept()]);
-  listener.close();
+  const [near, far] = await connectToSelf(transport);
   try {
     await tls.acceptSelf(near, far);
     return undefined;
@@ -18,4 +16,12 @@ export async function findOwnRefusal(tls: Tls, transport: Transport): Promise<st
     if (!(error instanceof MissingCertificate)) return messageOf(error);
     throw new UnsupportedRuntime();
   }
+}
+
+/** Both ends of a new loopback connection. */
+export async function connectToSelf(transport: Transport): Promise<[near: Connection, far: Connection]> {
+  const listener = await transport.listen({ kind: "tcp", host: "127.0.0.1", port: 0 });
+  return await Promise.all([transport.connect(listener.address, 5_000), listener.accept()]).finally(() =>
+    listener.close()
+  );
 }

@@ -3,9 +3,11 @@
  */
 import { createPublicKey, X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
+import { versions } from "node:process";
 import { connect, createServer, type SecureVersion, TLSSocket } from "node:tls";
 import type { Connection } from "../system/transport.ts";
-import { ConnectionStream, TlsConnection } from "./tls_connection.ts";
+import { ConnectionStream, TlsConnection, type TlsPath } from "./tls_connection.ts";
+import { PINNED_DENO } from "./tls_records.ts";
 
 /** The first byte that a client sends (RFC 8446, 5.1). */
 export const HANDSHAKE = 22;
@@ -32,7 +34,9 @@ export class MissingCertificate extends Error {
 export class UntrustedCertificate extends Error {}
 
 export class UnsupportedRuntime extends Error {
-  override message = "this version of the runtime can't check the certificates of others: use Deno 2.9 or newer";
+  constructor(problem = "can't check the certificates of others") {
+    super(`Deno ${versions.deno} ${problem}; use Deno ${PINNED_DENO}`);
+  }
 }
 
 interface TlsOptions {
@@ -46,13 +50,15 @@ export class Tls {
   /** When the first of this side's certificates expires, in wall clock ms. */
   expiresAt: number | undefined;
   readonly #minVersion: SecureVersion;
+  readonly #path: TlsPath;
   #options!: TlsOptions;
   #authorities: readonly X509Certificate[] | undefined;
 
-  /** Throws if the files don't match, or if the runtime has no means to check certificates. */
-  constructor(files: TlsFiles, minVersion: SecureVersion = "TLSv1.2") {
+  /** Throws if the files don't match, or if the runtime can't check certificates. Nodes call `openTls` instead. */
+  constructor(files: TlsFiles, minVersion: SecureVersion = "TLSv1.2", path: TlsPath = "records") {
     if (!("getPeerX509Certificate" in TLSSocket.prototype)) throw new UnsupportedRuntime();
     this.#minVersion = minVersion;
+    this.#path = path;
     this.use(files);
   }
 
@@ -79,7 +85,7 @@ export class Tls {
       const stream = new ConnectionStream(connection, received);
       // One server per connection, because nothing else shows which connection a socket belongs to.
       const server = createServer({ ...this.#options, requestCert, rejectUnauthorized: false }, (socket) => {
-        finish(socket, stream, () => requestCert && this.#check(socket), resolve, reject);
+        finish(socket, stream, this.#path, () => requestCert && this.#check(socket), resolve, reject);
       });
       server.on("tlsClientError", (error) => reject(handshakeError(error.message)));
       // Load balancers close a connection with the last message of the handshake. The server emits no event then.
@@ -107,7 +113,7 @@ export class Tls {
         servername: host === undefined || isIP(host) ? "" : host,
         rejectUnauthorized: false,
         checkServerIdentity: () => undefined,
-      }, () => finish(socket, stream, () => check(socket), resolve, reject));
+      }, () => finish(socket, stream, this.#path, () => check(socket), resolve, reject));
       socket.on("error", (error) => reject(handshakeError(error.message)));
       socket.on("close", () => reject(handshakeError("closed by the other side")));
     });
@@ -145,13 +151,14 @@ export class Tls {
 function finish(
   socket: TLSSocket,
   stream: ConnectionStream,
+  path: TlsPath,
   check: () => void,
   resolve: (connection: Connection) => void,
   reject: (error: unknown) => void,
 ): void {
   try {
     check();
-    resolve(new TlsConnection(socket, stream));
+    resolve(new TlsConnection(socket, stream, path));
   } catch (error) {
     socket.destroy();
     reject(error);

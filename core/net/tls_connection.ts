@@ -83,6 +83,9 @@ export class ConnectionStream extends Duplex {
   }
 }
 
+/** What encrypts after the handshake: `TlsRecords`, or the slower streams of node:tls. */
+export type TlsPath = "records" | "streams";
+
 interface PendingRead {
   readonly into: Uint8Array;
   resolve(count: number | null): void;
@@ -103,17 +106,21 @@ export class TlsConnection implements Connection {
   #isClosed = false;
   #error: Error | undefined;
 
-  constructor(socket: TLSSocket, stream: ConnectionStream) {
+  constructor(socket: TLSSocket, stream: ConnectionStream, path: TlsPath) {
     this.remote = stream.connection.remote;
     this.local = stream.connection.local;
     this.#socket = socket;
     this.#stream = stream;
-    this.#records = TlsRecords.of(socket, (bytes) => this.#onData(bytes));
+    this.#records = path === "records" ? TlsRecords.of(socket, (bytes) => this.#onData(bytes)) : undefined;
     stream.onReceived = (bytes) => this.#onEncrypted(bytes);
     socket.on("data", (bytes: Uint8Array) => this.#onData(bytes));
     socket.on("end", () => this.#onEnd());
     socket.on("error", (error) => this.#onEnd(error));
     socket.on("close", () => this.#onEnd());
+  }
+
+  get path(): TlsPath {
+    return this.#records === undefined ? "streams" : "records";
   }
 
   read(into: Uint8Array): Promise<number | null> {

@@ -2,13 +2,13 @@
  * Encrypts and decrypts with the native session of a `TLSSocket`, bypassing the three Node.js streams around it, which
  * cost more than the encryption. Handshakes, certificate checks, alerts and errors stay with node:tls.
  *
- * These methods aren't a public API of Deno (see its `ext/node/ops/tls_wrap.rs`), so they are used only with the
- * versions whose source has been checked. Other versions use the streams.
+ * These methods aren't a public API of Deno (see its `ext/node/ops/tls_wrap.rs`), so any version but the pinned one
+ * must first pass a test (tls_runtime.ts).
  */
-import { versions } from "node:process";
 import type { TLSSocket } from "node:tls";
 
-const CHECKED_VERSIONS = /^2\.9\./;
+/** The version of Deno whose source has been checked, and with which all tests run. */
+export const PINNED_DENO = "2.9.6";
 /** `writeBuffer` encrypts at most 48 KB at once, and its next call would drop the rest. */
 const PART_BYTES = 48 * 1024;
 
@@ -37,7 +37,7 @@ export class TlsRecords {
    * Returns undefined if the runtime doesn't allow that.
    */
   static of(socket: TLSSocket, onData: (bytes: Uint8Array) => void): TlsRecords | undefined {
-    if (!CHECKED_VERSIONS.test(versions.deno ?? "") || socket.readableLength > 0) return undefined;
+    if (socket.readableLength > 0) return undefined;
     const session: NativeSession | null = Reflect.get(socket, "_handle");
     if (!session || METHODS.some((name) => typeof Object.getPrototypeOf(session)[name] !== "function")) {
       return undefined;

@@ -1,6 +1,8 @@
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
-import { DenoTransport } from "../../core/net/deno_transport.ts";
-import { Tls } from "../../core/net/tls.ts";
+import { DenoTransport, lacksIpv6 } from "../../core/net/deno_transport.ts";
+import { Tls, UnsupportedRuntime } from "../../core/net/tls.ts";
+import { TlsConnection } from "../../core/net/tls_connection.ts";
+import { testTls } from "../../core/net/tls_runtime.ts";
 import { TlsTransport } from "../../core/net/tls_transport.ts";
 import { TlsRecords } from "../../core/net/tls_records.ts";
 import { decode, encode } from "../../core/lib/bytes.ts";
@@ -16,7 +18,7 @@ testTransport("DenoTransport over TCP", () => ({
   transport: new DenoTransport(),
   address: { kind: "tcp", host: "127.0.0.1", port: 0 },
 }));
-if (hasIpv6()) {
+if (!lacksIpv6()) {
   testTransport("DenoTransport over IPv6", () => ({
     transport: new DenoTransport(),
     address: { kind: "tcp", host: "::1", port: 0 },
@@ -38,15 +40,10 @@ testTransport("TlsTransport", () => ({
   address: { kind: "tcp", host: "127.0.0.1", port: 0 },
 }));
 
-testTransport("TlsTransport on a runtime that needs the streams", () => {
-  const { of } = TlsRecords;
-  TlsRecords.of = () => undefined;
-  return {
-    transport: new TlsTransport(new DenoTransport(), new Tls(files), silentLogger),
-    address: { kind: "tcp", host: "127.0.0.1", port: 0 },
-    clean: () => void (TlsRecords.of = of),
-  };
-});
+testTransport("TlsTransport on a runtime that needs the streams", () => ({
+  transport: new TlsTransport(new DenoTransport(), new Tls(files, undefined, "streams"), silentLogger),
+  address: { kind: "tcp", host: "127.0.0.1", port: 0 },
+}));
 
 /** Runs `test` with both ends of a TLS connection, and the socket beneath the first one. */
 async function withTls(test: (near: Connection, far: Connection, socket: Connection) => Promise<void>): Promise<void> {
@@ -62,16 +59,45 @@ async function withTls(test: (near: Connection, far: Connection, socket: Connect
   }
 }
 
-Deno.test({
-  name: "TlsConnection bypasses the streams with the pinned version of Deno",
-  ignore: !Deno.readTextFileSync(new URL("../../.ci/run", import.meta.url)).includes(`=${Deno.version.deno}\n`),
-  fn: async () => {
-    const { of } = TlsRecords;
-    const results: (TlsRecords | undefined)[] = [];
-    TlsRecords.of = (...args) => results[results.length] = of(...args);
-    await withTls(() => Promise.resolve()).finally(() => TlsRecords.of = of);
-    assertEquals(results.map((records) => records !== undefined), [true, true]);
-  },
+function replace<T, K extends keyof T>(object: T, key: K, value: T[K]): Disposable {
+  const original = object[key];
+  object[key] = value;
+  return { [Symbol.dispose]: () => void (object[key] = original) };
+}
+
+Deno.test("TlsConnection bypasses the streams, and that path passes the self-test on this runtime", async () => {
+  assertEquals(await testTls(), { path: "records" });
+  await withTls((near) => Promise.resolve(assertEquals((near as TlsConnection).path, "records")));
+});
+
+Deno.test("testTls() chooses the streams if the private API is missing or garbles bytes", async () => {
+  const { encrypt } = TlsRecords.prototype;
+  using _garbled = replace(TlsRecords.prototype, "encrypt", function (this: TlsRecords, bytes) {
+    return encrypt.call(this, bytes.length > 48 * 1024 ? bytes.toReversed() : bytes);
+  });
+  assertEquals(await testTls(), { path: "streams", reason: "wrong bytes arrived" });
+  using _missing = replace(TlsRecords, "of", () => undefined);
+  assertEquals(await testTls(), { path: "streams", reason: "its API is missing" });
+  await settled();
+});
+
+Deno.test("testTls() refuses a runtime that hangs after the handshake", async () => {
+  using _ = replace(TlsConnection.prototype, "write", () => new Promise(() => {}));
+  await assertRejects(() => testTls(5), UnsupportedRuntime, "the connection hangs; use Deno");
+  await settled();
+});
+
+Deno.test("DenoTransport.listen() uses IPv4 for :: if the kernel has no IPv6", () => {
+  const { listen } = Deno;
+  const withoutIpv6 = (options: Deno.TcpListenOptions) => {
+    if (options.hostname!.includes(":")) throw new Error("Address family not supported by protocol");
+    return listen(options);
+  };
+  using _ = replace(Deno, "listen", withoutIpv6 as typeof listen);
+  const listener = new DenoTransport().listen({ kind: "tcp", host: "::", port: 0 });
+  listener.close();
+  assertEquals(listener.address.kind === "tcp" && listener.address.host, "0.0.0.0");
+  assertThrows(() => new DenoTransport().listen({ kind: "tcp", host: "::1", port: 0 }));
 });
 
 Deno.test("TlsConnection encrypts, joins the parts of a record, and refuses one that was changed", () =>
@@ -89,15 +115,6 @@ Deno.test("TlsConnection encrypts, joins the parts of a record, and refuses one 
     await near.write(encode("changed"));
     await assertRejects(() => far.read(into));
   }));
-
-function hasIpv6(): boolean {
-  try {
-    Deno.listen({ hostname: "::1", port: 0 }).close();
-    return true;
-  } catch {
-    return false;
-  }
-}
 
 async function inFolder(body: (folder: string) => Promise<void> | void): Promise<void> {
   const folder = Deno.makeTempDirSync({ prefix: "dynomite_" });

@@ -4,6 +4,8 @@ import { createHash } from "node:crypto";
 import { dirname } from "node:path";
 import denoJson from "../../deno.json" with { type: "json" };
 import packageJson from "../../package.json" with { type: "json" };
+import { PINNED_DENO } from "../../core/net/tls_records.ts";
+import { inTemporaryFolder } from "../../conf/cli/build/checkout.ts";
 import { freePort, Program } from "../support/program.ts";
 import { isInstalled, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
@@ -86,6 +88,37 @@ Deno.test("package.json has the name, version and licence of deno.json", () => {
   assertEquals([name, version, packageJson.license], [denoJson.name, denoJson.version, denoJson.license]);
 });
 
+testWith(["npm"], "npx chooses the pinned Deno in a checkout, even after a newer release", async () => {
+  const published = JSON.parse(await run(root.pathname, "npm", "view", "deno", "time", "--json"));
+  const time = { ...published, "2.99.0": new Date().toISOString() };
+  const fetched = new Set<string>();
+  await using registry = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, ({ url }) => {
+    if (url.endsWith(".tgz")) fetched.add(new URL(url).pathname);
+    if (!url.endsWith("/deno")) return new Response("", { status: 404 });
+    const versions = Object.keys(time).filter((key) => /^\d/.test(key)).map((version) => {
+      const dist = { tarball: new URL(`/${version}.tgz`, url) };
+      return [version, { name: "deno", version, bin: { deno: "bin.cjs" }, dist }];
+    });
+    return Response.json({
+      name: "deno",
+      "dist-tags": { latest: "2.99.0" },
+      time,
+      versions: Object.fromEntries(versions),
+    });
+  });
+  await inTemporaryFolder(async (cwd) => {
+    for (const file of [".npmrc", "package.json"]) await Deno.copyFile(new URL(file, root), `${cwd}/${file}`);
+    const own = {
+      HOME: `${cwd}/home`,
+      npm_config_prefix: cwd,
+      npm_config_registry: `http://127.0.0.1:${registry.addr.port}`,
+    };
+    const env = { ...own, PATH: Deno.env.get("PATH")! };
+    await new Deno.Command("npx", { args: ["-y", "deno", "--version"], cwd, clearEnv: true, env }).output();
+  });
+  assertEquals([...fetched], [`/${PINNED_DENO}.tgz`]);
+});
+
 testWith(["git", "npm", "tar"], "the package starts a node, however it is installed", async (test) => {
   await using stack = new AsyncDisposableStack();
   const top = await Deno.makeTempDir({ prefix: "dynomite_package_" });
@@ -113,7 +146,12 @@ testWith(["git", "npm", "tar"], "the package starts a node, however it is instal
     await test.step({ name: `${runtime} starts a cluster, and kills a node`, ignore: !isInstalled(runtime), fn });
   }
 
-  const packed = await run(top, "npm", "pack", "--ignore-scripts", `${fromGit}/node_modules/${name}`);
+  await run(top, "git", "clone", "--quiet", "source", "clone");
+  // This hides an installed Deno.
+  const hidden = await folder("bin");
+  await Deno.writeTextFile(`${hidden}/deno`, "#!/bin/sh\nexit 127\n", { mode: 0o755 });
+  const path = `PATH=${hidden}:${Deno.env.get("PATH")}`;
+  const packed = await run(`${top}/clone`, "env", path, "npm", "pack", "--pack-destination", top);
   const tarball = `${top}/${packed.trim().split("\n").at(-1)}`;
   await test.step("npm install and npx, from a tarball", async () => {
     const cwd = await folder("tarball");
