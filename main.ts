@@ -12,8 +12,8 @@ import { isCommand } from "./conf/cli/shared/command.ts";
 import { ConfError } from "./conf/conf_error.ts";
 import { describeBriefly, describeUsage, shortUsage } from "./conf/cli/help.ts";
 import { FlagError, type Flags, parseFlags } from "./conf/cli/flags.ts";
-import { COMMAND_LINE, loadConf, loadProgramConf } from "./conf/load.ts";
-import { fileOutput, Log, type LogOutput, noOutput, stderrOutput } from "./conf/setup/process/log.ts";
+import { asksForJsonLog, COMMAND_LINE, loadConf, loadProgramConf } from "./conf/load.ts";
+import { fileOutput, formatJson, Log, type LogOutput, noOutput, stderrOutput } from "./conf/setup/process/log.ts";
 import { findOpenPorts, findWeaknesses } from "./conf/open_ports.ts";
 import type { ParsedConf } from "./conf/parse.ts";
 import type { JoinFacts } from "./conf/setup/running_node.ts";
@@ -22,15 +22,16 @@ import { programCommit } from "./conf/cli/process/commit.ts";
 import { reportReady, startDaemon } from "./conf/setup/process/daemon.ts";
 import { choosePorts } from "./conf/cli/process/free_ports.ts";
 import { readPageCaches } from "./core/system/deno_page_cache.ts";
-import { readCgroups } from "./core/system/deno_process.ts";
+import { readKernelSettings } from "./core/system/deno_process.ts";
 import { releaseMemoryWhenIdle } from "./conf/setup/process/memory_release.ts";
 import { PidFile } from "./conf/setup/process/pid_file.ts";
+import { findShortcomings, readPlatform } from "./conf/setup/process/platform.ts";
 import { addSystemListener, handleSignals, refuseDebugger } from "./conf/setup/process/signals.ts";
 import { describeReload } from "./conf/reload.ts";
 import { summarizeRing } from "./conf/ring_summary.ts";
 import { confVariables } from "./conf/settings.ts";
 import { describeStats } from "./core/admin/stats_table.ts";
-import { type Logger, messageOf } from "./core/system/logger.ts";
+import { type Logger, messageOf, type Severity } from "./core/system/logger.ts";
 import { evenTokens } from "./core/ring/even_tokens.ts";
 import { seedVariables } from "./gossip/seeds/mod.ts";
 import { openDataFiles } from "./conf/setup/workers/data_files.ts";
@@ -55,6 +56,14 @@ interface NamedConf extends ParsedConf {
 
 function printError(text: string): void {
   console.error(`dynomite: ${text}`);
+}
+
+/** True if the log goes to stderr. Containers and systemd merge stdout into it, so both must then have its format. */
+function logsToStderr(flags: Flags): boolean {
+  return flags.output === undefined && !flags.daemonize && !flags.testConf;
+}
+function jsonLine(severity: Severity, text: string): string {
+  return formatJson({ timestamp: Date.now(), severity, text, fields: {} }).trimEnd();
 }
 
 function describeCheck(source: string, result: "valid" | "invalid"): string {
@@ -92,7 +101,7 @@ export async function main(args: readonly string[]): Promise<number> {
     return 0;
   }
   if (flags.generateCluster !== undefined) return await generateCluster(flags, flags.generateCluster);
-  readCgroups();
+  readKernelSettings();
   const named = await readConf(flags);
   if (named === undefined) return 1;
   if (flags.testConf) {
@@ -143,8 +152,12 @@ async function readConf(flags: Flags): Promise<NamedConf | undefined> {
     };
   } catch (error) {
     if (!(error instanceof ConfError)) throw error;
-    console.error(error.message);
-    printError(describeCheck(error.source, "invalid"));
+    if (logsToStderr(flags) && await asksForJsonLog(flags.options)) {
+      console.error(jsonLine("error", `failed to start: ${error.message}`));
+    } else {
+      console.error(error.message);
+      printError(describeCheck(error.source, "invalid"));
+    }
     return undefined;
   }
 }
@@ -165,6 +178,7 @@ async function runNode(flags: Flags, { conf, notices, warnings, source, readAgai
     return 1;
   }
   const log = new Log(output, flags.verbosity, conf.logFormat);
+  const printsJson = logsToStderr(flags) && conf.logFormat === "json";
   let pidFile: PidFile | undefined;
   let node: Running | undefined;
   addEventListener("unload", () => pidFile?.remove());
@@ -182,6 +196,7 @@ async function runNode(flags: Flags, { conf, notices, warnings, source, readAgai
   try {
     if (flags.pidFile !== undefined) pidFile = PidFile.create(flags.pidFile);
     if (conf.server.kind === "embedded" && conf.server.path !== undefined) readPageCaches();
+    const platform = readPlatform();
     // From here on, only a supervisor of workers needs the permission to run programs.
     if (conf.workers === 1) await Deno.permissions.revoke({ name: "run" });
     for (const notice of [...flags.notices, ...notices]) log.notice(notice);
@@ -191,15 +206,17 @@ async function runNode(flags: Flags, { conf, notices, warnings, source, readAgai
     if (conf.host !== undefined) void inputEnd?.then(() => node ?? Deno.exit(0));
     node = await start(flags, conf, log, reload);
     void inputEnd?.then(() => node!.stop());
+    for (const line of findShortcomings(node.joined?.conf ?? conf, platform)) log.warn(line);
     log.notice("ready for clients on {address}: dynomite {version}, pid {pid}", {
       address: node.addresses.listen,
       version,
       pid: Deno.pid,
     });
-    console.log([
+    const banner = [
       startBanner(version, source, node.joined?.conf ?? conf, node.addresses, node.keyCount).trimEnd(),
       ...node.joined === undefined ? [] : joinHints(node.joined),
-    ].join("\n"));
+    ].join("\n");
+    console.log(printsJson ? jsonLine("notice", banner) : banner);
     if (flags.daemonChild) reportReady();
     await node.finished;
     const refusal = node.whyStopped?.();
@@ -211,12 +228,9 @@ async function runNode(flags: Flags, { conf, notices, warnings, source, readAgai
     return 0;
   } catch (error) {
     const reason = messageOf(error);
-    // Print the reason, and also log it unless that would repeat it on stderr. A JSON log on stderr must contain only
-    // JSON.
-    const logsToStderr = flags.output === undefined && !flags.daemonChild;
-    const logsJsonToStderr = logsToStderr && conf.logFormat === "json";
-    if (!logsToStderr || logsJsonToStderr) log.error("failed to start: {reason}", { reason });
-    if (!logsJsonToStderr) printFailure(reason);
+    // Print the reason, and also log it unless that would repeat it on stderr.
+    if (!logsToStderr(flags) || printsJson) log.error("failed to start: {reason}", { reason });
+    if (!printsJson) printFailure(reason);
     return 1;
   } finally {
     pidFile?.remove();

@@ -23,7 +23,7 @@ import {
   variableOf,
 } from "./settings.ts";
 import { readTextFile, readTextFileSync } from "./text_file.ts";
-import { dataStoreAddress, Problem } from "./value_types.ts";
+import { canSharePorts, dataStoreAddress, Problem, workerCount } from "./value_types.ts";
 
 /** Used without `-c`, if it exists. */
 const DEFAULT_PATH = "conf/dynomite.yml";
@@ -69,7 +69,7 @@ export async function loadProgramConf(flags: Settings, known?: NodeFile): Promis
   const { conf_file: path, host } = merge(recall().flags, given);
   const [text, source] = await findText(path, host !== undefined);
   let [remembered, chosen] = [emptyNodeFile, new Set<string>()];
-  let warnings: readonly string[] = [];
+  let warnings: string[] = [];
   const amend = (entries: Entries) => {
     const textOf = (key: string) => entries.has(key) ? String(entries.get(key)!.value) : undefined;
     data ??= embeddedPathOf(textOf("servers"));
@@ -96,6 +96,17 @@ export async function loadProgramConf(flags: Settings, known?: NodeFile): Promis
       override(entries, unset({ ...stored.inherited, ...changedValues(stored.credentials) }), nodeFile);
       override(entries, unset(defaultsWithHost(textOf)), () => source);
     }
+    if (textOf("workers")?.toLowerCase() === "auto") {
+      // Each worker of a member owns keys, so it must return even on a machine with fewer cores.
+      const [cores, former] = [workerCount.parse("auto") as number, stored.workers?.length ?? 1];
+      if (!canSharePorts) warnings.push("workers: auto starts one worker, because more need Linux");
+      else if (entries.has("host") && former > cores) {
+        entries.set("workers", { ...entries.get("workers"), value: String(former) });
+        warnings.push(
+          `workers: auto keeps the ${former} workers that own keys, but this machine has cores for ${cores}`,
+        );
+      }
+    }
     // Without `host`, a limit that the operator hasn't set only moves values to the file.
     const keepsAllKeys = embeddedPathOf(textOf("servers")) !== undefined &&
       (textOf("data_store_maxmemory_policy") ?? "noeviction") === "noeviction";
@@ -106,6 +117,19 @@ export async function loadProgramConf(flags: Settings, known?: NodeFile): Promis
   const parsed = parseAmended(text, source, amend, (values) => withPorts(values, remembered.flags));
   const conf = { ...parsed.conf, server: withRealPath(parsed.conf.server) };
   return { ...parsed, conf, source, warnings, chosen, remembered, nodeFile: data && nodeFileOf(data) };
+}
+
+/** For a configuration that is invalid: true if its readable parts ask for `log_format: json`. */
+export async function asksForJsonLog(flags: Settings): Promise<boolean> {
+  let given = { ...readVariables(), ...flags };
+  try {
+    const data = given.data ?? embeddedPathOf(given.servers);
+    if (data !== undefined) given = merge(readNodeFile(nodeFileOf(data))?.flags ?? {}, given);
+  } catch {
+    // The node file is what is invalid.
+  }
+  const [text] = await findText(given.conf_file, given.host !== undefined).catch(() => [""]);
+  return (given.log_format ?? /^[^#\n]*\blog_format"?: *["']?(\w+)/m.exec(text)?.[1])?.toLowerCase() === "json";
 }
 
 async function findText(path: string | undefined, hasHost: boolean): Promise<[text: string, source: string]> {

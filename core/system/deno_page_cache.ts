@@ -2,29 +2,25 @@
  * Identifies the page cache of a file system on Linux, by the boot id and the inode of the file system's folder in
  * /sys/fs. The kernel creates that folder anew whenever it mounts the volume. Mount ids wouldn't do: they are reused,
  * and each container and systemd service has its own. ext4 and XFS have such a folder.
- *
- * Deno reads /proc and /sys only with `--allow-all`, so the system's tools do it, which needs `--allow-run`.
  */
-const SHELL = "/bin/sh";
-/** Prints a line for each volume: `MAJOR:MINOR BOOT_ID INODE`. */
-const SCRIPT = `read boot < /proc/sys/kernel/random/boot_id && for folder in /sys/fs/ext4/* /sys/fs/xfs/*; do
-  read device < "/sys/class/block/\${folder##*/}/dev" && stat -c "$device $boot %i" "$folder"
-done`;
+import { readSystemFiles, runSystemTool } from "./deno_tools.ts";
 
-/** The last output of the script. Like the permission, it belongs to the whole process. */
+/** `MAJOR:MINOR BOOT_ID INODE` of each volume, as last read. Like the permission, it belongs to the whole process. */
 let volumes: readonly string[] = [];
 
 /** To be called before the process gives up the permission to run programs. Does nothing without it. */
 export function readPageCaches(): void {
-  if (Deno.build.os !== "linux") return;
-  try {
-    if (Deno.permissions.querySync({ name: "run", command: SHELL }).state !== "granted") return;
-    const command = new Deno.Command(SHELL, { args: ["-c", SCRIPT], clearEnv: true, env: { PATH: "/usr/bin:/bin" } });
-    volumes = new TextDecoder().decode(command.outputSync().stdout).split("\n");
-  } catch {
-    // An image may have no shell.
-    volumes = [];
+  if (Deno.permissions.querySync({ name: "run", command: "/usr/bin/stat" }).state !== "granted") return;
+  const text = readSystemFiles(["/proc/sys/kernel/random/boot_id", "/proc/partitions"]);
+  const [boot] = /^[\da-f-]{36}/.exec(text) ?? [];
+  const devices = new Map<string, string>();
+  for (const [, major, minor, name] of text.matchAll(/^ *(\d+) +(\d+) +\d+ (\S+)$/gm)) {
+    for (const type of ["ext4", "xfs"]) {
+      devices.set(`/sys/fs/${type}/${name!.replaceAll("/", "!")}`, `${major}:${minor}`);
+    }
   }
+  const found = boot === undefined ? "" : runSystemTool("stat", ["-c", "%n %i", ...devices.keys()]);
+  volumes = [...found.matchAll(/^(\S+) (\d+)$/gm)].map(([, path, inode]) => `${devices.get(path!)} ${boot} ${inode}`);
 }
 
 /** Implements `FileSystem.cacheId`: an id that changes at each boot and remount; undefined if it can't be detected. */

@@ -2,35 +2,26 @@
 import process from "node:process";
 import { getHeapStatistics } from "node:v8";
 import { findMemoryLimit } from "./cgroups.ts";
+import { readSystemFiles } from "./deno_tools.ts";
 import type { ProcessInfo } from "./process_info.ts";
 
-/** A limit of the whole process that the runtime misses. Infinity for none, and until `readCgroups` is called. */
+/** A limit of the whole process that the runtime misses. Infinity for none, and before `readKernelSettings`. */
 let missedLimitBytes = Infinity;
+let keepalive: ProcessInfo["keepalive"];
 
 /** To be called before the process gives up the permission to run programs. Finds nothing without it. */
-export function readCgroups(): void {
-  const bytes = Deno.build.os === "linux" ? findMemoryLimit(Deno.pid, readSystemFiles) : Infinity;
+export function readKernelSettings(): void {
+  const bytes = findMemoryLimit(Deno.pid, readSystemFiles);
   if (bytes < memoryLimit()) missedLimitBytes = bytes;
+  const paths = ["time", "intvl", "probes"].map((name) => `/proc/sys/net/ipv4/tcp_keepalive_${name}`);
+  const [idle, interval, probes] = readSystemFiles(paths).split("\n").map(Number);
+  if (probes) keepalive = { idleSeconds: idle!, dropSeconds: idle! + probes * interval! };
 }
 
 /** The memory limit of the container or service, in bytes. Infinity or a huge number for none. */
 export function memoryLimit(): number {
   // The runtime reads only the process's own group, at the path that it has on the host. Deno 2.6 reads none.
   return Math.min(process.constrainedMemory?.() || Infinity, missedLimitBytes);
-}
-
-/** Deno reads /proc and /sys only with `--allow-all`, so `cat` does it, which needs `--allow-run`. */
-function readSystemFiles(paths: readonly string[]): string {
-  for (const command of ["/usr/bin/cat", "/bin/cat"]) {
-    try {
-      if (Deno.permissions.querySync({ name: "run", command }).state !== "granted") continue;
-      const { stdout } = new Deno.Command(command, { args: [...paths], clearEnv: true }).outputSync();
-      return new TextDecoder().decode(stdout);
-    } catch {
-      // The system has the other one, or neither.
-    }
-  }
-  return "";
 }
 
 export function denoProcess(): ProcessInfo {
@@ -44,6 +35,7 @@ export function denoProcess(): ProcessInfo {
     runtime: `deno ${Deno.version.deno}`,
     heapLimitBytes: getHeapStatistics().heap_size_limit,
     memoryLimitBytes: missedLimitBytes,
+    keepalive,
     memory() {
       const { rss, heapUsed, external } = Deno.memoryUsage();
       const peakKb = typeof process.resourceUsage === "function" ? readOr(0, () => process.resourceUsage().maxRSS) : 0;

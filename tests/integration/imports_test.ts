@@ -47,6 +47,7 @@ const edges = [
   "core/system/read_error.ts",
   "core/system/deno_file_system.ts",
   "core/system/deno_page_cache.ts",
+  "core/system/deno_tools.ts",
   "core/admin/",
   "protocols/redis/client/",
   "protocols/redis/transfer/",

@@ -1,8 +1,11 @@
 /** Real processes, with the permissions of `deno task start`, are restarted while one of three nodes is down. */
-import { assertEquals, assertMatch } from "@std/assert";
+import { assertEquals, assertMatch, assertNotEquals } from "@std/assert";
 import { dirname } from "node:path";
-import { statfsSync } from "node:fs";
+import { existsSync, statfsSync } from "node:fs";
 import { tmpdir } from "node:os";
+import { pageCacheId } from "../../core/system/deno_page_cache.ts";
+import { distrolessProblem } from "../support/distroless_root.ts";
+import { runTool } from "../support/run_tool.ts";
 import { ProcessCluster, type ProcessLocation } from "../support/process_cluster.ts";
 import { until } from "../support/program.ts";
 import { startRedis } from "../support/real_servers.ts";
@@ -61,4 +64,24 @@ Deno.test("a node in front of Redis keeps its vote after an orderly stop, but no
   await cluster.crash(1);
   await cluster.restart(1);
   await assertNoVote(cluster);
+});
+
+Deno.test("pageCacheId() has the boot id, changes with each mount, and is unknown for other file systems", {
+  ignore: distrolessProblem() !== undefined || !["/dev/loop-control", "/sbin/mkfs.ext4"].every(existsSync),
+}, async () => {
+  await using stack = new AsyncDisposableStack();
+  const folder = stack.adopt(await Deno.makeTempDir(), (path) => Deno.remove(path, { recursive: true }));
+  const shell = async (script: string) => {
+    const { code, stderr } = await runTool("sh", ["-ec", `cd ${folder}; ${script}`]);
+    assertEquals(code, 0, stderr);
+  };
+  const read = () => pageCacheId(`${folder}/volume`);
+  await shell("mkdir volume; /sbin/mkfs.ext4 -q disk 4M; mount -o loop disk volume");
+  stack.defer(() => shell("umount volume"));
+  const first = read()!;
+  assertEquals([read(), first.split(" ")[1]], [first, Deno.readTextFileSync("/proc/sys/kernel/random/boot_id").trim()]);
+  await shell("umount volume; mount -o loop disk volume");
+  assertNotEquals(read() ?? first, first);
+  await shell("umount volume; mount -t tmpfs none volume");
+  assertEquals(read(), undefined);
 });

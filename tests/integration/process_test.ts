@@ -267,7 +267,7 @@ Deno.test("log_format: json writes one object per line", async () => {
   node.kill("SIGTERM");
   const end = await node.ended();
   assertEnd(end, 0);
-  const lines = end.stderr.trimEnd().split("\n").map((line) => JSON.parse(line));
+  const lines = (end.stdout + end.stderr).trimEnd().split("\n").map((line) => JSON.parse(line));
   assert(lines.length >= 3);
   for (const line of lines) {
     assertEquals(Object.keys(line).slice(0, 4), ["time", "level", "category", "message"]);
@@ -285,6 +285,16 @@ Deno.test("log_format: json also applies to a failed start", async () => {
   assertEquals([level, end.stdout], ["error", ""]);
   assertMatch(reason, new RegExp(`^listen 127\\.0\\.0\\.1:${here.port}: address already in use`));
   assertEquals(message, `failed to start: ${reason}`);
+});
+
+Deno.test("log_format: json also applies to an invalid configuration, except with -t", async () => {
+  await using here = await createWorkspace("log_format: json", "timeout: soon");
+  const end = await runProgram(["-c", "node.yml"], here.folder);
+  assertEnd(end, 1);
+  assertMatch(JSON.parse(end.stdout + end.stderr).message, /^failed to start: node.yml:\d+: timeout: expected/);
+  for (const flag of ["-t", "--set=log_format=text"]) {
+    assertMatch((await runProgram(["-c", "node.yml", flag], here.folder)).stderr, /^node.yml:\d+: timeout/);
+  }
 });
 
 Deno.test("-d exits with 0 when the daemon is ready; the daemon has its own session", async () => {

@@ -93,7 +93,7 @@ export class Program {
     const stdout = child.stdout.pipeThrough(new TextDecoderStream()).getReader();
     const stderr = new Response(child.stderr).text();
     let banner = "";
-    while (!/^ {2}data .*\n/m.test(banner)) {
+    while (!/(^|\\n) {2}data .*\n/m.test(banner)) {
       const { value, done } = await stdout.read();
       if (done) {
         throw new Error(`the program failed to start: ${banner}${await stderr}${(await child.status).code}`);

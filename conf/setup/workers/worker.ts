@@ -17,7 +17,7 @@ import { decode, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import { gossipHost } from "../gossip.ts";
 import type { Node } from "../../../core/node/node.ts";
 import type { WorkerRole } from "../../../core/node/workers.ts";
-import { denoProcess, readCgroups } from "../../../core/system/deno_process.ts";
+import { denoProcess, readKernelSettings } from "../../../core/system/deno_process.ts";
 import { levelOf, type Logger, loggerOf, type LogLevelControl } from "../../../core/system/logger.ts";
 import { addressOf } from "../../../core/system/transport.ts";
 import type { Changes, SupervisorCalls, WorkerCalls, WorkerStart } from "./calls.ts";
@@ -63,7 +63,7 @@ export class Worker implements WorkerCalls {
     refuseDebugger();
     releaseMemoryWhenIdle(Deno.addSignalListener);
     readPageCaches();
-    readCgroups();
+    readKernelSettings();
     await Deno.permissions.revoke({ name: "run" });
     await this.#supervisor.serve<WorkerCalls>(Deno.stdin.readable, this);
     if (this.#folder !== undefined) await Deno.remove(this.#folder, { recursive: true }).catch(() => {});

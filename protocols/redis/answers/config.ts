@@ -66,6 +66,13 @@ const outputLimits: Parameter = {
   },
 };
 
+/** The kernel's setting, which the runtime can't override. Linux, macOS and Windows default to two hours. */
+const tcpKeepalive: Parameter = {
+  get: ({ processInfo }) => String(processInfo.keepalive?.idleSeconds ?? 7200),
+  set: (node, text) =>
+    text === tcpKeepalive.get(node) ? undefined : "keepalive is always on; set the sysctl net.ipv4.tcp_keepalive_time",
+};
+
 /** A parameter takes precedence over an option of the same name in `configuration`, which has the startup value. */
 const parameters: Readonly<Record<string, Parameter>> = {
   maxclients: maxClients,
@@ -127,6 +134,7 @@ const parameters: Readonly<Record<string, Parameter>> = {
   bind: { get: ({ options: { listen } }) => listen?.kind === "tcp" ? listen.host : "" },
   unixsocket: { get: ({ options: { listen } }) => listen?.kind === "unix" ? listen.path : "" },
   "tcp-backlog": { get: ({ options }) => String(options.backlog) },
+  "tcp-keepalive": tcpKeepalive,
   "proto-max-bulk-len": { get: ({ options }) => String(options.maxRequestBytes) },
   databases: { get: ({ options }) => String(options.databases) },
   "cluster-enabled": {

@@ -110,3 +110,10 @@ Deno.test("CONFIG SET client-output-buffer-limit changes the limits of the named
   assertEquals(client.line(`CONFIG GET ${name}`), shown(`normal 1073741824 5242880 9 ${subscribers}`));
   assertMatch(client.ask("CONFIG", "SET", name, "replica 0 0 0"), /^-ERR .*Invalid client class/);
 });
+
+Deno.test("CONFIG SET tcp-keepalive accepts only the kernel's value, and names the sysctl", () => {
+  const client = new RedisAnswers();
+  assertEquals(client.line("CONFIG GET tcp-keepalive"), bulks("tcp-keepalive", "7200"));
+  assertEquals(client.line("CONFIG SET tcp-keepalive 7200"), "+OK\r\n");
+  assertMatch(client.line("CONFIG SET tcp-keepalive 60"), /^-ERR .* net.ipv4.tcp_keepalive_time/);
+});
