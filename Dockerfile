@@ -1,5 +1,5 @@
 # syntax=docker/dockerfile:1
-# A distroless image: no shell, no tool but cat, not root.
+# A distroless image: no shell, no tool but cat and stat, not root.
 #
 #     docker build --build-arg DYNOMITE_COMMIT=$(git rev-parse HEAD) --tag dynomite .
 #
@@ -22,8 +22,11 @@ LABEL org.opencontainers.image.title="dynomite" \
   org.opencontainers.image.licenses="Apache-2.0"
 COPY --from=build /out/dynomite /usr/local/bin/dynomite
 COPY --from=build --chown=65532:65532 /out/data /var/lib/dynomite
-# The node reads the memory limit of cgroup v1 with it.
+# With these, the node finds its memory limit, and tells a crash from a power failure. stat needs the two libraries.
 COPY --from=debian:13-slim /usr/bin/cat /usr/bin/cat
+COPY --from=debian:13-slim /usr/bin/stat /usr/bin/stat
+COPY --from=debian:13-slim /usr/lib/*-linux-gnu/libselinux.so.1 /usr/lib/libselinux.so.1
+COPY --from=debian:13-slim /usr/lib/*-linux-gnu/libpcre2-8.so.0.* /usr/lib/libpcre2-8.so.0
 COPY conf/deploy/container.yml /etc/dynomite/dynomite.yml
 # Limits the heap to half of the container's memory, and buffers to half of the heap.
 ENV DENO_USE_CGROUPS=1
@@ -34,8 +37,8 @@ ENV DENO_USR2_MEMORY_TRIM=1
 USER 65532:65532
 WORKDIR /var/lib/dynomite
 VOLUME /var/lib/dynomite
-# Clients, other nodes, statistics.
-EXPOSE 8102 8101 22222
+# Clients, other nodes, statistics, cluster clients.
+EXPOSE 8102 8101 22222 18102
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=10s --timeout=5s --start-period=30s --retries=3 \
   CMD ["/usr/local/bin/dynomite", "healthcheck", "-c", "/etc/dynomite/dynomite.yml"]

@@ -12,6 +12,11 @@ x-node: &node
   tmpfs: [/tmp]
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
+  # Drops a vanished client after 10 minutes, as Redis does.
+  sysctls:
+    net.ipv4.tcp_keepalive_time: 300
+    net.ipv4.tcp_keepalive_intvl: 100
+    net.ipv4.tcp_keepalive_probes: 3
   mem_limit: 768m
   logging: &logging
     driver: json-file

@@ -11,6 +11,11 @@ x-node: &node
   tmpfs: [/tmp]
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
+  # Drops a vanished client after 10 minutes, as Redis does.
+  sysctls:
+    net.ipv4.tcp_keepalive_time: 300
+    net.ipv4.tcp_keepalive_intvl: 100
+    net.ipv4.tcp_keepalive_probes: 3
   mem_limit: 1g
   logging:
     driver: json-file
@@ -30,17 +35,17 @@ services:
     <<: *node
     build: { context: ../.. }
     environment: { <<: *cluster, DYNOMITE_CONF_HOST: node1 }
-    ports: ["127.0.0.1:8102:8102", "127.0.0.1:22222:22222"]
+    ports: ["127.0.0.1:8102:8102", "127.0.0.1:18102:18102", "127.0.0.1:22222:22222"]
     volumes: ["node1:/var/lib/dynomite"]
   node2:
     <<: *node
     environment: { <<: *cluster, DYNOMITE_CONF_HOST: node2 }
-    ports: ["127.0.0.1:8112:8102", "127.0.0.1:22232:22222"]
+    ports: ["127.0.0.1:8112:8102", "127.0.0.1:18112:18102", "127.0.0.1:22232:22222"]
     volumes: ["node2:/var/lib/dynomite"]
   node3:
     <<: *node
     environment: { <<: *cluster, DYNOMITE_CONF_HOST: node3 }
-    ports: ["127.0.0.1:8122:8102", "127.0.0.1:22242:22222"]
+    ports: ["127.0.0.1:8122:8102", "127.0.0.1:18122:18102", "127.0.0.1:22242:22222"]
     volumes: ["node3:/var/lib/dynomite"]
 
 volumes:

@@ -1,7 +1,8 @@
 # The default configuration of the image: one node that keeps its data in the volume.
 # To replace it, mount a file at /etc/dynomite/dynomite.yml.
 dyn_o_mite:
-  listen: 0.0.0.0:8102
-  stats_listen: 0.0.0.0:22222
+  # Every interface, with IPv4 and IPv6.
+  listen: "[::]:8102"
+  stats_listen: "[::]:22222"
   servers: ["embedded:/var/lib/dynomite/node.db"]
   log_format: json

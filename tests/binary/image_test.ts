@@ -1,9 +1,13 @@
 /** Runs the image of the Dockerfile without a container engine: its files, user, environment and commands. */
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import containerText from "../../conf/deploy/container.yml" with { type: "text" };
-import dockerfile from "../../Dockerfile" with { type: "text" };
-import { distrolessProblem, DistrolessRoot, NONROOT, programPath } from "../support/distroless_root.ts";
-import { readDockerfile } from "../support/deploy/dockerfile.ts";
+import {
+  distrolessProblem,
+  DistrolessRoot,
+  imagePlan as plan,
+  NONROOT,
+  programPath,
+} from "../support/distroless_root.ts";
 import { freePort, Program, runProgram } from "../support/program.ts";
 import { RespClient } from "../support/resp_client.ts";
 
@@ -16,7 +20,6 @@ Deno.test({
   }`,
   ignore: reason !== undefined,
   async fn() {
-    const plan = readDockerfile(dockerfile);
     assertEquals([plan.entrypoint[0], plan.user], [programPath, `${NONROOT}:${NONROOT}`]);
     await using root = await DistrolessRoot.make(binary!);
     const [port, statsPort] = [freePort(), freePort()];

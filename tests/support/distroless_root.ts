@@ -1,12 +1,16 @@
 /**
- * A folder with the file system of a distroless `cc` image and the executable: no shell, only cat. The program runs in
- * it through chroot, as the image's user. Like a container engine, it adds /dev and /proc; /proc is mounted in a mount
- * namespace that ends with the program.
- *
- *     /usr/local/bin/dynomite      the executable             /etc/passwd /etc/group /etc/nsswitch.conf /etc/ssl/certs
- *     /lib/... /lib64/...          its shared libraries       /tmp /etc/dynomite /var/lib/dynomite (writable)
+ * The image of the Dockerfile as a folder: the libraries of distroless `cc`, the program, and what the Dockerfile copies
+ * from Debian, for which this machine's files stand in. The program runs in it through chroot, as the image's user,
+ * without a shell, and with a read-only root. Its mounts are in a namespace that ends with it.
  */
+import { globSync } from "node:fs";
+import { basename, dirname } from "node:path";
+import { startFlags, unstableFlags } from "../../conf/setup/process/start_task.ts";
+import dockerfile from "../../Dockerfile" with { type: "text" };
+import { readDockerfile } from "./deploy/dockerfile.ts";
 import { runTool } from "./run_tool.ts";
+
+export const imagePlan = readDockerfile(dockerfile);
 
 /** The uid and gid of distroless `nonroot` images. */
 export const NONROOT = 65532;
@@ -30,23 +34,25 @@ const imageLibraries = new Set([
 /** Why this machine can't provide one, or undefined if it can. */
 export function distrolessProblem(): string | undefined {
   if (Deno.build.os !== "linux") return "needs Linux";
-  if (Deno.uid() !== 0) return "needs root for chroot";
+  // Root of a user namespace can't become another user.
+  if (Deno.uid() !== 0 || !Deno.readTextFileSync("/proc/self/uid_map").includes("4294967295")) return "needs root";
+  if (globSync("/usr/lib/*-linux-gnu").length === 0) return "needs Debian or Ubuntu";
   return undefined;
 }
 
 export class DistrolessRoot implements AsyncDisposable {
-  private constructor(
-    readonly folder: string,
-    readonly libraries: readonly string[],
-  ) {}
+  readonly folder = Deno.makeTempDirSync({ prefix: "dynomite_root_" });
+  #entrypoint = imagePlan.entrypoint;
 
-  /** Throws if `binary` needs a library that the image doesn't have. */
-  static async make(binary: string): Promise<DistrolessRoot> {
-    const folder = await Deno.makeTempDir({ prefix: "dynomite_root_" });
-    const libraries = await librariesOf(binary);
-    const self = new DistrolessRoot(folder, libraries);
+  /**
+   * Without `binary`, this runtime and the bundle stand in for the executable, with its permissions. Throws if a program
+   * needs a library that the image doesn't have.
+   */
+  static async make(binary?: string): Promise<DistrolessRoot> {
+    const self = new DistrolessRoot();
     try {
-      await self.#fill(binary);
+      await self.#fill(binary ?? Deno.execPath());
+      if (binary === undefined) await self.#addBundle();
     } catch (error) {
       await self[Symbol.asyncDispose]();
       throw error;
@@ -54,10 +60,28 @@ export class DistrolessRoot implements AsyncDisposable {
     return self;
   }
 
+  async #addBundle(): Promise<void> {
+    for (const path of globSync(`${dirname(Deno.env.get("DYNOMITE_BUNDLE")!)}/*.js`)) {
+      await this.copy(path, `/app/${basename(path)}`);
+    }
+    const flags = ["-q", "--no-config", "--no-prompt", "--no-code-cache", ...unstableFlags, ...startFlags];
+    this.#entrypoint = [programPath, "run", ...flags, "/app/main.js"];
+  }
+
   async #fill(binary: string): Promise<void> {
     await Deno.chmod(this.folder, 0o755);
-    for (const path of this.libraries) await this.copy(path, path);
-    await this.copy("/bin/cat", "/usr/bin/cat");
+    const copies = imagePlan.copies.filter(({ from }) => !from.startsWith("/out/"));
+    for (const { stage, from, to } of copies) {
+      await this.copy(stage ? globSync(from)[0]! : new URL(`../../${from}`, import.meta.url).pathname, to);
+    }
+    for (const program of [binary, ...copies.map(({ from }) => from).filter((path) => path.includes("/bin/"))]) {
+      for (const path of await librariesOf(program)) {
+        if (imageLibraries.has(basename(path).replace(/\.so.*$/, ""))) await this.copy(path, path);
+        else if (!copies.some(({ to }) => basename(to) === basename(path))) {
+          throw new Error(`${program} needs ${path}, which the image doesn't have`);
+        }
+      }
+    }
     await Deno.mkdir(this.at("/usr/local/bin"), { recursive: true });
     // A hard link saves copying 100 MB, if both are on one disk.
     await Deno.link(binary, this.at(programPath)).catch(() => this.copy(binary, programPath));
@@ -68,7 +92,7 @@ export class DistrolessRoot implements AsyncDisposable {
     await this.write("/etc/group", "root:x:0:\nnonroot:x:65532:\n");
     await this.write("/etc/nsswitch.conf", "hosts: files dns\n");
     await this.write("/etc/hosts", "127.0.0.1 localhost\n");
-    for (const path of ["/etc/dynomite", "/etc/ssl/certs", "/home/nonroot"]) {
+    for (const path of ["/etc/dynomite", "/etc/ssl/certs", "/home/nonroot", "/sys"]) {
       await Deno.mkdir(this.at(path), { recursive: true });
     }
     await Deno.mkdir(this.at("/tmp"));
@@ -99,16 +123,30 @@ export class DistrolessRoot implements AsyncDisposable {
     await Deno.writeTextFile(this.at(path), text);
   }
 
-  /** The command that runs the program inside the root. */
+  /** The command that runs the program inside the root. Only /tmp and `dataPath` are writable. */
   get command(): readonly string[] {
+    return this.commandWith({ [dataPath]: this.at(dataPath) });
+  }
+
+  /** `volumes`: the outer path for each inner one. `env` replaces the caller's environment. */
+  commandWith(volumes: Readonly<Record<string, string>>, env?: Readonly<Record<string, string>>): readonly string[] {
+    const script = [
+      ...Object.entries({ "/tmp": this.at("/tmp"), ...volumes }).map(([to, from]) => `mount --bind ${from} $0${to}`),
+      "mount -t proc proc $0/proc; mount -t sysfs -o ro sys $0/sys",
+      'mount --rbind $0 $0; mount -o remount,bind,ro $0; exec "$@"',
+    ];
+    const variables = Object.entries({ DENO_DIR: "/tmp/deno", DENO_NO_UPDATE_CHECK: "1", ...env });
     return [
-      ...["unshare", "--mount", "--propagation", "private"],
+      ...["unshare", "--mount", "sh", "-ec", script.join("\n"), this.folder, "setpriv", "--no-new-privs"],
+      ...env === undefined ? [] : ["env", "-i", ...variables.map((pair) => pair.join("="))],
       ...[
-        "sh",
-        "-c",
-        'root=$0 user=$1; shift; mount -t proc proc "$root/proc" && exec chroot "--userspec=$user" "$root" "$@"',
+        "unshare",
+        `--root=${this.folder}`,
+        `--wd=${imagePlan.workdir}`,
+        `--setuid=${NONROOT}`,
+        `--setgid=${NONROOT}`,
       ],
-      ...[this.folder, `${NONROOT}:${NONROOT}`, programPath],
+      ...this.#entrypoint,
     ];
   }
 
@@ -121,12 +159,5 @@ export class DistrolessRoot implements AsyncDisposable {
 async function librariesOf(binary: string): Promise<readonly string[]> {
   const { code, stdout, stderr } = await runTool("ldd", [binary]);
   if (code !== 0) throw new Error(`ldd ${binary}: ${stderr}`);
-  const paths = [...stdout.matchAll(/(?:=> |^\s+)(\/\S+) \(0x/gm)].map((match) => match[1]!);
-  for (const path of paths) {
-    const name = path.slice(path.lastIndexOf("/") + 1).replace(/\.so.*$/, "");
-    if (!imageLibraries.has(name)) {
-      throw new Error(`${binary} needs ${path}, which the distroless cc image doesn't have`);
-    }
-  }
-  return paths;
+  return [...stdout.matchAll(/(?:=> |^\s+)(\/\S+) \(0x/gm)].map((match) => match[1]!);
 }

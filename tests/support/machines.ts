@@ -36,19 +36,27 @@ async function shell(script: string, prefix: readonly string[] = []): Promise<vo
 
 export class Machines implements AsyncDisposable {
   readonly folder = Deno.makeTempDirSync({ prefix: "dynomite_machines_" });
-  /** RFC 2544 reserves these addresses for tests. */
-  readonly #subnet = `198.18.${Deno.pid % 256}`;
+  readonly #subnet: string;
+  /** What follows an address in `ip addr add`. */
+  readonly #mask: string;
   readonly #bridge = `dyn${crypto.randomUUID().slice(0, 6)}`;
   readonly #machines: Machine[] = [];
   /** The processes that keep the namespaces alive. */
   readonly #holders: Deno.ChildProcess[] = [];
   /** The address of the test itself. */
-  readonly gateway = `${this.#subnet}.1`;
+  readonly gateway: string;
 
-  static async create(): Promise<Machines> {
-    const network = new Machines();
+  private constructor(family: "IPv4" | "IPv6") {
+    // RFC 2544 and RFC 5180 reserve these addresses for tests.
+    this.#subnet = family === "IPv4" ? `198.18.${Deno.pid % 256}.` : `2001:2:0:${Deno.pid % 256 + 1}::`;
+    this.#mask = family === "IPv4" ? "/24" : "/64 nodad";
+    this.gateway = `${this.#subnet}1`;
+  }
+
+  static async create(family: "IPv4" | "IPv6" = "IPv4"): Promise<Machines> {
+    const network = new Machines(family);
     const bridge = network.#bridge;
-    await shell(`ip link add ${bridge} up type bridge; ip addr add ${network.gateway}/24 dev ${bridge}`);
+    await shell(`ip link add ${bridge} up type bridge; ip addr add ${network.gateway}${network.#mask} dev ${bridge}`);
     network.name("localhost", "127.0.0.1");
     return network;
   }
@@ -64,7 +72,7 @@ export class Machines implements AsyncDisposable {
     const holder = new Deno.Command("unshare", { args, stdin: "piped", stdout: "piped" }).spawn();
     this.#holders.push(holder);
     const machine = new Machine(name, disk, {
-      address: `${this.#subnet}.${number}`,
+      address: `${this.#subnet}${number}`,
       port: 8102,
       statsPort: 22222,
       prefix: ["nsenter", `--target=${holder.pid}`, "--net", "--mount", "--uts", "env", `--chdir=${disk}`],
@@ -76,7 +84,7 @@ export class Machines implements AsyncDisposable {
     await shell(
       `mkdir -p ${disk}; ip link add ${this.#bridge}-${number} up master ${this.#bridge} type veth peer name eth0 netns ${holder.pid}`,
     );
-    await machine.shell(`ip link set lo up; ip addr add ${machine.address}/24 dev eth0; ip link set eth0 up
+    await machine.shell(`ip link set lo up; ip addr add ${machine.address}${this.#mask} dev eth0; ip link set eth0 up
       hostname ${name.split(".")[0]}; mount --bind ${this.folder}/hosts /etc/hosts; mount -t tmpfs none /run
       mount -t tmpfs none /var/lib; mkdir /var/lib/dynomite; mount --bind ${disk} /var/lib/dynomite`);
     return machine;
@@ -98,6 +106,8 @@ export class Machine {
   /** What its node has printed and logged since its last start. */
   output = "";
   env: Readonly<Record<string, string>> = {};
+  /** The command that stands for `dynomite`. */
+  program = ownCommand;
   /** The exit code of its node. */
   ended: Promise<number> = Promise.resolve(0);
   readonly #children: Deno.ChildProcess[] = [];
@@ -127,7 +137,7 @@ export class Machine {
 
   /** Runs `dynomite` with these arguments until it ends, or for `limitMs`. */
   async run(line: string, limitMs = 120_000): Promise<Ended> {
-    const child = this.spawn([...ownCommand, ...this.site.argumentsOf(line)], "piped");
+    const child = this.spawn([...this.program, ...this.site.argumentsOf(line)], "piped");
     const timer = setTimeout(() => kill(child), limitMs);
     const { code, stdout, stderr } = await child.output();
     clearTimeout(timer);
@@ -139,7 +149,7 @@ export class Machine {
     return stdout;
   }
 
-  start(line: string, program = ownCommand): this {
+  start(line: string, program = this.program): this {
     const node = this.#node = this.spawn([...program, ...this.site.argumentsOf(line)], "piped");
     this.output = "";
     const collect = async (stream: ReadableStream<Uint8Array<ArrayBuffer>>) => {

@@ -123,7 +123,9 @@ export async function connect(given: CommonArguments): Promise<AdminClient> {
   }
   const https = conf.statsTls ? await httpsWith(caFile ?? conf.tlsCaFile, address === undefined) : undefined;
   const listener = conf.statsListen as TcpAddress;
-  const own = { ...listener, host: listener.host === "::" && lacksIpv6() ? "127.0.0.1" : reachableHost(listener.host) };
+  // The node:http of older runtimes hangs on an IPv6 address.
+  const needsIpv4 = listener.host === "::" && (/^2\.[67]\./.test(Deno.version.deno) || lacksIpv6());
+  const own = { ...listener, host: needsIpv4 ? "127.0.0.1" : reachableHost(listener.host) };
   return new AdminClient(address ?? own, { ...options, token: options.token ?? conf.adminToken, https });
 }
 

@@ -1,6 +1,6 @@
 # Restricts each port:
 #   peers    only nodes, because the port gives access to all data
-#   clients  pods of this namespace with the label dynomite-client: "true"
+#   clients  pods with the label dynomite-client: "true", in this namespace or in one with the same label
 #   stats    pods of the namespace monitoring
 # The ranges are for DYNOMITE_CONF_WORKERS. If your network plugin ignores endPort, list the port of each worker.
 apiVersion: networking.k8s.io/v1
@@ -21,6 +21,10 @@ spec:
         - { port: 8202, endPort: 8328 }
     - from:
         - podSelector:
+            matchLabels: { dynomite-client: "true" }
+        - namespaceSelector:
+            matchLabels: { dynomite-client: "true" }
+          podSelector:
             matchLabels: { dynomite-client: "true" }
       ports:
         - { port: clients }

@@ -27,6 +27,11 @@ spec:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
+        # Drops a vanished client after 10 minutes, as Redis does.
+        sysctls:
+          - { name: net.ipv4.tcp_keepalive_time, value: "300" }
+          - { name: net.ipv4.tcp_keepalive_intvl, value: "100" }
+          - { name: net.ipv4.tcp_keepalive_probes, value: "3" }
       affinity:
         podAntiAffinity:
           # No machine has two replicas of a key. Remove this to try the cluster on fewer machines.
@@ -46,6 +51,12 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            - name: POD_NAMESPACE
+              valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+            # Cluster and Sentinel clients get this name, which also resolves in other namespaces.
+            - name: DYNOMITE_CONF_ANNOUNCED_LISTEN
+              value: $(POD_NAME).dynomite-db-nodes.$(POD_NAMESPACE).svc:8102
+            # The name of the member. Don't change it in a running cluster.
             - name: DYNOMITE_CONF_HOST
               value: $(POD_NAME).dynomite-db-nodes
             # Commands in the container find the current token next to this file.

@@ -33,12 +33,13 @@ export const statefulSet = ofKind<StatefulSet>("StatefulSet")[0]!;
 export const container = statefulSet.spec!.template.spec!.containers[0]!;
 export const services = ofKind<Service>("Service");
 
-/** The environment of a pod, as Kubernetes expands it. */
+/** The environment of a pod in the namespace `shop`, as Kubernetes expands it. */
 export function environmentOf(pod: string, secrets: Readonly<Record<string, string>>): Record<string, string> {
   const env: Record<string, string> = {};
+  const fields: Record<string, string> = { "metadata.name": pod, "metadata.namespace": "shop" };
   for (const { name, value, valueFrom } of container.env!) {
     env[name] = value?.replaceAll(/\$\((\w+)\)/g, (written, variable) => env[variable] ?? written) ??
-      (valueFrom!.fieldRef?.fieldPath === "metadata.name" ? pod : secrets[valueFrom!.secretKeyRef!.key]!);
+      (valueFrom!.fieldRef ? fields[valueFrom!.fieldRef.fieldPath]! : secrets[valueFrom!.secretKeyRef!.key]!);
   }
   return env;
 }

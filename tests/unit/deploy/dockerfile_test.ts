@@ -5,6 +5,7 @@ import ci from "../../../.ci/run" with { type: "text" };
 import containerText from "../../../conf/deploy/container.yml" with { type: "text" };
 import { options } from "../../../conf/schema.ts";
 import { parseConf } from "../../../conf/parse.ts";
+import { SYSTEM_TOOLS } from "../../../core/system/deno_tools.ts";
 import dockerfile from "../../../Dockerfile" with { type: "text" };
 import { readDockerfile } from "../../support/deploy/dockerfile.ts";
 import { startEnvironment } from "../../../conf/setup/process/start_task.ts";
@@ -24,7 +25,7 @@ Deno.test("the image is built with the Deno version of the tests", () => {
 });
 
 Deno.test("the image contains the program and the configuration that it starts", () => {
-  assertEquals(plan.copies.map(({ stage }) => stage), [true, true, true, false]);
+  assertEquals(plan.copies.flatMap(({ to }) => /^\/usr\/bin\/(.*)/.exec(to)?.[1] ?? []), [...SYSTEM_TOOLS]);
   assertEquals(plan.entrypoint, [plan.copies.find(({ from }) => from.endsWith("/dynomite"))!.to]);
   assertEquals(plan.healthcheck[0], plan.entrypoint[0]);
   const file = plan.copies.find(({ to }) => to.endsWith(".yml"))!;
@@ -36,9 +37,9 @@ Deno.test("the image contains the program and the configuration that it starts",
 Deno.test("the configuration of the image is valid, and uses its ports and volume", () => {
   const { conf, notices } = parseConf(containerText, "container.yml");
   assertEquals(notices, []);
-  assertEquals(conf.listen, { kind: "tcp", host: "0.0.0.0", port: 8102 });
+  assertEquals(conf.listen, { kind: "tcp", host: "::", port: 8102 });
   const defaults = options.statsListen.default!;
-  assertEquals(plan.ports, [8102, 8101, Number(defaults.slice(defaults.lastIndexOf(":") + 1))]);
+  assertEquals(plan.ports, [8102, 8101, Number(defaults.slice(defaults.lastIndexOf(":") + 1)), 18102]);
   assertEquals(conf.statsListen.kind === "tcp" && conf.statsListen.port, plan.ports[2]);
   assertEquals(plan.volumes, [plan.workdir]);
   assert(conf.server.kind === "embedded" && conf.server.path!.startsWith(`${plan.volumes[0]}/`));
