@@ -51,6 +51,8 @@ import { FIRST_COMMAND, hasCommand, numberAt, readCommand } from "../transaction
 
 /** After this many quick runs, a script isn't expected to take long. */
 const QUICK_RUNS = 20;
+/** Parsing a longer script costs more than expecting it to be slow. */
+const SHORT_BYTES_MAX = 1024;
 
 const EXPIRE_FIELD = "hpexpireat";
 /** The size of a database with hashes whose fields expire, as Redis 7.4 and Valkey 9 report it. */
@@ -158,12 +160,14 @@ export class RedisEffects {
     return name === "evalsha" ? this.scripts.find(write) : this.scripts.findFunction(write);
   }
 
-  /** False if all scripts in the write are simple, or have been quick so far. */
+  /** False if all scripts in the write are short and simple, or have been quick so far. */
   mayTakeLong(write: Request): boolean {
     let mayTakeLong = false;
     this.#forEachScript(
       write,
-      (script) => mayTakeLong ||= !script.facts.isSimple && (this.#quickRuns.get(script) ?? 0) < QUICK_RUNS,
+      (script) =>
+        mayTakeLong ||= (this.#quickRuns.get(script) ?? 0) < QUICK_RUNS &&
+          (script.text.length > SHORT_BYTES_MAX || !script.facts.isSimple),
     );
     return mayTakeLong;
   }
