@@ -91,7 +91,8 @@ dyn_o_mite:
   #replace_after: 0 # ms
 
   # If true, a node with host founds a cluster, or remains a single-node cluster, even if another
-  # cluster expects one of its members at this address. As a flag, it applies to one start only.
+  # cluster expects one of its members at this address, or the other founders haven't joined. As a
+  # flag, it applies to one start only.
   #new_cluster: false
 
   # If true, protected mode is off: clients on other machines are served even if the default user has

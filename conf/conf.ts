@@ -115,7 +115,8 @@ export type Conf = {
   readonly replaceAfterMs: number;
   /**
    * `new_cluster`: If true, a node with host founds a cluster, or remains a single-node cluster, even if another
-   * cluster expects one of its members at this address. As a flag, it applies to one start only.
+   * cluster expects one of its members at this address, or the other founders haven't joined. As a flag, it applies to
+   * one start only.
    */
   readonly newCluster: boolean;
   /**

@@ -32,6 +32,8 @@ const schema = object({
   /** The ids of its cluster and of its data, while it has a place. Earlier versions don't write them. */
   cluster: optional(string()),
   memberId: optional(string()),
+  /** The nodes that found the cluster together, while it is forming. */
+  founders: optional(array(string())),
 });
 
 /**

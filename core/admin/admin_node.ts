@@ -213,6 +213,8 @@ export interface AdminNode extends NodeView {
   readonly logs: {
     /** The state of the replication logs; undefined while there are none. */
     report(): LogReport | undefined;
+    /** Why transactions don't work yet, in a new cluster. */
+    readonly formation: { readonly whyUnformed: string | undefined };
     readonly ring: {
       /** Undefined unless the ring is changing. */
       readonly change: { readonly ring: Topology } | undefined;

@@ -77,6 +77,7 @@ export function ringOf(node: AdminNode, joinNotices: readonly Notice[] = []): Ri
     },
     lossOf: (one) => node.ringChanges.lossOf(one),
     memberNotices: [
+      ...noticesOfFormation(node.logs.formation.whyUnformed),
       ...node.ringChanges.candidateNotices,
       ...joinNotices,
       ...noticesOfUpgrade(node.clusterVersion.status),
@@ -326,6 +327,11 @@ export function findNotices({ topology, datacenters = [], stateOf, problemOf }: 
   const what = state === "READ_ONLY" ? "writes" : "all requests";
   const text = `the datastores of ${failing.length} nodes can't serve ${what}: ${names}${more}`;
   return [...links, { ...datastore, name: null, state, text }];
+}
+
+function noticesOfFormation(reason: string | undefined): Notice[] {
+  const text = `transactions don't work yet: ${reason}`;
+  return reason === undefined ? [] : [{ about: "members", name: null, state: "forming", problem: true, text }];
 }
 
 function describeChange({ text, isStuck }: RingNotice): Notice {

@@ -20,7 +20,11 @@ export interface ServingNode extends Pick<PlanningNode, "coordinator" | "levels"
 export function findClientProblems({ coordinator: { cluster }, levels, logs }: ServingNode): readonly ClientProblem[] {
   const { replicas, topology: { nodes, replicaSets: { replicaSets } } } = cluster;
   return ([["reads", Kinds.Reads, levels.read], ["writes", Kinds.Writes, levels.write]] as const).flatMap(
-    ([what, kind, level]) => {
+    ([what, kind, level]): ClientProblem[] => {
+      if (cluster.oneCopy !== undefined && kind === Kinds.Writes && level !== Consistency.One) {
+        const remedy = "Start them. To run without them, restart each running node once with --new-cluster.";
+        return [{ what, isForAllKeys: true, reason: cluster.oneCopy.text, remedy }];
+      }
       const failing = replicaSets.flatMap((replicaSet) => {
         const { id, local, remote } = replicaSet;
         const nearest = cluster.logs.length > 0 ? local : replicaSet.nearest;

@@ -46,6 +46,9 @@ export interface ClusterView {
   readonly keyspace: "private" | "coming" | "whole";
   /** Why requests at a quorum level fail, if the replicas may all lack keys that another node has. */
   readonly noQuorum: Failure | undefined;
+  /** While the cluster is forming: why quorum writes fail, and why requests that need a primary do. */
+  readonly oneCopy: Failure | undefined;
+  readonly noRing: Failure | undefined;
   /** The members have agreed on the ring, so a request for a key of another node was planned with an outdated one. */
   readonly isAgreed: boolean;
   /** This node may be about to join, so it has none of the keys that other nodes ask it for. */
@@ -66,6 +69,8 @@ export interface ClusterMode {
   /** Scans use the cursors of earlier versions, which don't depend on the keys that are kept together. */
   readonly cursorsOmitGroups?: boolean;
   readonly awaited?: string | undefined;
+  readonly whyOneCopy?: string | undefined;
+  readonly whyNoRing?: string | undefined;
 }
 
 /**
@@ -78,6 +83,10 @@ export function isUnready(
 ): boolean {
   if (runsAtCoordinator && keyspace === "coming") return true;
   return logs.length === 0 ? hasLogsOnDemand : readsAtPrimaries !== "everywhere";
+}
+
+function refusalOf(what: string, reason: string | undefined): Failure | undefined {
+  return reason === undefined ? undefined : new Failure(FailureKind.State, "Dynomite", `${what}: ${reason}`);
 }
 
 /** `replicas` are by node index. `memory` is for the replies that a rack combines. */
@@ -124,6 +133,8 @@ export function createClusterView(
       "Dynomite",
       `No quorum yet: the nodes that are up started without data, and ${awaited}, which may have it, hasn't answered`,
     ),
+    oneCopy: refusalOf("No quorum yet", mode.whyOneCopy),
+    noRing: refusalOf("No primary yet", mode.whyNoRing),
     everywhere: { id: 0, local, remote, nearest: [...local, ...remote.flat()] },
   };
 }

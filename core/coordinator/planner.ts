@@ -127,6 +127,7 @@ export class Planner {
       plan.action = Action.Answer;
     } else if (routing === Routing.Subscribers) this.#planNotify(request, cluster, plan);
     else if (request.scope === Scope.Node) this.#planForwarded(request, cluster, plan);
+    else if (cluster.oneCopy !== undefined && this.#isQuorumWrite(request, session)) plan.refuse(cluster.oneCopy);
     else if (request.scope === Scope.Share) this.#planShare(request, session, cluster, plan);
     else if (this.#partitioner.hasDatabaseRule && request.command.namesDatabases && cluster.partitioned) {
       if (routing === Routing.AllNodes) plan.refuse(differentPlaces);
@@ -146,6 +147,9 @@ export class Planner {
     this.#planReplicas(part, ordered, cluster.replicas, reach, session, plan);
   }
 
+  #isQuorumWrite(request: Request, session: Session): boolean {
+    return request.command.access === Access.Write && this.levelOf(request, session) !== Consistency.One;
+  }
   #lacksQuorum(request: Request, session: Session, cluster: ClusterView): boolean {
     return cluster.noQuorum !== undefined && this.levelOf(request, session) !== Consistency.One;
   }
@@ -264,7 +268,7 @@ export class Planner {
       for (let i = 1; i < keys.count; i++) {
         if (this.replicaSetOf(request, keys.args[i]!, cluster) === first) continue;
         const canSpan = cluster.logs.length > 0 || (cluster.hasLogsOnDemand && request.scope === Scope.Ring);
-        if (!canSpan || this.#protocol.spanning === undefined) return plan.refuse(differentOwners);
+        if (!canSpan || this.#protocol.spanning === undefined) return plan.refuse(cluster.noRing ?? differentOwners);
         return this.#planSpan(request, session, plan);
       }
       const isForPrimary = request.command.byPrimary !== undefined && cluster.logs.length === 0;
@@ -293,9 +297,9 @@ export class Planner {
     else this.#planLocal(request, cluster, plan);
   }
 
-  #planPrimary(replicaSet: ReplicaSet, { replicas }: ClusterView, plan: Plan): void {
+  #planPrimary(replicaSet: ReplicaSet, { replicas, noRing }: ClusterView, plan: Plan): void {
     const primary = primaryOf(replicaSet);
-    if (primary === undefined) return plan.refuse(noPrimary);
+    if (primary === undefined) return plan.refuse(noRing ?? noPrimary);
     plan.action = Action.One;
     plan.replicas = replicas;
     plan.candidates = replicaSet.nearest;

@@ -563,6 +563,9 @@ export class Node implements NodeView {
   get hasPrimaries(): boolean {
     return this.logs.hasLogs || this.coordinator.cluster.hasPrimaries;
   }
+  get noRing(): NodeView["noRing"] {
+    return this.coordinator.cluster.noRing;
+  }
   get memoryRefusal(): string | undefined {
     // Another node may have room.
     return this.topology.nodes.length === 1 ? this.dataStore.memoryRefusal?.() : undefined;

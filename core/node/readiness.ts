@@ -19,12 +19,12 @@ export interface ReadinessNode extends Pick<NodeView, "clientOutage" | "levels" 
   readonly dataStore: Pick<DataStore, "name" | "up" | "outage" | "keyCount" | "isVolatile">;
   readonly insight: { findClientProblems(): readonly ClientProblem[] };
   readonly coordinator: { readonly cluster: { readonly topology: Topology; readonly replicas: readonly Replica[] } };
-  readonly logs: Pick<Replication, "hasLogs" | "ring" | "members" | "status" | "resyncThrottle">;
+  readonly logs: Pick<Replication, "hasLogs" | "formation" | "ring" | "members" | "status" | "resyncThrottle">;
 }
 
 const CHECK_MS = 20;
 
-/** Why the node isn't ready; undefined if its replicas are complete and it serves requests for all keys. */
+/** Why the node isn't ready; undefined if its replicas are complete and it serves all kinds of request for all keys. */
 export function whyNotReady(node: ReadinessNode): string | undefined {
   const { serving, state, dataStore, clientOutage, logs } = node;
   if (!serving) return "the client port is closed: the node is starting or stopping";
@@ -45,6 +45,8 @@ export function whyNotReady(node: ReadinessNode): string | undefined {
       ? "the replicas of this node are catching up"
       : "no other node has answered yet, so this node may be missing keys that they have";
   }
+  const { whyUnformed } = logs.formation;
+  if (whyUnformed !== undefined) return `transactions don't work yet: ${whyUnformed}`;
   return logs.ring.isJoining ? "this node is joining the ring, and owns no keys yet" : undefined;
 }
 

@@ -84,6 +84,7 @@ export function createReplication(options: NodeOptions, parts: NodeParts, owner:
   const ring = {
     canChange: options.workerLayout === undefined || hasGossip || options.hasLoneWorkers === true,
     hasGossip,
+    founders: options.data?.joined?.founders ?? [],
     holdsUpgrade: options.logs?.holdsUpgrade === true,
   };
   return new Replication({ offersLog, ...ring, copyRate: options.logs?.copyRate, timings, sizes, requestBytesMax }, {

@@ -4,6 +4,7 @@
  *
  *     Reconfigurator      agrees with the peers on the cluster configuration
  *     LogManager          starts, freezes and ends the replication logs of that configuration
+ *     Formation           whether a new cluster can serve all requests yet
  *     RoutingState        the ring and the log ids that requests currently use
  *     RequestRouter       passes client requests to the logs
  *     KeyCleanup          deletes orphaned, expired and evicted keys
@@ -20,6 +21,7 @@ import { sleep } from "../system/clock.ts";
 import { locationOf } from "./cluster/locations.ts";
 import { LogPeers } from "./cluster/log_peers.ts";
 import { ResyncThrottle } from "./resync_throttle.ts";
+import { Formation } from "./formation.ts";
 import { KeyCleanup } from "./key_cleanup.ts";
 import { LogManager } from "./log_manager.ts";
 import { isRepetition } from "./membership/abridged.ts";
@@ -59,6 +61,7 @@ export class Replication {
   readonly router: RequestRouter;
   readonly routing: RoutingState;
   readonly ring: RingControl;
+  readonly formation: Formation;
   readonly members: Members;
   readonly status: ReplicationStatus;
   readonly resyncThrottle: ResyncThrottle;
@@ -149,7 +152,8 @@ export class Replication {
     }, topology);
     const update = () => this.update();
     const base = { options, parts, links: this.#links, peers: this.#peers, reconfigurator: this.#reconfigurator };
-    const routing = this.routing = new RoutingState(base);
+    const formation = this.formation = new Formation(base);
+    const routing = this.routing = new RoutingState({ ...base, formation });
     const ring = this.ring = new RingControl({ ...base, routing }, update);
     const logs = this.#logs = new LogManager({
       ...base,
@@ -321,7 +325,8 @@ export class Replication {
     if (needsDatastore ? this.#startDatastore() : this.#supportsRingChanges) reconfigurator.decide();
     if (map.isLocked) return;
     this.#logs.refreshAdmission();
-    this.routing.refreshKeyspace();
+    this.formation.update();
+    this.routing.refreshFormation();
     if (reconfigurator.config.origin !== 0 && this.routing.topology.local.tokens.length > 0) {
       void map.found(reconfigurator.config.origin);
     }

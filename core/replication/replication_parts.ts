@@ -26,6 +26,8 @@ export interface ReplicationOptions {
   readonly hasGossip: boolean;
   /** The option `hold_upgrade`. */
   readonly holdsUpgrade: boolean;
+  /** The nodes that found the cluster together, while it may still be forming (formation.ts). */
+  readonly founders: readonly string[];
   /** The limit for resyncs to all peers together, in bytes per second. */
   readonly copyRate: number | undefined;
   readonly timings: LogTimings;

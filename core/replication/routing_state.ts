@@ -13,6 +13,7 @@ import { KeySelection } from "../ring/key_selection.ts";
 import { hasCopy, type ReplicaSet } from "../ring/replica_set.ts";
 import type { Topology } from "../ring/topology.ts";
 import type { LogPeers } from "./cluster/log_peers.ts";
+import type { Formation } from "./formation.ts";
 import { type ClusterConfig, isAgreed, Phase } from "./membership/cluster_config.ts";
 import type { Reconfigurator } from "./membership/reconfigurator.ts";
 import type { ReplicationParts } from "./replication_parts.ts";
@@ -24,6 +25,7 @@ interface Dependencies {
   readonly parts: ReplicationParts;
   readonly peers: LogPeers;
   readonly reconfigurator: Reconfigurator;
+  readonly formation: Formation;
 }
 
 export class RoutingState {
@@ -66,6 +68,10 @@ export class RoutingState {
    * differently, the scan would never end. Once a group has moved, this node always uses the new encoding.
    */
   cursorsOmitGroups = false;
+  /** While the cluster is forming: why quorum writes fail, and why keys have no primary (formation.ts). */
+  whyOneCopy: string | undefined;
+  whyNoRing: string | undefined;
+  readonly #formation: Formation;
   readonly #parts: ReplicationParts;
   readonly #peers: LogPeers;
   readonly #reconfigurator: Reconfigurator;
@@ -73,7 +79,8 @@ export class RoutingState {
   /** When this node last had a cross-shard request. */
   #spannedAt = -Infinity;
 
-  constructor({ parts, peers, reconfigurator }: Dependencies) {
+  constructor({ parts, peers, reconfigurator, formation }: Dependencies) {
+    this.#formation = formation;
     this.#parts = parts;
     this.#peers = peers;
     this.#reconfigurator = reconfigurator;
@@ -164,9 +171,12 @@ export class RoutingState {
       this.#parts.onChange();
     }
   }
-  refreshKeyspace(): void {
-    if (this.#reconfigurator.keyspace === this.keyspace) return;
-    this.keyspace = this.#reconfigurator.keyspace;
+  refreshFormation(): void {
+    const [{ keyspace }, { whyOneCopy, whyNoRing }] = [this.#reconfigurator, this.#formation];
+    if (keyspace === this.keyspace && whyOneCopy === this.whyOneCopy && whyNoRing === this.whyNoRing) return;
+    this.keyspace = keyspace;
+    this.whyOneCopy = whyOneCopy;
+    this.whyNoRing = whyNoRing;
     this.#parts.onChange();
   }
   /** Switches from the configuration `last` to `config`. The caller calls `onChange` once the logs `ids` run. */

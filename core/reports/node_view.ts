@@ -207,6 +207,8 @@ interface StorageView {
 interface RingStatusView {
   /** Every key has a primary (coordinator/quorum/key_primary.ts), which transactions need. */
   readonly hasPrimaries: boolean;
+  /** Why there are no primaries yet, while the cluster is forming. */
+  readonly noRing?: Failure | undefined;
   /** True if a rack divides the keys among several nodes. */
   readonly isPartitioned?: boolean;
   /** True if the ring has a C Dynomite node, which supports only database 0. */

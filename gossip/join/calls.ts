@@ -70,6 +70,8 @@ export const answerSchema = object({
    * up in different racks.
    */
   isListed: optional(literal(true)),
+  /** Sent by a spare without a place. A founder doesn't wait for it to join. */
+  isSpare: optional(literal(true)),
   /** Sent by a node without a place. A cluster is founded with database 15 only if all founders accept it. */
   acceptsDatabase15: optional(boolean()),
   /** Not sent by earlier versions, which take each worker for a machine, and would replace or remove it alone. */
@@ -83,6 +85,8 @@ export const answerSchema = object({
     /** The address of the join coordinator. */
     usher: string(),
     options: record(string(), string()),
+    /** The nodes that found the cluster together, while it is forming. */
+    founders: optional(array(string())),
   })),
   /** The answer to a `claim` whose place is in the roster. If it has a `rejection`, the caller must not start. */
   verdict: optional(object({ rejection: optional(rejectionSchema) })),

@@ -36,6 +36,8 @@ export interface CoordinatorParts extends JoinParts {
   clusterId(): string | undefined;
   /** The earliest release that can join. */
   requiredVersion(): Version;
+  /** The nodes that found the cluster together, while it is forming. */
+  readFounders?(): string[] | undefined;
   /** Checks the claim of a restarting node against the roster. */
   judge(place: Place, address: string, memberId: string): Answer["verdict"];
 }
@@ -80,7 +82,7 @@ export class JoinCoordinator {
   }
 
   async answer(call: Call): Promise<Answer> {
-    const { self, datacenter, clusterId, readOptions, judge } = this.#parts;
+    const { self, datacenter, clusterId, readOptions, readFounders, judge } = this.#parts;
     const outcome = await this.#decide(call);
     const claim = call.type === "hello" ? call.claim : undefined;
     return {
@@ -88,7 +90,12 @@ export class JoinCoordinator {
       knowsWorkers: true,
       datacenter,
       clusterId: clusterId(),
-      cluster: { members: [...this.state.members], usher: this.address, options: readOptions() },
+      cluster: {
+        members: [...this.state.members],
+        usher: this.address,
+        options: readOptions(),
+        founders: readFounders?.(),
+      },
       verdict: claim && judge(claim.place, call.address, claim.memberId),
       ...outcome instanceof JoinBlocked ? { obstacle: outcome.reason } : { place: outcome },
     };

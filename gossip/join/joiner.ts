@@ -65,6 +65,8 @@ export interface Arrival {
   readonly workerTokens?: number[][] | undefined;
   /** For a founder: all founders can have 16 databases. */
   readonly hasDatabase15?: boolean;
+  /** The nodes that found the cluster together, if it is still forming. */
+  readonly founders?: string[] | undefined;
 }
 
 const RETRY_MS = 500;
@@ -105,9 +107,13 @@ export class Joiner {
     if (isSearch && this.#callers.size < CALLERS_MAX) this.#callers.add(address);
     const self = { ...this.#parts.self, knowsWorkers: true } as const;
     const { acceptsDatabase15 } = this.#options.request;
-    return this.#place
-      ? { ...self, datacenter: this.#place.datacenter, clusterId: this.#remembered.cluster }
-      : { ...self, founders: this.#founders, isListed: this.#isListed || undefined, acceptsDatabase15 };
+    return this.#place ? { ...self, datacenter: this.#place.datacenter, clusterId: this.#remembered.cluster } : {
+      ...self,
+      founders: this.#founders,
+      isListed: this.#isListed || undefined,
+      isSpare: this.#isSpare || undefined,
+      acceptsDatabase15,
+    };
   }
   onMissed(host: string): void {
     if (!this.#options.ignoresSearches) this.#missedBy = host;
@@ -209,9 +215,19 @@ export class Joiner {
         `none of ${founders.join(", ")} has a cluster yet; to create one, they must all list each other`,
       );
     }
-    const { datacenter = "dc1", rack = "rack1" } = this.#options.request;
+    const { datacenter = "dc1", rack = "rack1", copies } = this.#options.request;
     const hasDatabase15 = [this.#options.request, ...answers].every((node) => node.acceptsDatabase15);
-    return { how: "founded", place: { datacenter, rack, tokens: [0] }, cluster: undefined, members: [], hasDatabase15 };
+    const joining = founders.filter((founder) =>
+      !answers.some(({ address, isSpare }) => isSpare && address === founder)
+    );
+    return {
+      how: "founded",
+      place: { datacenter, rack, tokens: [0] },
+      cluster: undefined,
+      members: [],
+      hasDatabase15,
+      founders: joining.length > 1 && copies !== 1 ? joining : undefined,
+    };
   }
 
   async #ask({ datacenter, cluster, clusterId }: Answer): Promise<Arrival | JoinBlocked> {
@@ -230,6 +246,7 @@ export class Joiner {
         cluster: clusterId,
         options,
         workerTokens,
+        founders: answer.cluster!.founders,
       };
     }
     // Store the members: the only node in the `join` list may be the one that fails and must be replaced.

@@ -6,10 +6,16 @@ import { Selection } from "../../protocols/redis/transfer/keys.ts";
 import { liveValueOf } from "../../protocols/redis/transfer/values.ts";
 import { redisPackages } from "../support/conda_packages.ts";
 import { Machine } from "../support/machine.ts";
-import { until } from "../support/program.ts";
 import { type RealServer, startRedis, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
-import { startCluster, startEmbeddedNode, startEngineNode, startRacks, type TestNode } from "../support/test_node.ts";
+import {
+  startCluster,
+  startEmbeddedNode,
+  startEngineNode,
+  startRacks,
+  type TestNode,
+  untilReady,
+} from "../support/test_node.ts";
 import { fill, Folder, statsOf } from "../support/transfers.ts";
 
 const BANKS = ["a", "b", "c", "d"];
@@ -159,7 +165,7 @@ testWith(["redis-server"], "a backup leaves out keys that a server has for anoth
   const nodes = await startRacks([servers]);
   for (const node of nodes) stack.use(node);
   const keys = Array.from({ length: 20 }, (_, i) => `key${i}`);
-  await until("the nodes no longer move such keys", () => nodes[0]!.running.node.logs.routing.keyspace === "whole");
+  await untilReady(nodes);
   for (const { port } of servers) {
     using direct = await RespClient.connect(port);
     await fill(direct, keys.map((key) => ["SET", key, "stray"]));

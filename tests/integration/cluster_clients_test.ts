@@ -8,7 +8,7 @@ import { CertificateFolder, TestAuthority } from "../support/certificates.ts";
 import { freePort, until } from "../support/program.ts";
 import { startRedis, testWith } from "../support/real_servers.ts";
 import { type Arg, RespClient } from "../support/resp_client.ts";
-import { startCluster, startEmbeddedNode, type TestNode } from "../support/test_node.ts";
+import { startCluster, startEmbeddedNode, type TestNode, untilReady } from "../support/test_node.ts";
 
 /** Its slot is 12182, in the second half. */
 const KEY = "foo";
@@ -110,7 +110,7 @@ async function fill(node: TestNode, count: number): Promise<string[]> {
 
 Deno.test("three racks of two nodes with hash: redis_slots", async (test) => {
   await using nodes = await Nodes.start(3, 2, bySlots);
-  await until("there are logs", () => nodes.all.every(({ running }) => running.node.logs.hasLogs));
+  await untilReady(nodes.all);
   const [master, replica, ...others] = await nodes.ownersOfKey() as [TestNode, TestNode, TestNode];
   const stranger = nodes.all.find((node) => ![master, replica, ...others].includes(node))!;
 
@@ -226,7 +226,7 @@ testWith(["redis-server"], "in front of Redis servers, the masters share the key
     own.push({ server: { kind: "tcp", host, port, name: "redis" } });
   }
   await using nodes = await Nodes.start(2, 2, bySlots, own);
-  await until("there are logs", () => nodes.all.every(({ running }) => running.node.logs.hasLogs));
+  await untilReady(nodes.all);
   const [master, replica] = await nodes.ownersOfKey() as [TestNode, TestNode];
   await untilMoved(replica, master, "GET", KEY);
   assert((await checkShares(replica, await fill(replica, 100))).every((size) => size > 30));

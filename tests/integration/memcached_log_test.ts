@@ -9,7 +9,7 @@ import { freePort, until } from "../support/program.ts";
 import { startMemcached, testWith } from "../support/real_servers.ts";
 import { RecordingLogger } from "../support/recording_logger.ts";
 import { seed } from "../support/seed.ts";
-import { startEngineNode, startRacks, type TestNode } from "../support/test_node.ts";
+import { startEngineNode, startRacks, type TestNode, untilReady } from "../support/test_node.ts";
 
 const settings: Partial<Conf> = {
   dataStore: "memcached",
@@ -42,11 +42,8 @@ async function untilEqual(racks: readonly (readonly { port: number }[])[], keys:
 async function start(stack: AsyncDisposableStack, servers: readonly (readonly { readonly port: number }[])[]) {
   const nodes = await startRacks(servers, settings);
   for (const node of nodes) stack.use(node);
-  await until("the logs have begun", () => nodes.every(hasPrimaries));
+  await untilReady(nodes);
   return nodes;
-}
-function hasPrimaries({ running }: TestNode): boolean {
-  return running.node.logs.report()?.replicaSets.every(({ primary }) => primary !== undefined) === true;
 }
 function startServers(stack: AsyncDisposableStack, counts: readonly number[]) {
   const startRack = (length: number) =>

@@ -3,7 +3,7 @@ import { assert, assertEquals, assertGreater } from "@std/assert";
 import { freePort, Program, until } from "../support/program.ts";
 import { RespClient } from "../support/resp_client.ts";
 import { smallDiskProblem } from "../support/small_disk.ts";
-import { startEmbeddedCluster } from "../support/test_node.ts";
+import { startEmbeddedCluster, untilReady } from "../support/test_node.ts";
 import { fill, Folder } from "../support/transfers.ts";
 
 const MB = 2 ** 20;
@@ -46,7 +46,7 @@ for (
 Deno.test("INFO memory tells the data from the log", async () => {
   await using nodes = new AsyncDisposableStack();
   const [node] = (await startEmbeddedCluster(2)).map((node) => nodes.use(node));
-  await until("the nodes share a log", () => node!.running.node.logs.hasLogs);
+  await untilReady([node!]);
   using client = await RespClient.connect(node!.port);
   for (let i = 0; i < 20; i++) await fill(client, [["SET", "key", new Uint8Array(MB)]]);
   await until("the log has the writes", async () => await megabytes(client, "mem_replication_log") >= 20);

@@ -9,10 +9,9 @@ import { LOOP, loopArguments } from "../../conf/cli/torture/oracle/requests.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { ELEMENTS_MAX } from "../../protocols/redis/spanning/fetched_keys.ts";
 import { redisPackages } from "../support/conda_packages.ts";
-import { until } from "../support/program.ts";
 import { isComparable } from "../support/random_replies.ts";
 import { startRedis, testWith } from "../support/real_servers.ts";
-import { startRacks } from "../support/test_node.ts";
+import { startRacks, untilReady } from "../support/test_node.ts";
 import { type Args, RespClient, showCommand } from "../support/resp_client.ts";
 import { showValue } from "../support/resp_value.ts";
 import { FILLED_KEYS, filling, ScriptLoops } from "../support/script_loops.ts";
@@ -51,8 +50,7 @@ for (const program of ["redis-server", ...Object.keys(redisPackages)]) {
     const args = ["--enable-debug-command", "yes"];
     const servers = await Promise.all([0, 1, 2].map(async () => stack.use(await startRedis({ program, args }))));
     const nodes = (await startRacks([servers.slice(1)])).map((node) => stack.use(node));
-    const { logs } = nodes[0]!.running.node;
-    await until("scripts see all keys", () => logs.routing.keyspace === "whole");
+    await untilReady(nodes);
     const [client, redis, ...owners] = await Promise.all(
       [nodes[0]!, ...servers].map(async ({ port }) => stack.use(await RespClient.connect(port))),
     ) as [RespClient, RespClient, ...RespClient[]];

@@ -2,10 +2,9 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { Consistency } from "../../core/pipeline/consistency.ts";
 import { sleep } from "../../core/system/clock.ts";
-import { until } from "../support/program.ts";
 import { startRedis, testWith } from "../support/real_servers.ts";
 import { type Args, RespClient } from "../support/resp_client.ts";
-import { startRacks } from "../support/test_node.ts";
+import { startRacks, untilReady } from "../support/test_node.ts";
 
 const LIMIT = String(8 * 2 ** 20);
 const settings = { readConsistency: Consistency.Quorum, writeConsistency: Consistency.Quorum, primaryTimeoutMs: 5000 };
@@ -17,10 +16,7 @@ async function start(stack: AsyncDisposableStack, program: string) {
   const options = { program, args: ["--maxmemory", LIMIT] };
   const servers = (await Promise.all([0, 1, 2, 3].map(() => startRedis(options)))).map((one) => stack.use(one));
   const nodes = (await startRacks([servers.slice(0, 2), servers.slice(2)], settings)).map((one) => stack.use(one));
-  await until(
-    "all nodes are ready",
-    () => nodes.every(({ running: { node } }) => node.logs.hasLogs && !node.insight.whyNotReady()),
-  );
+  await untilReady(nodes);
   const connect = async ({ port }: { port: number }) => stack.use(await RespClient.connect(port));
   const [client, direct] = [await connect(nodes[0]!), await Promise.all(servers.map(connect))];
   const exec = async (...commands: Args[]) => (await client.pipeline([["MULTI"], ...commands, ["EXEC"]])).at(-1)!;

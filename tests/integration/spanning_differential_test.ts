@@ -7,7 +7,6 @@ import { SeededRandom } from "../../core/system/random.ts";
 import { agree, commandName, comparisonOf } from "../../conf/cli/torture/oracle/comparisons.ts";
 import { allKeys, Choose, withMistake } from "../../conf/cli/torture/oracle/generators/choose.ts";
 import { generators } from "../../conf/cli/torture/oracle/generators/mod.ts";
-import { until } from "../support/program.ts";
 import { isComparable } from "../support/random_replies.ts";
 import { REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
 import { type Args, RespClient, showCommand } from "../support/resp_client.ts";
@@ -113,8 +112,7 @@ for (const hasServers of [false, true]) {
     await using cluster = await startTwoPerRack(hasServers, { hashTag: "{}" });
     using client = await RespClient.connect(cluster.ports[0]!);
     using subscriber = await RespClient.connect(cluster.ports[3]!);
-    const { logs, stats } = cluster.nodes[0]!.running.node;
-    await until("scripts see all keys", () => logs.routing.keyspace === "whole");
+    const { stats } = cluster.nodes[0]!.running.node;
     await client.call("CONFIG", "SET", "notify-keyspace-events", "KEA");
     const script = "redis.call('INCR', KEYS[1]) redis.call('PUBLISH', ARGV[1], ARGV[2])\nreturn redis.call(ARGV[2])";
     const { text: hash } = await client.call("SCRIPT", "LOAD", script);
@@ -134,7 +132,6 @@ for (const hasServers of [false, true]) {
 testWith(["redis-server"], "full owners reply OOM to a command and EXECABORT to EXEC, and can be flushed", async () => {
   await using cluster = await startTwoPerRack(true);
   using client = await RespClient.connect(cluster.ports[0]!);
-  await until("the cluster has settled", () => cluster.nodes[0]!.running.node.logs.routing.keyspace === "whole");
   const write = ["MSETNX", ...allKeys.flatMap((key) => [key, 1])];
   await client.call("CONFIG", "SET", "maxmemory", 1);
   assertMatch((await client.call(...write)).text, /^OOM /);

@@ -144,7 +144,7 @@ for (const [type, { start, commands }] of Object.entries(types)) {
       delayMs: 1,
       conf: { replication: "ordered", enableDebugCommand: true },
     });
-    await cluster.clock.until(() => cluster.nodes.every(({ running }) => running.node.logs.hasLogs), 10_000);
+    await cluster.ready(10_000);
     const run = (node: number, command: string, key: string) =>
       cluster.call(node, ...command.split(" ").map((word) => word.replace("%", key)));
     const pairs = commands.flatMap((one) => commands.map((other) => [one, other] as const));
@@ -179,7 +179,7 @@ Deno.test("INCREX counts in all racks of both datacenters, and a refused MSETEX 
     delayMs: 1,
     conf: { replication: "ordered" },
   });
-  await cluster.clock.until(() => cluster.nodes.every(({ running }) => running.node.logs.hasLogs), 10_000);
+  await cluster.ready(10_000);
   await cluster.call(0, "SET", "k", "old");
   await cluster.clock.run(1000);
   for (const node of [0, 1, 2]) cluster.cut(node, 3);

@@ -13,8 +13,7 @@ async function start(options: SimClusterOptions = {}): Promise<SimCluster> {
     conf: { replication: "ordered", ...options.conf },
     ...options,
   });
-  const areOrdered = () => cluster.nodes.every(({ running }) => running.node.logs.hasLogs);
-  if (options.conf?.replication !== "leaderless") await cluster.clock.until(areOrdered, 10_000);
+  await cluster.ready(10_000);
   // The timestamps of entries begin in 2025.
   cluster.clock.jumpWall(Date.UTC(2026) - cluster.clock.wall());
   await cluster.clock.run(2000);

@@ -128,7 +128,7 @@ async function findWrites(client: SimClient, start: string): Promise<string[]> {
 async function startDatacenters(): Promise<[SimCluster, Clients]> {
   const conf = { replication: "ordered", enableDebugCommand: true } as const;
   const cluster = await SimCluster.start([...racks(1, 1), ...racks(1, 1, "dc2")], { delayMs: 1, conf });
-  await cluster.clock.until(() => cluster.nodes.every(({ running }) => running.node.logs.hasLogs), 10_000);
+  await cluster.ready(10_000);
   return [cluster, [await cluster.connect(0), await cluster.connect(1)]];
 }
 

@@ -8,7 +8,7 @@ Deno.test("a replica that was cut off gets only the changed keys, whose names no
   const options = { seed: 3, delayMs: 1, conf: { replication: "ordered" }, heapLimitBytes: 80_000 } as const;
   await using cluster = await SimCluster.start(racks(3, 1), options);
   const logs = cluster.nodes.map(({ running }) => running.node.logs);
-  await cluster.clock.until(() => logs.every(({ hasLogs, status }) => hasLogs && status.hasCaughtUp), 10_000);
+  await cluster.ready(10_000);
   const primary = logs.findIndex((node) => node.status.leads(node.routing.ids[0]!));
   const [follower, absent] = [(primary + 1) % 3, (primary + 2) % 3];
   const client = await cluster.connect(primary);
@@ -40,7 +40,7 @@ Deno.test("the primary finds many changed keys in slices, while clients write an
   const options = { seed: 3, delayMs: 1, conf: { replication: "ordered" }, heapLimitBytes: 400_000 } as const;
   await using cluster = await SimCluster.start(racks(3, 1), options);
   const logs = cluster.nodes.map(({ running }) => running.node.logs);
-  await cluster.clock.until(() => logs.every(({ hasLogs, status }) => hasLogs && status.hasCaughtUp), 10_000);
+  await cluster.ready(10_000);
   const primary = logs.findIndex((node) => node.status.leads(node.routing.ids[0]!));
   const [follower, absent] = [(primary + 1) % 3, (primary + 2) % 3];
   // The simulated clock stands still within a slice. Here each has one step, and takes 1 ms.

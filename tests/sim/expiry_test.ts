@@ -71,7 +71,7 @@ Deno.test("Memcached: copies that get a write at different times expire together
 
 Deno.test("fields that no command reads are deleted in all racks and datacenters", async () => {
   await using cluster = await SimCluster.start(locations, { delayMs: 1, conf: { replication: "ordered" } });
-  await cluster.clock.until(() => cluster.nodes.every(({ running }) => running.node.logs.hasLogs), 10_000);
+  await cluster.ready(10_000);
   await cluster.call(0, "HSET", "h", "a", 1, "b", 2);
   await cluster.call(0, "HEXPIRE", "h", 5, "FIELDS", 1, "a");
   await cluster.call(3, "HSETEX", "gone", "EX", 5, "FIELDS", 1, "a", 1);

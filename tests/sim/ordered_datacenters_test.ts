@@ -15,7 +15,7 @@ async function start(conf: SimClusterOptions["conf"] = {}, options: SimClusterOp
     conf: { replication: "ordered", ...conf },
     ...options,
   });
-  await cluster.clock.until(() => cluster.nodes.every(({ running }) => running.node.logs.hasLogs), 10_000);
+  await cluster.ready(10_000);
   return cluster;
 }
 /** Waits until clients of all nodes get this reply. */

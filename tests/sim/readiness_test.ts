@@ -78,7 +78,7 @@ for (const [name, locations, conf] of layouts) {
   });
 }
 
-Deno.test("an empty node that reaches no other one is ready only if they aren't running", async () => {
+Deno.test("an empty node that reaches no other one isn't ready until they answer", async () => {
   await using cluster = await startFilled(racks(2));
   await cluster.crash(1);
   const peer = { kind: "tcp", host: "10.0.0.1", port: 8101 } as const;
@@ -88,7 +88,45 @@ Deno.test("an empty node that reaches no other one is ready only if they aren't 
   assertStringIncludes(nodeOf(cluster, 1).insight.whyNotReady()!, "no other node has answered yet");
   await cluster.crash(0);
   cluster.network.restore(peer);
-  await cluster.clock.until(() => nodeOf(cluster, 1).insight.whyNotReady() === undefined);
+  await cluster.clock.until(() => nodeOf(cluster, 1).insight.whyNotReady()!.endsWith("10.0.0.1:8101 hasn't answered"));
+  await cluster.restart(0);
+  await cluster.ready();
+});
+
+const NEEDS_PRIMARY = [
+  [["MULTI"], ...KEYS.slice(0, 8).map((key) => ["INCR", key]), ["EXEC"]],
+  [["BLPOP", "queue", "0.01"]],
+  [["MSETNX", ...KEYS.slice(8, 24)]],
+];
+for (const hasRedis of [false, true]) {
+  Deno.test(`a new cluster with a late node is ready exactly when transactions work (Redis: ${hasRedis})`, async () => {
+    const locations = racks(3, 2);
+    const dynSeeds = locations.map((one, i) => ({ ...one, name: "", host: `10.0.0.${i + 1}`, port: 8101 }));
+    await using cluster = await SimCluster.start([locations[0]!], { delayMs: 3, hasRedis, seedsOf: () => [] });
+    await cluster.reconfigure(0, { dynSeeds });
+    for (const location of locations.slice(1, -1)) await cluster.add(location, [], { dynSeeds });
+    const client = await cluster.connect(0);
+    const reason = "the cluster is forming, and 10.0.0.6:8101 hasn't answered";
+    assertEquals(nodeOf(cluster, 0).insight.whyNotReady(), `transactions don't work yet: ${reason}`);
+    for (const commands of NEEDS_PRIMARY) {
+      assertEquals(show((await client.pipeline(commands))[0]!), `-LOADING Dynomite: No primary yet: ${reason}`);
+    }
+    const adding = cluster.add(locations.at(-1)!, [], { dynSeeds });
+    await cluster.clock.until(() => nodeOf(cluster, 0).insight.whyNotReady() === undefined);
+    assertEquals(nodeOf(cluster, 0).logs.routing.keyspace, "whole");
+    assertEquals((await client.pipeline(NEEDS_PRIMARY.flat())).map(show).filter((reply) => reply[0] === "-"), []);
+    await adding;
+    client.close();
+  });
+}
+
+Deno.test("a node stays ready when the peer that has kept its cluster leaderless stops", async () => {
+  await using cluster = await SimCluster.leaderless(racks(3), { hasDisks: true });
+  for (const index of [0, 1]) await cluster.reconfigure(index, { replication: "ordered" });
+  await cluster.ready();
+  await cluster.stop(2);
+  await cluster.clock.run(5_000);
+  assertEquals([0, 1].map((index) => nodeOf(cluster, index).insight.whyNotReady()), [undefined, undefined]);
 });
 
 for (const [name, location] of [["a rack", racks(2)[1]!], ["a datacenter", racks(1, 1, "dc2")[0]!]] as const) {

@@ -107,7 +107,6 @@ for (const [count, hasRedis] of [[1, false], [3, false], [1, true], [3, true]] a
     const conf = { hashTag: "{}", hashTagPrefixes: ["p:"] };
     const cluster = await SimCluster.start(racks(count, 2), { delayMs: 1, hasRedis, conf });
     await cluster.ready();
-    await cluster.clock.until(() => cluster.nodes[0]!.running.node.logs.routing.keyspace === "whole");
     return cluster;
   };
 

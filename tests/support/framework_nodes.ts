@@ -9,13 +9,12 @@
  *       },
  *     });
  */
-import { until } from "./program.ts";
 import type { Conf } from "../../conf/schema.ts";
 import { startReadmeCluster } from "./documented_cluster.ts";
 import { Machine } from "./machine.ts";
 import { startRedis, testWith } from "./real_servers.ts";
 import { RespClient } from "./resp_client.ts";
-import { startEmbeddedCluster, startEmbeddedNode, startEngineNode, startRacks } from "./test_node.ts";
+import { startEmbeddedCluster, startEmbeddedNode, startEngineNode, startRacks, untilReady } from "./test_node.ts";
 import { inTurn } from "./turn.ts";
 import { UpgradedRacks } from "./upgrade.ts";
 import { startTwoPerRack } from "./two_per_rack.ts";
@@ -73,10 +72,7 @@ const withOneOwner: readonly Layout[] = [
     async start(stack) {
       const nodes = (await startEmbeddedCluster(3)).map((node) => stack.use(node));
       // At dc_one, an election that a busy machine delays is like a partition: two nodes can count on their own.
-      await until(
-        "all nodes are ready",
-        () => nodes.every(({ running }) => running.node.insight.whyNotReady() === undefined),
-      );
+      await untilReady(nodes);
       return [nodes[0]!.port, nodes[1]!.port];
     },
   },

@@ -73,6 +73,13 @@ export async function startCluster(members: readonly ClusterMember[]): Promise<T
   return nodes;
 }
 
+/** Waits until `/readyz` of every node says OK. */
+export async function untilReady(nodes: readonly TestNode[]): Promise<void> {
+  for (const { statsUrl } of nodes) {
+    await until(`${statsUrl} is ready`, async () => (await (await fetch(`${statsUrl}/readyz`)).text()).trim() === "OK");
+  }
+}
+
 /** Starts nodes with the embedded engine that form a cluster: each is a rack of its own. */
 export function startEmbeddedCluster(count: number, settings: Partial<Conf> = {}): Promise<TestNode[]> {
   return startCluster(Array.from({ length: count }, (_, i) => ({ rack: `rack${i}`, tokens: [0], settings })));

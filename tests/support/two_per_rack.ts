@@ -1,8 +1,7 @@
 /** Three racks of two nodes in this process. */
 import type { Conf } from "../../conf/schema.ts";
-import { until } from "./program.ts";
 import { REDIS_7_0, startRedis } from "./real_servers.ts";
-import { startCluster, startRacks, type TestNode } from "./test_node.ts";
+import { startCluster, startRacks, type TestNode, untilReady } from "./test_node.ts";
 
 export interface TwoPerRack extends AsyncDisposable {
   readonly nodes: readonly TestNode[];
@@ -21,11 +20,7 @@ export async function startTwoPerRack(hasServers: boolean, settings: Partial<Con
       [0, 1, 2].flatMap((rack) => [0, 2 ** 31].map((token) => ({ rack: `rack${rack}`, tokens: [token], settings }))),
     );
   stack.defer(async () => void await Promise.all(nodes.map((node) => node[Symbol.asyncDispose]())));
-  // After a slow start, nodes are ready before their logs have begun, and refuse MULTI until then.
-  await until(
-    "all nodes are ready, and have logs",
-    () => nodes.every(({ running: { node } }) => node.logs.hasLogs && node.insight.whyNotReady() === undefined),
-  );
+  await untilReady(nodes);
   const started = stack.move();
   return { nodes, ports: nodes.map(({ port }) => port), [Symbol.asyncDispose]: () => started.disposeAsync() };
 }

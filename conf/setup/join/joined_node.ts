@@ -315,6 +315,8 @@ export class JoinedNode implements RunningNode {
     const latest = [this.#parts.self.address, predecessor, this.#file.addresses].flat();
     const addresses = [...new Set(latest)].slice(0, ADDRESSES_MAX);
     this.#file = { ...this.#file, inherited, addresses, ...how === "founded" && { place } };
+    const stored = conf.newCluster ? undefined : this.#file.founders;
+    this.#file.founders = assignment ? assignment.file.founders : how === "returned" ? stored : this.#arrival.founders;
     const workers = this.#file.workers = assignment?.file.workers ?? placeWorkers(this.#arrival, this.#file, conf);
     const members = withoutWorkers(this.#arrival.members, workers);
     this.#formerWorkers = this.#arrival.members.filter((node) => !members.includes(node));
@@ -345,6 +347,7 @@ export class JoinedNode implements RunningNode {
       readOptions: () => sharedOptions(this.#running.conf, this.#file.credentials),
       clusterId: () => this.node.map.cluster || undefined,
       requiredVersion: () => this.node.clusterVersion.required,
+      readFounders: () => this.#file.founders,
       judge: (place, address, id) => {
         const { members } = this.node.logs;
         return members.standingOf(place, id) === "unlisted"
@@ -365,6 +368,7 @@ export class JoinedNode implements RunningNode {
           cluster: clusterId,
           memberId: how === "returned" ? this.#file.memberId : undefined,
           isSuccessor: how === "admitted" && this.#arrival.predecessor !== undefined,
+          founders: this.#file.founders,
           check: (map) => this.#checkData(map),
         },
         credentialStore: {
@@ -457,7 +461,7 @@ export class JoinedNode implements RunningNode {
 
   // ---- The node file
   #currentFile(coordinator: JoinCoordinator): NodeFile {
-    const { map: { map, cluster, memberId, isLocked }, state } = this.node;
+    const { map: { map, cluster, memberId, isLocked }, state, logs: { formation } } = this.node;
     if (isLocked) return this.#file;
     const ring = coordinator.state.members;
     const workers = this.#file.workers && currentWorkers(ring, this.#file.workers);
@@ -465,7 +469,8 @@ export class JoinedNode implements RunningNode {
     const isInMap = map !== undefined && isMember(map);
     const place = isInMap ? this.#arrival.place : state === "LEAVING" ? undefined : this.#file.place;
     const ids = map && { cluster: place && (cluster || undefined), memberId: place && (memberId || undefined) };
-    return { ...this.#file, place, members, workers, ...ids };
+    const founders = formation.founders.length > 0 ? this.#file.founders : undefined;
+    return { ...this.#file, place, members, workers, founders, ...ids };
   }
   /** Throws if the file can't be written. */
   #write(file: NodeFile): void {

@@ -74,6 +74,8 @@ export interface DataOptions {
      * whether the node is that member or its replacement.
      */
     readonly isSuccessor: boolean;
+    /** The nodes that found the cluster together, while it may still be forming (../formation.ts). */
+    readonly founders?: readonly string[] | undefined;
     /** Validates the stored map, if there is one. Returns why the data must not be used, or undefined. */
     check(stored: ClusterMap | undefined): string | undefined;
   } | undefined;

@@ -12,6 +12,7 @@ import { denyQueued } from "./denials.ts";
 import { isForServer } from "./hot_keys.ts";
 import { endTransaction } from "../session.ts";
 import type { QueuedTransaction } from "../transaction.ts";
+import { errorText } from "../failures.ts";
 import { FIRST_COMMAND, readCommand, standalone } from "../transaction_codec.ts";
 
 /** The commands that run immediately inside MULTI instead of being queued. */
@@ -66,7 +67,7 @@ function multi({ session, node, out }: Call): void {
   if (node.hasPrimaries) return out.status("OK");
   // Clients send the whole transaction without waiting for this reply, so its commands must not run either.
   session.transaction.isRefused = true;
-  out.error(`ERR MULTI: ${noPrimaries}`);
+  out.error(node.noRing === undefined ? `ERR MULTI: ${noPrimaries}` : errorText(node.noRing));
 }
 
 /** Rechecks the queued commands against the user's permissions, which its scripts then run with. */
