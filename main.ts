@@ -262,7 +262,7 @@ async function start(flags: Flags, conf: Conf, log: Log, reload: () => Promise<s
     await supervisor.start(flags.options);
     return supervisor;
   }
-  openDataFiles(conf, log).close();
+  (await openDataFiles(conf, log)).close();
   const overrides = { logger: log, logLevel: log, reload };
   if (conf.host !== undefined) {
     const { JoinedNode } = await import("./conf/setup/join/joined_node.ts");

@@ -90,7 +90,7 @@ function limitDatabases(engine: Engine, hasSeeds: boolean): void {
   if (hasSeeds || (isInCluster && !map.node.hasDatabase15)) engine.databases = COMMON_DATABASES;
   const hidden = engine.datasets.find(({ number }) => number === COMMON_DATABASES && number >= engine.databases);
   if (hidden === undefined || hidden.keyspace.size() === 0) return;
-  engine.close();
+  void engine.close();
   throw new Error(
     "databases: database 15 has keys, but this cluster has only 0 to 14 by default; " +
       "set databases to 16 on all nodes, or to 15 to ignore these keys",

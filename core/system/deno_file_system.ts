@@ -28,7 +28,7 @@ export const denoFileSystem: FileSystem = {
   list: (folder) => [...Deno.readDirSync(folder)].map(({ name }) => name),
   rename: (from, to) => Deno.renameSync(from, to),
   remove: (path) => Deno.removeSync(path),
-  removeInBackground: (path) => void Deno.remove(path).catch(() => {}),
+  removeInBackground: (path) => Deno.remove(path).catch(() => {}),
   createFolder: (path) => Deno.mkdirSync(path, { mode: 0o700 }),
   removeFolder: (path) => Deno.removeSync(path, { recursive: true }),
   flushFolder(path) {

@@ -22,8 +22,8 @@ export interface FileSystem {
   /** Replaces the file `to` if it exists. */
   rename(from: string, to: string): void;
   remove(path: string): void;
-  /** Starts removing a file, which takes long if it is large. Doesn't block, and leaves the file if it fails. */
-  removeInBackground(path: string): void;
+  /** Removes a file, which takes long if it is large. Never rejects, and leaves the file if it fails. */
+  removeInBackground(path: string): Promise<void>;
   createFolder(path: string): void;
   /** Removes a folder with all that is in it. */
   removeFolder(path: string): void;

@@ -13,7 +13,7 @@ Deno.test("with noeviction and a file, strings that weren't used for long are on
     const path = `${folder}/data`;
     const valueOf = (i: number) => `${i}:`.padEnd(1000 + i, "x");
     {
-      using redis = new EmbeddedRedis(path);
+      await using redis = new EmbeddedRedis(path);
       const { arena, parts: { records } } = redis.engine;
       for (let i = 0; i < 1000; i++) redis.args("SET", `key:${i}`, valueOf(i));
       redis.engine.commit();
@@ -45,8 +45,8 @@ Deno.test("with noeviction and a file, strings that weren't used for long are on
     const { strings } = engine.dataset(0);
     for (let i = 507; i < 1000; i++) assertEquals(decode(strings.get(encode(`key:${i}`))!), valueOf(i));
     assertEquals(decode(strings.get(encode("key:500"))!), `${valueOf(500)}y`);
-    engine.close();
-    using redis = new EmbeddedRedis(path);
+    await engine.close();
+    await using redis = new EmbeddedRedis(path);
     redis.clock.advance(100_000);
     for (let i = 507; i < 1000; i++) assertEquals(redis.args("GET", `key:${i}`), valueOf(i));
     assertEquals(redis.args("GET", "key:500"), `${valueOf(500)}y`);
@@ -93,7 +93,7 @@ Deno.test("with noeviction and a file, collections that weren't used for long ar
     };
     let limit = 0;
     {
-      using redis = new EmbeddedRedis(path);
+      await using redis = new EmbeddedRedis(path);
       const { engine } = redis;
       const { arena, parts: { records } } = engine;
       for (const key of keys) create(redis, key);
@@ -135,9 +135,9 @@ Deno.test("with noeviction and a file, collections that weren't used for long ar
     {
       const engine = new Engine({ path, maxMemoryBytes: limit, clock: new SimClock(), random: new SeededRandom(1) });
       assert(engine.arena.usedBytes < limit + 20_000, "a start leaves collections in the file, too");
-      engine.close();
+      await engine.close();
     }
-    using redis = new EmbeddedRedis(path);
+    await using redis = new EmbeddedRedis(path);
     redis.clock.advance(200_000);
     check(redis);
     redis.check([["TTL hash:0", "1000"], ["TTL hash:5", "-1"], ["EXISTS hash:30 stream:34 set:26", "0"]]);
@@ -152,7 +152,7 @@ Deno.test("hashes whose fields expire stay in the memory, also after a start", a
     const path = `${folder}/data`;
     const hashes = Array.from({ length: 300 }, (_, i) => `hash:${i}`);
     {
-      using redis = new EmbeddedRedis(path);
+      await using redis = new EmbeddedRedis(path);
       for (const key of hashes) redis.args("HSET", key, "a", "x".repeat(1000), "b", "1");
       redis.run(`CONFIG SET maxmemory ${redis.engine.arena.usedBytes >> 1}`);
       for (const key of hashes.slice(0, 50)) redis.check([[`HEXPIRE ${key} 100 FIELDS 1 a`, "[1]"]]);
@@ -166,7 +166,7 @@ Deno.test("hashes whose fields expire stay in the memory, also after a start", a
     assertEquals(keyspace.removeExpired(1000), 50);
     const sizes = hashes.map((key) => keyspace.find(encode(key)) && keyspace.count);
     assertEquals(sizes, hashes.map((_, i) => i < 50 ? 1 : 2));
-    engine.close();
+    await engine.close();
   } finally {
     await Deno.remove(folder, { recursive: true });
   }
@@ -175,7 +175,7 @@ Deno.test("hashes whose fields expire stay in the memory, also after a start", a
 Deno.test("with a full memory, a string is written once, and only repeated reads bring it back", async () => {
   const folder = await Deno.makeTempDir();
   try {
-    using redis = new EmbeddedRedis(`${folder}/data`);
+    await using redis = new EmbeddedRedis(`${folder}/data`);
     const { engine } = redis;
     // Their lengths take from one to three bytes.
     const values = Array.from({ length: 400 }, (_, i) => `${i}:`.padEnd([127, 128, 16_383, 16_384][i % 4]!, "x"));

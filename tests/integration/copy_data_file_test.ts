@@ -11,7 +11,7 @@ const KEYS = 200;
 testWith(["sh"], "a data file that is copied while it is used has the data of one moment", async () => {
   await using folder = new Folder();
   const path = `${folder.path}/my node.db`;
-  using redis = new EmbeddedRedis(path);
+  await using redis = new EmbeddedRedis(path);
   const value = "x".repeat(5000);
   let count = 0;
   const write = () => redis.args("MSET", `key${count % KEYS}`, `${count} ${value}`, "count", `${++count}`);
@@ -28,7 +28,7 @@ testWith(["sh"], "a data file that is copied while it is used has the data of on
     }
     const { code, stderr } = await copying;
     assertEquals(code, 0, stderr);
-    using copied = new EmbeddedRedis(`${folder.path}/${copy}/my node.db`);
+    await using copied = new EmbeddedRedis(`${folder.path}/${copy}/my node.db`);
     const last = Number(copied.run("GET count"));
     assert(last >= before, `${last} writes, expected ${before} or more`);
     for (let i = last - KEYS; i < last; i++) assertEquals(copied.run(`GET key${i % KEYS}`), `${i} ${value}`);

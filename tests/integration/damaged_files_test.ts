@@ -118,10 +118,10 @@ const COMMANDS =
   ZUNIONSTORE zset2 2 zset2 zset; XADD stream 2-1 a b; XDEL stream 1-1; XTRIM stream MAXLEN 0; XGROUP CREATE stream g 0`
     .split(/;\s+/);
 
-Deno.test("a command that needs an unreadable value fails, and changes nothing", () => {
+Deno.test("a command that needs an unreadable value fails, and changes nothing", async () => {
   const folder = Deno.makeTempDirSync();
   try {
-    using redis = new EmbeddedRedis(`${folder}/node.db`);
+    await using redis = new EmbeddedRedis(`${folder}/node.db`);
     for (const line of CREATE) {
       for (const suffix of ["", "2"]) redis.run(line.replace("%", suffix).replace("VALUE", valueOf(0)));
     }

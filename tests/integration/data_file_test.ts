@@ -6,7 +6,7 @@ import { ChangeBuffer } from "../../core/storage/embedded/file/change_buffer.ts"
 import { DataFile, type Synchronous } from "../../core/storage/embedded/file/data_file.ts";
 import { denoFileSystem } from "../../core/system/deno_file_system.ts";
 
-interface OpenFile extends Disposable {
+interface OpenFile extends AsyncDisposable {
   readonly file: DataFile;
   /** What `load` has found: a text for each batch. */
   readonly found: readonly string[];
@@ -34,7 +34,7 @@ function open(path: string, synchronous: Synchronous = "off"): OpenFile {
       buffer.out.copy(encode(text));
       file.commit();
     },
-    [Symbol.dispose]: () => file.close(),
+    [Symbol.asyncDispose]: () => file.close(),
   };
 }
 
@@ -54,16 +54,16 @@ function changeByte(path: string, offset: number): void {
 }
 
 Deno.test("DataFile.load() finds the batches of all segments in their order", async () => {
-  await inFolder((path) => {
+  await inFolder(async (path) => {
     const texts = ["one", "two", "x".repeat(10_000_000), "four"];
     {
-      using subject = open(path, "full");
+      await using subject = open(path, "full");
       for (const text of texts) {
         subject.write(text);
         subject.file.beginSegment();
       }
     }
-    using subject = open(path, "full");
+    await using subject = open(path, "full");
     assertEquals(subject.found.map(({ length }) => length), texts.map(({ length }) => length));
     assertEquals(subject.found[3], "four");
     assertEquals(subject.file.lastNumber, 5);
@@ -71,10 +71,10 @@ Deno.test("DataFile.load() finds the batches of all segments in their order", as
 });
 
 Deno.test("DataFile.load() removes a batch that was written in part, wherever it ends", async () => {
-  await inFolder((path) => {
+  await inFolder(async (path) => {
     let size = 0;
     {
-      using subject = open(path);
+      await using subject = open(path);
       subject.write("first");
       ({ size } = Deno.statSync(path));
       subject.write("second");
@@ -82,21 +82,21 @@ Deno.test("DataFile.load() removes a batch that was written in part, wherever it
     const bytes = Deno.readFileSync(path);
     for (let length = size; length < bytes.length; length++) {
       Deno.writeFileSync(path, bytes.subarray(0, length));
-      using subject = open(path);
+      await using subject = open(path);
       assertEquals([subject.found, subject.cut], [["first"], length - size]);
       subject.write("third");
     }
-    using subject = open(path);
+    await using subject = open(path);
     assertEquals(subject.found, ["first", "third"]);
   });
 });
 
 Deno.test("DataFile.load() tells damage from what a power failure leaves", async () => {
-  await inFolder((path) => {
+  await inFolder(async (path) => {
     for (const synchronous of ["off", "full"] as const) {
       let offset = 0;
       {
-        using subject = open(path, synchronous);
+        await using subject = open(path, synchronous);
         subject.write("first");
         offset = Deno.statSync(path).size;
         for (const text of ["second", "third", "fourth"]) subject.write(text);
@@ -106,7 +106,7 @@ Deno.test("DataFile.load() tells damage from what a power failure leaves", async
         assertThrows(() => open(path), Error, `${path} is damaged at offset ${offset}`);
       } else {
         // No batch was on the disk when another one was written.
-        using subject = open(path);
+        await using subject = open(path);
         assertEquals(subject.found, ["first"]);
         assert(subject.cut > 0);
       }
@@ -116,9 +116,9 @@ Deno.test("DataFile.load() tells damage from what a power failure leaves", async
 });
 
 Deno.test("DataFile refuses files that are damaged, missing, in use, of another program or of a later version", async () => {
-  await inFolder((path) => {
+  await inFolder(async (path) => {
     {
-      using subject = open(path, "full");
+      await using subject = open(path, "full");
       subject.write("first");
       subject.file.beginSegment();
       subject.write("second");
@@ -152,20 +152,20 @@ Deno.test("DataFile refuses files that are damaged, missing, in use, of another 
 });
 
 Deno.test("DataFile neither reads nor deletes other files that are named like segments", async () => {
-  await inFolder((path) => {
-    const rotate = (text: string) => {
-      using subject = open(path, "full");
+  await inFolder(async (path) => {
+    const rotate = async (text: string) => {
+      await using subject = open(path, "full");
       subject.write(text);
       subject.file.beginSegment();
       subject.file.deleteBefore(subject.file.lastNumber - 1);
       subject.write("last");
       return subject.found;
     };
-    for (const text of ["a", "b", "c"]) rotate(text);
+    for (const text of ["a", "b", "c"]) await rotate(text);
     const copy = Deno.readFileSync(path);
     for (const number of [1, 4, 20261231]) Deno.writeFileSync(`${path}.${number}`, copy);
     Deno.mkdirSync(`${path}.2`);
-    assertEquals([rotate("d"), rotate("e")], [["last", "c", "last"], ["last", "d", "last"]]);
+    assertEquals([await rotate("d"), await rotate("e")], [["last", "c", "last"], ["last", "d", "last"]]);
     for (const rest of [1, "4-foreign", 20261231]) assertEquals(Deno.readFileSync(`${path}.${rest}`), copy);
     Deno.writeFileSync(`${path}.5`, copy);
     assertThrows(() => open(path), Error, `${path}.5 was replaced by another file`);
@@ -173,30 +173,30 @@ Deno.test("DataFile neither reads nor deletes other files that are named like se
 });
 
 Deno.test("DataFile goes on if the process was stopped while a segment began", async () => {
-  await inFolder((path) => {
+  await inFolder(async (path) => {
     {
-      using subject = open(path, "full");
+      await using subject = open(path, "full");
       subject.write("first");
       subject.file.beginSegment();
     }
     // The new segment didn't have its name yet.
     Deno.renameSync(path, `${path}.next`);
     {
-      using subject = open(path, "full");
+      await using subject = open(path, "full");
       assertEquals([subject.found, subject.file.lastNumber], [["first"], 2]);
       subject.write("second");
     }
     // It wasn't complete.
     Deno.writeTextFileSync(`${path}.next`, "x");
-    using subject = open(path, "full");
+    await using subject = open(path, "full");
     assertEquals(subject.found, ["first", "second"]);
   });
 });
 
 Deno.test("DataFile.deleteBefore() deletes the first segments, whose loss is noticed otherwise", async () => {
-  await inFolder((path) => {
+  await inFolder(async (path) => {
     {
-      using subject = open(path, "full");
+      await using subject = open(path, "full");
       for (const text of ["first", "second", "third"]) {
         subject.write(text);
         subject.file.beginSegment();
@@ -204,7 +204,7 @@ Deno.test("DataFile.deleteBefore() deletes the first segments, whose loss is not
       subject.file.deleteBefore(3);
     }
     {
-      using subject = open(path, "full");
+      await using subject = open(path, "full");
       assertEquals(subject.found[0], "third");
     }
     Deno.removeSync(`${path}.3`);
@@ -213,9 +213,9 @@ Deno.test("DataFile.deleteBefore() deletes the first segments, whose loss is not
 });
 
 Deno.test("DataFile.deleteBefore() gives up all segments at once, and a restart deletes those that are left", async () => {
-  await inFolder((path) => {
+  await inFolder(async (path) => {
     {
-      using subject = open(path, "full");
+      await using subject = open(path, "full");
       for (const text of ["first", "second", "third", "fourth"]) {
         subject.write(text);
         subject.file.beginSegment();
@@ -226,15 +226,15 @@ Deno.test("DataFile.deleteBefore() gives up all segments at once, and a restart 
         subject.file.beginSegment();
       }
     }
-    using subject = open(path, "full");
+    await using subject = open(path, "full");
     assertEquals(subject.found[0], "fourth");
     assertThrows(() => Deno.statSync(`${path}.3`), Deno.errors.NotFound);
   });
 });
 
 Deno.test("DataFile.maintain() notices that the file was deleted", async () => {
-  await inFolder((path) => {
-    using subject = open(path);
+  await inFolder(async (path) => {
+    await using subject = open(path);
     subject.write("first");
     subject.file.maintain(0);
     assertEquals([subject.file.isFull, subject.file.problem], [false, undefined]);
@@ -246,10 +246,10 @@ Deno.test("DataFile.maintain() notices that the file was deleted", async () => {
 });
 
 Deno.test("DataFile keeps changes that can't be written, and writes them with the next ones", async () => {
-  await inFolder((path) => {
+  await inFolder(async (path) => {
     const { writeSync } = Deno.FsFile.prototype;
     try {
-      using subject = open(path);
+      await using subject = open(path);
       subject.write("first;");
       Deno.FsFile.prototype.writeSync = function (bytes) {
         // A part of the batch reaches the file.
@@ -267,7 +267,7 @@ Deno.test("DataFile keeps changes that can't be written, and writes them with th
     } finally {
       Deno.FsFile.prototype.writeSync = writeSync;
     }
-    using subject = open(path);
+    await using subject = open(path);
     assertEquals(subject.found, ["first;", "second;", "third;"]);
   });
 });

@@ -91,10 +91,10 @@ Deno.test("Engine finds keys again that were replaced, changed and removed in an
       }
       engine.commit();
       const content = contentOf(engine);
-      engine.close();
+      await engine.close();
       const next = open();
       assertEquals(contentOf(next), content);
-      next.close();
+      await next.close();
     }
   } finally {
     await Deno.remove(folder, { recursive: true });

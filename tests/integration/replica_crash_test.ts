@@ -42,7 +42,7 @@ Deno.test("the data of a replica is exactly that of its log after SIGKILL", asyn
       const printed = output.split("\n").slice(0, -1).map(Number);
       acknowledged = printed.at(-1)!;
 
-      using test = new TestReplica(new SimClock(), path);
+      await using test = new TestReplica(new SimClock(), path);
       const end = endOf(test);
       assert(end >= acknowledged, `the log ends at ${end}, after ${acknowledged} was committed`);
       assertEquals(test.read("GET", "count"), `$${String(end).length}\r\n${end}\r\n`);

@@ -37,7 +37,7 @@ for (const [count, length, batch] of [[2_000, 1_000, 1], [2_000, 1_000, 100], [1
       const entries: Uint8Array[] = [];
       let lengths: string[];
       {
-        using test = new TestReplica(new SimClock(), path);
+        await using test = new TestReplica(new SimClock(), path);
         const writes = writesOf(count, length);
         while (writes.length > 0) {
           entries.push(...logWrites(test, entries.length, writes.splice(0, batch)));
@@ -48,7 +48,7 @@ for (const [count, length, batch] of [[2_000, 1_000, 1], [2_000, 1_000, 100], [1
         lengths = lengthsOf(test);
       }
       for (const step of ["after a start", "after the segments were replaced"]) {
-        using test = new TestReplica(new SimClock(), path);
+        await using test = new TestReplica(new SimClock(), path);
         assertEquals(entriesOf(test), entries, step);
         assertEquals(lengthsOf(test), lengths, step);
         await compact(test.engine);
@@ -71,13 +71,13 @@ Deno.test("a replica continues in a file of version 1, which commit c16e47e7 wro
     using expected = new TestReplica();
     const entries = logWrites(expected, 0, writes.slice(0, 60));
     {
-      using test = new TestReplica(new SimClock(), path);
+      await using test = new TestReplica(new SimClock(), path);
       assertEquals([entriesOf(test), test.contents(), versionOf()], [entries, expected.contents(), FORMAT_VERSION]);
       logWrites(test, 60, writes.slice(60));
       test.engine.commit();
     }
     entries.push(...logWrites(expected, 60, writes.slice(60)));
-    using test = new TestReplica(new SimClock(), path);
+    await using test = new TestReplica(new SimClock(), path);
     assertEquals([entriesOf(test), test.contents()], [entries, expected.contents()]);
   }));
 
@@ -87,8 +87,8 @@ Deno.test("a file that commit 56150d35 closed keeps its vote, unless it is put b
       const fixture = await Deno.open(new URL("../fixtures/unsealed_node.db.gz", import.meta.url));
       await Deno.writeFile(path, fixture.readable.pipeThrough(new DecompressionStream("gzip")));
     };
-    const start = () => {
-      using test = new TestReplica(new SimClock(), path);
+    const start = async () => {
+      await using test = new TestReplica(new SimClock(), path);
       const { state, entries } = test.replica.load(new TestPosition())!;
       const found = [test.read("GET", "a").split("\r\n")[1], state.canVote, test.engine.file!.logs.isMapDurable];
       logWrites(test, entries.length, [["SET", "a", "2"]]);
@@ -96,9 +96,9 @@ Deno.test("a file that commit 56150d35 closed keeps its vote, unless it is put b
       return found;
     };
     await restore();
-    assertEquals([start(), start()], [["1", true, true], ["2", true, true]]);
+    assertEquals([await start(), await start()], [["1", true, true], ["2", true, true]]);
     await restore();
-    assertEquals(start(), ["1", false, false]);
+    assertEquals(await start(), ["1", false, false]);
   }));
 
 Deno.test("a file that commit e9b09821 wrote opens whole, but doesn't prove that its replica has forgotten nothing", () =>
@@ -107,7 +107,7 @@ Deno.test("a file that commit e9b09821 wrote opens whole, but doesn't prove that
     await Deno.writeFile(path, fixture.readable.pipeThrough(new DecompressionStream("gzip")));
     using expected = new TestReplica();
     const entries = logWrites(expected, 0, [["SET", "a", "1"], ["RPUSH", "l", "x", "y"]]);
-    using test = new TestReplica(new SimClock(), path);
+    await using test = new TestReplica(new SimClock(), path);
     assertEquals([entriesOf(test), test.contents()], [entries, expected.contents()]);
     const { canVote, knowsPromises, isConsistent } = test.replica.load(new TestPosition())!.state;
     assertEquals([canVote, knowsPromises, isConsistent], [false, false, true]);

@@ -44,10 +44,10 @@ const steps = [
 ] as const;
 
 Deno.test("an engine converts an SQLite file, and keeps it as a backup", async () => {
-  await inFolder((path) => {
+  await inFolder(async (path) => {
     const old = Deno.readFileSync(path);
     {
-      using redis = new EmbeddedRedis(path);
+      await using redis = new EmbeddedRedis(path);
       redis.check(steps);
       redis.database = 3;
       redis.check([["GET string", "other"], ["SMEMBERS set", "[x]"]]);
@@ -55,13 +55,13 @@ Deno.test("an engine converts an SQLite file, and keeps it as a backup", async (
       assertEquals([after, entries], [1, [new Uint8Array([4]), new Uint8Array([5, 6])]]);
     }
     assertEquals(Deno.readFileSync(`${path}.backup`), old);
-    using redis = new EmbeddedRedis(path);
+    await using redis = new EmbeddedRedis(path);
     redis.check([["GET number", "43"], ["DBSIZE", "9"]]);
   });
 });
 
 Deno.test("the backup of an SQLite file has what a killed process had only in its write-ahead log", async () => {
-  await inFolder((path) => {
+  await inFolder(async (path) => {
     const killed = `${path}-killed`;
     const db = new DatabaseSync(path);
     db.exec(
@@ -69,10 +69,10 @@ Deno.test("the backup of an SQLite file has what a killed process had only in it
     );
     for (const suffix of ["", "-wal"]) Deno.copyFileSync(path + suffix, killed + suffix);
     db.close();
-    new EmbeddedRedis(killed)[Symbol.dispose]();
+    await new EmbeddedRedis(killed)[Symbol.asyncDispose]();
     Deno.renameSync(`${killed}.backup`, path);
     for (const file of [killed, path]) {
-      using redis = new EmbeddedRedis(file);
+      await using redis = new EmbeddedRedis(file);
       redis.check([["GET renamed", "value"], ["EXISTS string", "0"]]);
     }
   });
@@ -89,19 +89,19 @@ Deno.test("an engine doesn't replace an earlier backup", async () => {
 });
 
 Deno.test("a conversion that was interrupted begins again", async () => {
-  await inFolder((path) => {
+  await inFolder(async (path) => {
     Deno.writeTextFileSync(`${path}.next`, "DynoData");
-    using redis = new EmbeddedRedis(path);
+    await using redis = new EmbeddedRedis(path);
     redis.check(steps);
     assertThrows(() => Deno.statSync(`${path}.next`), Deno.errors.NotFound);
   });
 });
 
 Deno.test("an engine converts a file from before there were several databases, libraries and logs", async () => {
-  await inFolder((path) => {
+  await inFolder(async (path) => {
     const tables = ["functions", "replicas", "log_entries", ...Array.from({ length: 15 }, (_, i) => `keys_${i + 1}`)];
     change(path, `${tables.map((name) => `DROP TABLE ${name};`).join("")} PRAGMA user_version = 1`);
-    using redis = new EmbeddedRedis(path);
+    await using redis = new EmbeddedRedis(path);
     redis.check([["GET string", "value"], ["LLEN list", "5"]]);
   });
 });

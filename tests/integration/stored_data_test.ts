@@ -37,11 +37,11 @@ for (const [name, generator] of Object.entries({ ...generators, ...laterGenerato
     console.log(`seed ${seed}`);
     const choose = new Choose(new SeededRandom(seed));
     const any = Object.values(generators);
-    await inFolder((path) => {
+    await inFolder(async (path) => {
       for (let round = 0; round < ROUNDS; round++) {
         let expected: string[];
         {
-          using redis = new EmbeddedRedis(path, seed + round);
+          await using redis = new EmbeddedRedis(path, seed + round);
           for (let i = 0; i < COMMANDS_PER_ROUND; i++) {
             const command = (choose.onceIn(4) ? choose.of(any) : generator)(choose);
             if (!isComparable(command)) continue;
@@ -54,7 +54,7 @@ for (const [name, generator] of Object.entries({ ...generators, ...laterGenerato
           }
           expected = contentsOf(redis.engine);
         }
-        using again = new EmbeddedRedis(path);
+        await using again = new EmbeddedRedis(path);
         assertEquals(contentsOf(again.engine), expected, `seed ${seed}, round ${round}`);
       }
     });
@@ -65,7 +65,7 @@ Deno.test("the file of an engine doesn't grow without end", async () => {
   await inFolder(async (path) => {
     const value = "x".repeat(10_000);
     {
-      using redis = new EmbeddedRedis(path);
+      await using redis = new EmbeddedRedis(path);
       for (let i = 0; i < 20_000; i++) {
         redis.args("SET", `k${i % 100}`, value + i);
         if (i % 10 === 0) {
@@ -77,7 +77,7 @@ Deno.test("the file of an engine doesn't grow without end", async () => {
       assertGreater(60_000_000, redis.engine.file!.bytes);
       await until("the old segments are deleted", () => sizeOf(path) < 60_000_000);
     }
-    using redis = new EmbeddedRedis(path);
+    await using redis = new EmbeddedRedis(path);
     assertEquals(redis.run("DBSIZE"), "100");
     for (let i = 0; i < 100; i++) assertEquals(redis.run(`GET k${i}`), value + (19_900 + i));
   });
@@ -93,11 +93,11 @@ Deno.test("a file that commit 60d97d21 wrote opens whole, and its hashes can get
       | ZADD z 1.5 a | XADD x 1-1 f v | XGROUP CREATE x g 0 | COPY h h2 DB 1`;
     for (const write of writes.split("|")) expected.run(write.trim());
     {
-      using redis = new EmbeddedRedis(path);
+      await using redis = new EmbeddedRedis(path);
       assertEquals(contentsOf(redis.engine), contentsOf(expected.engine));
       for (const one of [redis, expected]) one.check([["HEXPIRE h 100 FIELDS 1 a", "[1]"]]);
     }
-    using redis = new EmbeddedRedis(path);
+    await using redis = new EmbeddedRedis(path);
     assertEquals(contentsOf(redis.engine), contentsOf(expected.engine));
     redis.clock.advance(100_001);
     assertEquals(redis.engine.dataset(0).keyspace.removeExpired(10), 1);
@@ -108,10 +108,10 @@ Deno.test("a file that commit 60d97d21 wrote opens whole, and its hashes can get
 Deno.test("a file that commit 78e9ace6 wrote opens whole, and takes arrays and idempotent producers", async () => {
   const fixture = await Deno.open(new URL("../fixtures/later_commands_node.db.gz", import.meta.url));
   const bytes = await new Response(fixture.readable.pipeThrough(new DecompressionStream("gzip"))).bytes();
-  await inFolder((path) => {
+  await inFolder(async (path) => {
     Deno.writeFileSync(path, bytes);
-    const ids = [0, 1].map((start) => {
-      using redis = new EmbeddedRedis(path);
+    const ids = await Array.fromAsync([0, 1], async (start) => {
+      await using redis = new EmbeddedRedis(path);
       for (const length of [100, 200, 20_000]) assertEquals(redis.run(`GET text:${length}`), "x".repeat(length));
       redis.check([
         ["HPEXPIRETIME hash FIELDS 2 a b", "[9999999999999 -1]"],

@@ -130,3 +130,16 @@ Deno.test("an old copy named node.db.next doesn't replace a missing node.db", ()
   assertThrows(() => open(disk), Error, `${PATH} is missing`);
   assertEquals(disk.copyFiles().get(`${PATH}.next-foreign`), copy);
 });
+
+Deno.test("DataFile.close() keeps the files locked until its background work has ended", async () => {
+  for (const begin of [(file: DataFile) => file.beginSegment(), (file: DataFile) => file.maintain(0)]) {
+    const { disk, file, texts, endFlush } = create();
+    begin(file);
+    const closing = file.close();
+    await settled();
+    assertThrows(() => open(disk), Error, "it is in use by another process");
+    await endFlush();
+    await closing;
+    assertEquals(open(disk).texts, texts);
+  }
+});

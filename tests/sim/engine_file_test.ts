@@ -196,11 +196,11 @@ class Run {
     this.#history = [textOf(this.#model)];
     this.#acknowledged = this.#flushed = 0;
   }
-  #stop(): void {
+  async #stop(): Promise<void> {
     this.#tick(() => {});
     const fault = this.#fault;
     const isOrderly = this.#engine.file!.problem === undefined;
-    this.#engine.close();
+    await this.#engine.close();
     this.#hasEnded = true;
     if (!isOrderly || fault !== this.#fault) return;
     this.#flushed = this.#acknowledged;

@@ -1,6 +1,7 @@
 /** The reserve follows the size of the data file without blocking, and never counts space that it doesn't hold. */
 import { assertEquals, assertLess } from "@std/assert";
 import { AllocatedFile } from "../../core/storage/embedded/file/allocated_file.ts";
+import { BackgroundWork } from "../../core/storage/embedded/file/background_work.ts";
 import { DiskSpace } from "../../core/storage/embedded/file/disk_space.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { settled } from "../support/settled.ts";
@@ -17,7 +18,7 @@ function createDisk() {
 function afterCompaction() {
   const { disk, sizeOnDisk } = createDisk();
   const segment = { size: 100 * disk.files.unitBytes };
-  const space = new DiskSpace(disk.files, "/node.db", () => [segment]);
+  const space = new DiskSpace(disk.files, "/node.db", () => [segment], new BackgroundWork());
   space.maintain();
   space.maintain();
   segment.size /= 10;

@@ -18,7 +18,6 @@ import { Engine } from "../../core/storage/embedded/mod.ts";
 import { RedisExecutor } from "../../protocols/redis/engine/executor.ts";
 import { ReplyFormat } from "../../protocols/redis/wire/encode.ts";
 import { RedisProtocol } from "../../protocols/redis/mod.ts";
-import { foregroundFiles } from "./foreground_files.ts";
 import { redisRequest } from "./redis_request.ts";
 import { SimClock } from "./sim_clock.ts";
 
@@ -32,7 +31,7 @@ export class EmbeddedRedis implements Disposable {
   /** The one that commands run in. */
   database = 0;
 
-  constructor(path = ":memory:", seed = 1, files: FileSystem = foregroundFiles) {
+  constructor(path = ":memory:", seed = 1, files?: FileSystem) {
     this.engine = new Engine({
       path,
       files,
@@ -76,8 +75,12 @@ export class EmbeddedRedis implements Disposable {
     for (const [command, reply] of steps) assertEquals(this.run(command), reply, command);
   }
 
+  /** Enough for an engine in memory. One with a file needs `await using`. */
   [Symbol.dispose](): void {
-    this.engine.close();
+    void this.engine.close();
+  }
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.engine.close();
   }
 }
 

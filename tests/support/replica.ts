@@ -146,7 +146,11 @@ export class TestReplica implements Disposable {
     return found.sort();
   }
 
+  /** Enough for an engine in memory. One with a file needs `await using`. */
   [Symbol.dispose](): void {
-    this.engine.close();
+    void this.engine.close();
+  }
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.engine.close();
   }
 }

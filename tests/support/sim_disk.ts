@@ -357,8 +357,9 @@ class Process implements FileSystem {
   remove(path: string): void {
     this.#change(`remove ${path}`, { entry: this.#get(path), from: this.#nameOf(path) });
   }
-  removeInBackground(path: string): void {
+  removeInBackground(path: string): Promise<void> {
     this.remove(path);
+    return this.delay();
   }
   createFolder(path: string): void {
     if (this.#find(path) !== undefined) throw new Error(`${path} exists`);

@@ -32,7 +32,11 @@ export interface DataFiles {
 }
 
 /** Throws, with the data unchanged, if the files can't be used or divided. */
-export function openDataFiles(conf: Conf, logger: Logger, files: FileSystem = denoFileSystem): DataFiles {
+export async function openDataFiles(
+  conf: Conf,
+  logger: Logger,
+  files: FileSystem = denoFileSystem,
+): Promise<DataFiles> {
   const { server, workers } = conf;
   const path = server.kind === "embedded" ? server.path : undefined;
   if (path === undefined || (workers === 1 && !isDivided(files, path))) {
@@ -43,7 +47,7 @@ export function openDataFiles(conf: Conf, logger: Logger, files: FileSystem = de
     if (files.stat(folderOf(path)) === undefined) files.createFolder(folderOf(path));
     lock = new AllocatedFile(files, `${folderOf(path)}/lock`);
     if (!lock.tryLock()) throw new Error("it is in use by another process");
-    const layout = arrange(files, path, conf, logger);
+    const layout = await arrange(files, path, conf, logger);
     const servers = layout && workerPaths(path, layout).map((path) => ({ ...server, path }));
     return { servers, close: () => lock!.close() };
   } catch (error) {
@@ -53,7 +57,7 @@ export function openDataFiles(conf: Conf, logger: Logger, files: FileSystem = de
 }
 
 /** Adapts the files to the configured workers. Returns their layout, or undefined for a single, undivided file. */
-function arrange(files: FileSystem, path: string, conf: Conf, logger: Logger): Layout | undefined {
+async function arrange(files: FileSystem, path: string, conf: Conf, logger: Logger): Promise<Layout | undefined> {
   const before = finishChange(files, path, readLayout(files, path));
   if (before === undefined && conf.workers === 1) return undefined;
   const hasFile = hasData(files, path);
@@ -72,7 +76,9 @@ function arrange(files: FileSystem, path: string, conf: Conf, logger: Logger): L
   if (sources.length > 0 && sharesLogs(conf)) {
     const keepsFiles = conf.enableGossip && (before === undefined || before.hashing === hashing) &&
       (before?.tokens ?? []).every((own, i) => tokens[i]?.some((token) => own.includes(token)) ?? true) &&
-      !sources.slice(conf.workers).some((source) => hasOwnKeys(files, source, conf, logger));
+      !(await Array.fromAsync(sources.slice(conf.workers), (one) => hasOwnKeys(files, one, conf, logger))).includes(
+        true,
+      );
     if (keepsFiles) return changeWorkers(files, path, before, { tokens, hashing });
     const was = sources.length === conf.workers ? "other tokens or another hash" : `workers: ${sources.length}`;
     const ways = conf.enableGossip
@@ -88,7 +94,7 @@ function arrange(files: FileSystem, path: string, conf: Conf, logger: Logger): L
   files.createFolder(generation);
   try {
     const targets = workerPaths(path, layout);
-    if (sources.length > 0) divideKeys(files, sources, targets, tokens, conf, logger);
+    if (sources.length > 0) await divideKeys(files, sources, targets, tokens, conf, logger);
     else for (const target of targets) files.open(target, "create").close();
     for (const name of files.list(generation)) {
       using file = files.open(`${generation}/${name}`, "write");
@@ -123,14 +129,14 @@ function changeWorkers(
 }
 
 /** False if the worker of this file has left the ring, or has no keys. */
-function hasOwnKeys(files: FileSystem, path: string, conf: Conf, logger: Logger): boolean {
+async function hasOwnKeys(files: FileSystem, path: string, conf: Conf, logger: Logger): Promise<boolean> {
   if (!hasData(files, path)) return false;
   const engine = openEngine(files, path, conf.maxMemoryBytes, logger);
   try {
     const map = readMap(engine.file!.logs.map);
     return engine.keyCount > 0 && (map === undefined || !hasHandedOver(map));
   } finally {
-    engine.close();
+    await engine.close();
   }
 }
 

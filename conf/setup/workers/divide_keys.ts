@@ -31,14 +31,14 @@ const DATABASES_MAX = 1024;
  * Creates the files `targets`, for workers with `tokens`. The keys of `sources` stay as they are. A key of another
  * machine's range is kept, by the worker with the next token. Throws if a file can't be read or written.
  */
-export function divideKeys(
+export async function divideKeys(
   fileSystem: FileSystem,
   sources: readonly string[],
   targets: readonly string[],
   tokens: readonly (readonly number[])[],
   conf: Conf,
   logger: Logger,
-): void {
+): Promise<void> {
   const clock = new SystemClock();
   // Without an eviction policy, values that don't fit stay in the files.
   const open = (path: string, shares: number) =>
@@ -74,12 +74,12 @@ export function divideKeys(
           } while (cursor !== 0);
         }
       } finally {
-        source.close();
+        await source.close();
       }
     }
     for (const { engine } of files) engine.commit();
   } finally {
-    for (const { engine } of files) engine.close();
+    for (const { engine } of files) await engine.close();
   }
   const seconds = ((clock.now() - startedAt) / 1000).toFixed(1);
   const fields = { count, before: sources.length, workers: targets.length, seconds };

@@ -136,7 +136,7 @@ export class Supervisor {
     try {
       if (!hasHost) {
         await this.#listen();
-        const files = openDataFiles(this.#conf, this.#log);
+        const files = await openDataFiles(this.#conf, this.#log);
         this.#cleanups.push(files.close);
         this.#conf = { ...this.#conf, workerServers: files.servers };
       }

@@ -256,7 +256,7 @@ export class EmbeddedDataStore implements DataStore {
     // If a sink called this during a delivery, the requests sent since then still get their replies.
     if (this.#delivering) await Promise.resolve();
     this.#commitAndDeliver();
-    this.#parts.engine.close();
+    await this.#parts.engine.close();
   }
 
   /** Requests run at once, so only replies are queued. */

@@ -139,7 +139,7 @@ export class Engine {
       file.load();
       return file;
     } catch (error) {
-      file?.close();
+      void file?.close();
       throw new Error(`cannot use the data file ${path}: ${messageOf(error)}`, { cause: error });
     }
   }
@@ -245,8 +245,8 @@ export class Engine {
     this.file?.maintain();
   }
 
-  /** Closes the data file without writing uncommitted changes. */
-  close(): void {
-    this.file?.close();
+  /** Closes the data file without writing uncommitted changes. Resolves when it can be opened again. */
+  async close(): Promise<void> {
+    await this.file?.close();
   }
 }

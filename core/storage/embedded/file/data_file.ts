@@ -22,6 +22,7 @@ import { BinaryReader, byteString } from "../../../lib/binary_codec.ts";
 import type { FileStatus, FileSystem } from "../../../system/file_system.ts";
 import { messageOf } from "../../../system/logger.ts";
 import { isNoSpace } from "./allocated_file.ts";
+import { BackgroundWork } from "./background_work.ts";
 import type { ChangeBuffer } from "./change_buffer.ts";
 import { FileDamage, UnreadableValue } from "./damage.ts";
 import { DiskSpace } from "./disk_space.ts";
@@ -84,6 +85,7 @@ export class DataFile {
   /** The value of `#firstNeeded` when the steps are done. */
   #firstPlanned: number;
   readonly #steps = new OrderedSteps();
+  readonly #background = new BackgroundWork();
   readonly #seal: Seal;
   /** The status of the last segment at startup. */
   #found: FileStatus;
@@ -107,7 +109,7 @@ export class DataFile {
     this.path = path;
     this.synchronous = synchronous;
     this.#buffer = buffer;
-    this.space = new DiskSpace(files, path, () => this.#segments);
+    this.space = new DiskSpace(files, path, () => this.#segments, this.#background);
     let seal: Seal | undefined;
     try {
       if (!this.space.tryLock()) throw new Error("it is in use by another process");
@@ -380,11 +382,10 @@ export class DataFile {
     const isComplete = (isOutdated || this.lastBytes > this.space.segmentBytes) && this.#segments.length < SEGMENTS_MAX;
     // With `full`, batches written before the option changed may still need an fsync.
     const isDue = this.synchronous === "full" ? this.#last.synced < this.#last.size : this.synchronous === "normal";
-    if (isComplete || isDue) this.#syncInBackground(isComplete);
+    if ((isComplete || isDue) && !this.#isSyncing) this.#background.add(this.#syncInBackground(isComplete));
   }
   /** Fsyncs the last segment in the background. With `isComplete`, then rotates it. */
   async #syncInBackground(isComplete: boolean): Promise<void> {
-    if (this.#isSyncing) return;
     this.#isSyncing = true;
     const last = this.#last;
     try {
@@ -405,13 +406,15 @@ export class DataFile {
     else this.#last.sync();
     this.#seal.finish(this.#last);
   }
-  /** Closes the files without writing the changes that wait. */
-  close(): void {
+  /** Closes the files without writing the changes that wait. They stay locked until background work has ended. */
+  close(): Promise<void> {
     this.#isClosed = true;
     this.#steps.cancel();
-    for (const segment of this.#segments) segment.close();
-    this.#seal.close();
-    this.space.close();
+    return this.#background.finishWith(() => {
+      for (const segment of this.#segments) segment.close();
+      this.#seal.close();
+      this.space.close();
+    });
   }
 
   // ---- Segments
@@ -423,8 +426,8 @@ export class DataFile {
     return this.synchronous !== "full" && this.space.isAmple && this.problem === undefined && this.damage === undefined;
   }
   #runSteps(): void {
-    if (!this.#mayLag) return this.#steps.finish();
-    this.#steps.runInBackground().catch((error) => void (this.#isClosed || this.#fail(error)));
+    if (this.#steps.isEmpty || !this.#mayLag) return this.#steps.finish();
+    this.#background.add(this.#steps.runInBackground().catch((error) => void (this.#isClosed || this.#fail(error))));
   }
   /** The last segment has grown too fast for `maintain`, and has to be rotated now. */
   get isSegmentOverdue(): boolean {
@@ -487,7 +490,7 @@ export class DataFile {
     this.#runSteps();
     for (let bytes = 0; bytes < bytesMax && this.firstNumber < this.#firstNeeded;) {
       bytes += this.#segments[0]!.size;
-      retire(this.#files, this.path, this.#segments.shift()!, this.space.isAmple);
+      this.#background.add(retire(this.#files, this.path, this.#segments.shift()!, this.space.isAmple));
     }
     if (this.isFull) this.#maintainSpace();
     else this.space.measure();

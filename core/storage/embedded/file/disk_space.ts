@@ -12,6 +12,7 @@
 import { dirname } from "node:path";
 import type { FileSystem, VolumeSpace } from "../../../system/file_system.ts";
 import { AllocatedFile, isNoSpace } from "./allocated_file.ts";
+import type { BackgroundWork } from "./background_work.ts";
 
 // Units are megabytes on a real disk: see `FileSystem.unitBytes`.
 /** A segment is complete when it has this size, and at least `SEGMENT_PART` of the file. */
@@ -43,6 +44,7 @@ export class DiskSpace {
   readonly #files: FileSystem;
   readonly #folder: string;
   readonly #segments: () => readonly { readonly size: number }[];
+  readonly #background: BackgroundWork;
   readonly #reserve: AllocatedFile;
   #volume: VolumeSpace | undefined;
   /** The size of the segments and the reserve at which a write has failed, although the volume seemed to have room. */
@@ -53,7 +55,13 @@ export class DiskSpace {
   #measureBelow = 0;
 
   /** `path`: the data file. Call `maintain` when its segments have been read. */
-  constructor(files: FileSystem, path: string, segments: () => readonly { readonly size: number }[]) {
+  constructor(
+    files: FileSystem,
+    path: string,
+    segments: () => readonly { readonly size: number }[],
+    background: BackgroundWork,
+  ) {
+    this.#background = background;
     this.#files = files;
     this.#folder = dirname(path);
     this.#segments = segments;
@@ -154,7 +162,9 @@ export class DiskSpace {
     this.#quota = reserve.size >= wanted ? Infinity : Math.max(this.#quota, this.#fileBytes + reserve.size);
     if (!isGrown && reserve.problem === undefined) this.#findQuota(0);
     if (!this.isAmple || wanted > target) reserve.shrink(target);
-    else if (reserve.size > target + this.#units(RESERVE_SURPLUS_UNITS)) reserve.shrinkInBackground(target);
+    else if (reserve.size > target + this.#units(RESERVE_SURPLUS_UNITS)) {
+      this.#background.add(reserve.shrinkInBackground(target));
+    }
     this.measure();
     if (this.freeBytes >= this.#units(FREE_UNITS_MIN)) this.isFull = false;
   }

@@ -228,13 +228,13 @@ export class EngineFile {
     this.#data.commit();
     this.#compaction.start(true);
   }
-  close(): void {
+  close(): Promise<void> {
     try {
       if (this.#changes.isRecording) this.#finish();
     } catch (error) {
       this.#logger.error("failed to fsync {file}: {reason}", { file: this.path, reason: messageOf(error) });
     }
-    this.#data.close();
+    return this.#data.close();
   }
   #finish(): void {
     if (this.problem !== undefined) return;

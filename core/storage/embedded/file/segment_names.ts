@@ -166,15 +166,15 @@ export function createDamageFolder(files: FileSystem, path: string): string {
 }
 /**
  * Closes a segment that is no longer needed, and deletes it unless it is damaged. With `mayLag`, a large one is deleted
- * in the background.
+ * in the background, and the result is a promise for that.
  */
-export function retire(files: FileSystem, path: string, segment: Segment, mayLag: boolean): void {
+export function retire(files: FileSystem, path: string, segment: Segment, mayLag: boolean): Promise<void> | undefined {
   const exists = segment.exists();
   // The blocks of an open file would be freed by the call that closes it.
   segment.close();
   if (!exists) return;
   if (segment.damage !== undefined) segment.rename(`${createDamageFolder(files, path)}/${basename(segment.path)}`);
-  else if (mayLag && segment.size > files.unitBytes) files.removeInBackground(segment.path);
+  else if (mayLag && segment.size > files.unitBytes) return files.removeInBackground(segment.path);
   else files.remove(segment.path);
 }
 
