@@ -259,7 +259,7 @@ async function start(flags: Flags, conf: Conf, log: Log, reload: () => Promise<s
   if (conf.workers > 1) {
     const { Supervisor } = await import("./conf/setup/workers/supervisor.ts");
     const supervisor = new Supervisor(conf, log, reload);
-    await supervisor.start(flags.options);
+    await supervisor.start(flags.options, flags.proxyOffset);
     return supervisor;
   }
   (await openDataFiles(conf, log)).close();

@@ -1,8 +1,8 @@
-/** The sessions of conf/cli/torture/oracle/ against real processes. */
+/** The sessions of conf/cli/torture/oracle/ against real processes. torture_test.ts runs them on the README's cluster. */
 import { assert, assertEquals, assertGreater } from "@std/assert";
 import { SystemClock } from "../../core/system/clock.ts";
 import { SeededRandom } from "../../core/system/random.ts";
-import { startReadmeCluster } from "../support/documented_cluster.ts";
+import { startChecklistCluster } from "../support/checklist_cluster.ts";
 import { Choose } from "../../conf/cli/torture/oracle/generators/choose.ts";
 import { Commands, LOAD_SCRIPTS } from "../../conf/cli/torture/oracle/commands.ts";
 import { EngineReference } from "../../conf/cli/torture/oracle/reference.ts";
@@ -13,8 +13,8 @@ import { seed } from "../support/seed.ts";
 const SESSIONS_PER_KILL = 60;
 const mix = { commands: new Commands(), hasScripts: true, isStrict: false, bytesMax: 2 ** 21 };
 
-Deno.test(`the README's cluster replies like one engine while each node is killed in turn: seed ${seed}`, async () => {
-  await using machines = await startReadmeCluster();
+Deno.test(`the checklist's cluster replies like one engine while each node is killed in turn: seed ${seed}`, async () => {
+  await using machines = await startChecklistCluster();
   const choose = new Choose(new SeededRandom(seed));
   const clock = new SystemClock();
   const sessions: Session[] = [];

@@ -20,7 +20,7 @@ async function failAfter(lastSteps: (segment: Segment) => void): Promise<{ lostB
     append(written, 1);
     written.sync();
     append(written, 2);
-    const failing = failPower(path, () => Promise.resolve(written.close()));
+    const failing = failPower([path], () => Promise.resolve(written.close()));
     lastSteps(written);
     const lostBytes = await failing;
     const batches: number[] = [];

@@ -79,7 +79,7 @@ export const QUICK_SEEDS = 2;
 
 /** These start first, so that a run doesn't end with one of them alone. */
 export const SLOW: readonly string[] = [
-  ...filesIn("upgrade", "rolling_upgrade"),
+  ...filesIn("upgrade", "rolling_upgrade downgrade checklist"),
   ...filesIn("integration", "join join_life rollout bench readme readme_cluster ui workers"),
   ...filesIn("sim", "ring_changes ordered/simulate spanning_history spanning_requests"),
 ];

@@ -1,6 +1,6 @@
 /**
- * Registers the tests of a framework that uses Redis. It runs on the README's cluster, on one layout in which its keys
- * have one owner, and on one in which they have several. `TURN=2` takes the next of each, and `LAYOUTS=all` takes all.
+ * Registers the tests of a framework that uses Redis. It runs on the README's cluster, on that of the production
+ * checklist, and on one layout with Redis servers or several owners. `TURN=2` takes the next, and `LAYOUTS=all` all.
  *
  *     testFramework("bull", {
  *       "retries failed jobs": async ([first, second]) => {
@@ -10,6 +10,7 @@
  *     });
  */
 import type { Conf } from "../../conf/schema.ts";
+import { startChecklistCluster, startTunnel } from "./checklist_cluster.ts";
 import { startReadmeCluster } from "./documented_cluster.ts";
 import { Machine } from "./machine.ts";
 import { startRedis, testWith } from "./real_servers.ts";
@@ -60,6 +61,14 @@ const readmeCluster: Layout = {
   },
 };
 
+const checklistCluster: Layout = {
+  name: "the production checklist's cluster",
+  async start(stack) {
+    const machines = stack.use(await startChecklistCluster());
+    return [stack.use(startTunnel(machines.get("a"))).port, stack.use(startTunnel(machines.get("b"))).port];
+  },
+};
+
 const withOneOwner: readonly Layout[] = [
   {
     name: "one node",
@@ -100,11 +109,21 @@ const withSeveralOwners: readonly Layout[] = [
   ...Deno.build.os === "linux" ? [twoWorkers] : [],
 ];
 
+function layoutsOf(framework: string): readonly Layout[] {
+  const others = Deno.env.get("LAYOUTS") === "all" ? [...withOneOwner, ...withSeveralOwners] : [
+    inTurn(framework, [
+      ...withOneOwner.filter(({ needs }) => needs?.includes("redis-server")),
+      ...withSeveralOwners,
+    ])!,
+  ];
+  return [readmeCluster, checklistCluster, ...others];
+}
+
 type Features<Programs> = Readonly<Record<string, (ports: Ports, programs: Programs) => Promise<void>>>;
 
-/** `testFramework` for a feature of the product itself, whose code differs between the layouts. */
+/** `testFramework` for a feature of the product itself, whose code differs between the layouts. It has all rights. */
 export function testOnAllLayouts(name: string, features: Features<unknown>, options: FrameworkOptions<never> = {}) {
-  testFramework(name, features, options, true);
+  testFramework(name, features, options, [readmeCluster, ...withOneOwner, ...withSeveralOwners]);
 }
 
 /** Each of `features` is a step of all tests. */
@@ -112,12 +131,11 @@ export function testFramework<Programs extends AsyncDisposable>(
   name: string,
   features: Features<Programs>,
   given: FrameworkOptions<Programs> = {},
-  usesAllLayouts = Deno.env.get("LAYOUTS") === "all",
+  layouts = layoutsOf(name),
 ): void {
   const { needs = [], sanitize = true, rack = { hashTag: "{}" }, duringUpgrade, start } = given;
   const options = { sanitizeOps: sanitize, sanitizeResources: sanitize };
-  const others = [withOneOwner, withSeveralOwners].flatMap((group) => usesAllLayouts ? group : inTurn(name, group)!);
-  for (const layout of [readmeCluster, ...others]) {
+  for (const layout of layouts) {
     testWith([...layout.needs ?? [], ...needs], `${name} on ${layout.name}`, async (test) => {
       await using stack = new AsyncDisposableStack();
       const ports = await layout.start(stack, rack);

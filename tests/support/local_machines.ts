@@ -3,6 +3,7 @@
  * real machines; only the names and ports are replaced.
  */
 import { isFree } from "../../conf/cli/demo/ports.ts";
+import { caFileIn, type Checklist, HOST_NAME } from "../../conf/cli/torture/checklist.ts";
 import { explain, Machine } from "./machines.ts";
 import { freePort } from "./program.ts";
 
@@ -18,8 +19,11 @@ export class LocalMachines implements AsyncDisposable {
   /** In the order of their first use. */
   readonly all: Machine[] = [];
   readonly #folder = Deno.makeTempDirSync({ prefix: "dynomite_machines_" });
-  /** `127.0.0.1:PORT` for other nodes, by the name of the machine. */
+  /** `HOST:PORT` for other nodes, by the name of the machine. */
   readonly #hosts = new Map<string, string>();
+
+  /** With a `checklist`, the nodes get its host name, files and flags, and clients log in as its user. */
+  constructor(readonly checklist?: Checklist) {}
 
   /** The machine `LETTER.example`. */
   get(letter: string): Machine {
@@ -30,17 +34,21 @@ export class LocalMachines implements AsyncDisposable {
   #add(name: string): Machine {
     const disk = `${this.#folder}/${name}`;
     Deno.mkdirSync(disk);
-    this.#hosts.set(name, `127.0.0.1:${freePort()}`);
-    const [port, statsPort] = [freeClientPort(), freePort()];
+    const { checklist } = this;
+    const [peers, port, statsPort] = [freePort(), freeClientPort(), freePort()];
+    this.#hosts.set(name, `${checklist ? HOST_NAME : "127.0.0.1"}:${peers}`);
+    const flags = checklist?.install(disk, { clients: port, peers }) ?? [`--port=${port}`];
     const argumentsOf = (line: string) => {
       const words = line.replaceAll(/\b([a-z])\.example\b/g, (_, letter) => this.#hosts.get(this.get(letter).name)!)
         .split(" ");
-      if (words.includes("--host")) return [...words, `--port=${port}`, `--stats-port=${statsPort}`];
+      if (words.includes("--host")) return [...words, ...flags, `--stats-port=${statsPort}`];
+      if (checklist && !line.startsWith("-")) words.push("--ca-file", caFileIn(disk));
       // A command finds the ports of its node through the node's data.
       return words.includes("--data") ? words : [...words, "--data", "node.db"];
     };
     const prefix = ["sh", "-c", 'cd "$0" && exec "$@"', disk];
-    this.all.push(new Machine(name, disk, { address: "127.0.0.1", port, statsPort, prefix, argumentsOf }));
+    const site = { address: "127.0.0.1", port, statsPort, prefix, argumentsOf, login: checklist?.login };
+    this.all.push(new Machine(name, disk, site));
     return this.all.at(-1)!;
   }
 

@@ -4,6 +4,7 @@
  * paths that users have. Those of local_machines.ts need no rights.
  */
 import { assertEquals, assertStringIncludes } from "@std/assert";
+import type { Login } from "../../conf/cli/torture/oracle/resp_client.ts";
 import { kill, readLines } from "../../conf/setup/process/child.ts";
 import { type Ended, ownCommand, ownEnvironment, until } from "./program.ts";
 import { RespClient } from "./resp_client.ts";
@@ -14,6 +15,8 @@ export interface Site {
   readonly address: string;
   readonly port: number;
   readonly statsPort: number;
+  /** Set if these ports use TLS. */
+  readonly login?: Login | undefined;
   /** A command that runs its arguments there. */
   readonly prefix: readonly string[];
   /** The arguments of `dynomite` for a line that an operator types. */
@@ -167,9 +170,12 @@ export class Machine {
   /** Needs an open stats port. */
   async isReady(): Promise<boolean> {
     try {
-      using connection = await Deno.connect({ hostname: this.address, port: this.site.statsPort });
+      const { address: hostname, statsPort: port, login } = this.site;
+      using connection =
+        await (login ? Deno.connectTls({ hostname, port, caCerts: [login.ca] }) : Deno.connect({ hostname, port }));
       await connection.write(new TextEncoder().encode("GET /readyz HTTP/1.0\r\n\r\n"));
-      return (await new Response(connection.readable).text()).includes(" 200 ");
+      for await (const line of readLines(connection.readable)) return line.includes(" 200 ");
+      return false;
     } catch {
       return false;
     }
@@ -189,6 +195,7 @@ export class Machine {
       .catch(() => assertEquals(last, `${text}\n`));
   }
   async connect(password?: string): Promise<RespClient> {
+    if (this.site.login !== undefined) return await RespClient.logIn(this.site.port, this.site.login);
     const client = await RespClient.connect(this.site.port, 2, this.address);
     if (password !== undefined) await client.call("AUTH", password).catch(() => {});
     return client;

@@ -11,11 +11,11 @@ const FAULT_MS = 1_500;
 
 /** Runs the sequences at the same time, and asserts that all their faults have happened and all checks have passed. */
 export async function assertSurvives(
-  createLayout: (options: LayoutOptions) => Layout,
+  createLayout: (options: LayoutOptions) => Layout | Promise<Layout>,
   ...sequences: readonly (readonly Fault[])[]
 ): Promise<Results> {
   const level = Consistency.Quorum;
-  const layout = createLayout({ level, nodesPerRack: 1 });
+  const layout = await createLayout({ level, nodesPerRack: 1 });
   const faults = sequences.map((sequence) => sequence.map((fault) => ({ startMs: 0, endMs: FAULT_MS, fault })));
   const folder = await Deno.makeTempDir({ prefix: "dynomite_torture_" });
   const options = { durationMs: 0, seed: 1, clients: 6, level, layout, folder, faults };

@@ -31,6 +31,16 @@ export async function canFreeze(): Promise<boolean> {
   }
 }
 
+/** Signals a node together with its workers, which are in its process group. */
+function signalAll(child: Deno.ChildProcess, signal: Deno.Signal): void {
+  try {
+    Deno.kill(-child.pid, signal);
+  } catch {
+    // The node has ended, or the system has no process groups.
+    kill(child, signal);
+  }
+}
+
 function describeEnd({ code, signal }: Deno.CommandStatus): string {
   return signal ?? `exit code ${code}`;
 }
@@ -85,7 +95,7 @@ export class NodeProcess {
   async kill(): Promise<void> {
     const child = this.#child;
     this.#child = undefined;
-    if (child !== undefined) kill(child);
+    if (child !== undefined) signalAll(child, "SIGKILL");
     await this.#finished;
     await child?.stdin.close().catch(() => {});
     await this.thaw();
@@ -127,13 +137,13 @@ export class NodeProcess {
     const child = this.#child;
     if (child === undefined) return;
     this.#guard = new Deno.Command("sh", {
-      args: ["-c", 'read -r _; kill -CONT "$1"', "sh", String(child.pid)],
+      args: ["-c", 'read -r _; kill -s CONT -- "-$1"', "sh", String(child.pid)],
       detached: true,
       stdin: "piped",
       stdout: "null",
       stderr: "null",
     }).spawn();
-    child.kill("SIGSTOP");
+    signalAll(child, "SIGSTOP");
   }
   /** Resumes a frozen process. */
   async thaw(): Promise<void> {

@@ -3,6 +3,7 @@ import { decodeLatin1 } from "../../../core/lib/bytes.ts";
 import { Connection } from "../../../protocols/redis/client/connection.ts";
 import { Unavailable } from "../../../protocols/redis/client/errors.ts";
 import type { ErrorReply, Reply as RawReply } from "../../../protocols/redis/client/resp.ts";
+import type { Login } from "./oracle/resp_client.ts";
 
 /** A reply with its strings decoded as latin-1. */
 export type Reply = string | number | null | ErrorReply | readonly Reply[];
@@ -18,8 +19,8 @@ export function textsOf(reply: Reply): readonly string[] {
 }
 
 /** Returns undefined if nothing listens on the port. */
-export function connect(port: number): Promise<Connection | undefined> {
-  return Connection.open({ host: "127.0.0.1", port, usesTls: false }).catch(ignoreUnavailable);
+export function connect(port: number, login?: Login): Promise<Connection | undefined> {
+  return Connection.open({ host: "127.0.0.1", port, usesTls: login !== undefined, ...login }).catch(ignoreUnavailable);
 }
 
 /**

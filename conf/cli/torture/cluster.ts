@@ -2,10 +2,14 @@
 import { type VerifyBody, verifyBody } from "../../../core/reports/admin_bodies.ts";
 import { REGROUPED } from "../../../core/reports/verify_report.ts";
 import { decode } from "../../../core/lib/bytes.ts";
+import { peerPortOf } from "../../../core/ring/worker_tokens.ts";
+import { workerDataFile } from "../../setup/join/own_workers.ts";
 import { sleep } from "../../../core/system/clock.ts";
 import { ClusterError } from "../../cluster/plan.ts";
 import { NodeProcess, programCommand } from "../process/node_process.ts";
 import { AdminClient, AdminError } from "../shared/admin_client.ts";
+import { caFileIn } from "./checklist.ts";
+import type { Login } from "./oracle/resp_client.ts";
 import { findLag, findRingChange } from "./health.ts";
 import type { Layout, Machine, NodeName } from "./layout.ts";
 import { Links } from "./links.ts";
@@ -22,6 +26,8 @@ const VERIFY_RATE = 100_000;
 export interface ClusterNode extends Machine, NodeName {
   readonly process: NodeProcess;
   readonly admin: AdminClient;
+  /** The data file of each worker. */
+  readonly dataFiles: readonly string[];
   /** The node's Redis server. It survives a restart of the node, but not the loss of its disk. */
   readonly server: RedisServer | undefined;
 }
@@ -36,6 +42,8 @@ export class Cluster {
   readonly members = new Set<ClusterNode>();
   /** If the nodes use Redis servers: an extra server that provides the expected replies. */
   readonly oracle: RedisServer | undefined;
+  /** How clients connect; undefined for plain TCP without a password. */
+  readonly login: Login | undefined;
   readonly #layout: Layout;
   readonly #ports: PortBlock;
   /** The flags of each node that has data. */
@@ -50,7 +58,10 @@ export class Cluster {
   constructor(layout: Layout, folder: string, onEnd: (node: ClusterNode, reason: string) => void) {
     this.#layout = layout;
     this.#ports = reservePorts();
-    const { redisServer } = layout;
+    const { redisServer, checklist, host = "127.0.0.1", workers: length = 1 } = layout;
+    const workers = Array.from({ length }, (_, i) => i + 1);
+    const access = checklist && { token: checklist.adminToken, https: { ca: checklist.login.ca, anyHost: false } };
+    this.login = checklist?.login;
     const serverAt = (port: number, name: string) =>
       redisServer === undefined ? undefined : new RedisServer(redisServer, port, folder, `${folder}/${name}.redis.log`);
     this.oracle = serverAt(this.#ports.oracle, "oracle");
@@ -60,11 +71,16 @@ export class Cluster {
       const node: ClusterNode = {
         ...named,
         index,
+        host,
         ports,
+        dataFiles: workers.map((worker) => workerDataFile(`${disk}/node.db`, worker)),
         files: { conf: `${disk}.yml`, log: `${disk}.log`, disk, data: `${disk}/node.db` },
         process: new NodeProcess({ onLog: (line) => log(node, line), onEnd: (reason) => onEnd(node, reason) }),
         server: serverAt(ports.server, `node${index + 1}`),
-        admin: new AdminClient({ kind: "tcp", host: "127.0.0.1", port: ports.stats }, { timeoutMs: TIMEOUT_MS }),
+        admin: new AdminClient({ kind: "tcp", host: "127.0.0.1", port: ports.stats }, {
+          ...access,
+          timeoutMs: TIMEOUT_MS,
+        }),
       };
       return node;
     });
@@ -72,12 +88,14 @@ export class Cluster {
     // A node with `--host` also calls itself.
     this.links = new Links(
       this.nodes.flatMap(({ index: from, ports: { proxyOffset } }) =>
-        this.nodes.map(({ index: to, ports: { peers } }) => ({
-          from,
-          to,
-          port: peers + proxyOffset,
-          targetPort: peers,
-        }))
+        this.nodes.flatMap(({ index: to, ports: { peers } }) =>
+          workers.map((worker) => peerPortOf(peers, worker)).map((targetPort) => ({
+            from,
+            to,
+            port: targetPort + proxyOffset,
+            targetPort,
+          }))
+        )
       ),
     );
   }
@@ -161,6 +179,7 @@ export class Cluster {
   async runCommand(node: ClusterNode, words: readonly string[]): Promise<void> {
     this.#throwIfStopped();
     const args = [...words, "--data", node.files.data, "--timeout", String(STEP_MS)];
+    if (this.login !== undefined) args.push("--ca-file", caFileIn(node.files.disk));
     log(node, `$ dynomite ${args.join(" ")}`);
     const signal = AbortSignal.any([this.#stopped.signal, AbortSignal.timeout(STEP_MS)]);
     const child = programCommand(args, { signal, stdin: "null", stdout: "piped", stderr: "piped" }).spawn();

@@ -7,10 +7,12 @@ import { consistency, integer, oneOf, text } from "../../value_types.ts";
 import { datacentersLayout } from "./datacenters_layout.ts";
 import { formatSeconds } from "./format_time.ts";
 import { canJoin, joinLayout } from "./join_layout.ts";
+import { WORKERS_MAX } from "./ports.ts";
+import { productionLayout } from "./production_layout.ts";
 import { describeResults, describeVerdict, hasPassed } from "./report.ts";
 import { startCommand, Torture } from "./torture.ts";
 
-const layouts = { join: joinLayout, datacenters: datacentersLayout };
+const layouts = { join: joinLayout, production: productionLayout, datacenters: datacentersLayout };
 type LayoutName = keyof typeof layouts;
 
 export interface TortureFlags {
@@ -20,12 +22,13 @@ export interface TortureFlags {
   readonly seed: number;
   readonly clients: number;
   readonly nodesPerRack: number;
+  readonly workers: number;
   readonly redisServer: string;
   readonly level: Consistency;
   readonly keep: true;
 }
 
-const defaults = { minutes: 1, clients: 24, nodesPerRack: 1, level: Consistency.Quorum };
+const defaults = { minutes: 1, clients: 24, nodesPerRack: 1, workers: 1, level: Consistency.Quorum };
 const SEED_MAX = 2 ** 32 - 1;
 
 const flags: readonly FlagRow[] = [
@@ -59,7 +62,8 @@ const flags: readonly FlagRow[] = [
     long: "layout",
     wholeName: true,
     argument: { shown: "NAME", type: oneOf(Object.keys(layouts)) },
-    doc: "join: three racks of nodes with --host and --join. datacenters: two datacenters of three racks, from " +
+    doc: "join: three racks of nodes with --host and --join. production: the same with host names, TLS for " +
+      "clients and a restricted user. datacenters: two datacenters of three racks, from " +
       "configuration files (default: join, if the runtime supports --host)",
   },
   {
@@ -70,10 +74,15 @@ const flags: readonly FlagRow[] = [
       `with 2, transactions use keys of several nodes, and ring changes move keys (default: ${defaults.nodesPerRack})`,
   },
   {
+    long: "workers",
+    argument: numberArgument(integer(1, WORKERS_MAX)),
+    doc: `the number of workers of each node with --host and the embedded engine (default: ${defaults.workers})`,
+  },
+  {
     long: "redis-server",
     field: "redisServer",
     argument: { shown: "PROGRAM", type: text },
-    doc: "run each node of the layout join in front of its own server, such as redis-server or valkey-server " +
+    doc: "run each node with --host in front of its own server, such as redis-server or valkey-server " +
       "(default: the embedded engine)",
   },
   {
@@ -111,13 +120,16 @@ export const torture: LocalCommand<TortureFlags> = {
     "random pipelines must return the same replies as a single server. Exits with 0 " +
     "if the guarantees of the level have held, otherwise with 1.",
   async run({ keep, redisServer, ...given }) {
-    const { minutes, clients, nodesPerRack, level } = { ...defaults, ...given };
+    const { minutes, clients, nodesPerRack, workers, level } = { ...defaults, ...given };
     const { seconds = minutes * 60 } = given;
     const layoutName = await chooseLayout(given.layout);
-    if (redisServer !== undefined && layoutName !== "join") {
-      throw new FlagError(`option --redis-server: needs --layout join, got ${layoutName}`);
+    if (redisServer !== undefined && layoutName === "datacenters") {
+      throw new FlagError(`option --redis-server: needs --layout join or production, got ${layoutName}`);
     }
-    const layout = layouts[layoutName]({ level, nodesPerRack, redisServer });
+    if (workers > 1 && (layoutName === "datacenters" || redisServer !== undefined)) {
+      throw new FlagError("option --workers: needs --layout join or production, without --redis-server");
+    }
+    const layout = await layouts[layoutName]({ level, nodesPerRack, workers, redisServer });
     const seed = given.seed ?? crypto.getRandomValues(new Uint32Array(1))[0]!;
     const folder = await Deno.makeTempDir({ prefix: "dynomite_torture_" });
     const run = new Torture(
@@ -146,6 +158,7 @@ export const torture: LocalCommand<TortureFlags> = {
       console.log(["", `${describeVerdict(results)} (${time})`, "", ...describeResults(results)].join("\n"));
       const options = `--layout ${layoutName} --seconds ${seconds} --seed ${seed} --clients ${clients} ` +
         `--level ${consistency.format(level)}${nodesPerRack > 1 ? ` --nodes-per-rack ${nodesPerRack}` : ""}` +
+        (workers > 1 ? ` --workers ${workers}` : "") +
         (redisServer === undefined ? "" : ` --redis-server ${redisServer}`);
       if (hasFailed) console.log(`\nto repeat the faults: ${startCommand} torture ${options}`);
       return hasFailed ? 1 : 0;

@@ -15,7 +15,7 @@ type Nodes = readonly (NodeName & { readonly admin: AdminClient })[];
 export function findLag(nodes: Nodes): Promise<string | undefined> {
   return askAll(nodes, (topology, own) => {
     if (topology.placements?.some(({ primary }) => primary === null) ?? true) return "has no primary";
-    for (const { datacenter, rack, state, replicas } of ownersOf(topology)) {
+    for (const { datacenter, rack, state, replicas } of ownersOf(topology, "workers")) {
       if (!nodes.some((node) => node.datacenter === datacenter)) continue;
       // A node knows the replication lag only within its own datacenter.
       const problem = state !== "NORMAL" ? state : datacenter === own.datacenter ? describeLag(replicas) : undefined;
@@ -37,7 +37,8 @@ export function findRingChange(nodes: Nodes, size: number): Promise<string | und
 /** Which node with `--host` is going to restart with more tokens, because a removal has left its rack uneven. */
 export function findUnevenRack(nodes: Nodes): Promise<string | undefined> {
   return askAll(nodes, (topology) => {
-    const members = ownersOf(topology).map((node) => ({ ...node, tokens: node.tokens.map(Number) }));
+    const members = ownersOf(topology, "workers")
+      .map((node) => ({ ...node, machinePort: node.machine_port, tokens: node.tokens.map(Number) }));
     const state = { members, downMs: new Map(), activity: undefined, replaced: undefined };
     const growing = members.map(addressOf).find((address) => grownPlace(state, address));
     return growing && `sees ${growing} with too few keys`;
@@ -69,9 +70,9 @@ async function askAll(
   return undefined;
 }
 
-function ownersOf(topology: TopologyBody) {
-  return racksOf(topology).flatMap(({ datacenter, name, nodes }) =>
-    nodes.map((node) => ({ ...node, datacenter, rack: name }))
+function ownersOf(topology: TopologyBody, kind: "nodes" | "workers" = "nodes") {
+  return racksOf(topology).flatMap((rack) =>
+    rack[kind].map((node) => ({ ...node, datacenter: rack.datacenter, rack: rack.name }))
   );
 }
 

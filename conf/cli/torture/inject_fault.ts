@@ -81,7 +81,7 @@ async function cutPower(nodes: readonly ClusterNode[], { cluster, hold, report }
     cluster.links.add({ from: [behind.index], to: down.map(({ index }) => index), effect: "refuse" });
   if (behind !== undefined) await sleep(BEHIND_MS);
   if (machine.server === undefined) {
-    const lost = await failPower(machine.files.data, () => cluster.kill(down));
+    const lost = await failPower(machine.dataFiles, () => cluster.kill(down));
     report(`${machine.name} lost ${bytes(lost)} of its file that had not been fsynced`);
   } else {
     await Promise.all([cluster.kill(down), machine.server.kill()]);

@@ -10,7 +10,7 @@ import { UnsupportedRuntime } from "../../../core/net/tls.ts";
 import { nodeFileOf, readNodeFile } from "../../node_file.ts";
 import { tlsOfSecret } from "../../setup/secret_network.ts";
 import { consistency } from "../../value_types.ts";
-import type { Layout, LayoutOptions } from "./layout.ts";
+import type { Layout, LayoutOptions, Machine } from "./layout.ts";
 import { NODES_MAX, peerAddressOf } from "./ports.ts";
 import {
   blackoutCard,
@@ -41,30 +41,40 @@ export async function canJoin(): Promise<boolean> {
   }
 }
 
-export function joinLayout({ level, nodesPerRack, redisServer }: LayoutOptions): Layout {
+/** The flags of a node with `--host`, except those for clients and for joining. */
+export function commonFlags(node: Machine, { redisServer, workers = 1 }: LayoutOptions): string[] {
+  const { ports, files } = node;
+  return [
+    ["--host", peerAddressOf(node), "--data", files.data],
+    ["--stats-port", ports.stats, "--proxy-offset", ports.proxyOffset],
+    redisServer === undefined ? [] : ["--servers", `127.0.0.1:${ports.server}`],
+    workers === 1 ? [] : ["--workers", workers],
+  ].flat().map(String);
+}
+export function levelFlags({ level }: LayoutOptions): string[] {
+  if (level === Consistency.Quorum) return [];
+  return ["read", "write"].flatMap((kind) => ["--set", `${kind}_consistency=${consistency.format(level)}`]);
+}
+
+export function joinLayout(options: LayoutOptions): Layout {
+  const { nodesPerRack, redisServer, workers = 1 } = options;
   const indexes = Array.from({ length: NODES_MAX }, (_, index) => index);
   const count = RACKS * nodesPerRack;
-  const levels = level === Consistency.Quorum
-    ? []
-    : ["read", "write"].flatMap((kind) => ["--set", `${kind}_consistency=${consistency.format(level)}`]);
   let secret: string | undefined;
   return {
-    summary: `${count} nodes with --host and --join${redisServer === undefined ? "" : ` in front of ${redisServer}`}`,
+    summary: `${count} nodes${workers === 1 ? "" : ` of ${workers} workers`} with --host and --join` +
+      (redisServer === undefined ? "" : ` in front of ${redisServer}`),
     redisServer,
+    workers,
     nodes: indexes.map((index) => ({ name: `node${index + 1}`, datacenter: "dc1" })),
     startOrder: indexes.slice(0, count).map((index) => [index]),
     copies: RACKS,
     hasAtomicMget: false,
     configure(node, members) {
-      const { ports, files } = node;
-      const flags = [
-        ["--host", peerAddressOf(node), "--data", files.data],
-        ["--port", ports.clients, "--stats-port", ports.stats, "--proxy-offset", ports.proxyOffset],
-        redisServer === undefined ? [] : ["--servers", `127.0.0.1:${ports.server}`],
-      ].flat().map(String);
+      const flags = [...commonFlags(node, options), "--port", String(node.ports.clients)];
       const contact = members.find(({ index }) => index !== node.index);
       // The first node generates the secret, and the others inherit its consistency levels.
-      if (contact === undefined) return [...flags, ...levels];
+      if (contact === undefined) return [...flags, ...levelFlags(options)];
       secret ??= readNodeFile(nodeFileOf(contact.files.data))!.inherited.secret!;
       // The founder has no --join: after losing its disk, it waits for the members to contact it.
       if (node.index === 0 && members.includes(node)) return [...flags, "--secret", secret];

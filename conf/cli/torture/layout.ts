@@ -1,5 +1,6 @@
 /** What differs between the clusters that `torture` can run. Processes, links, faults and checks are shared. */
 import type { Consistency } from "../../../core/pipeline/consistency.ts";
+import type { Checklist } from "./checklist.ts";
 import type { NodePorts } from "./ports.ts";
 import type { Schedule, ScheduleOptions } from "./schedule.ts";
 
@@ -9,6 +10,8 @@ export interface LayoutOptions {
   readonly nodesPerRack: number;
   /** The program of the Redis server behind each node. Default: the embedded engine. */
   readonly redisServer?: string | undefined;
+  /** The number of workers of each node with `--host`: 1 or 2. Default: 1. */
+  readonly workers?: number | undefined;
 }
 
 export interface NodeName {
@@ -21,12 +24,17 @@ export interface NodeName {
 export interface Machine {
   /** Its position in `Layout.nodes`. */
   readonly index: number;
+  readonly host: string;
   readonly ports: NodePorts;
   /** Paths. `data` is the data file. It is in the folder `disk`, which is emptied when the node loses its data. */
   readonly files: { readonly conf: string; readonly log: string; readonly disk: string; readonly data: string };
 }
 
-export interface Layout extends Pick<LayoutOptions, "redisServer"> {
+export interface Layout extends Pick<LayoutOptions, "redisServer" | "workers"> {
+  /** The name by which the nodes reach each other. Default: 127.0.0.1. */
+  readonly host?: string;
+  /** The credentials, if the ports need any. */
+  readonly checklist?: Checklist;
   /** A short description, such as `6 nodes in 2 datacenters`. */
   readonly summary: string;
   /** All nodes, including those that join later. At most `NODES_MAX`. */

@@ -41,6 +41,10 @@ interface Waiting {
   readonly dueAt: number;
 }
 
+function connect(port: number, { login }: Cluster): Promise<RespClient> {
+  return login === undefined ? RespClient.connect(port) : RespClient.logIn(port, login);
+}
+
 export class Pipelines implements Disposable {
   readonly #cluster: Cluster;
   readonly #commands: Commands;
@@ -76,7 +80,7 @@ export class Pipelines implements Disposable {
    */
   static async start(cluster: Cluster, isStrict: boolean, random: Random): Promise<Pipelines> {
     const { oracle, nodes: [first] } = cluster;
-    using client = await RespClient.connect(first!.ports.clients);
+    using client = await connect(first!.ports.clients, cluster);
     // The clients of all datacenters call the functions at once.
     const replies = await client.pipeline([["DYNO_CONFIG:CONN_CONSISTENCY", "dc_each_safe_quorum"], ...LOAD_SCRIPTS]);
     const error = replies.find(({ type }) => type === "-");
@@ -147,7 +151,7 @@ export class Pipelines implements Disposable {
   /** Returns the error of `use`, or that of the connection. */
   async #withClient(datacenter: string, use: (client: RespClient) => Promise<string | void>): Promise<string | void> {
     const { name, ports } = this.#choose.of(this.#cluster.membersOf(datacenter));
-    const client = await RespClient.connect(ports.clients).catch(() => undefined);
+    const client = await connect(ports.clients, this.#cluster).catch(() => undefined);
     if (client === undefined) return `${name} accepts no connection`;
     let isLate = false;
     const timer = setTimeout(() => {

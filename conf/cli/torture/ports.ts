@@ -1,10 +1,10 @@
 /**
  * The ports of a run: one block on 127.0.0.1, because macOS and Windows have no 127.0.0.2.
  *
- *     0 to 119     ten for each node: clients, peers, statistics, Redis server
- *     120 to 359   the proxies: a node reaches a peer at the peer's port plus its own `proxyOffset`
- *     398          the Redis server that is the oracle
- *     399          held during the run, so that no other run takes the block while the nodes are down
+ *     0 to 219     ten for each node: clients, peers, statistics, Redis server; and 101 further, a second worker
+ *     220 to 879   the proxies: a node reaches a peer at the peer's port plus its own `proxyOffset`
+ *     998          the Redis server that is the oracle
+ *     999          held during the run, so that no other run takes the block while the nodes are down
  */
 import { ClusterError } from "../../cluster/plan.ts";
 import { isFree } from "../demo/ports.ts";
@@ -12,7 +12,10 @@ import { isFree } from "../demo/ports.ts";
 export const NODES_MAX = 12;
 /** `planCluster` puts the nodes of one host this far apart. */
 const NODE_PORTS = 10;
-const BLOCK_PORTS = 400;
+export const WORKERS_MAX = 2;
+/** The ports of all nodes and workers lie in a span of this size. Each further span has the proxies of five nodes. */
+const SPAN_PORTS = 220;
+const BLOCK_PORTS = 1_000;
 /** A node with `--host` also listens on its client port plus this number, for clients of Redis Cluster. */
 const REDIS_CLUSTER_OFFSET = 10_000;
 /** Below the ephemeral port range, so that a node's ports are still free when it restarts. */
@@ -37,8 +40,9 @@ export interface PortBlock {
 export function dividePorts(first: number): readonly NodePorts[] {
   return Array.from({ length: NODES_MAX }, (_, index) => {
     const clients = first + NODE_PORTS * index;
-    const proxyOffset = NODES_MAX * NODE_PORTS * (1 + Math.floor(index / NODE_PORTS)) + index % NODE_PORTS;
-    return { clients, peers: clients + 1, stats: clients + 2, server: clients + 3, proxyOffset };
+    const slot = WORKERS_MAX * index;
+    const proxyOffset = SPAN_PORTS * (1 + Math.floor(slot / NODE_PORTS)) + slot % NODE_PORTS;
+    return { clients, peers: clients + 1, stats: clients + 3, server: clients + 4, proxyOffset };
   });
 }
 
@@ -53,7 +57,7 @@ export function reservePorts(): PortBlock {
     const nodes = dividePorts(first);
     const needed = [
       ...Array.from({ length: BLOCK_PORTS - 1 }, (_, port) => first + port),
-      ...nodes.map(({ clients }) => clients + REDIS_CLUSTER_OFFSET),
+      ...nodes.flatMap(({ clients }) => [clients, clients + 1].map((port) => port + REDIS_CLUSTER_OFFSET)),
     ];
     if (needed.every(isFree)) return { nodes, oracle: first + BLOCK_PORTS - 2, release: () => lock.close() };
     lock.close();
@@ -70,6 +74,6 @@ function tryListen(port: number): Deno.Listener | undefined {
 }
 
 /** The name of a node in the ring. */
-export function peerAddressOf({ ports }: { readonly ports: NodePorts }): string {
-  return `127.0.0.1:${ports.peers}`;
+export function peerAddressOf({ host, ports }: { readonly host: string; readonly ports: NodePorts }): string {
+  return `${host}:${ports.peers}`;
 }

@@ -13,18 +13,22 @@ const POLL_MS = 5;
 const WRITE_MS_MAX = 1_000;
 
 /**
- * Calls `kill` to end the process that writes `path`, and truncates the file. Returns the number of bytes lost.
+ * Calls `kill` to end the processes that write `paths`, and truncates the files. Returns the number of bytes lost.
  *
  * The engine also fsyncs when it starts or deletes a segment, but only the next batch records that. Truncating in
  * between would remove durable data, so nothing is lost unless a batch was written since the header last changed.
  */
-export async function failPower(path: string, kill: () => Promise<void>): Promise<number> {
-  const before = inspect(path);
+export async function failPower(paths: readonly string[], kill: () => Promise<void>): Promise<number> {
+  const before = paths.map(inspect);
   const deadline = performance.now() + WRITE_MS_MAX;
-  while (inspect(path)?.fileBytes === before?.fileBytes && performance.now() < deadline) {
+  while (paths.some((path, i) => inspect(path)?.fileBytes === before[i]?.fileBytes) && performance.now() < deadline) {
     await sleep(POLL_MS);
   }
   await kill();
+  return paths.reduce((sum, path, i) => sum + dropUnsynced(path, before[i]), 0);
+}
+
+function dropUnsynced(path: string, before: ReturnType<typeof inspect>): number {
   // A real power failure changes the boot id.
   const seal = new Seal(denoFileSystem, path);
   seal.distrustCache();
@@ -33,7 +37,7 @@ export async function failPower(path: string, kill: () => Promise<void>): Promis
   if (before === undefined || after?.number !== before.number || after.first !== before.first) return 0;
   const { flushedBytes, size } = readBatches(path);
   if (size <= before.fileBytes) return 0;
-  await Deno.truncate(path, flushedBytes);
+  Deno.truncateSync(path, flushedBytes);
   return after.fileBytes - flushedBytes;
 }
 

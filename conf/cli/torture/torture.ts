@@ -10,6 +10,7 @@ import { ClusterError } from "../../cluster/plan.ts";
 import { AdminError } from "../shared/admin_client.ts";
 import { amount, count } from "../shared/format.ts";
 import { auditKey, type CopyFinding } from "./audit.ts";
+import { caFileIn } from "./checklist.ts";
 import { call, connect } from "./client.ts";
 import type { Connection } from "../../../protocols/redis/client/connection.ts";
 import { Cluster, type ClusterNode } from "./cluster.ts";
@@ -107,8 +108,11 @@ export class Torture {
       using pipelines = level === Consistency.One
         ? undefined
         : await Pipelines.start(cluster, layout.hasAtomicMget, new SeededRandom(seed));
-      const { stats } = cluster.nodes[0]!.ports;
-      this.#print(`the cluster is ready; to watch it: ${startCommand} top 127.0.0.1:${stats}`);
+      const { ports, files } = cluster.nodes[0]!;
+      const target = cluster.login
+        ? `--data ${files.data} --ca-file ${caFileIn(files.disk)}`
+        : `127.0.0.1:${ports.stats}`;
+      this.#print(`the cluster is ready; to watch it: ${startCommand} top ${target}`);
       this.#startedAt = performance.now();
       const random = new SeededRandom(seed);
       const faults = this.#options.faults ??
@@ -257,7 +261,7 @@ export class Torture {
       const node = nodes[next % nodes.length]!;
       if (client === undefined || node !== connected) {
         client?.close();
-        client = await connect(node.ports.clients);
+        client = await connect(node.ports.clients, cluster.login);
         connected = node;
       }
       let outcome: Outcome | undefined;
@@ -284,7 +288,7 @@ export class Torture {
    */
   async #runReader(node: ClusterNode, random: SeededRandom): Promise<void> {
     while (this.#isWriting) {
-      const client = node.process.isRunning ? await connect(node.ports.clients) : undefined;
+      const client = node.process.isRunning ? await connect(node.ports.clients, this.#cluster!.login) : undefined;
       while (client !== undefined && this.#isWriting) {
         const outcome = await this.#addToHistory(client, node, random, true);
         if (outcome !== undefined && outcome !== "acknowledged") break;
@@ -380,7 +384,7 @@ export class Torture {
   /** Reads each key through each node. A node that is alone in its rack answers from its own replica. */
   async #readAll(cluster: Cluster): Promise<readonly CopyFinding[]> {
     const readers = await Promise.all([...cluster.members].map(async (node) => {
-      const client = await connect(node.ports.clients);
+      const client = await connect(node.ports.clients, cluster.login);
       const reply = client && await call(client, ["DYNO_CONFIG:CONN_CONSISTENCY", "dc_one"], RECOVERY_MS_MAX);
       return { name: node.name, client: reply === "OK" ? client : undefined };
     }));

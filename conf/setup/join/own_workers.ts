@@ -34,6 +34,10 @@ export function workerNodeFile(nodeFile: string, number: number): string {
   return nodeFile.replace(/\.cluster$/, `-worker${number}.cluster`);
 }
 
+export function workerDataFile(path: string, number: number): string {
+  return number === 1 ? path : `${path}-worker${number}`;
+}
+
 /** Gives a worker other than the first its own peer port and files. */
 export function forWorker({ conf, nodeFile, ...loaded }: ProgramConf, number: number): ProgramConf {
   const { host, dynListen, server } = conf;
@@ -41,7 +45,7 @@ export function forWorker({ conf, nodeFile, ...loaded }: ProgramConf, number: nu
     ...conf,
     host: { ...host!, port: peerPortOf(host!.port, number) },
     dynListen: dynListen?.kind === "tcp" ? { ...dynListen, port: peerPortOf(dynListen.port, number) } : dynListen,
-    server: server.kind === "embedded" ? { ...server, path: `${server.path}-worker${number}` } : server,
+    server: server.kind === "embedded" ? { ...server, path: workerDataFile(server.path!, number) } : server,
   };
   return { ...loaded, conf: own, nodeFile: workerNodeFile(nodeFile!, number) };
 }

@@ -22,7 +22,11 @@ export interface WorkerStart {
   readonly runId: string;
   readonly startedAt: number;
   /** With `host`, each worker loads its configuration from these flags. All but the first have an assignment. */
-  readonly joining?: { readonly flags: Settings; readonly assignment: Assignment | undefined } | undefined;
+  readonly joining?: {
+    readonly flags: Settings;
+    readonly assignment: Assignment | undefined;
+    readonly proxyOffset: number | undefined;
+  } | undefined;
 }
 
 /** The runtime changes since the machine started, in order. They are replayed to a restarted worker. */

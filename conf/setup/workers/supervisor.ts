@@ -64,6 +64,7 @@ export class Supervisor {
   joined: (JoinFacts & { readConf(): Promise<Conf> }) | undefined;
   #conf: Conf;
   #flags: Settings = {};
+  #proxyOffset: number | undefined;
   #listening: Promise<void> | undefined;
   #refusal: string | undefined;
   readonly #log: SupervisorLog;
@@ -127,10 +128,11 @@ export class Supervisor {
   }
 
   /**
-   * Returns when all workers accept clients. Throws, with nothing left running, if one of them can't start. `flags` are
-   * those of the program, which workers with `host` need.
+   * Returns when all workers accept clients. Throws, with nothing left running, if one of them can't start. `flags` and
+   * `proxyOffset` are those of the program, which workers with `host` need.
    */
-  async start(flags: Settings = {}): Promise<void> {
+  async start(flags: Settings = {}, proxyOffset?: number): Promise<void> {
+    this.#proxyOffset = proxyOffset;
     this.#flags = flags;
     const hasHost = this.#conf.host !== undefined;
     try {
@@ -240,7 +242,7 @@ export class Supervisor {
     const shared = { conf, folder: this.#folder, logLevel: this.#log.level, ...this.#identity };
     const first = conf.host !== undefined && number > 1 ? this.#workers[0] : undefined;
     const assignment = await first?.channel.call("assign", undefined).catch((error) => failed(first, error));
-    const joining = conf.host && { flags: this.#flags, assignment };
+    const joining = conf.host && { flags: this.#flags, assignment, proxyOffset: this.#proxyOffset };
     return await channel.call("start", { ...shared, number, restarts, joining });
   }
   async #open(worker: WorkerProcess): Promise<void> {

@@ -107,10 +107,13 @@ export class Worker implements WorkerCalls {
     return this.#node.dataStore.keyCount?.();
   }
 
-  async #join(start: WorkerStart, { flags, assignment }: NonNullable<WorkerStart["joining"]>): Promise<JoinedNode> {
+  async #join(
+    start: WorkerStart,
+    { flags, assignment, proxyOffset }: NonNullable<WorkerStart["joining"]>,
+  ): Promise<JoinedNode> {
     const { JoinedNode } = await import("../join/joined_node.ts");
     const { machineOfWorker, thisMachine } = await import("../join/machine.ts");
-    const machine = machineOfWorker(thisMachine(undefined), {
+    const machine = machineOfWorker(thisMachine(proxyOffset), {
       number: start.number,
       assignment,
       // A restarted worker must fit the others, even if the number of cores or the configuration has changed.

@@ -44,8 +44,28 @@ export function joined(parts: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
   return bytes;
 }
 
+/** The user of a client, and the CA certificate for its TLS connection, in PEM format. */
+export interface Login {
+  readonly ca: string;
+  readonly user: string;
+  readonly password: string;
+}
+
 /** A real connection, or a simulated one. */
 type Stream = Pick<Deno.Conn, "read" | "write" | "close">;
+
+/** Opens an authenticated TLS connection to a port of this machine. */
+export async function connectAs(port: number, { ca, user, password }: Login): Promise<Deno.TlsConn> {
+  const hostname = "127.0.0.1";
+  const socket = await Deno.connect({ hostname, port });
+  socket.setNoDelay(true);
+  using onFailure = new DisposableStack();
+  const connection = onFailure.use(await Deno.startTls(socket, { hostname, caCerts: [ca] }));
+  const { text } = await new RespClient(connection, 256).call("AUTH", user, password);
+  if (text !== "OK") throw new Error(`AUTH got ${JSON.stringify(text)}`);
+  onFailure.move();
+  return connection;
+}
 
 export class RespClient {
   readonly #connection: Stream;
@@ -67,6 +87,11 @@ export class RespClient {
       if (hello.type !== "%") throw new Error(`HELLO 3 got ${JSON.stringify(new TextDecoder().decode(hello.raw))}`);
     }
     return client;
+  }
+
+  /** Connects with TLS, and authenticates. Throws if that fails. */
+  static async logIn(port: number, login: Login): Promise<RespClient> {
+    return new RespClient(await connectAs(port, login));
   }
 
   async call(...args: Arg[]): Promise<RespReply> {

@@ -48,9 +48,14 @@ Deno.test("joinLayout() plans faults only for current members, and never shrinks
 });
 
 Deno.test("joinLayout() sets no option but ports, and a level other than the default", () => {
-  const node = { index: 0, ports: dividePorts(100)[0]!, files: { conf: "", log: "", disk: "", data: "node.db" } };
+  const node = {
+    index: 0,
+    host: "127.0.0.1",
+    ports: dividePorts(100)[0]!,
+    files: { conf: "", log: "", disk: "", data: "node.db" },
+  };
   const flags = (level: Consistency) => joinLayout({ level, nodesPerRack: 2 }).configure(node, [node]).join(" ");
-  const plain = "--host 127.0.0.1:101 --data node.db --port 100 --stats-port 102 --proxy-offset 120";
+  const plain = "--host 127.0.0.1:101 --data node.db --stats-port 103 --proxy-offset 220 --port 100";
   assertEquals(flags(Consistency.Quorum), plain);
   assertEquals(flags(Consistency.One), `${plain} --set read_consistency=dc_one --set write_consistency=dc_one`);
 });

@@ -1,11 +1,17 @@
 import { assert, assertEquals } from "@std/assert";
 import { dividePorts } from "../../../../../conf/cli/torture/ports.ts";
+import { peerPortOf } from "../../../../../core/ring/worker_tokens.ts";
 
 Deno.test("dividePorts() gives each node and each proxy its own port of the block", () => {
   const nodes = dividePorts(12_000);
   const ports = nodes.flatMap((
     { clients, peers, stats, server },
-  ) => [clients, peers, stats, server, ...nodes.map(({ proxyOffset }) => peers + proxyOffset)]);
+  ) => [
+    clients,
+    stats,
+    server,
+    ...[peers, peerPortOf(peers, 2)].flatMap((port) => [port, ...nodes.map(({ proxyOffset }) => port + proxyOffset)]),
+  ]);
   assertEquals(new Set(ports).size, ports.length);
-  assert(ports.every((port) => port >= 12_000 && port < 12_398));
+  assert(ports.every((port) => port >= 12_000 && port < 12_998));
 });
