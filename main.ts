@@ -40,6 +40,8 @@ import { type Conf, type RunningNode, startNode, version } from "./mod.ts";
 /** A node, or the supervisor of several workers. */
 interface Running extends Pick<RunningNode, "addresses" | "stop" | "finished" | "reload" | "reloadCertificates"> {
   readonly keyCount: number | undefined;
+  /** A supervisor has none. */
+  readonly node?: RunningNode["node"];
   whyStopped?(): string | undefined;
   /** A node with `host` completes its configuration when it joins. */
   readonly joined?: (JoinFacts & { readConf(): Promise<Conf> }) | undefined;
@@ -188,7 +190,7 @@ async function runNode(flags: Flags, { conf, notices, warnings, source, readAgai
     return await reloadNode(node, node.joined?.readConf ?? readAgain, log);
   };
   refuseDebugger();
-  handleSignals(releaseMemoryWhenIdle(addSystemListener), log, {
+  handleSignals(releaseMemoryWhenIdle(addSystemListener, () => node?.node?.insight.countClientWork() ?? 0), log, {
     stop: (code) => node === undefined ? Deno.exit(code) : void node.stop(),
     reload: () => void reload().catch(() => {}),
     exit: (code) => Deno.exit(code),

@@ -1,4 +1,6 @@
 /** Samples a node's counters and gauges for its history (stats/history.ts). */
+import type { Protocol } from "../contracts/protocol.ts";
+import { Routing } from "../pipeline/request.ts";
 import type { NodeReport } from "../reports/node_report.ts";
 import type { NodeView } from "../reports/node_view.ts";
 import type { Activity } from "../stats/history.ts";
@@ -11,6 +13,21 @@ interface ActiveNode extends Pick<NodeView, "stats" | "measures" | "processInfo"
     list(): readonly { readonly up: boolean; readonly report: NodeReport | undefined }[];
   };
   inboundPeers(): readonly { queues(): QueueGauges }[];
+}
+
+interface WorkingNode {
+  readonly parts: { readonly protocol: Pick<Protocol, "commands"> };
+  readonly coordinator: { readonly commandCounts: Float64Array };
+  readonly logs: { readonly status: { readonly work: number } };
+}
+
+/**
+ * A number that changes whenever the node works for a client, as its coordinator or as a replica. Commands that the
+ * node answers itself don't count, because monitors send `PING` and `INFO` at all times.
+ */
+export function countClientWork({ parts, coordinator: { commandCounts }, logs }: WorkingNode): number {
+  const commands = parts.protocol.commands.filter(({ routing }) => routing !== Routing.Local);
+  return commands.reduce((sum, { id }) => sum + commandCounts[id]!, logs.status.work);
 }
 
 export function readActivity(node: ActiveNode): Activity {

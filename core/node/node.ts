@@ -30,7 +30,7 @@ import type { ClientConnection } from "../net/client_connection.ts";
 import type { ClientListener } from "../net/client_listener.ts";
 import { sweepClient, sweepPeer } from "../net/connection_sweep.ts";
 import { Peers } from "../net/peers.ts";
-import { readActivity } from "./activity.ts";
+import { countClientWork, readActivity } from "./activity.ts";
 import { type NodeEvent, NodeEvents, takeSnapshot } from "./events.ts";
 import { GroupedKeys } from "./grouped_keys.ts";
 import { AutoGrouping } from "./groups/auto_grouping.ts";
@@ -125,6 +125,7 @@ export class Node implements NodeView {
     findClientProblems: (): readonly ClientProblem[] => findClientProblems(this),
     whyNotReady: (): string | undefined => whyNotReady(this),
     whyNotSafeToStop: (): string | undefined => whyNotSafeToStop(this),
+    countClientWork: (): number => countClientWork(this),
     reportOf: (address: string): NodeReport | undefined =>
       this.peers.find(address)?.report ?? (this.#isOwn(address) ? createOwnReport(this) : undefined),
   };

@@ -82,6 +82,7 @@ export interface LogCounters {
   /** Epochs in which this node was the primary. `degradedEpochs` counts those that began without a majority. */
   epochs: number;
   degradedEpochs: number;
+  requestsReceived: number;
   requestsRetried: number;
   /** Requests that found a key locked by a cross-shard request. */
   lockWaits: number;
@@ -99,6 +100,7 @@ export function createCounters(): LogCounters {
   return {
     epochs: 0,
     degradedEpochs: 0,
+    requestsReceived: 0,
     requestsRetried: 0,
     lockWaits: 0,
     divergentMerged: 0,

@@ -78,6 +78,10 @@ export class ReplicationStatus {
     return !others.some((node) => this.#peers.lastAnnouncementOf(node) !== undefined) && !this.#peers.hasSilentPeer &&
       !others.every(this.#parts.refusesConnections);
   }
+  /** A number that changes with each request that a replica receives, and with each entry that it stores. */
+  get work(): number {
+    return this.replicas.reduce((sum, { log }) => sum + log.end, this.#logs.running?.counters.requestsReceived ?? 0);
+  }
   /** True if this node is the primary of the log. */
   leads(id: number): boolean {
     return this.#logs.running?.coordinatorOf(id)?.replica?.isPrimary === true;

@@ -1,5 +1,7 @@
 /** In a large datacenter, nodes that share no log send each other few heartbeats, and still notice failures soon. */
 import { assert, assertEquals } from "@std/assert";
+import { Consistency } from "../../core/pipeline/consistency.ts";
+import { startRoles, testOrdered } from "../support/ordered_cluster.ts";
 import { LogLinks } from "../../core/replication/messages/log_links.ts";
 import type { Args } from "../support/resp_client.ts";
 import { racks, SimCluster } from "../support/sim_cluster.ts";
@@ -94,3 +96,18 @@ for (const [name, writes] of Object.entries(largerThanKeys)) {
     assertEquals([...steps].filter((step) => step.startsWith("write")), []);
   });
 }
+
+testOrdered("countClientWork() sees the clients of peers, but no monitor", async (start) => {
+  const { cluster, primary, node } = await startRoles(start, Consistency.Quorum, true);
+  await using _ = cluster;
+  const counts = () => cluster.nodes.map(({ running }) => running.node.insight.countClientWork());
+  const workingFor = async (...command: string[]) => {
+    const before = counts();
+    await cluster.call(node, ...command);
+    await cluster.clock.run(15_000);
+    return [0, 1, 2].filter((index) => counts()[index] !== before[index]);
+  };
+  assertEquals(await workingFor("SET", "key", "value"), [0, 1, 2]);
+  assertEquals(await workingFor("GET", "key"), [node, primary].sort());
+  assertEquals([await workingFor("PING"), await workingFor("INFO", "memory")], [[], []]);
+});

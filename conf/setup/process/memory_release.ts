@@ -1,6 +1,6 @@
 /**
  * Returns the memory of a burst to the system. An idle process rarely collects its garbage, and the C library keeps
- * freed buffers for itself. So when the process has grown and is nearly idle again, two steps follow:
+ * freed buffers for itself. So when the process has grown and serves no clients, two steps follow:
  *
  *     collect    starts a garbage collection, which frees unused buffers
  *     trim       shrinks the heap, and returns what the C library has kept; the process pauses meanwhile
@@ -11,7 +11,7 @@ import type { AddSignalListener } from "./signals.ts";
 
 const MB = 2 ** 20;
 const CHECK_MS = 1_000;
-/** The process is idle while it uses less than this part of a core. */
+/** The process is idle while it does no work for clients, and uses less than this part of a core. */
 const IDLE_CPU = 0.1;
 /** By then the buffer pool has shrunk. Up to half as much is added, so that replicas don't pause together. */
 const IDLE_MS = 10_000;
@@ -25,7 +25,11 @@ const HEAP_BYTES_MAX = 96 * MB;
 const SELF_SIGNAL_DENO = "2.9.6";
 
 export interface ReleasingProcess extends Pick<ProcessInfo, "memory" | "cpu"> {
+  /** A number that changes whenever the node works for a client, its own or a peer's. */
+  clientWork(): number;
   collect(): void;
+  /** Frees what `collect` has allocated. */
+  endCollection(): void;
   trim(): void;
 }
 
@@ -33,7 +37,7 @@ export class MemoryRelease {
   readonly #process: ReleasingProcess;
   readonly #idleMs: number;
   #hasCollected = false;
-  #last = { time: 0, cpuMs: 0 };
+  #last = { time: 0, cpuMs: 0, work: 0 };
   #busyAt = 0;
   #trimmedAt = -Infinity;
   /** After the start or the last trim: the resident memory, and the part of it that holds no objects or buffers. */
@@ -49,10 +53,14 @@ export class MemoryRelease {
   check(now: number): void {
     const { userSeconds, systemSeconds } = this.#process.cpu();
     const cpuMs = 1000 * (userSeconds + systemSeconds);
-    if (cpuMs - this.#last.cpuMs > (now - this.#last.time) * IDLE_CPU) this.#busyAt = now;
-    this.#last = { time: now, cpuMs };
+    const work = this.#process.clientWork();
+    const hasServed = work !== this.#last.work;
+    if (cpuMs - this.#last.cpuMs > (now - this.#last.time) * IDLE_CPU || hasServed) this.#busyAt = now;
+    this.#last = { time: now, cpuMs, work };
     if (this.#hasCollected) {
       this.#hasCollected = false;
+      this.#process.endCollection();
+      if (hasServed) return;
       this.#base = undefined;
       this.#trimmedAt = now;
       return this.#process.trim();
@@ -74,7 +82,7 @@ export class MemoryRelease {
  * Watches this process for the rest of its life. The runtime trims on SIGUSR2, if DENO_USR2_MEMORY_TRIM is set.
  * Returns `addListener` for handlers that must not see the signals that the process sends itself.
  */
-export function releaseMemoryWhenIdle(addListener: AddSignalListener): AddSignalListener {
+export function releaseMemoryWhenIdle(addListener: AddSignalListener, clientWork: () => number): AddSignalListener {
   const { memory, cpu } = denoProcess();
   const sortable = (version: string) => version.replace(/\d+/g, (digits) => digits.padStart(4, "0"));
   const canTrim = Deno.build.os === "linux" &&
@@ -86,6 +94,7 @@ export function releaseMemoryWhenIdle(addListener: AddSignalListener): AddSignal
   const release = new MemoryRelease({
     memory,
     cpu,
+    clientWork,
     collect() {
       try {
         // V8 collects when buffers are allocated. The pages of this one are never touched.
@@ -94,8 +103,8 @@ export function releaseMemoryWhenIdle(addListener: AddSignalListener): AddSignal
         // Without room for it, V8 has collected its garbage, too.
       }
     },
+    endCollection: () => void (ballast = ballast?.transfer(0)),
     trim() {
-      ballast = ballast?.transfer(0);
       isOwnSignal = canTrim;
       if (canTrim) Deno.kill(Deno.pid, "SIGUSR2");
     },

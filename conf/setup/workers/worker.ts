@@ -61,7 +61,7 @@ export class Worker implements WorkerCalls {
       Deno.addSignalListener(signal, () => {});
     }
     refuseDebugger();
-    releaseMemoryWhenIdle(Deno.addSignalListener);
+    releaseMemoryWhenIdle(Deno.addSignalListener, () => this.#running?.node.insight.countClientWork() ?? 0);
     readPageCaches();
     readKernelSettings();
     await Deno.permissions.revoke({ name: "run" });

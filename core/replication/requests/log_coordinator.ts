@@ -504,6 +504,7 @@ export class LogCoordinator {
   onRequest(from: number, request: LogRequest): void {
     const { replica, known } = this;
     if (replica === undefined) return;
+    this.#node.counters.requestsReceived++;
     if (replica.isPrimary) return replica.primary.execute(from, request);
     if (known.live === undefined) replica.election.start();
     else if (request.isRelayed) return this.#relayed.forward(from, known.live, request);
@@ -512,6 +513,7 @@ export class LogCoordinator {
   onRead(from: number, { id, attempt, after, command }: Message & { type: "read" }): void {
     const failed = () => this.answer(from, id, attempt, RETRY);
     if (this.replica === undefined) return failed();
+    this.#node.counters.requestsReceived++;
     const replied = (reply: Uint8Array) =>
       this.answer(from, id, attempt, { type: "done", reply, entry: undefined, missingVote: undefined });
     this.replica.reads.read(command, after, { replied, failed });

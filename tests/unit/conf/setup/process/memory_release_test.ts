@@ -5,9 +5,9 @@ const MB = 2 ** 20;
 
 /** Returns a function that lets seconds pass with these sizes in MB, and returns the steps that were taken. */
 function start() {
-  const state = { rss: 100, heap: 20, external: 10, cpu: 0 };
+  const state = { rss: 100, heap: 20, external: 10, cpu: 0, requests: 0 };
   const steps: string[] = [];
-  let [now, userSeconds] = [0, 0];
+  let [now, userSeconds, work] = [0, 0, 0];
   const release = new MemoryRelease({
     memory: () => ({
       rssBytes: state.rss * MB,
@@ -17,6 +17,8 @@ function start() {
     }),
     cpu: () => ({ userSeconds, systemSeconds: 0 }),
     collect: () => void steps.push("collect"),
+    clientWork: () => work,
+    endCollection() {},
     trim: () => void steps.push("trim"),
   }, 0);
   release.check(now);
@@ -24,6 +26,7 @@ function start() {
     Object.assign(state, changes);
     for (let i = 0; i < seconds; i++) {
       userSeconds += state.cpu;
+      work += state.requests;
       release.check(now += 1000);
     }
     return steps.splice(0).join();
@@ -37,6 +40,14 @@ Deno.test("MemoryRelease trims once, when a process that has grown is idle again
   assertEquals(run(9, { cpu: 0.02 }), "");
   assertEquals(run(2), "collect,trim");
   assertEquals(run(1000), "");
+});
+
+Deno.test("MemoryRelease doesn't pause a process that serves clients, however little CPU time they take", () => {
+  const run = start();
+  assertEquals(run(600, { rss: 400, requests: 1 }), "");
+  assertEquals(run(10, { requests: 0 }), "collect");
+  assertEquals(run(1, { requests: 1 }), "");
+  assertEquals(run(11, { requests: 0 }), "collect,trim");
 });
 
 Deno.test("MemoryRelease trims after keys were deleted, but not twice in five minutes", () => {
