@@ -204,7 +204,7 @@ export class RedisProtocol implements Protocol {
     for (let arg = 3; arg < request.argCount; arg++) {
       if (request.isWord(arg, "publish") || request.isWord(arg, "spublish")) return true;
     }
-    return this.effects.scriptOf(request)?.facts.publishes !== false;
+    return this.effects.scriptOf(request)?.publishes !== false;
   }
   answer(request: Request, client: ClientView, node: NodeView, out: ByteWriter) {
     if (request.command === this.table.ask) return answerQuery(request, this.effects.scripts, this.feeds, node, out);

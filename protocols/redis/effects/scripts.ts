@@ -15,6 +15,7 @@ import { factsOf, type ScriptFacts, UNKNOWN_FACTS } from "../lua/script_facts.ts
 
 export class Script {
   #facts: ScriptFacts | (() => ScriptFacts);
+  #publishes: boolean | undefined;
 
   /** `hash` is the SHA-1 of `text`, or empty for a library of functions. */
   constructor(readonly text: Uint8Array, readonly hash: string, facts: ScriptFacts | (() => ScriptFacts)) {
@@ -26,6 +27,10 @@ export class Script {
   }
   set facts(facts: ScriptFacts) {
     this.#facts = facts;
+  }
+  /** `facts.publishes`, which is all that most coordinators need. A text that can't spell the word isn't parsed. */
+  get publishes(): boolean {
+    return this.#publishes ??= /publish|\\/i.test(decode(this.text)) && this.facts.publishes;
   }
 }
 
