@@ -1,6 +1,6 @@
 """An application that uses redis-py. redis_py_test.ts calls its functions with the URLs of two nodes."""
 import threading
-from urllib.parse import urlparse
+from urllib.parse import parse_qsl, urlparse
 
 from redis import Redis, WatchError
 from redis.sentinel import Sentinel
@@ -93,7 +93,9 @@ def hold_locks(*urls):
 
 def ask_sentinels(*urls):
     addresses = [(url.hostname, url.port) for url in map(urlparse, urls)]
-    sentinel = Sentinel(addresses)
+    url = urlparse(urls[0])
+    login = dict(parse_qsl(url.query), ssl=url.scheme == "rediss", username=url.username, password=url.password)
+    sentinel = Sentinel(addresses, sentinel_kwargs=login, **login)
     # The master can be a node that wasn't listed.
     nodes = [sentinel.discover_master("mymaster"), *sentinel.discover_slaves("mymaster")]
     assert set(addresses) <= set(nodes), nodes

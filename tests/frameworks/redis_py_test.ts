@@ -15,5 +15,6 @@ testFramework("redis-py", {
   "finds the nodes as it finds servers with sentinels": call("ask_sentinels"),
 }, {
   needs: ["python3-redis"],
-  start: (ports) => startScriptApp("python", "redis_py_app", ports.map((port) => `redis://127.0.0.1:${port}`), []),
+  start: (ports) =>
+    startScriptApp("python", "redis_py_app", ports.directUrls ?? ports.map((port) => `redis://127.0.0.1:${port}`), []),
 });

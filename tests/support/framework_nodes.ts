@@ -9,6 +9,7 @@
  *       },
  *     });
  */
+import { caFileIn } from "../../conf/cli/torture/checklist.ts";
 import type { Conf } from "../../conf/schema.ts";
 import { startChecklistCluster, startTunnel } from "./checklist_cluster.ts";
 import { startReadmeCluster } from "./documented_cluster.ts";
@@ -23,7 +24,10 @@ import { startTwoPerRack } from "./two_per_rack.ts";
 const NEWEST = "redis-server-8.8";
 
 /** The client ports of two nodes on 127.0.0.1. If there is only one node, both are the same. */
-export type Ports = readonly [number, number];
+export type Ports = readonly [number, number] & {
+  /** Set if these are tunnels, which a client that discovers nodes would bypass: the nodes' own URLs, for redis-py. */
+  readonly directUrls?: readonly string[];
+};
 
 export interface FrameworkOptions<Programs> {
   /** Programs and libraries that it needs besides Redis (`packages` of real_servers.ts). */
@@ -65,7 +69,11 @@ const checklistCluster: Layout = {
   name: "the production checklist's cluster",
   async start(stack) {
     const machines = stack.use(await startChecklistCluster());
-    return [stack.use(startTunnel(machines.get("a"))).port, stack.use(startTunnel(machines.get("b"))).port];
+    const [a, b] = [machines.get("a"), machines.get("b")];
+    const directUrls = [a, b].map(({ disk, site: { port, login } }) =>
+      `rediss://${login!.user}:${login!.password}@127.0.0.1:${port}?ssl_ca_certs=${caFileIn(disk)}`
+    );
+    return Object.assign([stack.use(startTunnel(a)).port, stack.use(startTunnel(b)).port] as const, { directUrls });
   },
 };
 
