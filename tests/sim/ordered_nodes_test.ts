@@ -115,7 +115,7 @@ Deno.test("a node that starts before the last one doesn't let clients wait for l
   assert(cluster.clock.now() - before < 8000, `${cluster.clock.now() - before} ms`);
   assertEquals(await cluster.call(1, "SET", "a", "1"), "OK");
   await cluster.restart(2);
-  await cluster.clock.until(() => cluster.nodes.every(({ running }) => running.node.logs.hasLogs), 20_000);
+  await cluster.ready(20_000);
   assertEquals(await cluster.call(2, "GET", "a"), "1");
 });
 

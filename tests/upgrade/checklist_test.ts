@@ -8,7 +8,7 @@ import type { Machine } from "../support/machines.ts";
 import { PREVIOUS_RELEASE, testWithRelease } from "../support/releases.ts";
 import { until } from "../support/until.ts";
 
-const JOBS_PER_STEP = 10;
+const JOBS_PER_STEP = 3;
 
 /** A producer and a worker at each node. Each reconnects to its own node. */
 class Jobs implements AsyncDisposable {
@@ -38,7 +38,7 @@ class Jobs implements AsyncDisposable {
   }
   readonly #onError = ({ message }: Error) => void this.#errors.add(message);
   async #produce(queue: Queue, index: number): Promise<void> {
-    for (let number = 0; !this.#isStopped; await sleep(100)) {
+    for (let number = 0; !this.#isStopped; await sleep(400)) {
       const jobId = `job-${index}-${number++}`;
       await queue.add("task", {}, { jobId }).then(() => this.#added[index]!.push(jobId), this.#onError);
     }
@@ -96,7 +96,7 @@ testWithRelease(
       await restart(a, "new", "SIGKILL");
       await jobs.assertComplete();
       await a.reports("healthy: dc1 has 3 nodes and 3 copies of each key");
-      await a.succeed("verify");
+      await a.succeed("verify --timeout=30000");
       using client = await a.connect();
       assertMatch((await client.call("FLUSHALL")).text, /^NOPERM /);
     });

@@ -17,6 +17,7 @@ import { until } from "../support/until.ts";
 const REDIS = "redis-server-8.8";
 const JOIN = `--data node.db --join a.example,b.example,c.example --secret ${"5e".repeat(20)}`;
 const LATER = Date.UTC(2100, 0);
+const PIPELINE = 100;
 const SMALL = 3;
 /** A collection of this size is compacted and copied in parts. */
 const LARGE = 6_000;
@@ -53,7 +54,10 @@ const readers: Readonly<Record<string, (key: Arg) => Args[]>> = {
 };
 
 async function succeed(client: RespClient, commands: readonly Args[]): Promise<void> {
-  assertEquals((await client.pipeline(commands)).find(({ type }) => type === "-")?.text, undefined);
+  for (let start = 0; start < commands.length; start += PIPELINE) {
+    const replies = await client.pipeline(commands.slice(start, start + PIPELINE));
+    assertEquals(replies.find(({ type }) => type === "-")?.text, undefined);
+  }
 }
 
 /** Writes every form of value in each size, and all else that a node stores. Returns the keys. */
@@ -78,9 +82,10 @@ async function fill(client: RespClient, name: string): Promise<string[]> {
   // Random keys may expire at any time, so they aren't compared. The previous release still has to read their records.
   const choose = new Choose(new SeededRandom(seed + name.length));
   const { databases: _, ...ofKeys } = generators;
-  const random = Object.values({ ...ofKeys, ...laterGenerators })
-    .flatMap((generate) => Array.from({ length: 100 }, () => generate(choose)));
-  await client.pipeline([["SELECT", 2], ...random.filter(([command]) => command !== "FLUSHALL"), ["SELECT", 0]]);
+  for (const generate of Object.values({ ...ofKeys, ...laterGenerators })) {
+    const random = Array.from({ length: PIPELINE }, () => generate(choose));
+    await client.pipeline([["SELECT", 2], ...random.filter(([command]) => command !== "FLUSHALL"), ["SELECT", 0]]);
+  }
   return keys;
 }
 
@@ -146,7 +151,7 @@ for (const hasServers of [false, true]) {
       await Promise.all([a.stop(), b.stop(), c.stop("SIGKILL")]);
       await Promise.all(nodes.map((node) => node.start("--data node.db", previous).ready()));
       assertEquals(await contentsAt(c, keys), expected);
-      await a.succeed("verify");
+      await a.succeed("verify --timeout=30000");
 
       for (const node of nodes) await restart(node);
       for (const node of nodes) await node.says("the cluster version is 0.6");

@@ -15,7 +15,7 @@ Deno.test("whyNotReady() returns the reason until the node serves all requests",
   }
   const show = ({ serving = true, state = "NORMAL", up = true, outage, clientOutage }: Node) => {
     const dataStore = { name: "127.0.0.1:6379", up, outage } as DataStore;
-    const logs = { members: {}, ring: {}, status: { hasCaughtUp: true } };
+    const logs = { formation: {}, members: {}, ring: {}, status: { hasCaughtUp: true } };
     const others = { logs, insight: { findClientProblems: () => [] }, levels: { read: 0, write: 0 } };
     return whyNotReady({ ...others, serving, state, dataStore, clientOutage } as unknown as ReadinessNode);
   };
