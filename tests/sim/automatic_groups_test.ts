@@ -61,7 +61,8 @@ function requestGroup(cluster: SimCluster): void {
 }
 
 Deno.test("three nodes learn groups without a ring change, keep them over a restart, and form them at a join", async () => {
-  await using cluster = await start(racks(3), { hasDisks: true, conf: GOSSIP });
+  // Without the hold, the format of the map would show the cluster version instead of the groups.
+  await using cluster = await start(racks(3), { hasDisks: true, conf: { ...GOSSIP, holdUpgrade: true } });
   const { ids } = nodeOf(cluster, 0).logs.routing;
   const rounds = await runUntil(cluster, () => groupsIn(cluster, "learned").length === 2, 200);
   assertEquals([nodeOf(cluster, 0).logs.routing.ids, nodeOf(cluster, 0).map.map!.format], [ids, 1]);
