@@ -31,10 +31,10 @@ export const bugs: readonly MembershipBug[] = [
     edits: [[
       CHANGE,
       `if (participation.name === "frozen") return state;`,
-      `if (participation.name === "frozen") return view.now - participation.since > PAUSE_MS_MAX ? { ...state, participation: SERVING } : state;`,
+      `if (participation.name === "frozen") return view.now - participation.since > PAUSE_MS_MAX ? { ...state, participation: { name: "serving", skipped: participation.ballot } } : state;`,
     ], [CHANGE, "checkTransition(state, next, view);", ""]],
     scenario: "the-old-owner-is-cut-off-at-the-decision",
-    check: "stale-read",
+    check: "lost-write",
   },
   {
     description: "a learner gets its vote before it has all keys",
@@ -83,7 +83,10 @@ export const bugs: readonly MembershipBug[] = [
   },
   {
     description: "empty nodes are a quorum without the one that has the keys",
-    edits: [[RECONFIGURATOR, "this.awaited = config.number === 0 ?", "this.awaited = false ?"]],
+    edits: [
+      [RECONFIGURATOR, "this.awaited = config.number === 0 ?", "this.awaited = false ?"], // Clients only use nodes that are ready.
+      ["formation.ts", "return this.whyNoRing ??", "return undefined ??"],
+    ],
     scenario: "empty-majority-starts-first",
     check: "missing-key",
   },
