@@ -22,6 +22,7 @@ import { denoProcess } from "../../core/system/deno_process.ts";
 import { heapBudgetOf } from "../../core/system/process_info.ts";
 import { Backpressure, defaultBufferBudget, deferredRepliesBudget } from "../../core/net/backpressure.ts";
 import { DenoTransport } from "../../core/net/deno_transport.ts";
+import { withNameCache } from "../../core/net/name_cache.ts";
 import { currentProcess, currentProvider, currentTracer } from "./former_names.ts";
 import { gossipHost, GossipSeeds, openGossip } from "./gossip.ts";
 import { Node } from "../../core/node/node.ts";
@@ -66,7 +67,7 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
     [...ring?.latestTopology.nodes ?? [], ...conf.dynSeeds].find((other) => addressOf(other) === address);
   const logger = new RepeatLimiter(withPeerPlaces(overrides.logger ?? silentLogger, locate), clock);
   const remoteOutages = new RemoteOutages(logger, clock, conf.datacenter);
-  const transport = overrides.transport ?? new DenoTransport();
+  const transport = withNameCache(overrides.transport ?? new DenoTransport(), clock);
   const nodeProtocol = protocols[conf.dataStore]!();
   const { protocol } = nodeProtocol;
   const networks = await openNetworks(conf, { transport, protocol, logger, locate, links: joined?.links });
@@ -85,6 +86,7 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
       intervalMs: conf.gossipIntervalMs,
       parse: (record) => parseSeed(record, conf.enableGossip),
       hasGossip: conf.enableGossip,
+      names: transport,
     },
     {
       clock,

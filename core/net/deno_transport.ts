@@ -1,4 +1,5 @@
 /** TCP and unix sockets, through Deno. No other file of the core opens sockets. */
+import { lookup } from "node:dns/promises";
 import {
   type Address,
   type Connection,
@@ -48,6 +49,18 @@ export class DenoTransport implements Transport {
       return new DenoConnection(await Deno.connect({ hostname: address.host, port: address.port, signal }));
     } catch (error) {
       if (signal.aborted) throw new Error(`no connection within ${timeoutMs} ms`, { cause: error });
+      throw error;
+    }
+  }
+
+  /** Returns the name itself if the net permission lists hosts, because Deno must then see it in `connect`. */
+  async lookUp(host: string): Promise<readonly string[]> {
+    const { state, partial } = Deno.permissions.querySync({ name: "net" });
+    if (state !== "granted" || partial) return [host];
+    try {
+      return (await lookup(host, { all: true, order: "verbatim" })).map(({ address }) => address);
+    } catch (error) {
+      if (error instanceof Error && Reflect.get(error, "code") === "ENOTFOUND") return [];
       throw error;
     }
   }

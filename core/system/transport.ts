@@ -65,6 +65,11 @@ export interface Transport {
   /** Throws if there is no connection within `timeoutMs`. */
   connect(address: Address, timeoutMs: number): Promise<Connection>;
   /**
+   * Returns the IP addresses of a host name; none if the name doesn't exist. Throws if no name server answers, which
+   * may take long. With this method, a node caches the results and passes them to `connect` in place of the name.
+   */
+  lookUp?(host: string): Promise<readonly string[]>;
+  /**
    * Takes one of the process's file descriptors until it is closed. Throws with the code EMFILE if none is free.
    * Undefined, or missing, if that isn't possible here.
    */

@@ -5,7 +5,7 @@
  * which supports chunked and compressed responses, redirects and proxies.
  */
 import type { NodeDescription } from "../../core/ring/topology.ts";
-import { addressOf } from "../../core/system/transport.ts";
+import { addressOf, type Transport } from "../../core/system/transport.ts";
 import { invalidVariable, parsePort, type ReadVariable } from "./environment.ts";
 import type { SeedsProvider } from "./provider.ts";
 import { type ParseRecord, readSeedList } from "./seed_list.ts";
@@ -20,9 +20,10 @@ export class FloridaProvider implements SeedsProvider {
   readonly #url: string;
   readonly #request: HttpRequest;
   readonly #parse: ParseRecord;
+  readonly #lookUp: () => Promise<unknown> | undefined;
 
   /** Throws if an environment variable is invalid. */
-  constructor(read: ReadVariable, parse: ParseRecord) {
+  constructor(read: ReadVariable, parse: ParseRecord, names: Pick<Transport, "lookUp"> = {}) {
     const host = read("DYNOMITE_FLORIDA_IP") ?? DEFAULT_HOST;
     const port = parsePort("DYNOMITE_FLORIDA_PORT", read("DYNOMITE_FLORIDA_PORT") ?? DEFAULT_PORT);
     this.#request = parseHttpRequest(read("DYNOMITE_FLORIDA_REQUEST") ?? defaultRequest);
@@ -30,9 +31,14 @@ export class FloridaProvider implements SeedsProvider {
     if (!URL.canParse(this.#url)) throw invalidVariable("DYNOMITE_FLORIDA_IP", "an IP address or a host name", host);
     this.name = `florida_provider ${this.#url}`;
     this.#parse = parse;
+    this.#lookUp = () => names.lookUp?.(host);
   }
 
   async getSeeds(signal: AbortSignal): Promise<readonly NodeDescription[]> {
+    // `fetch` needs the name, for proxies, and an aborted call leaves its lookup behind on a thread. So it is only
+    // called after a lookup has ended in time.
+    await this.#lookUp();
+    signal.throwIfAborted();
     // A client per call leaves no idle connection open. `allowHost` lets the request set its own Host header.
     using client = Deno.createHttpClient({ allowHost: true, poolMaxIdlePerHost: 0 });
     const { method, headers, body } = this.#request;

@@ -1,5 +1,6 @@
 /** Seeds providers by their names in the configuration. */
 import type { NodeDescription } from "../../core/ring/topology.ts";
+import type { Transport } from "../../core/system/transport.ts";
 import { denoResolver, DnsProvider, readDnsSettings } from "./dns_provider.ts";
 import { readEnvironment } from "./environment.ts";
 import { FileProvider } from "./file_provider.ts";
@@ -25,6 +26,8 @@ export interface SeedsSettings {
   readonly intervalMs: number;
   readonly parse: ParseRecord;
   readonly hasGossip: boolean;
+  /** The node's name cache. */
+  readonly names: Pick<Transport, "lookUp">;
 }
 
 /** Time limit of one poll. The start of a node waits for the first one. */
@@ -56,7 +59,7 @@ function openProvider(settings: SeedsSettings, isOwn: IsOwnAddress): SeedsProvid
     case "simple_provider":
       return undefined;
     case "florida_provider":
-      return new FloridaProvider(readEnvironment, parse);
+      return new FloridaProvider(readEnvironment, parse, settings.names);
     case "dns_provider": {
       const dns = readDnsSettings(readEnvironment);
       return new DnsProvider(dns, denoResolver(dns.nameServer), parse, { self, isOwn, hasGossip });

@@ -1,5 +1,8 @@
 /** What a node with `host` needs of its machine besides the usual `Overrides`. The simulator has its own. */
 import { randomBytes } from "node:crypto";
+import { DenoTransport } from "../../../core/net/deno_transport.ts";
+import { NameCache } from "../../../core/net/name_cache.ts";
+import { SystemClock } from "../../../core/system/clock.ts";
 import { isLoopback } from "../../../core/system/transport.ts";
 import { loadProgramConf } from "../../load.ts";
 import type { Member } from "../../../gossip/join/calls.ts";
@@ -7,7 +10,7 @@ import { readNodeFile, writeNodeFile } from "../../node_file.ts";
 import type { Conf } from "../../schema.ts";
 import type { Overrides } from "../running_node.ts";
 import { assignedFile, type Assignment, forWorker, workerNodeFile } from "./own_workers.ts";
-import { type CallHandler, openPeerPort, type PeerPort, resolve } from "./peer_port.ts";
+import { type CallHandler, openPeerPort, type PeerPort } from "./peer_port.ts";
 
 export interface WorkerHost {
   /** The worker's number, from 1. */
@@ -36,20 +39,21 @@ export interface Machine {
 
 /** The real machine. `proxyOffset` is added to peer ports when connecting, for the proxies of `dynomite torture`. */
 export function thisMachine(proxyOffset: number | undefined): Machine {
+  const sockets = new NameCache(new DenoTransport(), new SystemClock());
   return {
     loadConf: loadProgramConf,
     writeNodeFile,
     readNodeFile,
     createSecret: () => randomBytes(20).toString("hex"),
     async needsIpv6(host) {
-      const addresses = (await resolve(host)).filter((address) => !isLoopback(address));
+      const addresses = (await sockets.lookUp(host)).filter((address) => !isLoopback(address));
       if (addresses.length > 0) return addresses.every((address) => address.includes(":"));
       // The name of a new pod isn't published at once.
       return Deno.networkInterfaces().some(({ family, address }) =>
         family === "IPv6" && !/^(::1$|fe80:)/.test(address)
       );
     },
-    openPeerPort: (secret, handler) => openPeerPort(secret, handler, proxyOffset),
+    openPeerPort: (secret, handler) => openPeerPort(sockets, secret, handler, proxyOffset),
   };
 }
 

@@ -5,10 +5,9 @@
  *     M        a cluster with a different secret reports that it expects a member at this address
  *     other    a link between two nodes, which begins with its TLS handshake
  */
-import { lookup } from "node:dns/promises";
 import { type GenericSchema, type InferOutput, parse } from "valibot";
 import { ByteWriter, decode, encode, LF } from "../../../core/lib/bytes.ts";
-import { DenoTransport } from "../../../core/net/deno_transport.ts";
+import type { NameCache } from "../../../core/net/name_cache.ts";
 import { EndedHandshake, type Tls, UntrustedCertificate } from "../../../core/net/tls.ts";
 import { finishWithin, type Handshake, listenWith, TlsTransport } from "../../../core/net/tls_transport.ts";
 import { type Logger, messageOf } from "../../../core/system/logger.ts";
@@ -45,8 +44,12 @@ const ANSWER_MS = 8_000;
 const LINE_BYTES_MAX = 4 * 1024 * 1024;
 
 /** Sets up TLS from `secret`. `proxyOffset` is added to peer ports when connecting, for `dynomite torture`. */
-export async function openPeerPort(secret: string, handler: CallHandler, proxyOffset?: number): Promise<PeerPort> {
-  const sockets = new DenoTransport();
+export async function openPeerPort(
+  sockets: NameCache,
+  secret: string,
+  handler: CallHandler,
+  proxyOffset?: number,
+): Promise<PeerPort> {
   const tls = await tlsOfSecret(secret, sockets);
   const transport = proxiedNetwork(sockets, proxyOffset);
   const handshake: Handshake = async (connection, received) => {
@@ -61,7 +64,7 @@ export async function openPeerPort(secret: string, handler: CallHandler, proxyOf
   };
   return {
     call: callerOf(transport, tls),
-    resolve,
+    resolve: (host) => sockets.lookUp(host),
     links(logger) {
       const secured = new TlsTransport(transport, tls, logger, false);
       return {
@@ -76,11 +79,6 @@ export async function openPeerPort(secret: string, handler: CallHandler, proxyOf
       connection?.close();
     },
   };
-}
-
-/** The IP addresses of a name; none if it is unknown. */
-export function resolve(host: string): Promise<readonly string[]> {
-  return lookup(host, { all: true }).then((all) => all.map(({ address }) => address), () => []);
 }
 
 async function connect(transport: Transport, address: string): Promise<Connection> {
