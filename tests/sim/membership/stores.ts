@@ -12,6 +12,7 @@ import { Client } from "./client.ts";
 export interface Store {
   readonly server: Conf["server"];
   readonly disk?: SimDisk;
+  readonly redis?: SimRedis;
   /** All that it contains, as a text to compare. */
   dump(): Promise<string>;
 }
@@ -25,8 +26,8 @@ const UNIT_BYTES = 16 * 1024;
 /** Long enough for faults to strike while a segment begins. */
 const FLUSH_MS = 50;
 
-export function fileStore(random: Random, clock: SimClock): Store {
-  const disk = new SimDisk(random, UNIT_BYTES);
+export function fileStore(random: Random, clock: SimClock, unitBytes = UNIT_BYTES): Store {
+  const disk = new SimDisk(random, unitBytes);
   disk.delay = () => new Promise((resolve) => clock.after(FLUSH_MS, resolve));
   return {
     server: { kind: "embedded", path: DATA_FILE, name: "embedded" },
@@ -55,9 +56,9 @@ const DATABASES = ["0", "15"];
 /** `number` makes its address unique. */
 export function redisStore(network: MemoryNetwork, clock: SimClock, number: number): Store {
   const server = { kind: "tcp", host: "127.0.0.1", port: 6379 + number, name: "redis" } as const;
-  new SimRedis(network, clock, server);
   return {
     server,
+    redis: new SimRedis(network, clock, server),
     async dump() {
       using client = (await Client.open(network, clock, server))!;
       const contents = [];

@@ -11,6 +11,7 @@ import { emptyNodeFile } from "../../../conf/node_file.ts";
 import type { Settings } from "../../../conf/settings.ts";
 import { JoinedNode } from "../../../conf/setup/join/joined_node.ts";
 import type { CallHandler, PeerPort } from "../../../conf/setup/join/peer_port.ts";
+import { denoProcess } from "../../../core/system/deno_process.ts";
 import { responderOf } from "../../../core/admin/admin_server.ts";
 import { topologyBody } from "../../../core/reports/admin_bodies.ts";
 import type { Node } from "../../../core/node/node.ts";
@@ -25,7 +26,7 @@ import { CallError } from "../../../gossip/join/calls.ts";
 import { MemoryArchive } from "../../support/memory_archive.ts";
 import { DATA_FILE } from "../../support/sim_cluster.ts";
 import { SimDisk } from "../../support/sim_disk.ts";
-import { SimHost } from "../../support/sim_host.ts";
+import type { SimHost } from "../../support/sim_host.ts";
 import { Client } from "../membership/client.ts";
 import type { Volume, World } from "./world.ts";
 
@@ -79,7 +80,7 @@ export class Machine {
     if (this.isUp) return;
     const [world, { host, volume, volume: { store: { server, disk } } }] = [this.#world, this];
     world.trace(`start ${this} ${JSON.stringify(flags)}, ${volume.nodeFile?.memberId ?? "no place"}`);
-    const process: Process = { host: new SimHost(host, world.network), volume, isListening: false, hasEnded: false };
+    const process: Process = { host: world.createHost(host), volume, isListening: false, hasEnded: false };
     this.process = process;
     world.isolate();
     const [clock, random] = [this.#clockOf(process), new SeededRandom(world.random.below(2 ** 32))];
@@ -103,6 +104,7 @@ export class Machine {
       clock,
       random,
       servesStats: false,
+      ...world.heapLimitBytes && { processInfo: { ...denoProcess(), heapLimitBytes: world.heapLimitBytes } },
       logger: { error: log, warn: log, notice: log, info: log, debug() {} },
     }, {
       loadConf: (flags, known) => loadProgramConf(flags, known ?? volume.nodeFile ?? emptyNodeFile),
@@ -170,7 +172,7 @@ export class Machine {
   /** What `dynomite status` finds. */
   async status(): Promise<Finding[]> {
     if (this.node === undefined) return [{ level: "unknown", text: `${this} doesn't answer` }];
-    return examine(await this.#adminClient(Infinity).getObject("/topology", topologyBody), []);
+    return examine(await this.adminClient().getObject("/topology", topologyBody), []);
   }
   /** Runs `dynomite ...`, and interrupts it after `limitMs`. Returns its error, or undefined. */
   async run(line: string, limitMs: number): Promise<string | undefined> {
@@ -178,7 +180,7 @@ export class Machine {
     world.trace(`${this}$ dynomite ${line}`);
     const [name, ...args] = line.split(" ");
     const command = commands[name!]!;
-    const client = this.#adminClient(world.clock.now() + limitMs);
+    const client = this.adminClient(world.clock.now() + limitMs);
     const error = await command.run(readCommand(args, command), client).then(() => undefined, (error) => {
       if (error instanceof AdminError || error instanceof Interrupted) return error.message;
       throw error;
@@ -186,7 +188,7 @@ export class Machine {
     world.trace(`${this}$ dynomite ${line}: ${error ?? "done"}`);
     return error;
   }
-  #adminClient(interruptAt: number): AdminClient {
+  adminClient(interruptAt = Infinity): AdminClient {
     const { clock } = this.#world;
     const get: AdminClient["get"] = async (path) => {
       if (clock.now() >= interruptAt) throw new Interrupted("interrupted");
@@ -258,7 +260,7 @@ export class Machine {
     };
   }
   #clockOf(process: Process): Clock {
-    const { clock } = this.#world;
+    const clock = this.#world.clockOf(this.host);
     const set = (kind: "after" | "every") => (ms: number, task: () => void) => {
       const cancel = clock[kind](ms, () => process.hasEnded ? cancel() : task());
       return cancel;

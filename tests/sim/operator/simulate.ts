@@ -198,7 +198,7 @@ async function checkTrial(world: World, machine: Machine, volume: Volume): Promi
 }
 
 /** Commands print their progress. */
-function captureConsole(print: (line: string) => void): Disposable {
+export function captureConsole(print: (line: string) => void): Disposable {
   const { log, error } = console;
   console.log = console.error = print;
   return { [Symbol.dispose]: () => void Object.assign(console, { log, error }) };

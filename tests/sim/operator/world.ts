@@ -1,10 +1,11 @@
 /** The machines of one run with `--host`, their volumes, network and clock, and the first violation. */
 import type { NodeFile } from "../../../conf/node_file.ts";
-import { sleep } from "../../../core/system/clock.ts";
+import { type Clock, sleep } from "../../../core/system/clock.ts";
 import { SeededRandom } from "../../../core/system/random.ts";
 import { MemoryNetwork } from "../../support/memory_transport.ts";
 import { SimClock } from "../../support/sim_clock.ts";
 import type { SimDisk } from "../../support/sim_disk.ts";
+import { SimHost } from "../../support/sim_host.ts";
 import { fileStore, redisStore, type Store } from "../membership/stores.ts";
 import { Machine } from "./machine.ts";
 
@@ -55,6 +56,8 @@ export class World {
   secret = "the-secret-of-the-cluster";
   /** A copy of the first node's files from before any other node joined. */
   firstCopy: Volume | undefined;
+  /** What new processes take as the size of their heap. Default: the real one. */
+  heapLimitBytes: number | undefined;
   violation: { readonly kind: ViolationKind; readonly text: string } | undefined;
   /** These machines reach only each other. */
   #isolated: readonly Machine[] = [];
@@ -77,6 +80,13 @@ export class World {
     return this.random.next() < probability;
   }
 
+  /** The network of a new process. */
+  createHost(name: string): SimHost {
+    return new SimHost(name, this.network);
+  }
+  clockOf(_host: string): Clock {
+    return this.clock;
+  }
   createVolume(): Volume {
     const { layout, random, network, clock } = this;
     const store = layout.store === "file" ? fileStore(random, clock) : redisStore(network, clock, this.#servers++);
@@ -90,8 +100,8 @@ export class World {
     copy.store.disk!.restoreFiles(store.disk!.copyFiles());
     return copy;
   }
-  addMachine(): Machine {
-    this.machines.push(new Machine(`10.0.0.${this.machines.length + 1}`, this));
+  addMachine(host = `10.0.0.${this.machines.length + 1}`): Machine {
+    this.machines.push(new Machine(host, this));
     return this.machines.at(-1)!;
   }
   /** `name`: a host, with or without a port. */

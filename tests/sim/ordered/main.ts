@@ -1,5 +1,6 @@
 /** `deno task sim`: runs the log of replica sets in simulated clusters. `--help` prints the options. */
 import { parseArgs } from "node:util";
+import { main as runLiveness } from "../liveness/main.ts";
 import { integer, main as runMembership } from "../membership/main.ts";
 import { main as runOperator } from "../operator/main.ts";
 import { main as runOracle } from "../oracle_main.ts";
@@ -17,6 +18,7 @@ const HELP = `Usage: deno task sim [options]
        deno task sim membership --help
        deno task sim transactions --help
        deno task sim operator --help
+       deno task sim liveness --help
        deno task sim oracle --help
 
   --seeds N       number of seeds to run (default 300)
@@ -136,10 +138,13 @@ function traceScript(name: string, seed: number): void {
 
 try {
   const [name = "", ...args] = Deno.args;
-  const others = new Map([["membership", runMembership], ["transactions", runTransactions], ["operator", runOperator], [
-    "oracle",
-    runOracle,
-  ]]);
+  const others = new Map([
+    ["membership", runMembership],
+    ["transactions", runTransactions],
+    ["operator", runOperator],
+    ["liveness", runLiveness],
+    ["oracle", runOracle],
+  ]);
   await (others.get(name) ?? main)(args);
 } catch (error) {
   console.error((error as Error).message);

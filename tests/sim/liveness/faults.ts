@@ -1,0 +1,208 @@
+/** The faults, and what `status` may call each. None of them ever ends. */
+import type { Machine } from "../operator/machine.ts";
+import type { Layout } from "../operator/world.ts";
+import { FOREVER_MS } from "./event_loop.ts";
+import { PACKET_BYTES, type Path } from "./network.ts";
+import { BULK_BYTES_PER_SECOND } from "./workload.ts";
+import type { LivenessWorld } from "./world.ts";
+
+export const DOWN = "is down";
+const BROKEN_LINK = "has a broken link";
+const WRONG_NODE = "another node answers at its address";
+const DATASTORE_DOWN = "its datastore is down";
+const FAILED_DISK = "its disk has failed";
+const SLOW_DISK = "its disk is slow";
+const SLOW = "is slow";
+const UNSTABLE = "is unstable";
+const LEFT_BEHIND = "can't keep up";
+
+export interface Target {
+  readonly world: LivenessWorld;
+  readonly victim: Machine;
+  /** A healthy replica of the victim's shard: the primary, if that is healthy. */
+  readonly other: Machine;
+  /** All victims of the run. */
+  readonly victims: readonly Machine[];
+}
+
+export interface Fault {
+  /** `status` must say one of these about the victim. */
+  readonly phrases: readonly string[];
+  /** The nodes can overcome it entirely, so `status` may also say nothing. */
+  readonly isCurable?: true;
+  /** It is between the victim and `other`, so `status` may blame either. */
+  readonly isMutual?: true;
+  readonly needsBulkLoad?: true;
+  /** What it requires of the layout. */
+  readonly needs?: Partial<Pick<Layout, "store" | "copies">>;
+  inject(target: Target): void;
+}
+
+const FLAP_MS = 2_000;
+
+const table = {
+  "killed": { phrases: [DOWN], inject: ({ victim }) => victim.kill() },
+  "powered-off": {
+    phrases: [DOWN],
+    inject(target) {
+      drop(target, () => true);
+      target.victim.kill();
+    },
+  },
+  "frozen": { phrases: [DOWN], inject: (target) => block(target, FOREVER_MS) },
+  "isolated": { phrases: [DOWN], inject: (target) => drop(target, () => true) },
+  "inbound-dropped": {
+    phrases: [BROKEN_LINK],
+    inject: (target) => drop(target, ({ to, opener }) => to === target.victim.host && opener !== to),
+  },
+  "outbound-dropped": {
+    phrases: [BROKEN_LINK, DOWN],
+    inject: (target) => drop(target, ({ from, opener }) => from === target.victim.host && opener === from),
+  },
+  "inbound-forgotten": forgetting(({ opener }, { victim }) => opener !== victim.host),
+  "outbound-forgotten": forgetting(({ opener }, { victim }) => opener === victim.host),
+  "some-forgotten": forgetting((_, { world }) => world.chance(0.4)),
+  // In the next three, connections still open.
+  "receives-no-data": {
+    phrases: [BROKEN_LINK],
+    inject: (target) => drop(target, ({ to }, bytes) => bytes > 0 && to === target.victim.host),
+  },
+  "sends-no-data": {
+    phrases: [BROKEN_LINK, DOWN],
+    inject: (target) => drop(target, ({ from }, bytes) => bytes > 0 && from === target.victim.host),
+  },
+  "one-way-link": {
+    phrases: [BROKEN_LINK],
+    isMutual: true,
+    inject(target) {
+      const end = target.world.pick(["from", "to"] as const);
+      drop(target, (path, bytes) => bytes > 0 && path[end] === target.other.host);
+    },
+  },
+  "link-cut": {
+    phrases: [BROKEN_LINK],
+    isMutual: true,
+    inject: (target) => drop(target, (path) => touches(path, target.other)),
+  },
+  // The next two are partial partitions from the Omni-Paxos paper. Together, they leave the best log on a node that
+  // reaches no majority.
+  "reaches-one-node": {
+    phrases: [BROKEN_LINK],
+    needs: { copies: 5 },
+    inject: (target) => dropExcept(target, [target.other, ...target.victims]),
+  },
+  "cut-off-then-killed": {
+    phrases: [DOWN],
+    needs: { copies: 5 },
+    inject(target) {
+      dropExcept(target, target.victims);
+      target.world.clock.after(400, () => target.victim.kill());
+    },
+  },
+  "large-packets-dropped": {
+    phrases: [BROKEN_LINK, UNSTABLE, LEFT_BEHIND],
+    inject: (target) => drop(target, (_, bytes) => bytes > PACKET_BYTES),
+  },
+  "low-bandwidth": {
+    phrases: [LEFT_BEHIND, SLOW],
+    needsBulkLoad: true,
+    inject: ({ world, victim }) => world.tcp.limit(victim.host, 0.6 * BULK_BYTES_PER_SECOND),
+  },
+  "packet-loss": {
+    phrases: [SLOW, UNSTABLE],
+    inject({ world, victim }) {
+      world.tcp.rules.push((path, bytes) => {
+        if (bytes === 0 || !touches(path, victim)) return 0;
+        // The retransmission timeout doubles with each loss.
+        let delayMs = 0;
+        while (world.chance(0.2)) delayMs = 2 * delayMs + 200;
+        return delayMs;
+      });
+    },
+  },
+  "flapping-link": {
+    phrases: [UNSTABLE, DOWN],
+    inject({ world: { tcp, clock }, victim }) {
+      const start = clock.now();
+      tcp.rules.push((path) =>
+        touches(path, victim) ? Math.max(0, FLAP_MS - (clock.now() - start) % (2 * FLAP_MS)) : 0
+      );
+    },
+  },
+  "flapping": { phrases: [UNSTABLE, DOWN], inject: (target) => blockRepeatedly(target, FLAP_MS, 2 * FLAP_MS) },
+  "slow-cpu": {
+    phrases: [SLOW],
+    inject(target) {
+      const periodMs = target.world.pick([110, 230, 470]);
+      blockRepeatedly(target, 0.9 * periodMs, periodMs);
+    },
+  },
+  // Most writes have two steps.
+  "slow-disk": onDisk([SLOW_DISK], (step, target) => step.startsWith("write") && block(target, 50)),
+  "hanging-fsync": {
+    phrases: [SLOW_DISK],
+    needs: { store: "file" },
+    inject(target) {
+      target.world.hostOf(target.victim).isFsyncHanging = true;
+      // Only a synchronous fsync gets this far.
+      target.victim.volume.store.disk!.onStep = (step) => step.startsWith("flush") && block(target, FOREVER_MS);
+    },
+  },
+  "failed-disk": onDisk([FAILED_DISK], () => {
+    throw Object.assign(new Error("Input/output error (os error 5)"), { code: "EIO" });
+  }),
+  "slow-server": delayingServer([SLOW], 100),
+  "hung-server": delayingServer([DATASTORE_DOWN], FOREVER_MS),
+  "wrong-node": {
+    phrases: [WRONG_NODE],
+    inject({ world, victim, other }) {
+      victim.kill();
+      world.tcp.redirects.set(victim.host, other.host);
+    },
+  },
+} satisfies Record<string, Fault>;
+
+export type FaultName = keyof typeof table;
+export const faults: Readonly<Record<FaultName, Fault>> = table;
+
+function touches({ from, to }: Path, { host }: Machine): boolean {
+  return from === host || to === host;
+}
+/** Drops the matching packets from and to the victim. */
+function drop({ world, victim }: Target, matches: (path: Path, bytes: number) => boolean): void {
+  world.tcp.rules.push((path, bytes) => touches(path, victim) && matches(path, bytes) ? Infinity : 0);
+}
+function dropExcept(target: Target, reachable: readonly Machine[]): void {
+  drop(target, (path) => !reachable.some((machine) => machine !== target.victim && touches(path, machine)));
+}
+/** A firewall loses the state of existing connections. New ones work. */
+function forgetting(matches: (path: Path, target: Target) => boolean): Fault {
+  return {
+    phrases: [BROKEN_LINK, UNSTABLE],
+    isCurable: true,
+    inject(target) {
+      const { connections } = target.world.tcp;
+      const isForgotten: boolean[] = [];
+      drop(target, (path) => path.connection < connections && (isForgotten[path.connection] ??= matches(path, target)));
+    },
+  };
+}
+
+function block({ world, victim }: Target, ms: number): void {
+  world.clockOf(victim.host).block(ms);
+}
+function blockRepeatedly(target: Target, ms: number, periodMs: number): void {
+  block(target, ms);
+  target.world.clock.every(periodMs, () => block(target, ms));
+}
+
+function onDisk(phrases: readonly string[], onStep: (step: string, target: Target) => void): Fault {
+  return {
+    phrases,
+    needs: { store: "file" },
+    inject: (target) => target.victim.volume.store.disk!.onStep = (step) => onStep(step, target),
+  };
+}
+function delayingServer(phrases: readonly string[], delayMs: number): Fault {
+  return { phrases, needs: { store: "redis" }, inject: ({ victim }) => victim.volume.store.redis!.delayMs = delayMs };
+}

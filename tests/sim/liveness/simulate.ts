@@ -1,0 +1,189 @@
+/**
+ * Checks that a cluster serves while a minority is sick for good, like TigerBeetle's liveness mode. The same plan and
+ * seed give the same run.
+ *
+ *     found the cluster --> measure the usual latency --> faults.ts --> watch for a minute --> read the counters
+ */
+import { catchUncaught } from "../../support/catch_uncaught.ts";
+import { settled } from "../../support/settled.ts";
+import { ProcessEnded } from "../../support/sim_disk.ts";
+import type { Machine } from "../operator/machine.ts";
+import { found } from "../operator/simulate.ts";
+import {
+  CHANGES_MAX,
+  checkRequests,
+  checkStatus,
+  type Diagnosis,
+  type Report,
+  seconds,
+  type Service,
+  SETTLE_MS,
+  type ViolationKind,
+} from "./checks.ts";
+import { DOWN, faults } from "./faults.ts";
+import { keysOf, type Shard, shardsAt, statusAt } from "./observer.ts";
+import { layouts, type Plan } from "./plan.ts";
+import { BULK_HEAP_BYTES, BULK_KEYS, Workload } from "./workload.ts";
+import { LivenessWorld } from "./world.ts";
+
+/** After the founding, the role goes to the preferred primaries. */
+const REST_MS = 3_000;
+const BASELINE_MS = 4_000;
+const WATCH_MS = 60_000;
+const RUN_MS_MAX = 300_000;
+const PRIMARY_POLL_MS = 450;
+const STATUS_POLL_MS = 1_300;
+/** One-way delays. */
+const NEAR_MS = 0.5;
+const FAR_MS = 15;
+
+export interface Result {
+  /** The hosts that the plan's faults have struck. */
+  victims: readonly string[];
+  /** Undefined after a crash. */
+  service: Service | undefined;
+  /** Of the shard that has had the most. */
+  primaryChanges: number;
+  /** The first of each kind. Times count from the fault. */
+  readonly violations: Partial<Record<ViolationKind, string>>;
+}
+
+/** Only one run at a time is possible. `print` gets the logs of the nodes, slow requests, and what `status` says. */
+export async function simulate(plan: Plan, seed: number, print?: (line: string) => void): Promise<Result> {
+  const world = new LivenessWorld(layouts[plan.layout], seed, print);
+  const run = new Run(world, plan);
+  const onError = (error: unknown) => {
+    if (!(error instanceof ProcessEnded)) world.report("crash", error instanceof Error ? error.stack! : String(error));
+  };
+  using _errors = catchUncaught(onError);
+  let hasEnded = false;
+  run.perform().then(() => hasEnded = true, onError);
+  await world.clock.until(() => hasEnded || world.violation !== undefined, RUN_MS_MAX).catch(onError);
+  for (const machine of world.machines) machine.kill();
+  await settled();
+  if (world.violation !== undefined) run.result.violations.crash = world.violation.text;
+  return run.result;
+}
+
+class Run {
+  readonly result: Result = { victims: [], service: undefined, primaryChanges: 0, violations: {} };
+  readonly #world: LivenessWorld;
+  readonly #plan: Plan;
+  readonly #report: Report = (kind, text) => void (this.result.violations[kind] ??= text);
+  #faultAt = 0;
+
+  constructor(world: LivenessWorld, plan: Plan) {
+    this.#world = world;
+    this.#plan = plan;
+  }
+
+  async perform(): Promise<void> {
+    const [world, plan] = [this.#world, this.#plan];
+    const hasBulkLoad = plan.faults.some(([name]) => faults[name].needsBulkLoad);
+    if (hasBulkLoad) world.heapLimitBytes = BULK_HEAP_BYTES;
+    await found(world, this.#addMachines());
+    await world.sleep(REST_MS);
+    const workload = await this.#startWorkload();
+    await world.sleep(BASELINE_MS + world.random.below(1_000));
+
+    const shard = world.pick(await shardsAt(world.pick(world.machines)));
+    const { victims, others } = this.#chooseVictims(shard);
+    const other = others[0]!;
+    const healthy = world.machines.filter((machine) => !victims.includes(machine));
+    if (hasBulkLoad) workload.startBulk(world.pick(others), await keysOf(other, shard, "bulk", BULK_KEYS));
+    this.result.victims = victims.map(String);
+    this.#faultAt = world.clock.now();
+    for (const [i, [name, role]] of plan.faults.entries()) {
+      world.trace(`FAULT ${name} at the ${role} ${victims[i]}; the other node is ${other}`);
+      faults[name].inject({ world, victim: victims[i]!, other, victims });
+    }
+
+    // One for each datacenter. `other` may not see the primary.
+    const observers = new Map([...healthy, others.at(-1)!].map((machine) => [machine.flags.datacenter, machine]));
+    await Promise.all([
+      ...observers.values().map((machine) => this.#watchPrimaries(machine)),
+      this.#watchStatus(healthy, victims, other),
+    ]);
+    await workload.finish(healthy);
+    const samples = workload.samples.filter(({ host }) => !this.result.victims.includes(host));
+    this.result.service = checkRequests(samples, this.#faultAt, this.#report);
+    for (const { isUp, host, process } of healthy) if (!isUp) this.#report("crash", `${host}: ${process!.error}`);
+  }
+  get #elapsedMs(): number {
+    return this.#world.clock.now() - this.#faultAt;
+  }
+
+  #addMachines(): Machine[] {
+    const world = this.#world;
+    const { nodes, copies, hasRemote } = world.layout;
+    const machines = Array.from({ length: nodes }, () => world.addMachine());
+    const siteOf = (i: number) => i === this.#plan.distant ? "distant" : hasRemote && i >= copies ? "remote" : "local";
+    const sites = new Map(machines.map(({ host }, i) => [host, siteOf(i)]));
+    world.tcp.rules.push(({ from, to }) => sites.get(from) === sites.get(to) ? NEAR_MS : FAR_MS);
+    return machines;
+  }
+  async #startWorkload(): Promise<Workload> {
+    const workload = new Workload(this.#world, this.#report);
+    for (const [i, machine] of this.#world.machines.entries()) {
+      const shards = await shardsAt(machine);
+      const findKeys = async (prefix: string) =>
+        (await Promise.all(shards.map((shard) => keysOf(machine, shard, `${prefix}${i + 1}`, 1)))).flat();
+      workload.start(machine, await findKeys("counter"), await findKeys("page"));
+    }
+    return workload;
+  }
+  /** `others`: the remaining replicas, the primary first. */
+  #chooseVictims(shard: Shard): { victims: Machine[]; others: Machine[] } {
+    const world = this.#world;
+    const primary = world.find(shard.primary!)!;
+    const followers = shard.replicas.map((address) => world.find(address)!).filter((machine) => machine !== primary);
+    const victims = this.#plan.faults.map(([, role]) =>
+      role === "primary" ? primary : followers.splice(world.random.below(followers.length), 1)[0]!
+    );
+    return { victims, others: victims.includes(primary) ? followers : [primary, ...followers] };
+  }
+
+  async #watchPrimaries(observer: Machine): Promise<void> {
+    const histories: string[][] = [];
+    for (; this.#elapsedMs < WATCH_MS; await this.#world.sleep(PRIMARY_POLL_MS)) {
+      for (const [i, { primary }] of (await shardsAt(observer)).entries()) {
+        const history = histories[i] ??= [];
+        if (primary === null || primary === history.at(-1)) continue;
+        history.push(primary);
+        this.#world.trace(`PRIMARY of shard ${i}, as ${observer} sees it: ${primary}`);
+      }
+    }
+    for (const history of histories) {
+      const changes = history.length - 1;
+      this.result.primaryChanges = Math.max(this.result.primaryChanges, changes);
+      if (changes <= (this.#plan.faults.length > 0 ? CHANGES_MAX : 0)) continue;
+      this.#report("primary-changes", `${changes} changes, beginning with ${history.slice(0, 4).join(" -> ")}`);
+    }
+  }
+  /** Asks the healthy nodes in turn. */
+  async #watchStatus(healthy: readonly Machine[], victims: readonly Machine[], other: Machine): Promise<void> {
+    const world = this.#world;
+    const lastOutputs = new Map<Machine, string>();
+    if (victims.length > 0) await world.sleep(SETTLE_MS);
+    for (let turn = 0; this.#elapsedMs < WATCH_MS; turn++, await world.sleep(STATUS_POLL_MS)) {
+      const machine = healthy[turn % healthy.length]!;
+      const findings = await statusAt(machine);
+      const output = findings.map(({ level, text }) => `${level}: ${text}`).join(" | ") || "healthy";
+      if (output !== lastOutputs.get(machine)) world.trace(`STATUS at ${machine}: ${output}`);
+      lastOutputs.set(machine, output);
+      const expected = victims.map((victim, i): Diagnosis => {
+        const { phrases, isCurable = false, isMutual } = faults[this.#plan.faults[i]![0]];
+        // A synchronous fsync that hangs stops the whole process.
+        const isBlocked = victim.isUp && world.isStopped(victim);
+        return {
+          host: victim.host,
+          phrases: isBlocked ? [...new Set([...phrases, DOWN])] : phrases,
+          isOptional: isCurable,
+          otherEnd: isMutual && other.host,
+        };
+      });
+      const report: Report = (kind, text) => this.#report(kind, `${machine} at ${seconds(this.#elapsedMs)}: ${text}`);
+      checkStatus(findings, expected, world.machines.map(String), report);
+    }
+  }
+}

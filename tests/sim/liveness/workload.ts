@@ -1,0 +1,113 @@
+/** A light load at every node: counters, values of several packets, and for some faults a bulk load. */
+import type { Reply } from "../../../conf/cli/torture/client.ts";
+import { type Client, type Command, describeReply, isFailure } from "../membership/client.ts";
+import type { Machine } from "../operator/machine.ts";
+import type { Report, Sample } from "./checks.ts";
+import type { LivenessWorld } from "./world.ts";
+
+const COUNTER_PERIOD_MS = 250;
+const PAGE_PERIOD_MS = 1_500;
+const PAGE = "p".repeat(3_000);
+
+/** This heap gives the log and the window of flow control 1/64 of their usual size, so the load stands for 5 MB/s. */
+export const BULK_HEAP_BYTES = 8 * 2 ** 20;
+export const BULK_BYTES_PER_SECOND = 80_000;
+const BULK_VALUE = "b".repeat(8_000);
+export const BULK_KEYS = 40;
+
+/** Only one client increments it. */
+interface Counter {
+  readonly key: string;
+  readonly machine: Machine;
+  /** The last value that was returned, and the number of increments that were sent. */
+  min: number;
+  max: number;
+}
+
+export class Workload {
+  readonly samples: Sample[] = [];
+  readonly #world: LivenessWorld;
+  readonly #report: Report;
+  readonly #counters: Counter[] = [];
+  readonly #clients: Promise<void>[] = [];
+  #isStopping = false;
+
+  constructor(world: LivenessWorld, report: Report) {
+    this.#world = world;
+    this.#report = report;
+  }
+
+  /** Both lists have a key of each shard. */
+  start(machine: Machine, counterKeys: readonly string[], pageKeys: readonly string[]): void {
+    const world = this.#world;
+    const counters = counterKeys.map((key) => ({ key, machine, min: 0, max: 0 }));
+    this.#counters.push(...counters);
+    this.#startClient(machine, COUNTER_PERIOD_MS, false, async (call, turn) => {
+      const counter = counters[turn % counters.length]!;
+      const increment = world.random.below(2);
+      counter.max += increment;
+      this.#check(counter, await call([increment ? "INCR" : "GET", counter.key]), increment);
+    });
+    this.#startClient(machine, PAGE_PERIOD_MS, false, (call, turn) => {
+      const key = pageKeys[turn % pageKeys.length]!;
+      return call(turn % 3 === 2 ? ["GET", key] : ["SET", key, PAGE]);
+    });
+  }
+  startBulk(machine: Machine, keys: readonly string[]): void {
+    const periodMs = 1000 * BULK_VALUE.length / BULK_BYTES_PER_SECOND;
+    this.#startClient(
+      machine,
+      periodMs,
+      true,
+      (call, turn) => call(["SET", keys[turn % keys.length]!, turn + BULK_VALUE]),
+    );
+  }
+  /** Waits for the last replies, and reads each counter at a healthy node of its datacenter. */
+  async finish(healthy: readonly Machine[]): Promise<void> {
+    this.#isStopping = true;
+    await Promise.all(this.#clients);
+    await Promise.all(this.#counters.map(async (counter) => {
+      const reader = healthy.find(({ flags }) => flags.datacenter === counter.machine.flags.datacenter)!;
+      using client = await this.#world.connect(reader);
+      this.#check(counter, await this.#call(reader, client, ["GET", counter.key], false), 0);
+    }));
+  }
+
+  #startClient(
+    machine: Machine,
+    periodMs: number,
+    isBulk: boolean,
+    step: (call: (command: Command) => Promise<Reply | undefined>, turn: number) => Promise<unknown>,
+  ): void {
+    const world = this.#world;
+    let client: Client | undefined;
+    const call = async (command: Command) => {
+      client ??= await world.connect(machine);
+      const reply = await this.#call(machine, client, command, isBulk);
+      if (reply === undefined) client = undefined;
+      return reply;
+    };
+    const run = async () => {
+      for (let turn = 0; !this.#isStopping && !world.isStopped(machine); turn++) {
+        await Promise.all([step(call, turn), world.sleep(periodMs / 2 + world.random.below(periodMs))]);
+      }
+    };
+    this.#clients.push(run());
+  }
+  async #call(machine: Machine, client: Client | undefined, command: Command, isBulk: boolean) {
+    const world = this.#world;
+    const sentAt = world.clock.now();
+    const reply = await client?.call(...command);
+    const [ms, error] = [world.clock.now() - sentAt, isFailure(reply) ? describeReply(reply) : undefined];
+    const request = `${command[0]} ${command[1]} at ${machine}`;
+    this.samples.push({ host: machine.host, request, isBulk, sentAt, ms, error });
+    if (error !== undefined || ms > 150) world.trace(`${request}: ${error ?? "done"} after ${Math.round(ms)} ms`);
+    return reply;
+  }
+  #check(counter: Counter, reply: Reply | undefined, increment: number): void {
+    if (isFailure(reply)) return;
+    const [value, min, { key, max }] = [Number(reply), counter.min + increment, counter];
+    if (!(value >= min && value <= max)) this.#report("wrong-count", `${key} is ${value}, expected ${min} to ${max}`);
+    counter.min = value;
+  }
+}
