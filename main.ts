@@ -13,7 +13,15 @@ import { ConfError } from "./conf/conf_error.ts";
 import { describeBriefly, describeUsage, shortUsage } from "./conf/cli/help.ts";
 import { FlagError, type Flags, parseFlags } from "./conf/cli/flags.ts";
 import { asksForJsonLog, COMMAND_LINE, loadConf, loadProgramConf } from "./conf/load.ts";
-import { fileOutput, formatJson, Log, type LogOutput, noOutput, stderrOutput } from "./conf/setup/process/log.ts";
+import {
+  fileOutput,
+  formatJson,
+  Log,
+  type LogOutput,
+  noOutput,
+  printLine,
+  stderrOutput,
+} from "./conf/setup/process/log.ts";
 import { findOpenPorts, findWeaknesses } from "./conf/open_ports.ts";
 import type { ParsedConf } from "./conf/parse.ts";
 import type { JoinFacts } from "./conf/setup/running_node.ts";
@@ -167,16 +175,13 @@ async function readConf(flags: Flags): Promise<NamedConf | undefined> {
 /** Runs a node until a signal stops it. */
 async function runNode(flags: Flags, { conf, notices, warnings, source, readAgain }: NamedConf): Promise<number> {
   // The parent of a daemon reads its stdout; its stderr is closed.
-  const printFailure = (reason: string) => {
-    const text = `failed to start: ${reason}`;
-    if (flags.daemonChild) console.log(`dynomite: ${text}`);
-    else printError(text);
-  };
+  const printFailure = (reason: string) =>
+    printLine(flags.daemonChild ? Deno.stdout : Deno.stderr, `dynomite: failed to start: ${reason}`);
   let output: LogOutput;
   try {
     output = flags.output !== undefined ? fileOutput(flags.output) : flags.daemonChild ? noOutput() : stderrOutput();
   } catch (error) {
-    printFailure(`log file ${flags.output}: ${messageOf(error)}`);
+    await printFailure(`log file ${flags.output}: ${messageOf(error)}`);
     return 1;
   }
   const log = new Log(output, flags.verbosity, conf.logFormat);
@@ -184,6 +189,7 @@ async function runNode(flags: Flags, { conf, notices, warnings, source, readAgai
   let pidFile: PidFile | undefined;
   let node: Running | undefined;
   addEventListener("unload", () => pidFile?.remove());
+  addEventListener("unload", () => log.queue.flushAtExit());
   exitOnUnhandledErrors(log);
   const reload = async () => {
     if (node === undefined) throw new Error("the node is starting");
@@ -206,7 +212,10 @@ async function runNode(flags: Flags, { conf, notices, warnings, source, readAgai
     const inputEnd = flags.stopWithStdin ? endOfInput() : undefined;
     // A node with `host` may wait for its cluster indefinitely, so it exits at once. Others finish starting first.
     if (conf.host !== undefined) void inputEnd?.then(() => node ?? Deno.exit(0));
+    await log.queue.flush();
+    log.queue.isStarting = true;
     node = await start(flags, conf, log, reload);
+    log.queue.isStarting = false;
     void inputEnd?.then(() => node!.stop());
     for (const line of findShortcomings(node.joined?.conf ?? conf, platform)) log.warn(line);
     log.notice("ready for clients on {address}: dynomite {version}, pid {pid}", {
@@ -218,7 +227,8 @@ async function runNode(flags: Flags, { conf, notices, warnings, source, readAgai
       startBanner(version, source, node.joined?.conf ?? conf, node.addresses, node.keyCount).trimEnd(),
       ...node.joined === undefined ? [] : joinHints(node.joined),
     ].join("\n");
-    console.log(printsJson ? jsonLine("notice", banner) : banner);
+    await log.queue.flush();
+    await printLine(Deno.stdout, printsJson ? jsonLine("notice", banner) : banner);
     if (flags.daemonChild) reportReady();
     await node.finished;
     const refusal = node.whyStopped?.();
@@ -232,11 +242,12 @@ async function runNode(flags: Flags, { conf, notices, warnings, source, readAgai
     const reason = messageOf(error);
     // Print the reason, and also log it unless that would repeat it on stderr.
     if (!logsToStderr(flags) || printsJson) log.error("failed to start: {reason}", { reason });
-    if (!printsJson) printFailure(reason);
+    await log.queue.flush();
+    if (!printsJson) await printFailure(reason);
     return 1;
   } finally {
     pidFile?.remove();
-    log.close();
+    await log.close();
   }
 }
 

@@ -164,7 +164,7 @@ Deno.test("Log.reopen() loses no line after the file was renamed", async () => {
     if (n % 100 === 49) await Deno.rename(here.path("node.log"), here.path(`node.log.${Math.floor(n / 100)}`));
     if (n % 100 === 60) assertEquals(log.reopen(), true);
   }
-  log.close();
+  await log.close();
   const names = [...Array.from({ length: 10 }, (_, i) => `node.log.${i}`), "node.log"];
   const texts = await Promise.all(names.map((name) => Deno.readTextFile(here.path(name))));
   const numbers = texts.join("").trimEnd().split("\n").map((line) => JSON.parse(line).n);
@@ -183,7 +183,7 @@ Deno.test("Log.reopen() continues with the old file when the new one can't be op
     problem = String(error);
   }
   log.notice("still here");
-  log.close();
+  await log.close();
   assertMatch(problem, /No such file/);
   assertMatch(await Deno.readTextFile(here.path("moved/node.log")), /notice: still here\n$/);
 });
@@ -237,4 +237,30 @@ Deno.test({
     node.kill("SIGTERM");
     assertEquals((await node.ended()).code, 0);
   },
+});
+
+Deno.test({
+  name: "A node serves clients and stops while nothing reads its stderr",
+  ignore: Deno.build.os !== "linux" || !isInstalled("bash"),
+  async fn() {
+    await using here = await folderFor("blocked_stderr");
+    const port = freePort();
+    await Deno.writeTextFile(here.path("node.yml"), conf(port, "servers: [embedded]"));
+    const command = ["bash", "-c", 'mkfifo log; exec 2<>log; head -c 65536 /dev/zero >&2; exec "$@"', "bash"];
+    await using node = await Program.start(["-c", "node.yml", "-v", "11"], here.folder, command);
+    using client = await RespClient.connect(port);
+    assertEquals((await client.call("SET", "key", "value")).type, "+");
+    node.kill("SIGTERM");
+    assertEquals((await node.ended()).code, 0);
+  },
+});
+
+Deno.test("LogQueue.flushAtExit() writes the last line, even after a write that is in flight", async () => {
+  for (const between of ["", "await 0;"]) {
+    const code = `import { Log, stderrOutput } from "${import.meta.resolve("../../conf/setup/process/log.ts")}";
+      const log = new Log(stderrOutput(), 5, "text");
+      log.error("first"); ${between} log.error("last"); log.queue.flushAtExit(); Deno.exit(1);`;
+    const { stderr } = await new Deno.Command(Deno.execPath(), { args: ["eval", code] }).output();
+    assertMatch(new TextDecoder().decode(stderr), /error: first\n.*error: last\n$/);
+  }
 });

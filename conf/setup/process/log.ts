@@ -1,6 +1,6 @@
 /**
  * The log of the process: implements the core's `Logger` with LogTape. Levels are C Dynomite's numbers and can change
- * at run time. Writes are synchronous, so that the last lines before an exit aren't lost.
+ * at run time. Lines are written in the background (log_queue.ts).
  */
 import { configureSync, getLogger, resetSync } from "@logtape/logtape";
 import {
@@ -10,15 +10,15 @@ import {
   levelOf,
   type LogFields,
   LogLevel,
-  messageOf,
   type Severity,
 } from "../../../core/system/logger.ts";
+import { SystemClock, within } from "../../../core/system/clock.ts";
+import { encode } from "../../../core/lib/bytes.ts";
+import { FLUSH_MS, type LogFile, LogQueue } from "./log_queue.ts";
 
 export type LogFormat = "text" | "json";
 
-export interface LogOutput {
-  /** Writes a line that ends with a line break, or throws. */
-  write(line: string): void;
+export interface LogOutput extends LogFile {
   /**
    * Opens the log file again by its name, after log rotation has renamed it. Returns false without a file. Throws when
    * the file can't be opened, and continues to use the old one.
@@ -44,17 +44,19 @@ export class Log extends BaseLogger {
   format: LogFormat;
   /** Called when the level was changed. */
   onLevel: (() => void) | undefined;
+  readonly queue: LogQueue;
   readonly #output: LogOutput;
   #level: number;
-  /** Lines that couldn't be written since the last successful write. */
-  #lostCount = 0;
-  #lostReason = "";
 
   constructor(output: LogOutput, level: number, format: LogFormat) {
     super();
     this.#output = output;
     this.#level = level;
     this.format = format;
+    this.queue = new LogQueue(output, new SystemClock(), (count, reason) => {
+      const text = `lost ${count} log lines: ${reason}`;
+      return formats[this.format]({ timestamp: Date.now(), severity: "error", text, fields: { count, reason } });
+    });
     configureSync({
       reset: true,
       sinks: { output: ({ timestamp, properties }) => this.#write({ ...properties, timestamp } as Line) },
@@ -77,12 +79,15 @@ export class Log extends BaseLogger {
 
   /** Reopens the log file after rotation. Returns false if there is no file; throws if it can't be opened. */
   reopen(): boolean {
-    return this.#output.reopen();
+    const isReopened = this.#output.reopen();
+    if (isReopened) this.queue.endsInLine = false;
+    return isReopened;
   }
 
-  /** Later lines are dropped. */
-  close(): void {
+  /** Writes the queued lines, unless the output is blocked. Later lines are dropped. */
+  async close(): Promise<void> {
     resetSync();
+    await this.queue.flush();
     this.#output.close();
   }
 
@@ -95,21 +100,8 @@ export class Log extends BaseLogger {
       fields,
     });
   }
-  /** A failed write, such as to a full disk, drops the line. The next successful write reports how many were dropped. */
   #write(line: Line): void {
-    const format = formats[this.format];
-    try {
-      if (this.#lostCount > 0) {
-        const fields = { count: this.#lostCount, reason: this.#lostReason };
-        const text = `lost ${fields.count} log lines: ${fields.reason}`;
-        this.#output.write(format({ timestamp: line.timestamp, severity: "error", text, fields }));
-        this.#lostCount = 0;
-      }
-      this.#output.write(format(line));
-    } catch (error) {
-      this.#lostCount++;
-      this.#lostReason = messageOf(error);
-    }
+    this.queue.add(formats[this.format](line));
   }
 }
 
@@ -143,26 +135,46 @@ export function formatJson({ timestamp, severity, text, fields }: Line): string 
 }
 
 export function stderrOutput(): LogOutput {
-  return { write: lineWriter(Deno.stderr), reopen: () => false, close() {} };
+  return {
+    write: (bytes) => Deno.stderr.write(bytes),
+    writeSync: (bytes) => Deno.stderr.writeSync(bytes),
+    isTerminal: () => Deno.stderr.isTerminal(),
+    reopen: () => false,
+    close() {},
+  };
+}
+
+/** Prints a line. If the stream is blocked, it settles after `FLUSH_MS`, and the line follows when it can. */
+export function printLine(stream: Pick<LogFile, "write">, text: string): Promise<void> {
+  const write = async (bytes: Uint8Array) => {
+    for (let offset = 0; offset < bytes.length;) offset += await stream.write(bytes.subarray(offset));
+  };
+  // A closed stream is no reason to stop the node.
+  return within(write(encode(`${text}\n`)).catch(() => {}), FLUSH_MS, new SystemClock());
 }
 
 /** Discards all lines. Used by a daemon without a log file. */
 export function noOutput(): LogOutput {
-  return { write() {}, reopen: () => false, close() {} };
+  return {
+    write: ({ length }) => Promise.resolve(length),
+    writeSync: ({ length }) => length,
+    reopen: () => false,
+    close() {},
+  };
 }
 
 /** Appends to the file at `path`, and creates it if necessary. Throws when it can't be opened. */
 export function fileOutput(path: string): LogOutput {
   const open = () => Deno.openSync(path, { append: true, create: true, mode: 0o666 });
   let file = open();
-  let write = lineWriter(file);
   return {
-    write: (line) => write(line),
+    write: (bytes) => file.write(bytes),
+    writeSync: (bytes) => file.writeSync(bytes),
     reopen() {
       const next = open();
+      // A write in flight keeps its descriptor until it ends.
       file.close();
       file = next;
-      write = lineWriter(file);
       return true;
     },
     close: () => file.close(),

@@ -1,4 +1,4 @@
-import { assert, assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertMatch, unreachable } from "@std/assert";
 import fc from "../../../../support/properties.ts";
 import { formatJson, formatText, lineWriter, Log, type LogOutput } from "../../../../../conf/setup/process/log.ts";
 import { withFields } from "../../../../../core/system/logger.ts";
@@ -9,9 +9,11 @@ function memoryOutput(): LogOutput & { lines: string[]; full: boolean } {
   return {
     lines,
     full: false,
-    write(line) {
-      if (this.full) throw new Error("no space left");
-      lines.push(line);
+    writeSync: () => unreachable(),
+    write(bytes) {
+      if (this.full) return Promise.reject(new Error("no space left"));
+      lines.push(...new TextDecoder().decode(bytes).split(/(?<=\n)/));
+      return Promise.resolve(bytes.length);
     },
     reopen: () => false,
     close() {},
@@ -30,36 +32,38 @@ function record(text: string, facts = {}, timestamp = 0) {
   return { timestamp, severity: "warn", text, fields: { ...facts, category: "peers" } } as const;
 }
 
-Deno.test("Log writes the lines up to its level, numbered as in C Dynomite", () => {
-  const shown = [0, 1, 3, 4, 5, 6, 7, 11].map((level) => {
+Deno.test("Log writes the lines up to its level, numbered as in C Dynomite", async () => {
+  const shown = [];
+  for (const level of [0, 1, 3, 4, 5, 6, 7, 11]) {
     const output = memoryOutput();
     const log = new Log(output, level, "text");
     logAll(log);
-    log.close();
-    return output.lines.length;
-  });
+    await log.close();
+    shown.push(output.lines.length);
+  }
   assertEquals(shown, [0, 1, 1, 2, 3, 4, 5, 5]);
 });
 
-Deno.test("Log.level takes effect immediately, and is limited to 0 to 11", () => {
+Deno.test("Log.level takes effect immediately, and is limited to 0 to 11", async () => {
   const output = memoryOutput();
   const log = new Log(output, 5, "text");
   log.info("hidden");
   log.level++;
   log.info("shown");
+  await log.queue.flush();
   assertEquals(output.lines.map((line) => line.slice(26)), ["info: shown\n"]);
   log.level = 12;
   assertEquals(log.level, 11);
   log.level = -1;
   assertEquals(log.level, 0);
-  log.close();
+  await log.close();
 });
 
-Deno.test("Log writes braces in a text unchanged", () => {
+Deno.test("Log writes braces in a text unchanged", async () => {
   const output = memoryOutput();
   const log = new Log(output, 5, "json");
   log.notice('key {user} said "hi"\n');
-  log.close();
+  await log.close();
   log.notice("after the end");
   assertEquals(output.lines.length, 1);
   const { time, level, category, message } = JSON.parse(output.lines[0]!);
@@ -67,17 +71,17 @@ Deno.test("Log writes braces in a text unchanged", () => {
   assertEquals([level, category, message], ["notice", "dynomite", 'key {user} said "hi"\n']);
 });
 
-Deno.test("Log replaces placeholders by facts, which are also fields of the JSON line", () => {
+Deno.test("Log replaces placeholders by facts, which are also fields of the JSON line", async () => {
   const text = memoryOutput();
   const facts = { peer: "10.0.0.7:8101", count: 3, rack: undefined };
   let log = new Log(text, 5, "text");
   log.warn("{peer} missed {count} writes in {rack}", facts);
-  log.close();
+  await log.close();
   assertEquals(text.lines.map((line) => line.slice(26)), ["warn: 10.0.0.7:8101 missed 3 writes in {rack}\n"]);
   const json = memoryOutput();
   log = new Log(json, 5, "json");
   withFields(log, { category: "peers", rack: "r1" }).warn("{peer} missed {count} writes", { ...facts, rack: "r2" });
-  log.close();
+  await log.close();
   const { time: _, ...line } = JSON.parse(json.lines[0]!);
   assertEquals(line, {
     level: "warn",
@@ -89,16 +93,19 @@ Deno.test("Log replaces placeholders by facts, which are also fields of the JSON
   });
 });
 
-Deno.test("Log drops lines after a failed write, and reports them with the next one", () => {
+Deno.test("Log drops lines after a failed write, and reports them with the next one", async () => {
   const output = memoryOutput();
   const log = new Log(output, 5, "json");
   log.notice("first");
+  await log.queue.flush();
   output.full = true;
   log.notice("second");
+  await log.queue.flush();
   log.notice("third");
+  await log.queue.flush();
   output.full = false;
   log.notice("fourth");
-  log.close();
+  await log.close();
   const lines = output.lines.map((line) => JSON.parse(line));
   assertEquals(lines.map(({ message }) => message), [
     "first",
