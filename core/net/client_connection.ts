@@ -60,6 +60,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
   lastRequestAt: number;
   watchedKeys: WatchedKeys | undefined;
   counted: Readonly<Usage> | undefined;
+  onClose: (() => void) | undefined;
   readonly #connection: Connection;
   readonly #pendingMax: number;
   readonly #affinity: number;
@@ -262,6 +263,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
   close(): void {
     if (this.#state === State.Closed) return;
     this.#state = State.Closed;
+    this.onClose?.();
     this.unwatch();
     this.queuedBytes = 0;
     this.#parts.stats.client_dropped_requests += this.replies.count;

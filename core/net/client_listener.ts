@@ -12,6 +12,8 @@ import type { ClientParts, InboundRole } from "./inbound_role.ts";
 
 /** The same text as in Redis. */
 const TOO_MANY_CLIENTS = "max number of clients reached";
+/** The minimum time between two searches of all clients for unused ones. */
+const SEARCH_MS = 250;
 
 export interface ClientListenerOptions {
   /** The maximum number of unanswered requests of one client. */
@@ -26,15 +28,21 @@ export interface ClientListenerOptions {
 
 export class ClientListener implements InboundPort {
   /**
-   * Open connections in order of arrival. Not a Map: it links each of its rehashed tables to the next, so after one
-   * table reached the old generation, closed clients would survive collections of the young one. With short-lived
-   * clients those took 10 ms instead of 1.
+   * Open connections by id, in order of arrival. A slot is emptied when its connection closes: a Map links each of its
+   * rehashed tables to the next, so after one table reached the old generation, closed clients would survive collections
+   * of the young one. With short-lived clients those took 10 ms instead of 1.
    */
-  readonly clients: ClientConnection[] = [];
+  readonly #slots = new Map<number, { client: ClientConnection | undefined }>();
+  /** The ids of the connections that were unused at `#searchedAt`, or have arrived since; the first is closed first. */
+  #unused = new Set<number>();
+  #searchedAt = -Infinity;
   readonly #options: ClientListenerOptions;
   readonly #parts: ClientParts;
   readonly #acceptParts: AcceptParts;
   readonly #accepting: AcceptLoop;
+  /** Like `count`, without the closed connections. */
+  openCount = 0;
+  readonly #onClose = () => void this.openCount--;
   #accepted = 0;
   #onEmpty: (() => void) | undefined;
 
@@ -43,18 +51,33 @@ export class ClientListener implements InboundPort {
     this.#parts = parts;
     this.#acceptParts = acceptParts;
     acceptParts.descriptors.addPort(this);
-    parts.backpressure.eviction.ports.push(this.clients);
+    parts.backpressure.eviction.ports.push({ [Symbol.iterator]: () => this.clients.values() });
     this.#accepting = new AcceptLoop(listener, acceptParts, (connection) => this.#open(connection));
+  }
+
+  /** A list of the connections, in order of arrival. A closed one is listed until its last read has ended. */
+  get clients(): ClientConnection[] {
+    const clients: ClientConnection[] = [];
+    for (const { client } of this.#slots.values()) clients.push(client!);
+    return clients;
+  }
+  get count(): number {
+    return this.#slots.size;
+  }
+  /** The open connection with this id. */
+  find(id: number): ClientConnection | undefined {
+    const client = this.#slots.get(id)?.client;
+    return client?.isClosed ? undefined : client;
   }
 
   /** Stops accepting, and closes each connection when its replies are sent, or after `patienceMs`. */
   async close(patienceMs: number): Promise<void> {
     await this.#accepting.close();
-    for (const client of [...this.clients]) client.drain();
-    if (this.clients.length === 0) return;
+    for (const client of this.clients) client.drain();
+    if (this.count === 0) return;
     const emptied = new Promise<void>((resolve) => this.#onEmpty = resolve);
     const cancel = this.#acceptParts.clock.after(patienceMs, () => {
-      for (const client of [...this.clients]) client.close();
+      for (const client of this.clients) client.close();
     });
     await emptied;
     cancel();
@@ -62,10 +85,21 @@ export class ClientListener implements InboundPort {
 
   closeUnused(keep: number): boolean {
     const now = this.#acceptParts.clock.now();
-    const unused = this.clients.filter((client) => isUnused(client, now));
-    if (unused.length <= keep) return false;
-    const oldest = unused.find(({ isIdentified }) => !isIdentified) ?? unused[0]!;
-    oldest.evict("it was unused, and a new connection needed its slot");
+    if (this.#options.kind === "peer" || now - this.#searchedAt >= SEARCH_MS) {
+      this.#searchedAt = now;
+      const unused = this.clients.filter((client) => isUnused(client, now));
+      this.#unused = new Set(
+        unused.sort((a, b) => Number(a.isIdentified) - Number(b.isIdentified)).map(({ id }) => id),
+      );
+    }
+    const found: ClientConnection[] = [];
+    for (const id of this.#unused) {
+      const client = this.find(id);
+      if (client === undefined || !isUnused(client, now)) this.#unused.delete(id);
+      else if (found.push(client) > keep) break;
+    }
+    if (found.length <= keep) return false;
+    found[0]!.evict("it was unused, and a new connection needed its slot");
     return true;
   }
 
@@ -77,13 +111,18 @@ export class ClientListener implements InboundPort {
     const { idOf, pendingMax } = this.#options;
     const n = ++this.#accepted;
     const client = new ClientConnection(idOf?.(n) ?? n, connection, pendingMax, this.#parts, n);
-    this.clients.push(client);
+    this.openCount++;
+    client.onClose = this.#onClose;
+    this.#slots.set(client.id, { client });
+    if (!client.isIdentified) this.#unused.add(client.id);
     this.#parts.stats.client_accepted++;
     this.#onCount(client, "connected");
     client.run().then(() => {
-      this.clients.splice(this.clients.indexOf(client), 1);
+      this.#slots.get(client.id)!.client = undefined;
+      this.#slots.delete(client.id);
+      this.#unused.delete(client.id);
       this.#onCount(client, "disconnected");
-      if (this.clients.length === 0) this.#onEmpty?.();
+      if (this.count === 0) this.#onEmpty?.();
     });
   }
 
@@ -91,14 +130,14 @@ export class ClientListener implements InboundPort {
   #makeRoom(): boolean {
     const { descriptors } = this.#acceptParts;
     const connectionsMax = this.#options.connectionsMax();
-    if (connectionsMax > 0 && this.clients.length >= connectionsMax && !this.closeUnused(0)) return false;
+    if (connectionsMax > 0 && this.count >= connectionsMax && !this.closeUnused(0)) return false;
     if (descriptors.makeRoom() || this.#options.kind === "peer") return true;
     descriptors.onRefused();
     return false;
   }
 
   #onCount({ kind, remote }: ClientConnection, change: "connected" | "disconnected"): void {
-    const count = this.#parts.stats.client_connections = this.clients.length;
+    const count = this.#parts.stats.client_connections = this.count;
     const { logger } = this.#acceptParts;
     logger.debug(`${kind} {${kind}} ${change}; {count} open`, { category: `${kind}s`, [kind]: remote, count });
   }
@@ -106,7 +145,7 @@ export class ClientListener implements InboundPort {
   async #refuse(connection: Connection): Promise<void> {
     this.#parts.stats.client_rejected++;
     if (this.#options.kind === "peer") {
-      const fields = { category: "peers", peer: connection.remote, count: this.clients.length };
+      const fields = { category: "peers", peer: connection.remote, count: this.count };
       this.#acceptParts.logger.warn("peer {peer} refused: too many peer connections ({count} open)", fields);
     } else if (!connection.isOpening) {
       const out = new ByteWriter();

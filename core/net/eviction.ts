@@ -36,7 +36,7 @@ export class Eviction {
   /** Connections closed since the start. */
   count = 0;
   /** The open connections of each port. */
-  readonly ports: (readonly Evictable[])[] = [];
+  readonly ports: Iterable<Evictable>[] = [];
   #stuckMsMax = STUCK_MS_MAX;
   /** When the wait for memory began, or -1; and how many bytes each connection had transferred by then. */
   #waitingSince = -1;
@@ -81,15 +81,19 @@ export class Eviction {
     });
     this.#waitingSince = now;
     this.#transferredBefore.clear();
-    for (const connection of this.ports.flat()) {
+    for (const connection of this.#connections) {
       this.#transferredBefore.set(connection, connection.transferredBytes);
     }
     if (largest !== undefined) this.#evict(largest.connection, `it held ${largest.bytes} bytes for ${patienceMs} ms`);
   }
 
+  get #connections(): Evictable[] {
+    return this.ports.flatMap((port) => [...port]);
+  }
+
   /** The connections that hold memory of `budgets`: stuck ones first, then by size. */
   #largest(budgets: readonly Budget[]) {
-    return this.ports.flat()
+    return this.#connections
       .map((connection) => ({
         connection,
         bytes: budgets.reduce((sum, budget) => sum + connection.blockedBytes(budget), 0),

@@ -213,7 +213,7 @@ export class Node implements NodeView {
     this.tracking = new Tracking(
       protocol.pubsub?.tracking,
       clock,
-      (id) => this.#clients?.clients.find((client) => client.id === id && !client.isClosed),
+      (id) => this.findClient(id),
     );
     if (this.workers !== undefined) this.tracking.holderOf = this.workers.holderOf;
     this.gate = new RequestGate(protocol.gate, this.tracking, clock);
@@ -541,7 +541,11 @@ export class Node implements NodeView {
     this.datacenters.update();
     this.autoRepair.update();
     for (const peer of this.inboundPeers()) sweepPeer(peer, now);
-    for (const client of this.clients()) sweepClient(client, this, now);
+    this.recentOutputBytesMax = 0;
+    for (const client of this.clients()) {
+      this.recentOutputBytesMax = Math.max(this.recentOutputBytesMax, client.outputBytes);
+      sweepClient(client, this, now);
+    }
     this.parts.backpressure.sweep(now, this.options.patienceMs);
     this.pubsub.announcer.sweep(now);
     this.keyChanges.sweep();
@@ -607,6 +611,13 @@ export class Node implements NodeView {
   /** The open client connections. The listener still lists a closed connection until its last read has ended. */
   readonly clients = (): readonly ClientConnection[] =>
     this.#clients?.clients.filter(({ isClosed }) => !isClosed) ?? [];
+  get clientCount(): number {
+    return this.#clients?.openCount ?? 0;
+  }
+  findClient(id: number): ClientConnection | undefined {
+    return this.#clients?.find(id);
+  }
+  recentOutputBytesMax = 0;
   readonly listClients = (): ClientUsageJson[] => this.clientUsage.list(this.clients());
   readonly inboundPeers = (): readonly ClientConnection[] => this.#inboundPeers?.clients ?? [];
   /** Multiplies the timeouts for replies of the datastore and of peers. */

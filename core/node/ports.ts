@@ -116,7 +116,8 @@ function serve(
   const { coordinator, parts: nodeParts } = node;
   const { protocol, tick, backpressure } = nodeParts;
   const { earlyReplies: early, retries } = coordinator;
-  const replies = { protocol, measures, time: tick, early, retries };
+  const blocked = options.kind === "client" ? node.gate.blocked : undefined;
+  const replies = { protocol, measures, time: tick, early, retries, blocked };
   const hasClusterPort = options.kind === "client" && (node.options.redisCluster?.portOffset ?? 0) > 0;
   const sink = hasClusterPort ? node.clusterClients! : coordinator;
   const dataStore = options.kind === "client" ? node.dataStore : undefined;

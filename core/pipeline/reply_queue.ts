@@ -13,6 +13,7 @@
  */
 import { REPEATED } from "./slots.ts";
 import { type BlockedRequest, Unblock } from "./blocked_request.ts";
+import type { BlockedCount } from "./blocked_count.ts";
 import { ByteWriter } from "../lib/bytes.ts";
 import { PendingOrder } from "./pending_order.ts";
 import type { Pool } from "../lib/pool.ts";
@@ -74,6 +75,8 @@ export interface ReplyQueueParts {
   /** Buffers for early replies. */
   readonly early: Pool<ReplyBuffer>;
   readonly retries: Retries;
+  /** Undefined for peers. */
+  readonly blocked?: BlockedCount | undefined;
 }
 
 /** The time of submission of an entry that belongs to no request. */
@@ -149,14 +152,16 @@ export class ReplyQueue implements RetryingSink {
   /** Sends the request that is being submitted, which may block indefinitely, to the primary of its keys. */
   block(request: Request, primary: Pick<Replica, "block">): void {
     const number = this.#blockedNumber = this.push(request.quiet);
-    this.#blocked = primary.block!(request, new BlockedReplySink(this, () => this.#restartTimer(number)), number);
+    this.#parts.blocked?.add(this);
+    this.#blocked = primary.block!(request, new BlockedReplySink(this, () => this.#onUnblocked(number)), number);
   }
   /** Unblocks the blocked request, if there is one. */
   unblock(reason: Unblock, _id?: number): void {
     this.#blocked?.unblock(reason);
   }
-  /** The time for which a request was blocked isn't part of its duration. */
-  #restartTimer(number: number): void {
+  #onUnblocked(number: number): void {
+    if (number === this.#blockedNumber) this.#parts.blocked?.delete(this);
+    // The time for which a request was blocked isn't part of its duration.
     if (this.#blocked?.hasWaited) this.#submittedAt[number & this.ring.mask] = this.#parts.time.now;
   }
 
@@ -298,6 +303,7 @@ export class ReplyQueue implements RetryingSink {
   /** The client has disconnected: later replies are dropped. */
   close(): void {
     this.closed = true;
+    this.#parts.blocked?.delete(this);
     this.unblock(Unblock.Disconnected);
     while (this.ring.count > 0) {
       const index = this.ring.headIndex;

@@ -13,6 +13,7 @@ import type { ClientView } from "../reports/client_view.ts";
 import { ByteWriter } from "../lib/bytes.ts";
 import type { Clock } from "../system/clock.ts";
 import type { Tracking } from "../pubsub/tracking.ts";
+import { BlockedCount } from "./blocked_count.ts";
 import type { Request } from "./request.ts";
 import type { Session } from "./session.ts";
 
@@ -33,6 +34,8 @@ interface Pause {
 
 export class RequestGate {
   isActive = false;
+  /** The clients that have passed the gate with a blocking request. */
+  readonly blocked: BlockedCount = new BlockedCount();
   /** Receives each line for the monitors of other workers, borrowed. Call `update` after a change. */
   onMonitored: ((line: Uint8Array) => void) | undefined;
   /** Returns how many ms a client's next request has to wait. Call `update` after a change. */
@@ -144,6 +147,10 @@ export class RequestGate {
     };
     this.#delayed.set(client, this.#clock.after(ms, end));
     this.update();
+  }
+  /** The number of clients that wait at the gate, or for an element. */
+  get waitingCount(): number {
+    return this.#waiting.size + this.blocked.count;
   }
   isWaiting(client: ClientView): boolean {
     return this.#waiting.has(client);

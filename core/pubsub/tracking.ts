@@ -101,6 +101,10 @@ interface Change {
 export class Tracking {
   /** The readers of each key, by its name in latin-1. As in Redis, the database doesn't matter. */
   readonly #readers = new Map<string, Set<TrackedClient>>();
+  /** The sum of the sizes of `#readers`. */
+  #items = 0;
+  /** How many clients track each prefix. */
+  readonly #prefixes = new Map<string, number>();
   readonly #clients = new Map<ClientView, TrackedClient>();
   readonly #codec: TrackingCodec | undefined;
   readonly #clock: Clock;
@@ -140,11 +144,7 @@ export class Tracking {
     return this.isUsed || this.tellsWrites;
   }
   get counts(): { readonly clients: number; readonly keys: number; readonly items: number; readonly prefixes: number } {
-    let items = 0;
-    for (const readers of this.#readers.values()) items += readers.size;
-    const prefixes = new Set<string>();
-    for (const { options } of this.#clients.values()) for (const prefix of options.prefixes ?? []) prefixes.add(prefix);
-    return { clients: this.#clients.size, keys: this.#readers.size, items, prefixes: prefixes.size };
+    return { clients: this.#clients.size, keys: this.#readers.size, items: this.#items, prefixes: this.#prefixes.size };
   }
   /** The maximum number of tracked keys. Above it, the oldest keys are invalidated. */
   get keysMax(): number {
@@ -160,8 +160,8 @@ export class Tracking {
   }
   begin(client: ClientView, options: TrackingOptions): void {
     const tracked = this.#clients.get(client);
-    if (tracked?.options.noLoop) this.#noLoops--;
-    if (options.noLoop) this.#noLoops++;
+    if (tracked !== undefined) this.#count(tracked.options, -1);
+    this.#count(options, 1);
     if (tracked === undefined) this.#clients.set(client, new TrackedClient(client, options));
     else {
       tracked.options = options;
@@ -174,13 +174,29 @@ export class Tracking {
     if (tracked === undefined) return;
     tracked.isOn = false;
     this.#clients.delete(client);
-    if (tracked.options.noLoop) this.#noLoops--;
+    this.#count(tracked.options, -1);
     if (!this.isUsed) {
       this.#readers.clear();
+      this.#items = 0;
       this.#recent.clear();
       this.#joint.release();
     }
     this.onUse();
+  }
+  #count({ noLoop, prefixes = [] }: TrackingOptions, change: 1 | -1): void {
+    if (noLoop) this.#noLoops += change;
+    for (const prefix of prefixes) {
+      const count = (this.#prefixes.get(prefix) ?? 0) + change;
+      if (count === 0) this.#prefixes.delete(prefix);
+      else this.#prefixes.set(prefix, count);
+    }
+  }
+  #addReader(name: string, tracked: TrackedClient): void {
+    const readers = this.#readers.get(name);
+    if (readers?.has(tracked)) return;
+    this.#items++;
+    if (readers === undefined) this.#readers.set(name, new Set([tracked]));
+    else readers.add(tracked);
   }
 
   /** To be called with each request of this node's clients, before it is sent. */
@@ -206,12 +222,7 @@ export class Tracking {
       tracked.hasCached = true;
     }
     if (prefixes !== undefined || !(caching ?? opt !== "in")) return;
-    codec.findReadKeys(request, client, (key) => {
-      const name = decodeLatin1(key);
-      const readers = this.#readers.get(name);
-      if (readers === undefined) this.#readers.set(name, new Set([tracked]));
-      else readers.add(tracked);
-    });
+    codec.findReadKeys(request, client, (key) => this.#addReader(decodeLatin1(key), tracked));
     this.#evict();
   }
   /** `client` is undefined for a client of another node. */
@@ -241,7 +252,7 @@ export class Tracking {
         const readers = this.#readers.get(name);
         const isCached = prefixes?.some((prefix) => name.startsWith(prefix)) ?? readers?.has(tracked) === true;
         if (!noLoop || !isCached) continue;
-        readers?.delete(tracked);
+        if (readers?.delete(tracked)) this.#items--;
         this.#tell(tracked, [key]);
       }
     }
@@ -287,11 +298,12 @@ export class Tracking {
     const readers = this.#readers.get(key);
     if (readers === undefined) return;
     this.#readers.delete(key);
+    this.#items -= readers.size;
     for (const tracked of readers) {
       if (!tracked.isOn || tracked.options.prefixes !== undefined) continue;
       if (!(tracked.options.noLoop && tracked.client === writer)) this.#tell(tracked, [encodeLatin1(key)]);
       // A client of another node may have changed the key at the same time (`othersWrite`).
-      else this.#readers.set(key, new Set([tracked]));
+      else this.#addReader(key, tracked);
     }
   }
 
@@ -308,6 +320,7 @@ export class Tracking {
   /** A datastore has deleted all keys. */
   emptied(): void {
     this.#readers.clear();
+    this.#items = 0;
     for (const tracked of this.#clients.values()) {
       if (tracked.hasCached) this.#tell(tracked, undefined);
       tracked.hasCached = false;

@@ -221,7 +221,12 @@ interface RingStatusView {
 interface ConnectionsView {
   /** The address that clients connect to, with the port that was actually bound. */
   readonly listenAddress: Address;
+  /** Takes time for each client, so it isn't for commands that clients send when they connect. */
   clients(): Iterable<ClientView>;
+  readonly clientCount: number;
+  findClient(id: number): ClientView | undefined;
+  /** The most unread bytes that a client had at the last periodic check. */
+  readonly recentOutputBytesMax: number;
   /** The nodes on the datacenter's other machines that are up, and whose client ids are unique. */
   otherMachines?(): readonly Pick<Replica, "send">[];
   readonly gate: RequestGate;

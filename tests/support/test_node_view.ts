@@ -117,6 +117,13 @@ export class TestNodeView implements NodeView {
   clients(): Iterable<ClientView> {
     return this.open;
   }
+  get clientCount(): number {
+    return [...this.open].length;
+  }
+  findClient(id: number): ClientView | undefined {
+    return [...this.open].find((client) => client.id === id);
+  }
+  readonly recentOutputBytesMax = 0;
   resetStats(): void {
     this.stats.clear();
   }

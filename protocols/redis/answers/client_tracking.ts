@@ -40,7 +40,7 @@ function readOptions({ args, request, node }: Call): TrackingArgs | Problem {
       words.redirect = Number(args[arg]);
       // A client of another worker is verified afterwards (workers.ts).
       const isRemote = node.workers?.holderOf(words.redirect) !== undefined;
-      if (!isRemote && ![...node.clients()].some(({ id }) => id === words.redirect)) return new Problem(NO_SUCH_CLIENT);
+      if (!isRemote && node.findClient(words.redirect) === undefined) return new Problem(NO_SUCH_CLIENT);
     } else return new Problem("ERR syntax error");
   }
   return words;

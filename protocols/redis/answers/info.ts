@@ -160,14 +160,12 @@ function server(node: NodeView, caller: Caller): Entries {
 }
 
 function clients(node: NodeView): Entries {
-  const clients = [...node.clients()];
-  const outputBytes = clients.map((client) => client.outputBytes);
   return [
-    ["connected_clients", outputBytes.length],
+    ["connected_clients", node.clientCount],
     ["maxclients", node.clientsMax],
-    ["client_recent_max_output_buffer", outputBytes.reduce((max, bytes) => Math.max(max, bytes), 0)],
+    ["client_recent_max_output_buffer", node.recentOutputBytesMax],
     ["tracking_clients", node.tracking.counts.clients],
-    ["blocked_clients", clients.filter((client) => client.replies.hasWaited || node.gate.isWaiting(client)).length],
+    ["blocked_clients", node.gate.waitingCount],
   ];
 }
 
