@@ -2,6 +2,7 @@
  * The node as the stats port sees it, and the commands that operators can give it. conf/setup passes a `Node`, which has all
  * of this; nothing in this folder imports it.
  */
+import type { Fault } from "../reports/health.ts";
 import type { Notice } from "../reports/admin_bodies.ts";
 import type { ClientAddress } from "../reports/client_view.ts";
 import type { UpgradeStatus, Version } from "../contracts/cluster_version.ts";
@@ -222,6 +223,8 @@ export interface AdminNode extends NodeView {
     readonly status: {
       /** Whether the replicas of a node are complete; undefined if that isn't known. */
       hasAllKeysAt(node: RingNode): boolean | undefined;
+      /** The nodes that have a fault, by the address of their peer port. */
+      readonly faults: ReadonlyMap<string, Fault>;
     };
   };
   readonly missedWrites: { totalOf(replica: string): number };

@@ -4,6 +4,7 @@ import type { AutomaticBody, NodeReplicas, Notice, TopologyBody } from "../repor
 import type { ClientAddress } from "../reports/client_view.ts";
 import type { DatacenterStatus, Unsent } from "../reports/datacenter_status.ts";
 import { describeGroupStatus } from "../reports/grouping_report.ts";
+import { type Fault, faultRemedies } from "../reports/health.ts";
 import { Kinds, type NodeState } from "../reports/node_state.ts";
 import type { NodeReport } from "../reports/node_report.ts";
 import type { ClientProblem, LogReport } from "../reports/node_view.ts";
@@ -42,6 +43,8 @@ export interface RingView {
   readonly logs?: LogReport | undefined;
   /** Whether the node's replicas are complete; undefined if unknown. */
   hasAllKeysAt?(node: RingNode): boolean | undefined;
+  /** What the table of health has found wrong with the node. */
+  faultOf?(node: RingNode): Fault | undefined;
   /** The node's latest report. */
   reportOf?(node: RingNode): NodeReport | undefined;
   readonly clientProblems?: readonly ClientProblem[];
@@ -63,12 +66,14 @@ export interface RingView {
 export function ringOf(node: AdminNode, joinNotices: readonly Notice[] = []): RingView {
   const { topology, dataStore, peers, missedWrites, datacenters, reachability } = node;
   const outageOf = (one: RingNode) => one === topology.local ? dataStore.outage : peers.find(addressOf(one))?.outage;
+  const { faults } = node.logs.status;
   return {
     topology,
     clusterId: node.map.cluster,
     dataId: node.map.dataId,
     logs: node.logs.report(),
     hasAllKeysAt: (one) => node.logs.status.hasAllKeysAt(one),
+    faultOf: (one) => datacenters.isCutOff(addressOf(one)) ? undefined : faults.get(addressOf(one)),
     change: node.ringChanges.notice,
     next: node.logs.ring.change?.ring,
     advice: node.groupedKeys.advice,
@@ -177,6 +182,7 @@ export function describeTopology(view: RingView, hash: string, hashTag: string |
     })),
     notices: [
       ...findNotices(view),
+      ...topology.nodes.flatMap((node) => noticeOfFault(node, view) ?? []),
       ...topology.nodes.flatMap((node) => noticeOfLocks(node, view) ?? []),
       ...view.change === undefined ? [] : [describeChange(view.change)],
       ...findDisagreements(topology.nodes.flatMap((node) => {
@@ -336,6 +342,24 @@ function noticesOfFormation(reason: string | undefined): Notice[] {
 
 function describeChange({ text, isStuck }: RingNotice): Notice {
   return { about: "ring", name: null, state: isStuck ? "waiting" : "moving", problem: isStuck, text };
+}
+
+function noticeOfFault(node: RingNode, { faultOf, stateOf }: RingView): Notice | undefined {
+  const fault = faultOf?.(node);
+  if (fault === undefined) return undefined;
+  const { kind, text } = fault;
+  // The node's state already shows these, with the error.
+  if (kind === "down" && stateOf(node) !== "NORMAL") return undefined;
+  if (kind === "datastore-down" && stateOf(node) === "UNAVAILABLE") return undefined;
+  const remedy = faultRemedies[kind];
+  return {
+    about: "health",
+    name: addressOf(node),
+    state: kind,
+    problem: true,
+    text: `${placeOf(node)} ${text}`,
+    remedy,
+  };
 }
 
 function noticeOfLocks(node: RingNode, { reportOf, stateOf }: RingView): Notice | undefined {

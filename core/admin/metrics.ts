@@ -199,7 +199,7 @@ function writeRepairs({ autoRepair: { isPending, runs, repairedKeys } }: AdminNo
 }
 
 function writeCluster(node: AdminNode, out: MetricsText): void {
-  const { topology, stateOf, datacenters = [], clientProblems = [] } = ringOf(node);
+  const { topology, stateOf, faultOf, datacenters = [], clientProblems = [] } = ringOf(node);
   out.family("dynomite_requests_failing", "gauge", "1 while requests of this class fail for some keys here, else 0.");
   for (const name of ["read", "write"]) {
     out.add(clientProblems.some(({ what }) => what === `${name}s`) ? 1 : 0, { class: name });
@@ -216,6 +216,11 @@ function writeCluster(node: AdminNode, out: MetricsText): void {
   for (const { labels, isUp } of peers) out.add(isUp ? 1 : 0, labels);
   out.family("dynomite_peer_state", "gauge", "Always 1; the label is the state of the peer.");
   for (const { labels, state } of peers) out.add(1, { ...labels, state });
+  out.family("dynomite_node_fault", "gauge", "1 while a node has a fault, else 0; the label is its kind, or none.");
+  for (const one of topology.nodes) {
+    const fault = faultOf?.(one);
+    out.add(fault === undefined ? 0 : 1, { node: addressOf(one), kind: fault?.kind ?? "none" });
+  }
   const others = topology.datacenters.filter(({ name }) => name !== topology.local.datacenter).map(({ name }) => ({
     name,
     status: datacenters.find((status) => status.name === name),

@@ -147,6 +147,18 @@ export interface DatastoreStatus {
    * How long the datastore may be silent because of a slow command, in ms. 0 or undefined if it should answer promptly.
    */
   readonly patience?: number;
+  /** Undefined unless this process writes the data to a disk. */
+  readonly disk?: DiskHealth | undefined;
+}
+
+export interface DiskHealth {
+  /** The error, while writes or fsyncs fail. */
+  readonly failure: string | undefined;
+  /** The number of writes so far, and by how much they took longer than their sizes explain. */
+  readonly writes: number;
+  readonly waitedMs: number;
+  /** The age of the running background fsync; 0 if there is none. */
+  readonly syncMs: number;
 }
 
 export interface KeyPage {

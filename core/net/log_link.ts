@@ -18,14 +18,17 @@ import { BackOff } from "./upstream_connection.ts";
 import type { UpstreamParts } from "./upstream_options.ts";
 import { WriteBuffer, type WriteOwner } from "./write_buffer.ts";
 
-const CONNECT_TIMEOUT_MS = 1_000;
+/** The bounds of the time to connect, which is otherwise `primary_timeout`. */
+const CONNECT_MS_MIN = 1_000;
+const CONNECT_MS_MAX = 5_000;
 const RETRY_MS_MIN = 20;
 const RETRY_MS_MAX = 500;
 /**
- * A connection that has accepted no bytes for this long is replaced. The amount of unsent data is no criterion: a
- * single value can be larger than everything else together, and the replication logs bound the rest (log_sizes.ts).
+ * A connection that has accepted no bytes for this many `primary_timeout`s is replaced, even if no heartbeats are
+ * running. The amount of unsent data is no criterion: a single value can be larger than everything else together, and
+ * the replication logs bound the rest (log_sizes.ts).
  */
-const STUCK_MS_MAX = 5_000;
+const STUCK_TIMEOUTS = 5;
 const FREE_BYTES = 1024 * 1024;
 
 /** The callbacks of a `LogLink`. None of them may throw. */
@@ -36,6 +39,8 @@ export interface LogLinkOwner {
   onOpen(): void;
   /** The other node can't be reached: it refuses connections, or doesn't answer. */
   onRefused(): void;
+  /** True while the other node reads nothing because of a slow command that it has announced. */
+  isPaused?(): boolean;
 }
 
 const State = { Idle: 0, Connecting: 1, Open: 2, Closed: 3 } as const;
@@ -49,6 +54,7 @@ export class LogLink implements WriteOwner {
   readonly #owner: LogLinkOwner;
   readonly #logger: Logger;
   readonly #backOff: BackOff;
+  readonly #timeoutMs: number;
   #state: State = State.Idle;
   #connection: Connection | undefined;
   #out: WriteBuffer | undefined;
@@ -61,7 +67,8 @@ export class LogLink implements WriteOwner {
   #movedAt = -Infinity;
   #notedBytes = 0;
 
-  constructor(address: Address, codec: PeerCodec, parts: UpstreamParts, owner: LogLinkOwner) {
+  constructor(address: Address, codec: PeerCodec, parts: UpstreamParts, owner: LogLinkOwner, primaryTimeoutMs = 0) {
+    this.#timeoutMs = Math.max(primaryTimeoutMs, CONNECT_MS_MIN);
     this.address = address;
     this.payload = new LogPayloads(codec, parts.backpressure.requests.memory);
     this.#parts = parts;
@@ -111,10 +118,10 @@ export class LogLink implements WriteOwner {
     if (this.#state !== State.Open) return;
     const out = this.#out!;
     const { now } = this.#parts.tick;
-    if (out.pendingBytes === 0 || this.sentBytes !== this.#notedBytes) {
+    if (out.pendingBytes === 0 || this.sentBytes !== this.#notedBytes || this.#owner.isPaused?.()) {
       this.#movedAt = now;
       this.#notedBytes = this.sentBytes;
-    } else if (now - this.#movedAt > STUCK_MS_MAX) {
+    } else if (now - this.#movedAt > STUCK_TIMEOUTS * this.#timeoutMs) {
       return this.reset(`it accepted none of ${out.pendingBytes} bytes for ${Math.round(now - this.#movedAt)} ms`);
     }
     this.payload.moveTo(out);
@@ -124,7 +131,7 @@ export class LogLink implements WriteOwner {
   async #run(): Promise<void> {
     while (this.#state !== State.Closed) {
       try {
-        this.#connection = await this.#parts.transport.connect(this.address, CONNECT_TIMEOUT_MS);
+        this.#connection = await this.#parts.transport.connect(this.address, Math.min(this.#timeoutMs, CONNECT_MS_MAX));
       } catch (error) {
         if (this.#isClosed) return;
         this.#logger.debug("no replication link to {peer}: {reason}", {

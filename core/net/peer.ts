@@ -5,14 +5,15 @@ import type { GossipReceiver } from "../contracts/gossip_port.ts";
 import type { Logger } from "../system/logger.ts";
 import { kindOf, Kinds, type NodeState, nodeStates, refusalOf } from "../reports/node_state.ts";
 import { type NodeReport, readReport, type Rejection } from "../reports/node_report.ts";
+import type { Contact } from "../reports/health.ts";
 import type { Outage } from "../reports/outage.ts";
 import { type NoticeHandler, type PeerCodec, PeerMessage } from "../contracts/peer_codec.ts";
 import type { Protocol } from "../contracts/protocol.ts";
 import { confirmationOf, watchMessage, watchShardsMessage } from "../pubsub/announcer.ts";
 import { RemoteInterest } from "../pubsub/interest.ts";
 import { type DedicatedLink, type Replica, SendFlags } from "../contracts/replica.ts";
-import { Failure, FailureKind, type ReplySink } from "../pipeline/reply.ts";
-import type { Request } from "../pipeline/request.ts";
+import { Failure, FailureKind, noSink, type ReplySink } from "../pipeline/reply.ts";
+import { type Request, Routing } from "../pipeline/request.ts";
 import type { HopStats } from "../stats/hop_stats.ts";
 import { UpstreamStats } from "../stats/upstream_stats.ts";
 import { formatAddress } from "../system/transport.ts";
@@ -60,6 +61,7 @@ export class Peer implements Replica {
   report: NodeReport | undefined;
   #down = false;
   #disabled = false;
+  #contact: Contact | undefined;
   #foreignCluster: string | undefined;
   #state: NodeState = "NORMAL";
   /** What the peer's clients subscribe to. The peer announces this on the first link. */
@@ -132,7 +134,7 @@ export class Peer implements Replica {
   }
 
   get up(): boolean {
-    return !this.#down && !this.#disabled && this.#foreignCluster === undefined && this.pool.up;
+    return !this.#isMissing && !this.#disabled && this.#foreignCluster === undefined && this.pool.up;
   }
   get avoid(): Kinds {
     return (nodeStates[this.#state].avoid | this.pool.avoid) as Kinds;
@@ -153,6 +155,17 @@ export class Peer implements Replica {
   set down(down: boolean) {
     this.#down = down;
     this.#updateRefusal();
+  }
+  /** Takes the verdict of the table of health; undefined if the table doesn't have the peer. */
+  set contact(contact: Contact | undefined) {
+    if (contact === this.#contact) return;
+    // The links still lead to the wrong node.
+    if (this.#contact === "misdirected") this.reset();
+    this.#contact = contact;
+    this.#updateRefusal();
+  }
+  get #isMissing(): boolean {
+    return this.#down || this.#contact === "misdirected";
   }
   /** True if an operator has disabled all requests to the peer. */
   get disabled(): boolean {
@@ -190,7 +203,7 @@ export class Peer implements Replica {
   #updateRefusal(): void {
     const { refuses } = nodeStates[this.#state];
     const isForeign = this.#foreignCluster !== undefined;
-    if (this.#down || this.#disabled || isForeign) {
+    if (this.#isMissing || this.#disabled || isForeign) {
       const action = isForeign
         ? "belongs to another cluster"
         : this.#disabled
@@ -257,8 +270,16 @@ export class Peer implements Replica {
       ? this.#protocol.peers.legacyForm?.(request) ?? request
       : request;
     const refusal = this.#refusalOf(sent, flags);
-    if (refusal === undefined) this.pool.send(sent, sink, target, flags);
-    else sink.onFailure(target, refusal);
+    if (refusal !== undefined) return sink.onFailure(target, refusal);
+    if (this.#contact !== "lost" || request.command.routing !== Routing.Subscribers) {
+      return this.pool.send(sent, sink, target, flags);
+    }
+    // The peer's subscribers get the message if it comes back, but the publisher doesn't wait for that.
+    this.pool.send(sent, noSink, 0, flags);
+    sink.onFailure(
+      target,
+      new Failure(FailureKind.NotConnected, "Peer", `Peer Node is down (${this.name})`, "is down"),
+    );
   }
   block(request: Request, sink: ReplySink, target: number): BlockedRequest {
     const refusal = this.#refusalOf(request);

@@ -31,9 +31,6 @@ type AddressedNode = Pick<NodeView, "pubsub" | "clientOutage" | "clients"> & Omi
   readonly serving: boolean;
   readonly dataStore: Pick<DataStore, "outage">;
   readonly clientPort: ClientPort | undefined;
-  readonly logs: {
-    readonly status: { heardAt(node: TopologyNode): number; readonly solePrimary: TopologyNode | undefined };
-  };
   tellPeers(): void;
 };
 
@@ -85,18 +82,17 @@ export class ClientAddresses {
 
   /** Whether a node of the topology serves all requests, as far as this one knows. Its replicas needn't be complete. */
   isReady(other: TopologyNode): boolean {
-    const { topology: { local }, serving, state, dataStore, clientOutage, peers, datacenters, logs, options, clock } =
-      this.#node;
+    const { topology: { local }, serving, state, dataStore, clientOutage, peers, datacenters, logs } = this.#node;
     if (other === local) {
       return serving && state === "NORMAL" && dataStore.up && dataStore.outage === undefined &&
-        clientOutage === undefined;
+        clientOutage === undefined && logs.status.ownFault === undefined;
     }
     const name = addressOf(other);
     const peer = peers.find(name);
     if (peer?.state !== "NORMAL" || peer.report?.clients?.isReady !== true) return false;
     if (!peer.sameDatacenter) return !datacenters.isCutOff(name);
     // The links to a frozen or unplugged node stay open, but its heartbeats end.
-    return !logs.hasLogs || clock.now() - logs.status.heardAt(other) < (options.logs?.primaryTimeoutMs ?? Infinity);
+    return (logs.status.contactWith(other) ?? "working") === "working";
   }
 
   /**

@@ -47,6 +47,7 @@ import { heapBudgetOf, type ProcessInfo } from "../system/process_info.ts";
 import { KeyChanges } from "../pubsub/key_changes.ts";
 import { PubSub, subscriptionsBudget } from "../pubsub/pubsub.ts";
 import { Tracking } from "../pubsub/tracking.ts";
+import { HealthWatch } from "./health_watch.ts";
 import { Reachability } from "./reachability.ts";
 import { awaitOtherReplica, flushWrites, whyNotReady, whyNotSafeToStop } from "./readiness.ts";
 import { RequestGate } from "../pipeline/request_gate.ts";
@@ -167,6 +168,7 @@ export class Node implements NodeView {
   /** The local datastore, restricted by the node's state. */
   readonly localStore: DeferringDataStore;
   readonly #blockingStore: BlockingStore;
+  readonly #healthWatch = new HealthWatch(this);
   readonly #events: NodeEvents;
   #announcedState: NodeState = "NORMAL";
   #contacts: readonly NodeDescription[] = [];
@@ -535,6 +537,7 @@ export class Node implements NodeView {
     this.logs.update();
     this.clusterClients?.update();
     const now = this.clock.now();
+    this.#healthWatch.update(now);
     this.peers.sweep(now);
     this.groupedKeys.update(now);
     this.autoGrouping.update(now);

@@ -40,6 +40,8 @@ export function whyNotReady(node: ReadinessNode): string | undefined {
     const { what, isForAllKeys, reason, remedy } = problem;
     return `${what}${isForAllKeys ? "" : " of some keys"} fail: ${reason}${remedy === undefined ? "" : `. ${remedy}`}`;
   }
+  const { ownFault } = logs.status;
+  if (ownFault !== undefined) return `this node ${ownFault.text}`;
   if (!logs.status.hasCaughtUp) {
     return logs.hasLogs
       ? "the replicas of this node are catching up"
@@ -55,7 +57,7 @@ export function whyNotSafeToStop(node: ReadinessNode): string | undefined {
   const { logs, dataStore, coordinator: { cluster: { topology } } } = node;
   const hasRemoteOnly = topology.localRacks.every(({ nodes }) => nodes.every((other) => other === topology.local));
   for (
-    const { complete, voters, total, isCompleteElsewhere } of logs.hasLogs
+    const { complete, voters, healthy, total, isCompleteElsewhere } of logs.hasLogs
       ? logs.status.copies
       : copiesWithoutLogs(node)
   ) {
@@ -67,6 +69,11 @@ export function whyNotSafeToStop(node: ReadinessNode): string | undefined {
     }
     if (needsMajority(node) && voters < majority(total)) {
       return `a quorum needs ${majority(total)} of ${total} replicas, and only ${voters} would be up and complete`;
+    }
+    if (needsMajority(node) && healthy < majority(total)) {
+      return `a quorum needs ${
+        majority(total)
+      } of ${total} replicas, and only ${healthy} would be healthy and connected`;
     }
   }
   const isLeaderless = !logs.hasLogs && topology.local.tokens.length > 0;
@@ -80,6 +87,7 @@ function copiesWithoutLogs({ coordinator: { cluster: { topology, replicas } } }:
   return topology.replicaSets.replicaSets.filter(({ local }) => local.includes(0)).map(({ local, remote }) => ({
     complete: local.filter(serves).length,
     voters: local.filter(serves).length,
+    healthy: local.filter(serves).length,
     total: local.length,
     isCompleteElsewhere: remote.flat().some(serves),
   }));

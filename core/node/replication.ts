@@ -66,7 +66,7 @@ export function createReplication(options: NodeOptions, parts: NodeParts, owner:
   const primaryTimeout = options.logs?.primaryTimeoutMs ?? PRIMARY_TIMEOUT_MS;
   const timings = {
     primaryTimeout,
-    heartbeatInterval: HEARTBEAT_MS,
+    heartbeatInterval: Math.min(HEARTBEAT_MS, Math.round(primaryTimeout / 4)),
     electionTimeout: ELECTION_MS,
     get requestTimeout() {
       return options.peers.localTimeoutMs * owner.timeoutScale || Infinity;
@@ -104,7 +104,8 @@ export function createReplication(options: NodeOptions, parts: NodeParts, owner:
       const report = peerOf(node)?.report;
       return report && report.handsOver === true;
     },
-    connect: ({ host, port }, link) => new LogLink({ kind: "tcp", host, port }, peerCodec, { ...parts, logger }, link),
+    connect: ({ host, port }, link) =>
+      new LogLink({ kind: "tcp", host, port }, peerCodec, { ...parts, logger }, link, primaryTimeout),
     onHandshake: (address) => peerOf(address)?.pool.reconnectNow(),
     onAskedToLeave: () => void owner.setState("LEAVING"),
     partitioner,

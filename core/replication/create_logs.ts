@@ -41,7 +41,10 @@ export function createRunningLogs(
   const owns = (log: number, key: Uint8Array, database: number) => isWhole() || logOf(key, database) === log;
   const status = {
     get isServing() {
-      return datastore!.isServing && isInService();
+      return datastore!.isServing && isInService() && !links.isUnwritten;
+    },
+    get disk() {
+      return datastore!.disk;
     },
     get restarts() {
       return datastore!.restarts;
@@ -91,6 +94,8 @@ export function createRunningLogs(
     },
     locks: protocol.spanning && { ...owner.locks, codec: protocol.spanning.locks, sampler: parts.sampler },
     describe: peers.describe,
+    idOf: (peer) => links.idOf(peer),
+    isInService,
     levelOf: peers.levelOf,
     onDiscarded: (ids) => reportDiscarded(ids, parts.logger),
     onMayDiffer: parts.onMayDiffer,

@@ -10,6 +10,7 @@
  */
 import type { Flushable } from "../system/clock.ts";
 import type { ClockOffsets } from "./clock_offsets.ts";
+import type { HealthTable } from "./health/health_table.ts";
 import type { ResyncThrottle } from "./resync_throttle.ts";
 import type { Consistency } from "../pipeline/consistency.ts";
 import type { ClientCommand, Effect, EntryId, KeyName } from "../effects/effect.ts";
@@ -157,6 +158,7 @@ export interface LogNode {
   readonly random: Random;
   readonly timestamps: HybridClock;
   readonly clocks: Pick<ClockOffsets, "isFar">;
+  readonly health: Pick<HealthTable, "isSick" | "isReachable" | "areConnected" | "isOnProbation">;
   readonly counters: LogCounters;
   readonly resyncThrottle: ResyncThrottle;
   readonly keys: KeyNames;

@@ -105,11 +105,12 @@ export class Replication {
         startedAt,
         announcement: this.#announced ?? this.#reconfigurator.announcement,
       }),
-      commit() {
-        const isWritten = datastore === undefined || datastore.commit();
-        if (!isWritten) parts.onUnwritten();
-        return isWritten;
+      commit: () => datastore === undefined || datastore.commit(),
+      onUnwritten: () => {
+        parts.onUnwritten();
+        this.#logs.running?.wake();
       },
+      isMisdirected: (sender, addressee) => this.#peers.isMisdirected(sender, addressee),
       isForeign: (cluster) => parts.map.isForeign(cluster),
       admits: (peer, handshake) => this.#peers.admits(peer, handshake),
       observe: (peer) => this.#peers.observe(peer),

@@ -1,6 +1,8 @@
 /** Read-only queries about a node's replicas and its peers, for readiness checks, shutdown and the stats port. */
 import type { Consistency } from "../pipeline/consistency.ts";
 import { type DatacenterBacklog, sumOfBacklogs } from "../reports/datacenter_status.ts";
+import type { Contact, Fault } from "../reports/health.ts";
+import { addressOf } from "../system/transport.ts";
 import type { OldLocks } from "../reports/node_report.ts";
 import type { TopologyNode } from "../ring/topology.ts";
 import type { LogPeers } from "./cluster/log_peers.ts";
@@ -105,8 +107,11 @@ export class ReplicationStatus {
   }
   /** For each voting replica of this node: the state of the other replicas, and whether this one has all keys. */
   get copies(): readonly (OtherReplicas & { readonly isOwnComplete: boolean })[] {
+    const faults = this.#logs.running?.health.findFaults(String);
+    // A broken link matters only between the replicas that remain.
+    const isSick = (peer: number) => (faults?.get(peer)?.kind ?? "broken-link") !== "broken-link";
     return (this.#logs.running?.replicas ?? []).filter(({ isLearner }) => !isLearner).map((replica) => ({
-      ...otherReplicasOf(replica, this.#peers.hasAllKeys),
+      ...otherReplicasOf(replica, this.#peers.hasAllKeys, isSick),
       isOwnComplete: hasAllKeys(replica),
     }));
   }
@@ -132,8 +137,27 @@ export class ReplicationStatus {
   }
   /** When the peer last sent a replication message, or until when it may be silent. Monotonic ms, or -Infinity. */
   heardAt(node: TopologyNode): number {
-    const restsUntil = this.#logs.running?.pace.restsUntil(this.#peers.numberOf(node));
-    return Math.max(this.#peers.heardAt(node), restsUntil ?? -Infinity);
+    const logs = this.#logs.running;
+    const excusedUntil = logs?.health.contacts.excusedUntil(this.#peers.numberOf(node), logs.now);
+    return Math.max(this.#peers.heardAt(node), excusedUntil ?? -Infinity);
+  }
+  /** This node's contact with another one; undefined if they exchange no heartbeats. */
+  contactWith(node: TopologyNode): Contact | undefined {
+    const [logs, peer] = [this.#logs.running, this.#peers.numberOf(node)];
+    if (logs === undefined || !(logs.pace.neighbors.has(peer) || logs.peers.includes(peer))) return undefined;
+    return logs.health.isMisdirected(peer) ? "misdirected" : logs.health.isReachable(peer) ? "working" : "lost";
+  }
+  /** The nodes that have a fault, by the address of their peer port. Empty without logs. */
+  get faults(): ReadonlyMap<string, Fault> {
+    const names = new Map(this.#routing.topology.nodes.map((node) => [this.#peers.numberOf(node), addressOf(node)]));
+    const faults = this.#logs.running?.health.findFaults((peer) => names.get(peer) ?? "a former member") ?? [];
+    return new Map([...faults].filter(([peer]) => names.has(peer)).map(([peer, fault]) => [names.get(peer)!, fault]));
+  }
+  /** This node's fault, if its clients are better served by the other nodes. */
+  get ownFault(): Fault | undefined {
+    if (this.#logs.running?.health.isSick !== true) return undefined;
+    const isSpare = this.copies.every(({ healthy, total }) => 2 * healthy > total);
+    return isSpare ? this.faults.get(addressOf(this.#routing.topology.local)) : undefined;
   }
   /**
    * The writes of this node's primaries that another datacenter hasn't received; undefined without logs. `cutMs` is how

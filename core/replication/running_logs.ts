@@ -1,5 +1,5 @@
 /**
- * The running replication logs of a node. This class tracks which peers are up, runs one timer for all logs, and
+ * The running replication logs of a node. This class feeds the table of health, runs one timer for all logs, and
  * dispatches messages to them. Heartbeats are per node, so thousands of idle replica sets cost only memory.
  *
  * Terms used in this file:
@@ -42,11 +42,12 @@ import { checkSizes, type LogSizes } from "./log_sizes.ts";
 import type { LogRequestSink, WaitingCommand } from "./requests/pending_request.ts";
 import type { Heartbeat, Message } from "./messages/messages.ts";
 import { HeartbeatPace } from "./messages/heartbeat_pace.ts";
-import { PeerStates } from "./messages/peer_states.ts";
+import type { Contacts } from "./health/contacts.ts";
+import { HealthTable } from "./health/health_table.ts";
 import { Transfers } from "./messages/large_messages.ts";
 
 export interface RunningLogsOptions {
-  readonly clock: Pick<Clock, "now" | "wall" | "after">;
+  readonly clock: Pick<Clock, "now" | "wall" | "after" | "cpuMs">;
   readonly tick: Pick<Tick, "schedule">;
   readonly random: Random;
   readonly links: RunningLogsLinks;
@@ -72,6 +73,10 @@ export interface RunningLogsOptions {
   describe?(peer: number): Pick<Replica, "name" | "rack">;
   /** The `ProtocolLevel` that a peer has announced. By default, all peers are assumed to run this version. */
   levelOf?(peer: number): number | undefined;
+  /** A number for a peer that is the same on all nodes. By default, the peer numbers are. */
+  idOf?(peer: number): number;
+  /** False while the datastore is out of service on purpose, which is no fault. */
+  isInService?(): boolean;
   onDiscarded?(ids: readonly EntryId[]): void;
   /** Called when replicas may differ in unknown keys, so that a full repair is needed. */
   onMayDiffer?(reason: string): void;
@@ -129,10 +134,13 @@ export class RunningLogs implements LogNode, Flushable {
   #worksLong = false;
   /** The calls of `pause` that have yet to end. One that has run may have begun the next. */
   #pauseCount = 0;
+  /** True if an announced pause has taken place since the last heartbeat. */
+  #hasPaused = false;
 
   /** Nodes of other datacenters that have replicas of the same replica sets. */
   #remotePeers: readonly number[] = [];
-  readonly #states: PeerStates;
+  readonly #contacts: Contacts;
+  readonly health: HealthTable;
   readonly pace: HeartbeatPace;
   readonly #transfers: Transfers;
 
@@ -145,7 +153,6 @@ export class RunningLogs implements LogNode, Flushable {
     this.locks = options.locks;
     this.resyncThrottle = options.resyncThrottle ?? new ResyncThrottle();
     this.pace = new HeartbeatPace(timings);
-    this.#states = new PeerStates(timings.primaryTimeout, this.pace);
     this.#transfers = new Transfers(options.links);
     this.random = random;
     this.timestamps = new HybridClock(clock);
@@ -156,6 +163,8 @@ export class RunningLogs implements LogNode, Flushable {
     this.#memory = new LogMemory(sizes.log, sizes.keyNames, options.archive);
     this.#datastoreRestarts = datastore.restarts;
     this.now = clock.now();
+    this.health = new HealthTable(this);
+    this.#contacts = this.health.contacts;
     // 52 random bits: no two processes have the same.
     this.origin = random.below(2 ** 20) * 2 ** 32 + 2 * random.below(2 ** 31);
     this.batchedOrigin = this.origin + 1;
@@ -173,7 +182,7 @@ export class RunningLogs implements LogNode, Flushable {
     assert(this.#stopTimer === undefined, "the logs start once");
     this.self = self;
     this.peers = peers;
-    for (const peer of peers) this.#states.heard(peer, this.now);
+    for (const peer of peers) this.#contacts.heard(peer, this.now);
     this.use(replicaSets, keys);
     this.#scheduleTimer(this.random.next() * this.timings.heartbeatInterval);
   }
@@ -195,8 +204,9 @@ export class RunningLogs implements LogNode, Flushable {
     this.wake();
     const own = replicaSets.filter(({ replicas }) => replicas.includes(self));
     this.#remotePeers = [...new Set(own.flatMap(({ remote }) => remote.map(({ peer }) => peer)))];
-    for (const peer of this.#remotePeers) this.#states.add(peer, this.now);
+    for (const peer of this.#remotePeers) this.#contacts.add(peer, this.now);
     const members = replicaSets.map(membersOf).filter((members) => members.includes(self));
+    this.health.useMembers(replicaSets.flatMap(membersOf));
     this.pace.neighbors = new Set([...members.flat(), ...this.#remotePeers]);
     for (const peer of this.pace.neighbors) this.pace.watch(peer, this.now);
     for (const replicaSet of replicaSets) {
@@ -242,7 +252,7 @@ export class RunningLogs implements LogNode, Flushable {
   /** To be called when other nodes have joined the datacenter, or left it. */
   usePeers(peers: readonly number[]): void {
     this.peers = peers;
-    for (const peer of peers) this.#states.add(peer, this.now);
+    for (const peer of peers) this.#contacts.add(peer, this.now);
   }
   /** The last entries of the local logs that a ring change ends; undefined until their replicas are in sync. */
   findEnds(kept: readonly number[], ending: Ending): readonly LogEnd[] | undefined {
@@ -315,6 +325,12 @@ export class RunningLogs implements LogNode, Flushable {
   describe(peer: number): Pick<Replica, "name" | "rack"> {
     return this.#options.describe?.(peer) ?? { name: `node ${peer}` };
   }
+  idOf(peer: number): number {
+    return this.#options.idOf?.(peer) ?? peer;
+  }
+  leavesBehind(_peer: number): boolean {
+    return false;
+  }
   isError(bytes: Uint8Array, start: number, end: number): boolean {
     return this.#options.isError(bytes, start, end);
   }
@@ -360,7 +376,7 @@ export class RunningLogs implements LogNode, Flushable {
       for (const { datastore } of this.#replicas) datastore.paused();
     }
     if (wasPaused) {
-      this.#states.paused(now);
+      this.#contacts.paused(now);
       for (const replica of this.#replicas) replica.paused();
       for (const { primary } of this.#replicas) primary.transactions.prolong();
     }
@@ -384,18 +400,20 @@ export class RunningLogs implements LogNode, Flushable {
     this.#delayed.add(cancel);
   }
   #scheduleTimer(ms: number): void {
-    const busyMs = this.#states.expectTick(this.#options.clock.now(), ms);
+    const now = this.#options.clock.now();
+    const busyMs = this.#contacts.expectTick(now, ms);
     if (busyMs > 0) { for (const { datastore } of this.#replicas) datastore.paused(busyMs); }
     this.#stopTimer = this.#options.clock.after(ms, () => {
       this.#scheduleTimer(this.timings.heartbeatInterval);
       this.wake();
-      this.#tick();
+      this.#tick(Math.max(0, this.now - now - ms));
     });
   }
-  #tick(): void {
+  #tick(lateMs: number): void {
     const { patience = 0 } = this.#options.datastore;
     if (this.#datastoreSilence > Math.max(this.timings.primaryTimeout / 2, patience)) this.#setDatastoreDown(true);
     const isDown = (peer: number) => this.isDown(peer);
+    this.#checkHealth(lateMs);
     this.pace.findLosses(this.peers, isDown, this.now);
     this.#sendHeartbeats(false);
     // Logging the effects of a long script can block this node too, so warn the peers in advance.
@@ -409,6 +427,24 @@ export class RunningLogs implements LogNode, Flushable {
     for (const replica of this.#replicas) if (!replica.coordinator.isFrozen) replica.tick();
     this.#trimLogs();
   }
+  #checkHealth(lateMs: number): void {
+    const { clock, datastore: { disk, patience = 0 }, isInService } = this.#options;
+    let [datastoreMs, calls] = [0, 0];
+    for (const { datastore } of this.#replicas) {
+      if (patience === 0) datastoreMs = Math.max(datastoreMs, datastore.oldestMs);
+      calls += datastore.callCount;
+    }
+    const isDatastoreDown = this.isDatastoreDown && isInService?.() !== false;
+    const sample = { cpuMs: clock.cpuMs?.() ?? 0, disk, isDatastoreDown, datastoreMs, calls };
+    this.health.tick(sample, lateMs, this.#hasPaused);
+    this.#hasPaused = false;
+    for (const peer of this.peers) this.#checkLink(peer, false);
+    for (const peer of this.#remotePeers) this.#checkLink(peer, true);
+  }
+  #checkLink(peer: number, isRemote: boolean): void {
+    const reason = this.#contacts.takeReset(peer, this.now, isRemote);
+    if (reason !== undefined) this.#options.links.reset?.(peer, reason);
+  }
   /** Sends the heartbeats that are due, or all of them if `isUrgent`. */
   #sendHeartbeats(isUrgent: boolean): void {
     for (const peer of this.peers) this.#sendHeartbeat(peer, isUrgent);
@@ -418,8 +454,9 @@ export class RunningLogs implements LogNode, Flushable {
     const pace = this.pace.next(peer, this.peers.length, this.now, isUrgent);
     if (pace === undefined) return;
     const clock = this.clocks.readingFor(peer, this.timestamps.wall);
-    const heartbeat = { type: "heartbeat", isDatastoreDown: this.isDatastoreDown, clock, pace } as const;
-    this.#options.links.sendHeartbeat(peer, heartbeat, this.pace.restsUntil(peer));
+    const { isDatastoreDown, health: { report } } = this;
+    const echo = this.#contacts.echoFor(peer, this.now);
+    this.#options.links.sendHeartbeat(peer, { type: "heartbeat", isDatastoreDown, clock, pace, echo, report });
   }
 
   schedule(item: Flushable): void {
@@ -466,7 +503,7 @@ export class RunningLogs implements LogNode, Flushable {
 
   // ---- Peers
   isDown(peer: number): boolean {
-    return peer === this.self ? this.isDatastoreDown : this.#states.isDown(peer, this.now);
+    return peer === this.self ? this.isDatastoreDown : this.#contacts.isDown(peer, this.now);
   }
   unsentBytes(peer: number): number {
     return this.#options.links.unsentBytes(peer);
@@ -490,10 +527,15 @@ export class RunningLogs implements LogNode, Flushable {
     return { origin: this.origin, number: this.#requestCount++ };
   }
 
-  /** Handles a new connection to the peer. Messages in flight on the old one, in either direction, are lost. */
-  opened(peer: number): void {
+  /**
+   * Handles a new connection to or from the peer. Messages in flight on the old one, in either direction, are lost. An
+   * outbound connection is no sign of life: the kernel of a frozen node accepts it, and so may another node.
+   */
+  opened(peer: number, isInbound = true): void {
     if (this.#isStopped) return;
-    this.#heard(peer);
+    this.wake();
+    this.#contacts.opened(peer, this.now, isInbound);
+    if (isInbound) this.#heard(peer);
     this.#transfers.onMessage(peer);
     this.pace.forget(peer);
     if (this.peers.includes(peer)) { for (const coordinator of this.#replicaSets.values()) coordinator.opened(peer); }
@@ -508,7 +550,7 @@ export class RunningLogs implements LogNode, Flushable {
   closed(peer: number): void {
     if (this.#isStopped) return;
     this.wake();
-    this.#states.refused(peer);
+    this.#contacts.refused(peer, this.now);
     this.pace.forget(peer);
     this.#lost(peer);
   }
@@ -518,7 +560,7 @@ export class RunningLogs implements LogNode, Flushable {
   }
   #heard(peer: number): void {
     this.wake();
-    this.#states.heard(peer, this.now);
+    if (this.#contacts.heard(peer, this.now)) this.#sendHeartbeat(peer, true);
   }
   /** Counts a chunk of a large message as a sign of life, because heartbeats are queued after that message. */
   onPart(peer: number): void {
@@ -530,24 +572,27 @@ export class RunningLogs implements LogNode, Flushable {
     return this.#transfers.has(peer);
   }
   isPaused(peer: number): boolean {
-    return this.#states.isPaused(peer, this.now);
+    return this.#contacts.isPaused(peer, this.now);
   }
   expectSilence(peer: number, ms: number): void {
-    this.#states.expectSilence(peer, this.now, ms);
+    this.#contacts.expectSilence(peer, this.now, ms);
   }
-  onHeartbeat(peer: number, { isDatastoreDown, clock, pace }: Heartbeat): void {
+  onHeartbeat(peer: number, heartbeat: Heartbeat): void {
     if (this.#isStopped) return;
+    const { clock, pace } = heartbeat;
     this.#heard(peer);
     this.#transfers.onMessage(peer);
     if (this.pace.receive(peer, pace, this.now)) this.#sendHeartbeat(peer, true);
     if (clock !== undefined) this.clocks.receive(peer, clock, this.timestamps.wall);
-    if (this.#states.setDatastore(peer, !isDatastoreDown, this.now)) this.#lost(peer);
+    const hadDatastore = this.#contacts.hasDatastore(peer);
+    this.health.onHeartbeat(peer, heartbeat);
+    if (hadDatastore && heartbeat.isDatastoreDown) this.#lost(peer);
     for (const { statuses, isFrozen } of this.#replicaSets.values()) if (!isFrozen) statuses.consider(peer);
   }
   onPause(peer: number, ms: number): void {
     if (this.#isStopped) return;
     this.#heard(peer);
-    this.#states.pauses(peer, this.now, ms);
+    this.#contacts.pauses(peer, this.now, ms);
   }
   /** Tells the other nodes that this one may be silent for `ms`, and then calls `run` as an event of its own. */
   pause(ms: number, run: () => void): void {
@@ -559,6 +604,7 @@ export class RunningLogs implements LogNode, Flushable {
       const isSent = peers.every((peer) => this.isDown(peer) || this.unsentBytes(peer) === 0);
       if (!isSent && this.now < deadline) return this.after(1, runWhenSent);
       const { now } = this;
+      this.#hasPaused = true;
       run();
       this.wake();
       // The pause doesn't count toward the timeouts of this node's own requests and locks.

@@ -13,8 +13,9 @@ import type { Heartbeat, Message } from "./messages/messages.ts";
 export interface RunningLogsLinks {
   /** Sends a message for the log `replicaSet` at the end of the tick. Drops it if there is no connection. */
   send(peer: number, replicaSet: number, message: Message): void;
-  /** Sends a heartbeat. The peer has announced that it sends none of its own before `restsUntil`. */
-  sendHeartbeat(peer: number, heartbeat: Heartbeat, restsUntil: number): void;
+  sendHeartbeat(peer: number, heartbeat: Heartbeat): void;
+  /** Replaces the outbound connection, if there is one. Links that can't break needn't implement it. */
+  reset?(peer: number, reason: string): void;
   /** Tells the peer that this node may be silent for `ms`, or with 0, that the pause is over. */
   sendPause(peer: number, ms: number): void;
   /** Bytes queued for this peer. */

@@ -1,3 +1,5 @@
+import process from "node:process";
+
 /**
  * Time, as the core sees it: the simulator brings its own. Monotonic time measures and schedules; wall time is only for
  * what people and clients see (timestamps, expiry dates).
@@ -11,6 +13,8 @@ export interface Clock {
   after(delayMs: number, task: () => void): () => void;
   /** Calls `task` every `periodMs`. Returns a function that cancels it. */
   every(periodMs: number, task: () => void): () => void;
+  /** The CPU time that the process has used, in ms. A simulated process uses none. */
+  cpuMs?(): number;
 }
 
 /** Longest delay of a timer in JavaScript. */
@@ -23,6 +27,10 @@ export class SystemClock implements Clock {
   }
   wall(): number {
     return Date.now();
+  }
+  cpuMs(): number {
+    const { user, system } = process.cpuUsage();
+    return (user + system) / 1000;
   }
   after(delayMs: number, task: () => void): () => void {
     if (delayMs > TIMER_MS_MAX) {

@@ -135,6 +135,24 @@ export class RandomMessages {
         isDatastoreDown: this.flag(),
         clock: this.optional(() => ({ wall: this.integer(), receiverAheadMs: this.integer() })),
         pace: this.optional(() => ({ restMs: this.integer(), attention: this.flag() ? 2 as const : 0 as const })),
+        echo: this.optional(() => ({
+          sentAt: this.integer(),
+          receiverTime: this.optional(() => this.integer()),
+          silentMs: this.integer(),
+        })),
+        report: this.optional(() => ({
+          speed: {
+            lagMs: this.integer(),
+            stalledPercent: this.integer(),
+            diskMs: this.integer(),
+            datastoreMs: this.integer(),
+          },
+          rate: this.integer(),
+          fault: this.optional(() => ({ kind: "slow-disk" as const, text: `takes ${this.integer()} ms` })),
+          unreachable: [this.integer(), this.integer()],
+          slowLinks: [this.integer()],
+          leftBehind: [],
+        })),
       };
     }
     if (this.flag()) return { type: "announcement", value: this.announcement() };
@@ -321,6 +339,7 @@ export class RandomMessages {
         isUnfit: this.optional(() => this.flag()),
         isConsistent: this.optional(() => this.flag()),
         lacksKeys: this.optional(() => this.flag()),
+        isCutOff: this.optional(() => this.flag()),
       },
     }),
     refused: () => ({

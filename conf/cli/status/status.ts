@@ -96,6 +96,8 @@ export function examine(topology: TopologyBody, capacity: CapacityBody): Finding
       const { state, problem, replicas, missed_writes: missed } = node;
       const name = `${addressOf(node)} (${datacenter}/${rack})`;
       const remedy = remedyFor(node, topology);
+      // This node is running, so it mustn't be advised to start or replace it.
+      if (notices.some((notice) => notice.state === "broken-link" && notice.name === addressOf(node))) continue;
       if (state !== "NORMAL") add(`${name} is ${state}${problem ? `: ${problem}` : ""}`, remedy);
       else if (problem !== null) add(`${name}: ${problem}`);
       else if (replicas === null) {

@@ -85,8 +85,9 @@ export class PeerWatcher {
     );
     const isAgreed = members.length === 1 || node.map.map?.members.length === members.length;
     const behind = topology.owners.find((owner) => logs.status.hasAllKeysAt(owner) === false);
-    // A full disk and missing founders must not block joins, because more nodes are the remedy.
-    const needsNodes = node.dataStore.diskIsFull || logs.formation.founders.length > 0;
+    // A full or slow node and missing founders must not block joins, because more nodes are the remedy.
+    const needsNodes = node.dataStore.diskIsFull || logs.status.ownFault !== undefined ||
+      logs.formation.founders.length > 0;
     const unready = needsNodes && logs.status.hasCaughtUp ? undefined : whyNotReady(node);
     const activity = ringChanges.notice?.text ?? (isAgreed ? undefined : "the ring is changing") ??
       (behind && `${addressOf(behind)} is copying keys`) ?? (unready && `${self.address} isn't ready: ${unready}`);

@@ -41,6 +41,7 @@ export interface LinkOwner {
   sendHandshake(out: Parameters<LogLinks["sendHandshake"]>[0]): void;
   onOpen(): void;
   onRefused(): void;
+  isPaused(): boolean;
 }
 
 export interface LogPeersParts {
@@ -75,7 +76,7 @@ export interface LogPeersParts {
 /** A peer that is up for this long without an announcement is assumed to run C Dynomite or an older version. */
 export const SILENCE_MS_MAX = 3_000;
 /** A peer that announces a pause counts as up for at most this long. */
-const PAUSE_MS_MAX = 10_000;
+const PAUSE_MS_MAX = 600_000;
 
 export class LogPeers {
   readonly #parts: LogPeersParts;
@@ -216,7 +217,27 @@ export class LogPeers {
   isMemberConnected(node: TopologyNode): boolean {
     const number = this.numberOf(node);
     if (this.#standingOf(number) !== "member") return false;
-    return this.#parts.isUp(node) || this.#parts.now() - this.#parts.links.heardAt(number) < SILENCE_MS_MAX;
+    return this.#parts.isUp(node) || this.#isPaused(number) ||
+      this.#parts.now() - this.#parts.links.heardAt(number) < SILENCE_MS_MAX;
+  }
+  #isPaused(peer: number): boolean {
+    return this.#parts.runningLogs()?.isPaused(peer) === true;
+  }
+  /**
+   * True if a connection from `sender` is meant for a member at another address, as happens when a name is out of date.
+   * The sender, which may be this node, is then told so.
+   */
+  isMisdirected(sender: string, addressee: string): boolean {
+    const { links } = this.#parts;
+    const local = this.#topologies[0]?.local;
+    const member = this.#nodes.find((node) => identityOf(node) === addressee);
+    if (local === undefined || member === undefined || addressOf(member) === addressOf(local)) return false;
+    if (sender === identityOf(local)) this.#onMisdirected(addressee);
+    else links.sendMisdirected(links.numberOf(sender), addressee);
+    return true;
+  }
+  #onMisdirected(location: string): void {
+    this.#parts.runningLogs()?.health.onMisdirected(this.#parts.links.numberOf(location));
   }
   /** The member that is running in this place, unless that is the node with this address or id. */
   findRunningHolder(member: TopologyNode, address: string, id: string): TopologyNode | undefined {
@@ -243,7 +264,8 @@ export class LogPeers {
     // Another node has taken this place in the ring.
     if (connection !== undefined) this.#disconnect(number);
     const link = connect(node, {
-      sendHandshake: (out) => links.sendHandshake(out),
+      sendHandshake: (out) => links.sendHandshake(out, number),
+      isPaused: () => this.#isPaused(number),
       onOpen: () => links.opened(number),
       onRefused: () => links.refused(number),
     });
@@ -299,10 +321,10 @@ export class LogPeers {
       onAnnouncement(announcement);
     };
     return {
-      opened: () => {
+      opened: (isInbound) => {
         this.#refusing.delete(peer);
         reports.forget(peer);
-        runningLogs()?.opened(peer);
+        runningLogs()?.opened(peer, isInbound);
       },
       refused: () => {
         this.#refusing.add(peer);
@@ -317,11 +339,9 @@ export class LogPeers {
       },
       heard: (message) => {
         if (message.type === "heartbeat") runningLogs()?.onHeartbeat(peer, message);
-        else if (message.type === "pause") {
-          const ms = Math.min(message.ms, PAUSE_MS_MAX);
-          this.#parts.links.expectSilence(peer, ms);
-          runningLogs()?.onPause(peer, ms);
-        } else if (message.type === "progress") reports.receive(peer, message);
+        else if (message.type === "pause") runningLogs()?.onPause(peer, Math.min(message.ms, PAUSE_MS_MAX));
+        else if (message.type === "misdirected") this.#onMisdirected(message.location);
+        else if (message.type === "progress") reports.receive(peer, message);
         else if (message.type === "leave") this.#parts.onAskedToLeave();
         else {
           const last = this.#announcements.get(peer);

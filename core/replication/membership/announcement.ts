@@ -135,6 +135,8 @@ export interface NodeStatus {
 }
 
 export interface Announcement {
+  /** Only in a handshake: the location of the node that the sender means to reach. Versions before 0.6 omit it. */
+  readonly addressee?: string | undefined;
   /** The node is configured for replication logs, and its desired ring allows them. */
   readonly offersLog: boolean;
   /** Each key of the node also exists on the key's preferred replica, so starting the logs loses no key. */
@@ -316,6 +318,7 @@ const written = struct<WrittenAnnouncement>({
   ),
   hasRollback: added(flag),
   version: added(struct<AnnouncedVersion>({ program: integer, isHeld: flag, accepted: integer, agreed: integer })),
+  addressee: added(latin1),
 });
 
 export const announcement: Codec<Announcement> = converted<Announcement, WrittenAnnouncement>(
@@ -345,6 +348,7 @@ export const announcement: Codec<Announcement> = converted<Announcement, Written
       regrouping,
       automatic,
       version,
+      addressee,
       ...rest
     },
   ) =>
@@ -352,6 +356,7 @@ export const announcement: Codec<Announcement> = converted<Announcement, Written
       ...rest,
       ...admission && { admission },
       ...version && { version },
+      ...addressee && { addressee },
       ...regrouping && { regrouping },
       ...changing && { canAbstain: true },
       ...groupRequests && { groupRequests },

@@ -5,8 +5,8 @@
  *     RunningLogs --send-->  LogLinks  --payload-->  link  ----->  LogInput of the other node  -->  its logs
  *                                                         <-----
  *
- * Each node sends over its own outbound connection. Every connection begins with a handshake that identifies the sender
- * and supersedes its previous connection: anything that still arrives on the old connection is dropped.
+ * Each node sends over its own outbound connection. Every connection begins with a handshake that names both nodes,
+ * and supersedes the previous connection: anything that still arrives on the old connection is dropped.
  *
  * A tick ends in this order: the logs prepare their messages, the datastore commits, the messages are sent, and then
  * the replies to clients. So nothing is promised or acknowledged that a crash could undo, and an entry is in flight
@@ -21,6 +21,7 @@ import type { ByteWriter } from "../../lib/bytes.ts";
 import { memoized } from "../../lib/memoized.ts";
 import { type Clock, type Flushable, sleep, type Tick } from "../../system/clock.ts";
 import type { RunningLogsLinks } from "../running_logs_links.ts";
+import { hash48 } from "../cluster/locations.ts";
 import { abridge } from "../membership/abridged.ts";
 import { type Announcement, announcement } from "../membership/announcement.ts";
 import { type MessageReceiver, readMessages, writeMessage, writeNodeMessage } from "./message_codec.ts";
@@ -64,7 +65,7 @@ export interface PeerLink {
 
 /** Receives the messages and connection events of one peer. */
 export interface PeerObserver extends MessageReceiver {
-  opened(): void;
+  opened(isInbound: boolean): void;
   /** Called when the peer refuses a connection. */
   refused(): void;
   onHandshake(handshake: LogHandshake): void;
@@ -77,10 +78,12 @@ export interface LogLinksParts {
   readonly tick: Pick<Tick, "scheduleFirst">;
   /** Returns this node's handshake. */
   handshake(): Omit<LogHandshake, "connection">;
-  /**
-   * Writes this tick's changes to disk. Returns false if they are still pending, in which case no message may be sent.
-   */
+  /** Writes this tick's changes to disk. Returns false if they are still pending. */
   commit(): boolean;
+  /** Called when commits begin to fail, before any reply of that tick is sent. */
+  onUnwritten?(): void;
+  /** Checks a connection that was meant for the node at `addressee`, and returns true if it must be refused. */
+  isMisdirected?(sender: string, addressee: string): boolean;
   /** True for the id of another cluster. */
   isForeign?(cluster: string | undefined): boolean;
   /**
@@ -106,10 +109,21 @@ const REMOTE_TURN_BYTES = 2 ** 14;
 const REMOTE_TURN_MS = 10;
 const READ_BYTES_MIN = 4096;
 
-/**
- * The link reconnects after the peer has been silent for this long. After a network failure, TCP may wait much longer.
- */
-const SILENCE_MS_MAX = 2_000;
+/** The messages that reveal nothing of this node's replicas, and so may leave while their changes aren't on disk. */
+const STATELESS: ReadonlySet<(Message | NodeMessage)["type"]> = new Set(
+  [
+    "heartbeat",
+    "pause",
+    "misdirected",
+    "leave",
+    "request",
+    "requests",
+    "retry",
+    "recorded",
+    "detailed",
+    "read",
+  ] as const,
+);
 
 /** Why an inbound connection is refused. */
 export class HandshakeRefusal {
@@ -129,7 +143,12 @@ class PeerState {
   /** The last announcement that was sent after the handshake of the current connection. */
   announced: Announcement | undefined;
 
-  constructor(readonly observer: PeerObserver) {}
+  /** A number for the peer that is the same on all nodes. */
+  readonly id: number;
+
+  constructor(readonly location: string, readonly observer: PeerObserver) {
+    this.id = hash48(location);
+  }
 }
 
 export class LogLinks implements RunningLogsLinks, Flushable {
@@ -139,11 +158,11 @@ export class LogLinks implements RunningLogsLinks, Flushable {
   readonly #written: PeerState[] = [];
   #connections = 0;
   #isScheduled = false;
-  /**
-   * When the last heartbeat was sent. `#resumedAt` is the time of the first heartbeat after a stall of this process.
-   */
-  #beatAt = -Infinity;
-  #resumedAt = -Infinity;
+  /** The announcement as of the last successful commit. */
+  #committed: Announcement | undefined;
+  #latest: Announcement | undefined;
+  /** True while changes can't be written to disk. The node then only forwards its clients' requests. */
+  isUnwritten = false;
   #prepared: Flushable[] = [];
 
   constructor(parts: LogLinksParts) {
@@ -156,9 +175,12 @@ export class LogLinks implements RunningLogsLinks, Flushable {
     if (number === undefined) {
       number = this.#peers.length;
       this.#numbers.set(location, number);
-      this.#peers.push(new PeerState(this.#parts.observe(number)));
+      this.#peers.push(new PeerState(location, this.#parts.observe(number)));
     }
     return number;
+  }
+  idOf(peer: number): number {
+    return this.#peers[peer]!.id;
   }
   setLink(peer: number, link: PeerLink | undefined): void {
     this.#peers[peer]!.link = link;
@@ -167,9 +189,7 @@ export class LogLinks implements RunningLogsLinks, Flushable {
   handshakeOf(peer: number): LogHandshake | undefined {
     return this.#peers[peer]!.handshake;
   }
-  /**
-   * When the peer was last heard from, in monotonic ms; -Infinity if never. In the future if it has announced a pause.
-   */
+  /** When the peer was last heard from, in monotonic ms; -Infinity if never. */
   heardAt(peer: number): number {
     return this.#peers[peer]!.heardAt;
   }
@@ -194,15 +214,21 @@ export class LogLinks implements RunningLogsLinks, Flushable {
     this.#prepared = [];
     this.#isScheduled = false;
     const isCommitted = this.#parts.commit();
-    if (!isCommitted) {
-      for (const { link } of this.#peers) link?.reset("the datastore can't write its changes to the disk");
+    if (isCommitted) this.#committed = this.#latest;
+    // New connections drop the messages of this tick, or make up for those that were withheld.
+    const isChanged = isCommitted === this.isUnwritten;
+    if (isChanged) {
+      this.isUnwritten = !isCommitted;
+      const reason = isCommitted ? "the disk works again" : "the datastore can't write its changes to the disk";
+      for (const { link } of this.#peers) link?.reset(reason);
     }
     for (let i = 0; i < this.#written.length; i++) {
       const peer = this.#written[i]!;
       peer.isWritten = false;
-      if (isCommitted) peer.link?.flush();
+      if (!isChanged) peer.link?.flush();
     }
     while (this.#written.length > 0) this.#written.pop();
+    if (isChanged && !isCommitted) this.#parts.onUnwritten?.();
   }
   /** The link to a node, which is flushed with this tick; undefined if it has no connection. */
   #use(peer: PeerState): PeerLink | undefined {
@@ -217,6 +243,7 @@ export class LogLinks implements RunningLogsLinks, Flushable {
   }
 
   send(peer: number, replicaSet: number, message: Message): void {
+    if (this.isUnwritten && !STATELESS.has(message.type)) return;
     const link = this.#use(this.#peers[peer]!);
     if (link === undefined) return;
     writeMessage(replicaSet, message, link.payload);
@@ -224,6 +251,7 @@ export class LogLinks implements RunningLogsLinks, Flushable {
   }
   /** Returns false if there is no connection. */
   #tell(peer: number, message: NodeMessage): boolean {
+    if (this.isUnwritten && !STATELESS.has(message.type)) return false;
     const link = this.#use(this.#peers[peer]!);
     if (link !== undefined) writeNodeMessage(message, link.payload);
     return link !== undefined;
@@ -231,17 +259,15 @@ export class LogLinks implements RunningLogsLinks, Flushable {
   sendProgress(peer: number, progress: Progress): void {
     this.#tell(peer, progress);
   }
-  sendHeartbeat(peer: number, heartbeat: Heartbeat, restsUntil: number): void {
-    const state = this.#peers[peer]!;
-    const { link } = state;
-    if (link === undefined || !link.isOpen) return;
-    const now = this.#parts.clock.now();
-    // After a stall of this process, the peer only seems silent: its messages are waiting to be read.
-    if (now - this.#beatAt > SILENCE_MS_MAX / 4) this.#resumedAt = now;
-    this.#beatAt = now;
-    const silentMs = now - Math.max(state.heardAt, restsUntil, link.openedAt, this.#resumedAt);
-    if (silentMs > SILENCE_MS_MAX) return link.reset(`the other node was silent for ${Math.round(silentMs)} ms`);
+  sendHeartbeat(peer: number, heartbeat: Heartbeat): void {
     this.#tell(peer, heartbeat);
+  }
+  reset(peer: number, reason: string): void {
+    this.#peers[peer]!.link?.reset(reason);
+  }
+  /** Tells the peer that its link to `location` has reached this node. */
+  sendMisdirected(peer: number, location: string): void {
+    this.#tell(peer, { type: "misdirected", location });
   }
   sendPause(peer: number, ms: number): void {
     this.#tell(peer, { type: "pause", ms });
@@ -250,12 +276,9 @@ export class LogLinks implements RunningLogsLinks, Flushable {
   askToLeave(peer: number): boolean {
     return this.#tell(peer, { type: "leave" });
   }
-  /** Records that the peer may be silent for `ms`. 0 ends the pause. */
-  expectSilence(peer: number, ms: number): void {
-    this.#peers[peer]!.heardAt = this.#parts.clock.now() + ms;
-  }
   /** Sends this node's changed announcement to all peers. */
   announce(value: Announcement): void {
+    this.#latest = value;
     const after = memoized((last: Announcement) => ({ type: "abridged", ...abridge(value, last) } as const));
     for (const [number, peer] of this.#peers.entries()) {
       const { announced, handshake } = peer;
@@ -272,12 +295,15 @@ export class LogLinks implements RunningLogsLinks, Flushable {
   }
 
   // ---- Events of the connection to a node
-  sendHandshake(out: ByteWriter): void {
-    handshakeCodec.write({ ...this.#parts.handshake(), connection: ++this.#connections }, out);
+  sendHandshake(out: ByteWriter, peer?: number): void {
+    const own = this.#parts.handshake();
+    const stored = this.isUnwritten ? this.#committed ?? own.announcement : own.announcement;
+    const announcement = { ...stored, addressee: this.#peers[peer ?? -1]?.location };
+    handshakeCodec.write({ ...own, announcement, connection: ++this.#connections }, out);
   }
   opened(peer: number): void {
     this.#peers[peer]!.announced = undefined;
-    this.#peers[peer]!.observer.opened();
+    this.#peers[peer]!.observer.opened(false);
   }
   refused(peer: number): void {
     this.#peers[peer]!.observer.refused();
@@ -293,7 +319,12 @@ export class LogLinks implements RunningLogsLinks, Flushable {
     if (this.#parts.isForeign?.(handshake.announcement.cluster)) {
       return new HandshakeRefusal("it belongs to another cluster");
     }
-    if (handshake.location === this.#parts.handshake().location) {
+    const { location } = this.#parts.handshake();
+    const { addressee = location } = handshake.announcement;
+    if (addressee !== location && this.#parts.isMisdirected?.(handshake.location, addressee)) {
+      return new HandshakeRefusal("it is looking for another member at this address");
+    }
+    if (handshake.location === location) {
       return new HandshakeRefusal("it has the rack and the tokens of this node");
     }
     const number = this.numberOf(handshake.location);
@@ -308,7 +339,7 @@ export class LogLinks implements RunningLogsLinks, Flushable {
     peer.input = input;
     peer.isRemote = handshake.address.datacenter !== this.#parts.handshake().address.datacenter;
     peer.heardAt = this.#parts.clock.now();
-    peer.observer.opened();
+    peer.observer.opened(true);
     peer.observer.onHandshake(handshake);
     return peer;
   }
@@ -322,7 +353,7 @@ export class LogLinks implements RunningLogsLinks, Flushable {
     return sleep(0, this.#parts.clock);
   }
   heard(peer: PeerState): void {
-    peer.heardAt = Math.max(peer.heardAt, this.#parts.clock.now());
+    peer.heardAt = this.#parts.clock.now();
   }
   /** A part of a large message has arrived: the node is alive. */
   heardPart(peer: PeerState): void {

@@ -21,9 +21,11 @@ import {
   type Codec,
   flag,
   integer,
+  latin1,
   list,
   optional,
   struct,
+  text,
   union,
   type UnionCodec,
 } from "../../lib/binary_codec.ts";
@@ -32,14 +34,17 @@ import { Consistency } from "../../pipeline/consistency.ts";
 import { entry } from "../../effects/entry_codec.ts";
 import { clientCommand, effect, entryId, epochStart, keyName, logBase, requestId } from "../../effects/log_codec.ts";
 import type { ValuePart } from "../../effects/replica_datastore.ts";
+import type { Fault, FaultKind } from "../../reports/health.ts";
 import type { CopyRate } from "../../reports/node_view.ts";
 import { announcement } from "../membership/announcement.ts";
 import * as frequent from "./frequent_messages.ts";
 import {
   Attention,
   type ClockReading,
+  type Echo,
   type FollowerLag,
   type Gap,
+  type HealthReport,
   type LogSummary,
   type Message,
   type NodeMessage,
@@ -49,6 +54,7 @@ import {
   type PrimaryStatus,
   type Progress,
   type ReplicaSetProgress,
+  type Speed,
 } from "./messages.ts";
 
 const LENGTH_BYTES = 4;
@@ -80,6 +86,15 @@ const nodeMessage: UnionCodec<WrittenNodeMessage> = union<WrittenNodeMessage>({
     isDatastoreDown: flag,
     clock: added(struct<ClockReading>({ wall: integer, receiverAheadMs: integer })),
     pace: added(struct<Pace>({ restMs: integer, attention: choice<Attention>(Attention.Alarm) })),
+    echo: added(struct<Echo>({ sentAt: integer, receiverTime: optional(integer), silentMs: integer })),
+    report: added(struct<HealthReport>({
+      speed: struct<Speed>({ lagMs: integer, stalledPercent: integer, diskMs: integer, datastoreMs: integer }),
+      rate: integer,
+      fault: optional(struct<Fault>({ kind: text as Codec<FaultKind>, text })),
+      unreachable: list(integer),
+      slowLinks: list(integer),
+      leftBehind: list(integer),
+    })),
   },
   progress: {
     led: optional(list(integer)),
@@ -102,6 +117,7 @@ const nodeMessage: UnionCodec<WrittenNodeMessage> = union<WrittenNodeMessage>({
   leave: {},
   // An announcement that leaves out the cluster configurations which the previous announcement already contained.
   abridged: { repeats: list(integer), value: announcement },
+  misdirected: { location: latin1 },
 });
 
 function toWritten(value: NodeMessage): WrittenNodeMessage {
@@ -161,6 +177,7 @@ const message: UnionCodec<Message> = union<Message>({
       isUnfit: added(flag),
       isConsistent: added(flag),
       lacksKeys: added(flag),
+      isCutOff: added(flag),
     }),
   },
   refused: { epoch: integer, promised: integer, primary: optional(integer) },

@@ -18,6 +18,7 @@ import type { ClientCommand, Effect, EntryId, KeyName } from "../../effects/effe
 import type { EntryRange } from "../../effects/entry_codec.ts";
 import type { Entry, EpochStart, LogBase, RequestId } from "../../effects/log_entry.ts";
 import type { ValuePart } from "../../effects/replica_datastore.ts";
+import type { Fault } from "../../reports/health.ts";
 import type { ReplicaLag } from "../../reports/node_view.ts";
 import type { Abridged } from "../membership/abridged.ts";
 import type { Announcement } from "../membership/announcement.ts";
@@ -38,14 +39,16 @@ export interface LogSummary {
    */
   readonly acknowledged: number | undefined;
   /**
-   * True if the replica should not be the primary, because its clock is skewed or its datastore is full. Undefined
-   * means false.
+   * True if the replica should not be the primary, because it is sick, its clock is skewed or its datastore is full.
+   * Undefined means false.
    */
   readonly isUnfit: boolean | undefined;
   /** True if the replica's data is exactly the result of its log. Older versions don't send it. */
   readonly isConsistent: boolean | undefined;
   /** True if the replica is being resynced, or has never had any keys. Undefined means false. */
   readonly lacksKeys?: boolean | undefined;
+  /** True if the replica isn't in contact with a majority. Undefined means false. */
+  readonly isCutOff?: boolean | undefined;
 }
 
 /**
@@ -86,6 +89,42 @@ export interface Heartbeat {
   readonly clock: ClockReading | undefined;
   /** The sender's heartbeat schedule. Older versions don't send it. */
   readonly pace?: Pace | undefined;
+  /** These two fields fill the table of health (health/). Versions before 0.6 don't send them. */
+  readonly echo?: Echo | undefined;
+  readonly report?: HealthReport | undefined;
+}
+
+/** Shows the receiver of a heartbeat whether its own messages arrive, and how fast. Times are monotonic ms. */
+export interface Echo {
+  readonly sentAt: number;
+  /** The `sentAt` of the receiver's last heartbeat, plus the time since it arrived. */
+  readonly receiverTime: number | undefined;
+  /** How long the sender has had no byte from the receiver. */
+  readonly silentMs: number;
+}
+
+/** What a node knows of its own health and of its links. The lists have the ids of nodes (`HealthNode.idOf`). */
+export interface HealthReport {
+  readonly speed: Speed;
+  /** The bytes that the node sends to the peers of its datacenter per ms. */
+  readonly rate: number;
+  readonly fault: Fault | undefined;
+  readonly unreachable: readonly number[];
+  readonly slowLinks: readonly number[];
+  /** The followers for which the node's primaries have stopped waiting. */
+  readonly leftBehind: readonly number[];
+}
+
+/** A node's averages over about the last second. */
+export interface Speed {
+  /** The delay of its timers, whatever the cause. */
+  readonly lagMs: number;
+  /** The share of the time in which its process should have run, but didn't. */
+  readonly stalledPercent: number;
+  /** The time of a write to its data file. */
+  readonly diskMs: number;
+  /** The age of the oldest unanswered call to its server. */
+  readonly datastoreMs: number;
 }
 
 /** Lets nodes that don't depend on each other exchange fewer heartbeats (heartbeat_pace.ts). */
@@ -134,7 +173,9 @@ export type NodeMessage =
   /** An announcement that leaves out the cluster configurations which the previous announcement already contained. */
   | { readonly type: "abridged" } & Abridged
   /** An operator wants the receiver to leave the ring. */
-  | { readonly type: "leave" };
+  | { readonly type: "leave" }
+  /** The receiver's link to the node at `location` has reached the sender instead. */
+  | { readonly type: "misdirected"; readonly location: string };
 
 /** A command that was cut out of an `appendOwn`: its offset in `rest`, its request number and its length. */
 export interface Gap {
@@ -156,8 +197,8 @@ export type Message =
     /** Undefined if the sender isn't the primary. */
     readonly primary: PrimaryStatus | undefined;
     /**
-     * True if the replica should not be the primary, because its clock is skewed or its datastore is full. Undefined
-     * means false.
+     * True if the replica should not be the primary, because it is sick, its clock is skewed or its datastore is full.
+     * Undefined means false.
      */
     readonly isUnfit: boolean | undefined;
     /**

@@ -119,7 +119,11 @@ export class CatchUp {
       const hasOther = known.live !== undefined && known.live !== from && role.kind === RoleKind.Follower;
       if (hasOther && (isDegraded || (!own.isDegraded && epoch < role.joinedEpoch))) return;
     }
-    if (isDegraded && !replica.isLearner && !this.#mayJoinDegraded(primary)) return election.start();
+    if (isDegraded && !replica.isLearner && !this.#mayJoinDegraded(primary)) {
+      // A primary that has lost its majority must not be protected from other candidates.
+      if (known.peer === from) known.peer = undefined;
+      return election.start();
+    }
     if (!isDegraded && epoch < log.promised) {
       return replica.send(from, { type: "refused", epoch, promised: log.promised, primary: undefined });
     }

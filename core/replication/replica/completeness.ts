@@ -32,6 +32,8 @@ export interface OtherReplicas {
    */
   readonly complete: number;
   readonly voters: number;
+  /** The size of the largest group of those voters in which one reaches all others, and none has a fault. */
+  readonly healthy: number;
   /** The number of replicas in this datacenter, including this one. */
   readonly total: number;
   /** A replica in another datacenter is up and complete. */
@@ -47,13 +49,17 @@ export interface OtherReplicas {
 export function otherReplicasOf(
   { node, peers, replicaSet, coordinator: { statuses } }: LogReplica,
   isComplete: (peer: number) => boolean | undefined,
+  isSick: (peer: number) => boolean,
 ): OtherReplicas {
   const local = peers.filter((peer) => !node.isDown(peer));
   const remote = replicaSet.remote.map(({ peer }) => peer).filter((peer) => !node.isDown(peer));
   const complete = local.filter((peer) => isComplete(peer) ?? statuses.canVote(peer));
+  const voters = complete.filter((peer) => statuses.canVote(peer));
+  const healthy = voters.filter((peer) => !isSick(peer));
   return {
     complete: complete.length,
-    voters: complete.filter((peer) => statuses.canVote(peer)).length,
+    voters: voters.length,
+    healthy: Math.max(0, ...healthy.map((a) => healthy.filter((b) => node.health.areConnected(a, b)).length)),
     total: replicaSet.replicas.length,
     isCompleteElsewhere: remote.some((peer) => isComplete(peer) !== false),
     hasReceiver: local.length + remote.length > 0,

@@ -80,6 +80,7 @@ export class DatastoreLink implements ExecuteTask, ApplyTask, CopyTask {
   readonly #deferred = new Deque<DeferredTask>();
   /** The total number of tasks that have ever been deferred. */
   deferredCount = 0;
+  callCount = 0;
   /** The number of deferred tasks that are barriers. */
   #barriers = 0;
   /** Later tasks wait for the answer to this call. */
@@ -146,6 +147,11 @@ export class DatastoreLink implements ExecuteTask, ApplyTask, CopyTask {
   get silence(): number {
     const oldest = this.#inFlight.at(0);
     return oldest === undefined ? 0 : this.#now() - Math.max(oldest.sentAt, this.#heardAt);
+  }
+  /** The age of the oldest call that is in flight; 0 if there is none. */
+  get oldestMs(): number {
+    const oldest = this.#inFlight.at(0);
+    return oldest === undefined ? 0 : this.#now() - oldest.sentAt;
   }
   /** Discounts `ms` of silence, during which this process was paused or too busy to read answers. */
   paused(ms = Infinity): void {
@@ -244,6 +250,7 @@ export class DatastoreLink implements ExecuteTask, ApplyTask, CopyTask {
   }
   #sent(call: DatastoreCall): void {
     call.sentAt = this.#now();
+    this.callCount++;
     this.#inFlight.push(call);
   }
 

@@ -9,10 +9,12 @@ import type { SharedReplica } from "./shared.ts";
 import type { Primary } from "./primary.ts";
 import { nextEpoch, RACKS_MAX } from "../epochs.ts";
 import { bestLog } from "./best_log.ts";
+import { PRE_VOTE_EPOCH, PreVote } from "./pre_vote.ts";
+import { dropCutOff, inOrderOfPreference } from "./succession.ts";
 import type { LogSummary, Message } from "../messages/messages.ts";
 
 interface ElectingReplica extends SharedReplica {
-  readonly primary: Pick<Primary, "begin" | "stepDown" | "flush" | "replies">;
+  readonly primary: Pick<Primary, "begin" | "stepDown" | "flush" | "replies" | "followers">;
   readonly catchUp: { onRefused(from: number, epoch: number): void };
 }
 
@@ -34,6 +36,7 @@ const HANDOVER_TIMEOUTS = 1 / 2;
 
 export class Election {
   readonly #replica: ElectingReplica;
+  readonly #preVote: PreVote;
   #ballot: Ballot | undefined;
   #notBefore = 0;
   #isStarting = false;
@@ -48,6 +51,7 @@ export class Election {
 
   constructor(replica: ElectingReplica) {
     this.#replica = replica;
+    this.#preVote = new PreVote(replica);
   }
 
   get isRunning(): boolean {
@@ -80,6 +84,7 @@ export class Election {
     const replica = this.#replica;
     const { node, log, peers, replicaSet } = replica;
     if (this.#ballot !== undefined || node.now < this.#notBefore || node.isDatastoreDown || this.#awaitsWinner) return;
+    if (!this.#preVote.allows(this.summary().fullEpoch)) return;
     // The followers must receive this primary's latest entries before they promise another epoch.
     if (replica.isPrimary) replica.primary.flush(true);
     const number = replicaSet.datacenter * RACKS_MAX + replicaSet.replicas.indexOf(node.self);
@@ -155,6 +160,7 @@ export class Election {
       isUnfit: this.#replica.isUnfit,
       isConsistent: offersLog && log.isConsistent,
       lacksKeys: log.isCopying || (log.end === 0 && datastore.keyCount === 0),
+      isCutOff: !primary.followers.isMajorityUp,
     };
   }
 
@@ -172,7 +178,7 @@ export class Election {
     const isServed = hearsPrimary && fullEpoch <= this.summary().fullEpoch;
     // An equal epoch is acceptable: this replica may have learned of it from others without having answered its
     // candidate.
-    const isOutdated = epoch < log.promised || epoch === log.candidateFor;
+    const isOutdated = epoch < log.promised || epoch === log.candidateFor || epoch === PRE_VOTE_EPOCH;
     // A candidate of an older version ignores the log of a replica without a vote, even if it is the best log. So this
     // replica refuses, and holds the election itself.
     const isPassedOver = comparesAllLogs !== true && !log.canVote && log.isConsistent && known.live !== from;
@@ -198,6 +204,8 @@ export class Election {
   }
 
   onPromise(from: number, { epoch, summary }: Message & { type: "promise" }): void {
+    // A replica of an earlier version that has never promised anything accepts even a pre-vote.
+    if (epoch === PRE_VOTE_EPOCH) return this.#onPreVote(from, undefined);
     if (this.#ballot?.epoch !== epoch) return;
     this.#ballot.promises.set(from, summary);
     this.finishEarly();
@@ -205,9 +213,10 @@ export class Election {
   onRefused(from: number, { epoch, promised, primary }: Message & { type: "refused" }): void {
     const replica = this.#replica;
     const { log, isPrimary, replicaSet, catchUp } = replica;
+    const peer = primary === undefined ? undefined : replicaSet.replicas[primary];
+    if (epoch === PRE_VOTE_EPOCH) return this.#onPreVote(from, peer);
     catchUp.onRefused(from, epoch);
     if (this.#ballot?.epoch === epoch) {
-      const peer = primary === undefined ? undefined : replicaSet.replicas[primary];
       this.#ballot.refusals.set(from, { promised, primary: peer });
       return this.finishEarly();
     }
@@ -215,6 +224,27 @@ export class Election {
     if (!isPrimary || log.epoch.isDegraded || promised <= log.epoch.epoch) return;
     replica.promise(promised);
     this.start();
+  }
+  #onPreVote(from: number, primary: number | undefined): void {
+    const { node, known } = this.#replica;
+    const hasPrimary = primary !== undefined && primary !== node.self;
+    if (!this.#preVote.answered(from, hasPrimary) || known.live !== undefined) return;
+    if (!hasPrimary) return this.start();
+    this.#postpone();
+    this.#usePrimary(primary, from);
+  }
+  /** There is a primary. If this node alone can't reach it, `relay` forwards its requests. */
+  #usePrimary(primary: number, relay: number): void {
+    const { known, coordinator } = this.#replica;
+    this.#handOver();
+    known.peer = primary;
+    known.relay = relay;
+    coordinator.resend();
+  }
+  /** Delays the next attempt by a random time, so that candidates don't keep colliding. */
+  #postpone(): void {
+    const { now, random } = this.#replica.node;
+    this.#notBefore = Math.max(this.#notBefore, now + 5 + random.below(30));
   }
 
   /** Ends the election if every live peer has answered. */
@@ -227,17 +257,12 @@ export class Election {
 
   #finish({ epoch, promises, refusals }: Ballot): void {
     const replica = this.#replica;
-    const { node, log, known, peers, replicaSet } = replica;
+    const { node, log, peers, replicaSet } = replica;
     this.#ballot = undefined;
-    this.#notBefore = Math.max(this.#notBefore, node.now + 5 + node.random.below(30));
+    this.#postpone();
     for (const [peer, { promised, primary }] of refusals) {
       replica.promise(promised);
-      if (primary === undefined || primary === node.self) continue;
-      // There is a primary. If this node alone can't reach it, the peer relays requests.
-      this.#handOver();
-      known.peer = primary;
-      known.relay = peer;
-      return replica.coordinator.resend();
+      if (primary !== undefined && primary !== node.self) return this.#usePrimary(primary, peer);
     }
     promises.set(node.self, this.summary());
     const voters = [...promises.values()].filter(({ canVote }) => canVote).length;
@@ -247,7 +272,8 @@ export class Election {
     if (missing.length > 0 || log.promised !== epoch || node.isDatastoreDown) return;
     const { replicas } = replicaSet;
     const preferredPrimary = replica.isPrimary ? replica.sources.preferredPrimary : replicas[0]!;
-    const byPreference = [preferredPrimary, ...replicas.filter((peer) => peer !== preferredPrimary)];
+    const byPreference = inOrderOfPreference(preferredPrimary, replica);
+    dropCutOff(promises, replica.majority);
     const winner = bestLog(promises, byPreference, replica.majority);
     const isPreferredPrimary = winner === preferredPrimary && replica.isPrimary && replica.sources.isChosenByLoad;
     if (winner === node.self) return this.#lead(epoch, !isFull, isPreferredPrimary);

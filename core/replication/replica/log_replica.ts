@@ -197,7 +197,7 @@ export class LogReplica implements SharedReplica {
     if (this.#wasReportedUnfit !== this.isUnfit) this.votesChanged();
   }
   get isUnfit(): boolean {
-    return this.hasWrongClock || this.room.isFull ||
+    return this.node.health.isSick || this.hasWrongClock || this.room.isFull ||
       this.node.now - this.#refusedAt < FULL_TIMEOUTS * this.node.timings.primaryTimeout;
   }
   leaveEpoch(): void {
@@ -217,7 +217,7 @@ export class LogReplica implements SharedReplica {
   /** Called every heartbeat interval. */
   tick(): void {
     this.room.update();
-    if (this.#wasReportedUnfit && !this.isUnfit) this.votesChanged();
+    if (this.#wasReportedUnfit !== this.isUnfit) this.votesChanged();
     this.reads.retry();
     this.coordinator.vote.retry();
     if (this.node.isDatastoreDown) return;

@@ -27,6 +27,7 @@ import { nameOf, textOf } from "../log/entry_log.ts";
 import { TIMESTAMPS_PER_MS, wallTimeOf } from "../log/hybrid_clock.ts";
 import { addPlaceholders, restartLog, timeOfPlaceholders } from "../log/lost_entries.ts";
 import { Execution } from "./execution.ts";
+import { isTrusted, mayRelieve } from "./succession.ts";
 import { FlowControl } from "./flow_control.ts";
 import { Followers } from "./followers.ts";
 import type { SharedReplica } from "./shared.ts";
@@ -324,7 +325,7 @@ export class Primary {
     }
   }
   #serves(level: Consistency): boolean {
-    return this.#canMeet(level) && !this.#mustWait;
+    return this.#roundToConfirm === 0 && this.#canMeet(level) && !this.#mustWait;
   }
   #canMeet(level: Consistency): boolean {
     if (level === Consistency.One) return true;
@@ -338,7 +339,7 @@ export class Primary {
     // Another replica may be about to become the primary, or may have taken over long ago.
     if (election.isRunning || (!epoch.isDegraded && promised > epoch.epoch)) return true;
     // With a skewed clock, this primary would expire keys early, or give them wrong expiry times.
-    return this.#roundToConfirm > 0 || (this.#replica.hasWrongClock && this.#hasSuccessor);
+    return this.#replica.hasWrongClock && this.#hasSuccessor;
   }
 
   /**
@@ -441,7 +442,8 @@ export class Primary {
     // that the retry finds it and isn't executed again.
     const isAwaited = this.#retrying.size > 0 && this.#retrying.has(textOf(id));
     this.#retried(id);
-    const isServed = replica.isPrimary && !isLate && this.#serves(level);
+    // After a pause, the reply waits for the confirmation, so that a slow command isn't run again.
+    const isServed = replica.isPrimary && !isLate && this.#canMeet(level) && !this.#mustWait;
     if (reply === undefined) {
       if (isServed) this.#block(from, request);
       else if (!isLate) this.failed(from, request);
@@ -664,12 +666,14 @@ export class Primary {
     const canLead = (peer: number) =>
       peer === node.self || (
         node.understands(peer, ProtocolLevel.Announced) && this.followers.canTakeOver(peer, true) &&
+        this.#isTrusted(peer) &&
         !log.epoch.isDegraded && this.blocked.nodes.size <= 1
       );
     return sources.decide(node.now, canLead) && sources.preferredPrimary !== node.self;
   }
   /**
-   * True if the epoch has been superseded, a majority has been lost or regained, or a preferred replica can take over.
+   * True if the epoch has been superseded, a majority has been lost or regained, or a fitter or preferred replica can take
+   * over.
    */
   get needsElection(): boolean {
     const { log: { epoch, promised }, sources, isPrimary } = this.#replica;
@@ -680,7 +684,15 @@ export class Primary {
     // A follower that lags under load catches up just when a ring change pauses the clients. An election would only
     // prolong that pause.
     if (this.#replica.node.isChangingRing) return false;
-    const successors = this.#replica.hasWrongClock ? this.#replica.peers : [sources.preferredPrimary];
-    return successors.some((peer) => this.followers.canTakeOver(peer));
+    const { node, peers, hasWrongClock } = this.#replica;
+    if (hasWrongClock) return peers.some((peer) => this.followers.canTakeOver(peer));
+    if (node.health.isSick) {
+      const ledMs = node.now - this.#begunAt;
+      return peers.some((peer) => this.followers.canTakeOver(peer, true) && mayRelieve(peer, ledMs, this.#replica));
+    }
+    return this.followers.canTakeOver(sources.preferredPrimary) && this.#isTrusted(sources.preferredPrimary);
+  }
+  #isTrusted(peer: number): boolean {
+    return isTrusted(peer, this.#replica);
   }
 }

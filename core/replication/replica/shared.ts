@@ -40,7 +40,7 @@ export interface SharedReplica {
   readonly remembersRequests: boolean;
   /** True if this node's clock is too far from the clocks of a majority of the replicas (clock_offsets.ts). */
   readonly hasWrongClock: boolean;
-  /** True if this replica should not be the primary, because its clock is skewed or its datastore is probably full. */
+  /** True if this replica should not be the primary: its node is sick, its clock is skewed or its datastore is full. */
   readonly isUnfit: boolean;
 
   send(peer: number, message: Message): void;

@@ -43,9 +43,14 @@ export class ReplicaStatuses {
     if (primary === undefined) {
       // The peer was the primary, but has restarted or stepped down.
       if (known.peer === from) known.peer = undefined;
+    } else if (!this.#node.health.isReachable(from)) {
+      // The primary doesn't hear this node.
+      return;
     } else if (replica !== undefined && !this.#node.isDatastoreDown) {
       replica.catchUp.considerPrimary(from, primary);
-    } else if (known.live === undefined || (!primary.isDegraded && primary.epoch > known.epoch)) {
+    } else if (
+      known.live === undefined || (!primary.isDegraded && (primary.epoch > known.epoch || this.isDegraded(known.peer)))
+    ) {
       known.set(from, primary.epoch);
       this.#coordinator.resend();
     }

@@ -70,6 +70,10 @@ const beginsAtOnce: Edit = [
   "datastore.whenAnswered(() => void (epoch >=",
   "return this.#begin(epoch, isDegraded); $&",
 ];
+const ignoresHealth: readonly Edit[] = [
+  ["replica/log_replica.ts", "this.node.health.isSick", "false"],
+  ["replica/succession.ts", "all.filter((peer) => isTrusted(peer, replica))", "all"],
+];
 const mergesKnownEntries: readonly Edit[] = [["replica/catch_up.ts", "!log.has(id)", "true"], [
   "replica/catch_up.ts",
   " || isDone",
@@ -341,11 +345,16 @@ export const bugs: readonly LogBug[] = [
     description: "a replica votes, and can be elected, while its engine is down",
     script: "primary-loses-its-datastore",
     check: "unavailable",
-    edits: [["replica/election.ts", "isPassedOver || node.isDatastoreDown", "isPassedOver"], [
-      "replica/election.ts",
-      " && !node.isDatastoreDown",
-      "",
-    ], beginsAtOnce],
+    edits: [
+      ["replica/election.ts", "isPassedOver || node.isDatastoreDown", "isPassedOver"],
+      [
+        "replica/election.ts",
+        " && !node.isDatastoreDown",
+        "",
+      ],
+      beginsAtOnce,
+      ...ignoresHealth,
+    ],
     settings: datastoreFaults,
   },
   {

@@ -99,7 +99,8 @@ export class DataFile {
   /** The size of the last segment when it began; 0 if that was before the start. */
   #beginningBytes = 0;
   #checkedAt = -Infinity;
-  #isSyncing = false;
+  /** When the running background fsync began, in monotonic ms. */
+  syncingSince: number | undefined;
   #isClosed = false;
   #abandonedFor: FileDamage | undefined;
 
@@ -382,11 +383,12 @@ export class DataFile {
     const isComplete = (isOutdated || this.lastBytes > this.space.segmentBytes) && this.#segments.length < SEGMENTS_MAX;
     // With `full`, batches written before the option changed may still need an fsync.
     const isDue = this.synchronous === "full" ? this.#last.synced < this.#last.size : this.synchronous === "normal";
-    if ((isComplete || isDue) && !this.#isSyncing) this.#background.add(this.#syncInBackground(isComplete));
+    if (!(isComplete || isDue) || this.syncingSince !== undefined) return;
+    this.syncingSince = now;
+    this.#background.add(this.#syncInBackground(isComplete));
   }
   /** Fsyncs the last segment in the background. With `isComplete`, then rotates it. */
   async #syncInBackground(isComplete: boolean): Promise<void> {
-    this.#isSyncing = true;
     const last = this.#last;
     try {
       await last.syncInBackground();
@@ -395,7 +397,7 @@ export class DataFile {
     } catch (error) {
       if (!this.#isClosed) this.#fail(error);
     } finally {
-      this.#isSyncing = false;
+      this.syncingSince = undefined;
     }
   }
 

@@ -6,6 +6,7 @@
  *
  * A file of an earlier version is copied to the current form, and kept as `FILE.backup`.
  */
+import type { DiskHealth } from "../../../effects/replica_datastore.ts";
 import type { FileSystem } from "../../../system/file_system.ts";
 import { type Logger, messageOf } from "../../../system/logger.ts";
 import type { Contents } from "./contents.ts";
@@ -24,6 +25,8 @@ const MB = 1 << 20;
 const LOG_PERIOD_MS = 1000;
 /** While a file is migrated, the changes are written when there are this many bytes. */
 const MIGRATED_BYTES = MB;
+/** Any healthy disk writes this many bytes per ms. */
+const WRITE_RATE_MIN = 20_000;
 
 export interface EngineFileOptions {
   readonly files: FileSystem;
@@ -41,6 +44,8 @@ export class EngineFile {
   readonly #compaction: Compaction;
   readonly #logger: Logger;
   #loadedBytes = 0;
+  #writes = 0;
+  #waitedMs = 0;
   /** Loads cold collections back into memory. */
   #stateReader: ChangeReader | undefined;
 
@@ -110,6 +115,15 @@ export class EngineFile {
   /** Changes of an earlier tick aren't in the file yet. */
   get isBehind(): boolean {
     return this.#data.isBehind;
+  }
+  get health(): DiskHealth {
+    const { problem, isBehind, syncingSince } = this.#data;
+    return {
+      failure: problem ?? (isBehind ? "it has no space left" : undefined),
+      writes: this.#writes,
+      waitedMs: this.#waitedMs,
+      syncMs: syncingSince === undefined ? 0 : this.#engine.clock.now() - syncingSince,
+    };
   }
 
   // ---- Start
@@ -201,10 +215,13 @@ export class EngineFile {
   // ---- Ticks
   /** Writes the changes of the tick. If it throws, they stay buffered for the next commit. */
   commit(): void {
-    const { hasChanges } = this;
-    if (hasChanges) this.logs.use();
+    if (!this.hasChanges) return;
+    this.logs.use();
+    const { clock } = this.#engine;
+    const dueAt = clock.now() + this.#changes.out.length / WRITE_RATE_MIN;
     this.#data.commit();
-    if (!hasChanges) return;
+    this.#writes++;
+    this.#waitedMs += Math.max(0, clock.now() - dueAt);
     try {
       this.#compaction.afterWrite();
     } catch {

@@ -2,12 +2,18 @@
  * What the replicas of all replica sets of a node share: the embedded engine and its file, which stores the data and
  * the replication logs together.
  *
- * While the file can't be written, the changes wait. `commit` returns false, and then nothing leaves the node: to its
- * peers, the node is down. It resumes when the file has all changes.
+ * While the file can't be written, the changes wait. `commit` returns false, and the node's replicas count as down
+ * until the file has all changes.
  */
 import type { ClientCommand, KeyName } from "../../../effects/effect.ts";
 import type { MapStore } from "../../../effects/map_store.ts";
-import type { DatastoreContent, KeyPage, KeyRange, ReplicaDatastore } from "../../../effects/replica_datastore.ts";
+import type {
+  DatastoreContent,
+  DiskHealth,
+  KeyPage,
+  KeyRange,
+  ReplicaDatastore,
+} from "../../../effects/replica_datastore.ts";
 import type { EmbeddedReplicas, ReplicaHost } from "../embedded_datastore.ts";
 import { ExpiryMode } from "../expiry.ts";
 import { discardParts } from "./engine_parts.ts";
@@ -52,6 +58,9 @@ export abstract class EngineLogs implements EmbeddedReplicas {
     if (this.storedLogs.length > 0 && !this.#hasReplicas) this.deleteLogs();
   }
 
+  get disk(): DiskHealth | undefined {
+    return this.#parts.engine.file?.health;
+  }
   get isEmpty(): boolean {
     return this.#parts.engine.keyCount === 0;
   }

@@ -86,7 +86,7 @@ Deno.test("LogLinks delivers what another node sends, with its number", async ()
   const input = b.links.openInput();
   assertEquals(receive(input, handshakeOf(a.links)), undefined);
   a.links.send(peer, 77, prepare);
-  a.links.sendHeartbeat(peer, { type: "heartbeat", isDatastoreDown: false, clock: undefined }, -Infinity);
+  a.links.sendHeartbeat(peer, { type: "heartbeat", isDatastoreDown: false, clock: undefined });
   a.links.announce(announcement);
   await settled();
   assertEquals(link.sent.length, 1);
@@ -136,19 +136,24 @@ Deno.test("LogLinks names what is wrong with a malformed payload", () => {
   );
 });
 
-Deno.test("LogLinks replaces the connection to a node that has been silent", () => {
-  const { links, clock } = createNode("a");
+Deno.test("LogLinks sends heartbeats, but no votes, while the disk fails", async () => {
+  const [{ links, state }, other] = [createNode("a"), createNode("b")];
   const link = new ManualLink();
-  link.openedAt = clock.now();
   const peer = links.numberOf("b");
   links.setLink(peer, link);
-  for (let i = 0; i < 21; i++) {
-    links.sendHeartbeat(peer, { type: "heartbeat", isDatastoreDown: false, clock: undefined }, -Infinity);
-    clock.advance(100);
-  }
-  assertEquals(link.resets, []);
-  links.sendHeartbeat(peer, { type: "heartbeat", isDatastoreDown: false, clock: undefined }, -Infinity);
-  assertEquals(link.resets, ["the other node was silent for 2100 ms"]);
+  state.isDurable = false;
+  links.flush();
+  link.isOpen = true;
+  links.send(peer, 1, prepare);
+  links.announce(announcement);
+  links.sendHeartbeat(peer, { type: "heartbeat", isDatastoreDown: true, clock: undefined });
+  await settled();
+  const input = other.links.openInput();
+  for (const payload of [handshakeOf(links), ...link.sent]) receive(input, payload);
+  assertEquals(other.events, ["0 opened", "0 is a", "0 heartbeat"]);
+  state.isDurable = true;
+  links.flush();
+  assertEquals(link.resets, ["the datastore can't write its changes to the disk", "the disk works again"]);
 });
 
 Deno.test("LogInput lets other connections be served after much data, and earlier if it is from another datacenter", async () => {

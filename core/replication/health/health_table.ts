@@ -1,0 +1,219 @@
+/**
+ * The table of health: the one place that knows whether a node works. Elections, link resets, messages to subscribers,
+ * Sentinel's announcements, readiness and `status` all read it.
+ *
+ *     contacts.ts     do messages arrive in both directions?   --+
+ *     link_delay.ts   are they delayed?                        --+--> this node's report --> heartbeats
+ *     self_check.ts   is this node's machine slow?             --+            |                  |
+ *     probation.ts    has the peer failed recently?  ---------------------> verdict.ts <-- the peers' reports
+ *
+ * Health decides which replica leads, and never what is committed: only acknowledgements do.
+ */
+import type { Fault } from "../../reports/health.ts";
+import type { LogTimings } from "../log_node.ts";
+import type { HeartbeatPace } from "../messages/heartbeat_pace.ts";
+import type { HealthReport, Heartbeat } from "../messages/messages.ts";
+import { Contacts } from "./contacts.ts";
+import { LinkDelay } from "./link_delay.ts";
+import { Probation } from "./probation.ts";
+import { type Sample, SelfCheck } from "./self_check.ts";
+import { faultOf, type Observation } from "./verdict.ts";
+
+// In units of `primaryTimeout`:
+/** A peer that has stalled twice within this time is unstable. */
+const UNSTABLE_TIMEOUTS = 12;
+/** A loss of contact is held against a peer after this time, unless this node has lost most peers by then. */
+const BLAME_TIMEOUTS = 1 / 2;
+/** How long it is remembered that another node has answered at a peer's address. Each attempt renews that. */
+const MISDIRECTED_MS = 5_000;
+/** The shortest period over which slowness is measured. It is usually `primaryTimeout`. */
+const PERIOD_MS_MIN = 1_000;
+
+/** What the table needs of its node. */
+export interface HealthNode {
+  readonly self: number;
+  readonly now: number;
+  readonly timings: LogTimings;
+  readonly pace: Pick<HeartbeatPace, "restsUntil" | "neighbors">;
+  /** A number for the peer that is the same on all nodes. */
+  idOf(peer: number): number;
+  sentBytes(peer: number): number;
+  /** True if a primary on this node has stopped waiting for the peer. */
+  leavesBehind(peer: number): boolean;
+}
+
+class Row {
+  readonly delay = new LinkDelay();
+  readonly probation = new Probation();
+  /** The peer's last report. */
+  report: HealthReport | undefined;
+  /** A peer is `new` until its first heartbeat, and has `stalled` if contact has ended although its port was open. */
+  state: "new" | "working" | "stopped" | "stalled" = "new";
+  /** The start of a stall that may yet turn out to be this node's fault; Infinity if there is none. */
+  stalledAt = Infinity;
+  misdirectedAt = -Infinity;
+}
+
+export class HealthTable {
+  readonly contacts: Contacts;
+  /** What this node's heartbeats report. */
+  report: HealthReport;
+  /** True if this node is much slower than its peers, or its disk or datastore has failed. */
+  isSick = false;
+  readonly #node: HealthNode;
+  readonly #own = new SelfCheck();
+  /** Indexed by peer number. */
+  readonly #rows: (Row | undefined)[] = [];
+  /** The other nodes of this datacenter that have replicas. */
+  #members: readonly number[] = [];
+  #period: { readonly startedAt: number; readonly sentBytes: number };
+
+  constructor(node: HealthNode) {
+    this.#node = node;
+    this.contacts = new Contacts(node.timings, node.pace);
+    this.#period = { startedAt: node.now, sentBytes: 0 };
+    this.report = { speed: this.#own.speed, rate: 0, fault: undefined, unreachable: [], slowLinks: [], leftBehind: [] };
+  }
+  #row(peer: number): Row {
+    return this.#rows[peer] ??= new Row();
+  }
+  useMembers(members: Iterable<number>): void {
+    this.#members = [...new Set(members)].filter((peer) => peer !== this.#node.self);
+  }
+
+  // ---- Queries
+  isReachable(peer: number): boolean {
+    return peer === this.#node.self || !this.contacts.isUnreachable(peer, this.#node.now);
+  }
+  /** False if either node reports that it has no contact with the other. */
+  areConnected(a: number, b: number): boolean {
+    return !this.#reportsLoss(a, b) && !this.#reportsLoss(b, a);
+  }
+  #reportsLoss(reporter: number, peer: number): boolean {
+    const node = this.#node;
+    if (reporter === node.self) return !this.isReachable(peer);
+    return !this.contacts.isSilent(reporter, node.now) &&
+      this.#rows[reporter]?.report?.unreachable.includes(node.idOf(peer)) === true;
+  }
+  isOnProbation(peer: number): boolean {
+    const row = this.#rows[peer];
+    return row !== undefined && (row.stalledAt < Infinity || row.probation.isActive(this.#node.now));
+  }
+  /** True if another node answers at the peer's address. */
+  isMisdirected(peer: number): boolean {
+    return this.#node.now - (this.#rows[peer]?.misdirectedAt ?? -Infinity) < MISDIRECTED_MS;
+  }
+  /** The faults of this datacenter's members, and of the nodes elsewhere that share a log with this one, by peer. */
+  findFaults(nameOf: (peer: number) => string): Map<number, Fault> {
+    const { self, pace } = this.#node;
+    const observe = (peer: number) => [peer, this.#observe(peer, nameOf(peer))] as const;
+    const local = new Map([self, ...this.#members].map(observe));
+    const remote = [...pace.neighbors].filter((peer) => !local.has(peer)).map(observe);
+    const nodes = [...local.values()];
+    const faults = new Map<number, Fault>();
+    for (const [peer, node] of [...local, ...remote]) {
+      const fault = faultOf(node, local.has(peer) ? nodes : remote.map(([, other]) => other));
+      if (fault !== undefined) faults.set(peer, fault);
+    }
+    return faults;
+  }
+  #observe(peer: number, name: string): Observation {
+    const { self, now, timings } = this.#node;
+    const { report, probation } = this.#row(peer);
+    return {
+      id: this.#node.idOf(peer),
+      name,
+      isSilent: peer !== self && this.contacts.isSilent(peer, now),
+      report: peer === self ? { ...this.report, unreachable: this.#unreachable } : report,
+      isMisdirected: this.isMisdirected(peer),
+      isUnstable: probation.hasRelapsed(now - UNSTABLE_TIMEOUTS * timings.primaryTimeout),
+    };
+  }
+  get #unreachable(): number[] {
+    return this.#idsOf((peer) => !this.isReachable(peer));
+  }
+  #idsOf(isIncluded: (peer: number) => boolean): number[] {
+    return this.#members.filter(isIncluded).map((peer) => this.#node.idOf(peer));
+  }
+
+  // ---- Events
+  onHeartbeat(peer: number, { isDatastoreDown, echo, report }: Heartbeat): void {
+    const { now } = this.#node;
+    const row = this.#row(peer);
+    const ms = this.contacts.receive(peer, !isDatastoreDown, echo, now);
+    if (ms !== undefined) {
+      row.delay.addRoundTrip(ms);
+      if (now - ms - echo!.silentMs > row.misdirectedAt) row.misdirectedAt = -Infinity;
+    }
+    row.report = report;
+    // A datastore is down for a moment whenever its node starts.
+    if (row.state === "working" && report?.fault !== undefined) row.probation.extend(now);
+    if (!this.contacts.isDown(peer, now)) row.state = "working";
+  }
+  onMisdirected(peer: number): void {
+    this.#row(peer).misdirectedAt = this.#node.now;
+  }
+  /** Called every heartbeat interval, `lateMs` after it was due. If `isAnnounced`, a slow command has delayed it. */
+  tick(sample: Sample, lateMs: number, isAnnounced: boolean): void {
+    const { now, timings: { primaryTimeout } } = this.#node;
+    this.#own.add(sample, lateMs, isAnnounced);
+    if (now - this.#period.startedAt >= Math.max(primaryTimeout, PERIOD_MS_MIN)) this.#endPeriod();
+    const [unreachable, { fault }] = [this.#unreachable, this.#own];
+    if (fault !== this.report.fault || unreachable.length + this.report.unreachable.length > 0) {
+      this.report = { ...this.report, fault, unreachable };
+    }
+    for (const peer of this.#members) this.#noteOutage(peer, 2 * unreachable.length > this.#members.length);
+    this.isSick = fault !== undefined || this.#hasSlowNetwork(this.report);
+  }
+  #noteOutage(peer: number, isIsolated: boolean): void {
+    const { now, timings: { primaryTimeout } } = this.#node;
+    const row = this.#row(peer);
+    if (row.state === "working" && !this.isReachable(peer)) {
+      row.state = this.contacts.hasStopped(peer) ? "stopped" : "stalled";
+      if (row.state === "stopped") row.probation.noteRestart(now);
+      else row.stalledAt = now;
+    }
+    // Of two nodes, neither can tell which one has failed.
+    if (isIsolated && this.#members.length > 1) row.stalledAt = Infinity;
+    if (now - row.stalledAt > BLAME_TIMEOUTS * primaryTimeout) {
+      row.probation.noteStall(row.stalledAt);
+      row.stalledAt = Infinity;
+    }
+    if (row.state === "stalled" && row.probation.isActive(now)) row.probation.extend(now);
+  }
+  #endPeriod(): void {
+    const node = this.#node;
+    const ms = node.now - this.#period.startedAt;
+    const sentBytes = this.#members.reduce((sum, peer) => sum + node.sentBytes(peer), 0);
+    const rate = Math.max(0, Math.round((sentBytes - this.#period.sentBytes) / ms));
+    this.#period = { startedAt: node.now, sentBytes };
+    const others = this.#members.filter((peer) =>
+      node.pace.neighbors.has(peer) && !this.contacts.isDown(peer, node.now)
+    );
+    this.#own.endPeriod(ms, others.flatMap((peer) => this.#row(peer).report?.speed ?? []));
+    const { speed } = this.#own;
+    for (const peer of this.#members) {
+      const { delay, report, probation } = this.#row(peer);
+      if (report === undefined) continue;
+      delay.endPeriod(speed.lagMs + report.speed.lagMs, Math.max(rate, report.rate));
+      if (this.isReachable(peer) && this.#hasSlowNetwork(report)) probation.extend(node.now);
+    }
+    const slowLinks = this.#idsOf((peer) => this.#row(peer).delay.symptom.isPresent);
+    this.report = {
+      ...this.report,
+      speed,
+      rate,
+      slowLinks,
+      leftBehind: this.#idsOf((peer) => node.leavesBehind(peer)),
+    };
+  }
+  /** True if the reporter has slow links to several nodes that have fewer of them. */
+  #hasSlowNetwork({ slowLinks }: HealthReport): boolean {
+    if (slowLinks.length < 2) return false;
+    const node = this.#node;
+    const isFaster = (peer: number) =>
+      slowLinks.includes(node.idOf(peer)) &&
+      ((peer === node.self ? this : this.#row(peer)).report?.slowLinks.length ?? 0) < slowLinks.length;
+    return [node.self, ...this.#members].filter(isFaster).length > 1;
+  }
+}
