@@ -109,7 +109,7 @@ export function checkStatus(
     report("unreported", `expected "${phrases.join('" or "')}" of ${host}, got: ${said}`);
   }
   for (const { level, text } of problems) {
-    const isExplained = expected.some((diagnosis) => subjectOf(text) === undefined || isAbout(text, diagnosis));
+    const isExplained = expected.some(({ host, otherEnd }) => [undefined, host, otherEnd].includes(subjectOf(text)));
     if (level !== "degraded" || !isExplained) report("false-alarm", `${level}: ${text}`);
   }
 }

@@ -153,11 +153,20 @@ const table = {
   }),
   "slow-server": delayingServer([SLOW], 100),
   "hung-server": delayingServer([DATASTORE_DOWN], FOREVER_MS),
+  // They hang at all nodes. The victim pauses once, so that its links have to be opened again.
+  "hanging-lookups": {
+    phrases: [BROKEN_LINK, UNSTABLE],
+    isCurable: true,
+    inject(target) {
+      target.world.areLookupsHanging = true;
+      block(target, 3_000);
+    },
+  },
   "wrong-node": {
     phrases: [WRONG_NODE],
     inject({ world, victim, other }) {
       victim.kill();
-      world.tcp.redirects.set(victim.host, other.host);
+      world.records.set(victim.host, world.ipOf(other));
     },
   },
 } satisfies Record<string, Fault>;

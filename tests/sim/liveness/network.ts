@@ -39,8 +39,6 @@ interface Bottleneck {
 export class Network {
   /** They don't apply within a machine. */
   readonly rules: Rule[] = [];
-  /** Connections to a key reach the machine in its value. */
-  readonly redirects = new Map<string, string>();
   /** The number of connection attempts so far. */
   connections = 0;
   readonly #ports = new Map<string, Port>();
@@ -76,7 +74,7 @@ export class Network {
   connect(opener: Endpoint, host: string, port: number, timeoutMs: number): Promise<Connection> {
     const { promise, resolve, reject } = Promise.withResolvers<Connection>();
     const { loop, host: from } = opener;
-    const path = { from, to: this.redirects.get(host) ?? host, opener: from, connection: this.connections++ };
+    const path = { from, to: host, opener: from, connection: this.connections++ };
     const roundTripMs = this.delayOf(path, 0) + this.delayOf(reverse(path), 0);
     if (roundTripMs >= timeoutMs) {
       loop.after(timeoutMs, () => reject(new Error(`no answer within ${timeoutMs} ms`)));

@@ -31,9 +31,11 @@ export const scenarios: Readonly<Record<string, Plan>> = {
   "dead-primary": { layout: "readme", faults: [["powered-off", "primary"]] },
   "deaf-primary": { layout: "readme", faults: [["inbound-dropped", "primary"]] },
   "forgotten-connections": { layout: "readme", faults: [["inbound-forgotten", "primary"]] },
+  "dead-name-server": { layout: "readme", faults: [["hanging-lookups", "primary"]] },
   "slow-follower": { layout: "readme", faults: [["low-bandwidth", "follower"]] },
   "stalling-primary": { layout: "readme", faults: [["flapping", "primary"]] },
   "slow-primary-disk": { layout: "readme", faults: [["slow-disk", "primary"]] },
+  "primary-in-minority": { layout: "five-copies", faults: [["reaches-one-node", "primary"]] },
   "best-log-in-minority": {
     layout: "five-copies",
     faults: [["cut-off-then-killed", "primary"], ["reaches-one-node", "follower"]],
@@ -60,7 +62,10 @@ export function generate(seed: number, given: Choices = {}): Plan {
   const first = [pick(names), role] as const;
   if (first[0] === "cut-off-then-killed") return scenarios["best-log-in-minority"]!;
   const hasSecond = layouts[layout].copies === 5 && pick([true, false]);
-  return { layout, faults: hasSecond ? [first, [pick(names), "follower"]] : [first] };
+  const second = [pick(names), "follower"] as const;
+  // A wrong record has no effect while lookups hang.
+  const isMasked = [first[0], second[0]].sort().join() === "hanging-lookups,wrong-node";
+  return { layout, faults: hasSecond && !isMasked ? [first, second] : [first] };
 }
 
 export function fits(fault: FaultName, name: LayoutName): boolean {

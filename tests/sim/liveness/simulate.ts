@@ -127,7 +127,7 @@ class Run {
     for (const [i, machine] of this.#world.machines.entries()) {
       const shards = await shardsAt(machine);
       const findKeys = async (prefix: string) =>
-        (await Promise.all(shards.map((shard) => keysOf(machine, shard, `${prefix}${i + 1}`, 1)))).flat();
+        (await Promise.all(shards.map((shard, k) => keysOf(machine, shard, `${prefix}${i + 1}-${k}`, 1)))).flat();
       workload.start(machine, await findKeys("counter"), await findKeys("page"));
     }
     return workload;

@@ -1,5 +1,6 @@
 /** The machines of the operator's simulator, each with its own event loop, on a network that has packets. */
 import { assert } from "@std/assert";
+import { sleep } from "../../../core/system/clock.ts";
 import {
   type Address,
   type Connection,
@@ -16,13 +17,23 @@ import { EventLoop, FOREVER_MS } from "./event_loop.ts";
 import { type Endpoint, Network } from "./network.ts";
 
 const FSYNC_MS = 5;
+/** When the resolver gives up on silent name servers. */
+const LOOKUP_TIMEOUT_MS = 20_000;
 /** Large enough that a run has only a few compactions. */
 const UNIT_BYTES = 128 * 1024;
 
 export class LivenessWorld extends World {
   readonly tcp = new Network(this.clock);
+  /** The IP address that the name servers have for each host. */
+  readonly records = new Map<string, string>();
+  areLookupsHanging = false;
   readonly #hosts = new Map<string, Host>();
 
+  override addMachine(): Machine {
+    const machine = super.addMachine(`node${this.machines.length + 1}.test`);
+    this.records.set(machine.host, this.ipOf(machine));
+    return machine;
+  }
   override createHost(name: string): SimHost {
     const host = new Host(name, this);
     this.#hosts.set(name, host);
@@ -44,6 +55,9 @@ export class LivenessWorld extends World {
     return passes(a.host, b.host) && passes(b.host, a.host) && !(b.isUp && this.isStopped(b));
   }
 
+  ipOf(machine: Machine): string {
+    return `10.0.0.${this.machines.indexOf(machine) + 1}`;
+  }
   hostOf({ host }: Machine): Host {
     return this.#hosts.get(host)!;
   }
@@ -52,8 +66,8 @@ export class LivenessWorld extends World {
     return this.clockOf(host).blockedMs > FOREVER_MS / 2;
   }
   /** The client runs on the node's machine. */
-  connect({ host }: Machine): Promise<Client | undefined> {
-    return Client.open(new Host(host, this), this.clock, { kind: "tcp", host, port: 8102 });
+  connect(machine: Machine): Promise<Client | undefined> {
+    return Client.open(new Host(machine.host, this), this.clock, { kind: "tcp", host: this.ipOf(machine), port: 8102 });
   }
 }
 
@@ -61,26 +75,34 @@ export class LivenessWorld extends World {
 class Host extends SimHost implements Endpoint {
   readonly loop: EventLoop;
   isFsyncHanging = false;
-  readonly #tcp: Network;
+  readonly #world: LivenessWorld;
 
-  constructor(readonly host: string, { network, tcp, clock }: LivenessWorld) {
-    super(host, network);
-    this.loop = new EventLoop(clock);
-    this.#tcp = tcp;
+  constructor(readonly host: string, world: LivenessWorld) {
+    super(host, world.network);
+    this.loop = new EventLoop(world.clock);
+    this.#world = world;
   }
 
   override listen(address: Address): Promise<Listener> {
     assert(address.kind === "tcp");
-    return Promise.resolve(this.#tcp.listen(this, address.port));
+    return Promise.resolve(this.#world.tcp.listen(this, address.port));
   }
   override async connect(address: Address, timeoutMs: number): Promise<Connection> {
     assert(address.kind === "tcp");
     if (isLocal(address)) return new ServerConnection(await super.connect(address, timeoutMs), this.loop);
-    return await this.#tcp.connect(this, address.host, address.port, timeoutMs);
+    const world = this.#world;
+    const { host } = world.machines.find((machine) => world.ipOf(machine) === address.host)!;
+    return await world.tcp.connect(this, host, address.port, timeoutMs);
+  }
+  async lookUp(host: string): Promise<readonly string[]> {
+    const { areLookupsHanging, records } = this.#world;
+    await sleep(areLookupsHanging ? LOOKUP_TIMEOUT_MS : 1, this.loop);
+    if (areLookupsHanging) throw new Error("temporary failure in name resolution");
+    return [records.get(host)!];
   }
   override crash(): void {
     super.crash();
-    this.#tcp.release(this);
+    this.#world.tcp.release(this);
     this.loop.block(FOREVER_MS);
   }
   fsync(): Promise<void> {

@@ -14,6 +14,7 @@ import type { CallHandler, PeerPort } from "../../../conf/setup/join/peer_port.t
 import { denoProcess } from "../../../core/system/deno_process.ts";
 import { responderOf } from "../../../core/admin/admin_server.ts";
 import { topologyBody } from "../../../core/reports/admin_bodies.ts";
+import { withNameCache } from "../../../core/net/name_cache.ts";
 import type { Node } from "../../../core/node/node.ts";
 import { isMember, readMap } from "../../../core/replication/membership/cluster_map.ts";
 import { dataOf } from "../../../core/replication/membership/roster.ts";
@@ -222,6 +223,7 @@ export class Machine {
 
   #portOf(process: Process, clock: Clock): PeerPort {
     const world = this.#world;
+    const sockets = withNameCache(process.host, clock);
     const portAt = (address: string) => {
       const other = world.find(address);
       return other?.isUp && other.process!.isListening && world.areLinked(this, other)
@@ -255,7 +257,7 @@ export class Machine {
         connect: (address, timeoutMs) =>
           hasOtherSecret(formatAddress(address))
             ? Promise.reject(new Error("it has a different secret"))
-            : process.host.connect(address, timeoutMs),
+            : sockets.connect(address, timeoutMs),
       }),
     };
   }
