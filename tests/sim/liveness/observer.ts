@@ -13,8 +13,12 @@ export interface Shard {
 
 /** The shards of the machine's datacenter. */
 export async function shardsAt(machine: Machine): Promise<Shard[]> {
-  const { placements } = await machine.adminClient().getObject("/topology", topologyBody);
-  return placements!.map(({ primary, replicas }) => ({ primary, replicas: replicas!.map(({ node }) => node) }));
+  const { placements, datacenters } = await machine.adminClient().getObject("/topology", topologyBody);
+  const local = datacenters.map(({ racks }) => racks.flatMap(({ nodes }) => nodes.map(addressOf))).find((nodes) =>
+    nodes.includes(machine.address)
+  )!;
+  return placements!.map(({ primary, replicas }) => ({ primary, replicas: replicas!.map(({ node }) => node) }))
+    .filter(({ replicas }) => local.includes(replicas[0]!));
 }
 
 /** Finds `count` keys of a shard that begin with `prefix`. */
