@@ -1,7 +1,7 @@
 /**
  * Requests that a primary has deferred, because other nodes can't keep up with what it sends:
  *
- *     followers lag                           the requests of all coordinators wait
+ *     a majority lags                         the requests of all coordinators wait
  *     a coordinator has many unread replies   the requests of that coordinator wait
  *
  * This bounds all buffers. Coordinators are told that their requests are waiting, so they don't retry them.
@@ -18,7 +18,7 @@ export class DeferredRequests {
   /** The deferred requests of each coordinator, oldest first. */
   readonly #queues = new Map<number, Deque<LogRequest>>();
 
-  /** Set to true while followers lag, which defers all requests. */
+  /** Set to true while a majority lags, which defers all requests. */
   set isBehind(isBehind: boolean) {
     this.#isBehind = isBehind;
     this.#update();

@@ -1,6 +1,9 @@
 /**
  * Backpressure on a primary: defers requests while followers lag, or while their coordinator has many unread replies.
+ *
+ *     request --> bulk_writers.ts (some clients wait) --> deferred_requests.ts (whole nodes wait) --> execution
  */
+import { BulkWriters } from "./bulk_writers.ts";
 import type { Followers } from "./followers.ts";
 import { DeferredRequests } from "./deferred_requests.ts";
 import type { SharedReplica } from "./shared.ts";
@@ -19,6 +22,7 @@ export class FlowControl {
   readonly #replies: PrimaryReplies;
   readonly #execute: (from: number, request: LogRequest) => void;
   readonly #deferred = new DeferredRequests();
+  readonly #bulk: BulkWriters;
   /** True while a check of the full backlogs is scheduled. */
   #isChecking = false;
 
@@ -32,10 +36,16 @@ export class FlowControl {
     this.#followers = followers;
     this.#replies = replies;
     this.#execute = execute;
+    this.#bulk = new BulkWriters(replica, (from, request) => {
+      if (!this.#defers(from, request)) execute(from, request);
+    });
   }
 
   /** Defers the request if necessary, and returns true if it did. The request is borrowed. */
   holds(from: number, request: LogRequest): boolean {
+    return (this.#bulk.isActive && this.#bulk.holds(from, request)) || this.#defers(from, request);
+  }
+  #defers(from: number, request: LogRequest): boolean {
     const deferred = this.#deferred;
     if (!deferred.isActive || !deferred.holds(from)) return false;
     deferred.add(from, keepRequest(request));
@@ -65,6 +75,8 @@ export class FlowControl {
   /** To be called at the end of each tick. */
   flush(): void {
     if (this.#followers.isBehind || this.#deferred.isActive) this.#release();
+    const { isAnyBehind } = this.#followers;
+    if (isAnyBehind || this.#bulk.isActive) this.#bulk.release(isAnyBehind);
   }
   #release(): void {
     const { log, node: { sizes } } = this.#replica;
@@ -78,10 +90,15 @@ export class FlowControl {
   }
   /**
    * Sends `busy` to coordinators whose requests are waiting, so that they don't retry. `others` are the coordinators
-   * that wait for locks.
+   * that wait for locks. To be called every heartbeat interval.
    */
   report(others: readonly number[]): void {
     const { coordinator, node } = this.#replica;
+    if (this.#bulk.isActive) {
+      this.#bulk.tick(node.timings.heartbeatInterval);
+      this.#replica.scheduleFlush();
+      others = [...others, ...this.#bulk.nodes];
+    }
     const behind = this.#followers.areMoving ? this.#replies.waitingNodes : [];
     for (const to of new Set([...this.#deferred.nodes, ...behind, ...others])) {
       if (to === node.self) coordinator.onBusy();
@@ -93,12 +110,14 @@ export class FlowControl {
   end(): readonly (readonly [from: number, request: LogRequest])[] {
     this.#deferred.isBehind = false;
     for (const from of this.#deferred.full) this.#deferred.setFull(from, false);
-    return this.#deferred.takeAll();
+    const requests = [...this.#deferred.takeAll(), ...this.#bulk.takeAll()];
+    this.#bulk.release(false);
+    return requests;
   }
   /** Removes and returns the deferred requests of a peer that is down or has reconnected. */
   lost(peer: number): readonly (readonly [from: number, request: LogRequest])[] {
-    if (!this.#deferred.isActive) return [];
+    if (!this.#deferred.isActive && !this.#bulk.isActive) return [];
     this.#deferred.setFull(peer, false);
-    return this.#deferred.takeAll(peer);
+    return [...this.#deferred.takeAll(peer), ...this.#bulk.takeAll(peer)];
   }
 }

@@ -7,6 +7,9 @@
  * *skipped*, and get the entries of many rounds in one message. Time only decides when a message is sent, never whether
  * a vote counts.
  *
+ * All requests wait while a majority lags. For a minority only bulk loads wait, and for a slow follower nothing does
+ * (follower_pace.ts).
+ *
  * Terms used in this file:
  * - An epoch (the term of one primary) is *full* if a majority elected the primary. Otherwise it is *degraded*, and
  *   serves only `dc_one`.
@@ -16,6 +19,7 @@ import { Consistency } from "../../pipeline/consistency.ts";
 import { CommandKind } from "../../effects/effect.ts";
 import { noEntries } from "../../effects/entry_codec.ts";
 import type { Entry } from "../../effects/log_entry.ts";
+import { FollowerPace } from "./follower_pace.ts";
 import type { Resync } from "./resync.ts";
 import { withoutOwn } from "./own_values.ts";
 import type { SharedReplica } from "./shared.ts";
@@ -26,12 +30,8 @@ import { IDLE_BYTES } from "../messages/large_messages.ts";
 
 type Append = Message & { type: "append" };
 
-/**
- * Writes are throttled to the speed of a lagging follower, unless it is too slow: it has received less than
- * `SLOW_SHARE` of `LogSizes.inFlight` within this many `primaryTimeout`s.
- */
-const SLOW_TIMEOUTS = 2;
-const SLOW_SHARE = 1 / 4;
+/** A follower is left behind if its lag grows by this share of `LogSizes.log` although bulk loads wait for it. */
+const OVERRUN_SHARE = 1 / 2;
 /** A skipped follower is sent its entries after this time, or once they fill this share of `LogSizes.portion`. */
 const SKIP_MS = 20;
 const SKIP_SHARE = 1 / 4;
@@ -55,21 +55,22 @@ class FollowerProgress {
   inFlight = 0;
   /** True if its window was too full for the entries of the last round. */
   hasUnsent = false;
-  /** True if the unsent entries exceed one message, or hold up a resync. */
+  /** True if it lags by more than the largest window and one message, or unsent entries hold up its resync. */
   isBehind = false;
   /**
    * The bytes by which the follower may be behind without throttling writes. It starts at what the follower missed
    * before it joined, and shrinks by half of all that is sent. So clients can write at half of its speed meanwhile.
    */
   allowance = 0;
-  /**
-   * Since when this follower has been throttling writes, and the bytes sent on its link by then; undefined if it isn't.
-   */
-  waiting: { readonly since: number; readonly taken: number } | undefined;
+  /** Its unsent bytes when it began to throttle writes; Infinity if it doesn't throttle them. */
+  throttlesFrom = Infinity;
+  /** True if it needs a resync, which is postponed. It is sent nothing meanwhile. */
+  isPostponed = false;
   /** When the follower last received or acknowledged data. Sampled at each heartbeat. */
   movedAt = 0;
-  #notedEnd = 0;
-  #notedBytes = 0;
+  /** At the last heartbeat: its position, and the total sent on its link. */
+  notedEnd: number;
+  notedBytes = 0;
   // The last position that the follower has acknowledged.
   end = 0;
   round = -1;
@@ -82,16 +83,13 @@ class FollowerProgress {
   /** The follower's resync, if it needed one. */
   readonly copy: Resync | undefined;
 
-  constructor(peer: number, sent: number, copy: Resync | undefined) {
+  readonly pace: FollowerPace;
+
+  constructor(peer: number, sent: number, copy: Resync | undefined, pace: FollowerPace) {
     this.peer = peer;
-    this.sent = sent;
+    this.sent = this.notedEnd = sent;
     this.copy = copy;
-  }
-  /** Samples the follower's progress. `sentBytes` is the total sent on its link. */
-  note(sentBytes: number, now: number): void {
-    if (this.end !== this.#notedEnd || sentBytes - this.#notedBytes > IDLE_BYTES) this.movedAt = now;
-    this.#notedEnd = this.end;
-    this.#notedBytes = sentBytes;
+    this.pace = pace;
   }
 }
 
@@ -113,13 +111,15 @@ export class Followers {
   /** The last round that had to be acknowledged. */
   #awaitedRound = -1;
   #isWatchingSkipped = false;
-  /** Followers that were too slow to wait for. They stay in this set until they have caught up. */
-  readonly #slow = new Set<number>();
-  /**
-   * True if a follower, other than a slow one, hasn't been sent all entries yet. Replies at `dc_one` wait until it has.
-   */
+  /** By peer. That of a follower that is left behind outlasts its next join. */
+  readonly #paces = new Map<number, FollowerPace>();
+  /** The end of the log at the last heartbeat. */
+  #notedEnd = 0;
+  /** True if replies at `dc_one` must wait, because too few followers have been sent all entries. */
   hasUnsent = false;
-  /** True if a follower lags so far that new requests must be deferred. */
+  /** True if a follower lags so far that bulk loads must be deferred. */
+  isAnyBehind = false;
+  /** True if the others are no majority, so that all requests must be deferred. */
   isBehind = false;
 
   constructor(replica: SharedReplica) {
@@ -130,7 +130,9 @@ export class Followers {
     for (const { peer } of this.#followers) this.remove(peer);
     this.#lastCopies.clear();
     this.#awaitedRound = -1;
-    this.hasUnsent = this.isBehind = false;
+    this.#paces.clear();
+    this.#notedEnd = this.#replica.log.end;
+    this.hasUnsent = this.isAnyBehind = this.isBehind = false;
     this.#replica.log.neededAfter = Infinity;
   }
   closeResyncs(): void {
@@ -140,8 +142,11 @@ export class Followers {
   add(peer: number, sent: number, copy?: Resync): void {
     this.remove(peer);
     this.#lastCopies.delete(peer);
-    const { log } = this.#replica;
-    const follower = new FollowerProgress(peer, sent, copy);
+    const { log, node } = this.#replica;
+    if (this.isLeftBehind(peer)) this.#paces.get(peer)!.rejoined();
+    else this.#paces.set(peer, new FollowerPace(node.sizes, node.timings));
+    const follower = new FollowerProgress(peer, sent, copy, this.#paces.get(peer)!);
+    follower.notedBytes = node.sentBytes(peer);
     this.#followers.push(follower);
     if (sent >= log.end) return;
     follower.allowance = log.bytesBetween(Math.max(sent, log.after), log.end);
@@ -175,6 +180,10 @@ export class Followers {
   }
   has(peer: number): boolean {
     return this.#find(peer) !== undefined;
+  }
+  /** True from when the follower is too slow for the writes, until it has kept up with them for a while. */
+  isLeftBehind(peer: number): boolean {
+    return this.#paces.get(peer)?.isLeftBehind === true;
   }
   /** True if the follower has acknowledged the whole log. */
   hasLog(peer: number): boolean {
@@ -233,7 +242,7 @@ export class Followers {
     const coordinator = this.#find(node);
     if (coordinator !== undefined) coordinator.isCoordinator = true;
     this.#roundIsDue = true;
-    this.#areAcksDue ||= !this.hasMajority(Infinity, Infinity, node);
+    this.#areAcksDue ||= coordinator?.hasUnsent === true || !this.hasMajority(Infinity, Infinity, node);
     this.#replica.scheduleFlush();
   }
   /** `waiting`: the number of replies that wait for a quorum. With `isForAll`, skipped followers catch up, too. */
@@ -241,7 +250,9 @@ export class Followers {
     const { log, node: { now } } = this.#replica;
     if (waiting > 1 || (waiting > 0 && this.#hasLargeNewEntry)) this.#crowdedAt = now;
     const isDue = this.#roundIsDue ||
-      this.#followers.some(({ sent, isSkipped }) => sent < log.end && (isForAll || !isSkipped));
+      this.#followers.some(({ sent, isSkipped, isPostponed }) =>
+        sent < log.end && !isPostponed && (isForAll || !isSkipped)
+      );
     if (isDue) this.sendRound(!isForAll && !this.#isForAll && this.#isCrowded);
   }
   get #hasLargeNewEntry(): boolean {
@@ -259,7 +270,7 @@ export class Followers {
     const isAwaited = this.#areAcksDue || needsAll;
     let missingVotes = maySkip && !needsAll ? (isAwaited ? replica.majority - 1 : 0) : Infinity;
     this.#roundIsDue = this.#areAcksDue = this.#isForAll = false;
-    this.hasUnsent = this.isBehind = false;
+    this.hasUnsent = this.isAnyBehind = this.isBehind = false;
     log.neededAfter = Infinity;
     replica.round++;
     if (isAwaited) this.#awaitedRound = replica.round;
@@ -267,8 +278,7 @@ export class Followers {
     let message: Append | undefined;
     for (const follower of this.#followers) {
       if (follower.sent < log.after) {
-        // The log has dropped entries that the follower is missing, so it needs a resync.
-        this.restart(follower.peer);
+        if (!follower.isPostponed) this.#needsResync(follower);
         continue;
       }
       follower.isSkipped = missingVotes <= 0 && this.#canSkip(follower);
@@ -283,13 +293,35 @@ export class Followers {
       follower.isBehind = false;
       follower.hasUnsent = follower.sent < log.end;
       if (follower.hasUnsent) this.#noteUnsent(follower);
-      else follower.allowance = 0;
+      else {
+        follower.allowance = 0;
+        follower.throttlesFrom = Infinity;
+      }
       if (follower.canVote && !follower.hasUnsent) missingVotes--;
     }
     // A reply needn't wait for followers that are still catching up, if another one has been sent its entry.
     if (log.neededAfter < Infinity) {
       this.hasUnsent ||= !this.#followers.some(({ sent, canVote }) => canVote && sent === log.end);
     }
+    if (this.hasUnsent) this.hasUnsent = !this.#isMajority(wasSentAll);
+    if (this.isAnyBehind) this.isBehind = !this.#isMajority(keepsUp);
+  }
+  /** True if the primary and the voters that are up and pass `test` are a majority. */
+  #isMajority(test: (follower: FollowerProgress) => boolean): boolean {
+    const { majority, node } = this.#replica;
+    let count = 1;
+    for (const follower of this.#followers) {
+      if (follower.canVote && test(follower) && !node.isDown(follower.peer)) count++;
+    }
+    return count >= majority;
+  }
+  /** The log has dropped entries that the follower is missing. The speed of a silent follower is unknown. */
+  #needsResync(follower: FollowerProgress): void {
+    const { now, timings: { primaryTimeout } } = this.#replica.node;
+    if (!follower.pace.isLeftBehind || now - follower.movedAt > primaryTimeout) return this.restart(follower.peer);
+    follower.isPostponed = follower.hasUnsent = follower.isBehind = true;
+    follower.isSkipped = false;
+    follower.pace.postponeResync();
   }
   #canSkip({ canVote, isCoordinator, hasUnsent, sent, sentAt }: FollowerProgress): boolean {
     const { log, node } = this.#replica;
@@ -310,19 +342,29 @@ export class Followers {
   }
   #noteUnsent(follower: FollowerProgress): void {
     const { log } = this.#replica;
-    const { peer, sent, copy, allowance } = follower;
-    const excess = log.bytesBetween(sent, log.end) - this.#sizes.portion;
+    const { sent, copy, allowance, pace, own } = follower;
+    const sizes = this.#sizes;
+    // Its node may get the replies before the entries, and then no longer has the requests.
+    if (own.size > 0) own.clear();
+    const unsent = log.bytesBetween(sent, log.end);
+    const excess = unsent - sizes.portion - Math.max(0, sizes.inFlight - Math.max(pace.window, follower.inFlight));
     follower.isBehind = copy?.isStarved === true || excess > 0;
-    if (this.#slow.has(peer)) return;
+    if (unsent - follower.throttlesFrom > OVERRUN_SHARE * sizes.log && this.#isMajority(keepsUp)) pace.leaveBehind();
+    const throttles = !pace.isSlow && (allowance === 0 ? follower.isBehind : excess > allowance);
+    follower.throttlesFrom = throttles ? Math.min(follower.throttlesFrom, unsent) : Infinity;
+    if (pace.isSlow) return;
     log.neededAfter = Math.min(log.neededAfter, sent);
     this.hasUnsent ||= allowance === 0;
-    this.isBehind ||= allowance === 0 ? follower.isBehind : excess > allowance;
+    this.isAnyBehind ||= throttles;
   }
   /**
    * Sends a follower as many entries as its window allows. Returns the last message, for reuse with other followers.
    */
   #sendTo(follower: FollowerProgress, isAwaited: boolean, message: Append | undefined): Append | undefined {
     const { log } = this.#replica;
+    const { window } = follower.pace;
+    const isShrunk = window < this.#sizes.inFlight;
+    const portion = isShrunk ? Math.min(this.#sizes.portion, window / 4) : this.#sizes.portion;
     do {
       if (!this.#hasRoom(follower)) {
         // The follower will be sent this round later.
@@ -330,9 +372,9 @@ export class Followers {
         return message;
       }
       // Ask for an acknowledgement before the window fills up.
-      const isDue = isAwaited || follower.inFlight > this.#sizes.portion;
-      const isSame = message?.after === follower.sent && (message.isAwaited || !isDue);
-      const append: Append = isSame ? message! : this.#appendAfter(follower.sent, isDue);
+      const isDue = isAwaited || follower.inFlight > portion || isShrunk;
+      const isSame = !isShrunk && message?.after === follower.sent && (message.isAwaited || !isDue);
+      const append: Append = isSame ? message! : this.#appendAfter(follower.sent, isDue, portion);
       message = append;
       this.#replica.send(follower.peer, follower.own.size > 0 ? withoutOwn(append, follower.own) : append);
       follower.sent = append.after + append.entries.count;
@@ -343,12 +385,13 @@ export class Followers {
     return message;
   }
   #hasRoom(follower: FollowerProgress): boolean {
-    const { log, node } = this.#replica;
+    const { node } = this.#replica;
     const { inFlight } = this.#sizes;
-    if (follower.inFlight > inFlight) {
-      follower.inFlight = log.bytesBetween(Math.min(follower.sent, Math.max(follower.end, log.after)), follower.sent);
+    const { window } = follower.pace;
+    if (follower.inFlight > window) {
+      follower.inFlight = this.#bytesBetween(follower.end, follower.sent);
     }
-    return follower.inFlight <= inFlight && node.unsentBytes(follower.peer) <= inFlight;
+    return follower.inFlight <= window && node.unsentBytes(follower.peer) <= inFlight;
   }
   get #sizes(): LogSizes {
     return this.#replica.node.sizes;
@@ -364,20 +407,47 @@ export class Followers {
   }
   /** Called every heartbeat interval. */
   tick(): void {
-    const { node, log } = this.#replica;
     for (const follower of this.#followers) {
-      follower.note(node.sentBytes(follower.peer), node.now);
-      const { peer, end, hasUnsent, waiting } = follower;
-      if (end === log.end) this.#slow.delete(peer);
-      if (!hasUnsent || this.#slow.has(peer)) follower.waiting = undefined;
-      else if (waiting === undefined) follower.waiting = { since: node.now, taken: node.sentBytes(peer) };
-      else if (node.now - waiting.since > SLOW_TIMEOUTS * node.timings.primaryTimeout) {
-        const taken = node.sentBytes(peer);
-        if (taken - waiting.taken < SLOW_SHARE * this.#sizes.inFlight) this.#slow.add(peer);
-        follower.waiting = { since: node.now, taken };
+      this.#sample(follower);
+      if (!follower.isPostponed) continue;
+      if (follower.pace.isResyncDue || !this.#isMajority(({ isPostponed }) => !isPostponed)) {
+        this.restart(follower.peer);
       }
     }
-    if (this.#roundIsDue || this.isBehind) this.#replica.scheduleFlush();
+    this.#notedEnd = this.#replica.log.end;
+    if (this.#roundIsDue || this.isAnyBehind) this.#replica.scheduleFlush();
+  }
+  #sample(follower: FollowerProgress): void {
+    const { node, log } = this.#replica;
+    const { peer, pace, notedEnd, hasUnsent, copy } = follower;
+    const end = Math.max(follower.end, notedEnd);
+    const linkBytes = Math.max(0, node.sentBytes(peer) - follower.notedBytes);
+    if (end > notedEnd || linkBytes > IDLE_BYTES) follower.movedAt = node.now;
+    follower.notedEnd = end;
+    follower.notedBytes = node.sentBytes(peer);
+    // A follower announces a pause while it applies a slow command.
+    if ((end === log.end && pace.isAtRest) || node.isPaused(peer)) return;
+    const wasSlow = pace.isSlow;
+    pace.note({
+      end,
+      logEnd: log.end,
+      loggedBytes: this.#bytesBetween(this.#notedEnd, log.end),
+      acknowledgedBytes: this.#bytesBetween(notedEnd, end),
+      linkBytes,
+      isMajorityAhead: this.hasMajority(pace.target, -1),
+      hasUnsent,
+      isResyncing: copy?.isDone === false,
+      isDown: node.isDown(peer),
+    });
+    if (!wasSlow || pace.isSlow) return;
+    follower.allowance = this.#bytesBetween(follower.sent, log.end);
+    // Otherwise the log would grow with each such chance.
+    if (follower.allowance > OVERRUN_SHARE * this.#sizes.log && this.#isMajority(keepsUp)) pace.isSlow = true;
+  }
+  /** Dropped entries don't count. */
+  #bytesBetween(after: number, end: number): number {
+    const { log } = this.#replica;
+    return log.bytesBetween(Math.min(end, Math.max(after, log.after)), end);
   }
   /**
    * True if prompt acknowledgements are needed regardless of requests: for other datacenters, a resync or a handover.
@@ -387,9 +457,9 @@ export class Followers {
     return remote.length > 0 || sources.preferredPrimary !== self ||
       this.#followers.some(({ copy }) => copy?.isDone === false);
   }
-  #appendAfter(after: number, isAwaited: boolean): Append {
+  #appendAfter(after: number, isAwaited: boolean, bytesMax: number): Append {
     const { log, round } = this.#replica;
-    const entries = after === log.end ? noEntries : log.rangeAfter(after, this.#sizes.portion);
+    const entries = after === log.end ? noEntries : log.rangeAfter(after, bytesMax);
     return { type: "append", epoch: log.epoch.epoch, after, entries, round, isAwaited };
   }
 
@@ -520,10 +590,18 @@ export class Followers {
   canTakeOver(peer: number, isUrgent = false): boolean {
     const follower = this.#find(peer);
     if (follower === undefined || !follower.canVote) return false;
-    if (isUrgent ? follower.isBehind : follower.end !== this.#replica.log.end) return false;
+    const lags = follower.isBehind || (follower.hasUnsent && follower.pace.window < this.#sizes.inFlight);
+    if (isUrgent ? lags : follower.end !== this.#replica.log.end) return false;
     if (!this.#replica.coordinator.statuses.isFit(peer)) return false;
     return follower.remembersRequests || !this.#replica.remembersRequests;
   }
+}
+
+function wasSentAll({ hasUnsent, allowance }: FollowerProgress): boolean {
+  return !hasUnsent && allowance === 0;
+}
+function keepsUp({ isBehind }: FollowerProgress): boolean {
+  return !isBehind;
 }
 
 /**

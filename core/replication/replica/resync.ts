@@ -74,7 +74,7 @@ export class Resync {
   /** True while the datastore is reading keys, or the rate limit delays the next batch. */
   #isBusy = false;
   isDone = false;
-  /** True if the next values can't be sent until the follower has been sent all entries. New writes must then wait. */
+  /** True if the next values can't be sent until the follower has been sent all entries. Bulk loads must then wait. */
   isStarved = false;
   /** The number of offered keys that the follower already had. */
   #existingKeys = 0;
@@ -139,6 +139,8 @@ export class Resync {
   /** Copies the next keys, if the follower can take them. */
   continue(): void {
     if (this.isDone || this.#isBusy || this.#offered !== undefined || !this.#isActive) return;
+    // Values that are read now would have to be read again.
+    if (this.isStarved && !this.#sendEntries()) return;
     this.#unanswered = this.#unanswered.filter(({ round }) => !this.#followers.hasAnswered(this.#peer, round));
     if (this.#unanswered.length === 0 || this.#maySendAhead) this.#copyNext();
   }
