@@ -226,9 +226,10 @@ export class Election {
     this.start();
   }
   #onPreVote(from: number, primary: number | undefined): void {
-    const { node, known } = this.#replica;
+    const { node, known, isPrimary, log } = this.#replica;
+    const needsPrimary = isPrimary ? log.epoch.isDegraded : known.live === undefined;
     const hasPrimary = primary !== undefined && primary !== node.self;
-    if (!this.#preVote.answered(from, hasPrimary) || known.live !== undefined) return;
+    if (!this.#preVote.answered(from, hasPrimary) || !needsPrimary) return;
     if (!hasPrimary) return this.start();
     this.#postpone();
     this.#usePrimary(primary, from);

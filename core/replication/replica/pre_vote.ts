@@ -21,8 +21,8 @@ export class PreVote {
 
   /** True if an election may begin now. Otherwise the replicas have been asked. */
   allows(fullEpoch: number): boolean {
-    const { node: { now, timings }, isPrimary } = this.#replica;
-    const witnesses = isPrimary ? [] : this.#witnesses;
+    const { now, timings } = this.#replica.node;
+    const witnesses = this.#witnesses;
     const awaited = now - this.#startedAt < timings.primaryTimeout ? this.#awaited : undefined;
     if (witnesses.every((peer) => awaited?.has(peer) === false)) {
       this.#awaited = undefined;
@@ -35,9 +35,10 @@ export class PreVote {
     }
     return false;
   }
-  /** The replicas that are in contact with one that this node can't reach, which may be the primary. */
+  /** The replicas that may have a primary of which this node doesn't know. */
   get #witnesses(): number[] {
-    const { node, peers } = this.#replica;
+    const { node, peers, isPrimary, log } = this.#replica;
+    if (isPrimary) return log.epoch.isDegraded ? peers.filter((peer) => !node.isDown(peer)) : [];
     const lost = peers.filter((peer) => !node.health.isReachable(peer));
     return peers.filter((peer) => !node.isDown(peer) && lost.some((other) => node.health.areConnected(peer, other)));
   }
