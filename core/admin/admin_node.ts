@@ -223,6 +223,8 @@ export interface AdminNode extends NodeView {
     readonly status: {
       /** Whether the replicas of a node are complete; undefined if that isn't known. */
       hasAllKeysAt(node: RingNode): boolean | undefined;
+      /** True if the node's heartbeats show that it would answer a request at once. */
+      isResponsive(node: RingNode): boolean;
       /** The nodes that have a fault, by the address of their peer port. */
       readonly faults: ReadonlyMap<string, Fault>;
     };

@@ -1,5 +1,6 @@
 /** The ring as operators, Dyno clients and new nodes read it. */
 import { amount, duration } from "../lib/amounts.ts";
+import { FailureKind } from "../pipeline/reply.ts";
 import type { AutomaticBody, NodeReplicas, Notice, TopologyBody } from "../reports/admin_bodies.ts";
 import type { ClientAddress } from "../reports/client_view.ts";
 import type { DatacenterStatus, Unsent } from "../reports/datacenter_status.ts";
@@ -63,17 +64,31 @@ export interface RingView {
   readonly memberNotices?: readonly Notice[];
 }
 
+const DEAD_REQUEST_LINK: Fault = {
+  kind: "broken-link",
+  text: "has a broken link: its heartbeats arrive, but requests on another connection get no reply",
+};
+
 export function ringOf(node: AdminNode, joinNotices: readonly Notice[] = []): RingView {
   const { topology, dataStore, peers, missedWrites, datacenters, reachability } = node;
-  const outageOf = (one: RingNode) => one === topology.local ? dataStore.outage : peers.find(addressOf(one))?.outage;
   const { faults } = node.logs.status;
+  const hasTimedOut = (one: RingNode) => peers.find(addressOf(one))?.outage?.failure.kind === FailureKind.Timeout;
+  const faultOf = (one: RingNode) =>
+    faults.get(addressOf(one)) ??
+      (hasTimedOut(one) && node.logs.status.isResponsive(one) ? DEAD_REQUEST_LINK : undefined);
+  const outageOf = (one: RingNode) => {
+    if (one === topology.local) return dataStore.outage;
+    // A timeout is taken for an outage of the datastore, unless the table of health knows another cause.
+    const hasOtherCause = hasTimedOut(one) && (faultOf(one)?.kind ?? "datastore-down") !== "datastore-down";
+    return hasOtherCause ? undefined : peers.find(addressOf(one))?.outage;
+  };
   return {
     topology,
     clusterId: node.map.cluster,
     dataId: node.map.dataId,
     logs: node.logs.report(),
     hasAllKeysAt: (one) => node.logs.status.hasAllKeysAt(one),
-    faultOf: (one) => datacenters.isCutOff(addressOf(one)) ? undefined : faults.get(addressOf(one)),
+    faultOf: (one) => datacenters.isCutOff(addressOf(one)) ? undefined : faultOf(one),
     change: node.ringChanges.notice,
     next: node.logs.ring.change?.ring,
     advice: node.groupedKeys.advice,
@@ -348,7 +363,7 @@ function noticeOfFault(node: RingNode, { faultOf, stateOf }: RingView): Notice |
   const fault = faultOf?.(node);
   if (fault === undefined) return undefined;
   const { kind, text } = fault;
-  // The node's state already shows these, with the error.
+  // The node's state already shows this, with the error.
   if (kind === "down" && stateOf(node) !== "NORMAL") return undefined;
   if (kind === "datastore-down" && stateOf(node) === "UNAVAILABLE") return undefined;
   const remedy = faultRemedies[kind];

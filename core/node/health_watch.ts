@@ -1,5 +1,7 @@
 /** Passes the verdicts of the table of health (core/replication/health) to the request links and the node log. */
 import type { Fault } from "../reports/health.ts";
+import type { Peer } from "../net/peer.ts";
+import type { TopologyNode } from "../ring/topology.ts";
 import { memoized } from "../lib/memoized.ts";
 import { addressOf } from "../system/transport.ts";
 import type { PeersNode } from "./peers.ts";
@@ -7,15 +9,18 @@ import type { PeersNode } from "./peers.ts";
 /** A fault is logged when two checks at this interval find it, because the nodes notice a failure at different times. */
 const CHECK_MS = 2_000;
 
+type WatchedNode = Pick<PeersNode, "topology" | "peers" | "logs" | "logger" | "options">;
+
 export class HealthWatch {
-  readonly #node: Pick<PeersNode, "topology" | "peers" | "logs" | "logger">;
+  readonly #node: WatchedNode;
   readonly #addressOf = memoized(addressOf);
   #found: ReadonlyMap<string, Fault> = new Map();
   /** The kind of fault that was last logged, by node. */
   readonly #logged = new Map<string, Fault["kind"]>();
+  readonly #linkChecks = new WeakMap<Peer, { readonly resetAt: number; readonly probedAt: number; isDone: boolean }>();
   #checkedAt = -Infinity;
 
-  constructor(node: Pick<PeersNode, "topology" | "peers" | "logs" | "logger">) {
+  constructor(node: WatchedNode) {
     this.#node = node;
   }
 
@@ -24,11 +29,32 @@ export class HealthWatch {
     const { topology, peers, logs: { status } } = this.#node;
     for (const node of topology.nodes) {
       const peer = peers.find(this.#addressOf(node));
-      if (peer !== undefined) peer.contact = status.contactWith(node);
+      if (peer === undefined) continue;
+      peer.contact = status.contactWith(node);
+      this.#checkLinks(node, peer, now);
     }
     if (now - this.#checkedAt < CHECK_MS) return;
     this.#checkedAt = now;
     this.#log(status.faults);
+  }
+  /**
+   * What has killed a replication link, such as a firewall that lost its state, may have killed the request links, too.
+   * Those that don't answer a probe are replaced.
+   */
+  #checkLinks(node: TopologyNode, peer: Peer, now: number): void {
+    const { logs: { status }, options } = this.#node;
+    const resetAt = status.linkResetAt(node);
+    const check = this.#linkChecks.get(peer);
+    if (resetAt === -Infinity || (check?.resetAt === resetAt && check.isDone)) return;
+    if (!status.isResponsive(node)) return void this.#linkChecks.delete(peer);
+    const links = peer.pool.links.flat();
+    if (check?.resetAt !== resetAt) {
+      for (const link of links) link.probe(now);
+      this.#linkChecks.set(peer, { resetAt, probedAt: now, isDone: false });
+    } else if (now - check.probedAt > (options.logs?.primaryTimeoutMs ?? 0)) {
+      for (const link of links) if (link.lastByteAt < resetAt) link.reset();
+      check.isDone = true;
+    }
   }
   #log(faults: ReadonlyMap<string, Fault>): void {
     const { logger, topology } = this.#node;

@@ -147,6 +147,15 @@ export class ReplicationStatus {
     if (logs === undefined || !(logs.pace.neighbors.has(peer) || logs.peers.includes(peer))) return undefined;
     return logs.health.isMisdirected(peer) ? "misdirected" : logs.health.isReachable(peer) ? "working" : "lost";
   }
+  /** True if the node's heartbeats show that it would answer a request at once. */
+  isResponsive(node: TopologyNode): boolean {
+    const [logs, peer] = [this.#logs.running, this.#peers.numberOf(node)];
+    return this.contactWith(node) === "working" && !logs!.isDown(peer) && this.heardAt(node) <= this.#parts.clock.now();
+  }
+  /** When the replication link to the node was last found dead. Monotonic ms, or -Infinity. */
+  linkResetAt(node: TopologyNode): number {
+    return this.#logs.running?.health.contacts.resetAt(this.#peers.numberOf(node)) ?? -Infinity;
+  }
   /** The nodes that have a fault, by the address of their peer port. Empty without logs. */
   get faults(): ReadonlyMap<string, Fault> {
     const names = new Map(this.#routing.topology.nodes.map((node) => [this.#peers.numberOf(node), addressOf(node)]));

@@ -206,7 +206,7 @@ export class RunningLogs implements LogNode, Flushable {
     this.#remotePeers = [...new Set(own.flatMap(({ remote }) => remote.map(({ peer }) => peer)))];
     for (const peer of this.#remotePeers) this.#contacts.add(peer, this.now);
     const members = replicaSets.map(membersOf).filter((members) => members.includes(self));
-    this.health.useMembers(replicaSets.flatMap(membersOf));
+    this.health.useMembers(replicaSets.flatMap(membersOf), this.#remotePeers);
     this.pace.neighbors = new Set([...members.flat(), ...this.#remotePeers]);
     for (const peer of this.pace.neighbors) this.pace.watch(peer, this.now);
     for (const replicaSet of replicaSets) {

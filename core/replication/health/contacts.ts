@@ -45,6 +45,7 @@ class Contact {
   linkedAt: number;
   /** How long the peer has received nothing on the current outbound link, by its own report. */
   unheardMs = 0;
+  resetAt = -Infinity;
   resetEarlyAt = -Infinity;
 
   constructor(now: number) {
@@ -116,6 +117,10 @@ export class Contacts {
     const heardAt = this.#peers[peer]?.heardAt ?? now;
     return Math.max(heardAt > now ? heardAt : -Infinity, this.#pace.restsUntil(peer));
   }
+  /** When the link to the peer was last found dead; -Infinity if never. */
+  resetAt(peer: number): number {
+    return this.#peers[peer]?.resetAt ?? -Infinity;
+  }
   #silentMs(peer: number, now: number): number {
     const { heardAt, busyUntil } = this.#peers[peer]!;
     return Math.min(now, this.#busyFrom) - Math.max(heardAt, busyUntil, this.#pace.restsUntil(peer));
@@ -147,6 +152,8 @@ export class Contacts {
     const { hasTimedOut } = contact;
     contact.heardAt = Math.max(contact.heardAt, now);
     contact.lastByteAt = now;
+    // The reports that were stuck on the way say nothing about the outbound link as it is now.
+    if (hasTimedOut) contact.linkedAt = now;
     contact.isRefusing = contact.hasTimedOut = false;
     return hasTimedOut;
   }
@@ -210,6 +217,7 @@ export class Contacts {
       unheardMs > Math.max(EARLY_RESET_TIMEOUTS * this.#timeout, 3 * this.#interval);
     if (!isEarly && Math.max(silentMs, unheardMs) <= RESET_TIMEOUTS * this.#timeout) return undefined;
     if (unheardMs > silentMs) contact.resetEarlyAt = now;
+    contact.resetAt = now;
     this.opened(peer, now, false);
     return unheardMs > silentMs
       ? `the other node received nothing on it for ${Math.round(unheardMs)} ms`

@@ -66,6 +66,10 @@ export class HealthTable {
   readonly #rows: (Row | undefined)[] = [];
   /** The other nodes of this datacenter that have replicas. */
   #members: readonly number[] = [];
+  /** The nodes of other datacenters that share a log with this one. */
+  #remote: readonly number[] = [];
+  /** When this node last had no contact with most members. */
+  #isolatedAt = -Infinity;
   #period: { readonly startedAt: number; readonly sentBytes: number };
 
   constructor(node: HealthNode) {
@@ -77,7 +81,8 @@ export class HealthTable {
   #row(peer: number): Row {
     return this.#rows[peer] ??= new Row();
   }
-  useMembers(members: Iterable<number>): void {
+  useMembers(members: Iterable<number>, remote: readonly number[]): void {
+    this.#remote = remote;
     this.#members = [...new Set(members)].filter((peer) => peer !== this.#node.self);
   }
 
@@ -105,10 +110,10 @@ export class HealthTable {
   }
   /** The faults of this datacenter's members, and of the nodes elsewhere that share a log with this one, by peer. */
   findFaults(nameOf: (peer: number) => string): Map<number, Fault> {
-    const { self, pace } = this.#node;
+    const { self } = this.#node;
     const observe = (peer: number) => [peer, this.#observe(peer, nameOf(peer))] as const;
     const local = new Map([self, ...this.#members].map(observe));
-    const remote = [...pace.neighbors].filter((peer) => !local.has(peer)).map(observe);
+    const remote = this.#remote.map(observe);
     const nodes = [...local.values()];
     const faults = new Map<number, Fault>();
     for (const [peer, node] of [...local, ...remote]) {
@@ -162,10 +167,15 @@ export class HealthTable {
     if (fault !== this.report.fault || unreachable.length + this.report.unreachable.length > 0) {
       this.report = { ...this.report, fault, unreachable };
     }
-    for (const peer of this.#members) this.#noteOutage(peer, 2 * unreachable.length > this.#members.length);
+    // Of two nodes, neither can tell which one has failed, so each blames the other.
+    if (unreachable.length > Math.max(1, this.#members.length / 2)) this.#isolatedAt = now;
+    for (const peer of this.#members) this.#noteOutage(peer);
+    // An outage of the link between datacenters isn't the fault of each node there.
+    const isRemoteCut = 2 * this.#remote.filter((peer) => !this.isReachable(peer)).length >= this.#remote.length;
+    for (const peer of this.#remote) this.#noteOutage(peer, isRemoteCut);
     this.isSick = fault !== undefined || this.#hasSlowNetwork(this.report);
   }
-  #noteOutage(peer: number, isIsolated: boolean): void {
+  #noteOutage(peer: number, isExcused = false): void {
     const { now, timings: { primaryTimeout } } = this.#node;
     const row = this.#row(peer);
     if (row.state === "working" && !this.isReachable(peer)) {
@@ -173,8 +183,7 @@ export class HealthTable {
       if (row.state === "stopped") row.probation.noteRestart(now);
       else row.stalledAt = now;
     }
-    // Of two nodes, neither can tell which one has failed.
-    if (isIsolated && this.#members.length > 1) row.stalledAt = Infinity;
+    if (isExcused || now - this.#isolatedAt < primaryTimeout) row.stalledAt = Infinity;
     if (now - row.stalledAt > BLAME_TIMEOUTS * primaryTimeout) {
       row.probation.noteStall(row.stalledAt);
       row.stalledAt = Infinity;

@@ -30,11 +30,13 @@ export function faultOf(node: Observation, nodes: readonly Observation[]): Fault
     return node.isUnstable ? UNSTABLE : { kind: "down", text: "is down: no node hears it" };
   }
   if (own !== undefined && own.kind !== "slow-process") return own;
-  const broken = badLinksOf(node, nodes, "unreachable");
-  if (broken.length > 0) return { kind: "broken-link", text: `has a broken link to ${namesOf(broken)}` };
+  const [broken, slow] = [badLinksOf(node, nodes, "unreachable"), badLinksOf(node, nodes, "slowLinks")];
+  // A lossy link also breaks now and then.
+  if (broken.some((other) => !slow.includes(other))) {
+    return { kind: "broken-link", text: `has a broken link to ${namesOf(broken)}` };
+  }
   if (node.isUnstable) return UNSTABLE;
   if (own !== undefined) return own;
-  const slow = badLinksOf(node, nodes, "slowLinks");
   if (slow.length > 0) return { kind: "slow-network", text: `is slow: its link to ${namesOf(slow)} delays messages` };
   // A primary with a slow network leaves healthy followers behind.
   const primary = nodes.find((other) => reports(other, "leftBehind", node));
@@ -57,15 +59,16 @@ function isDown(node: Observation, nodes: readonly Observation[]): boolean {
 
 /** The other ends of the bad links for which this node is blamed. */
 function badLinksOf(node: Observation, nodes: readonly Observation[], list: List): Observation[] {
-  const endsOf = (one: Observation) =>
-    nodes.filter((other) => (reports(one, list, other) || reports(other, list, one)) && !isDown(other, nodes));
-  const isSuspect = (one: Observation) =>
-    one.isSilent || one.isUnstable || one.report?.fault !== undefined ||
-    nodes.some((other) => reports(other, "leftBehind", one));
-  const ends = endsOf(node);
-  return ends.filter((other) =>
-    (ends.length - endsOf(other).length || Number(isSuspect(node)) - Number(isSuspect(other)) || node.id - other.id) > 0
-  );
+  const endsOf = (one: Observation, lists: readonly List[]) =>
+    nodes.filter((other) =>
+      lists.some((list) => reports(one, list, other) || reports(other, list, one)) && !isDown(other, nodes)
+    );
+  const suspicionOf = (one: Observation) => {
+    const hasOtherFault = one.isUnstable || one.report?.fault !== undefined ||
+      nodes.some((other) => reports(other, "leftBehind", one));
+    return endsOf(one, ["unreachable", "slowLinks"]).length + (hasOtherFault ? 0.5 : one.isSilent ? 0.25 : 0);
+  };
+  return endsOf(node, [list]).filter((other) => (suspicionOf(node) - suspicionOf(other) || node.id - other.id) > 0);
 }
 
 function namesOf(nodes: readonly Observation[]): string {

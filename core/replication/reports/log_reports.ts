@@ -95,6 +95,14 @@ export class LogReports {
     });
   }
 
+  /** A replica that was cut off may still claim the role, so the claim of a healthy one takes precedence. */
+  #findRemotePrimary(peers: readonly number[], id: number, { health }: RunningLogs): number | undefined {
+    const claiming = peers.filter((peer) => this.#received.get(peer)?.led.has(id));
+    return claiming.find((peer) =>
+      health.isReachable(peer) && !health.isOnProbation(peer) && !this.lacksMajority(peer, id)
+    ) ?? claiming[0];
+  }
+
   /** Builds the status of all replica sets. `ids` has the log ids, indexed by `ReplicaSet.id`. */
   report(
     runningLogs: RunningLogs,
@@ -141,7 +149,7 @@ export class LogReports {
         return [
           // The learners of a regrouping would look like replicas that have lost their keys.
           report(groups?.nextAutomatic ? log.replicas : membersOf(log), runningLogs.primaryOf(id)),
-          ...others.map((peers) => report(peers, peers.find((peer) => this.#received.get(peer)?.led.has(id)))),
+          ...others.map((peers) => report(peers, this.#findRemotePrimary(peers, id, runningLogs))),
         ];
       }),
     };
