@@ -158,7 +158,7 @@ export interface LogNode {
   readonly random: Random;
   readonly timestamps: HybridClock;
   readonly clocks: Pick<ClockOffsets, "isFar">;
-  readonly health: Pick<HealthTable, "isSick" | "isReachable" | "areConnected" | "isOnProbation">;
+  readonly health: Pick<HealthTable, "isSick" | "isReachable" | "areConnected" | "isOnProbation" | "isShaky">;
   readonly counters: LogCounters;
   readonly resyncThrottle: ResyncThrottle;
   readonly keys: KeyNames;

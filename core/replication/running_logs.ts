@@ -274,6 +274,9 @@ export class RunningLogs implements LogNode, Flushable {
   get replicas(): readonly LogReplica[] {
     return this.#replicas;
   }
+  get isPrimary(): boolean {
+    return this.#replicas.some(({ isPrimary, log }) => isPrimary && !log.epoch.isDegraded);
+  }
   /** True if all logs other than `kept` have a live primary. */
   hasPrimaries(kept: readonly number[]): boolean {
     return this.#others(kept).every(({ known }) => known.live !== undefined);
@@ -438,11 +441,11 @@ export class RunningLogs implements LogNode, Flushable {
     const sample = { cpuMs: clock.cpuMs?.() ?? 0, disk, isDatastoreDown, datastoreMs, calls };
     this.health.tick(sample, lateMs, this.#hasPaused);
     this.#hasPaused = false;
-    for (const peer of this.peers) this.#checkLink(peer, false);
-    for (const peer of this.#remotePeers) this.#checkLink(peer, true);
+    for (const peer of this.peers) this.#checkLink(peer);
+    for (const peer of this.#remotePeers) this.#checkLink(peer);
   }
-  #checkLink(peer: number, isRemote: boolean): void {
-    const reason = this.#contacts.takeReset(peer, this.now, isRemote);
+  #checkLink(peer: number): void {
+    const reason = this.health.takeReset(peer);
     if (reason !== undefined) this.#options.links.reset?.(peer, reason);
   }
   /** Sends the heartbeats that are due, or all of them if `isUrgent`. */

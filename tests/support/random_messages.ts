@@ -151,7 +151,9 @@ export class RandomMessages {
           fault: this.optional(() => ({ kind: "slow-disk" as const, text: `takes ${this.integer()} ms` })),
           unreachable: [this.integer(), this.integer()],
           slowLinks: [this.integer()],
+          unstableLinks: [this.integer()],
           leftBehind: [],
+          isPrimary: this.flag(),
         })),
       };
     }

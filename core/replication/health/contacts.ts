@@ -86,7 +86,9 @@ export class Contacts {
   isDown(peer: number, now: number): boolean {
     const contact = this.#peers[peer];
     if (contact === undefined || contact.isRefusing || contact.isDeaf || !contact.hasDatastore) return true;
-    return now - contact.heardAt > this.#timeout && this.#silentMs(peer, now) > this.#timeout;
+    // If one direction has failed before the other, the timeout began with the first.
+    const leftMs = this.#timeout - Math.max(0, contact.unheardMs - 3 * this.#interval);
+    return now - contact.heardAt > leftMs && this.#silentMs(peer, now) > leftMs;
   }
   hasDatastore(peer: number): boolean {
     return this.#peers[peer]?.hasDatastore === true;
@@ -208,12 +210,12 @@ export class Contacts {
     contact.unheardMs = Math.min(unheardMs, reportedAt - contact.linkedAt);
     return receiverTime <= now + 1 && silentMs <= this.#timeout ? now - reportedAt : undefined;
   }
-  /** Returns a reason if the outbound link to the peer must be replaced now. Links between datacenters get more time. */
-  takeReset(peer: number, now: number, isRemote: boolean): string | undefined {
+  /** Returns a reason if the outbound link to the peer must be replaced now. */
+  takeReset(peer: number, now: number, isPatient: boolean): string | undefined {
     const contact = this.#of(peer, now);
     const { unheardMs, linkedAt, resetEarlyAt } = contact;
     const silentMs = Math.min(this.#silentMs(peer, now), now - linkedAt);
-    const isEarly = !isRemote && now - resetEarlyAt > EARLY_RESET_PERIOD * this.#timeout &&
+    const isEarly = !isPatient && now - resetEarlyAt > EARLY_RESET_PERIOD * this.#timeout &&
       unheardMs > Math.max(EARLY_RESET_TIMEOUTS * this.#timeout, 3 * this.#interval);
     if (!isEarly && Math.max(silentMs, unheardMs) <= RESET_TIMEOUTS * this.#timeout) return undefined;
     if (unheardMs > silentMs) contact.resetEarlyAt = now;

@@ -22,6 +22,7 @@ import { faultOf, type Observation } from "./verdict.ts";
 // In units of `primaryTimeout`:
 /** A peer that has stalled twice within this time is unstable. */
 const UNSTABLE_TIMEOUTS = 12;
+const SHAKY_TIMEOUTS = 3;
 /** A loss of contact is held against a peer after this time, unless this node has lost most peers by then. */
 const BLAME_TIMEOUTS = 1 / 2;
 /** How long it is remembered that another node has answered at a peer's address. Each attempt renews that. */
@@ -38,13 +39,17 @@ export interface HealthNode {
   /** A number for the peer that is the same on all nodes. */
   idOf(peer: number): number;
   sentBytes(peer: number): number;
+  /** True if a majority has elected this node as the primary of a log. */
+  readonly isPrimary: boolean;
   /** True if a primary on this node has stopped waiting for the peer. */
   leavesBehind(peer: number): boolean;
 }
 
 class Row {
   readonly delay = new LinkDelay();
+  /** The probation for outages that this node has seen, and that for faults which the peer has reported itself. */
   readonly probation = new Probation();
+  readonly sickness = new Probation();
   /** The peer's last report. */
   report: HealthReport | undefined;
   /** A peer is `new` until its first heartbeat, and has `stalled` if contact has ended although its port was open. */
@@ -76,7 +81,16 @@ export class HealthTable {
     this.#node = node;
     this.contacts = new Contacts(node.timings, node.pace);
     this.#period = { startedAt: node.now, sentBytes: 0 };
-    this.report = { speed: this.#own.speed, rate: 0, fault: undefined, unreachable: [], slowLinks: [], leftBehind: [] };
+    this.report = {
+      speed: this.#own.speed,
+      rate: 0,
+      fault: undefined,
+      unreachable: [],
+      slowLinks: [],
+      unstableLinks: [],
+      leftBehind: [],
+      isPrimary: false,
+    };
   }
   #row(peer: number): Row {
     return this.#rows[peer] ??= new Row();
@@ -102,7 +116,23 @@ export class HealthTable {
   }
   isOnProbation(peer: number): boolean {
     const row = this.#rows[peer];
-    return row !== undefined && (row.stalledAt < Infinity || row.probation.isActive(this.#node.now));
+    if (row === undefined) return false;
+    const { now } = this.#node;
+    // To a node with a bad network, all others seem to have outages.
+    return row.sickness.isActive(now) ||
+      ((row.stalledAt < Infinity || row.probation.isActive(now)) && !this.#hasBadNetwork(this.report));
+  }
+  /** True if the link to a peer on probation has just been replaced, and may well die again. */
+  isShaky(peer: number): boolean {
+    const { now, timings } = this.#node;
+    return now - this.contacts.resetAt(peer) < SHAKY_TIMEOUTS * timings.primaryTimeout && this.isOnProbation(peer);
+  }
+  /** Returns a reason if the outbound link to the peer must be replaced now. */
+  takeReset(peer: number): string | undefined {
+    // If the peer has lost other nodes, too, a quick reset would only delay the election.
+    const isPatient = this.#remote.includes(peer) ||
+      (this.#rows[peer]?.report?.unreachable.some((id) => !this.report.unreachable.includes(id)) ?? false);
+    return this.contacts.takeReset(peer, this.#node.now, isPatient);
   }
   /** True if another node answers at the peer's address. */
   isMisdirected(peer: number): boolean {
@@ -123,16 +153,20 @@ export class HealthTable {
     return faults;
   }
   #observe(peer: number, name: string): Observation {
-    const { self, now, timings } = this.#node;
-    const { report, probation } = this.#row(peer);
+    const { self, now } = this.#node;
+    const { report } = this.#row(peer);
     return {
       id: this.#node.idOf(peer),
       name,
       isSilent: peer !== self && this.contacts.isSilent(peer, now),
       report: peer === self ? { ...this.report, unreachable: this.#unreachable } : report,
       isMisdirected: this.isMisdirected(peer),
-      isUnstable: probation.hasRelapsed(now - UNSTABLE_TIMEOUTS * timings.primaryTimeout),
+      isUnstable: this.#remote.includes(peer) && this.#isUnstable(peer),
     };
+  }
+  #isUnstable(peer: number): boolean {
+    const { now, timings } = this.#node;
+    return this.#row(peer).probation.hasRelapsed(now - UNSTABLE_TIMEOUTS * timings.primaryTimeout);
   }
   get #unreachable(): number[] {
     return this.#idsOf((peer) => !this.isReachable(peer));
@@ -152,7 +186,7 @@ export class HealthTable {
     }
     row.report = report;
     // A datastore is down for a moment whenever its node starts.
-    if (row.state === "working" && report?.fault !== undefined) row.probation.extend(now);
+    if (row.state === "working" && report?.fault !== undefined) row.sickness.extend(now);
     if (!this.contacts.isDown(peer, now)) row.state = "working";
   }
   onMisdirected(peer: number): void {
@@ -173,11 +207,12 @@ export class HealthTable {
     // An outage of the link between datacenters isn't the fault of each node there.
     const isRemoteCut = 2 * this.#remote.filter((peer) => !this.isReachable(peer)).length >= this.#remote.length;
     for (const peer of this.#remote) this.#noteOutage(peer, isRemoteCut);
-    this.isSick = fault !== undefined || this.#hasSlowNetwork(this.report);
+    this.isSick = fault !== undefined || this.#hasBadNetwork(this.report);
   }
   #noteOutage(peer: number, isExcused = false): void {
     const { now, timings: { primaryTimeout } } = this.#node;
     const row = this.#row(peer);
+    if (row.state === "stalled" && this.isReachable(peer)) row.state = "working";
     if (row.state === "working" && !this.isReachable(peer)) {
       row.state = this.contacts.hasStopped(peer) ? "stopped" : "stalled";
       if (row.state === "stopped") row.probation.noteRestart(now);
@@ -202,27 +237,31 @@ export class HealthTable {
     this.#own.endPeriod(ms, others.flatMap((peer) => this.#row(peer).report?.speed ?? []));
     const { speed } = this.#own;
     for (const peer of this.#members) {
-      const { delay, report, probation } = this.#row(peer);
+      const { delay, report, sickness } = this.#row(peer);
       if (report === undefined) continue;
       delay.endPeriod(speed.lagMs + report.speed.lagMs, Math.max(rate, report.rate));
-      if (this.isReachable(peer) && this.#hasSlowNetwork(report)) probation.extend(node.now);
+      if (this.isReachable(peer) && this.#hasBadNetwork(report)) sickness.extend(node.now);
     }
-    const slowLinks = this.#idsOf((peer) => this.#row(peer).delay.symptom.isPresent);
     this.report = {
       ...this.report,
       speed,
       rate,
-      slowLinks,
+      slowLinks: this.#idsOf((peer) => this.#row(peer).delay.symptom.isPresent),
+      unstableLinks: this.#idsOf((peer) => this.#isUnstable(peer)),
       leftBehind: this.#idsOf((peer) => node.leavesBehind(peer)),
+      isPrimary: node.isPrimary,
     };
   }
-  /** True if the reporter has slow links to several nodes that have fewer of them. */
-  #hasSlowNetwork({ slowLinks }: HealthReport): boolean {
-    if (slowLinks.length < 2) return false;
+  /** True if the reporter has slow or unstable links to most of its neighbors, and those have fewer of them. */
+  #hasBadNetwork(report: HealthReport): boolean {
+    if (report.slowLinks.length + report.unstableLinks.length < 2) return false;
     const node = this.#node;
-    const isFaster = (peer: number) =>
-      slowLinks.includes(node.idOf(peer)) &&
-      ((peer === node.self ? this : this.#row(peer)).report?.slowLinks.length ?? 0) < slowLinks.length;
-    return [node.self, ...this.#members].filter(isFaster).length > 1;
+    const endsOf = (one: HealthReport | undefined) => new Set(one?.slowLinks.concat(one.unstableLinks));
+    const ends = endsOf(report);
+    const all = [node.self, ...this.#members];
+    const isBetter = (peer: number) =>
+      ends.has(node.idOf(peer)) && endsOf((peer === node.self ? this : this.#row(peer)).report).size < ends.size;
+    // Two sick followers of five don't make their primary sick.
+    return 2 * all.filter(isBetter).length > Math.max(2, node.pace.neighbors.size - this.#remote.length - 1);
   }
 }

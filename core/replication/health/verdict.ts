@@ -13,8 +13,9 @@ export interface Observation {
   /** True if nothing arrives from the node. Its report is then out of date. */
   readonly isSilent: boolean;
   /** Undefined for a node of an earlier version. */
-  readonly report: Pick<HealthReport, "fault" | "unreachable" | "slowLinks" | "leftBehind"> | undefined;
+  readonly report: Omit<HealthReport, "speed" | "rate"> | undefined;
   readonly isMisdirected: boolean;
+  /** True for a node of another datacenter with which the observer keeps losing contact. */
   readonly isUnstable: boolean;
 }
 
@@ -27,15 +28,20 @@ export function faultOf(node: Observation, nodes: readonly Observation[]): Fault
   const own = node.report?.fault;
   if (isDown(node, nodes)) {
     if (own?.kind === "slow-disk") return { kind: "down", text: "is down, and last reported that its disk is slow" };
-    return node.isUnstable ? UNSTABLE : { kind: "down", text: "is down: no node hears it" };
+    const hadBadLinks = nodes.some((other) =>
+      reports(other, "unstableLinks", node) || reports(other, "slowLinks", node)
+    );
+    return node.isUnstable || hadBadLinks ? UNSTABLE : { kind: "down", text: "is down: no node hears it" };
   }
   if (own !== undefined && own.kind !== "slow-process") return own;
   const [broken, slow] = [badLinksOf(node, nodes, "unreachable"), badLinksOf(node, nodes, "slowLinks")];
+  const unstable = badLinksOf(node, nodes, "unstableLinks");
   // A lossy link also breaks now and then.
-  if (broken.some((other) => !slow.includes(other))) {
+  if (broken.some((other) => !slow.includes(other) && !unstable.includes(other))) {
     return { kind: "broken-link", text: `has a broken link to ${namesOf(broken)}` };
   }
   if (node.isUnstable) return UNSTABLE;
+  if (unstable.length > 0) return { ...UNSTABLE, text: `${UNSTABLE.text} with ${namesOf(unstable)}` };
   if (own !== undefined) return own;
   if (slow.length > 0) return { kind: "slow-network", text: `is slow: its link to ${namesOf(slow)} delays messages` };
   // A primary with a slow network leaves healthy followers behind.
@@ -46,7 +52,7 @@ export function faultOf(node: Observation, nodes: readonly Observation[]): Fault
 
 const UNSTABLE: Fault = { kind: "unstable", text: "is unstable: it keeps losing contact" };
 
-type List = "unreachable" | "slowLinks" | "leftBehind";
+type List = "unreachable" | "slowLinks" | "unstableLinks" | "leftBehind";
 
 function reports({ isSilent, report }: Observation, list: List, { id }: Observation): boolean {
   return !isSilent && report?.[list].includes(id) === true;
@@ -63,12 +69,14 @@ function badLinksOf(node: Observation, nodes: readonly Observation[], list: List
     nodes.filter((other) =>
       lists.some((list) => reports(one, list, other) || reports(other, list, one)) && !isDown(other, nodes)
     );
-  const suspicionOf = (one: Observation) => {
-    const hasOtherFault = one.isUnstable || one.report?.fault !== undefined ||
-      nodes.some((other) => reports(other, "leftBehind", one));
-    return endsOf(one, ["unreachable", "slowLinks"]).length + (hasOtherFault ? 0.5 : one.isSilent ? 0.25 : 0);
-  };
-  return endsOf(node, [list]).filter((other) => (suspicionOf(node) - suspicionOf(other) || node.id - other.id) > 0);
+  // The first difference decides. Of a primary and its follower, it is the follower that is missing writes.
+  const signs = [
+    (one: Observation) => endsOf(one, ["unreachable", "slowLinks", "unstableLinks"]).length,
+    (one: Observation) => Number(one.report?.fault !== undefined),
+    (one: Observation) => Number(one.report?.isPrimary !== true),
+    (one: Observation) => one.id,
+  ];
+  return endsOf(node, [list]).filter((other) => (signs.map((of) => of(node) - of(other)).find(Boolean) ?? 0) > 0);
 }
 
 function namesOf(nodes: readonly Observation[]): string {

@@ -93,7 +93,9 @@ const nodeMessage: UnionCodec<WrittenNodeMessage> = union<WrittenNodeMessage>({
       fault: optional(struct<Fault>({ kind: text as Codec<FaultKind>, text })),
       unreachable: list(integer),
       slowLinks: list(integer),
+      unstableLinks: list(integer),
       leftBehind: list(integer),
+      isPrimary: flag,
     })),
   },
   progress: {

@@ -111,8 +111,10 @@ export interface HealthReport {
   readonly fault: Fault | undefined;
   readonly unreachable: readonly number[];
   readonly slowLinks: readonly number[];
+  readonly unstableLinks: readonly number[];
   /** The followers for which the node's primaries have stopped waiting. */
   readonly leftBehind: readonly number[];
+  readonly isPrimary: boolean;
 }
 
 /** A node's averages over about the last second. */

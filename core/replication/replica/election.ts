@@ -10,7 +10,7 @@ import type { Primary } from "./primary.ts";
 import { nextEpoch, RACKS_MAX } from "../epochs.ts";
 import { bestLog } from "./best_log.ts";
 import { PRE_VOTE_EPOCH, PreVote } from "./pre_vote.ts";
-import { dropCutOff, inOrderOfPreference } from "./succession.ts";
+import { dropCutOff, inOrderOfPreference, isShunned } from "./succession.ts";
 import type { LogSummary, Message } from "../messages/messages.ts";
 
 interface ElectingReplica extends SharedReplica {
@@ -182,7 +182,8 @@ export class Election {
     // A candidate of an older version ignores the log of a replica without a vote, even if it is the best log. So this
     // replica refuses, and holds the election itself.
     const isPassedOver = comparesAllLogs !== true && !log.canVote && log.isConsistent && known.live !== from;
-    if (isServed || isOutdated || isPassedOver || node.isDatastoreDown) {
+    const isUnwanted = (from !== primary || replica.role.joinedEpoch < 0) && isShunned(from, replica);
+    if (isServed || isOutdated || isUnwanted || isPassedOver || node.isDatastoreDown) {
       const live = isServed ? replica.replicaSet.replicas.indexOf(primary!) : undefined;
       return replica.send(from, { type: "refused", epoch, promised: log.promised, primary: live });
     }
@@ -274,7 +275,7 @@ export class Election {
     const { replicas } = replicaSet;
     const preferredPrimary = replica.isPrimary ? replica.sources.preferredPrimary : replicas[0]!;
     const byPreference = inOrderOfPreference(preferredPrimary, replica);
-    dropCutOff(promises, replica.majority);
+    dropCutOff(promises, replica);
     const winner = bestLog(promises, byPreference, replica.majority);
     const isPreferredPrimary = winner === preferredPrimary && replica.isPrimary && replica.sources.isChosenByLoad;
     if (winner === node.self) return this.#lead(epoch, !isFull, isPreferredPrimary);

@@ -8,8 +8,9 @@ const PATIENCE_MS = 45_000;
 /** True if the peer hasn't failed recently, and reaches all replicas that this node reaches. */
 export function isTrusted(peer: number, { node, peers }: SharedReplica): boolean {
   const { health } = node;
+  if (peer === node.self) return true;
   return !node.isDown(peer) && !health.isOnProbation(peer) &&
-    peers.every((other) => node.isDown(other) || health.areConnected(peer, other));
+    peers.every((other) => node.isDown(other) || health.isOnProbation(other) || health.areConnected(peer, other));
 }
 
 /**
@@ -32,7 +33,15 @@ export function inOrderOfPreference(preferred: number, replica: SharedReplica): 
  * Removes the promises of replicas that couldn't serve, if the others' votes are a majority. That is as safe as if
  * those replicas hadn't answered.
  */
-export function dropCutOff(promises: Map<number, LogSummary>, majority: number): void {
-  if ([...promises.values()].filter(({ canVote, isCutOff }) => canVote && !isCutOff).length < majority) return;
-  for (const [peer, { isCutOff }] of promises) if (isCutOff) promises.delete(peer);
+export function dropCutOff(promises: Map<number, LogSummary>, { node, majority }: SharedReplica): void {
+  const able = new Map([...promises].filter(([peer, { isCutOff }]) => !isCutOff && !node.health.isShaky(peer)));
+  if ([...able.values()].filter(({ canVote }) => canVote).length < majority) return;
+  for (const peer of promises.keys()) if (!able.has(peer)) promises.delete(peer);
+}
+
+/** True if a candidate is refused because its link is shaky, and there are enough voters without it. */
+export function isShunned(candidate: number, { node, peers, majority, log, coordinator }: SharedReplica): boolean {
+  const isSound = (peer: number) =>
+    !node.isDown(peer) && !node.health.isShaky(peer) && coordinator.statuses.canVote(peer);
+  return node.health.isShaky(candidate) && peers.filter(isSound).length + Number(log.canVote) >= majority;
 }

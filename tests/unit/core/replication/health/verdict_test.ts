@@ -10,7 +10,15 @@ function faultsOf(...rows: Row[]): (string | undefined)[] {
     isSilent: false,
     isMisdirected: false,
     isUnstable: false,
-    report: { fault: undefined, unreachable: [], slowLinks: [], leftBehind: [], ...row },
+    report: {
+      fault: undefined,
+      unreachable: [],
+      slowLinks: [],
+      unstableLinks: [],
+      leftBehind: [],
+      isPrimary: false,
+      ...row,
+    },
     ...row,
   }));
   return nodes.flatMap((node) => faultOf(node, nodes)?.text.replace(/^/, `${node.name} `) ?? []);
@@ -26,6 +34,10 @@ Deno.test("faultOf() calls a node down only if no other node reaches it", () => 
 
 Deno.test("faultOf() blames the end that has more bad links", () => {
   assertEquals(faultsOf({ unreachable: [1, 2] }, {}, {}), ["n0 has a broken link to n1, n2"]);
+  assertEquals(faultsOf({}, { unstableLinks: [0] }, { unstableLinks: [0] }), [
+    "n0 is unstable: it keeps losing contact with n1, n2",
+  ]);
+  assertEquals(faultsOf({}, {}, { unreachable: [0], isPrimary: true }), ["n0 has a broken link to n2"]);
   assertEquals(faultsOf({ slowLinks: [1, 2], leftBehind: [1] }, {}, {}), [
     "n0 is slow: its link to n1, n2 delays messages",
   ]);
