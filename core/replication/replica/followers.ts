@@ -53,6 +53,8 @@ class FollowerProgress {
   isCoordinator = false;
   /** Upper bound on the bytes of unacknowledged entries. It is recomputed when it reaches the limit. */
   inFlight = 0;
+  /** True if its window was too full for the last round, even if that had no entries. */
+  isOwedRound = false;
   /** True if its window was too full for the entries of the last round. */
   hasUnsent = false;
   /** True if it lags by more than the largest window and one message, or unsent entries hold up its resync. */
@@ -102,6 +104,8 @@ export class Followers {
   /** The unfinished resync of each former follower. */
   readonly #lastCopies = new Map<number, Resync>();
   #roundIsDue = false;
+  /** The end of the log at the last round. */
+  #roundEnd = 0;
   /** True if the followers must acknowledge the next round immediately. */
   #areAcksDue = false;
   /** True if the next round must not skip a follower. */
@@ -247,13 +251,16 @@ export class Followers {
   }
   /** `waiting`: the number of replies that wait for a quorum. With `isForAll`, skipped followers catch up, too. */
   flush(waiting: number, isForAll: boolean): void {
-    const { log, node: { now } } = this.#replica;
+    const { now } = this.#replica.node;
     if (waiting > 1 || (waiting > 0 && this.#hasLargeNewEntry)) this.#crowdedAt = now;
-    const isDue = this.#roundIsDue ||
-      this.#followers.some(({ sent, isSkipped, isPostponed }) =>
-        sent < log.end && !isPostponed && (isForAll || !isSkipped)
-      );
+    const isDue = this.#roundIsDue || this.#followers.some((follower) => this.#needsRound(follower, isForAll));
     if (isDue) this.sendRound(!isForAll && !this.#isForAll && this.#isCrowded);
+  }
+  #needsRound(follower: FollowerProgress, isForAll: boolean): boolean {
+    const { end } = this.#replica.log;
+    // A full window alone is no reason: the others would acknowledge each round, and so cause the next one.
+    if (follower.isOwedRound) return this.#roundEnd < end || this.#hasRoom(follower);
+    return follower.sent < end && !follower.isPostponed && (isForAll || !follower.isSkipped);
   }
   get #hasLargeNewEntry(): boolean {
     const { log } = this.#replica;
@@ -273,10 +280,12 @@ export class Followers {
     this.hasUnsent = this.isAnyBehind = this.isBehind = false;
     log.neededAfter = Infinity;
     replica.round++;
+    this.#roundEnd = log.end;
     if (isAwaited) this.#awaitedRound = replica.round;
     // Followers that have the same entries get the same message.
     let message: Append | undefined;
     for (const follower of this.#followers) {
+      follower.isOwedRound = false;
       if (follower.sent < log.after) {
         if (!follower.isPostponed) this.#needsResync(follower);
         continue;
@@ -367,8 +376,7 @@ export class Followers {
     const portion = isShrunk ? Math.min(this.#sizes.portion, window / 4) : this.#sizes.portion;
     do {
       if (!this.#hasRoom(follower)) {
-        // The follower will be sent this round later.
-        this.#roundIsDue = true;
+        follower.isOwedRound = true;
         return message;
       }
       // Ask for an acknowledgement before the window fills up.
@@ -409,6 +417,7 @@ export class Followers {
   tick(): void {
     for (const follower of this.#followers) {
       this.#sample(follower);
+      this.#roundIsDue ||= follower.isOwedRound;
       if (!follower.isPostponed) continue;
       if (follower.pace.isResyncDue || !this.#isMajority(({ isPostponed }) => !isPostponed)) {
         this.restart(follower.peer);
@@ -474,7 +483,7 @@ export class Followers {
     follower.canVote = canVote && learners?.includes(from) !== true;
     follower.remembersRequests = remembersRequests;
     if (end === follower.sent) follower.inFlight = 0;
-    if (follower.hasUnsent) this.requestRound();
+    if (follower.isOwedRound) this.requestRound();
     if (this.#isCrowded && follower !== this.#followers[0]) {
       this.#followers = this.#followers.toSorted((a, b) => b.round - a.round);
     }

@@ -26,6 +26,15 @@ for (const level of ["Quorum", "One"] as const) {
   });
 }
 
+Deno.test("Followers.flush() sends no further rounds for a follower whose window is full", () => {
+  using cluster = new LogCluster(3);
+  cluster.delays[2] = Infinity;
+  for (let i = 0; i < 20; i++) cluster.call(0, CommandKind.Write, Consistency.One, 500);
+  cluster.sent.length = 0;
+  cluster.nodes[0]!.replicas[0]!.primary.followers.flush(0, true);
+  assertEquals(cluster.sent, []);
+});
+
 Deno.test("Followers stops holding replies at dc_one for a silent follower whose window is full", () => {
   using cluster = new LogCluster(3);
   cluster.delays[2] = Infinity;
