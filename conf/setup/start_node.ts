@@ -122,6 +122,7 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
   const storeParts = { ...parts, transport: networks.datastore, logger: withFields(logger, { category: "datastore" }) };
   const closeBasics = () => {
     descriptors.close();
+    tick.budget.close();
     remoteOutages.close();
     logger.close();
   };

@@ -286,6 +286,8 @@ export interface ReplicaDisk {
 
 /** The datastore of one replica set on one node: of all keys, it sees only those of the replica set. */
 export interface ReplicaDatastore {
+  /** True if calls run on the event loop of this process. */
+  readonly isInProcess?: boolean;
   /**
    * The number of keys in the range, if the datastore knows it without counting. An estimate if the node has other
    * ranges, too.

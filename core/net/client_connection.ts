@@ -9,6 +9,7 @@
  */
 import type { NodeView } from "../reports/node_view.ts";
 import type { Clock } from "../system/clock.ts";
+import { CHECK_UNITS } from "../system/time_budget.ts";
 import type { Severity } from "../system/logger.ts";
 import { After, INCOMPLETE, INVALID, type RequestParser } from "../contracts/protocol.ts";
 import type { Reply } from "../pipeline/reply.ts";
@@ -38,6 +39,9 @@ const READ_BYTES = 64 * 1024;
 const FREE_BYTES = 4 * 1024;
 /** A new client's reads wait at this many requests in flight, until its first reply shows how large replies are. */
 const NEW_PENDING_MAX = 2;
+/** What a request spends of the time budget. A datastore may add its own estimate. */
+const BRIEF_UNITS = CHECK_UNITS / 128;
+const OTHER_UNITS = CHECK_UNITS / 8;
 
 const State = {
   Open: 0,
@@ -48,6 +52,10 @@ const State = {
   Closed: 3,
 } as const;
 type State = typeof State[keyof typeof State];
+
+/** Why a connection has stopped submitting requests. */
+const Stop = { Done: 0, Blocked: 1, NoTime: 2 } as const;
+type Stop = typeof Stop[keyof typeof Stop];
 
 export class ClientConnection implements Client, Evictable, WriteOwner, ClientQueueOwner {
   readonly id: number;
@@ -186,6 +194,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
   /** Serves the connection until one side closes it. Never throws. */
   async run(): Promise<void> {
     const { tick, stats, coalescer, replies: { measures } } = this.#parts;
+    const isPeer = this.kind === "peer";
     const input = this.#in;
     try {
       while (this.#state === State.Open) {
@@ -200,6 +209,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
         this.#lastReadBytes = count;
         this.#isNewRead = true;
         tick.begin();
+        if (!isPeer) tick.budget.countRead();
         stats.bytes_in += count;
         this.lastRequestAt = tick.now;
         const wasIdle = this.replies.count === 0;
@@ -209,8 +219,9 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
           await batch;
           tick.begin();
         }
-        while (!this.#submitRequests()) {
-          await this.#waitToSubmit();
+        for (let stop = this.#submitRequests(); stop !== Stop.Done; stop = this.#submitRequests()) {
+          if (stop === Stop.Blocked) await this.#waitToSubmit();
+          else if (await this.#submitInTurn()) break;
           tick.begin();
         }
         const beginsToWait = wasIdle && this.replies.count > 0 && !this.replies.isBlocked;
@@ -324,12 +335,19 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
     this.close();
   }
 
-  /** Submits every complete request in the read buffer. Returns false if it has to wait before the next one. */
-  #submitRequests(): boolean {
+  /** Submits requests when the time budget allows it. Returns true if none is left. */
+  #submitInTurn(): Promise<boolean> {
+    return new Promise((resolve) =>
+      this.#parts.tick.budget.whenAvailable(() => resolve(Promise.try(() => this.#submitRequests() === Stop.Done)))
+    );
+  }
+
+  /** Submits the complete requests in the read buffer, until one has to wait. */
+  #submitRequests(): Stop {
     const input = this.#in;
     const parser = this.#parser;
     const { request } = parser;
-    const { sink, stats, replies: { measures }, backpressure, node: { gate, options } } = this.#parts;
+    const { sink, stats, replies: { measures }, backpressure, node: { gate, options }, tick: { budget } } = this.#parts;
     const { session, replies } = this;
     const postponed = this.#postponed;
     const isPeer = this.kind === "peer";
@@ -340,20 +358,26 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
     const isNew = !isPeer && !replies.hasReplied;
     backpressure.busyLink = undefined;
     while (input.start < input.end && this.#state === State.Open) {
-      if (replies.count >= this.#pendingMax || this.#out.pendingBytes > unreadBytesMax) return false;
-      if (this.#waitsForReplies || (this.#busyLink !== undefined && this.#isThrottled())) return false;
-      if (isLarge && this.#waitsForMemory) return false;
+      if (replies.count >= this.#pendingMax || this.#out.pendingBytes > unreadBytesMax) return Stop.Blocked;
+      if (this.#waitsForReplies || (this.#busyLink !== undefined && this.#isThrottled())) return Stop.Blocked;
+      if (isLarge && this.#waitsForMemory) return Stop.Blocked;
+      if (!isPeer && budget.isSpent) return Stop.NoTime;
       const wasPostponed = postponed.frameBytes > 0;
       const next = wasPostponed ? postponed.end(request, input) : parser.parse(input.bytes, input.start, input.end);
-      if (next === INCOMPLETE) return true;
+      if (next === INCOMPLETE) return Stop.Done;
       if (next === INVALID) {
         this.#refuse(parser.problem);
-        return true;
+        return Stop.Done;
       }
       if (request.argCount === 0) {
         input.start = next;
         this.#role.receiveNotice?.();
         continue;
+      }
+      // Notices, such as heartbeats, never wait.
+      if (isPeer && budget.isSpent) {
+        postponed.begin(request, input, next);
+        return Stop.NoTime;
       }
       if (!isPeer && !wasPostponed) session.admit?.(request, options.databases);
       // Watched keys and SCRIPT KILL have links of their own, so only replies show that earlier requests are done.
@@ -367,7 +391,10 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
       if (
         isEarly || this.#waitsForReplies ||
         (gate.isActive && !isPeer && !gate.admits(request, this, this.#onAdmitted))
-      ) return postponed.begin(request, input, next);
+      ) {
+        postponed.begin(request, input, next);
+        return Stop.Blocked;
+      }
       if (this.#isNewRead) {
         this.#isNewRead = false;
         if (next < input.end) this.#parts.dataStore?.lookAhead?.(input.bytes, input.start, input.end, session.database);
@@ -384,6 +411,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
       request.affinity = this.#affinity;
       if (!isPeer) this.#setDatabase(request);
       replies.order.isFollowed = next < input.end;
+      budget.spend(request.command.isBrief === true ? BRIEF_UNITS : OTHER_UNITS);
       sink.submit(request, this);
       if (backpressure.busyLink !== undefined) this.#busyLink = backpressure.busyLink;
       if (replies.count === 0) continue;
@@ -391,7 +419,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
         (!isPeer && session.database !== request.database);
       if (hasOwnLink || replies.isBlocked || hasChanged) this.#waitsForReplies = true;
     }
-    return true;
+    return Stop.Done;
   }
 
   /** Sets the database of a client's request. Requests of peers name their databases. */
@@ -519,11 +547,10 @@ class PostponedRequest {
   /** Where the request starts in its frame; -1 if its bytes aren't in the read buffer. */
   #offset = 0;
 
-  /** The request was parsed from the frame at `input.start`, which ends at `next`. Returns false. */
-  begin(request: Request, { bytes, start }: ReadBuffer, next: number): false {
+  /** The request was parsed from the frame at `input.start`, which ends at `next`. */
+  begin(request: Request, { bytes, start }: ReadBuffer, next: number): void {
     this.frameBytes = next - start;
     this.#offset = request.bytes === bytes ? request.start - start : -1;
-    return false;
   }
 
   /** Returns the end of the frame. */

@@ -147,9 +147,9 @@ export class UpstreamConnection implements Link {
     if (this.up) this.session!.probe(now);
   }
 
-  /** To be called a few times per timeout. */
-  sweep(now: number): void {
-    if (this.up) return this.session!.sweep(now);
+  /** To be called a few times per timeout. See `UpstreamSession.sweep`. */
+  sweep(now: number, isExcused?: boolean, patienceMs?: number): void {
+    if (this.up) return this.session!.sweep(now, isExcused, patienceMs);
     const { settings: { timeoutMs, failures }, slowMsMax = Infinity } = this.#options;
     if (timeoutMs === 0 || this.#queue.count === 0) return;
     this.#queue.notifySlow(now - Math.min(timeoutMs / 2, slowMsMax));

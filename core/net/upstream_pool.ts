@@ -47,8 +47,13 @@ const DEDICATED_LINKS_MAX = 1_000;
 const DEDICATED_READ_BYTES = 4 * 1024;
 const SWEEP_MS_MIN = 5;
 const SWEEP_MS_MAX = 100;
+/** A sweep that is this late shows that the process was blocked. */
+const OWN_PAUSE_MS = 500;
 
 export class UpstreamPool implements UpstreamObserver {
+  /** True while the other side is in a pause that it has announced. Its requests don't time out meanwhile. */
+  isPaused = false;
+  #sweptAt = Infinity;
   /** `127.0.0.1:6379`, for log lines and failures. */
   readonly address: string;
   readonly stats: UpstreamStats;
@@ -395,10 +400,17 @@ export class UpstreamPool implements UpstreamObserver {
     );
   }
 
+  /** How long the requests in flight may keep the other side silent before reads are hedged. */
+  protected get patienceMs(): number {
+    return 0;
+  }
   #sweep(): void {
     const now = this.#parts.clock.now();
     this.#parts.tick.begin();
-    for (const link of this.#all) link.sweep(now);
+    // After a pause of this process, replies may be waiting unread.
+    const isExcused = this.isPaused || now - this.#sweptAt > SWEEP_MS_MAX + OWN_PAUSE_MS;
+    this.#sweptAt = now;
+    for (const link of this.#all) link.sweep(now, isExcused, this.patienceMs);
     if (this.#missingSince !== undefined && now - this.#missingSince > MISSING_MS) this.#dropMissing();
     this.#dedicated?.sweep(now);
     if (this.#isEjected) {

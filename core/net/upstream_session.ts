@@ -342,16 +342,19 @@ export class UpstreamSession implements WriteOwner {
     if (coalesces && queue.sentCount === 0 && queue.count > 0) this.#out.scheduleFlush();
   }
 
-  /** Fails late requests, probes an idle link, ends a dead one. To be called a few times per timeout while up. */
-  sweep(now: number): void {
+  /**
+   * Fails late requests, probes an idle link, ends a dead one. To be called a few times per timeout while up.
+   * `isExcused`: the silence so far says nothing about the other side. No read is hedged before `patienceMs`.
+   */
+  sweep(now: number, isExcused = false, patienceMs = 0): void {
     const { settings: { timeoutMs, failures }, slowMsMax = Infinity, probeAfterMs = PROBE_AFTER_MS } = this.#options;
-    const slowMs = Math.min(timeoutMs / 2, slowMsMax);
+    const slowMs = Math.min(timeoutMs / 2, Math.max(slowMsMax, patienceMs));
     const queue = this.#queue;
     const input = this.#in;
     const out = this.#out;
     const liveness = this.#liveness;
     if (this.#limiter?.release(now, out)) out.scheduleFlush();
-    if (this.#state === State.Paused || input.waiting) return liveness.onPaused(now);
+    if (isExcused || this.#state === State.Paused || input.waiting) return liveness.onPaused(now);
 
     // A replica that still replies is busy, not down. Hedging its requests would only spread the load.
     if (timeoutMs > 0 && liveness.hasNotReplied(slowMs, now)) queue.notifySlow(now - slowMs);

@@ -164,6 +164,8 @@ export interface Command {
   readonly expiresFrom?: number | undefined;
   /** The command can block a datastore for seconds: KEYS, FLUSHALL. Scripts have a flag of their own. */
   readonly mayTakeLong?: boolean;
+  /** The command's time depends on the data, and not only on its number of arguments (`Request.mayBeSlow`). */
+  readonly hasCost?: boolean;
   /**
    * A datastore may have to rewrite the command, send it over another link, or record it: SET, SCRIPT KILL, SCRIPT
    * LOAD.
@@ -183,6 +185,8 @@ export interface Command {
 export type StatsGroup =
   | ("get" | "set" | "del" | "incr_decr" | "keys" | "mget" | "scan" | "sort" | "lreqm" | "sunion" | "ping")
   | ("lists" | "sets" | "hashes" | "sortedsets");
+
+const BRIEF_ARGS_MAX = 256;
 
 /** @internal */
 export class Request {
@@ -231,6 +235,11 @@ export class Request {
   constructor(command: Command) {
     this.command = command;
     this.bytes = NO_BYTES;
+  }
+
+  /** False if the request is brief whatever the data, so that its cost needn't be estimated. */
+  get mayBeSlow(): boolean {
+    return this.command.hasCost === true || this.argCount > BRIEF_ARGS_MAX;
   }
 
   /** Offset in `bytes` of the first byte of argument `index`. */

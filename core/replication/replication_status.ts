@@ -168,6 +168,10 @@ export class ReplicationStatus {
     const isSpare = this.copies.every(({ healthy, total }) => 2 * healthy > total);
     return isSpare ? this.faults.get(addressOf(this.#routing.topology.local)) : undefined;
   }
+  /** True while the peer is blocked by work that it has announced. */
+  isPaused(node: TopologyNode): boolean {
+    return this.#logs.running?.isPaused(this.#peers.numberOf(node)) === true;
+  }
   /**
    * The writes of this node's primaries that another datacenter hasn't received; undefined without logs. `cutMs` is how
    * long that datacenter has been unreachable.

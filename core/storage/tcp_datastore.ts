@@ -19,6 +19,7 @@ import type { Request } from "../pipeline/request.ts";
 import { HopStats } from "../stats/hop_stats.ts";
 import { DatastoreStats } from "../stats/upstream_stats.ts";
 import type { LogDatastore } from "../effects/replica_datastore.ts";
+import { patienceFor, type ServerWork } from "./server_work.ts";
 import { MessageOrder } from "./message_order.ts";
 import { DatastoreSubscription, type SubscriptionOptions } from "./datastore_subscription.ts";
 
@@ -28,8 +29,8 @@ export interface ServerHost extends UpstreamPoolOptions {
   readonly hop: HopStats;
   /** When the server has sent something over another connection, monotonic ms. */
   heardAt(): number;
-  /** The server works on a command of another connection that can take long. */
-  worksElsewhere(): boolean;
+  /** What the server has to do for the other connections. */
+  readonly otherWork: Readonly<ServerWork>;
   /**
    * Sends a request over a connection for clients; with `isBrief`, over one that is closed afterwards. Returns the
    * reply, copied; undefined after a failure.
@@ -40,6 +41,8 @@ export interface ServerReplicas extends LogDatastore {
   readonly isStarted: boolean;
   /** Deletes the journal, which no longer matches the data. Undefined if there is none. */
   readonly deleteRequest?: Request;
+  /** What a request counts as; undefined if it is brief. */
+  workOf?(request: Request): keyof ServerWork | undefined;
   /** A client has changed settings of the server. */
   onSettings?(): void;
   close(): Promise<void>;
@@ -91,8 +94,8 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
   readonly logDatastore: ServerReplicas | undefined;
   readonly #scripts: ReplicationOptions["scripts"];
   #cancelForget: (() => void) | undefined;
-  /** Number of slow requests without a reply. */
-  #slowRequests = 0;
+  readonly #work: ServerWork = { slowCalls: 0, linearCalls: 0 };
+  readonly #timeoutMs: number;
   /** The next request has been through `intercept`. */
   #isResending = false;
 
@@ -112,6 +115,7 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
     const { expiry } = this.#protocol = protocol;
     this.#clock = parts.clock;
     this.#expiry = expiry;
+    this.#timeoutMs = options.timeoutMs;
     this.#convertsTimes = expiry?.supportQuery !== undefined;
     this.#preconnects = options.preconnect;
     this.#unwatch = options.kind.unwatch;
@@ -164,7 +168,7 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
     }
     const { stats, hop } = this;
     this.#scripts = replication?.scripts;
-    const others = { heardAt: () => this.lastByteAt, worksElsewhere: () => this.#slowRequests > 0 };
+    const others = { heardAt: () => this.lastByteAt, otherWork: this.#work };
     this.logDatastore = replication?.open({ ...options, ...others, stats, hop, ask: this.#ask });
   }
   readonly #ask = async (request: Request, isBrief = false): Promise<Reply | undefined> => {
@@ -271,9 +275,10 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
       return true;
     }
     if (request.command.ignoresDatabase === true) this.#scripts?.learn(request);
-    if (request.command.mayTakeLong === true && this.logDatastore?.isStarted === true) {
-      this.#slowRequests++;
-      this.#resend(request, new SlowReply(sink, () => this.#slowRequests--), target, flags);
+    const work = this.logDatastore?.isStarted === true ? this.logDatastore.workOf?.(request) : undefined;
+    if (work !== undefined) {
+      this.#work[work]++;
+      this.#resend(request, new SlowReply(sink, () => this.#work[work]--, work !== "slowCalls"), target, flags);
       return true;
     }
     if (request.command === this.#protocol.server.settingsCommand && this.logDatastore?.isStarted === true) {
@@ -289,6 +294,10 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
     this.send(converted, sink, target, flags);
     this.#askForSupport();
     return true;
+  }
+
+  protected override get patienceMs(): number {
+    return patienceFor({ slowCalls: 0, linearCalls: this.#work.linearCalls }, this.#timeoutMs);
   }
 
   #resend(request: Request, sink: ReplySink, target: number, flags: number): void {
@@ -351,7 +360,8 @@ class SlowReply implements ReplySink {
   readonly #sink: ReplySink;
   readonly #done: () => void;
 
-  constructor(sink: ReplySink, done: () => void) {
+  /** `isHedged`: false for a request that would only block the next server, too. */
+  constructor(sink: ReplySink, done: () => void, readonly isHedged = true) {
     this.#sink = sink;
     this.#done = done;
   }
@@ -364,7 +374,7 @@ class SlowReply implements ReplySink {
     this.#sink.onFailure(target, failure);
   }
   onSlow(target: number): ReplySink | undefined {
-    const other = this.#sink.onSlow?.(target);
+    const other = this.isHedged ? this.#sink.onSlow?.(target) : undefined;
     return other && new SlowReply(other, this.#done);
   }
 }

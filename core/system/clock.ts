@@ -1,4 +1,5 @@
 import process from "node:process";
+import { TimeBudget } from "./time_budget.ts";
 
 /**
  * Time, as the core sees it: the simulator brings its own. Monotonic time measures and schedules; wall time is only for
@@ -97,6 +98,7 @@ export class Tick {
   now: number;
   /** The time when the tick began. */
   begunAt: number;
+  readonly budget: TimeBudget;
   readonly #clock: Clock;
   #scheduled: Flushable[] = [];
   #first: Flushable[] = [];
@@ -108,6 +110,7 @@ export class Tick {
 
   constructor(clock: Clock) {
     this.#clock = clock;
+    this.budget = new TimeBudget(clock, this);
     this.now = this.begunAt = clock.now();
   }
 

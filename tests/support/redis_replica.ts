@@ -52,7 +52,7 @@ export class TestRedisReplica implements AsyncDisposable {
       hop: new HopStats(),
       heardAt: () => -Infinity,
       ask: () => Promise.resolve(undefined),
-      worksElsewhere: () => false,
+      otherWork: { slowCalls: 0, linearCalls: 0 },
     }, {
       transport: new DenoTransport(),
       clock,

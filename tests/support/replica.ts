@@ -97,6 +97,8 @@ export class TestReplica implements Disposable {
       protocol,
       effects: protocol.effects,
       stats: new DatastoreStats(protocol.commands.length),
+      budget: { spend() {}, watch() {}, isOverdue: false },
+      inNextTurn: (run) => run(),
       pause: (_ms, run) => this.onPause(run),
       onFailure: (error) => void this.failures.push(error),
     }, { replicaSet: 77, isWhole: owns === undefined, owns: owns ?? (() => true) });

@@ -54,6 +54,9 @@ export class SimRedis {
   stallsAt: string | undefined;
   /** How long the server takes for each read from a connection. */
   delayMs = 0;
+  /** A command after which the server sends nothing for `ms`, and how often it has been received. */
+  slow: { readonly name: string; readonly ms: number; runs: number } | undefined;
+  #busyUntil = -Infinity;
   readonly #clock: SimClock;
   readonly #protocol = new RedisProtocol();
   readonly #engine: Engine;
@@ -123,12 +126,17 @@ export class SimRedis {
           next = parser.parse(buffer, start, end);
           if (next < 0) break;
           if (parser.request.command.name === this.stallsAt) return;
+          if (parser.request.command.name === this.slow?.name) {
+            this.slow.runs++;
+            this.#busyUntil = this.#clock.now() + this.slow.ms;
+          }
           this.#execute(parser.request, served);
           served.out.copy(served.messages.take());
           served.messages.clear();
         }
         buffer.copyWithin(0, start, end);
         end -= start;
+        if (this.#busyUntil > this.#clock.now()) await sleep(this.#busyUntil - this.#clock.now(), this.#clock);
         // A subscriber gets its events without asking.
         for (const other of this.#connections) if (other !== served && other.getsEvents) other.flush().catch(() => {});
         await served.flush();

@@ -148,8 +148,12 @@ export class DatastoreLink implements ExecuteTask, ApplyTask, CopyTask {
     const oldest = this.#inFlight.at(0);
     return oldest === undefined ? 0 : this.#now() - Math.max(oldest.sentAt, this.#heardAt);
   }
-  /** The age of the oldest call that is in flight; 0 if there is none. */
+  /** Like `backlogMs`, but 0 for a datastore in this process, whose calls only wait while the node is busy. */
   get oldestMs(): number {
+    return this.#datastore.isInProcess ? 0 : this.backlogMs;
+  }
+  /** The age of the oldest call that is in flight; 0 if there is none. */
+  get backlogMs(): number {
     const oldest = this.#inFlight.at(0);
     return oldest === undefined ? 0 : this.#now() - oldest.sentAt;
   }

@@ -66,7 +66,7 @@ export class BorrowedCommand implements ClientCommand {
     this.request = request;
     const { scripts, byPrimary, cursorArg } = request.command;
     this.isRepeatable = this.kind === CommandKind.Read && scripts === undefined && byPrimary === undefined &&
-      cursorArg === undefined && !request.isRecorded;
+      cursorArg === undefined && !request.isRecorded && !request.mayBeSlow;
     this.isRecorded = request.isRecorded;
     this.client = clientOf(request);
     this.bytes = request.bytes;

@@ -33,6 +33,11 @@ type Replies = Message & { readonly type: "replies" };
 /** Special values in `#peers`, for requests that aren't in flight. */
 const UNSENT = -1;
 const DONE = -2;
+/**
+ * What each request adds to `LogNode.requestBytes` besides its size. Otherwise half a million small requests could be
+ * in flight, and retrying them after a failover would block the node for long enough to cause the next one.
+ */
+export const REQUEST_OVERHEAD_BYTES = 512;
 
 /** A request that was taken out of the queue, to be handled individually. */
 export interface TakenRequest {
@@ -118,7 +123,7 @@ export class BatchedRequests implements Flushable {
     const isRepeatable = command.isRepeatable === true && this.#coordinator.replica?.datastore.canReadAt === true;
     writeBatchedRequest(command, level, isRepeatable, this.#bytes.out);
     const { end } = this.#bytes;
-    node.requestBytes += end - start;
+    node.requestBytes += end - start + REQUEST_OVERHEAD_BYTES;
     const number = this.#first + ring.count;
     const index = ring.append() & ring.mask;
     this.#sinks[index] = sink;
@@ -281,12 +286,13 @@ export class BatchedRequests implements Flushable {
     const ring = this.#ring;
     const { start } = this.#bytes;
     let end = start;
+    const { count } = ring;
     while (ring.count > 0 && this.#peers[ring.headIndex] === DONE) {
       end = this.#ends[ring.headIndex]!;
       ring.removeHead();
       this.#first++;
     }
-    this.#node.requestBytes -= end - start;
+    this.#node.requestBytes -= end - start + (count - ring.count) * REQUEST_OVERHEAD_BYTES;
     this.#bytes.removeTo(end);
   }
 

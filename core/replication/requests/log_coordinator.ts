@@ -35,7 +35,7 @@ import { OwnVote } from "./own_vote.ts";
 import { LogReply, type LogRequestSink, PendingRequest, type WaitingCommand } from "./pending_request.ts";
 import { BatchedReply } from "./batched_reply.ts";
 import { BatchedRequest } from "./batched_request.ts";
-import { BatchedRequests, type TakenRequest } from "./batched_requests.ts";
+import { BatchedRequests, REQUEST_OVERHEAD_BYTES, type TakenRequest } from "./batched_requests.ts";
 import { ReplicaStatuses } from "./replica_statuses.ts";
 import { ReturnedRequests } from "./returned_requests.ts";
 import { Relay, relayTimeout } from "./relay.ts";
@@ -97,6 +97,7 @@ export class LogCoordinator {
   #upAt: number;
   /** When the primary last reported that it is delaying this node's requests. */
   #busyAt = -Infinity;
+  #backlogReportedAt = -Infinity;
   /** When the primary last sent replies. */
   #repliedAt = -Infinity;
 
@@ -230,7 +231,7 @@ export class LogCoordinator {
   }
   #add(pending: PendingRequest): void {
     this.#pending.set(this.#keyOf(pending.id), pending);
-    pending.bytes = pending.command.bytes.length;
+    pending.bytes = pending.command.bytes.length + REQUEST_OVERHEAD_BYTES;
     this.#node.requestBytes += pending.bytes;
   }
   #remove(key: number | string, pending: PendingRequest): void {
@@ -379,6 +380,11 @@ export class LogCoordinator {
     const relay = this.#relayPeer = known.relay;
     const peer = relay ?? known.peer;
     if (peer !== undefined && (node.isTransferring(peer) || node.isPaused(peer))) this.onBusy();
+    // A paused follower delays quorums, and the reads that were sent to it.
+    else if (
+      !this.isIdle && this.#replicaSet.replicas.some((replica) => replica !== node.self && node.isPaused(replica))
+    ) this.onBusy();
+    this.#reportBacklog();
     this.#relayed.dropLost(isLost);
     const isGone = (peer: number) => isLost(peer) || (relay !== undefined && node.isDown(peer));
     for (const request of this.batched.takeOverdue(this.#retryAfter, this.#silenceSince, isGone)) this.#adopt(request);
@@ -404,6 +410,20 @@ export class LogCoordinator {
     }
     this.#sendInOrder(lost);
     this.batched.sendNew();
+  }
+  /**
+   * Tells all coordinators that requests are waiting for this primary's datastore: retries would only add to its work.
+   * That ends when a single command nears the timeout, so that an endless script still fails the requests behind it.
+   */
+  #reportBacklog(): void {
+    if (this.replica?.isPrimary !== true) return;
+    const { now, peers, timings } = this.#node;
+    const { backlogMs, silence, isDown } = this.replica.datastore;
+    if (isDown || Math.min(backlogMs, now - this.#backlogReportedAt) < this.#retryAfter / 4) return;
+    if (silence > timings.requestTimeout - this.#retryAfter) return;
+    this.#backlogReportedAt = now;
+    this.onBusy();
+    for (const peer of peers) this.send(peer, { type: "busy" });
   }
   #isOverdue({ isBlocked, sentAt, relayedAt, extraMs }: PendingRequest): boolean {
     if (!isBlocked) return this.#silenceSince(sentAt) > this.#retryAfter + extraMs;

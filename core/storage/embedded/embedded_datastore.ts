@@ -31,6 +31,8 @@ import { ExpiryMode } from "./expiry.ts";
 import { LargeReads } from "./large_reads.ts";
 import type { LogDatastore } from "../../effects/replica_datastore.ts";
 import { ReplyBatch, ReplyTooLarge } from "./reply_batch.ts";
+import { SLOW_COST, SlowReads } from "./slow_reads.ts";
+import { CHECK_UNITS, type TimeBudget } from "../../system/time_budget.ts";
 import type { Watch } from "./watches.ts";
 
 /** Records the effects of each write inside a transaction or a script. */
@@ -61,6 +63,11 @@ export interface Executor {
    * than `limitMs`. `owns` replaces `ownsKey`.
    */
   executeWithin?(request: Request, out: ByteWriter, limitMs: number, owns: Executor["ownsKey"]): boolean;
+  /**
+   * Estimates the work of a request, in elements visited, and changes nothing. `isNext`: it runs after the request of
+   * the previous call, which hasn't run yet.
+   */
+  costOf?(request: Request, isNext?: boolean): number;
   /** Set by the datastore: decides which keys a try may use. */
   ownsKey?: ((key: Uint8Array, database: number) => boolean) | undefined;
   /** Adds the keys of the requests in `bytes[start, end)`, which aren't parsed yet. It may miss some, or add others. */
@@ -105,12 +112,16 @@ export interface EmbeddedParts {
 /** What replicas use of the datastore that they are stored in. */
 export interface ReplicaHost extends Pick<EmbeddedParts, "engine" | "executor" | "protocol"> {
   readonly stats: Pick<DatastoreStats, "countRequest" | "countReply">;
+  readonly budget: Pick<TimeBudget, "spend" | "watch" | "isOverdue">;
+  /** Calls `run` in the next turn of the event loop, unless the datastore is closed by then. */
+  inNextTurn(run: () => void): void;
   /** Writes the changes of the tick to the file. */
   commit(): void;
   /** A command has ended with an error that isn't a client's mistake. */
   onFailure(error: unknown): void;
 }
 export interface EmbeddedReplicas extends LogDatastore {
+  readonly hasReplicas: boolean;
   /** Called before a write that bypasses the replication log. */
   onOtherWrite(): void;
 }
@@ -124,6 +135,8 @@ const BRIEF_BYTES_MAX = 16 * 1024;
 const LOG_PERIOD_MS = 1000;
 /** FLUSHALL and FLUSHDB arrive range by range. The sweep waits this long for the remaining ranges. */
 const FREEING_DELAY_MS = 1000;
+
+const discarded = new Failure(FailureKind.Unavailable, "Storage", "the replica was discarded while the read waited");
 
 const DiskState = { Normal: 0, Full: 1, Failing: 2 } as const;
 type DiskState = typeof DiskState[keyof typeof DiskState];
@@ -149,6 +162,7 @@ export class EmbeddedDataStore implements DataStore {
   readonly #outcome = new Reply();
   #executed = 0;
   readonly #largeReads: LargeReads;
+  readonly #slowReads: SlowReads;
   readonly #upcomingKeys = new UpcomingKeys();
   readonly #endTick = () => this.#commitAndDeliver();
   #batch: ReplyBatch;
@@ -176,6 +190,8 @@ export class EmbeddedDataStore implements DataStore {
     this.logDatastore = parts.replication?.({
       ...parts,
       stats: this.stats,
+      budget: parts.tick.budget,
+      inNextTurn: (run) => parts.tick.budget.inNextTurn(() => this.#closed || run()),
       commit: () => this.#commitReplicas(),
       onFailure: (error) => this.#reportFailure(1, error),
     });
@@ -193,9 +209,10 @@ export class EmbeddedDataStore implements DataStore {
     parts.executor.ownsKey = (key, database) => this.ownsKey?.(key, database) ?? true;
     parts.executor.countReceivers = (message) => this.countReceivers?.(message) ?? 0;
     this.#changes = new ChangedKeys(parts.protocol.pubsub?.datastoreChanges, (changes) => this.onChanges?.(changes));
+    this.#slowReads = new SlowReads(parts.clock, (ms, run) => this.logDatastore!.onPause!(ms, run));
     this.#largeReads = new LargeReads(parts.backpressure, ({ request, sink, target, flags }) => {
       parts.tick.begin();
-      this.#run(request, sink, target, flags);
+      this.send(request, sink, target, flags);
       this.#commitAndDeliver();
     });
   }
@@ -250,6 +267,7 @@ export class EmbeddedDataStore implements DataStore {
     if (this.#closed) return;
     this.#closed = true;
     this.#stopSweep?.();
+    this.#slowReads.close();
     this.#stopFreeing?.();
     this.#stopCompaction?.();
     this.snapshots?.close();
@@ -301,7 +319,28 @@ export class EmbeddedDataStore implements DataStore {
   }
 
   send(request: Request, sink: ReplySink, target: number, flags: number = SendFlags.None): void {
-    this.#run(request, sink, target, flags);
+    const cost = request.mayBeSlow ? this.#costOfRead(request) : 0;
+    if (cost > SLOW_COST) this.#runSlowRead(cost, request.copy(), sink, target, flags);
+    else this.#run(request, sink, target, flags);
+  }
+  /** Charges a read to the time budget, and returns its cost; 0 if this node has no logs, whose peers watch it. */
+  #costOfRead(request: Request): number {
+    const { logDatastore } = this;
+    const isWatched = logDatastore?.hasReplicas === true && logDatastore.onPause !== undefined && !this.#closed;
+    if (!isWatched || request.command.access === Access.Write) return 0;
+    const cost = this.#parts.executor.costOf?.(request) ?? 0;
+    this.#parts.tick.budget.spend(Math.min(cost, CHECK_UNITS) | 0);
+    return cost;
+  }
+  #runSlowRead(cost: number, request: Request, sink: ReplySink, target: number, flags: number): void {
+    const { backpressure, tick, engine, engine: { discardedRanges } } = this.#parts;
+    backpressure.busyLink = this.#slowReads;
+    this.#slowReads.add(cost, () => {
+      tick.begin();
+      if (engine.discardedRanges !== discardedRanges) return sink.onFailure(target, discarded);
+      this.#run(request, sink, target, flags);
+      if (!this.#closed) this.#commitAndDeliver();
+    });
   }
 
   lookAhead(bytes: Uint8Array, start: number, end: number, database: number): void {
@@ -319,6 +358,7 @@ export class EmbeddedDataStore implements DataStore {
     const { engine, executor, protocol, tick } = this.#parts;
     const isWrite = request.command.access === Access.Write;
     if (this.#closed || (engine.file !== undefined && (isWrite || engine.hasChanges))) return undefined;
+    if (request.mayBeSlow && this.#costOfRead(request) > SLOW_COST) return undefined;
     if (isWrite) this.logDatastore?.onOtherWrite();
     // Write the reply after those of the batch, where the next reply overwrites it.
     const { out } = this.#batch;

@@ -56,6 +56,8 @@ export interface EngineOptions {
  *     engine.dataset(0).strings.get(key);
  */
 export class Engine {
+  /** Counts the ranges whose keys were removed here and still exist elsewhere: for a resync, or after a ring change. */
+  discardedRanges = 0;
   readonly clock: Clock;
   readonly expiry: Expiry;
   readonly random: Random;

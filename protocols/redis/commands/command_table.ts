@@ -15,6 +15,7 @@ import { rowOf, rows as commandRows, SNAPSHOT } from "./rows.ts";
 
 export interface RedisCommand extends Command {
   readonly row: Row;
+  readonly cost: Row["cost"];
   readonly metadata: CommandMetadata;
   /** A copy of `metadata.arity`: every request reads it, and access to `metadata` is polymorphic. */
   readonly arity: number;
@@ -110,6 +111,7 @@ export class CommandTable {
       routing: Routing.SameOwner,
       byPrimary: "transaction",
       effect: "transaction",
+      hasCost: true,
     });
     this.digest = placeholder("dynomite.digest", { asksDatastores: true });
     this.changes = placeholder("dynomite.changes", { routing: Routing.Subscribers });
@@ -357,8 +359,10 @@ function buildRow(
     scripts: row.scripts,
     ignoresDatabase,
     isIntercepted: interrupts || ignoresDatabase || mayTakeLong || expiresFrom !== undefined ||
-      cursorArg !== undefined || name === SNAPSHOT,
+      cursorArg !== undefined || name === SNAPSHOT || (row.cost !== undefined && access === Access.Read),
     mayTakeLong,
+    hasCost: row.cost !== undefined || row.scripts === "run",
+    cost: row.cost,
     isPlaceholder: false,
     isLearned: false,
     isOfModule: metadata.flags.includes("module") || row.isOfModule === true,

@@ -5,6 +5,7 @@ import type { KnownOptions } from "../effects/options.ts";
 import type { Handler } from "../engine/call.ts";
 import type { ReplyCursor } from "../wire/reply_cursor.ts";
 import type { CommandMetadata } from "./command_metadata.ts";
+import type { Cost } from "./costs.ts";
 
 /** The fields that `Command` explains. `ignoresDatabase` of a container applies to its subcommands. */
 type CommandFields = Pick<
@@ -36,6 +37,8 @@ export interface Row extends Partial<CommandFields> {
   readonly metadata?: CommandMetadata;
   /** Executes the command on the embedded engine. */
   readonly run?: Handler;
+  /** Estimates the work of a command that can take longer than its number of arguments suggests (costs.ts). */
+  readonly cost?: Cost;
 
   /** This node answers the command itself (answers/); for a container, all of its subcommands. */
   readonly local?: true;

@@ -23,6 +23,8 @@ import { Callers } from "../acl/callers.ts";
 import type { ScriptDenial } from "../acl/script_denials.ts";
 import { laterMetadata } from "../commands/command_metadata.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
+import { CostEstimator } from "../commands/cost_estimator.ts";
+import { SLOW_COST } from "../../../core/storage/embedded/slow_reads.ts";
 import { SNAPSHOT } from "../commands/rows.ts";
 import { embeddedVersion } from "../datastore_version.ts";
 import type { Snapshots } from "../snapshots/snapshots.ts";
@@ -122,6 +124,7 @@ export class RedisExecutor implements Executor {
   /** `#time` is running. */
   #isTimed = false;
   readonly #timedKeys = new KeyList();
+  readonly #costs: CostEstimator;
   readonly #attempt = new Attempt();
   /** Set by `executeWithin`. */
   #limitMs = Infinity;
@@ -137,6 +140,7 @@ export class RedisExecutor implements Executor {
     this.#protocol = protocol;
     this.#part = new Request(commands[0]!);
     this.#engine = engine;
+    this.#costs = new CostEstimator(table, engine);
     this.#call = new Call(engine, Object.assign(createWriter(), { formatDouble: dialect.formatNumber }));
     this.#scriptCall = new Call(engine, createWriter());
     this.#queryCall = new Call(engine, createWriter());
@@ -192,6 +196,10 @@ export class RedisExecutor implements Executor {
   }
 
   readonly findUpcomingKeys = findUpcomingKeys;
+
+  costOf(request: Request, isNext?: boolean): number {
+    return this.#costs.costOf(request, isNext);
+  }
 
   execute(request: Request, replyFormat: number, out: ByteWriter, watch?: Watch): void {
     const { settings, keyCosts } = this.#engine;
@@ -366,6 +374,8 @@ export class RedisExecutor implements Executor {
     const { undo } = this.#engine;
     if (this.#attempt.flags !== undefined) this.#attempt.check(request, this.ownsKey!, undo.isFull);
     else if (undo.isFull) undo.keepAll();
+    const canPostpone = this.#limitMs !== Infinity && this.#attempt.state === "running" && undo.isActive;
+    if (canPostpone && request.mayBeSlow && this.costOf(request) > SLOW_COST) this.#attempt.state = "slow";
     if (this.#attempt.isStopped) return out.nil();
     this.onScriptCommand?.(request, this.#attempt.index);
     if (this.scriptHooks?.answers(request, out)) return;

@@ -103,10 +103,6 @@ export class BatchedCalls {
     }
   }
 
-  /** The command of the oldest call; undefined if there is none. */
-  get oldest(): Command | undefined {
-    return this.#ring.count > 0 ? this.#commands[this.#ring.headIndex] : undefined;
-  }
   shift(): void {
     const index = this.#ring.headIndex;
     this.task = this.#tasks[index];

@@ -27,6 +27,7 @@ import type { RedisProtocol } from "../mod.ts";
 import { buildRequest, commandOf } from "../wire/build_request.ts";
 import { ExpiringKeys } from "./expiring_keys.ts";
 import { Journal } from "./journal.ts";
+import { patienceFor, type ServerWork } from "../../../core/storage/server_work.ts";
 import { OwnTransactions } from "./own_transactions.ts";
 import { RecentOverwrites } from "./recent_overwrites.ts";
 import { RedisReplica, type RedisReplicaParts } from "./redis_replica.ts";
@@ -48,8 +49,6 @@ const RETRY_MS = 100;
 const CHECK_MS = 5_000;
 /** How long unlogged deletions wait for a client's command, with which they are logged. Then the node runs one itself. */
 const UNLOGGED_MS = 5;
-/** Redis answers nothing while a command runs, and for the first 5 s of a script (`busy-reply-threshold`). */
-const SILENCE_MS = 7_000;
 /** The server counts as alive this long after a reply on another connection. Those probe it every second. */
 const HEARD_MS = 3_000;
 /** How long shutdown waits for the last records, which preserve the votes and avoid a full resync at the next start. */
@@ -58,7 +57,7 @@ const LAST_RECORDS_MS = 1_000;
 export interface RedisLogDatastoreOptions
   extends
     Omit<WriteLinkOptions, "handshake" | "transactions">,
-    Pick<ServerHost, "heardAt" | "worksElsewhere" | "ask">,
+    Pick<ServerHost, "heardAt" | "otherWork" | "ask">,
     Pick<RedisReplicaParts, "codec" | "effects" | "scripts" | "databases"> {
   readonly protocol: RedisProtocol;
   readonly credentials: Credentials;
@@ -228,12 +227,14 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     return this.#link.isOpen && this.journal.isServing;
   }
   get patience(): number {
-    const isWorking = this.#link.slowCalls > 0 || this.#options.worksElsewhere() ||
-      this.#replicas.values().some(({ hasSlowCommand }) => hasSlowCommand);
-    if (!isWorking) return 0;
-    // After `SILENCE_MS`, a server that is running a script replies BUSY on the other connections.
-    const isAlive = this.#parts.clock.now() - this.#options.heardAt() < HEARD_MS;
-    return isAlive ? Infinity : SILENCE_MS;
+    const { otherWork, heardAt, timeoutMs } = this.#options;
+    const slowCalls = this.#link.slowCalls + otherWork.slowCalls;
+    // After 5 s, a server that is running a script replies BUSY on the other connections.
+    if (slowCalls > 0 && this.#parts.clock.now() - heardAt() < HEARD_MS) return Infinity;
+    return patienceFor({ slowCalls, linearCalls: this.#link.linearCalls + otherWork.linearCalls }, timeoutMs);
+  }
+  workOf(request: Request): keyof ServerWork | undefined {
+    return this.#options.codec.workOf(request);
   }
   /** True if lock records can be stored in the journal's database. Nodes that share a server would collide there. */
   get canLock(): boolean {

@@ -49,6 +49,8 @@ import { ReportedKeys } from "./reported_keys.ts";
 import { runScript, type ScriptParts, type ScriptReplica } from "./script_calls.ts";
 import type { ServerCursors } from "./server_cursors.ts";
 import { isDenied, reasonOf, refusalOf } from "./server_rights.ts";
+import type { ServerWork } from "../../../core/storage/server_work.ts";
+import { isBriefEffect } from "../commands/cost_estimator.ts";
 import { SlowCall } from "./slow_call.ts";
 import type { DeletedKey } from "./deleted_keys.ts";
 import { SCAN_START, timeOfExpiry } from "./replica_codec.ts";
@@ -129,10 +131,6 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     });
   }
 
-  /** The oldest batched command can take long. */
-  get hasSlowCommand(): boolean {
-    return this.#batched.oldest?.mayTakeLong === true;
-  }
   get keyCount(): number | undefined {
     const share = this.#range.isWhole ? 1 : this.#range.share;
     return share && Math.ceil(share * this.parts.keyCount());
@@ -168,6 +166,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
   }
   #write(command: ClientCommand, request: Request, task: ExecuteTask): void {
     const { link, journal, codec, effects, clock, rights } = this.parts;
+    if (request.mayBeSlow) task = this.#withPatience(request, task);
     if (effects.isOwnEffect(request)) {
       journal.willChange(this.#range.replicaSet, request);
       this.#batched.pushOwn(request, effects, task);
@@ -203,6 +202,10 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     }
     this.#batched.push(BatchedKind.Write, write, now, task);
     this.#send(write, this);
+  }
+  #withPatience(request: Request, task: ExecuteTask): ExecuteTask {
+    const work = this.parts.codec.workOf(request);
+    return work === undefined ? task : new SlowCall(this.parts.link, task, work);
   }
   #executePastLimit(command: ClientCommand, task: ExecuteTask): void {
     const execute = () => this.executeNow({ ...command, exceedsLimit: false }, task);
@@ -281,8 +284,8 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     link.sendCommand(noTouch[1]!, noSink);
   }
   #sendRead(request: Request, task: ExecuteTask, isAtPrimary: boolean): void {
+    if (request.mayBeSlow) task = this.#withPatience(request, task);
     if (request.command.byPrimary !== undefined) {
-      if (this.parts.codec.hasSlowRead(request)) task = new SlowCall(this.parts.link, task);
       return this.#send(request, new Reading(this, request.copy(), task, isAtPrimary));
     }
     this.#batched.push(isAtPrimary ? BatchedKind.ReadAtPrimary : BatchedKind.Read, request, 0, task);
@@ -473,8 +476,11 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     this.#reported.sent(effects);
     const start = link.out.length;
     const replyCount = codec.writeEffects(effects, link.out);
-    const isLarge = effects.byteCount > LARGE_BYTES;
-    const applying = new Applying(this, replyCount, isLarge ? new SlowCall(link, task) : task);
+    let work: keyof ServerWork | undefined = effects.byteCount > LARGE_BYTES ? "slowCalls" : undefined;
+    for (effects.rewind(); work !== "slowCalls" && effects.next();) {
+      if (!isBriefEffect(effects)) work = codec.workOf(parseLogged(this.#parser, effects, 0)) ?? work;
+    }
+    const applying = new Applying(this, replyCount, work === undefined ? task : new SlowCall(link, task, work));
     applying.hasUncheckedValues = codec.writesUncheckedValues;
     effects.rewind();
     applying.isScript = replyCount === 1 && effects.next() && codec.runsScript(effects);

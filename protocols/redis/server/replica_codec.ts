@@ -36,6 +36,9 @@ import { asWrite, deletionOf, overwrite } from "../effects/key_commands.ts";
 import { convertPayload } from "../engine/dump/conversion.ts";
 import { parseInteger } from "../../../core/storage/embedded/numbers.ts";
 import { LOCKS_DATABASE } from "../../../core/effects/locks.ts";
+import type { ServerWork } from "../../../core/storage/server_work.ts";
+import { SLOW_COST } from "../../../core/storage/embedded/slow_reads.ts";
+import { CostEstimator } from "../commands/cost_estimator.ts";
 import { FIRST_COMMAND, hasCommand, readCommand, writeTransaction } from "../transaction_codec.ts";
 
 /** Events are published in the database's own channel: `__keyevent@0__:expired`. The message is the key. */
@@ -82,6 +85,7 @@ export class RedisReplicaCodec {
   /** Writes the transactions of replicas. */
   readonly transactions: TransactionCodec;
   readonly locksDatabase: number;
+  #costs: CostEstimator | undefined;
   readonly #protocol: RedisProtocol;
   readonly #out: CommandWriter;
   readonly #resp2: Resp2Replies;
@@ -160,10 +164,11 @@ export class RedisReplicaCodec {
     const { value, isError } = this.#cursor.begin(reply);
     this.#payloadVersion = isError ? 0 : versionOf(value);
   }
-  /** True if a read of the transaction can keep the server busy for long. */
-  hasSlowRead(transaction: Request): boolean {
-    const isSlow = ({ command }: Request) => command.mayTakeLong === true || command.name === "dump";
-    return hasCommand(this.#protocol.table, transaction, this.#part, isSlow);
+  /** How long a command or a transaction can keep the server busy; undefined if it is brief. */
+  workOf(request: Request): keyof ServerWork | undefined {
+    const { table } = this.#protocol;
+    if (hasCommand(table, request, this.#part, ({ command }) => command.mayTakeLong === true)) return "slowCalls";
+    return (this.#costs ??= new CostEstimator(table)).costOf(request) > SLOW_COST ? "linearCalls" : undefined;
   }
   /** Returns a write in a form that the server reads: RESTORE can have a value of another version. */
   toServer(write: Request): Request {

@@ -1,25 +1,26 @@
 import type { ApplyTask, ExecuteTask } from "../../../core/effects/replica_datastore.ts";
+import type { ServerWork } from "../../../core/storage/server_work.ts";
 
 /** Marks a call as slow, so that the server's silence doesn't count as a failure. */
 export class SlowCall<Task extends ApplyTask | ExecuteTask> {
-  readonly #link: { slowCalls: number };
+  readonly #link: ServerWork;
   readonly #task: Task;
 
-  constructor(link: { slowCalls: number }, task: Task) {
+  constructor(link: ServerWork, task: Task, readonly kind: keyof ServerWork = "slowCalls") {
     this.#link = link;
     this.#task = task;
-    link.slowCalls++;
+    link[kind]++;
   }
   executed(this: SlowCall<ExecuteTask>, ...result: Parameters<ExecuteTask["executed"]>): void {
-    this.#link.slowCalls--;
+    this.#link[this.kind]--;
     this.#task.executed(...result);
   }
   applied(this: SlowCall<ApplyTask>, isRefused: boolean): void {
-    this.#link.slowCalls--;
+    this.#link[this.kind]--;
     this.#task.applied(isRefused);
   }
   failed(): void {
-    this.#link.slowCalls--;
+    this.#link[this.kind]--;
     this.#task.failed();
   }
 }

@@ -96,8 +96,9 @@ export class WriteLink implements UpstreamObserver, Flushable {
   /** Commands wait for replies to earlier ones. */
   #isDelayed = false;
   #stopSweep: (() => void) | undefined;
-  /** The number of unanswered calls that may be slow. */
+  /** See `ServerWork`. */
   slowCalls = 0;
+  linearCalls = 0;
   /** Settles when the server has reported the keys of the last watched script (script_calls.ts). */
   watchedScript: Promise<void> | undefined;
 

@@ -40,6 +40,8 @@ import type { KnownScripts } from "./known_scripts.ts";
 import { type Rule, type RuleCall, ruleOf, whole } from "./rules.ts";
 import type { ScratchCommand, ScratchResult, ScratchWork } from "./scratch.ts";
 import { transferOf, UnportableValue } from "./transfer.ts";
+import { SLOW_COST } from "../../../core/storage/embedded/slow_reads.ts";
+import { COMPUTED_BYTES } from "../commands/costs.ts";
 import { UNANNOUNCED_MS } from "../engine/scripts/attempt.ts";
 import { isDeletion, KEYS_MAX } from "../effects/deletions.ts";
 
@@ -181,6 +183,7 @@ function onCopies(
         seed: context.random.below(2 ** 32),
       };
       isLong ||= fetched.byteCount > UNANNOUNCED_BYTES || fetched.count + fetched.scannedCount > UNANNOUNCED_KEYS;
+      isLong ||= costOnCopies(copied, fetched.byteCount) > SLOW_COST;
       return (isLong ? undefined : run(work, UNANNOUNCED_MS)) ?? runAnnounced(work);
     });
   };
@@ -202,6 +205,16 @@ function onCopies(
     return { keys: [], reads: new Map(), asked, decide };
   };
   return round(first);
+}
+
+/** A rough cost of commands whose keys are only known by the total size of their serialized values. */
+function costOnCopies(copied: readonly { readonly command: Request }[], bytes: number): number {
+  let cost = 0;
+  for (const { command: { command } } of copied) {
+    if (command.name === "lcs") cost += (bytes / 2) ** 2 / COMPUTED_BYTES;
+    else if (command.mayTakeLong) cost += bytes / 2;
+  }
+  return cost;
 }
 
 function usesUnnamedKeys(command: Request, scripts: ProgramParts["scripts"]): boolean {

@@ -23,6 +23,7 @@ import { decodeLatin1, NO_BYTES } from "../../../lib/bytes.ts";
 /** The protocol-independent part of the engine's `LogDatastore`. Each protocol has a subclass. */
 export abstract class EngineLogs implements EmbeddedReplicas {
   onPause: ((ms: number, run: () => void) => void) | undefined;
+  onAnswers: (() => void) | undefined;
   /** Always true: even with a full disk, only commands that add data are refused. */
   readonly isServing = true;
   readonly restarts = 0;
@@ -30,7 +31,7 @@ export abstract class EngineLogs implements EmbeddedReplicas {
   readonly mapStore: MapStore | undefined;
   readonly #parts: ReplicaHost;
   /** Replicas are open, so only their logs may change the data. */
-  #hasReplicas = false;
+  hasReplicas = false;
 
   constructor(parts: ReplicaHost) {
     this.#parts = parts;
@@ -55,7 +56,7 @@ export abstract class EngineLogs implements EmbeddedReplicas {
 
   /** Deletes the stored replication logs, which no longer match the data after an unlogged write. */
   onOtherWrite(): void {
-    if (this.storedLogs.length > 0 && !this.#hasReplicas) this.deleteLogs();
+    if (this.storedLogs.length > 0 && !this.hasReplicas) this.deleteLogs();
   }
 
   get disk(): DiskHealth | undefined {
@@ -72,7 +73,7 @@ export abstract class EngineLogs implements EmbeddedReplicas {
 
   openReplica(range: KeyRange): ReplicaDatastore {
     const { engine } = this.#parts;
-    this.#hasReplicas = true;
+    this.hasReplicas = true;
     if (engine.file !== undefined) this.storedLogs = [...new Set([...this.storedLogs, range.replicaSet])];
     engine.expiry.mode = ExpiryMode.Hide;
     return this.createReplica(range);
@@ -81,6 +82,7 @@ export abstract class EngineLogs implements EmbeddedReplicas {
 
   removeKeys(range: KeyRange): boolean {
     const { engine, executor, onFailure } = this.#parts;
+    engine.discardedRanges++;
     executor.changedAll?.();
     try {
       removeRange(engine.datasets, range);
@@ -105,7 +107,7 @@ export abstract class EngineLogs implements EmbeddedReplicas {
     this.storedLogs = this.storedLogs.filter((replicaSet) => except?.has(replicaSet));
     discardParts(this.#parts.engine, (replicaSet) => !except?.has(replicaSet));
     if (except !== undefined) return;
-    this.#hasReplicas = false;
+    this.hasReplicas = false;
     expiry.mode = ExpiryMode.Remove;
   }
 

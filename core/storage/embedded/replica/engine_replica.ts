@@ -36,6 +36,7 @@ type EngineReplicaParts = Pick<ReplicaHost, "engine" | "executor" | "onFailure">
 
 /** The protocol-independent part of a replica in the engine. Each protocol has a subclass. */
 export abstract class EngineReplica extends SequentialReplica implements ReplicaDatastore {
+  readonly isInProcess = true;
   readonly disk: EngineDisk | undefined;
   readonly largeValues: EngineParts;
   followerRoom = Infinity;
@@ -133,6 +134,7 @@ export abstract class EngineReplica extends SequentialReplica implements Replica
   }
 
   protected clearNow(task: ApplyTask): void {
+    this.#parts.engine.discardedRanges++;
     try {
       this.removeKeys(this.#parts.engine.datasets);
     } catch (error) {

@@ -233,6 +233,18 @@ function find({ dataset: { sortedSets } }: Call, id: number, search: Search): Fo
   return count > 0 ? found.slice(0, count) : found;
 }
 
+/** The number of members that a search would examine in the sorted set `id`. */
+export function countCandidates(call: Call, id: number, source: number, center: SearchKind["center"]): number {
+  const { sortedSets } = call.dataset;
+  const { area } = readSearch(call, { source, center, canStore: true }, id);
+  let count = 0;
+  for (const { min, max } of area === undefined ? [] : rangesOf(area)) {
+    sortedSets.selectScores(id, { min, max, minExcluded: false, maxExcluded: true });
+    count += sortedSets.count;
+  }
+  return count;
+}
+
 function store({ dataset: { sortedSets }, out }: Call, found: readonly Found[], search: Search): void {
   const set = sortedSets.sets.create();
   for (const { member, score, distance } of found) {

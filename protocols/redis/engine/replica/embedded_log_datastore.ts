@@ -24,7 +24,12 @@ export class EmbeddedLogDatastore extends EngineLogs {
   protected createReplica(range: KeyRange): ReplicaDatastore {
     if (range.isShared !== undefined) this.#parts.effects.logsAbsent = range.isShared;
     const pause = (ms: number, run: () => void) => this.onPause === undefined ? run() : this.onPause(ms, run);
-    return new EmbeddedReplica({ ...this.#parts, pause }, range);
+    const inNextTurn = (run: () => void) =>
+      this.#parts.inNextTurn(() => {
+        this.onAnswers?.();
+        run();
+      });
+    return new EmbeddedReplica({ ...this.#parts, pause, inNextTurn }, range);
   }
   refuseLaterWrites(isRefusing: boolean): void {
     this.#parts.executor.refusesLaterWrites = isRefusing;

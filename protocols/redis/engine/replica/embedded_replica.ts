@@ -16,13 +16,15 @@ import { messageOf } from "../../../../core/system/logger.ts";
 import type { Protocol, RequestParser } from "../../../../core/contracts/protocol.ts";
 import type { ApplyTask, ExecuteTask, KeyRange } from "../../../../core/effects/replica_datastore.ts";
 import { Reply, ReplyKind } from "../../../../core/pipeline/reply.ts";
-import { Access, KeyList, Request } from "../../../../core/pipeline/request.ts";
+import { Access, KeyList, type Request } from "../../../../core/pipeline/request.ts";
 import type { DatastoreStats } from "../../../../core/stats/upstream_stats.ts";
-import type { Executor, WriteRecorder } from "../../../../core/storage/embedded/embedded_datastore.ts";
+import type { Executor, ReplicaHost, WriteRecorder } from "../../../../core/storage/embedded/embedded_datastore.ts";
 import { UpcomingKeys } from "../../../../core/storage/embedded/upcoming_keys.ts";
 import type { Engine } from "../../../../core/storage/embedded/engine.ts";
 import { ExpiryMode } from "../../../../core/storage/embedded/expiry.ts";
-import { KeyType } from "../../../../core/storage/embedded/schema.ts";
+import { pauseMsFor, SLOW_COST } from "../../../../core/storage/embedded/slow_reads.ts";
+import { CHECK_UNITS } from "../../../../core/system/time_budget.ts";
+import { ARGUMENT_COST, isBriefEffect } from "../../commands/cost_estimator.ts";
 import { copyOf } from "./key_copies.ts";
 import { EngineReplica } from "../../../../core/storage/embedded/replica/engine_replica.ts";
 import { ReplyFormat, RespWriter } from "../../wire/encode.ts";
@@ -33,9 +35,6 @@ import { pauseMsOf, UNANNOUNCED_MS } from "../scripts/attempt.ts";
 
 /** A script that repeatedly finishes within this time is expected to be quick again. */
 const QUICK_MS = 50;
-/** This many arguments, elements or bytes can take as long as a script. */
-const HUGE_COUNT = 20_000;
-const HUGE_BYTES = 2 * 2 ** 20;
 /** Effects per prefetch batch. With more, the first records would leave the L1 cache before they are used. */
 const PREFETCHED_EFFECTS = 48;
 
@@ -46,7 +45,7 @@ const addUpcomingKey = (_database: number, bytes: Uint8Array, start: number, end
 
 const noTask: ExecuteTask = { executed() {}, failed() {} };
 
-export interface ReplicaParts {
+export interface ReplicaParts extends Pick<ReplicaHost, "budget" | "inNextTurn"> {
   readonly engine: Engine;
   readonly executor: Executor;
   readonly protocol: Protocol;
@@ -69,14 +68,14 @@ export class EmbeddedReplica extends EngineReplica {
   readonly #effects = new EffectList();
   /** The write inside a script or a transaction that is running. */
   #running: Request | undefined;
-  /** True if the current script is postponed until its pause has been announced. */
-  #isPostponed = false;
-  /** The other nodes know that the next script can take long. */
-  #isAnnounced = false;
+  /** Set if the current call is postponed: the pause to announce first, or 0 if it only waits for the next turn. */
+  #pauseMs: number | undefined;
+  /** What the current call has already waited for. */
+  #waitedFor: "nothing" | "turn" | "announcement" = "nothing";
+  /** The length of the announced pause that is in progress; 0 outside of one. */
+  #announcedMs = 0;
   #runningNeeds: Needs = Needs.Nothing;
   #runningSince = 0;
-  /** One command of a transaction. */
-  #part: Request | undefined;
 
   constructor(parts: ReplicaParts, range: KeyRange) {
     super(parts, range);
@@ -85,20 +84,61 @@ export class EmbeddedReplica extends EngineReplica {
     this.#parser = parts.protocol.createRequestParser({ maxRequestBytes: Infinity });
   }
 
-  // ---- Commands
-  /** Runs a potentially slow script after telling the other nodes that this node will be unresponsive. */
-  #executeLater(command: ClientCommand, run: EmbeddedReplica["execute"], task: ExecuteTask): void {
-    this.#isPostponed = false;
-    const copy = copyCommand(command);
-    this.deferCalls();
-    this.#parts.pause(pauseMsOf(this.#parts.engine), () => {
-      this.#isAnnounced = true;
-      this.resumeCalls(() => {
-        run.call(this, copy, task);
-        this.#isAnnounced = false;
-      });
-    });
+  // ---- Slow calls
+  /** Returns true, and sets `#pauseMs`, if a request must not run now. */
+  #postpones(request: Request): boolean {
+    const { executor, engine } = this.#parts;
+    const { scripts, byPrimary } = request.command;
+    if (!this.#postponesWork(executor.costOf!(request) + (scripts === "run" ? CHECK_UNITS : 0))) return false;
+    // The estimate doesn't cover scripts.
+    if (scripts === "run" || byPrimary === "transaction") this.#pauseMs &&= Math.max(this.#pauseMs, pauseMsOf(engine));
+    return true;
   }
+  #postponesWork(cost: number): boolean {
+    const { budget } = this.#parts;
+    // If the announced call turned out to be quick, the calls that have waited for it share its pause.
+    const needsPause = cost > SLOW_COST && !this.#isAnnounced &&
+      (pauseMsFor(cost) > this.#announcedMs || budget.isOverdue);
+    if (needsPause) this.#pauseMs = pauseMsFor(cost);
+    else if (budget.isOverdue && this.#waitedFor === "nothing") this.#pauseMs = 0;
+    else budget.spend(Math.min(cost, CHECK_UNITS) | 0);
+    return this.#pauseMs !== undefined;
+  }
+  get #isAnnounced(): boolean {
+    return this.#waitedFor === "announcement";
+  }
+  /** Repeats the postponed call. Later calls wait for it. */
+  #callLater(call: () => void): void {
+    const ms = this.#pauseMs!;
+    this.#pauseMs = undefined;
+    this.deferCalls();
+    const resume = () => {
+      this.#announcedMs = ms;
+      this.#parts.budget.watch();
+      this.resumeCalls(() => {
+        this.#waitedFor = ms === 0 ? "turn" : "announcement";
+        call();
+        this.#waitedFor = "nothing";
+      });
+      this.#announcedMs = 0;
+    };
+    if (ms === 0) this.#parts.inNextTurn(resume);
+    else this.#parts.pause(ms, resume);
+  }
+  #costOfEffects(effects: EffectList): number {
+    let cost = 0;
+    let isNext = false;
+    for (effects.rewind(); effects.next();) {
+      if (isBriefEffect(effects)) cost += ARGUMENT_COST;
+      else {
+        cost += this.#parts.executor.costOf!(parseLogged(this.#parser, effects, 0), isNext);
+        isNext = true;
+      }
+    }
+    return cost;
+  }
+
+  // ---- Commands
   protected executeNow(command: ClientCommand, task: ExecuteTask): void {
     const { engine, engine: { expiry, eviction } } = this.#parts;
     engine.followerRoom = this.followerRoom;
@@ -122,7 +162,7 @@ export class EmbeddedReplica extends EngineReplica {
       engine.followerRoom = Infinity;
       this.#parts.executor.recorder = this.#running = undefined;
     }
-    if (this.#isPostponed) return this.#executeLater(command, this.executeNow, task);
+    if (this.#pauseMs !== undefined) return this.#callLater(this.executeNow.bind(this, copyCommand(command), task));
     const reply = this.#reply;
     task.executed(reply.start === reply.end ? undefined : reply, this.#effects);
   }
@@ -193,8 +233,9 @@ export class EmbeddedReplica extends EngineReplica {
     const request = this.#parseCommand(command);
     const refusal = this.#refusalOf(request);
     if (refusal !== undefined) return this.#answer(refusal);
-    this.#isPostponed = request.command.byPrimary === "transaction" && !this.#isAnnounced && isHuge(request);
-    if (this.#isPostponed || (command.deadline !== undefined && this.#isLate(command))) return;
+    // Even brief commands add up when many have waited.
+    if ((request.mayBeSlow || !this.isIdle) && this.#postpones(request)) return;
+    if (command.deadline !== undefined && this.#isLate(command)) return;
     if (command.kind === CommandKind.Read) return this.#read(request);
     if (this.#executeFlush(request)) return;
     if (effects.isOwnEffect(request)) {
@@ -216,8 +257,7 @@ export class EmbeddedReplica extends EngineReplica {
       return effects.addEffects(recorded.record, now, this.#reply, undefined, this.#effects);
     }
     if (isTry(request) || effects.runsScript(request)) {
-      this.#isPostponed = !this.#isAnnounced && effects.mayTakeLong(request);
-      if (this.#isPostponed) return;
+      if (!this.#isAnnounced && effects.mayTakeLong(request)) return void (this.#pauseMs = pauseMsOf(engine));
       this.#parts.executor.recorder = this.#recorder;
       const begunAt = engine.clock.now();
       this.#runScripts(request);
@@ -265,31 +305,16 @@ export class EmbeddedReplica extends EngineReplica {
     this.#takeReply(request);
   }
   #read(request: Request): void {
-    const { scripts, byPrimary } = request.command;
-    if (scripts === "run") this.#runScripts(request);
-    else if (byPrimary === "transaction" && !this.#isAnnounced && this.#dumpsLargeKey(request)) {
-      this.#isPostponed = true;
-    } else this.#run(request);
-  }
-  /** True for the read with which a cross-shard request fetches a large value. */
-  #dumpsLargeKey(transaction: Request): boolean {
-    const { engine, protocol } = this.#parts;
-    const { firstCommand, readCommand } = protocol.transactions!;
-    const part = this.#part ??= new Request(transaction.command);
-    for (let arg = firstCommand; arg < transaction.argCount && transaction.database < engine.databases;) {
-      arg = readCommand(transaction, arg, part);
-      const { keyspace } = engine.dataset(transaction.database);
-      if (part.command.name !== "dump" || keyspace.peek(part.arg(1)) === 0) continue;
-      if (keyspace.count > (keyspace.type === KeyType.String ? HUGE_BYTES : HUGE_COUNT)) return true;
-    }
-    return false;
+    if (request.command.scripts === "run") this.#runScripts(request);
+    else this.#run(request);
   }
   /** Scripts that take long without an announced pause are undone, and postponed. */
   #runScripts(request: Request): void {
     const limitMs = this.#isAnnounced ? Infinity : UNANNOUNCED_MS;
     this.#out.clear();
-    this.#isPostponed = !this.#parts.executor.executeWithin!(request, this.#out, limitMs, this.#range.contains);
-    if (!this.#isPostponed) this.#takeReply(request);
+    if (this.#parts.executor.executeWithin!(request, this.#out, limitMs, this.#range.contains)) {
+      this.#takeReply(request);
+    } else this.#pauseMs = pauseMsOf(this.#parts.engine);
   }
   #takeReply(request: Request): void {
     const out = this.#out;
@@ -330,12 +355,14 @@ export class EmbeddedReplica extends EngineReplica {
   protected readNow(command: ClientCommand, task: ExecuteTask): void {
     this.#effects.clear();
     try {
-      if (command.deadline === undefined || !this.#isLate(command)) this.#read(this.#parseCommand(command));
+      const request = this.#parseCommand(command);
+      const isPostponed = task !== noTask && request.mayBeSlow && this.#postpones(request);
+      if (!isPostponed && (command.deadline === undefined || !this.#isLate(command))) this.#read(request);
     } catch (error) {
       this.#recover(command, error);
     }
     this.#parts.engine.expiry.stopAt(undefined);
-    if (this.#isPostponed) return this.#executeLater(command, this.readNow, task);
+    if (this.#pauseMs !== undefined) return this.#callLater(this.readNow.bind(this, copyCommand(command), task));
     task.executed(this.#reply, this.#effects);
   }
 
@@ -350,6 +377,11 @@ export class EmbeddedReplica extends EngineReplica {
   /** Effects that wait for a postponed command aren't stored yet, so they mustn't be acknowledged. */
   readonly canRefuse = true;
   protected applyNow(effects: EffectList, task: ApplyTask): void {
+    if (this.#postponesWork(this.#costOfEffects(effects))) {
+      const kept = new EffectList();
+      kept.store(effects);
+      return this.#callLater(this.applyNow.bind(this, kept, task));
+    }
     const { engine, engine: { expiry }, executor } = this.#parts;
     const { refusesLaterWrites = false } = executor;
     expiry.mode = ExpiryMode.Ignore;
@@ -411,9 +443,4 @@ export class EmbeddedReplica extends EngineReplica {
     this.removeKeys(databases.length === 1 ? [engine.dataset(databases[0]!)] : engine.datasets);
     return true;
   }
-}
-
-/** True for a transaction that can take as long as a script, such as the writes of one that has run on copies. */
-function isHuge({ argCount, start, end }: Request): boolean {
-  return argCount > HUGE_COUNT || end - start > HUGE_BYTES;
 }
