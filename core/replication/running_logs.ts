@@ -331,8 +331,8 @@ export class RunningLogs implements LogNode, Flushable {
   idOf(peer: number): number {
     return this.#options.idOf?.(peer) ?? peer;
   }
-  leavesBehind(_peer: number): boolean {
-    return false;
+  leavesBehind(peer: number): boolean {
+    return this.replicas.some(({ primary }) => primary.followers.isLeftBehind(peer));
   }
   isError(bytes: Uint8Array, start: number, end: number): boolean {
     return this.#options.isError(bytes, start, end);
@@ -432,9 +432,9 @@ export class RunningLogs implements LogNode, Flushable {
   }
   #checkHealth(lateMs: number): void {
     const { clock, datastore: { disk, patience = 0 }, isInService } = this.#options;
-    let [datastoreMs, calls] = [0, 0];
+    let [datastoreMs, calls] = [patience > 0 ? 0 : Infinity, 0];
     for (const { datastore } of this.#replicas) {
-      if (patience === 0) datastoreMs = Math.max(datastoreMs, datastore.oldestMs);
+      datastoreMs = Math.min(datastoreMs, datastore.takeFastestMs());
       calls += datastore.callCount;
     }
     const isDatastoreDown = this.isDatastoreDown && isInService?.() !== false;

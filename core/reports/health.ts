@@ -10,7 +10,7 @@ export const faultRemedies = {
   "slow-disk": "Check the disk of that node.",
   "slow-process": "Check its CPU limit, swapping, and other programs on its machine.",
   "slow-datastore": "Check the datastore of that node.",
-  "slow-network": "Check its network for packet loss and congestion.",
+  "slow-network": "Check its network for packet loss and congestion, and its CPU limit.",
   "unstable": "Check its machine and its network.",
   "lagging": "Check its network and disk, or write less. Stop no other node until it has caught up.",
 } as const;

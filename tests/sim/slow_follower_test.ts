@@ -85,7 +85,7 @@ function watch<T>({ clock }: LivenessWorld, read: () => T): T[] {
   return values;
 }
 
-for (const at of ["primary"] as const) {
+for (const at of ["primary", "follower"] as const) {
   test(`only a bulk load at the ${at} waits for a healthy follower`, HEALTHY_RATE, async (cluster) => {
     const states = watch(cluster.world, () => hasCaughtUp(cluster));
     const rate = await loadBesideSmallRequests(cluster, cluster[at], 12_000);

@@ -143,6 +143,7 @@ export class RandomMessages {
         report: this.optional(() => ({
           speed: {
             lagMs: this.integer(),
+            cpuPercent: this.integer(),
             stalledPercent: this.integer(),
             diskMs: this.integer(),
             datastoreMs: this.integer(),

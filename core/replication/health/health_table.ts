@@ -56,6 +56,8 @@ class Row {
   state: "new" | "working" | "stopped" | "stalled" = "new";
   /** The start of a stall that may yet turn out to be this node's fault; Infinity if there is none. */
   stalledAt = Infinity;
+  /** When the peer was last unreachable. */
+  lostAt = -Infinity;
   misdirectedAt = -Infinity;
 }
 
@@ -187,7 +189,7 @@ export class HealthTable {
     row.report = report;
     // A datastore is down for a moment whenever its node starts.
     if (row.state === "working" && report?.fault !== undefined) row.sickness.extend(now);
-    if (!this.contacts.isDown(peer, now)) row.state = "working";
+    if (row.state !== "stalled" && !this.contacts.isDown(peer, now)) row.state = "working";
   }
   onMisdirected(peer: number): void {
     this.#row(peer).misdirectedAt = this.#node.now;
@@ -212,7 +214,9 @@ export class HealthTable {
   #noteOutage(peer: number, isExcused = false): void {
     const { now, timings: { primaryTimeout } } = this.#node;
     const row = this.#row(peer);
-    if (row.state === "stalled" && this.isReachable(peer)) row.state = "working";
+    if (!this.isReachable(peer)) row.lostAt = now;
+    // The two directions may recover at different times, which is still one outage.
+    else if (row.state === "stalled" && now - row.lostAt > BLAME_TIMEOUTS * primaryTimeout) row.state = "working";
     if (row.state === "working" && !this.isReachable(peer)) {
       row.state = this.contacts.hasStopped(peer) ? "stopped" : "stalled";
       if (row.state === "stopped") row.probation.noteRestart(now);
@@ -234,12 +238,13 @@ export class HealthTable {
     const others = this.#members.filter((peer) =>
       node.pace.neighbors.has(peer) && !this.contacts.isDown(peer, node.now)
     );
-    this.#own.endPeriod(ms, others.flatMap((peer) => this.#row(peer).report?.speed ?? []));
+    const reports = others.flatMap((peer) => this.#row(peer).report ?? []);
+    this.#own.endPeriod(ms, reports.map(({ speed }) => speed), Math.max(rate, ...reports.map(({ rate }) => rate)));
     const { speed } = this.#own;
     for (const peer of this.#members) {
       const { delay, report, sickness } = this.#row(peer);
       if (report === undefined) continue;
-      delay.endPeriod(speed.lagMs + report.speed.lagMs, Math.max(rate, report.rate));
+      delay.endPeriod(speed, report.speed, Math.max(rate, report.rate));
       if (this.isReachable(peer) && this.#hasBadNetwork(report)) sickness.extend(node.now);
     }
     this.report = {

@@ -19,8 +19,9 @@ const STALL_MS_MIN = 50;
 const BUSY_SHARE = 1 / 4;
 /** The age at which an unfinished fsync counts as hanging. One begins every second. */
 const SYNC_MS_MAX = 5_000;
-/** With more calls per second than this, a datastore's latency is probably time in its queue. */
+/** With more calls per second, or more replicated bytes per ms, a datastore's latency is probably time in its queue. */
 const BUSY_CALLS = 1_000;
+const BUSY_RATE = 500;
 
 /** What the node measures at each heartbeat interval. */
 export interface Sample {
@@ -28,7 +29,7 @@ export interface Sample {
   readonly cpuMs: number;
   readonly disk: DiskHealth | undefined;
   readonly isDatastoreDown: boolean;
-  /** The age of the oldest unanswered call to the datastore; 0 while it runs a command that may be slow. */
+  /** The time of the datastore's fastest answer since the last sample, or Infinity. 0 during a slow command. */
   readonly datastoreMs: number;
   /** The number of calls to the datastore so far. */
   readonly calls: number;
@@ -36,13 +37,13 @@ export interface Sample {
 
 export class SelfCheck {
   /** The measurements of the last period. */
-  speed: Speed = { lagMs: 0, stalledPercent: 0, diskMs: 0, datastoreMs: 0 };
+  speed: Speed = { lagMs: 0, cpuPercent: 0, stalledPercent: 0, diskMs: 0, datastoreMs: 0 };
   fault: Fault | undefined;
   readonly #slowDisk = new Symptom(PERIODS_MIN);
   readonly #slowProcess = new Symptom(PERIODS_MIN);
   readonly #slowDatastore = new Symptom(PERIODS_MIN);
   readonly #lag = new Average();
-  readonly #datastoreWait = new Average();
+  #datastoreMs = Infinity;
   #stalledMs = 0;
   /** The first sample of the period, and the latest one. */
   #first: Sample | undefined;
@@ -53,32 +54,35 @@ export class SelfCheck {
     const stalledMs = lateMs - (sample.cpuMs - (this.#last?.cpuMs ?? 0)) / BUSY_SHARE;
     if (stalledMs > STALL_MS_MIN && !isAnnounced) this.#stalledMs += stalledMs;
     this.#lag.add(lateMs);
-    this.#datastoreWait.add(sample.datastoreMs);
+    this.#datastoreMs = Math.min(this.#datastoreMs, isAnnounced ? 0 : sample.datastoreMs);
     this.#first ??= sample;
     this.#last = sample;
     this.fault = this.#findFault(sample);
   }
-  /** Ends a period of `ms`. `peers` has the speeds of the nodes that could take over. */
-  endPeriod(ms: number, peers: readonly Speed[]): void {
+  /** Ends a period of `ms`. `peers` has the speeds of the nodes that could take over, `rate` is in bytes per ms. */
+  endPeriod(ms: number, peers: readonly Speed[], rate: number): void {
     const [first, last] = [this.#first!, this.#last!];
     const writes = (last.disk?.writes ?? 0) - (first.disk?.writes ?? 0);
     const diskMs = writes > 0 ? (last.disk!.waitedMs - first.disk!.waitedMs) / writes : 0;
+    const hasAnswered = this.#datastoreMs < Infinity;
     const speed = this.speed = {
       lagMs: Math.round(this.#lag.take()),
+      cpuPercent: Math.max(0, Math.round(100 * (last.cpuMs - first.cpuMs) / ms)),
       stalledPercent: Math.round(100 * this.#stalledMs / ms),
       // An idle disk isn't a fast one.
       diskMs: writes > 0 ? Math.round(diskMs) : this.speed.diskMs,
-      datastoreMs: Math.round(this.#datastoreWait.take()),
+      datastoreMs: hasAnswered ? Math.round(this.#datastoreMs) : this.speed.datastoreMs,
     };
     const usual = (name: keyof Speed) => PEER_FACTOR * Math.min(...peers.map((peer) => peer[name]));
-    const isBusy = (last.calls - first.calls) * 1000 / ms > BUSY_CALLS;
+    const isBusy = (last.calls - first.calls) * 1000 / ms > BUSY_CALLS || rate > BUSY_RATE;
     this.#slowDisk.note(diskMs, DISK_MS_MAX + usual("diskMs"));
     this.#slowProcess.note(speed.stalledPercent, STALLED_PERCENT_MAX + usual("stalledPercent"));
     this.#slowDatastore.note(
-      isBusy ? 0 : speed.datastoreMs,
+      isBusy || !hasAnswered ? 0 : speed.datastoreMs,
       DATASTORE_MS_MAX + usual("datastoreMs") + PEER_FACTOR * speed.lagMs,
     );
     this.#stalledMs = 0;
+    this.#datastoreMs = Infinity;
     this.#first = last;
   }
 

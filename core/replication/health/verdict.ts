@@ -73,6 +73,7 @@ function badLinksOf(node: Observation, nodes: readonly Observation[], list: List
   const signs = [
     (one: Observation) => endsOf(one, ["unreachable", "slowLinks", "unstableLinks"]).length,
     (one: Observation) => Number(one.report?.fault !== undefined),
+    (one: Observation) => Number(nodes.some((other) => reports(other, "leftBehind", one))),
     (one: Observation) => Number(one.report?.isPrimary !== true),
     (one: Observation) => one.id,
   ];

@@ -88,7 +88,13 @@ const nodeMessage: UnionCodec<WrittenNodeMessage> = union<WrittenNodeMessage>({
     pace: added(struct<Pace>({ restMs: integer, attention: choice<Attention>(Attention.Alarm) })),
     echo: added(struct<Echo>({ sentAt: integer, receiverTime: optional(integer), silentMs: integer })),
     report: added(struct<HealthReport>({
-      speed: struct<Speed>({ lagMs: integer, stalledPercent: integer, diskMs: integer, datastoreMs: integer }),
+      speed: struct<Speed>({
+        lagMs: integer,
+        cpuPercent: integer,
+        stalledPercent: integer,
+        diskMs: integer,
+        datastoreMs: integer,
+      }),
       rate: integer,
       fault: optional(struct<Fault>({ kind: text as Codec<FaultKind>, text })),
       unreachable: list(integer),

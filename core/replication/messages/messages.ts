@@ -117,15 +117,16 @@ export interface HealthReport {
   readonly isPrimary: boolean;
 }
 
-/** A node's averages over about the last second. */
+/** A node's measurements over about the last second. */
 export interface Speed {
   /** The delay of its timers, whatever the cause. */
   readonly lagMs: number;
+  readonly cpuPercent: number;
   /** The share of the time in which its process should have run, but didn't. */
   readonly stalledPercent: number;
   /** The time of a write to its data file. */
   readonly diskMs: number;
-  /** The age of the oldest unanswered call to its server. */
+  /** The time of its datastore's fastest answer. */
   readonly datastoreMs: number;
 }
 
@@ -251,7 +252,7 @@ export type Message =
      * it.
      */
     readonly oldest: number;
-    /** The `ClientCommand.client` of each request. Undefined from older versions, and if no key can be locked. */
+    /** The `ClientCommand.client` of each request. Undefined from older versions, and unless clients may wait. */
     readonly clients: readonly number[] | undefined;
   }
   /** Replies to batched requests (replica/waiting_replies.ts). */

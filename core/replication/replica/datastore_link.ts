@@ -81,6 +81,7 @@ export class DatastoreLink implements ExecuteTask, ApplyTask, CopyTask {
   /** The total number of tasks that have ever been deferred. */
   deferredCount = 0;
   callCount = 0;
+  #fastestMs = Infinity;
   /** The number of deferred tasks that are barriers. */
   #barriers = 0;
   /** Later tasks wait for the answer to this call. */
@@ -148,14 +149,17 @@ export class DatastoreLink implements ExecuteTask, ApplyTask, CopyTask {
     const oldest = this.#inFlight.at(0);
     return oldest === undefined ? 0 : this.#now() - Math.max(oldest.sentAt, this.#heardAt);
   }
-  /** Like `backlogMs`, but 0 for a datastore in this process, whose calls only wait while the node is busy. */
-  get oldestMs(): number {
-    return this.#datastore.isInProcess ? 0 : this.backlogMs;
-  }
   /** The age of the oldest call that is in flight; 0 if there is none. */
   get backlogMs(): number {
     const oldest = this.#inFlight.at(0);
     return oldest === undefined ? 0 : this.#now() - oldest.sentAt;
+  }
+  /** Returns the time of the fastest answer since the last call; Infinity if there was none. */
+  takeFastestMs(): number {
+    // Calls to a datastore in this process wait only while the node is busy.
+    const ms = this.#datastore.isInProcess ? 0 : this.#fastestMs;
+    this.#fastestMs = Infinity;
+    return ms;
   }
   /** Discounts `ms` of silence, during which this process was paused or too busy to read answers. */
   paused(ms = Infinity): void {
@@ -285,6 +289,7 @@ export class DatastoreLink implements ExecuteTask, ApplyTask, CopyTask {
     assert(call !== undefined, "the datastore answers each call once");
     if (this.#exclusive === call) this.#exclusive = undefined;
     this.#heardAt = this.#now();
+    if (this.#fastestMs > 0) this.#fastestMs = Math.min(this.#fastestMs, this.#heardAt - call.sentAt);
     return call;
   }
 

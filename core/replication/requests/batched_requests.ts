@@ -54,6 +54,7 @@ interface BatchOwner {
   readonly replica: LogReplica | undefined;
   readonly batchedTarget: number | undefined;
   readonly awaitsElection: boolean;
+  readonly wasBusy: boolean;
   readonly orderedCount: number;
   readonly returned: Pick<ReturnedRequests, "isUnknownTo">;
   send(to: number, message: Message): void;
@@ -195,15 +196,16 @@ export class BatchedRequests implements Flushable {
     else this.#sendPortions(target, message);
   }
   /**
-   * The client of each request. The primary needs it only with locks, which make one client wait while others continue.
+   * The client of each request. The primary needs it only while locks or flow control make single clients wait.
    */
   #clientsOf(first: number, end: number): number[] | undefined {
-    if (this.#node.locks?.areUsed() !== true) return undefined;
+    const hasLocks = this.#node.locks?.areUsed() === true;
+    if (!hasLocks && !this.#coordinator.wasBusy) return undefined;
     const clients: number[] = [];
     for (let number = first; number < end; number++) {
       clients.push(this.#clients[this.#ring.indexAt(number - this.#first)]!);
     }
-    return clients;
+    return hasLocks || !clients.includes(0) ? clients : undefined;
   }
   /** Splits a large batch into several messages, so that the primary can start while the rest is in flight. */
   #sendPortions(target: number, { origin, first, oldest, requests: { bytes, start, end } }: Requests): void {

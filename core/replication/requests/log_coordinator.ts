@@ -363,6 +363,10 @@ export class LogCoordinator {
     const { now, timings: { requestTimeout } } = this.#node;
     return now - Math.max(sentAt, this.#busyAt, Math.min(this.#repliedAt, sentAt + requestTimeout));
   };
+  /** True if the primary has recently delayed requests. It may then want to delay only some clients. */
+  get wasBusy(): boolean {
+    return this.#node.now - this.#busyAt < 5 * this.#node.timings.primaryTimeout;
+  }
   /** Restarts the timeouts of all pending requests, because they are delayed rather than lost. */
   onBusy(): void {
     this.#busyAt = this.#node.now;

@@ -104,7 +104,7 @@ export function checkStatus(
     const { host, phrases, isOptional } = diagnosis;
     const lines = problems.filter(({ text }) => isAbout(text, diagnosis));
     if (isOptional && lines.length === 0) continue;
-    if (lines.some(({ text }) => phrases.some((phrase) => text.includes(phrase)))) continue;
+    if (lines.some(({ text }) => phrases.some((phrase) => text.toLowerCase().includes(phrase)))) continue;
     const said = problems.map(({ text }) => text).join(" | ") || "healthy";
     report("unreported", `expected "${phrases.join('" or "')}" of ${host}, got: ${said}`);
   }

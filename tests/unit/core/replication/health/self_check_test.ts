@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { SelfCheck } from "../../../../../core/replication/health/self_check.ts";
 
-const FAST = { lagMs: 0, stalledPercent: 0, diskMs: 0, datastoreMs: 0 };
+const FAST = { lagMs: 0, cpuPercent: 0, stalledPercent: 0, diskMs: 0, datastoreMs: 0 };
 /** What happens in each heartbeat interval. */
 const IDLE = { lateMs: 0, cpuMs: 0, writeMs: 0, datastoreMs: 0, calls: 1, isAnnounced: false };
 
@@ -15,7 +15,7 @@ function kindAfter(periods: number, changes: Partial<typeof IDLE>, peer = FAST) 
       lateMs,
       isAnnounced,
     );
-    if (tick % 10 === 0) check.endPeriod(10 * (100 + lateMs), [peer]);
+    if (tick % 10 === 0) check.endPeriod(10 * (100 + lateMs), [peer], 0);
   }
   return check.fault?.kind;
 }
