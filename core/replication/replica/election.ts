@@ -266,7 +266,11 @@ export class Election {
       replica.promise(promised);
       if (primary !== undefined && primary !== node.self) return this.#usePrimary(primary, peer);
     }
-    promises.set(node.self, this.summary());
+    const own = this.summary();
+    // Entries of other datacenters keep arriving during a handover, and would make a sick primary's log the longest.
+    // The successor pulls them again.
+    const isLeaving = own.acknowledged !== undefined && node.health.isSick;
+    promises.set(node.self, isLeaving ? { ...own, end: Math.min(own.end, promises.get(node.self)!.end) } : own);
     const voters = [...promises.values()].filter(({ canVote }) => canVote).length;
     const isFull = voters >= replica.majority || promises.size === replicaSet.replicas.length;
     const missing = isFull ? [] : peers.filter((peer) => !promises.has(peer) && !node.isDown(peer));

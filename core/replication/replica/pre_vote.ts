@@ -37,8 +37,11 @@ export class PreVote {
   }
   /** The replicas that may have a primary of which this node doesn't know. */
   get #witnesses(): number[] {
-    const { node, peers, isPrimary, log } = this.#replica;
-    if (isPrimary) return log.epoch.isDegraded ? peers.filter((peer) => !node.isDown(peer)) : [];
+    const { node, peers, isPrimary, log, majority } = this.#replica;
+    // A degraded primary may have a rival only if the others are a majority without it.
+    if (isPrimary) {
+      return log.epoch.isDegraded && peers.length >= majority ? peers.filter((peer) => !node.isDown(peer)) : [];
+    }
     const lost = peers.filter((peer) => !node.health.isReachable(peer));
     return peers.filter((peer) => !node.isDown(peer) && lost.some((other) => node.health.areConnected(peer, other)));
   }
