@@ -1,5 +1,6 @@
 /** Passes the verdicts of the table of health (core/replication/health) to the request links and the node log. */
 import type { Fault } from "../reports/health.ts";
+import { FailureKind } from "../pipeline/reply.ts";
 import type { Peer } from "../net/peer.ts";
 import type { TopologyNode } from "../ring/topology.ts";
 import { memoized } from "../lib/memoized.ts";
@@ -17,7 +18,8 @@ export class HealthWatch {
   #found: ReadonlyMap<string, Fault> = new Map();
   /** The kind of fault that was last logged, by node. */
   readonly #logged = new Map<string, Fault["kind"]>();
-  readonly #linkChecks = new WeakMap<Peer, { readonly resetAt: number; readonly probedAt: number; isDone: boolean }>();
+  /** When the request links of a peer were last probed, and whether the result has been checked. */
+  readonly #probes = new WeakMap<Peer, { readonly at: number; isChecked: boolean }>();
   #checkedAt = -Infinity;
 
   constructor(node: WatchedNode) {
@@ -31,6 +33,7 @@ export class HealthWatch {
       const peer = peers.find(this.#addressOf(node));
       if (peer === undefined) continue;
       peer.contact = status.contactWith(node);
+      peer.pool.isPaused = status.isPaused(node);
       this.#checkLinks(node, peer, now);
     }
     if (now - this.#checkedAt < CHECK_MS) return;
@@ -38,22 +41,24 @@ export class HealthWatch {
     this.#log(status.faults);
   }
   /**
-   * What has killed a replication link, such as a firewall that lost its state, may have killed the request links, too.
-   * Those that don't answer a probe are replaced.
+   * Replaces the request links of a working peer that don't answer a probe. They are probed after a timeout, and when
+   * the replication link has died, because a firewall that has lost its state kills them, too.
    */
   #checkLinks(node: TopologyNode, peer: Peer, now: number): void {
     const { logs: { status }, options } = this.#node;
-    const resetAt = status.linkResetAt(node);
-    const check = this.#linkChecks.get(peer);
-    if (resetAt === -Infinity || (check?.resetAt === resetAt && check.isDone)) return;
-    if (!status.isResponsive(node)) return void this.#linkChecks.delete(peer);
-    const links = peer.pool.links.flat();
-    if (check?.resetAt !== resetAt) {
-      for (const link of links) link.probe(now);
-      this.#linkChecks.set(peer, { resetAt, probedAt: now, isDone: false });
-    } else if (now - check.probedAt > (options.logs?.primaryTimeoutMs ?? 0)) {
-      for (const link of links) if (link.lastByteAt < resetAt) link.reset();
-      check.isDone = true;
+    const { pool } = peer;
+    const probe = this.#probes.get(peer);
+    const isSuspect = status.linkResetAt(node) > (probe?.at ?? -Infinity) ||
+      pool.outage?.failure.kind === FailureKind.Timeout;
+    if (!isSuspect && probe?.isChecked !== false) return;
+    if (!status.isResponsive(node)) return void this.#probes.delete(peer);
+    const timeoutMs = options.logs?.primaryTimeoutMs ?? Infinity;
+    if (probe?.isChecked !== false) {
+      for (const link of pool.links.flat()) link.probe(now);
+      this.#probes.set(peer, { at: now, isChecked: false });
+    } else if (now - probe.at > timeoutMs) {
+      for (const link of pool.links.flat()) if (link.lastByteAt < probe.at) link.reset();
+      probe.isChecked = true;
     }
   }
   #log(faults: ReadonlyMap<string, Fault>): void {

@@ -539,10 +539,6 @@ export class Node implements NodeView {
     const now = this.clock.now();
     this.#healthWatch.update(now);
     this.peers.sweep(now);
-    for (const other of this.topology.nodes) {
-      const pool = this.peers.find(addressOf(other))?.pool;
-      if (pool !== undefined) pool.isPaused = this.logs.status.isPaused(other);
-    }
     this.groupedKeys.update(now);
     this.autoGrouping.update(now);
     this.datacenters.update();
