@@ -73,7 +73,7 @@ export const QUICK: readonly string[] = [
 /** The quick run has `QUICK_SEEDS` seeds of these files. */
 export const QUICK_RANDOM: readonly string[] = filesIn(
   "sim",
-  "ordered/simulate membership/random operator/random oracle spanning_history power_failure engine_file",
+  "ordered/simulate membership/random operator/random liveness/random oracle spanning_history power_failure engine_file",
 );
 export const QUICK_SEEDS = 2;
 
