@@ -140,6 +140,13 @@ groups:
         annotations:
           summary: "No node can reach {{ $labels.peer }}"
           description: "Its keys are unavailable in {{ $labels.datacenter }}/{{ $labels.rack }}."
+      - alert: DynomiteNodeSick
+        expr: max by (job, node, kind) (dynomite_node_fault{kind!="down"}) == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node }} has a fault: {{ $labels.kind }}"
+          description: "The other nodes serve its keys. dynomite status has the details and the remedy."
       - alert: DynomitePeerNotServing
         expr: dynomite_peer_state{state=~"READ_ONLY|UNAVAILABLE"} == 1
         for: 2m
