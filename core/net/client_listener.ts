@@ -5,6 +5,7 @@
 import { AcceptLoop, type AcceptParts } from "../system/accept_loop.ts";
 import { ByteWriter } from "../lib/bytes.ts";
 import type { InboundPort } from "../system/descriptor_reserve.ts";
+import { CHECK_UNITS } from "../system/time_budget.ts";
 import type { Connection, Listener } from "../system/transport.ts";
 import { ClientConnection } from "./client_connection.ts";
 import { isUnused } from "./connection_sweep.ts";
@@ -104,6 +105,7 @@ export class ClientListener implements InboundPort {
   }
 
   #open(connection: Connection): void | Promise<void> {
+    this.#parts.tick.begin();
     // Many refused connections at the same time would use up the reserve of file descriptors.
     if (!this.#makeRoom()) return this.#refuse(connection);
     const { protocol, node } = this.#parts;
@@ -124,6 +126,10 @@ export class ClientListener implements InboundPort {
       this.#onCount(client, "disconnected");
       if (this.count === 0) this.#onEmpty?.();
     });
+    // Connections in the backlog are accepted without a turn of the event loop.
+    const { budget } = this.#parts.tick;
+    budget.spend(CHECK_UNITS);
+    if (budget.isOverdue) return new Promise((resolve) => budget.inNextTurn(resolve));
   }
 
   /** Returns false if the new connection has to be refused. */

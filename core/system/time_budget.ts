@@ -44,7 +44,7 @@ export class TimeBudget {
   /** Infinity while the event loop isn't watched. */
   #sliceEnd = Infinity;
   #cancelTimer: (() => void) | undefined;
-  /** At most one task for each replica, and one for each connection. */
+  /** At most one task for each replica and port, and one for each connection. */
   readonly #accepted: (() => void)[] = [];
   readonly #clients = new Deque<() => void>();
   /** True between two slices while clients wait: others mustn't overtake them. */

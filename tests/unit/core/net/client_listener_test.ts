@@ -200,3 +200,14 @@ Deno.test("ClientListener.close() works during the pause after a failed accept",
   assert(closed);
   assertEquals(clock.timerCount, 0);
 });
+
+Deno.test("ClientListener lets timers pass while it accepts many connections", async () => {
+  const { clock, network, listener, logger, clients } = setUp();
+  logger.debug = () => clock.spend(1);
+  let countAtTimer = 0;
+  clock.after(10, () => countAtTimer = clients.count);
+  await Promise.all(Array.from({ length: 100 }, () => network.connect(listener.address, 1000)));
+  await clock.until(() => clients.count === 100 && countAtTimer > 0);
+  assertEquals(countAtTimer <= 25, true, `${countAtTimer} were accepted before the timer`);
+  await clients.close(1000);
+});
