@@ -86,9 +86,10 @@ export const memoryUsage: Cost = (request, keys) =>
   request.argCount > 3 ? Math.min(keys.countOf(2), limitOf(request, "samples")) : 0;
 
 // ---- All keys
-export const allKeys: Cost = (_, keys) => BUILDING * keys.keyCount;
+/** Argument 1 is a pattern, which may be tried at each position of each name. */
+export const allKeys: Cost = (request, keys) => (BUILDING + request.argEnd(1) - request.argStart(1)) * keys.keyCount;
 export const scan: Cost = (request, keys) =>
-  indexOf(request, "count", 2) && Math.min(allKeys(request, keys), BUILDING * limitOf(request, "count"));
+  indexOf(request, "count", 2) && BUILDING * Math.min(keys.keyCount, limitOf(request, "count"));
 export const debug: Cost = (request, keys) =>
   request.argCount > 2 && request.isWord(1, "sleep") ? 1e6 * numberAt(request, 2) : SORTING * keys.keyCount;
 

@@ -125,7 +125,7 @@ export class EmbeddedReplica extends EngineReplica {
     if (ms === 0) this.#parts.inNextTurn(resume);
     else this.#parts.pause(ms, resume);
   }
-  #costOfEffects(effects: EffectList): number {
+  #postponesEffects(effects: EffectList): boolean {
     let cost = 0;
     let isNext = false;
     for (effects.rewind(); effects.next();) {
@@ -135,7 +135,8 @@ export class EmbeddedReplica extends EngineReplica {
         isNext = true;
       }
     }
-    return cost;
+    // The links already limit how many brief effects arrive in one turn.
+    return (isNext || cost > SLOW_COST) && this.#postponesWork(cost);
   }
 
   // ---- Commands
@@ -377,7 +378,7 @@ export class EmbeddedReplica extends EngineReplica {
   /** Effects that wait for a postponed command aren't stored yet, so they mustn't be acknowledged. */
   readonly canRefuse = true;
   protected applyNow(effects: EffectList, task: ApplyTask): void {
-    if (this.#postponesWork(this.#costOfEffects(effects))) {
+    if (this.#postponesEffects(effects)) {
       const kept = new EffectList();
       kept.store(effects);
       return this.#callLater(this.applyNow.bind(this, kept, task));

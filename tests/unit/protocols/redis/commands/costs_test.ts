@@ -47,6 +47,7 @@ Deno.test("CostEstimator", async (test) => {
         ["XRANGE stream - +", "XREVRANGE stream + 34000"],
         ["XREAD STREAMS stream 0", "XREAD STREAMS stream $"],
         ["XREADGROUP GROUP old c STREAMS stream >", "XREADGROUP GROUP new c STREAMS stream >"],
+        [`KEYS *${"a".repeat(20_000)}`, "KEYS *"],
         ["BITCOUNT text", "BITCOUNT text 0 99"],
         ["LCS text text", "LCS text missing"],
       ]
