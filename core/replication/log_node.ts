@@ -10,7 +10,6 @@
  */
 import type { Flushable } from "../system/clock.ts";
 import type { ClockOffsets } from "./clock_offsets.ts";
-import type { HealthTable } from "./health/health_table.ts";
 import type { ResyncThrottle } from "./resync_throttle.ts";
 import type { Consistency } from "../pipeline/consistency.ts";
 import type { ClientCommand, Effect, EntryId, KeyName } from "../effects/effect.ts";
@@ -147,6 +146,15 @@ export interface LockHost {
   ): void;
 }
 
+/** What elections need of the table of health (health/health_table.ts). */
+export interface ElectionHealth {
+  readonly isSick: boolean;
+  isReachable(peer: number): boolean;
+  areConnected(a: number, b: number): boolean;
+  isOnProbation(peer: number): boolean;
+  isShaky(peer: number): boolean;
+}
+
 /** The node-wide services that all replication logs of a node share: time, peers, limits and counters. */
 export interface LogNode {
   /** This node's number among its peers. */
@@ -158,7 +166,7 @@ export interface LogNode {
   readonly random: Random;
   readonly timestamps: HybridClock;
   readonly clocks: Pick<ClockOffsets, "isFar">;
-  readonly health: Pick<HealthTable, "isSick" | "isReachable" | "areConnected" | "isOnProbation" | "isShaky">;
+  readonly health: ElectionHealth;
   readonly counters: LogCounters;
   readonly resyncThrottle: ResyncThrottle;
   readonly keys: KeyNames;
