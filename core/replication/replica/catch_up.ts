@@ -117,7 +117,9 @@ export class CatchUp {
       const hasJoined = role.is(RoleKind.Follower, epoch) || role.is(RoleKind.Joining, epoch);
       if (known.peer === from && hasJoined && (isDegraded || epoch >= log.promised)) return;
       const hasOther = known.live !== undefined && known.live !== from && role.kind === RoleKind.Follower;
-      if (hasOther && (isDegraded || (!own.isDegraded && epoch < role.joinedEpoch))) return;
+      if (hasOther && isDegraded) return;
+      // An old primary that can't reach its successor has no other way to learn that it was replaced.
+      if (hasOther && !own.isDegraded && epoch < role.joinedEpoch) return this.#refuse(from, epoch);
     }
     if (isDegraded && !replica.isLearner && !this.#mayJoinDegraded(primary)) {
       // A primary that has lost its majority must not be protected from other candidates.
