@@ -208,7 +208,10 @@ export class Contacts {
     const unheardMs = Math.min(silentMs, reportedAt - sendsSince);
     contact.isDeaf = (contact.isDeaf ? silentMs : unheardMs) > this.#timeout;
     contact.unheardMs = Math.min(unheardMs, reportedAt - contact.linkedAt);
-    return receiverTime <= now + 1 && silentMs <= this.#timeout ? now - reportedAt : undefined;
+    return receiverTime <= now + 1 && receiverTime >= sendsSince - 1 && now <= this.#busyFrom &&
+        silentMs <= this.#timeout
+      ? now - reportedAt
+      : undefined;
   }
   /** Returns a reason if the outbound link to the peer must be replaced now. */
   takeReset(peer: number, now: number, isPatient: boolean): string | undefined {

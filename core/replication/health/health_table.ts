@@ -67,6 +67,8 @@ export class HealthTable {
   report: HealthReport;
   /** True if this node is much slower than its peers, or its disk or datastore has failed. */
   isSick = false;
+  /** True if this node is sick because its links are slow or unstable. */
+  hasBadNetwork = false;
   readonly #node: HealthNode;
   readonly #own = new SelfCheck();
   /** Indexed by peer number. */
@@ -122,7 +124,7 @@ export class HealthTable {
     const { now } = this.#node;
     // To a node with a bad network, all others seem to have outages.
     return row.sickness.isActive(now) ||
-      ((row.stalledAt < Infinity || row.probation.isActive(now)) && !this.#hasBadNetwork(this.report));
+      ((row.stalledAt < Infinity || row.probation.isActive(now)) && !this.hasBadNetwork);
   }
   /** True if the link to a peer on probation has just been replaced, and may well die again. */
   isShaky(peer: number): boolean {
@@ -188,7 +190,9 @@ export class HealthTable {
     }
     row.report = report;
     // A datastore is down for a moment whenever its node starts.
-    if (row.state === "working" && report?.fault !== undefined) row.sickness.extend(now);
+    if (
+      row.state === "working" && report !== undefined && (report.fault !== undefined || this.#hasBadNetwork(report))
+    ) row.sickness.extend(now);
     if (row.state !== "stalled" && !this.contacts.isDown(peer, now)) row.state = "working";
   }
   onMisdirected(peer: number): void {
@@ -209,7 +213,8 @@ export class HealthTable {
     // An outage of the link between datacenters isn't the fault of each node there.
     const isRemoteCut = 2 * this.#remote.filter((peer) => !this.isReachable(peer)).length >= this.#remote.length;
     for (const peer of this.#remote) this.#noteOutage(peer, isRemoteCut);
-    this.isSick = fault !== undefined || this.#hasBadNetwork(this.report);
+    this.hasBadNetwork = this.#hasBadNetwork(this.report);
+    this.isSick = fault !== undefined || this.hasBadNetwork;
   }
   #noteOutage(peer: number, isExcused = false): void {
     const { now, timings: { primaryTimeout } } = this.#node;
@@ -242,10 +247,9 @@ export class HealthTable {
     this.#own.endPeriod(ms, reports.map(({ speed }) => speed), Math.max(rate, ...reports.map(({ rate }) => rate)));
     const { speed } = this.#own;
     for (const peer of this.#members) {
-      const { delay, report, sickness } = this.#row(peer);
+      const { delay, report } = this.#row(peer);
       if (report === undefined) continue;
       delay.endPeriod(speed, report.speed, Math.max(rate, report.rate));
-      if (this.isReachable(peer) && this.#hasBadNetwork(report)) sickness.extend(node.now);
     }
     this.report = {
       ...this.report,
@@ -257,12 +261,18 @@ export class HealthTable {
       isPrimary: node.isPrimary,
     };
   }
+  #isReachedByOthers(id: number): boolean {
+    const isReaching = (peer: number) =>
+      this.isReachable(peer) && this.#rows[peer]?.report?.unreachable.includes(id) === false;
+    return this.#members.some(isReaching);
+  }
   /** True if the reporter has slow or unstable links to most of its neighbors, and those have fewer of them. */
   #hasBadNetwork(report: HealthReport): boolean {
     if (report.slowLinks.length + report.unstableLinks.length < 2) return false;
     const node = this.#node;
     const endsOf = (one: HealthReport | undefined) => new Set(one?.slowLinks.concat(one.unstableLinks));
-    const ends = endsOf(report);
+    // A lossy link may be silent rather than slow.
+    const ends = new Set([...endsOf(report), ...report.unreachable.filter((id) => this.#isReachedByOthers(id))]);
     const all = [node.self, ...this.#members];
     const isBetter = (peer: number) =>
       ends.has(node.idOf(peer)) && endsOf((peer === node.self ? this : this.#row(peer)).report).size < ends.size;

@@ -7,6 +7,7 @@ import { Average, Symptom } from "./symptom.ts";
 
 const PERIODS_MIN = 4;
 const DELAY_MS_MAX = 8;
+const SEVERE_FACTOR = 5;
 /** A heartbeat may wait this many times as long as a timer for a node's event loop, or for a busy one. */
 const LAG_FACTOR = 2.5;
 const BUSY_LAG_FACTOR = 8;
@@ -28,7 +29,7 @@ export class LinkDelay {
   /** `rate` is what the busier of the two nodes sends, in bytes per ms. */
   endPeriod(own: Speed, peer: Speed, rate: number): void {
     const limit = rate > BUSY_RATE ? Infinity : DELAY_MS_MAX + this.#shortestMs + waitAt(own) + waitAt(peer);
-    this.symptom.note(this.#excess.take(), limit);
+    this.symptom.note(this.#excess.take(), limit, SEVERE_FACTOR * limit);
     this.#shortestMs += DRIFT_MS;
   }
 }

@@ -7,17 +7,17 @@ export class Symptom {
   /** The measurement of the last period in which the condition held. */
   value = 0;
   readonly #periodsMin: number;
-  readonly #recent: boolean[] = [];
+  readonly #recent: number[] = [];
 
   /** The symptom begins when the condition has held in `periodsMin` of the recent periods. */
   constructor(periodsMin: number) {
     this.#periodsMin = periodsMin;
   }
-  /** Ends a period. The condition has held if `value` exceeds `limit`. */
-  note(value: number, limit: number): void {
+  /** Ends a period. The condition has held if `value` exceeds `limit`. Above `severeLimit`, it counts twice. */
+  note(value: number, limit: number, severeLimit = Infinity): void {
     if (value > limit) this.value = Math.round(value);
-    if (this.#recent.push(value > limit) > PERIODS) this.#recent.shift();
-    this.isPresent = this.#recent.filter(Boolean).length >= (this.isPresent ? 1 : this.#periodsMin);
+    if (this.#recent.push(Number(value > limit) + Number(value > severeLimit)) > PERIODS) this.#recent.shift();
+    this.isPresent = this.#recent.reduce((sum, count) => sum + count) >= (this.isPresent ? 1 : this.#periodsMin);
   }
 }
 

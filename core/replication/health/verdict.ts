@@ -33,16 +33,16 @@ export function faultOf(node: Observation, nodes: readonly Observation[]): Fault
     );
     return node.isUnstable || hadBadLinks ? UNSTABLE : { kind: "down", text: "is down: no node hears it" };
   }
-  if (own !== undefined && own.kind !== "slow-process") return own;
   const [broken, slow] = [badLinksOf(node, nodes, "unreachable"), badLinksOf(node, nodes, "slowLinks")];
   const unstable = badLinksOf(node, nodes, "unstableLinks");
+  // Stalls that break its links are more than slowness.
+  if (own !== undefined && (own.kind !== "slow-process" || (unstable.length < 2 && !node.isUnstable))) return own;
   // A lossy link also breaks now and then.
   if (broken.some((other) => !slow.includes(other) && !unstable.includes(other))) {
     return { kind: "broken-link", text: `has a broken link to ${namesOf(broken)}` };
   }
   if (node.isUnstable) return UNSTABLE;
   if (unstable.length > 0) return { ...UNSTABLE, text: `${UNSTABLE.text} with ${namesOf(unstable)}` };
-  if (own !== undefined) return own;
   if (slow.length > 0) return { kind: "slow-network", text: `is slow: its link to ${namesOf(slow)} delays messages` };
   // A primary with a slow network leaves healthy followers behind.
   const primary = nodes.find((other) => reports(other, "leftBehind", node));

@@ -47,7 +47,7 @@ export interface LogSummary {
   readonly isConsistent: boolean | undefined;
   /** True if the replica is being resynced, or has never had any keys. Undefined means false. */
   readonly lacksKeys?: boolean | undefined;
-  /** True if the replica isn't in contact with a majority. Undefined means false. */
+  /** True if the replica has no good links to a majority. Undefined means false. */
   readonly isCutOff?: boolean | undefined;
 }
 

@@ -33,6 +33,8 @@ const BACKOFF_TIMEOUTS = 10;
 const NO_WAIT_TIMEOUTS = 2;
 /** How long the winner of a handover has to announce itself, in units of `primaryTimeout`. */
 const HANDOVER_TIMEOUTS = 1 / 2;
+/** How long a primary that has resigned holds no election, in units of `primaryTimeout`. */
+const RESIGNED_TIMEOUTS = 2;
 
 export class Election {
   readonly #replica: ElectingReplica;
@@ -126,7 +128,7 @@ export class Election {
     const { node, peers, majority, isPrimary } = this.#replica;
     const { now, timings: { primaryTimeout } } = node;
     if (isPrimary || ballot.promises.size < majority || ballot.refusals.size > 0) return false;
-    if (peers.every((peer) => hasAnswered(ballot, peer) || node.isDown(peer))) return false;
+    if (peers.every((peer) => hasAnswered(ballot, peer) || node.isDown(peer) || this.#hasResigned(peer))) return false;
     if (now > this.#awaitsUntil + NO_WAIT_TIMEOUTS * primaryTimeout) this.#awaitsUntil = now + primaryTimeout;
     return now < this.#awaitsUntil;
   }
@@ -138,6 +140,18 @@ export class Election {
     this.#ballot = undefined;
     const { log } = this.#replica;
     if (log.candidateFor >= 0) log.update({ candidateFor: -1 });
+  }
+
+  /** Steps down, and leaves the election to the other replicas. */
+  resign(): void {
+    const { now, timings } = this.#replica.node;
+    this.#ballot = undefined;
+    this.#notBefore = now + RESIGNED_TIMEOUTS * timings.primaryTimeout;
+    this.#handOver();
+  }
+  #hasResigned(peer: number): boolean {
+    const { node, coordinator } = this.#replica;
+    return coordinator.statuses.hasResigned(peer) && node.health.isOnProbation(peer);
   }
 
   summary(): LogSummary {
@@ -160,7 +174,7 @@ export class Election {
       isUnfit: this.#replica.isUnfit,
       isConsistent: offersLog && log.isConsistent,
       lacksKeys: log.isCopying || (log.end === 0 && datastore.keyCount === 0),
-      isCutOff: !primary.followers.isMajorityUp,
+      isCutOff: !primary.followers.isMajorityUp || this.#replica.node.health.hasBadNetwork,
     };
   }
 
@@ -214,7 +228,9 @@ export class Election {
   onRefused(from: number, { epoch, promised, primary }: Message & { type: "refused" }): void {
     const replica = this.#replica;
     const { log, isPrimary, replicaSet, catchUp } = replica;
-    const peer = primary === undefined ? undefined : replicaSet.replicas[primary];
+    const named = primary === undefined ? undefined : replicaSet.replicas[primary];
+    // The sender may not have heard of a resignation yet.
+    const peer = named !== undefined && this.#hasResigned(named) ? undefined : named;
     if (epoch === PRE_VOTE_EPOCH) return this.#onPreVote(from, peer);
     catchUp.onRefused(from, epoch);
     if (this.#ballot?.epoch === epoch) {

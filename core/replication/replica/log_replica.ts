@@ -232,6 +232,7 @@ export class LogReplica implements SharedReplica {
       this.primary.tick();
       for (const peer of this.primary.blocked.nodes) if (this.node.isDown(peer)) this.primary.lost(peer);
       this.primary.sendReadyReplies();
+      if (this.primary.mustResign) return this.election.resign();
       if (this.primary.updatePreferredPrimary() || this.primary.needsElection) this.election.start();
       this.datacenters.tick();
     } else if (this.known.live === undefined) {

@@ -686,11 +686,22 @@ export class Primary {
     if (this.#replica.node.isChangingRing) return false;
     const { node, peers, hasWrongClock } = this.#replica;
     if (hasWrongClock) return peers.some((peer) => this.followers.canTakeOver(peer));
+    // A handover over bad links would only stop the requests.
+    if (node.health.hasBadNetwork) return false;
     if (node.health.isSick) {
       const ledMs = node.now - this.#begunAt;
       return peers.some((peer) => this.followers.canTakeOver(peer, true) && mayRelieve(peer, ledMs, this.#replica));
     }
     return this.followers.canTakeOver(sources.preferredPrimary) && this.#isTrusted(sources.preferredPrimary);
+  }
+  /** True if the other replicas should elect a successor themselves, because this node's messages are too slow for that. */
+  get mustResign(): boolean {
+    const { node, peers, majority, log, coordinator: { statuses } } = this.#replica;
+    if (!node.health.hasBadNetwork || node.isChangingRing || log.epoch.isDegraded) return false;
+    const voters = peers.filter((peer) => !node.isDown(peer) && statuses.canVote(peer));
+    const ledMs = node.now - this.#begunAt;
+    return voters.length >= majority &&
+      voters.some((peer) => statuses.isFit(peer) && mayRelieve(peer, ledMs, this.#replica));
   }
   #isTrusted(peer: number): boolean {
     return isTrusted(peer, this.#replica);

@@ -69,6 +69,7 @@ export interface ReplicaCoordinator {
     roomOf(peer: number): number;
     canVote(peer: number): boolean;
     isFit(peer: number): boolean;
+    hasResigned(peer: number): boolean;
     consider(from: number): void;
   };
   readonly vote: { retry(): void };

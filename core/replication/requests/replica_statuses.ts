@@ -63,6 +63,10 @@ export class ReplicaStatuses {
   isFit(peer: number): boolean {
     return this.#statuses.get(peer)?.isUnfit !== true;
   }
+  /** True if the replica has reported that it neither is nor should be the primary. */
+  hasResigned(peer: number): boolean {
+    return !this.isFit(peer) && this.#statuses.get(peer)!.primary === undefined;
+  }
   /** The bytes of new entries that the peer's disk can still take; Infinity if it has reported no limit. */
   roomOf(peer: number): number {
     return this.#statuses.get(peer)?.room ?? Infinity;
