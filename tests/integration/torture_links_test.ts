@@ -75,6 +75,29 @@ Deno.test("Links delivers what was sent during a cut after it, also if the sende
   late.close();
 });
 
+for (const [effect, passing] of [["forget", [1, 3]], ["block", [1]]] as const) {
+  Deno.test(`Links holds back only the connections that a ${effect} rule covers`, async () => {
+    await using nodes = new TwoNodes();
+    const old = await nodes.connect();
+    // Unlike a cut, this doesn't affect replies on the connections of node 0.
+    nodes.links.add({ from: [1], to: [0], effect });
+    await old.send(1);
+    assertEquals(await old.read(), 1);
+    const heal = nodes.links.add({ from: [0], to: [1], effect });
+    await old.send(2);
+    const late = await nodes.connect();
+    await late.send(3);
+    await until("the other bytes arrive", () => nodes.received.length >= passing.length);
+    await new Promise((resolve) => setTimeout(resolve, 100));
+    assertEquals(nodes.received, [...passing]);
+    heal();
+    assertEquals([await old.read(), await late.read()], [2, 3]);
+    old.close();
+    late.close();
+    await until("both connections end", () => nodes.ended === 2);
+  });
+}
+
 Deno.test("Links cuts one direction only", async () => {
   await using nodes = new TwoNodes();
   const client = await nodes.connect();

@@ -8,6 +8,7 @@ import { Consistency } from "../../core/pipeline/consistency.ts";
 
 /** Longer than `primary_timeout`, so that a silent primary is replaced. */
 const FAULT_MS = 1_500;
+const SICK_MS = 6_000;
 
 /** Runs the sequences at the same time, and asserts that all their faults have happened and all checks have passed. */
 export async function assertSurvives(
@@ -16,7 +17,9 @@ export async function assertSurvives(
 ): Promise<Results> {
   const level = Consistency.Quorum;
   const layout = await createLayout({ level, nodesPerRack: 1 });
-  const faults = sequences.map((sequence) => sequence.map((fault) => ({ startMs: 0, endMs: FAULT_MS, fault })));
+  const faults = sequences.map((sequence) =>
+    sequence.map((fault) => ({ startMs: 0, endMs: fault.kind === "sick" ? SICK_MS : FAULT_MS, fault }))
+  );
   const folder = await Deno.makeTempDir({ prefix: "dynomite_torture_" });
   const options = { durationMs: 0, seed: 1, clients: 6, level, layout, folder, faults };
   const results = (await new Torture(options, console.log).run())!;

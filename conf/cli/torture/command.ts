@@ -25,6 +25,7 @@ export interface TortureFlags {
   readonly workers: number;
   readonly redisServer: string;
   readonly level: Consistency;
+  readonly onlySick: true;
   readonly keep: true;
 }
 
@@ -95,6 +96,13 @@ const flags: readonly FlagRow[] = [
     }): ${consistency.expected}`,
   },
   {
+    long: "only-sick",
+    field: "onlySick",
+    wholeName: true,
+    doc: "inject only faults that leave a node sick but not dead, such as a blocked port or repeated stalls. " +
+      "Each lasts 12 s; --minutes 2 covers all kinds",
+  },
+  {
     short: "k",
     long: "keep",
     field: "keep",
@@ -117,9 +125,10 @@ export const torture: LocalCommand<TortureFlags> = {
     "It starts a cluster on this machine, kills, freezes, restarts, adds, removes and replaces nodes, and cuts their " +
     "power and the network between them. It checks every acknowledged write and every replica, and that registers, " +
     "locks and transactions are linearizable; --level dc_one shows what a violation looks like. At the quorum levels, " +
-    "random pipelines must return the same replies as a single server. Exits with 0 " +
+    "random pipelines must return the same replies as a single server. It also makes nodes deaf or slow, and " +
+    "reports the availability at the healthy nodes during each fault. Exits with 0 " +
     "if the guarantees of the level have held, otherwise with 1.",
-  async run({ keep, redisServer, ...given }) {
+  async run({ keep, onlySick, redisServer, ...given }) {
     const { minutes, clients, nodesPerRack, workers, level } = { ...defaults, ...given };
     const { seconds = minutes * 60 } = given;
     const layoutName = await chooseLayout(given.layout);
@@ -133,7 +142,7 @@ export const torture: LocalCommand<TortureFlags> = {
     const seed = given.seed ?? crypto.getRandomValues(new Uint32Array(1))[0]!;
     const folder = await Deno.makeTempDir({ prefix: "dynomite_torture_" });
     const run = new Torture(
-      { durationMs: seconds * 1000, seed, clients, layout, level, folder },
+      { durationMs: seconds * 1000, seed, clients, layout, level, folder, onlySick },
       (line) => console.log(line),
     );
     let isInterrupted = false;
@@ -158,6 +167,7 @@ export const torture: LocalCommand<TortureFlags> = {
       console.log(["", `${describeVerdict(results)} (${time})`, "", ...describeResults(results)].join("\n"));
       const options = `--layout ${layoutName} --seconds ${seconds} --seed ${seed} --clients ${clients} ` +
         `--level ${consistency.format(level)}${nodesPerRack > 1 ? ` --nodes-per-rack ${nodesPerRack}` : ""}` +
+        (onlySick ? " --only-sick" : "") +
         (workers > 1 ? ` --workers ${workers}` : "") +
         (redisServer === undefined ? "" : ` --redis-server ${redisServer}`);
       if (hasFailed) console.log(`\nto repeat the faults: ${startCommand} torture ${options}`);

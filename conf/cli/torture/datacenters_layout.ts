@@ -24,6 +24,7 @@ import {
   type Schedule,
   type ScheduleOptions,
   shuffled,
+  withSickNodes,
 } from "./schedule.ts";
 
 const RACKS = 3;
@@ -75,6 +76,9 @@ function planFaults(racks: Racks, options: ScheduleOptions): Schedule {
       return [{ kind: "ring", nodes: [leaving!, killed!], delayMs: random.below(60) }, 5_000, 5_000];
     },
   ];
-  return [network, nodeCards(first, racks, options), nodeCards(second, racks, options)]
-    .map((cards) => planSequence(options, PAUSE_MS, deckOf(cards, random)));
+  const local = [first, second].map((own) =>
+    withSickNodes(own, options, deckOf(nodeCards(own, racks, options), random))
+  );
+  const draws = options.onlySick ? local : [deckOf(network, random), ...local];
+  return draws.map((draw) => planSequence(options, PAUSE_MS, draw));
 }

@@ -1,7 +1,8 @@
 /** Faults in plain words. */
 import { formatSeconds } from "./format_time.ts";
-import { type Fault, isMemberChange, type MemberChange } from "./fault.ts";
+import { type Fault, isMemberChange, type MemberChange, victimsOf } from "./fault.ts";
 import type { NodeName } from "./layout.ts";
+import { sicknesses } from "./sickness.ts";
 
 /** `killed dc1 rack2; it restarts in 3 s`. `all`: the nodes of the layout. */
 export function describeFault(fault: Fault, all: readonly NodeName[], durationMs: number): string {
@@ -30,6 +31,7 @@ export function describeFault(fault: Fault, all: readonly NodeName[], durationMs
     const [leaving, killed] = fault.nodes.map((node) => names[node]);
     return `${leaving} leaves the ring and joins it again; ${killed} is killed during both changes`;
   }
+  if (fault.kind === "sick") return `${sicknesses[fault.symptom].describe(groupOf(fault.nodes))} for ${time}`;
   if (fault.kind === "freeze") return `froze ${groupOf(fault.nodes)} for ${time}`;
   const sides = [fault.from, fault.to];
   const isolatesOne = sides.some((side) => side.length === 1);
@@ -44,6 +46,13 @@ export function describeFault(fault: Fault, all: readonly NodeName[], durationMs
     case "slow":
       return `delayed everything between ${from} and ${to} by ${fault.delayMs} ms for ${time}`;
   }
+}
+
+/** A short name for a table: `deaf node2`. */
+export function labelFault(fault: Fault, all: readonly NodeName[]): string {
+  const victims = victimsOf(fault).map((index) => all[index]!.name);
+  const target = victims.length > 2 ? `${victims.length} nodes` : victims.join(", ") || "between datacenters";
+  return `${fault.kind === "sick" ? fault.symptom : fault.kind} ${target}`;
 }
 
 function describeChange(change: MemberChange, names: readonly string[]): string {

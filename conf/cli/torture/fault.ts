@@ -1,4 +1,5 @@
 /** What can happen to a cluster. Nodes are named by their index in the layout. */
+import type { Symptom } from "./sickness.ts";
 
 /** An operator changes the members of a cluster with `--host`. With `isDown`, the node is killed first. */
 export type MemberChange =
@@ -31,6 +32,13 @@ export type Fault =
   | { readonly kind: "ring"; readonly nodes: readonly [leaving: number, killed: number]; readonly delayMs: number }
   /** Stops the process with SIGSTOP: its connections stay open, and it answers nothing. */
   | { readonly kind: "freeze"; readonly nodes: readonly number[] }
+  /** With `seeksPrimary`, a primary of the node's datacenter takes its place, unless the node is one itself. */
+  | {
+    readonly kind: "sick";
+    readonly nodes: readonly [number];
+    readonly symptom: Symptom;
+    readonly seeksPrimary: boolean;
+  }
   /** Bytes from some nodes to others aren't delivered until the end of the fault. */
   | {
     readonly kind: "cut";

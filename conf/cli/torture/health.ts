@@ -70,7 +70,7 @@ async function askAll(
   return undefined;
 }
 
-function ownersOf(topology: TopologyBody, kind: "nodes" | "workers" = "nodes") {
+export function ownersOf(topology: TopologyBody, kind: "nodes" | "workers" = "nodes") {
   return racksOf(topology).flatMap((rack) =>
     rack[kind].map((node) => ({ ...node, datacenter: rack.datacenter, rack: rack.name }))
   );

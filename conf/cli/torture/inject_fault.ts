@@ -6,6 +6,7 @@ import type { Cluster, ClusterNode } from "./cluster.ts";
 import { type Fault, isMemberChange, victimsOf } from "./fault.ts";
 import { findRingChange } from "./health.ts";
 import { failPower } from "./power_failure.ts";
+import { sicken } from "./sickness.ts";
 
 /** How long a rack misses writes before a power failure: enough for the others to replace it as the primary. */
 const BEHIND_MS = 1_500;
@@ -55,6 +56,8 @@ export async function injectFault(fault: Fault, context: FaultContext): Promise<
       return await cluster.awaitReplicas();
     case "ring":
       return await leaveAndReturn(cluster, nodes[0]!, nodes[1]!, fault.delayMs);
+    case "sick":
+      return await sicken(cluster, nodes[0]!, fault.symptom, hold());
     case "freeze":
       for (const { process } of nodes) process.freeze();
       await hold();

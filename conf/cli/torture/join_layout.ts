@@ -23,6 +23,7 @@ import {
   planSequence,
   type Schedule,
   type ScheduleOptions,
+  withSickNodes,
 } from "./schedule.ts";
 
 const RACKS = 3;
@@ -95,11 +96,12 @@ function planFaults(members: readonly number[], unused: number[], options: Sched
   ], random);
   const drawChange = deckOf(changeCards(racks, unused, options), random);
   let changeAt = CHANGE_MS.first;
-  return [planSequence(options, PAUSE_MS, (startMs) => {
+  const draw = withSickNodes(racks, options, (startMs) => {
     if (startMs < changeAt) return drawFault();
     changeAt += CHANGE_MS.interval;
     return drawChange();
-  })];
+  });
+  return [planSequence(options, PAUSE_MS, draw)];
 }
 
 /** Each card updates `racks` and `unused`. The address of a node that has left is used again as late as possible. */

@@ -14,8 +14,12 @@ import { sleep } from "../../../core/system/clock.ts";
 export interface LinkRule {
   readonly from: readonly number[];
   readonly to: readonly number[];
-  /** `cut` holds bytes back. `refuse` closes connections. A number delays bytes by that many ms. */
-  readonly effect: "cut" | "refuse" | number;
+  /**
+   * `cut` holds bytes back. `refuse` closes connections. A number delays bytes by that many ms. Two effects act like a
+   * firewall, on both directions of the connections that `from` opens to `to`: `block` holds all of them back, and
+   * `forget` only those that are open when the rule begins.
+   */
+  readonly effect: "cut" | "refuse" | "block" | "forget" | number;
 }
 
 const BUFFER_BYTES = 32 * 1024;
@@ -35,6 +39,8 @@ export interface LinkPair {
 
 interface Connection extends LinkPair {
   readonly sockets: Deno.TcpConn[];
+  /** The active `forget` rules that have hit it. */
+  readonly forgottenBy: Set<LinkRule>;
 }
 
 export class Links {
@@ -72,7 +78,12 @@ export class Links {
     if (rule.effect === "refuse") {
       for (const connection of this.#connections) if (this.#isRefused(connection)) close(connection);
     }
+    const forgotten = [...this.#connections].filter(({ from, to }) =>
+      rule.effect === "forget" && rule.from.includes(from) && rule.to.includes(to)
+    );
+    for (const { forgottenBy } of forgotten) forgottenBy.add(rule);
     return () => {
+      for (const { forgottenBy } of forgotten) forgottenBy.delete(rule);
       this.#rules.delete(rule);
       this.#notify();
     };
@@ -120,7 +131,7 @@ export class Links {
         await sleep(RETRY_MS);
         continue;
       }
-      const connection = { ...pair, sockets: [socket] };
+      const connection = { ...pair, sockets: [socket], forgottenBy: new Set<LinkRule>() };
       if (open.size >= CONNECTIONS_MAX || this.#isRefused(pair)) {
         close(connection);
         continue;
@@ -139,34 +150,40 @@ export class Links {
     const { from, to, targetPort, sockets } = connection;
     const [near] = sockets as [Deno.TcpConn];
     try {
-      await this.#deliver(from, to);
-      await this.#deliver(to, from);
+      await this.#deliver(connection, from, to);
+      await this.#deliver(connection, to, from);
       if (this.#isRefused(connection)) return;
       const far = await Deno.connect({ hostname: "127.0.0.1", port: targetPort });
       sockets.push(far);
       if (this.#isRefused(connection) || this.#isClosed) return;
       for (const socket of sockets) socket.setNoDelay(true);
-      await Promise.all([this.#copy(near, far, from, to), this.#copy(far, near, to, from)]);
+      await Promise.all([
+        this.#copy(near, far, () => this.#deliver(connection, from, to)),
+        this.#copy(far, near, () => this.#deliver(connection, to, from)),
+      ]);
     } catch {
       // One side has closed the connection, or doesn't listen: the other one sees that, too.
     }
   }
   /** Copies until the sender has sent everything. Throws if the receiver has closed the connection. */
-  async #copy(source: Deno.TcpConn, target: Deno.TcpConn, from: number, to: number): Promise<void> {
+  async #copy(source: Deno.TcpConn, target: Deno.TcpConn, deliver: () => Promise<void>): Promise<void> {
     const buffer = new Uint8Array(BUFFER_BYTES);
     while (true) {
       const count = await source.read(buffer);
-      await this.#deliver(from, to);
+      await deliver();
       if (count === null) break;
       for (let sent = 0; sent < count;) sent += await target.write(buffer.subarray(sent, count));
     }
     await target.closeWrite();
   }
   /** Returns when bytes from one node may arrive at the other. */
-  async #deliver(from: number, to: number): Promise<void> {
+  async #deliver(connection: Connection, from: number, to: number): Promise<void> {
     const delayMs = this.#delayMs(from, to);
     if (delayMs > 0) await sleep(delayMs);
-    while (this.#has("cut", from, to)) await this.#change.promise;
+    while (this.#has("cut", from, to) || this.#isBlocked(connection)) await this.#change.promise;
+  }
+  #isBlocked({ from, to, forgottenBy }: Connection): boolean {
+    return !this.#isClosed && (forgottenBy.size > 0 || this.#has("block", from, to));
   }
 }
 

@@ -3,13 +3,21 @@ import type { VerifyBody } from "../../../core/reports/admin_bodies.ts";
 import { Consistency } from "../../../core/pipeline/consistency.ts";
 import { describeResult } from "../status/verify.ts";
 import { amount, count } from "../shared/format.ts";
+import { formatTable } from "../shared/text_table.ts";
 import { consistency } from "../../value_types.ts";
 import { type CopyFinding, isAllowed } from "./audit.ts";
-import { formatExactTime, formatSeconds } from "./format_time.ts";
+import { formatServed } from "./availability.ts";
+import { formatExactTime, formatSeconds, formatTime } from "./format_time.ts";
 import type { HistoryResults, Violation } from "./histories.ts";
 import { type Fault, isMemberChange } from "./fault.ts";
+import type { Observation } from "./observer.ts";
 import type { PipelineResults } from "./pipelines.ts";
 import { REQUEST_MS_MAX, type Waits } from "./waits.ts";
+
+export interface ObservedFault extends Observation {
+  readonly startMs: number;
+  readonly label: string;
+}
 
 export interface Results {
   readonly level: Consistency;
@@ -23,6 +31,7 @@ export interface Results {
   /** Undefined at `dc_one`. */
   readonly pipelines?: PipelineResults | undefined;
   readonly waits: Pick<Waits, "longest">;
+  readonly observed: readonly ObservedFault[];
   readonly keys: number;
   readonly copies: number;
   readonly nodes: number;
@@ -84,6 +93,7 @@ export function describeResults(results: Results): readonly string[] {
   ];
   const width = Math.max(...rows.map(([name]) => name.length));
   const lines = rows.map(([name, text]) => `  ${name.padEnd(width)}  ${text}`);
+  lines.push(...describeAvailability(results.observed));
   const wrong = findings.filter((finding) => !isAllowed(finding, level));
   if (wrong.length < findings.length) {
     lines.push("", `${consistency.format(level)} allows lost writes and repeated numbers when a node fails.`);
@@ -104,6 +114,31 @@ export function describeResults(results: Results): readonly string[] {
     lines.push("", "one server can't give these replies to one connection:", ...history.split("\n"));
   }
   return [...lines, ...linearizability.examples.flatMap(describeViolation)];
+}
+
+function describeAvailability(observed: readonly ObservedFault[]): readonly string[] {
+  if (observed.length === 0) return [];
+  type Row = Omit<ObservedFault, "startMs"> & { readonly startMs?: number };
+  const sum = (field: "requests" | "served" | "changes") => observed.reduce((sum, row) => sum + row[field], 0);
+  const total: Row = {
+    label: "total",
+    requests: sum("requests"),
+    served: sum("served"),
+    changes: sum("changes"),
+    gapMs: Math.max(...observed.map(({ gapMs }) => gapMs)),
+    diagnoses: [],
+  };
+  const ifMeasured = (cell: (row: Row) => string) => (row: Row) => row.requests === 0 ? "-" : cell(row);
+  const statusOf = ifMeasured(({ diagnoses }) => diagnoses.join(", ") || "nothing");
+  const table = formatTable<Row>([
+    { title: "time", cell: ({ startMs }) => startMs === undefined ? "" : formatTime(startMs) },
+    { title: "fault", cell: ({ label }) => label },
+    { title: "longest gap", cell: ifMeasured(({ gapMs }) => formatSeconds(gapMs)) },
+    { title: "within 1 s", cell: formatServed },
+    { title: "changes of primary", cell: ifMeasured(({ changes }) => count(changes)) },
+    { title: "status said", cell: (row) => row === total ? "" : statusOf(row) },
+  ], [...observed, total]);
+  return ["", "availability at the healthy nodes:", ...table.map((line) => `  ${line}`)];
 }
 
 function describePipelines({ sessions, requests, violations }: PipelineResults): string {
@@ -138,6 +173,7 @@ function describeFaults(faults: readonly Fault[]): string {
     amount(of("restart"), "rolling restart"),
     `${amount(of("blackout"), "restart")} of all nodes`,
     amount(2 * of("ring") + faults.filter(isMemberChange).length, "ring change"),
+    amount(of("sick"), "sick node"),
   ].join(", ");
 }
 

@@ -9,6 +9,7 @@
  */
 import type { Random } from "../../../core/system/random.ts";
 import type { Fault } from "./fault.ts";
+import { symptomsFor } from "./sickness.ts";
 
 export interface ScheduledFault {
   readonly startMs: number;
@@ -25,6 +26,8 @@ export interface ScheduleOptions {
   readonly durationMs: number;
   /** Processes can be stopped with SIGSTOP. */
   readonly canFreeze: boolean;
+  /** No other faults than sick nodes. */
+  readonly onlySick?: boolean | undefined;
 }
 
 /** The nodes of each rack of a datacenter. */
@@ -36,6 +39,8 @@ export type Card = () => Draw;
 
 /** The cluster runs without faults for this long at the start. */
 const FIRST_MS = 3_000;
+/** When a node gets sick, and for how long: the cluster may take 10 s to replace a slow primary. */
+const SICK_MS = { first: 18_000, interval: 60_000, duration: 12_000 };
 
 /** Calls `draw` for one fault after the other, until the time is up. */
 export function planSequence(
@@ -60,6 +65,26 @@ export function deckOf(cards: readonly Card[], random: Random): () => Draw {
   return () => {
     if (left.length === 0) left = [...cards];
     return left.splice(random.below(left.length), 1)[0]!();
+  };
+}
+
+/** Replaces some draws, at regular intervals, by a sick node of `racks`. Two of three are primaries. */
+export function withSickNodes(
+  racks: Racks,
+  { random, canFreeze, onlySick }: ScheduleOptions,
+  draw: (startMs: number) => Draw,
+): (startMs: number) => Draw {
+  const cards = symptomsFor(canFreeze).map((symptom): Card => () => [
+    { kind: "sick", nodes: [pick(racks.flat(), random)], symptom, seeksPrimary: random.below(3) > 0 },
+    SICK_MS.duration,
+    SICK_MS.duration,
+  ]);
+  const drawSick = deckOf(cards, random);
+  let sickAt = SICK_MS.first;
+  return (startMs) => {
+    if (startMs < sickAt && !onlySick) return draw(startMs);
+    sickAt += SICK_MS.interval;
+    return drawSick();
   };
 }
 

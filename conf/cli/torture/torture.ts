@@ -14,13 +14,14 @@ import { caFileIn } from "./checklist.ts";
 import { call, connect } from "./client.ts";
 import type { Connection } from "../../../protocols/redis/client/connection.ts";
 import { Cluster, type ClusterNode } from "./cluster.ts";
-import { describeFault } from "./describe_fault.ts";
+import { describeFault, labelFault } from "./describe_fault.ts";
 import { formatTime } from "./format_time.ts";
 import { Histories } from "./histories.ts";
 import { type Outcome, outcomeOf } from "./ledger.ts";
 import { canFreeze } from "../process/node_process.ts";
+import { findPrimary, Observer } from "./observer.ts";
 import { Pipelines } from "./pipelines.ts";
-import type { Results } from "./report.ts";
+import type { ObservedFault, Results } from "./report.ts";
 import { ErrorReply } from "../../../protocols/redis/client/resp.ts";
 import type { Reply } from "./client.ts";
 import { changesRing, destroysData, type Fault, isExclusive, keepingData, victimsOf } from "./fault.ts";
@@ -41,6 +42,8 @@ export interface TortureOptions {
   readonly folder: string;
   /** An explicit schedule, which runs to its end however long it takes. By default it is derived from the seed. */
   readonly faults?: Schedule;
+  /** The derived schedule has no other faults than sick nodes. */
+  readonly onlySick?: boolean | undefined;
 }
 
 /** The pause between two requests of a client. It bounds the size of the data and of the ledgers. */
@@ -75,6 +78,8 @@ export class Torture {
   readonly #workload = new Workload();
   readonly #histories: Histories;
   readonly #waits = new Waits();
+  readonly #observer = new Observer();
+  readonly #observed: Promise<ObservedFault>[] = [];
   readonly #counts: Record<Outcome | "reads", number> = { acknowledged: 0, unknown: 0, refused: 0, reads: 0 };
   /** The faults that have begun. */
   readonly #faults: Fault[] = [];
@@ -99,7 +104,7 @@ export class Torture {
    * @throws {ClusterError} if the cluster fails to start.
    */
   async run(): Promise<Results | undefined> {
-    const { seed, durationMs, clients, level, layout, folder } = this.#options;
+    const { seed, durationMs, clients, level, layout, folder, onlySick } = this.#options;
     const cluster = this.#cluster = new Cluster(layout, folder, (node, reason) => this.#onEnd(node, reason));
     try {
       if (this.#isStopped) return undefined;
@@ -116,7 +121,7 @@ export class Torture {
       this.#startedAt = performance.now();
       const random = new SeededRandom(seed);
       const faults = this.#options.faults ??
-        layout.planFaults({ random, durationMs, canFreeze: await canFreeze() });
+        layout.planFaults({ random, durationMs, onlySick, canFreeze: await canFreeze() });
       const writers = Array.from(
         { length: clients },
         (_, i) => this.#runClient(i, new SeededRandom(random.below(2 ** 32))),
@@ -212,6 +217,7 @@ export class Torture {
     const { faults: given, durationMs: endMs } = this.#options;
     // After a failure, the members may not be those that the schedule expects.
     if (this.#failures.length > 0 || (given === undefined && this.#now() > endMs + OVERTIME_MS_MAX)) return;
+    planned = await this.#chooseVictim(planned);
     const victims = victimsOf(planned).map((index) => cluster.nodes[index]!);
     const hit = isExclusive(planned) ? cluster.datacenters : victims.slice(0, 1).map(({ datacenter }) => datacenter);
     const fault = destroysData(planned) && !await this.#awaitComplete(hit[0]!, COPIES_MS_MAX)
@@ -225,15 +231,26 @@ export class Torture {
     const recoveries = hit.map((datacenter) =>
       [datacenter, this.#waits.begin(datacenter, condition, this.#now())] as const
     );
+    const affected = condition === "down" ? hit.flatMap((datacenter) => cluster.membersOf(datacenter)) : victims;
+    const row = { startMs: this.#now(), label: labelFault(fault, cluster.nodes) };
+    const endObservation = await this.#observer.begin(cluster, victims, affected);
     try {
       await injectFault(fault, { cluster, hold: () => this.#sleep(durationMs), report: (line) => this.#report(line) });
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
       this.#fail(error.message);
+    } finally {
+      this.#observed.push(endObservation().then((observation) => ({ ...row, ...observation })));
     }
     for (const [datacenter, recovered] of recoveries) {
       void this.#awaitComplete(datacenter, Infinity).then(() => recovered(this.#now()));
     }
+  }
+  async #chooseVictim(fault: Fault): Promise<Fault> {
+    if (fault.kind !== "sick" || !fault.seeksPrimary) return fault;
+    const node = this.#cluster!.nodes[fault.nodes[0]]!;
+    const primary = await findPrimary([node, ...this.#cluster!.membersOf(node.datacenter)]);
+    return { ...fault, nodes: [(primary ?? node).index] };
   }
   /** Waits until all racks of a datacenter have caught up; returns false if they haven't within `limitMs`. */
   async #awaitComplete(datacenter: string, limitMs: number): Promise<boolean> {
@@ -323,6 +340,7 @@ export class Torture {
   }
 
   async #audit(cluster: Cluster, pipelines: Pipelines | undefined): Promise<Results | undefined> {
+    const observed = (await Promise.all(this.#observed)).sort((a, b) => a.startMs - b.startMs);
     this.#printProgress();
     this.#report("all faults have ended and the clients have stopped; waiting until all replicas are equal");
     const { equalAfterMs, verification } = await this.#awaitEqualCopies(cluster);
@@ -340,6 +358,7 @@ export class Torture {
       linearizability: this.#histories.finish(),
       pipelines: pipelines?.results,
       waits: this.#waits,
+      observed,
       keys: keys.length,
       copies: this.#options.layout.copies,
       nodes: cluster.members.size,

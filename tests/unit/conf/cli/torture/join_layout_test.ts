@@ -12,13 +12,13 @@ function plan(seed: number, minutes: number, nodesPerRack = 1) {
   return sequence!.map(({ fault }) => fault);
 }
 
-Deno.test("joinLayout() plans each change of the members within a minute, and each fault within three", () => {
+Deno.test("joinLayout() plans each change of the members within a minute, and each fault within four", () => {
   assertEquals(plan(7, 1), plan(7, 1));
   for (let seed = 0; seed < 200; seed++) {
     const changes = plan(seed, 1).filter(isMemberChange).slice(0, 4).map(({ kind }) => kind);
     assertEquals(changes.sort(), ["join", "remove", "replace", "spare"], `seed ${seed}`);
-    const others = new Set(plan(seed, 3).filter((fault) => !isMemberChange(fault)).map(({ kind }) => kind));
-    assertEquals([...others].sort().join(), "blackout,cut,freeze,kill,power,refuse,restart,slow", `seed ${seed}`);
+    const others = new Set(plan(seed, 4).filter((fault) => !isMemberChange(fault)).map(({ kind }) => kind));
+    assertEquals([...others].sort().join(), "blackout,cut,freeze,kill,power,refuse,restart,sick,slow", `seed ${seed}`);
   }
 });
 

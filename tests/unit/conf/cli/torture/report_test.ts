@@ -16,6 +16,7 @@ function results(changes: Partial<Results> = {}): Results {
     jobsTaken: 80,
     linearizability: { histories: 5, operations: 1_000, violations: 0, examples: [] },
     waits: new Waits(),
+    observed: [],
     keys: 90,
     copies: 6,
     nodes: 6,
@@ -39,6 +40,20 @@ Deno.test("describeResults() names the key, what is wrong and the nodes", () => 
   assertStringIncludes(text, "12,345 acknowledged: 2 lost, 0 counted twice");
   assertStringIncludes(text, "feed:3 lacks dc1.1-7 (2 in all); on dc1 rack1");
   assertStringIncludes(text, "2: 0 kills, 1 freeze, 1 in the network, 0 power failures, 0 rolling restarts");
+});
+
+Deno.test("describeResults() gives the availability of each fault, and weights the total by requests", () => {
+  const observed = [
+    { startMs: 3_000, label: "deaf node1", requests: 300, served: 299, gapMs: 1_200, changes: 1, diagnoses: ["down"] },
+    { startMs: 20_000, label: "slow node2", requests: 100, served: 1, gapMs: 4_000, changes: 2, diagnoses: [] },
+    { startMs: 61_000, label: "kill 3 nodes", requests: 0, served: 0, gapMs: 0, changes: 0, diagnoses: [] },
+  ];
+  assertEquals(describeResults(results({ observed })).slice(-4).map((line) => line.trim().replaceAll(/  +/g, "|")), [
+    "0:03|deaf node1|1.2 s|99%|1|down",
+    "0:20|slow node2|4.0 s|1%|2|nothing",
+    "1:01|kill 3 nodes|-|-|-|-",
+    "total|4.0 s|75%|3",
+  ]);
 });
 
 Deno.test("describeVerdict() doesn't claim at dc_one that no write was lost", () => {

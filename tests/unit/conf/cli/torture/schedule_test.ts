@@ -46,9 +46,21 @@ Deno.test("planFaults() has each kind of fault within two minutes", () => {
     const kinds = new Set(plan(seed, 120_000).flat().map(({ fault }) => fault.kind));
     assertEquals(
       [...kinds].sort(),
-      ["blackout", "cut", "freeze", "kill", "power", "refuse", "restart", "ring", "slow"],
+      ["blackout", "cut", "freeze", "kill", "power", "refuse", "restart", "ring", "sick", "slow"],
       `seed ${seed}`,
     );
+  }
+});
+
+Deno.test("planFaults() with onlySick has each possible symptom within two minutes, and no other fault", () => {
+  for (const { planFaults } of [layout, joinLayout(options)]) {
+    for (const canFreeze of [true, false]) {
+      const faults = planFaults({ random: new SeededRandom(1), durationMs: 120_000, canFreeze, onlySick: true }).flat();
+      assertEquals(
+        new Set<string>(faults.map(({ fault }) => fault.kind === "sick" ? fault.symptom : fault.kind)),
+        new Set(["deaf", "forgotten", "mute", "slow-link", ...canFreeze ? ["stalls", "slow-process"] : []]),
+      );
+    }
   }
 });
 
