@@ -5,6 +5,9 @@ import { benchBeyondMemory } from "./beyond_memory.ts";
 import { benchClusterClients } from "./cluster_clients.ts";
 import { baselineLauncher } from "./contenders.ts";
 import { benchEmbedded } from "./embedded.ts";
+import { faults } from "./faults/faults.ts";
+import { benchFaults } from "./faults/mod.ts";
+import { systems } from "./faults/systems.ts";
 import { benchGossip } from "./gossip.ts";
 import { benchGrowth } from "./growth/mod.ts";
 import { benchIdleClients } from "./idle_clients.ts";
@@ -39,6 +42,9 @@ export interface BenchFlags {
   readonly steps: readonly string[];
   /** For `growth`: the sizes of the cluster; its own if empty. */
   readonly nodes: readonly number[];
+  /** For `faults`: the rows and the columns; all if empty. */
+  readonly faults: readonly string[];
+  readonly systems: readonly string[];
 }
 
 /** Returns a report as Markdown. When `stop` is aborted, the report covers what was measured until then. */
@@ -63,6 +69,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   transfers: benchTransfers,
   many_keys: benchManyKeys,
   life: benchLife,
+  faults: benchFaults,
   beyond_memory: benchBeyondMemory,
   idle: benchIdleClients,
   gossip: benchGossip,
@@ -83,6 +90,8 @@ const usage = `deno task bench NAME... [options]
   --keys 100000          life: these numbers of keys
   --steps join,flush     life: only these steps
   --nodes 3,4            growth: these sizes of the cluster
+  --faults a,b           faults: some of ${Object.keys(faults).join(", ")}
+  --systems a,b          faults: some of ${Object.keys(systems).join(", ")}
   --output FILE          write the report to FILE; refused on a busy machine
   --quick                a few requests only, to see that everything runs
 DYNOMITE_C=/path/to/dynomite adds C Dynomite. twemproxy is added if nutcracker is in PATH or NUTCRACKER names it.
@@ -138,7 +147,20 @@ function fail(message: string): never {
 if (import.meta.main) {
   const args = parseArgs(Deno.args.filter((arg) => arg !== "--"), {
     boolean: ["quick", "help"],
-    string: ["rounds", "scale", "baseline", "contenders", "commands", "loads", "keys", "steps", "nodes", "output"],
+    string: [
+      "rounds",
+      "scale",
+      "baseline",
+      "contenders",
+      "commands",
+      "loads",
+      "keys",
+      "steps",
+      "nodes",
+      "faults",
+      "systems",
+      "output",
+    ],
     unknown: (arg) => !arg.startsWith("-") || fail(`unknown option ${arg}`),
   });
   if (args.help === true) {
@@ -158,6 +180,8 @@ if (import.meta.main) {
     keys: list(args.keys).map(Number),
     steps: list(args.steps),
     nodes: list(args.nodes).map(Number),
+    faults: list(args.faults),
+    systems: list(args.systems),
   };
   const names = args._.map(String).flatMap((name) => groups[name] ?? name);
   if (names.length === 0) fail("expected the name of a benchmark");
@@ -170,8 +194,10 @@ if (import.meta.main) {
   if (!flags.nodes.every((count, i) => Number.isInteger(count) && count > (flags.nodes[i - 1] ?? 2) && count <= 24)) {
     fail(`--nodes: expected ascending integers from 3 to 24, got "${args.nodes}"`);
   }
-  for (const step of flags.steps) {
-    if (!lifeSteps.includes(step)) fail(`--steps: expected some of ${lifeSteps.join(", ")}, got "${step}"`);
+  const choices = { steps: lifeSteps, faults: Object.keys(faults), systems: Object.keys(systems) };
+  for (const flag of ["steps", "faults", "systems"] as const) {
+    const unknown = flags[flag].find((name) => !choices[flag].includes(name));
+    if (unknown !== undefined) fail(`--${flag}: expected some of ${choices[flag].join(", ")}, got "${unknown}"`);
   }
   if (flags.baseline !== undefined) {
     try {

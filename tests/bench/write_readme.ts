@@ -1,6 +1,6 @@
 /**
- * Copies results to the documents: the summary tables of results.md to the manual, and the main rows of
- * replicas_results.md to the README.
+ * Copies results to the documents: the summary tables of results.md and the table of faults_results.md to the manual,
+ * and the main rows of replicas_results.md to the README.
  *
  *     deno run --allow-read --allow-write tests/bench/write_readme.ts
  */
@@ -70,10 +70,17 @@ export function headlinesOf(results: string): string {
   ].join("\n") + "\n";
 }
 
+/** For docs/concepts/availability.md: the table, and how busy the machine was. `results`: those of `bench faults`. */
+export function faultsOf(results: string): string {
+  const [, date, machine] = /on ([\d-]+), [^:]+: (Deno .*? before the run)/.exec(results.replaceAll(/\s+/g, " "))!;
+  return `${results.split("## faults\n")[1]!.trim()}\n\nMeasured on ${date} with ${machine}.\n`;
+}
+
 if (import.meta.main) {
   const read = (name: string) => Deno.readTextFile(new URL(name, import.meta.url));
   const contents = {
     "../../docs/reference/benchmarks.md": summaryOf(await read("results.md")),
+    "../../docs/concepts/availability.md": faultsOf(await read("faults_results.md")),
     "../../README.md": headlinesOf(await read("replicas_results.md")),
   };
   for (const [path, content] of Object.entries(contents)) {

@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { lifeSteps } from "../bench/life.ts";
 import { until } from "../support/program.ts";
-import { LOOPBACK_ADDRESSES, testWith } from "../support/real_servers.ts";
+import { LOOPBACK_ADDRESSES, NAMESPACES, testWith } from "../support/real_servers.ts";
 
 const main = new URL("../bench/main.ts", import.meta.url).pathname;
 
@@ -207,4 +207,10 @@ testWith(programs, "bench single reports finished rounds when it is interrupted,
   assertStringIncludes(await stdout, "was interrupted");
   if (Deno.build.os === "linux") assert(servers.length >= 3, "Redis and two nodes");
   await until("its servers are gone", () => !servers.some(isAlive));
+});
+
+testWith([NAMESPACES], "bench faults sees the failover from a dead primary", async () => {
+  const { rows } = await bench("faults", "--faults=dead-primary", "--systems=dynomite");
+  const cell = rows.find((row) => row[1] === "The primary is powered off")![3]!;
+  assert(/^[\d.]+ s \/ [1-9]\d*% \/ .+ \/ [1-9]$/.test(cell), cell);
 });

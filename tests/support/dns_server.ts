@@ -29,11 +29,11 @@ export class DnsServer {
   readonly #tcp: Deno.TcpListener;
   readonly #served: Promise<unknown>;
 
-  constructor() {
-    this.#tcp = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  constructor(hostname = "127.0.0.1", listenPort = 0) {
+    this.#tcp = Deno.listen({ hostname, port: listenPort });
     const { port } = this.#tcp.addr;
-    this.#udp = Deno.listenDatagram({ hostname: "127.0.0.1", port, transport: "udp" });
-    this.address = { ipAddr: "127.0.0.1", port };
+    this.#udp = Deno.listenDatagram({ hostname, port, transport: "udp" });
+    this.address = { ipAddr: hostname, port };
     this.#served = Promise.all([this.#serveUdp(), this.#serveTcp()]);
   }
 

@@ -7,6 +7,7 @@ import index from "../../docs/README.md" with { type: "text" };
 import startLayouts from "../../docs/start/layouts.md" with { type: "text" };
 import startConfiguration from "../../docs/start/configuration.md" with { type: "text" };
 import conceptsCluster from "../../docs/concepts/cluster.md" with { type: "text" };
+import conceptsAvailability from "../../docs/concepts/availability.md" with { type: "text" };
 import conceptsComparison from "../../docs/concepts/comparison.md" with { type: "text" };
 import conceptsGuarantees from "../../docs/concepts/guarantees.md" with { type: "text" };
 import conceptsMap from "../../docs/concepts/map.md" with { type: "text" };
@@ -69,6 +70,7 @@ export const documents: Readonly<Record<string, string>> = {
   "docs/start/layouts.md": startLayouts,
   "docs/start/configuration.md": startConfiguration,
   "docs/concepts/cluster.md": conceptsCluster,
+  "docs/concepts/availability.md": conceptsAvailability,
   "docs/concepts/comparison.md": conceptsComparison,
   "docs/concepts/guarantees.md": conceptsGuarantees,
   "docs/concepts/map.md": conceptsMap,

@@ -3,9 +3,10 @@
  * tests/integration/readme_test.ts.
  */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import faultsResults from "../bench/faults_results.md" with { type: "text" };
 import replicasResults from "../bench/replicas_results.md" with { type: "text" };
 import results from "../bench/results.md" with { type: "text" };
-import { headlinesOf, summaryOf } from "../bench/write_readme.ts";
+import { faultsOf, headlinesOf, summaryOf } from "../bench/write_readme.ts";
 import { replaceMarked } from "../../conf/cli/docs/tables.ts";
 import { isCommand } from "../../conf/cli/shared/command.ts";
 import { parseFlags } from "../../conf/cli/flags.ts";
@@ -79,8 +80,12 @@ Deno.test("docs/start/configuration.md names every sample configuration", () => 
   }
 });
 
-Deno.test("README.md and docs/reference/benchmarks.md have the newest benchmark results", () => {
-  const generated = { "README.md": headlinesOf(replicasResults), "docs/reference/benchmarks.md": summaryOf(results) };
+Deno.test("README.md and the manual have the newest benchmark results", () => {
+  const generated = {
+    "README.md": headlinesOf(replicasResults),
+    "docs/reference/benchmarks.md": summaryOf(results),
+    "docs/concepts/availability.md": faultsOf(faultsResults),
+  };
   for (const [path, content] of Object.entries(generated)) {
     const document = documents[path]!;
     assertEquals(document, replaceMarked(document, "benchmarks", content), `${path}: run deno task docs`);
