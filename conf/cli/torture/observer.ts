@@ -50,8 +50,15 @@ class Witness {
   async #poll(): Promise<void> {
     const topology = await topologyAt(this.node);
     if (topology === undefined) return;
+    const seen: string[] = [];
     for (const { primary, replicas = [] } of topology.placements ?? []) {
-      const shard = replicas.map(({ node }) => this.#resolve(node)?.port).join();
+      const owners = replicas.map(({ node }) => this.#resolve(node));
+      // Other datacenters have their own faults, and this node's view of their primaries may be stale.
+      if (owners[0]?.node.datacenter !== this.node.datacenter) continue;
+      const ports = owners.map((owner) => owner?.port).join();
+      // Several shards may have the same replicas.
+      seen.push(ports);
+      const shard = `${ports}/${seen.filter((other) => other === ports).length}`;
       if (!this.primaries.has(shard)) this.primaries.set(shard, []);
       this.primaries.get(shard)!.push(primary);
     }
