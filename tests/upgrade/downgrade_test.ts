@@ -177,6 +177,7 @@ testWithRelease(PREVIOUS_RELEASE, [], "a node without files is refused after a l
   await cluster.restart(2, release);
   await untilShown(0, "/topology", "runs an earlier release than the cluster version, 0.6, and is refused");
   await untilShown(0, "/metrics", "dynomite_upgrade_outdated_nodes 1");
+  await untilShown(2, "/topology", '"primary"');
   using outdated = await cluster.connect(2);
   for (const command of [["GET", "key"], ["INCR", "key"]]) assertEquals((await outdated.call(...command)).type, "-");
   assertEquals((await cluster.fetch(2, "/readyz")).status, 503);

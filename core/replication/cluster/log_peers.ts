@@ -208,6 +208,8 @@ export class LogPeers {
       // The last announcement came from the node's previous process, and must not make this one count as live.
       this.#announcements.delete(peer);
       this.#parts.links.dismiss(peer);
+      // This node's handshake tells it that the cluster has logs, so that it doesn't answer from its own data.
+      this.#connections.get(peer)?.link.reconnectNow();
       return new HandshakeRefusal(whyOutdated);
     }
     this.#outdated.delete(peer);
