@@ -457,7 +457,8 @@ export class RunningLogs implements LogNode, Flushable {
     const pace = this.pace.next(peer, this.peers.length, this.now, isUrgent);
     if (pace === undefined) return;
     const clock = this.clocks.readingFor(peer, this.timestamps.wall);
-    const { isDatastoreDown, health: { report } } = this;
+    const { isDatastoreDown } = this;
+    const report = this.health.takeReportFor(peer);
     const echo = this.#contacts.echoFor(peer, this.now);
     this.#options.links.sendHeartbeat(peer, { type: "heartbeat", isDatastoreDown, clock, pace, echo, report });
   }
@@ -537,7 +538,7 @@ export class RunningLogs implements LogNode, Flushable {
   opened(peer: number, isInbound = true): void {
     if (this.#isStopped) return;
     this.wake();
-    this.#contacts.opened(peer, this.now, isInbound);
+    this.health.opened(peer, isInbound);
     if (isInbound) this.#heard(peer);
     this.#transfers.onMessage(peer);
     this.pace.forget(peer);

@@ -55,7 +55,7 @@ export class JoinCoordinator {
 
   get state(): ClusterState {
     if (this.#replaced !== undefined && this.#parts.clock.now() >= this.#replaced.until) this.#replaced = undefined;
-    return { ...this.#parts.readState(), replaced: this.#replaced };
+    return Object.assign(this.#parts.readState(), { replaced: this.#replaced });
   }
   get address(): string {
     const { members, downMs } = this.state;

@@ -171,9 +171,9 @@ function findDown({ members, downMs }: Pick<ClusterState, "members" | "downMs">)
 
 /** A member's place with additional tokens, if its rack is unbalanced and the member has the smallest share. */
 export function grownPlace(state: Omit<ClusterState, "lossOf">, address: string): Place | undefined {
-  const { members, activity, replaced } = state;
+  const { members, replaced } = state;
   const own = members.find((node) => addressOf(node) === address);
-  if (own === undefined || (findDown(state) ?? activity ?? replaced) !== undefined) return undefined;
+  if (own === undefined || (findDown(state) ?? replaced) !== undefined) return undefined;
   const rack = rackOf(members, own);
   const shares = [...rack.keys()].map((node) => sizeOf(rack, node) * rack.size / RING_SIZE);
   const share = sizeOf(rack, address) * rack.size / RING_SIZE;
@@ -181,6 +181,7 @@ export function grownPlace(state: Omit<ClusterState, "lossOf">, address: string)
   if (share > Math.min(...shares) || sizeOf(rack, address) === own.tokens.length || shares.every(isEven)) {
     return undefined;
   }
+  if (state.activity !== undefined) return undefined;
   const tokens = [...balance(rack, [address]).get(address)!];
   return tokens.length > own.tokens.length ? { ...placeOf(own), tokens } : undefined;
 }

@@ -70,7 +70,7 @@ export class PeerWatcher {
   /** The members are the nodes that own keys, and those that are about to. */
   readState(): Omit<ClusterState, "replaced"> {
     const node = this.#node;
-    const { topology, logs, ringChanges } = node;
+    const { topology, logs } = node;
     const { self, clock } = this.#parts;
     const wanted = (logs.ring.change?.ring ?? topology).owners;
     const members = [
@@ -83,20 +83,33 @@ export class PeerWatcher {
     this.#downSince = new Map(
       members.map(addressOf).filter(isDown).map((one) => [one, this.#downSince.get(one) ?? now]),
     );
+    const lossOf = (member: Member) => {
+      const loss = logs.members.describeLoss(member);
+      return loss && refusalOf(addressOf(member), loss);
+    };
+    const downMs = new Map([...this.#downSince].map(([one, since]) => [one, now - since]));
+    const findActivity = () => this.#findActivity(members);
+    return {
+      members,
+      downMs,
+      lossOf,
+      // An idle node reads the state often, and doesn't need this.
+      get activity() {
+        return findActivity();
+      },
+    };
+  }
+  #findActivity(members: readonly Member[]): string | undefined {
+    const [node, { self }] = [this.#node, this.#parts];
+    const { topology, logs, ringChanges } = node;
     const isAgreed = members.length === 1 || node.map.map?.members.length === members.length;
     const behind = topology.owners.find((owner) => logs.status.hasAllKeysAt(owner) === false);
     // A full or slow node and missing founders must not block joins, because more nodes are the remedy.
     const needsNodes = node.dataStore.diskIsFull || logs.status.ownFault !== undefined ||
       logs.formation.founders.length > 0;
     const unready = needsNodes && logs.status.hasCaughtUp ? undefined : whyNotReady(node);
-    const activity = ringChanges.notice?.text ?? (isAgreed ? undefined : "the ring is changing") ??
+    return ringChanges.notice?.text ?? (isAgreed ? undefined : "the ring is changing") ??
       (behind && `${addressOf(behind)} is copying keys`) ?? (unready && `${self.address} isn't ready: ${unready}`);
-    const lossOf = (member: Member) => {
-      const loss = logs.members.describeLoss(member);
-      return loss && refusalOf(addressOf(member), loss);
-    };
-    const downMs = new Map([...this.#downSince].map(([one, since]) => [one, now - since]));
-    return { members, downMs, activity, lossOf };
   }
 
   /** Probes members that are down, which may have restarted empty, and the `join` list, to find their new addresses. */

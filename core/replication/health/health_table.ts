@@ -52,6 +52,8 @@ class Row {
   readonly sickness = new Probation();
   /** The peer's last report. */
   report: HealthReport | undefined;
+  /** The last report of this node that the peer was sent on the current connection. */
+  sent: HealthReport | undefined;
   /** A peer is `new` until its first heartbeat, and has `stalled` if contact has ended although its port was open. */
   state: "new" | "working" | "stopped" | "stalled" = "new";
   /** The start of a stall that may yet turn out to be this node's fault; Infinity if there is none. */
@@ -180,7 +182,16 @@ export class HealthTable {
   }
 
   // ---- Events
-  onHeartbeat(peer: number, { isDatastoreDown, echo, report }: Heartbeat): void {
+  opened(peer: number, isInbound: boolean): void {
+    this.contacts.opened(peer, this.#node.now, isInbound);
+    this.#row(peer).sent = undefined;
+  }
+  /** The report for the next heartbeat to the peer; undefined if the peer has it. */
+  takeReportFor(peer: number): HealthReport | undefined {
+    const row = this.#row(peer);
+    return row.sent === this.report ? undefined : row.sent = this.report;
+  }
+  onHeartbeat(peer: number, { isDatastoreDown, echo, report: changed }: Heartbeat): void {
     const { now } = this.#node;
     const row = this.#row(peer);
     const ms = this.contacts.receive(peer, !isDatastoreDown, echo, now);
@@ -188,7 +199,7 @@ export class HealthTable {
       row.delay.addRoundTrip(ms);
       if (now - ms - echo!.silentMs > row.misdirectedAt) row.misdirectedAt = -Infinity;
     }
-    row.report = report;
+    const report = row.report = echo && (changed ?? row.report);
     // A datastore is down for a moment whenever its node starts.
     if (
       row.state === "working" && report !== undefined && (report.fault !== undefined || this.#hasBadNetwork(report))
