@@ -8,6 +8,8 @@
 import type { SharedReplica } from "./shared.ts";
 
 export const PRE_VOTE_EPOCH = 0;
+/** How long answers are awaited, in units of `primaryTimeout`. A slow replica must not hold up the election. */
+const WAIT_TIMEOUTS = 1 / 4;
 
 export class PreVote {
   readonly #replica: SharedReplica;
@@ -24,7 +26,8 @@ export class PreVote {
     const { now, timings } = this.#replica.node;
     const witnesses = this.#witnesses;
     const awaited = now - this.#startedAt < timings.primaryTimeout ? this.#awaited : undefined;
-    if (witnesses.every((peer) => awaited?.has(peer) === false)) {
+    const isOverdue = awaited !== undefined && now - this.#startedAt > WAIT_TIMEOUTS * timings.primaryTimeout;
+    if (isOverdue || witnesses.every((peer) => awaited?.has(peer) === false)) {
       this.#awaited = undefined;
       return true;
     }
