@@ -154,6 +154,7 @@ export interface ElectionHealth {
   areConnected(a: number, b: number): boolean;
   isOnProbation(peer: number): boolean;
   isShaky(peer: number): boolean;
+  bridges(peer: number, other: number): boolean;
 }
 
 /** The node-wide services that all replication logs of a node share: time, peers, limits and counters. */

@@ -23,6 +23,8 @@ import { faultOf, type Observation } from "./verdict.ts";
 /** A peer that has stalled twice within this time is unstable. */
 const UNSTABLE_TIMEOUTS = 12;
 const SHAKY_TIMEOUTS = 3;
+/** A loss of contact that has lasted this long is known to all nodes that share it. */
+const LASTING_TIMEOUTS = 3;
 /** A loss of contact is held against a peer after this time, unless this node has lost most peers by then. */
 const BLAME_TIMEOUTS = 1 / 2;
 /** How long it is remembered that another node has answered at a peer's address. Each attempt renews that. */
@@ -58,8 +60,9 @@ class Row {
   state: "new" | "working" | "stopped" | "stalled" = "new";
   /** The start of a stall that may yet turn out to be this node's fault; Infinity if there is none. */
   stalledAt = Infinity;
-  /** When the peer was last unreachable. */
+  /** When the peer was last unreachable, and last reachable. */
   lostAt = -Infinity;
+  reachedAt = Infinity;
   misdirectedAt = -Infinity;
 }
 
@@ -113,6 +116,12 @@ export class HealthTable {
   /** False if either node reports that it has no contact with the other. */
   areConnected(a: number, b: number): boolean {
     return !this.#reportsLoss(a, b) && !this.#reportsLoss(b, a);
+  }
+  /** True if the peer reports contact with a node that this node hasn't reached for a while. */
+  bridges(peer: number, other: number): boolean {
+    const { now, timings } = this.#node;
+    return now - this.#row(other).reachedAt > LASTING_TIMEOUTS * timings.primaryTimeout &&
+      this.#rows[peer]?.report !== undefined && this.areConnected(peer, other);
   }
   #reportsLoss(reporter: number, peer: number): boolean {
     const node = this.#node;
@@ -177,6 +186,12 @@ export class HealthTable {
   get #unreachable(): number[] {
     return this.#idsOf((peer) => !this.isReachable(peer));
   }
+  get #slowLinks(): number[] {
+    return this.#idsOf((peer) => this.#row(peer).delay.symptom.isPresent);
+  }
+  get #periodMs(): number {
+    return Math.max(this.#node.timings.primaryTimeout, PERIOD_MS_MIN);
+  }
   #idsOf(isIncluded: (peer: number) => boolean): number[] {
     return this.#members.filter(isIncluded).map((peer) => this.#node.idOf(peer));
   }
@@ -196,7 +211,9 @@ export class HealthTable {
     const row = this.#row(peer);
     const ms = this.contacts.receive(peer, !isDatastoreDown, echo, now);
     if (ms !== undefined) {
-      row.delay.addRoundTrip(ms);
+      if (row.delay.addRoundTrip(ms, now, this.#periodMs / 2)) {
+        this.report = { ...this.report, slowLinks: this.#slowLinks };
+      }
       if (now - ms - echo!.silentMs > row.misdirectedAt) row.misdirectedAt = -Infinity;
     }
     const report = row.report = echo && (changed ?? row.report);
@@ -211,9 +228,9 @@ export class HealthTable {
   }
   /** Called every heartbeat interval, `lateMs` after it was due. If `isAnnounced`, a slow command has delayed it. */
   tick(sample: Sample, lateMs: number, isAnnounced: boolean): void {
-    const { now, timings: { primaryTimeout } } = this.#node;
+    const { now } = this.#node;
     this.#own.add(sample, lateMs, isAnnounced);
-    if (now - this.#period.startedAt >= Math.max(primaryTimeout, PERIOD_MS_MIN)) this.#endPeriod();
+    if (now - this.#period.startedAt >= this.#periodMs) this.#endPeriod();
     const [unreachable, { fault }] = [this.#unreachable, this.#own];
     if (fault !== this.report.fault || unreachable.length + this.report.unreachable.length > 0) {
       this.report = { ...this.report, fault, unreachable };
@@ -230,9 +247,10 @@ export class HealthTable {
   #noteOutage(peer: number, isExcused = false): void {
     const { now, timings: { primaryTimeout } } = this.#node;
     const row = this.#row(peer);
-    if (!this.isReachable(peer)) row.lostAt = now;
+    if (this.isReachable(peer)) row.reachedAt = now;
+    else row.lostAt = now;
     // The two directions may recover at different times, which is still one outage.
-    else if (row.state === "stalled" && now - row.lostAt > BLAME_TIMEOUTS * primaryTimeout) row.state = "working";
+    if (row.state === "stalled" && now - row.lostAt > BLAME_TIMEOUTS * primaryTimeout) row.state = "working";
     if (row.state === "working" && !this.isReachable(peer)) {
       row.state = this.contacts.hasStopped(peer) ? "stopped" : "stalled";
       if (row.state === "stopped") row.probation.noteRestart(now);
@@ -266,7 +284,7 @@ export class HealthTable {
       ...this.report,
       speed,
       rate,
-      slowLinks: this.#idsOf((peer) => this.#row(peer).delay.symptom.isPresent),
+      slowLinks: this.#slowLinks,
       unstableLinks: this.#idsOf((peer) => this.#isUnstable(peer)),
       leftBehind: this.#idsOf((peer) => node.leavesBehind(peer)),
       isPrimary: node.isPrimary,

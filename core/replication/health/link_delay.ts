@@ -8,6 +8,7 @@ import { Average, Symptom } from "./symptom.ts";
 const PERIODS_MIN = 4;
 const DELAY_MS_MAX = 8;
 const SEVERE_FACTOR = 5;
+const CONGESTED_FACTOR = 10;
 /** A heartbeat may wait this many times as long as a timer for a node's event loop, or for a busy one. */
 const LAG_FACTOR = 2.5;
 const BUSY_LAG_FACTOR = 8;
@@ -21,14 +22,26 @@ export class LinkDelay {
   readonly symptom = new Symptom(PERIODS_MIN);
   readonly #excess = new Average();
   #shortestMs = Infinity;
+  /** The limit of the last period. */
+  #limit = Infinity;
+  /** Since when all round trips have been far above the limit; Infinity if the last one wasn't. */
+  #congestedSince = Infinity;
 
-  addRoundTrip(ms: number): void {
+  /** Returns true if the link has just turned out to be slow: a queue on it has lasted for `congestedMs`. */
+  addRoundTrip(ms: number, now: number, congestedMs: number): boolean {
     this.#shortestMs = Math.min(this.#shortestMs, ms);
     this.#excess.add(ms - this.#shortestMs);
+    const isCongested = ms - this.#shortestMs > CONGESTED_FACTOR * this.#limit;
+    this.#congestedSince = isCongested ? Math.min(this.#congestedSince, now) : Infinity;
+    if (this.symptom.isPresent || now - this.#congestedSince < congestedMs) return false;
+    this.symptom.confirm();
+    return true;
   }
   /** `rate` is what the busier of the two nodes sends, in bytes per ms. */
   endPeriod(own: Speed, peer: Speed, rate: number): void {
-    const limit = rate > BUSY_RATE ? Infinity : DELAY_MS_MAX + this.#shortestMs + waitAt(own) + waitAt(peer);
+    const limit = this.#limit = rate > BUSY_RATE
+      ? Infinity
+      : DELAY_MS_MAX + this.#shortestMs + waitAt(own) + waitAt(peer);
     this.symptom.note(this.#excess.take(), limit, SEVERE_FACTOR * limit);
     this.#shortestMs += DRIFT_MS;
   }

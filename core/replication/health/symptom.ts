@@ -13,6 +13,11 @@ export class Symptom {
   constructor(periodsMin: number) {
     this.#periodsMin = periodsMin;
   }
+  /** Makes the symptom begin at once. */
+  confirm(): void {
+    this.isPresent = true;
+    this.#recent.splice(-1, 1, this.#periodsMin);
+  }
   /** Ends a period. The condition has held if `value` exceeds `limit`. Above `severeLimit`, it counts twice. */
   note(value: number, limit: number, severeLimit = Infinity): void {
     if (value > limit) this.value = Math.round(value);

@@ -265,12 +265,17 @@ export class Election {
     this.#notBefore = Math.max(this.#notBefore, now + 5 + random.below(30));
   }
 
-  /** Ends the election if every live peer has answered. */
+  /** Ends the election if every live peer has answered. A majority doesn't wait for a sick one that can't be leading. */
   finishEarly(): void {
     const ballot = this.#ballot;
     if (ballot === undefined) return;
-    const { node, peers } = this.#replica;
-    if (peers.every((peer) => hasAnswered(ballot, peer) || node.isDown(peer))) this.#finish(ballot);
+    const { node, peers, majority } = this.#replica;
+    const voters = [...ballot.promises.values()].filter(({ canVote }) => canVote).length;
+    const isRenewal = ballot.promises.get(node.self)!.acknowledged !== undefined && !this.#replica.isUnfit;
+    const isSkipped = (peer: number) =>
+      node.isDown(peer) ||
+      (voters >= majority && (isRenewal ? node.health.isOnProbation(peer) : this.#hasResigned(peer)));
+    if (peers.every((peer) => hasAnswered(ballot, peer) || isSkipped(peer))) this.#finish(ballot);
   }
 
   #finish({ epoch, promises, refusals }: Ballot): void {

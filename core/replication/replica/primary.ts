@@ -27,7 +27,7 @@ import { nameOf, textOf } from "../log/entry_log.ts";
 import { TIMESTAMPS_PER_MS, wallTimeOf } from "../log/hybrid_clock.ts";
 import { addPlaceholders, restartLog, timeOfPlaceholders } from "../log/lost_entries.ts";
 import { Execution } from "./execution.ts";
-import { isTrusted, mayRelieve } from "./succession.ts";
+import { betterConnected, isTrusted, mayRelieve } from "./succession.ts";
 import { FlowControl } from "./flow_control.ts";
 import { Followers } from "./followers.ts";
 import type { SharedReplica } from "./shared.ts";
@@ -692,7 +692,8 @@ export class Primary {
       const ledMs = node.now - this.#begunAt;
       return peers.some((peer) => this.followers.canTakeOver(peer, true) && mayRelieve(peer, ledMs, this.#replica));
     }
-    return this.followers.canTakeOver(sources.preferredPrimary) && this.#isTrusted(sources.preferredPrimary);
+    const successor = betterConnected(this.#replica) ?? sources.preferredPrimary;
+    return this.followers.canTakeOver(successor) && this.#isTrusted(successor);
   }
   /** True if the other replicas should elect a successor themselves, because this node's messages are too slow for that. */
   get mustResign(): boolean {

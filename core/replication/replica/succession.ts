@@ -22,10 +22,19 @@ export function mayRelieve(peer: number, ledMs: number, replica: SharedReplica):
   return !node.isDown(peer) && ledMs > (isTrusted(peer, replica) ? node.timings.primaryTimeout : PATIENCE_MS);
 }
 
+/** A fit follower that reaches several replicas which get no entries from this primary; undefined if there is none. */
+export function betterConnected(replica: SharedReplica): number | undefined {
+  const { node: { health }, peers, isPrimary, coordinator: { statuses } } = replica;
+  if (!isPrimary || peers.length < 3) return undefined;
+  return peers.find((peer) =>
+    peers.filter((other) => health.bridges(peer, other)).length > 1 && statuses.isFit(peer) && isTrusted(peer, replica)
+  );
+}
+
 /** The order in which replicas with equally good logs win. A primary stays unless the preferred one can replace it. */
 export function inOrderOfPreference(preferred: number, replica: SharedReplica): number[] {
   const { node, isPrimary, replicaSet: { replicas } } = replica;
-  const all = [...new Set([preferred, ...isPrimary ? [node.self] : [], ...replicas])];
+  const all = [...new Set([betterConnected(replica) ?? preferred, ...isPrimary ? [node.self] : [], ...replicas])];
   return [...new Set([...all.filter((peer) => isTrusted(peer, replica)), ...all])];
 }
 
