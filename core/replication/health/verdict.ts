@@ -42,7 +42,9 @@ export function faultOf(node: Observation, nodes: readonly Observation[]): Fault
     return { kind: "broken-link", text: `has a broken link to ${namesOf(broken)}` };
   }
   if (node.isUnstable) return UNSTABLE;
-  if (unstable.length > 0) return { ...UNSTABLE, text: `${UNSTABLE.text} with ${namesOf(unstable)}` };
+  if (unstable.length >= (slow.length > 1 ? 2 : 1)) {
+    return { ...UNSTABLE, text: `${UNSTABLE.text} with ${namesOf(unstable)}` };
+  }
   if (slow.length > 0) return { kind: "slow-network", text: `is slow: its link to ${namesOf(slow)} delays messages` };
   // A primary with a slow network leaves healthy followers behind.
   const primary = nodes.find((other) => reports(other, "leftBehind", node));
