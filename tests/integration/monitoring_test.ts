@@ -9,6 +9,7 @@ import { type Family, parseMetrics } from "../support/prometheus_text.ts";
 import { type Expression, parsePromql } from "../support/promql.ts";
 import { RespClient } from "../support/resp_client.ts";
 import { startEmbeddedNode } from "../support/test_node.ts";
+import { faultRemedies } from "../../core/reports/health.ts";
 import { nodeStates } from "../../core/reports/node_state.ts";
 import dashboardJson from "../../conf/deploy/grafana/dynomite.json" with { type: "json" };
 
@@ -48,6 +49,7 @@ const SCRAPE_METRIC = "up";
 const SCRAPE_LABELS = ["job", "instance"];
 /** Label values that a node can have, but the one in the test doesn't. */
 const possible: Readonly<Record<string, readonly string[]>> = {
+  kind: Object.keys(faultRemedies),
   state: [...Object.keys(nodeStates), "READ_ONLY", "UNAVAILABLE"],
 };
 

@@ -13,7 +13,7 @@ import { settled } from "../support/settled.ts";
 import { SimClock } from "../support/sim_clock.ts";
 import { takeCommand } from "../support/stub_engine.ts";
 
-const FILES_MAX = 22;
+const FILES_MAX = 23;
 const GET = encode("*2\r\n$3\r\nGET\r\n$3\r\nkey\r\n");
 const REPLY = "$5\r\nvalue\r\n";
 const root = new URL("../../", import.meta.url).href;
