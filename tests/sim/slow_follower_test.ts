@@ -99,7 +99,8 @@ test("a sick follower is left behind, and is resynced when the load ends", SICK_
   const { world, primary, slow } = cluster;
   const states = watch(world, () => isLeftBehind(cluster));
   const votes = watch(world, () => replicaOf(slow).log.canVote);
-  assertGreater(await loadBesideSmallRequests(cluster, primary, 25_000), 7 * SICK_RATE);
+  await loadBesideSmallRequests(cluster, primary, 10_000);
+  assertGreater(await loadBesideSmallRequests(cluster, primary, 15_000), 8 * SICK_RATE);
   assertLess(replicaOf(slow).log.end, replicaOf(primary).log.after);
   assertEquals(votes, [true]);
   assert(await world.until(() => states.length > 2, 25_000));
