@@ -14,7 +14,7 @@ export interface Clock {
   after(delayMs: number, task: () => void): () => void;
   /** Calls `task` every `periodMs`. Returns a function that cancels it. */
   every(periodMs: number, task: () => void): () => void;
-  /** The CPU time that the process has used, in ms. A simulated process uses none. */
+  /** The CPU time that the process has used, in ms. Without this method, it counts as 0. */
   cpuMs?(): number;
 }
 

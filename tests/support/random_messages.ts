@@ -155,6 +155,7 @@ export class RandomMessages {
           unstableLinks: [this.integer()],
           leftBehind: [],
           isPrimary: this.flag(),
+          isBusy: this.flag(),
         })),
       };
     }

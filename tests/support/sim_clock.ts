@@ -55,9 +55,12 @@ export class SimClock implements Clock {
     this.#wallOffset += ms;
   }
 
+  /** The total of `spend`, which is CPU time. */
+  spentMs = 0;
   /** Advances time without firing timers, as code does that keeps the event loop busy. */
   spend(ms: number): void {
     this.#now += ms;
+    this.spentMs += ms;
   }
 
   /** Advances time and fires the timers that are due. Promises that depend on them settle after the test awaits. */

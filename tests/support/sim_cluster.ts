@@ -157,6 +157,7 @@ export class SimCluster {
       transport: host,
       clock: {
         now: () => this.clock.now(),
+        cpuMs: () => this.clock.spentMs,
         wall: () => this.clock.wall() + (this.clockOffsets[index] ?? 0),
         after: (ms, task) => this.clock.after(ms, task),
         every: (ms, task) => this.clock.every(ms, task),

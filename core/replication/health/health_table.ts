@@ -29,6 +29,8 @@ const LASTING_TIMEOUTS = 3;
 const BLAME_TIMEOUTS = 1 / 2;
 /** How long it is remembered that another node has answered at a peer's address. Each attempt renews that. */
 const MISDIRECTED_MS = 5_000;
+/** A node that has lost most members is at fault if others still reach them after this many heartbeat intervals. */
+const CUT_OFF_TICKS = 3;
 /** The shortest period over which slowness is measured. It is usually `primaryTimeout`. */
 const PERIOD_MS_MIN = 1_000;
 
@@ -84,6 +86,7 @@ export class HealthTable {
   #remote: readonly number[] = [];
   /** When this node last had no contact with most members. */
   #isolatedAt = -Infinity;
+  #cutOffTicks = 0;
   #period: { readonly startedAt: number; readonly sentBytes: number };
 
   constructor(node: HealthNode) {
@@ -99,6 +102,7 @@ export class HealthTable {
       unstableLinks: [],
       leftBehind: [],
       isPrimary: false,
+      isBusy: false,
     };
   }
   #row(peer: number): Row {
@@ -144,9 +148,9 @@ export class HealthTable {
   }
   /** Returns a reason if the outbound link to the peer must be replaced now. */
   takeReset(peer: number): string | undefined {
-    // If the peer has lost other nodes, too, a quick reset would only delay the election.
+    // If either node has lost others, too, a quick reset would only delay the election.
     const isPatient = this.#remote.includes(peer) ||
-      (this.#rows[peer]?.report?.unreachable.some((id) => !this.report.unreachable.includes(id)) ?? false);
+      (this.#rows[peer]?.report ?? this.report).unreachable.length !== this.report.unreachable.length;
     return this.contacts.takeReset(peer, this.#node.now, isPatient);
   }
   /** True if another node answers at the peer's address. */
@@ -210,6 +214,7 @@ export class HealthTable {
     const { now } = this.#node;
     const row = this.#row(peer);
     const ms = this.contacts.receive(peer, !isDatastoreDown, echo, now);
+    if (this.report.isBusy || (changed ?? row.report)?.isBusy) row.delay.noteBusy();
     if (ms !== undefined) {
       if (row.delay.addRoundTrip(ms, now, this.#periodMs / 2)) {
         this.report = { ...this.report, slowLinks: this.#slowLinks };
@@ -231,9 +236,12 @@ export class HealthTable {
     const { now } = this.#node;
     this.#own.add(sample, lateMs, isAnnounced);
     if (now - this.#period.startedAt >= this.#periodMs) this.#endPeriod();
-    const [unreachable, { fault }] = [this.#unreachable, this.#own];
-    if (fault !== this.report.fault || unreachable.length + this.report.unreachable.length > 0) {
-      this.report = { ...this.report, fault, unreachable };
+    const [unreachable, { fault, isBusy }] = [this.#unreachable, this.#own];
+    if (
+      fault !== this.report.fault || isBusy !== this.report.isBusy ||
+      unreachable.length + this.report.unreachable.length > 0
+    ) {
+      this.report = { ...this.report, fault, unreachable, isBusy };
     }
     // Of two nodes, neither can tell which one has failed, so each blames the other.
     if (unreachable.length > Math.max(1, this.#members.length / 2)) this.#isolatedAt = now;
@@ -241,7 +249,9 @@ export class HealthTable {
     // An outage of the link between datacenters isn't the fault of each node there.
     const isRemoteCut = 2 * this.#remote.filter((peer) => !this.isReachable(peer)).length >= this.#remote.length;
     for (const peer of this.#remote) this.#noteOutage(peer, isRemoteCut);
-    this.hasBadNetwork = this.#hasBadNetwork(this.report);
+    const isCutOff = this.#isolatedAt === now && unreachable.every((id) => this.#isReachedByOthers(id));
+    this.#cutOffTicks = isCutOff ? this.#cutOffTicks + 1 : 0;
+    this.hasBadNetwork = this.#cutOffTicks >= CUT_OFF_TICKS || this.#hasBadNetwork(this.report);
     this.isSick = fault !== undefined || this.hasBadNetwork;
   }
   #noteOutage(peer: number, isExcused = false): void {

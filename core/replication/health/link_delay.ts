@@ -13,6 +13,8 @@ const CONGESTED_FACTOR = 10;
 const LAG_FACTOR = 2.5;
 const BUSY_LAG_FACTOR = 8;
 const BUSY_CPU_PERCENT = 15;
+/** Above this, heartbeats may be queued behind work that a node has yet to read. */
+const LOADED_CPU_PERCENT = 35;
 /** The shortest round trip grows by this much per period, so that a longer route becomes the usual one. */
 const DRIFT_MS = 0.02;
 /** A link that carries more bytes per ms than this is busy, not slow. */
@@ -37,11 +39,14 @@ export class LinkDelay {
     this.symptom.confirm();
     return true;
   }
+  /** Called when either node is busy. The last period's limit doesn't allow for that. */
+  noteBusy(): void {
+    this.#limit = Infinity;
+  }
   /** `rate` is what the busier of the two nodes sends, in bytes per ms. */
   endPeriod(own: Speed, peer: Speed, rate: number): void {
-    const limit = this.#limit = rate > BUSY_RATE
-      ? Infinity
-      : DELAY_MS_MAX + this.#shortestMs + waitAt(own) + waitAt(peer);
+    const isLoaded = rate > BUSY_RATE || Math.max(own.cpuPercent, peer.cpuPercent) > LOADED_CPU_PERCENT;
+    const limit = this.#limit = isLoaded ? Infinity : DELAY_MS_MAX + this.#shortestMs + waitAt(own) + waitAt(peer);
     this.symptom.note(this.#excess.take(), limit, SEVERE_FACTOR * limit);
     this.#shortestMs += DRIFT_MS;
   }

@@ -17,6 +17,8 @@ const STALLED_PERCENT_MAX = 20;
 const STALL_MS_MIN = 50;
 /** A process is busy rather than stalled while it gets at least this share of a core. */
 const BUSY_SHARE = 1 / 4;
+/** The CPU time and delay per heartbeat interval above which the event loop is busy. */
+const BUSY_MS = 15;
 /** The age at which an unfinished fsync counts as hanging. One begins every second. */
 const SYNC_MS_MAX = 5_000;
 /** With more calls per second, or more replicated bytes per ms, a datastore's latency is probably time in its queue. */
@@ -39,6 +41,8 @@ export class SelfCheck {
   /** The measurements of the last period. */
   speed: Speed = { lagMs: 0, cpuPercent: 0, stalledPercent: 0, diskMs: 0, datastoreMs: 0 };
   fault: Fault | undefined;
+  /** True if the event loop has had much to do since the last sample, so that messages may have waited for it. */
+  isBusy = false;
   readonly #slowDisk = new Symptom(PERIODS_MIN);
   readonly #slowProcess = new Symptom(PERIODS_MIN);
   readonly #slowDatastore = new Symptom(PERIODS_MIN);
@@ -51,7 +55,9 @@ export class SelfCheck {
 
   /** `lateMs` is the delay of the timer. If `isAnnounced`, a slow command has caused it. */
   add(sample: Sample, lateMs: number, isAnnounced: boolean): void {
-    const stalledMs = lateMs - (sample.cpuMs - (this.#last?.cpuMs ?? 0)) / BUSY_SHARE;
+    const cpuMs = sample.cpuMs - (this.#last?.cpuMs ?? 0);
+    this.isBusy = lateMs + cpuMs > BUSY_MS;
+    const stalledMs = lateMs - cpuMs / BUSY_SHARE;
     if (stalledMs > STALL_MS_MIN && !isAnnounced) this.#stalledMs += stalledMs;
     this.#lag.add(lateMs);
     this.#datastoreMs = Math.min(this.#datastoreMs, isAnnounced ? 0 : sample.datastoreMs);

@@ -13,7 +13,7 @@ export interface Observation {
   /** True if nothing arrives from the node. Its report is then out of date. */
   readonly isSilent: boolean;
   /** Undefined for a node of an earlier version. */
-  readonly report: Omit<HealthReport, "speed" | "rate"> | undefined;
+  readonly report: Omit<HealthReport, "speed" | "rate" | "isBusy"> | undefined;
   readonly isMisdirected: boolean;
   /** True for a node of another datacenter with which the observer keeps losing contact. */
   readonly isUnstable: boolean;

@@ -102,6 +102,7 @@ const nodeMessage: UnionCodec<WrittenNodeMessage> = union<WrittenNodeMessage>({
       unstableLinks: list(integer),
       leftBehind: list(integer),
       isPrimary: flag,
+      isBusy: flag,
     })),
   },
   progress: {

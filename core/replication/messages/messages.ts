@@ -116,6 +116,8 @@ export interface HealthReport {
   /** The followers for which the node's primaries have stopped waiting. */
   readonly leftBehind: readonly number[];
   readonly isPrimary: boolean;
+  /** True if its event loop has had much to do in the last heartbeat interval. */
+  readonly isBusy: boolean;
 }
 
 /** A node's measurements over about the last second. */
