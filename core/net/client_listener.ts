@@ -30,8 +30,8 @@ export interface ClientListenerOptions {
 export class ClientListener implements InboundPort {
   /**
    * Open connections by id, in order of arrival. A slot is emptied when its connection closes: a Map links each of its
-   * rehashed tables to the next, so after one table reached the old generation, closed clients would survive collections
-   * of the young one. With short-lived clients those took 10 ms instead of 1.
+   * rehashed tables to the next, so after one table reached the old generation, closed clients would survive
+   * collections of the young one. With short-lived clients those took 10 ms instead of 1.
    */
   readonly #slots = new Map<number, { client: ClientConnection | undefined }>();
   /** The ids of the connections that were unused at `#searchedAt`, or have arrived since; the first is closed first. */

@@ -7,7 +7,9 @@ import { memoized } from "../lib/memoized.ts";
 import { addressOf } from "../system/transport.ts";
 import type { PeersNode } from "./peers.ts";
 
-/** A fault is logged when two checks at this interval find it, because the nodes notice a failure at different times. */
+/**
+ * A fault is logged when two checks at this interval find it, because the nodes notice a failure at different times.
+ */
 const CHECK_MS = 2_000;
 
 type WatchedNode = Pick<PeersNode, "topology" | "peers" | "logs" | "logger" | "options">;

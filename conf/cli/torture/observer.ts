@@ -85,8 +85,8 @@ export class Observer {
   readonly #active = new Set<{ readonly affected: readonly ClusterNode[]; readonly witnesses: Set<Witness> }>();
 
   /**
-   * Watches the datacenters of `victims`, or all if there are none. `affected`: the nodes that aren't expected to serve.
-   * Returns a function to call at the end of the fault.
+   * Watches the datacenters of `victims`, or all if there are none. `affected`: the nodes that aren't expected to
+   * serve. Returns a function to call at the end of the fault.
    */
   async begin(
     cluster: Cluster,

@@ -15,14 +15,16 @@ const LATE_TIMEOUTS = 1 / 8;
 /** A link that carries nothing for this long is replaced. TCP would wait much longer. */
 const RESET_TIMEOUTS = 2;
 /**
- * If only the outbound link is dead, it is replaced before that causes an election. A link that keeps dying should cause
- * one, so this happens only once in `EARLY_RESET_PERIOD`.
+ * If only the outbound link is dead, it is replaced before that causes an election. A link that keeps dying should
+ * cause one, so this happens only once in `EARLY_RESET_PERIOD`.
  */
 const EARLY_RESET_TIMEOUTS = 1 / 2;
 const EARLY_RESET_PERIOD = 30;
 
 class Contact {
-  /** When the peer was last heard, plus the stalls of this node since then. In the future during its announced pause. */
+  /**
+   * When the peer was last heard, plus the stalls of this node since then. In the future during its announced pause.
+   */
   heardAt: number;
   /** When a byte last arrived from the peer. */
   lastByteAt: number;
@@ -108,7 +110,9 @@ export class Contacts {
     const contact = this.#peers[peer];
     return contact !== undefined && contact.isRefusing && !contact.isDeaf && !contact.hasTimedOut;
   }
-  /** True if the peer's process is blocked. One that only waits for its server repeats the announcement at each tick. */
+  /**
+   * True if the peer's process is blocked. One that only waits for its server repeats the announcement at each tick.
+   */
   isPaused(peer: number, now: number): boolean {
     const contact = this.#peers[peer];
     return contact !== undefined && contact.heardAt > now && now - contact.pausedAt > this.#timeout / 3 &&

@@ -265,7 +265,9 @@ export class Election {
     this.#notBefore = Math.max(this.#notBefore, now + 5 + random.below(30));
   }
 
-  /** Ends the election if every live peer has answered. A majority doesn't wait for a sick one that can't be leading. */
+  /**
+   * Ends the election if every live peer has answered. A majority doesn't wait for a sick one that can't be leading.
+   */
   finishEarly(): void {
     const ballot = this.#ballot;
     if (ballot === undefined) return;

@@ -672,8 +672,8 @@ export class Primary {
     return sources.decide(node.now, canLead) && sources.preferredPrimary !== node.self;
   }
   /**
-   * True if the epoch has been superseded, a majority has been lost or regained, or a fitter or preferred replica can take
-   * over.
+   * True if the epoch has been superseded, a majority has been lost or regained, or a fitter or preferred replica can
+   * take over.
    */
   get needsElection(): boolean {
     const { log: { epoch, promised }, sources, isPrimary } = this.#replica;
@@ -695,7 +695,9 @@ export class Primary {
     const successor = betterConnected(this.#replica) ?? sources.preferredPrimary;
     return this.followers.canTakeOver(successor) && this.#isTrusted(successor);
   }
-  /** True if the other replicas should elect a successor themselves, because this node's messages are too slow for that. */
+  /**
+   * True if the other replicas should elect a successor themselves, because this node's messages are too slow for that.
+   */
   get mustResign(): boolean {
     const { node, peers, majority, log, coordinator: { statuses } } = this.#replica;
     if (!node.health.hasBadNetwork || node.isChangingRing || log.epoch.isDegraded) return false;

@@ -1,6 +1,6 @@
 /**
- * Slow reads that don't pass through a replication log, such as KEYS, or SORT_RO at `dc_one`. Each waits until the peers
- * have been told to expect a pause. To keep the order, the connection that sent it waits with its next request.
+ * Slow reads that don't pass through a replication log, such as KEYS, or SORT_RO at `dc_one`. Each waits until the
+ * peers have been told to expect a pause. To keep the order, the connection that sent it waits with its next request.
  */
 import { Deque } from "../../lib/deque.ts";
 import type { BusyLink } from "../../net/backpressure.ts";

@@ -1,4 +1,6 @@
-/** What clients see during one fault, beside etcd and Redis with Sentinel. docs/concepts/availability.md has the method. */
+/**
+ * What clients see during one fault, beside etcd and Redis with Sentinel. docs/concepts/availability.md has the method.
+ */
 import { formatServed } from "../../../conf/cli/torture/availability.ts";
 import { formatSeconds } from "../../../conf/cli/torture/format_time.ts";
 import { kill } from "../../../conf/setup/process/child.ts";
