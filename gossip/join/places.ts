@@ -175,6 +175,7 @@ export function grownPlace(state: Omit<ClusterState, "lossOf">, address: string)
   const own = members.find((node) => addressOf(node) === address);
   if (own === undefined || (findDown(state) ?? replaced) !== undefined) return undefined;
   const rack = rackOf(members, own);
+  if (rack.size === 1) return undefined;
   const shares = [...rack.keys()].map((node) => sizeOf(rack, node) * rack.size / RING_SIZE);
   const share = sizeOf(rack, address) * rack.size / RING_SIZE;
   // The successor of a running node owns almost nothing until its predecessor has left.

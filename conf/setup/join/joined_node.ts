@@ -432,9 +432,9 @@ export class JoinedNode implements RunningNode {
   async #watch(): Promise<void> {
     const { self, clock } = this.#parts;
     for (let evenAt = clock.now(); this.#state.name === "running" && this.node.serving; await sleep(WATCH_MS, clock)) {
-      const { coordinator } = this.#state;
-      this.#tryToWrite(this.#currentFile(coordinator));
-      if (!grownPlace(coordinator.state, self.address) || whyNotSafeToStop(this.node)) evenAt = clock.now();
+      const { coordinator, coordinator: { state } } = this.#state;
+      this.#tryToWrite(this.#currentFile({ state }));
+      if (!grownPlace(state, self.address) || whyNotSafeToStop(this.node)) evenAt = clock.now();
       if (clock.now() - evenAt < GROW_MS) continue;
       await this.#grow(coordinator);
       evenAt = clock.now();
@@ -460,7 +460,7 @@ export class JoinedNode implements RunningNode {
   }
 
   // ---- The node file
-  #currentFile(coordinator: JoinCoordinator): NodeFile {
+  #currentFile(coordinator: Pick<JoinCoordinator, "state">): NodeFile {
     const { map: { map, cluster, memberId, isLocked }, state, logs: { formation } } = this.node;
     if (isLocked) return this.#file;
     const ring = coordinator.state.members;
