@@ -1,6 +1,5 @@
 /** Faults that leave a node sick but not dead. */
-import type { Cluster, ClusterNode } from "./cluster.ts";
-import type { LinkRule } from "./links.ts";
+import type { LinkRule, Links } from "./links.ts";
 
 type Sickness =
   & { describe(node: string): string }
@@ -26,10 +25,15 @@ export function symptomsFor(canFreeze: boolean): readonly Symptom[] {
   return (Object.keys(sicknesses) as Symptom[]).filter((name) => canFreeze || !("frozenMs" in sicknesses[name]));
 }
 
+interface SickNode {
+  readonly index: number;
+  readonly process: { freeze(): void; thaw(): unknown };
+}
+
 /** Keeps the node sick until `ended` resolves. */
 export async function sicken(
-  cluster: Cluster,
-  node: ClusterNode,
+  cluster: { readonly nodes: readonly SickNode[]; readonly links: Links },
+  node: SickNode,
   symptom: Symptom,
   ended: Promise<void>,
 ): Promise<void> {
