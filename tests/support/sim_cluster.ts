@@ -14,6 +14,7 @@ import { SeededRandom } from "../../core/system/random.ts";
 import type { Connection } from "../../core/system/transport.ts";
 import type { Tracer } from "../../core/contracts/tracer.ts";
 import { type RunningNode, startNode } from "../../mod.ts";
+import { foregroundFiles } from "./foreground_files.ts";
 import { MemoryArchive } from "./memory_archive.ts";
 import { MemoryNetwork } from "./memory_transport.ts";
 import { RecordingLogger } from "./recording_logger.ts";
@@ -153,7 +154,7 @@ export class SimCluster {
     const heapLimitBytes = this.#heapLimitBytes;
     const starting = startNode(conf, {
       archive: new MemoryArchive(this.#archiveBytes),
-      files: this.disks[index]?.files,
+      files: this.disks[index]?.files ?? foregroundFiles,
       transport: host,
       clock: {
         now: () => this.clock.now(),
