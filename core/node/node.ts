@@ -12,7 +12,7 @@ import { assert } from "../lib/assert.ts";
 import { Unblock } from "../pipeline/blocked_request.ts";
 import type { NodeReport } from "../reports/node_report.ts";
 import type { Access } from "../pipeline/request.ts";
-import type { Clock } from "../system/clock.ts";
+import { type Clock, everyTogether } from "../system/clock.ts";
 import type { Levels } from "../pipeline/consistency.ts";
 import { createClusterView } from "../coordinator/cluster_view.ts";
 import { ClientAddresses } from "./client_addresses.ts";
@@ -358,7 +358,7 @@ export class Node implements NodeView {
     this.#clients = serveClients(this, this.clientPort.listener);
     this.clientAddresses.reportChange();
     this.#timers.push(
-      clock.every(SWEEP_MS, () => this.#sweep()),
+      everyTogether(clock, SWEEP_MS, () => this.#sweep()),
       this.measures.start(clock, () => readActivity(this)),
       clock.every(REPORT_MS, () => this.ringChanges.adaptCopyRate()),
       clock.every(REPORT_MS, () => this.ringChanges.reportCandidates()),

@@ -1,7 +1,7 @@
 /**
  * The histograms of one node. Each has a window, which `/info` shows, and totals for monitoring systems (histogram.ts).
  */
-import type { Clock } from "../system/clock.ts";
+import { type Clock, everyTogether } from "../system/clock.ts";
 import { FailureKind } from "../pipeline/reply.ts";
 import { Histogram } from "./histogram.ts";
 import { type Activity, History } from "./history.ts";
@@ -57,7 +57,7 @@ export class Measures {
     const stopHistory = this.history.start(clock, read);
     const stopWindows = clock.every(WINDOW_MS, () => this.resetWindows());
     let before = clock.now();
-    const stopLag = clock.every(LAG_PERIOD_MS, () => {
+    const stopLag = everyTogether(clock, LAG_PERIOD_MS, () => {
       const now = clock.now();
       this.loopLagUs.record((now - before - LAG_PERIOD_MS) * 1000);
       before = now;

@@ -9,7 +9,7 @@
  * While they are released, a new client is accepted only if 32 descriptors stay free, or if a connection can be closed
  * that shows no sign of use, on any port.
  */
-import type { Clock } from "./clock.ts";
+import { type Clock, everyTogether } from "./clock.ts";
 import type { Logger } from "./logger.ts";
 import type { Descriptor, Transport } from "./transport.ts";
 
@@ -44,7 +44,9 @@ export class DescriptorReserve {
     this.#transport = transport;
     this.#clock = clock;
     this.#logger = logger;
-    this.#cancel = transport.holdDescriptor === undefined ? () => {} : clock.every(CHECK_MS, () => this.#check());
+    this.#cancel = transport.holdDescriptor === undefined
+      ? () => {}
+      : everyTogether(clock, CHECK_MS, () => this.#check());
     this.#check();
   }
 

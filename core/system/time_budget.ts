@@ -16,8 +16,8 @@ export const CHECK_UNITS = 1024;
 const SLICE_MS = 15;
 /** The time that clients get in a turn in which accepted work has used up the slice. */
 const CLIENTS_MS_MIN = 5;
-/** The timer is set after this much work, so that a lightly loaded node is rarely woken. */
-const UNWATCHED_MS = 5;
+/** The timer is set after this much work. Setting it more often costs a node that keeps up measurable CPU time. */
+const UNWATCHED_MS = 20;
 /** A tick with this many reads has probably left events behind: the start task lets Deno take 128 at once. */
 const FULL_READS = 96;
 const FULL_MS_MAX = 50;
