@@ -18,6 +18,8 @@ export const BASE_VERSION: Version = 5;
 export const Feature = {
   /** A script's request has the rules of its user (protocols/redis/caller_codec.ts). */
   ScriptCaller: 6,
+  /** SCAN's cursors have 31 bits (core/coordinator/scan.ts). */
+  ShortCursors: 6,
 } as const satisfies Record<string, Version>;
 
 export interface VersionGate {

@@ -160,6 +160,8 @@ export interface ReplicationSupport {
   readonly logDatastore?: LogDatastore | undefined;
   /** Undefined if the datastore has no snapshots. */
   readonly snapshots?: SnapshotService | undefined;
+  /** Set if only this datastore understands its cursors. */
+  readonly cursors?: CursorPeers | undefined;
   /** The classes of keyspace events that the node itself needs, in Redis' form. */
   readonly neededEvents?: string;
 }
@@ -197,4 +199,10 @@ export interface MessageSource {
   readonly shardListener?: ShardListener | undefined;
   /** Set by the node: the reply to a script that publishes this message. Only the embedded engine calls it. */
   countReceivers?: ((message: Request) => number) | undefined;
+}
+
+/** What a datastore's cursors depend on. The node sets it. */
+export interface CursorPeers {
+  /** True if a scan may continue at an embedded engine, which must recognize a server's cursor as foreign. */
+  hasEmbeddedPeer: () => boolean;
 }

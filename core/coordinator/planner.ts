@@ -35,6 +35,7 @@ import { hasCopy, type ReplicaSet } from "../ring/replica_set.ts";
 import type { Session } from "../pipeline/session.ts";
 import type { ClusterView } from "./cluster_view.ts";
 import type { Reader } from "./latest_read.ts";
+import { Feature, type VersionGate } from "../contracts/cluster_version.ts";
 import { type ScanStep, scanSteps } from "./scan.ts";
 
 export const Action = {
@@ -108,6 +109,8 @@ const LOCAL = [0];
 export class Planner {
   /** The option `strict_order`. */
   readonly isStrict: boolean;
+  /** Decides the form of SCAN's cursors. */
+  version: VersionGate | undefined;
   readonly #protocol: Protocol;
   readonly #partitioner: Partitioner;
   readonly #levels: Levels;
@@ -390,7 +393,9 @@ export class Planner {
     const cursor = this.#protocol.scan?.readCursor(request);
     // The datastore refuses a cursor that isn't a number.
     if (cursor === undefined) return this.#planLocal(request, cluster, plan);
-    plan.scan = scanSteps(cursor, cluster, request.command.cursorArg !== undefined);
+    const mayRepeat = request.command.cursorArg !== undefined;
+    // A snapshot's scan can't restart, so the form of its cursors never changes.
+    plan.scan = scanSteps(cursor, cluster, mayRepeat, mayRepeat && this.version?.allows(Feature.ShortCursors));
     if (plan.scan.length === 0) return plan.refuse(unknownCursor);
     plan.action = Action.Scan;
     plan.replicas = cluster.replicas;

@@ -2,14 +2,19 @@
  * A SCAN that visits all nodes of a rack, one after the other: together they hold each key once. Each datastore has
  * cursors of its own, so the cursor that the client gets also names the node:
  *
- *     datastore's cursor * 8192 + place       0 begins a scan, and ends it: no place is 0
+ *     short    datastore's cursor + place                 if that cursor is a multiple of 8192 below 2^31
+ *     wide     datastore's cursor * 8192 + place          otherwise
+ *     raised   wide + 2^31                                if wide would be as small as short
+ *
+ * 0 begins a scan, and ends it: no place is 0. Wide is the only form before cluster version 0.6. The others have
+ * different places, so a node that expects another form restarts the scan.
  *
  * A *place* is the number of a node in a cursor. All nodes number the places alike, so a scan can continue at any of
  * them. The numbers depend on the ring and on the keys that are kept together: after keys have moved, a cursor names no
  * place, and the scan starts again. If the node of a cursor fails, another rack repeats its part. A datastore's cursor
  * is below 2^40, so that of the client is exact as a double.
  */
-import { withCursor, withReplacedCursor } from "../contracts/cursors.ts";
+import { CURSOR_LIMIT, CURSOR_STEP, withCursor, withReplacedCursor } from "../contracts/cursors.ts";
 import { groupsText, type KeyGroups, settled } from "../contracts/key_groups.ts";
 import { encode } from "../lib/bytes.ts";
 import { Kinds } from "../reports/node_state.ts";
@@ -21,8 +26,11 @@ import { hashByName } from "../ring/hash/mod.ts";
 import type { Rack } from "../ring/topology.ts";
 import { firstUp } from "./quorum/replica_plan.ts";
 
-const PLACE_BITS = 13n;
-const PLACES = 2 ** Number(PLACE_BITS) - 1;
+const STEP = BigInt(CURSOR_STEP);
+const LIMIT = BigInt(CURSOR_LIMIT);
+const PLACES = CURSOR_STEP - 1;
+/** Added to the places of short and raised cursors. */
+const PLACE_OFFSET = CURSOR_STEP / 2;
 
 /** A rack as scans visit it. */
 export interface ScannedRack {
@@ -52,6 +60,8 @@ export interface ScanStep {
   readonly node: number;
   /** The cursor for that node's datastore. */
   readonly cursor: bigint;
+  /** The client's next cursor may be short or raised. */
+  readonly mayShorten: boolean;
 }
 
 /** Numbers the nodes of the racks. The result doesn't depend on the order of either. */
@@ -75,40 +85,51 @@ export function scannedRacksOf(racks: readonly Rack[], groups: KeyGroups | undef
  * Returns the steps that can answer a request with this cursor, in the order in which they are tried. Without
  * `mayRepeat` there is at most one, and none if the cursor names no node.
  */
-export function scanSteps(cursor: bigint, cluster: ScannedCluster, mayRepeat: boolean): ScanStep[] {
+export function scanSteps(cursor: bigint, cluster: ScannedCluster, mayRepeat: boolean, mayShorten = false): ScanStep[] {
   const { replicas, racks, scannedRacks, everywhere } = cluster;
-  const named = namedStep(cursor, scannedRacks);
+  const named = namedStep(cursor, scannedRacks, mayShorten);
   if (racks.length === 0 || (named === undefined && cursor !== 0n && !mayRepeat)) return [];
-  const first = named ?? stepOf(scannedRacks[firstUp([...racks.keys()], racks, Kinds.Reads)]!, 0, 0n);
+  const first = named ?? stepOf(scannedRacks[firstUp([...racks.keys()], racks, Kinds.Reads)]!, 0, 0n, mayShorten);
   if (!mayRepeat) return [first];
   const others = everywhere.local.flatMap((index) => {
     const rack = scannedRacks[index]!;
     if (rack === first.rack) return [];
-    if (rack.layout !== first.rack.layout) return racks[index]!.up ? [stepOf(rack, 0, 0n)] : [];
-    const step = stepOf(rack, first.nodeInRack, 0n);
+    if (rack.layout !== first.rack.layout) return racks[index]!.up ? [stepOf(rack, 0, 0n, mayShorten)] : [];
+    const step = stepOf(rack, first.nodeInRack, 0n, mayShorten);
     return replicas[step.node]!.up ? [step] : [];
   });
   return replicas[first.node]!.up || others.length === 0 ? [first, ...others] : others;
 }
 
-function namedStep(cursor: bigint, racks: readonly ScannedRack[]): ScanStep | undefined {
-  const place = Number(cursor & BigInt(PLACES)) - 1;
-  if (place < 0) return undefined;
-  for (const rack of racks) {
-    const nodeInRack = (place - rack.firstPlace + PLACES) % PLACES;
-    if (nodeInRack < rack.nodes.length) return stepOf(rack, nodeInRack, cursor >> PLACE_BITS);
-  }
-  return undefined;
+function namedStep(cursor: bigint, racks: readonly ScannedRack[], mayShorten: boolean): ScanStep | undefined {
+  const lowBits = cursor % STEP;
+  if (lowBits === 0n) return undefined;
+  const find = (offset: number, own: bigint) => {
+    for (const rack of racks) {
+      const nodeInRack = (Number(lowBits) - 1 - offset - rack.firstPlace + 2 * PLACES) % PLACES;
+      if (nodeInRack < rack.nodes.length) return stepOf(rack, nodeInRack, own, mayShorten);
+    }
+    return undefined;
+  };
+  // Each form that is tried is another chance to accept a cursor of an earlier ring.
+  if (!mayShorten || cursor < STEP || cursor >= 2n * LIMIT) return find(0, cursor / STEP);
+  if (cursor < LIMIT) return find(PLACE_OFFSET, cursor - lowBits);
+  return find(0, cursor / STEP) ?? find(PLACE_OFFSET, (cursor - LIMIT) / STEP);
 }
 
-function stepOf(rack: ScannedRack, nodeInRack: number, cursor: bigint): ScanStep {
-  return { rack, nodeInRack, node: rack.nodes[nodeInRack]!, cursor };
+function stepOf(rack: ScannedRack, nodeInRack: number, cursor: bigint, mayShorten: boolean): ScanStep {
+  return { rack, nodeInRack, node: rack.nodes[nodeInRack]!, cursor, mayShorten };
 }
 
 /** Returns the client's next cursor, after the node of `step` has replied with `cursor`. */
-export function nextCursor({ rack, nodeInRack }: ScanStep, cursor: bigint): bigint {
+export function nextCursor({ rack, nodeInRack, mayShorten }: ScanStep, cursor: bigint): bigint {
   if (cursor === 0n && ++nodeInRack === rack.nodes.length) return 0n;
-  return (cursor << PLACE_BITS) | BigInt((rack.firstPlace + nodeInRack) % PLACES + 1);
+  const placeWith = (offset: number) => BigInt((rack.firstPlace + nodeInRack + offset) % PLACES + 1);
+  if (mayShorten && cursor !== 0n) {
+    if (cursor < LIMIT && cursor % STEP === 0n) return cursor + placeWith(PLACE_OFFSET);
+    if (cursor * STEP < LIMIT) return LIMIT + cursor * STEP + placeWith(PLACE_OFFSET);
+  }
+  return cursor * STEP + placeWith(0);
 }
 
 /** The client's cursor with which a scan begins at each node of the rack. */

@@ -249,6 +249,8 @@ export class Node implements NodeView {
     const cluster = createClusterView(options.topology, this.peers.replicasOf(options.topology), protocol, memory);
     const limitMs = () => options.peers.localTimeoutMs * this.timeoutMultiplier;
     const planner = new Planner(protocol, this.partitioner, this.levels, options.strictOrder);
+    planner.version = this.clusterVersion;
+    if (dataStore.cursors !== undefined) dataStore.cursors.hasEmbeddedPeer = () => this.logs.router.hasEmbeddedPeer();
     this.coordinator = new Coordinator(cluster, planner, {
       protocol,
       node: this,

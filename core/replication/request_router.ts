@@ -138,6 +138,12 @@ export class RequestRouter {
   allRollBack(): boolean {
     return this.#parts.datastore?.hasRollback === true && this.#routing.homePeers.every(this.#peers.mayRollBack);
   }
+  /** True if another node of any datacenter is known to have the embedded engine. */
+  hasEmbeddedPeer(): boolean {
+    return this.#routing.topology.nodes.some((node) =>
+      node.index !== 0 && this.#peers.lastAnnouncementOf(node)?.hasRollback
+    );
+  }
   /** False if a node of any datacenter is known to have a server. Only the embedded engine announces a rollback. */
   allAreEmbedded(): boolean {
     if (this.#parts.datastore?.hasRollback !== true) return false;

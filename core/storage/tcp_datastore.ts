@@ -1,7 +1,7 @@
 /** A Redis or Memcached server as the local datastore, over TCP or a unix socket. */
 import { ShardSubscriptions } from "./shard_subscriptions.ts";
 import type { Clock } from "../system/clock.ts";
-import { ChangeKind, type DataStore, type SnapshotService } from "../contracts/datastore.ts";
+import { ChangeKind, type CursorPeers, type DataStore, type SnapshotService } from "../contracts/datastore.ts";
 import type { ExpiryCodec } from "../contracts/expiry_codec.ts";
 import { Throttled } from "../net/backpressure.ts";
 import {
@@ -53,9 +53,9 @@ export interface ReplicationOptions {
   open(host: ServerHost): ServerReplicas;
 }
 
-/** Tags scan cursors, so that a server never receives a cursor that another process issued. */
-export interface CursorTags {
-  /** Takes a request with `Command.cursorArg`. Returns it for the server, and a sink that tags the reply for `sink`. */
+/** Translates scan cursors, so that a server never receives a cursor that another process issued. */
+export interface CursorTags extends CursorPeers {
+  /** Takes a request with `Command.cursorArg`. Returns it for the server, and a sink that adapts the reply for `sink`. */
   adapt(request: Request, sink: ReplySink): readonly [Request, ReplySink];
   /** Invalidates earlier cursors, because the server may have restarted. */
   renew(): void;

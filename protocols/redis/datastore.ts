@@ -52,9 +52,10 @@ export function createRedis(): NodeProtocol {
         (queue) => tapServer({ connect, credentials, databases }, table, parts.clock, queue),
         parts,
       );
+      const cursors = new ServerCursors(parts.random);
       return {
-        replication: { scripts, open: (host) => new RedisLogDatastore({ ...host, ...options }, parts) },
-        cursors: new ServerCursors(parts.random),
+        replication: { scripts, open: (host) => new RedisLogDatastore({ ...host, ...options, cursors }, parts) },
+        cursors,
         snapshots: new Snapshots(
           snapshotCommand,
           (atOnce) => new ServerSnapshot(connect, credentials, databases, { atOnce }),

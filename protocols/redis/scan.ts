@@ -1,8 +1,8 @@
 /**
  * The cursor of a scan: a decimal 64-bit integer, an argument of the request and the first element of the reply.
  *
- * A node writes it with a leading zero, which all servers accept. That tells the next node that it may add a tag
- * (server/server_cursors.ts): earlier versions leave no room for one below 2^53.
+ * A node writes it with a leading zero, which all servers accept. That tells the next node to leave room for the
+ * coordinator's part of the cursor (server/server_cursors.ts).
  */
 import { type ByteWriter, CR, decode, ZERO } from "../../core/lib/bytes.ts";
 import type { ScanCodec } from "../../core/contracts/protocol.ts";
@@ -17,7 +17,7 @@ function cursorArgOf({ command }: Request): number {
 }
 
 /** True if the cursor was written by `writeCursor`. */
-export function acceptsTag(request: Request): boolean {
+export function isFromCoordinator(request: Request): boolean {
   const start = request.argStart(cursorArgOf(request));
   return request.bytes[start] === ZERO && request.argEnd(cursorArgOf(request)) > start + 1;
 }
@@ -30,7 +30,7 @@ function readCursor(request: Request): bigint | undefined {
 }
 
 function writeCursor(request: Request, cursor: bigint, target: Request, out: ByteWriter): void {
-  // Only a datastore's cursor can have a tag.
+  // Only a datastore's cursor can be an alias.
   const text = request.command.cursorArg === undefined ? String(cursor) : `0${cursor}`;
   const words = Array.from({ length: request.argCount }, (_, i) => i === cursorArgOf(request) ? text : request.arg(i));
   writeRequest(words, target, out);

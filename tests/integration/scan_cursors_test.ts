@@ -36,7 +36,8 @@ class Scan {
         this.found.push(...items[1]!.items!.map(({ text }) => text).filter((text) => /^e\d/.test(text)));
         return true;
       });
-      assert(Number.isSafeInteger(Number(this.cursor)), this.cursor);
+      // The form of SCAN's cursors depends on the cluster version.
+      assert(Number(this.cursor) < 2 ** (this.command[0] === "SCAN" ? 53 : 31), this.cursor);
       this.isDone = this.cursor === "0";
     }
   }

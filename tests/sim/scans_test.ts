@@ -1,5 +1,6 @@
 /** A scan of the embedded engine misses no key when nodes restart. */
 import { assert, assertEquals } from "@std/assert";
+import { OWN_VERSION } from "../../core/contracts/cluster_version.ts";
 import { racks, show, SimCluster } from "../support/sim_cluster.ts";
 
 const keys = Array.from({ length: 3000 }, (_, i) => `k${i}`);
@@ -7,6 +8,8 @@ const options = { conf: { replication: "ordered" }, delayMs: 5 } as const;
 
 /** Scans a quarter of the keys at the first node, calls `change`, and continues at the node `next`. Counts the keys. */
 async function scanAround(cluster: SimCluster, change: () => Promise<void>, next: number): Promise<number> {
+  const hasVersion = () => cluster.nodes.every(({ running }) => running.node.clusterVersion.current === OWN_VERSION);
+  for (let i = 0; i < 100 && !hasVersion(); i++) await cluster.clock.run(100);
   assertEquals(await cluster.call(0, "MSET", ...keys.flatMap((key) => [key, "v"])), "OK");
   const found = new Set<string>();
   let cursor = "0";
@@ -18,6 +21,7 @@ async function scanAround(cluster: SimCluster, change: () => Promise<void>, next
       const { items } = (await client.pipeline([["SCAN", cursor, "COUNT", 400]]))[0]!;
       if (items === undefined) continue;
       cursor = show(items[0]!);
+      assert(Number(cursor) < 2 ** 31, cursor);
       for (const key of items[1]!.items!) found.add(show(key));
       isDone = cursor === "0";
     }

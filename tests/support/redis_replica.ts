@@ -15,6 +15,7 @@ import type { ReplicaDatastore } from "../../core/effects/replica_datastore.ts";
 import { Reply } from "../../core/pipeline/reply.ts";
 import { HopStats } from "../../core/stats/hop_stats.ts";
 import { DatastoreStats } from "../../core/stats/upstream_stats.ts";
+import { ServerCursors } from "../../protocols/redis/server/server_cursors.ts";
 import { RedisLogDatastore } from "../../protocols/redis/server/redis_log_datastore.ts";
 import { RedisJournalCodec } from "../../protocols/redis/server/journal_codec.ts";
 import { RedisProtocol } from "../../protocols/redis/mod.ts";
@@ -44,6 +45,7 @@ export class TestRedisReplica implements AsyncDisposable {
       journalCodec: new RedisJournalCodec(protocol, 0, DATABASES),
       effects,
       scripts: new RedisScriptRecorder(protocol.table, effects, scriptChannel(0)),
+      cursors: new ServerCursors(systemRandom()),
       databases: DATABASES,
       credentials: {},
       timeoutMs: 5000,

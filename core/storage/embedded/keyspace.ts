@@ -295,13 +295,13 @@ export class Keyspace {
   }
 
   /**
-   * Calls `visit` for about `count` keys from `cursor` on, without expired ones. Returns the next cursor; 0 at the
-   * end.
+   * Calls `visit` for about `count` keys from `cursor` on, without expired ones. Returns the next cursor, a multiple
+   * of `step`; 0 at the end.
    */
-  scan(cursor: number, count: number, visit: (key: Uint8Array, type: KeyType) => void): number {
+  scan(cursor: number, count: number, visit: (key: Uint8Array, type: KeyType) => void, step = 1): number {
     return this.tables.scan(this.table, cursor, count, (id) => {
       if (!this.#isHidden(id)) visit(this.records.nameOf(id), this.records.typeOf(id));
-    });
+    }, step);
   }
 
   /** Like `scan`, but visits the ids of the keys, including expired ones. `visit` may remove the key. */

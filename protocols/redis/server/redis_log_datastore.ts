@@ -31,7 +31,6 @@ import { patienceFor, type ServerWork } from "../../../core/storage/server_work.
 import { OwnTransactions } from "./own_transactions.ts";
 import { RecentOverwrites } from "./recent_overwrites.ts";
 import { RedisReplica, type RedisReplicaParts } from "./redis_replica.ts";
-import { ServerCursors } from "./server_cursors.ts";
 import { ServerMapStore } from "./server_map_store.ts";
 import { isRefusal, reasonOf, ServerRights } from "./server_rights.ts";
 import { WriteLink, type WriteLinkOptions, type WriteLinkOwner } from "./write_link.ts";
@@ -58,7 +57,7 @@ export interface RedisLogDatastoreOptions
   extends
     Omit<WriteLinkOptions, "handshake" | "transactions">,
     Pick<ServerHost, "heardAt" | "otherWork" | "ask">,
-    Pick<RedisReplicaParts, "codec" | "effects" | "scripts" | "databases"> {
+    Pick<RedisReplicaParts, "cursors" | "codec" | "effects" | "scripts" | "databases"> {
   readonly protocol: RedisProtocol;
   readonly credentials: Credentials;
   /** Longest wait for a reply; 0 for no timeout. */
@@ -83,7 +82,6 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   readonly #link: WriteLink;
   readonly #transactions: OwnTransactions;
   readonly #rights: ServerRights;
-  readonly #cursors: ServerCursors;
   /** A script has failed to publish although the server seemed to allow it. */
   #avoidsChannel = false;
   readonly #replicas = new Map<number, RedisReplica>();
@@ -117,7 +115,6 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     );
     this.#transactions = new OwnTransactions(this.#link, options.protocol.table, codec.locksDatabase);
     this.#rights = new ServerRights(options.protocol.table, parts.logger, this.#address);
-    this.#cursors = new ServerCursors(parts.random);
     this.#overwrites = new RecentOverwrites(() => parts.clock.wall());
     this.#expiring = new ExpiringKeys(options.protocol, () => parts.clock.wall());
     this.#events = new DatastoreSubscription({
@@ -260,7 +257,6 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
       keyCount: () => this.#keyCount,
       canLock: () => this.canLock,
       rights: this.#rights,
-      cursors: this.#cursors,
       onUnlogged: () => this.#onUnlogged(),
       onUntracked: (reason: string) => this.#onUntracked(reason),
     };
@@ -398,7 +394,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   }
   onDown({ kind, reason }: SessionEnd): void {
     this.#endedConnections++;
-    this.#cursors.renew();
+    this.#options.cursors.renew();
     this.#stopChecks?.();
     if (this.#events.up && kind !== "reset") this.#linkProblem = reason;
     // The replicas find out what they have missed.

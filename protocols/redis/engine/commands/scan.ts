@@ -5,6 +5,7 @@
  * state is kept between calls, an element that exists from the first call to the last is returned exactly once, and a
  * scan can continue on another replica.
  */
+import { CURSOR_LIMIT, CURSOR_STEP } from "../../../../core/contracts/cursors.ts";
 import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
 import type { Collection } from "../../../../core/storage/embedded/data_types/collection.ts";
 import { KeyType, typeNames } from "../../../../core/storage/embedded/schema.ts";
@@ -27,18 +28,20 @@ class ScanOptions {
 
 const UINT64_MAX = 18446744073709551615n;
 
-/** Upper bound of this engine's cursors. Server cursors carry a tag in the higher bits (server/server_cursors.ts). */
-const CURSOR_LIMIT = 2n ** 31n;
+/** SCAN's cursors are multiples of this. Any other is a coordinator's or a server's (server/server_cursors.ts). */
+const KEYS_STEP = 2 * CURSOR_STEP;
+/** The same for the other scans. It makes pages larger only beyond 8 million elements. */
+const ELEMENTS_STEP = 2 ** 8;
 
 /** Reads a cursor as C's strtoul does. A cursor that this engine can't have issued restarts the scan. */
-function readCursor(call: Call, index: number): number {
+function readCursor(call: Call, index: number, step: number): number {
   // strtoul stops at a zero byte, and an empty text is 0.
   const text = decodeLatin1(call.arg(index)).split("\0", 1)[0]!;
   if (text === "") return 0;
   if (!/^[+-]?\d+$/.test(text)) throw new CommandError("ERR invalid cursor");
   const value = BigInt(text.replace(/^[+-]/, ""));
   if (value > UINT64_MAX) throw new CommandError("ERR invalid cursor");
-  return text.startsWith("-") || value >= CURSOR_LIMIT ? 0 : Number(value);
+  return text.startsWith("-") || value >= CURSOR_LIMIT || Number(value) % step !== 0 ? 0 : Number(value);
 }
 
 /** Reads the options from argument `first` on. `scanned`: the type of the key; undefined for SCAN. */
@@ -76,13 +79,13 @@ export function keys(call: Call): void {
 
 export function scan(call: Call): void {
   const { keyspace } = call.dataset;
-  const cursor = readCursor(call, 1);
+  const cursor = readCursor(call, 1, KEYS_STEP);
   const { glob, count, type } = readOptions(call, 2);
   const found: Uint8Array[] = [];
   const next = keyspace.scan(cursor, count, (key, keyType) => {
     if (type !== undefined && typeNames[keyType] !== type) return;
     if (glob === undefined || glob.matches(key)) found.push(key);
-  });
+  }, KEYS_STEP);
   call.out.array(2);
   call.out.bulkText(String(next));
   writeData(call.out, found);
@@ -104,7 +107,7 @@ export function scanElements(
 ): void {
   const { keyspace } = call.dataset;
   const { out } = call;
-  const cursor = readCursor(call, 2);
+  const cursor = readCursor(call, 2, ELEMENTS_STEP);
   const id = keyspace.find(call.arg(1), type);
   out.array(2);
   if (id === 0) {
@@ -116,7 +119,7 @@ export function scanElements(
   let found: number[] = [];
   let next = 0;
   if (keyspace.count <= SMALL_MAX) found = source.records(id);
-  else next = source.table.scan(source.tableOf(id), cursor, count, (record) => void found.push(record));
+  else next = source.table.scan(source.tableOf(id), cursor, count, (record) => void found.push(record), ELEMENTS_STEP);
   if (type === KeyType.Hash) found = found.filter((record) => !call.dataset.hashes.isHidden(id, record));
   if (glob !== undefined) found = found.filter((record) => glob.matches(source.table.nameOf(record)));
   out.bulkText(String(next));

@@ -69,3 +69,20 @@ Deno.test("A scan visits every node of one rack from start to end, whichever nod
   });
   fc.assert(property, { seed: 1 });
 });
+
+Deno.test("nextCursor() has 31 bits if the datastore leaves room, and no version misreads it", () => {
+  const cluster = clusterOf(names);
+  const stepAt = (cursor: bigint, mayShorten: boolean) => scanSteps(cursor, cluster, true, mayShorten)[0]!;
+  const aligned = [8192n, 2n ** 18n, 2n ** 31n - 8192n];
+  for (const own of [...aligned, 1n, 8191n, 2n ** 18n + 1n, 2n ** 31n, 2n ** 39n]) {
+    for (const mayShorten of [false, true]) {
+      const second = stepAt(nextCursor(stepAt(0n, mayShorten), 0n), mayShorten);
+      const cursor = nextCursor(second, own);
+      if (mayShorten) assertEquals(cursor < 2n ** 31n, aligned.includes(own));
+      assertEquals(stepAt(cursor, mayShorten), { ...second, nodeInRack: 1, cursor: own });
+      const continues = own >= 2n ** 18n && cursor >= 2n ** 31n;
+      const other = stepAt(cursor, !mayShorten);
+      assertEquals([other.nodeInRack, other.cursor], continues ? [1, own] : [0, 0n]);
+    }
+  }
+});

@@ -81,6 +81,23 @@ Deno.test("Keyspace.scan() returns each key once while others come and go", () =
   assertEquals([stayed.length, new Set(stayed).size], [1000, 1000]);
 });
 
+Deno.test("Keyspace.scan() continues to a multiple of its step", () => {
+  using redis = new EmbeddedRedis();
+  for (let i = 0; i < 1000; i++) redis.run(`SET k${i} 1`);
+  const { keyspace } = redis.engine.dataset(0);
+  const step = 2 ** 29;
+  let count = 0;
+  assertEquals([0, 1, 2, 3].map((i) => keyspace.scan(i * step, 1, () => count++, step) / step), [1, 2, 3, 0]);
+  assertEquals(count, 1000);
+});
+
+Deno.test("SCAN and SSCAN restart with the cursor of a server", () => {
+  using redis = new EmbeddedRedis();
+  for (let i = 0; i < 1000; i++) for (const line of [`SET k${i} 1`, `SADD s m${i}`]) redis.run(line);
+  assertEquals(redis.run(`SCAN ${2 ** 30 + 8192}`), redis.run("SCAN 0"));
+  assertEquals(redis.run(`SSCAN s ${2 ** 30 + 6}`), redis.run("SSCAN s 0"));
+});
+
 Deno.test("Keyspace.sample() finds all keys of a replica that has got only the first part of them", () => {
   using source = new EmbeddedRedis();
   using replica = new EmbeddedRedis();
