@@ -201,8 +201,14 @@ dyn_o_mite:
   # data_store: redis and replication: ordered. With host, the default is true.
   #auto_keep_together: false
 
-  # If true, the writes of a pipeline take effect in order even if their keys are on different nodes,
-  # and multi-key commands such as MGET, MSET and DEL are atomic. Pipelines and commands that span
+  # If true, MGET, MSET, DEL, UNLINK, EXISTS and TOUCH are atomic at quorum levels even if their keys
+  # are on different nodes, and a pipeline adds to a list, sorted set or stream only after it has
+  # stored its earlier values. False makes such an MSET or DEL faster. Give all nodes the same value.
+  # With host, the default is true.
+  #atomic_commands: false
+
+  # If true, all writes of a pipeline take effect in order even if their keys are on different nodes,
+  # and multi-key commands such as MGET, MSET and DEL are atomic at every level. Pipelines that span
   # several nodes become much slower.
   #strict_order: false
 

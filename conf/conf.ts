@@ -252,9 +252,15 @@ export type Conf = {
    */
   readonly autoKeepTogether: boolean;
   /**
-   * `strict_order`: If true, the writes of a pipeline take effect in order even if their keys are on different nodes,
-   * and multi-key commands such as MGET, MSET and DEL are atomic. Pipelines and commands that span several nodes become
-   * much slower.
+   * `atomic_commands`: If true, MGET, MSET, DEL, UNLINK, EXISTS and TOUCH are atomic at quorum levels even if their keys
+   * are on different nodes, and a pipeline adds to a list, sorted set or stream only after it has stored its earlier
+   * values. False makes such an MSET or DEL faster. Give all nodes the same value. With host, the default is true.
+   */
+  readonly atomicCommands: boolean;
+  /**
+   * `strict_order`: If true, all writes of a pipeline take effect in order even if their keys are on different nodes,
+   * and multi-key commands such as MGET, MSET and DEL are atomic at every level. Pipelines that span several nodes
+   * become much slower.
    */
   readonly strictOrder: boolean;
   /**

@@ -101,6 +101,7 @@ export const options = {
     hashTag: scalar("hash_tag", hashTag),
     hashTagPrefixes: list("hash_tag_prefixes", text),
     autoKeepTogether: scalar("auto_keep_together", boolean, { default: "false" }),
+    atomicCommands: scalar("atomic_commands", boolean, { default: "false", isLater: true }),
     strictOrder: scalar("strict_order", boolean, { default: "false" }),
     scriptPrivateCopies: scalar("script_private_copies", boolean, { default: "false" }),
   }),

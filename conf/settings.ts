@@ -83,6 +83,6 @@ export function defaultsWithHost(textOf: (key: string) => string | undefined): S
     gos_forget_after: "0",
     hash_tag: "{}",
     coalesce_requests: "true",
-    ...isRedis && { hash: "redis_slots", redis_cluster: "true", auto_keep_together: "true" },
+    ...isRedis && { hash: "redis_slots", redis_cluster: "true", auto_keep_together: "true", atomic_commands: "true" },
   };
 }

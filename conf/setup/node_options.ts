@@ -76,6 +76,7 @@ export function nodeOptions(
     hashTag: hashTagOf(conf),
     hashTagPrefixes: conf.hashTagPrefixes,
     autoKeepTogether: conf.autoKeepTogether,
+    atomicCommands: conf.atomicCommands,
     strictOrder: conf.strictOrder,
     privateCopies: privateCopiesOf(conf),
     topology,

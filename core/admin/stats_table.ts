@@ -91,6 +91,8 @@ const logFields: readonly StatField[] = [
   clients.counter("spanning_requests", "# client requests that ran as a cross-shard transaction"),
   clients.counter("undone_scripts", "# tries of scripts that were undone, because they needed another node"),
   clients.counter("spanning_restarts", "# times that a cross-shard transaction lost its locks and restarted"),
+  clients.counter("repeated_reads", "# times that a cross-shard read such as MGET was repeated to make it atomic"),
+  clients.counter("locked_commands", "# cross-shard commands such as MSET and DEL that locked their keys"),
   counter(
     "spanning_time",
     "total time in msec of cross-shard transactions",

@@ -20,6 +20,8 @@ export const Feature = {
   ScriptCaller: 6,
   /** SCAN's cursors have 31 bits (core/coordinator/scan.ts). */
   ShortCursors: 6,
+  /** A batched read has a condition (replication/transactions/read_validation.ts). */
+  ValidatedReads: 6,
 } as const satisfies Record<string, Version>;
 
 export interface VersionGate {

@@ -18,6 +18,8 @@ export type ByRange<T> = ReadonlyMap<number, T>;
 export interface Program {
   /** True if the reads may fetch large values or many keys. */
   readonly mayTakeLong?: boolean;
+  /** True if no key's outcome depends on another key. The keys may then expire meanwhile, and needn't be together. */
+  readonly isBlind?: boolean;
   /** The keys to lock. `ANY_KEY` stands for all keys of all ranges. */
   readonly keys: readonly KeyName[];
   /** The reads that each range runs once it has locked its keys. */
@@ -38,9 +40,22 @@ export interface Decision {
   readonly messages: readonly Request[];
 }
 
+/** Requests with `Routing.Split`, divided among their ranges. */
+export interface SplitProgram {
+  readonly keys: readonly KeyName[];
+  readonly commands: ByRange<ClientCommand>;
+  /** Returns the reply to each request. */
+  repliesOf(replies: ByRange<Uint8Array>): Reply[];
+}
+
+/** The most keys that a cross-shard request can name, and the most that it can discover while running. */
+export const SPANNED_KEYS_MAX = 100_000;
+
 export interface SpanContext {
   readonly ranges: readonly number[];
   readonly rangeOf: (key: KeyName) => number;
+  /** Like `rangeOf`, for the key `bytes[start, end)`. */
+  readonly rangeAt: (bytes: Uint8Array, start: number, end: number, database: number) => number;
   /** Number of databases that clients can select. */
   readonly databases: number;
   readonly clock: Clock;
@@ -152,6 +167,8 @@ export interface SpanningCodec {
   runsAtCoordinator(request: Request, tags: KeyTags): boolean;
   /** Returns the program for a command or a transaction. The bytes of `request` must stay valid. */
   programOf(request: Request, context: SpanContext): Program | Failure;
+  /** Takes well-formed requests with the same access, database and reply format. They run in order. */
+  splitProgramOf(requests: readonly Request[], context: SpanContext): SplitProgram;
   /** For a valid request that empties databases: its reply. Otherwise undefined. */
   flushReplyOf(request: Request): Reply | undefined;
   /** True for a scan that makes each node of a rack begin a snapshot. It can be repeated. */

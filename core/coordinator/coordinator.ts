@@ -5,6 +5,7 @@
  *                            -> One       Replica.execute or send                               -> ReplyQueue
  *                            -> Several   Replica.send -> ResponseHandler (leaderless)          -> ReplyQueue
  *                            -> Split     each part has its own plan -> MergedReply             -> ReplyQueue
+ *                            -> Validate, Lock   atomic/: the same, as one atomic command       -> ReplyQueue
  *                            -> Span      spanning/: the primaries of several logs, with locks  -> ReplyQueue
  *                            -> EachLog, EachRack   to every primary or rack -> MergedReply     -> ReplyQueue
  *                            -> Latest    LatestRead: a rack that has the latest writes         -> ReplyQueue
@@ -35,6 +36,8 @@ import type { Client, RequestSink } from "../pipeline/request_sink.ts";
 import type { PrivateCopies, ScriptContext } from "../contracts/spanning.ts";
 import type { Stats } from "../stats/stats.ts";
 import { WatchedKeys } from "../pipeline/watched_keys.ts";
+import { AtomicCommands } from "./atomic/atomic_commands.ts";
+import { mayStoreJob } from "./atomic/deferred_pushes.ts";
 import { BlockedClient, type BlockedClientParts } from "./blocked_client.ts";
 import { type ClusterView, isUnready } from "./cluster_view.ts";
 import { waitForCopies } from "./copies_wait.ts";
@@ -105,6 +108,7 @@ export class Coordinator implements RequestSink {
   readonly #scriptContext: ScriptContext | undefined;
   readonly #queries: PeerQueries | undefined;
   readonly #tries: TryParts | undefined;
+  readonly #atomic: AtomicCommands | undefined;
   readonly #plan = new Plan();
   /** The plan of a part of a split request, while `#plan` is that of the whole. */
   readonly #partPlan = new Plan();
@@ -159,6 +163,8 @@ export class Coordinator implements RequestSink {
     };
     this.#tries = protocol.spanning && this.#logs &&
       new TryParts(this.#logs, planner, this.#scriptContext!, (plan) => this.#primaryOf(plan));
+    this.#atomic = this.#logs &&
+      new AtomicCommands({ span: this.#logs, planner, send: this.#sendDeferred }, this.#merged);
     this.#localReader = this.#logs && new LocalReader(this.#logs, times?.tick);
   }
 
@@ -202,6 +208,10 @@ export class Coordinator implements RequestSink {
         return this.#notify(request, client, plan);
       case Action.Split:
         return this.#split(request, client, cluster, plan);
+      case Action.Validate:
+        return this.#order.sent(request, plan, replies, this.#atomic!.validate(request, client, plan));
+      case Action.Lock:
+        return this.#atomic!.lock(request, client, plan);
       case Action.EachLog:
         return this.#writeAll(request, cluster, replies, plan);
       case Action.EachRack:
@@ -217,12 +227,15 @@ export class Coordinator implements RequestSink {
         return refuse(request, client, plan.failure, replies, replies.push(request.quiet));
       default: {
         if (request.command.byPrimary === "block") return this.#block(request, client, this.#primaryOf(plan));
-        if (request.command.isBrief === true && this.#runAtOnce(request, plan, replies)) return;
+        if (request.command.enqueues === true && replies.count > 0) this.#atomic?.beforePush(request, client, plan);
+        const { pushes } = replies.order;
+        if (request.command.isBrief === true && pushes === undefined && this.#runAtOnce(request, plan, replies)) return;
         const number = replies.push(request.quiet);
         if (isTried(plan)) return TryQueue.begin(this.#tries!, client, request, replies, number);
         if (request.command.byPrimary !== undefined || plan.action === Action.Span) {
           this.#sendToPrimary(request, client, plan, replies, number);
-        } else this.#send(request, plan, replies, number);
+        } else if (pushes?.defers(request, plan.owner, number) !== true) this.#send(request, plan, replies, number);
+        if (cluster.partitioned && mayStoreJob(request)) replies.order.addStore(number, plan.owner);
         // A datastore in memory has replied by now.
         if (replies.count > 0 && cluster.logs.length > 0) this.#order.sent(request, plan, replies, number);
         return;
@@ -277,6 +290,14 @@ export class Coordinator implements RequestSink {
     if (expiresFrom !== undefined && request.argCount >= expiresFrom) return this.#sendExpiring(request, plan, handler);
     for (let i = 0; i < count; i++) replicas[nodes[i]!]!.send(request, handler, i, flags | several.flags[i]!);
   }
+
+  readonly #sendDeferred = (request: Request, { session, replies }: Client, number: number): void => {
+    const plan = this.#plan;
+    const owner = this.#planner.replicaSetOf(request, request.keyArg, this.cluster);
+    this.#planner.planPart(request, owner, session, this.cluster, plan);
+    if (plan.action === Action.Refuse) replies.onFailure(number, plan.failure);
+    else this.#send(request, plan, replies, number);
+  };
 
   /** A read at `dc_one` uses the replica of this node, if it has one. Other requests go to the primary. */
   #sendToLog(request: Request, plan: Plan, sink: RetryingSink, target: number): void {
@@ -373,6 +394,7 @@ export class Coordinator implements RequestSink {
     if (isTried(plan)) return TryQueue.begin(this.#tries!, client, whole, sink, 0);
     if (plan.action === Action.Refuse) refuse(whole, client, plan.failure, sink, 0);
     else this.#sendToPrimary(whole, client, plan, sink, 0);
+    if (cluster.partitioned) replies.order.addStore(number, plan.owner);
     this.#order.sent(whole, plan, replies, number);
   }
 
@@ -534,6 +556,7 @@ export class Coordinator implements RequestSink {
       if (partPlan.action === Action.Refuse) merged.onFailure(i, partPlan.failure);
       else this.#send(part, partPlan, merged, i);
     }
+    if (mayStoreJob(request)) { for (const { id } of replicaSets) replies.order.addStore(number, id); }
     this.#order.sent(request, partPlan, replies, number);
     this.#shrinkScratch();
   }

@@ -30,6 +30,18 @@ export interface LogRouter {
    */
   send(log: number, request: Request, level: Consistency, sink: ReplySink, target: number): void;
   /**
+   * Like `send`, for a read at a quorum level. Unless its values were already current at this call, the reply is
+   * `CHANGED` (replication/transactions/read_validation.ts). `hashes` are those of its keys.
+   */
+  sendValidated(
+    log: number,
+    request: Request,
+    hashes: readonly number[],
+    level: Consistency,
+    sink: ReplySink,
+    target: number,
+  ): void;
+  /**
    * True if this node's datastore has every write of the replica set that the node has acknowledged to clients. So it
    * can answer reads at `dc_one`.
    */

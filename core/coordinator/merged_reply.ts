@@ -92,6 +92,18 @@ export class MergedReply implements RetryingSink {
     for (let part = 0; part < count; part++) this.#retries[part] = NO_RETRY;
   }
 
+  /** Keeps the replies of the parts until `release` or `discard`, which are called when all have arrived. */
+  hold(): void {
+    this.#outstanding++;
+  }
+  release(): void {
+    this.#replied();
+  }
+  discard(): void {
+    assert(this.#outstanding === 1, "only complete replies are discarded");
+    this.#reset();
+  }
+
   setRetry(part: number, retry: number): void {
     this.#retries[part] = retry;
   }

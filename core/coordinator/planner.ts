@@ -9,6 +9,8 @@
  *                                                                   ->  Several  the replicas of the key, with a quorum
  *     a key whose replica set has a log                             ->  Log      the log, which knows its primary
  *     several keys (MGET)                                           ->  Split    a part for each replica set
+ *       with `atomic_commands`, at a quorum level                   ->  Validate the same, repeated if a key changes
+ *                                                                   ->  Lock     a shared transaction (MSET, DEL)
  *     no key (FLUSHALL, DBSIZE)                                     ->  as for one key, with racks as the replicas
  *     no key, and one server's success counts (SCRIPT KILL)         ->  EachRack every rack, with or without a vote
  *     no key, a read of replica sets with logs (DBSIZE)             ->  Latest   a rack that has the latest writes
@@ -33,7 +35,8 @@ import { Access, type Command, KeyList, Merge, type Request, Routing, Scope, Spa
 import type { Partitioner } from "../ring/partitioner.ts";
 import { hasCopy, type ReplicaSet } from "../ring/replica_set.ts";
 import type { Session } from "../pipeline/session.ts";
-import type { ClusterView } from "./cluster_view.ts";
+import { SPANNED_KEYS_MAX } from "../contracts/spanning.ts";
+import { type ClusterView, isUnready } from "./cluster_view.ts";
 import type { Reader } from "./latest_read.ts";
 import { Feature, type VersionGate } from "../contracts/cluster_version.ts";
 import { type ScanStep, scanSteps } from "./scan.ts";
@@ -63,6 +66,10 @@ export const Action = {
   Latest: 10,
   /** The primaries of several logs run it together (spanning/). */
   Span: 11,
+  /** Like `Split`, for a read whose parts must see the same moment (atomic/validated_reads.ts). */
+  Validate: 12,
+  /** Like `Split`, in a transaction that several requests can share (atomic/group_commit.ts). */
+  Lock: 13,
 } as const;
 export type Action = typeof Action[keyof typeof Action];
 
@@ -91,9 +98,11 @@ export class Plan {
   readers: readonly Reader[] = [];
   /** For Span: true if the request may use keys that it doesn't name. A script is first tried at one owner. */
   runsAtCoordinator = false;
+  /** For a request with one replica set: its id. */
+  owner = 0;
   /** For Log: the id of the replication log. */
   log = 0;
-  /** For Log, EachLog, Latest, Scan and Span: the consistency level. */
+  /** For Log, EachLog, Latest, Scan, Span, Validate and Lock: the consistency level. */
   level: Consistency = Consistency.One;
   failure: Failure = noOwner;
 
@@ -106,6 +115,9 @@ export class Plan {
 /** The local datastore, in `ClusterView.replicas`. */
 const LOCAL = [0];
 
+/** What the nodes of the datacenter currently support, to make a split request atomic. */
+export type AtomicSupport = (cluster: ClusterView) => "nothing" | "locks" | "validation";
+
 export class Planner {
   /** The option `strict_order`. */
   readonly isStrict: boolean;
@@ -114,9 +126,17 @@ export class Planner {
   readonly #protocol: Protocol;
   readonly #partitioner: Partitioner;
   readonly #levels: Levels;
+  readonly #atomicSupport: AtomicSupport | undefined;
 
-  /** `levels` are for clients that haven't set their own. */
-  constructor(protocol: Protocol, partitioner: Partitioner, levels: Levels, isStrict = false) {
+  /** `levels` are for clients that haven't set their own. `atomicSupport` is given with `atomic_commands`. */
+  constructor(
+    protocol: Protocol,
+    partitioner: Partitioner,
+    levels: Levels,
+    isStrict = false,
+    atomicSupport?: AtomicSupport,
+  ) {
+    this.#atomicSupport = atomicSupport;
     this.isStrict = isStrict;
     this.#protocol = protocol;
     this.#partitioner = partitioner;
@@ -142,6 +162,7 @@ export class Planner {
 
   /** Plans one part of a split request. All of its keys live at `replicaSet`. */
   planPart(part: Request, replicaSet: ReplicaSet, session: Session, cluster: ClusterView, plan: Plan): void {
+    plan.owner = replicaSet.id;
     if (cluster.logs.length > 0) return this.#planLog(part, cluster.logs[replicaSet.id]!, session, cluster, plan);
     if (this.#lacksQuorum(part, session, cluster)) return plan.refuse(cluster.noQuorum!);
     const reach = part.scope === Scope.Datacenter ? Reach.Datacenter : Reach.Cluster;
@@ -260,19 +281,14 @@ export class Planner {
     if (plan.runsAtCoordinator) return this.#planSpan(request, session, plan);
     if (cluster.partitioned && !keys.complete) return plan.refuse(unnamedKeys);
     if (keys.count === 0) return this.#planWithoutKeys(request, session, cluster, plan);
-    const isAtomic = this.isStrict && request.scope === Scope.Ring && this.#protocol.spanning !== undefined;
-    if (request.command.routing === Routing.Split && !isAtomic) {
-      if (this.#split(request, cluster, plan) > 1) {
-        plan.action = Action.Split;
-        return;
-      }
+    if (request.command.routing === Routing.Split) {
+      const isSplit = keys.count > 1 && cluster.partitioned && this.#split(request, cluster, plan) > 1;
+      if (isSplit) return this.#planSplit(request, session, cluster, plan);
     } else {
       const first = this.replicaSetOf(request, keys.args[0]!, cluster);
       for (let i = 1; i < keys.count; i++) {
         if (this.replicaSetOf(request, keys.args[i]!, cluster) === first) continue;
-        const canSpan = cluster.logs.length > 0 || (cluster.hasLogsOnDemand && request.scope === Scope.Ring);
-        if (!canSpan || this.#protocol.spanning === undefined) return plan.refuse(cluster.noRing ?? differentOwners);
-        return this.#planSpan(request, session, plan);
+        return this.#planSeveralOwners(request, session, cluster, plan);
       }
       const isForPrimary = request.command.byPrimary !== undefined && cluster.logs.length === 0;
       if (isForPrimary && !this.#lacksQuorum(request, session, cluster)) return this.#planPrimary(first, cluster, plan);
@@ -280,6 +296,28 @@ export class Planner {
     this.#planKey(request, keys.args[0]!, session, cluster, plan);
   }
 
+  /** True if `atomic_commands` applies to the request. */
+  isAtomic(request: Request, session: Session): boolean {
+    return this.#atomicSupport !== undefined && request.scope === Scope.Ring &&
+      this.levelOf(request, session) !== Consistency.One;
+  }
+  #planSplit(request: Request, session: Session, cluster: ClusterView, plan: Plan): void {
+    const isAtomic = this.isAtomic(request, session) && plan.keys.count <= SPANNED_KEYS_MAX;
+    const support = isAtomic && cluster.noQuorum === undefined ? this.#atomicSupport!(cluster) : "nothing";
+    // With `strict_order`, even reads at `dc_one` must respect the locks, which the first transaction arranges.
+    const isStrict = this.isStrict && request.scope === Scope.Ring && this.#protocol.spanning !== undefined;
+    if (isStrict && (support === "nothing" || isUnready(cluster))) {
+      return this.#planSeveralOwners(request, session, cluster, plan);
+    }
+    const validates = support === "validation" && request.command.access === Access.Read;
+    plan.action = support === "nothing" ? Action.Split : validates ? Action.Validate : Action.Lock;
+    plan.level = this.levelOf(request, session);
+  }
+  #planSeveralOwners(request: Request, session: Session, cluster: ClusterView, plan: Plan): void {
+    const canSpan = cluster.logs.length > 0 || (cluster.hasLogsOnDemand && request.scope === Scope.Ring);
+    if (!canSpan || this.#protocol.spanning === undefined) plan.refuse(cluster.noRing ?? differentOwners);
+    else this.#planSpan(request, session, plan);
+  }
   #planSpan(request: Request, session: Session, plan: Plan): void {
     plan.action = Action.Span;
     plan.level = this.levelOf(request, session);
@@ -301,6 +339,7 @@ export class Planner {
   }
 
   #planPrimary(replicaSet: ReplicaSet, { replicas, noRing }: ClusterView, plan: Plan): void {
+    plan.owner = replicaSet.id;
     const primary = primaryOf(replicaSet);
     if (primary === undefined) return plan.refuse(noRing ?? noPrimary);
     plan.action = Action.One;
@@ -310,18 +349,21 @@ export class Planner {
     plan.flags = SendFlags.None;
   }
 
+  /** Fills the fields of `plan` that are for `Action.Split`, even if there is only one part. */
+  split(request: Request, cluster: ClusterView, plan: Plan): void {
+    plan.keys.clear();
+    this.#protocol.findKeys(request, plan.keys);
+    this.#split(request, cluster, plan);
+  }
   /** Groups the keys by where they live. Returns the number of groups. */
   #split(request: Request, cluster: ClusterView, plan: Plan): number {
     const { keys, replicaSets } = plan;
-    if (keys.count === 1 || cluster.topology.nodes.length === 1) return 1;
     if (plan.partOf.length < keys.count) plan.partOf = new Int32Array(keys.args.length);
     replicaSets.length = 0;
-    const parts = new Map<ReplicaSet, number>();
     for (let i = 0; i < keys.count; i++) {
       const replicaSet = this.replicaSetOf(request, keys.args[i]!, cluster);
-      let part = parts.get(replicaSet);
-      if (part === undefined) parts.set(replicaSet, part = replicaSets.push(replicaSet) - 1);
-      plan.partOf[i] = part;
+      const part = replicaSets.indexOf(replicaSet);
+      plan.partOf[i] = part < 0 ? replicaSets.push(replicaSet) - 1 : part;
     }
     return replicaSets.length;
   }

@@ -6,8 +6,10 @@ import type { ReplyQueue } from "../pipeline/reply_queue.ts";
 import { Access, KeyList, type Request, Routing, Scope, Span } from "../pipeline/request.ts";
 import type { Client } from "../pipeline/request_sink.ts";
 import type { ReplicaSet } from "../ring/replica_set.ts";
+import type { Session } from "../pipeline/session.ts";
+import { canDefer } from "./atomic/deferred_pushes.ts";
 import type { ClusterView } from "./cluster_view.ts";
-import { Action, type Plan, type Planner, readsRack } from "./planner.ts";
+import { Action, Plan, type Planner, readsRack } from "./planner.ts";
 
 /** True for a read that any replica may answer. All other requests for a log run in the order they are sent. */
 export function isOutOfOrder({ command, followsWrite }: Request, level: Consistency): boolean {
@@ -32,6 +34,7 @@ export class RequestOrder {
   readonly #planner: Planner;
   readonly #sampler: PipelineSampler | undefined;
   readonly #keys = new KeyList();
+  readonly #plan = new Plan();
 
   constructor(protocol: Protocol, planner: Planner, sampler?: PipelineSampler) {
     this.#sampler = sampler;
@@ -47,6 +50,7 @@ export class RequestOrder {
   ): boolean {
     if (order.isExclusive) return order.tries?.accepts(request) !== true;
     const { command } = request;
+    if (cluster.partitioned && this.#waitsForAtomicity(request, order, session, cluster)) return true;
     if (this.#planner.isStrict && cluster.partitioned && order.hasWrite) {
       if (session.localOnly) return true;
       if (command.access === Access.Write && !order.followsWritesTo(this.#ownerOf(request, cluster))) return true;
@@ -74,11 +78,26 @@ export class RequestOrder {
       if (command.spans === Span.Nodes) return cluster.topology.nodes.length > 1;
       if (readsRack(command, cluster)) return order.hasWrite;
     }
-    if (command.access !== Access.Write || !order.hasRead || !this.#overwritesRead(request, order)) return false;
+    if (command.access !== Access.Write || !order.hasRead || !this.#usesKeyOfRead(request, order)) return false;
     order.noteWait();
     return true;
   }
-  #overwritesRead(request: Request, order: PendingOrder): boolean {
+  /** The rules of `atomic_commands`. */
+  #waitsForAtomicity(request: Request, order: PendingOrder, session: Session, cluster: ClusterView): boolean {
+    if (order.pushes?.accepts(request) === false) return true;
+    const { routing, enqueues, access } = request.command;
+    if (routing === Routing.Split && request.argCount > 2 && this.#planner.isAtomic(request, session)) {
+      this.#planner.plan(request, session, cluster, this.#plan);
+      if (this.#plan.action === Action.Lock) return true;
+      if (this.#plan.action === Action.Validate) return order.repeatsRead;
+    }
+    if (enqueues && (session.localOnly || !canDefer(request)) && this.#planner.isAtomic(request, session)) {
+      if (order.storesElsewhere(this.#ownerOf(request, cluster)?.id)) return true;
+    }
+    if (!order.hasValidatedRead || access === Access.None) return false;
+    return (access === Access.Write && this.#planner.isStrict) || this.#usesKeyOfRead(request, order);
+  }
+  #usesKeyOfRead(request: Request, order: PendingOrder): boolean {
     if (mayUseAnyKey(request)) return true;
     const { bytes, command: { routing }, keyArg } = request;
     if (routing === Routing.Owner) return order.reads(hashKey(bytes, request.argStart(keyArg), request.argEnd(keyArg)));
@@ -124,7 +143,7 @@ export class RequestOrder {
     if (action === Action.Latest || (action === Action.Scan && awaitsLatest)) {
       return this.sentToRack(replies, number);
     }
-    if (action !== Action.Log && action !== Action.EachLog) return;
+    if (action !== Action.Log && action !== Action.EachLog && action !== Action.Validate) return;
     if ((request.isRecorded && !isOutOfOrder(request, level)) || !replies.isUnanswered(number)) return;
     const { order } = replies;
     if (mayUseAnyKey(request)) return order.addReadOfAll(number);

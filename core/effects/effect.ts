@@ -95,6 +95,14 @@ export interface ClientCommand {
   /** A transaction isn't run if one of these keys has changed. */
   readonly watched: WatchedKeys | undefined;
   readonly step?: Step | undefined;
+  /** Only a batched read can have a condition. */
+  readonly condition?: ReadCondition | undefined;
+}
+
+/** The primary answers a read only if its keys haven't changed after `since` (transactions/read_validation.ts). */
+export interface ReadCondition {
+  readonly since: EntryId;
+  readonly hashes: readonly number[];
 }
 
 /** The `client` of a command that needs no ordering. It goes to the primary even if it only reads. */

@@ -71,6 +71,10 @@ export class RingBuffer {
     return (this.head + offset) & this.mask;
   }
 
+  /** Number of the entry `offset` places after the oldest. */
+  numberAt(offset: number): number {
+    return (this.head + offset) & NUMBER_MASK;
+  }
   /** The number that `append` returns next. */
   get nextNumber(): number {
     return (this.head + this.count) & NUMBER_MASK;

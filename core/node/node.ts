@@ -22,6 +22,7 @@ import { ClusterClients } from "./cluster_clients.ts";
 import { Coordinator } from "../coordinator/coordinator.ts";
 import { estimateReceivers, messageReceiver } from "../coordinator/datastore_messages.ts";
 import { stepBytesMaxOf } from "../effects/locks.ts";
+import { atomicSupportOf } from "../coordinator/atomic/atomic_commands.ts";
 import { Planner } from "../coordinator/planner.ts";
 import { RequestTracing } from "../coordinator/request_tracing.ts";
 import type { DataStore } from "../contracts/datastore.ts";
@@ -248,7 +249,10 @@ export class Node implements NodeView {
     this.logs = createReplication(options, parts, this);
     const cluster = createClusterView(options.topology, this.peers.replicasOf(options.topology), protocol, memory);
     const limitMs = () => options.peers.localTimeoutMs * this.timeoutMultiplier;
-    const planner = new Planner(protocol, this.partitioner, this.levels, options.strictOrder);
+    const atomicSupport = options.atomicCommands && protocol.spanning
+      ? atomicSupportOf(this.logs.router, this.clusterVersion)
+      : undefined;
+    const planner = new Planner(protocol, this.partitioner, this.levels, options.strictOrder, atomicSupport);
     planner.version = this.clusterVersion;
     if (dataStore.cursors !== undefined) dataStore.cursors.hasEmbeddedPeer = () => this.logs.router.hasEmbeddedPeer();
     this.coordinator = new Coordinator(cluster, planner, {

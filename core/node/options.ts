@@ -77,6 +77,8 @@ export interface NodeOptions extends FixedOptions {
   readonly hashTagPrefixes: readonly string[];
   /** Writes of a pipeline for different owners run one after the other, and no command is split. */
   readonly strictOrder?: boolean;
+  /** At quorum levels, split commands are atomic, and pushes to queues wait for earlier writes of their pipeline. */
+  readonly atomicCommands?: boolean;
   /** The cluster keeps keys together that are used together, if all members have this option. */
   readonly autoKeepTogether?: boolean;
   readonly privateCopies?: PrivateCopies;

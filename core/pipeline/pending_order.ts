@@ -11,6 +11,8 @@
  *     any request                                   a blocking command, or a request for several logs
  *     any write                                     SCAN, INFO, DBSIZE
  *     any write                                     PUBLISH; a script that publishes, if keys have several owners
+ *     SET or HSET, with `atomic_commands`           a push to a queue of another owner
+ *     MGET a b that is validated                    any other kind of request for a or b
  *     any write, with `strict_order`                a write for another owner, and a transaction
  *     any request                                   one that may use keys which it doesn't name, if keys have several owners
  *     a script that may use undeclared keys         all that can't share its queue, if keys have several owners
@@ -38,9 +40,20 @@ const HASHED_BYTES_MAX = 64;
 export class PendingOrder {
   /** The last request has to finish before any other begins. */
   isExclusive = false;
-  /** Holds all pending requests while scripts are tried. What it accepts needn't wait for an exclusive request. */
+  /**
+   * Holds all pending requests while scripts are tried, or while commands gather for one transaction. What it accepts
+   * needn't wait for an exclusive request.
+   */
   tries:
     | { accepts(request: Request): boolean; add(request: Request, sink: ReplySink, target: number): void }
+    | undefined;
+  /** Set while pushes to a queue are deferred (coordinator/atomic/deferred_pushes.ts). */
+  pushes:
+    | {
+      accepts(request: Request): boolean;
+      defers(request: Request, owner: number, number: number): boolean;
+      onAnswered(number: number): void;
+    }
     | undefined;
   /** No pending request has been sent: they wait for a change of the cluster, which mustn't wait for them. */
   awaitsCluster = false;
@@ -53,6 +66,13 @@ export class PendingOrder {
   /** Number of the last write. */
   #write = NONE;
   #writeOwner: object | undefined;
+  /** The last write that may have stored a job, its owner's id, and the last such write for any other owner. */
+  #store = NONE;
+  #storeOwner = NONE;
+  #otherStore = NONE;
+  /** Numbers of the last validated read, and of the last one that had to be repeated. */
+  #validated = NONE;
+  #repeated = NONE;
   /** Number of the last read that later writes could overtake. A write that isn't recorded counts as a read. */
   #read = NONE;
   /** Number of the last such read that may need any key. */
@@ -88,6 +108,32 @@ export class PendingOrder {
   /** True if the last write went to this owner, which keeps the order. */
   followsWritesTo(owner: object | undefined): boolean {
     return owner !== undefined && owner === this.#writeOwner;
+  }
+
+  /** Notes a write that pushes to the queues of other owners must not overtake. */
+  addStore(number: number, owner: number): void {
+    if (owner !== this.#storeOwner) this.#otherStore = this.#store;
+    this.#store = number;
+    this.#storeOwner = owner;
+  }
+  /** True if such a write is pending at another owner than this one. */
+  storesElsewhere(owner: number | undefined): boolean {
+    return this.#isPending(owner === this.#storeOwner ? this.#otherStore : this.#store);
+  }
+
+  /** Notes a read that may be repeated after later requests have run (coordinator/atomic/validated_reads.ts). */
+  addValidatedRead(number: number): void {
+    this.#validated = number;
+  }
+  get hasValidatedRead(): boolean {
+    return this.#isPending(this.#validated);
+  }
+  /** A validated read is repeated. No other one may begin until all that are pending have their replies. */
+  repeatRead(): void {
+    this.#repeated = this.#validated;
+  }
+  get repeatsRead(): boolean {
+    return this.#isPending(this.#repeated);
   }
 
   /** A write has to wait for a read. */

@@ -169,6 +169,10 @@ export class ReplyQueue implements RetryingSink {
   isUnanswered(number: number): boolean {
     return this.ring.has(number) && this.#early[number & this.ring.mask] === null;
   }
+  findUnanswered(): Set<number> {
+    const numbers = Array.from({ length: this.ring.count }, (_, offset) => this.ring.numberAt(offset));
+    return new Set(numbers.filter((number) => this.isUnanswered(number)));
+  }
 
   /**
    * Adds the request that is being submitted, and returns its number. `quiet` is `Request.quiet`. If it is slow, the
@@ -240,6 +244,7 @@ export class ReplyQueue implements RetryingSink {
   }
 
   onReply(number: number, reply: Reply): boolean {
+    this.order.pushes?.onAnswered(number);
     if (this.closed) return false;
     const index = number & this.ring.mask;
     this.#releaseRetry(index);

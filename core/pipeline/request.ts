@@ -173,6 +173,8 @@ export interface Command {
   readonly isIntercepted?: boolean;
   /** The command may add data, so it is refused while the disk or the memory is full. Redis has the same flag. */
   readonly denyOom?: boolean;
+  /** The command adds to a type from which consumers take elements: RPUSH, ZADD, XADD. */
+  readonly enqueues?: boolean;
   /** Scripts can't call the command. */
   readonly isDeniedInScripts?: boolean;
   /** Why the command isn't supported (Routing.Refused): the protocol's error text without its prefix. */
@@ -271,6 +273,7 @@ export class Request {
     const keyEnd = this.keyArg > 0 && this.keyArg < this.argCount ? this.argEnd(this.keyArg) : 0;
     copy.bytes = this.bytes.slice(this.start, Math.max(this.end, keyEnd));
     copy.end = this.end - this.start;
+    if (2 * this.argCount > copy.offsets.length) copy.offsets = new Int32Array(2 * this.argCount);
     for (let arg = 0; arg < this.argCount; arg++) copy.setArg(arg, this.offsets[2 * arg]!, this.offsets[2 * arg + 1]!);
     return copy;
   }

@@ -65,6 +65,20 @@ export class RequestRouter {
     if (logs instanceof Failure) sink.onFailure(target, logs);
     else logs.submitBatched(id, this.#command.borrow(request), level, sink, target);
   }
+  /** Like `send`, for a read whose keys must not have changed since the last position that this node has heard of. */
+  sendValidated(
+    id: number,
+    request: Request,
+    hashes: readonly number[],
+    level: Consistency,
+    sink: ReplySink,
+    target: number,
+  ): void {
+    const logs = this.#logsFor(id);
+    if (logs instanceof Failure) return sink.onFailure(target, logs);
+    const since = logs.coordinatorOf(id)!.lastWrite ?? { epoch: 0, position: 0 };
+    logs.submitBatched(id, this.#command.borrow(request, { since, hashes }), level, sink, target);
+  }
   /** Runs a command in the log `id`, and calls `sink` exactly once. Returns the request id for `cancel`. */
   submit(id: number, command: ClientCommand, level: Consistency, sink: LogRequestSink): RequestId | undefined {
     const logs = this.#logsFor(id);

@@ -23,6 +23,8 @@ export class Stats {
   /** Cross-shard requests, their restarts, and their total duration. */
   spanning_requests = 0;
   spanning_restarts = 0;
+  repeated_reads = 0;
+  locked_commands = 0;
   spanning_ms = 0;
   undone_scripts = 0;
   /** Connections refused because `client_connections` was reached. */

@@ -25,13 +25,10 @@ import { extraMsOf, LARGE_STEP_BYTES } from "../../effects/locks.ts";
 import { ANY_KEY } from "../../effects/replica_datastore.ts";
 import { Answer, answerOf, renewalOf, stepCommand } from "../../replication/transactions/steps.ts";
 import { Failure, FailureKind, Reply, ReplyKind } from "../../pipeline/reply.ts";
-import type { ByRange, Decision, Program } from "../../contracts/spanning.ts";
+import { type ByRange, type Decision, type Program, SPANNED_KEYS_MAX as KEYS_MAX } from "../../contracts/spanning.ts";
 import type { Ranges, SpanParts, StepReply } from "./ranges.ts";
 
-/**
- * Limits on the keys that a request names, on the keys that it discovers while running, and on the rounds of discovery.
- */
-const KEYS_MAX = 100_000;
+/** The limit on the rounds in which a request discovers keys. */
 const ROUNDS_MAX = 500;
 /** How often a long transaction tells its ranges that it is still running, in ms. */
 const RENEWAL_MS = 150;
@@ -86,7 +83,7 @@ export class Attempt {
   }
 
   /** Runs the attempt. `discovered` lists the undeclared keys that the previous attempt discovered. */
-  async run({ keys, reads, decide, mayTakeLong }: Program, discovered: readonly KeyName[]): Promise<Outcome> {
+  async run({ keys, reads, decide, mayTakeLong, isBlind }: Program, discovered: readonly KeyName[]): Promise<Outcome> {
     const watched = [...this.#watches.values()].flatMap(({ watched }) => watched.keys);
     if (keys.length > KEYS_MAX && distinct(keys).length > KEYS_MAX) return tooMany;
     this.#discovered = discovered;
@@ -99,7 +96,7 @@ export class Attempt {
         next = next.decide(await this.#lockDiscovered(next));
       }
       if (next instanceof Failure) throw new Ended(next);
-      const used = [...keys, ...watched, ...this.#discovered];
+      const used = isBlind ? [] : [...keys, ...watched, ...this.#discovered];
       // No group helps a request for all keys.
       if (used.length > 0 && !used.includes(ANY_KEY)) this.#parts.advice.add(used);
       return await this.#decide(next);

@@ -78,7 +78,10 @@ export class Ranges implements SpanContext {
     const bytes = this.#key;
     bytes.clear();
     for (let i = 0; i < key.length; i++) bytes.byte(key.charCodeAt(i));
-    const token = this.#parts.partitioner.tokenOf(bytes.bytes, 0, bytes.length, database);
+    return this.rangeAt(bytes.bytes, 0, bytes.length, database);
+  };
+  readonly rangeAt = (bytes: Uint8Array, start: number, end: number, database: number): number => {
+    const token = this.#parts.partitioner.tokenOf(bytes, start, end, database);
     const range = this.#cluster.logs[this.#cluster.topology.replicaSetOf(token).id]!;
     this.#tokens.set(range, token);
     return range;

@@ -3,8 +3,9 @@ import type { Consistency } from "../../pipeline/consistency.ts";
 import { Failure, Reply, type ReplySink } from "../../pipeline/reply.ts";
 import type { Request } from "../../pipeline/request.ts";
 import type { ByRange, Program } from "../../contracts/spanning.ts";
+import { BLIND } from "../../replication/transactions/steps.ts";
 import { sleep } from "../../system/clock.ts";
-import { Attempt, type RangeWatch, Restart } from "./attempt.ts";
+import { Attempt, nameTransaction, type RangeWatch, Restart } from "./attempt.ts";
 import { Ranges, type SpanParts } from "./ranges.ts";
 
 /** Maximum backoff between attempts. The backoff starts at up to 1 ms, and doubles. */
@@ -49,6 +50,7 @@ export async function runAttempts(
     // The next log of a range doesn't know what has changed since the WATCH.
     for (const [range, { watched }] of watches) if (!ranges.has(range)) return Reply.of(watched.changedReply);
     const program = programOf(ranges);
+    if (!(program instanceof Failure) && program.isBlind) name = BLIND + nameTransaction(parts);
     const outcome: Reply | Failure | Restart = program instanceof Failure
       ? program
       : await new Attempt(parts, ranges, level, watches, name).run(program, discovered);

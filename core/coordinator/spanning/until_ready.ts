@@ -30,3 +30,8 @@ export async function untilReady(
     return new Failure(FailureKind.State, "Dynomite", text, undefined, true);
   }
 }
+
+/** Resolves when no ring change pauses the clients. A request that was sent meanwhile would fail when its log ends. */
+export async function untilResumed({ router, clock }: SpanParts, isAbandoned: () => boolean): Promise<void> {
+  while (router.hasPausedClients && !isAbandoned()) await sleep(CHECK_MS, clock);
+}

@@ -348,6 +348,10 @@ export class EntryLog {
     return this.#dropped.after;
   }
   /** Returns the operations that replicas apply for an entry. The next call reuses the list. */
+  operationsAt(position: number): EffectList {
+    const segment = this.#entries.segmentOf(position);
+    return this.#operationsAt(segment.out.bytes, segment.offsetOf(position));
+  }
   #operationsAt(bytes: Uint8Array, offset: number): EffectList {
     const operations = this.#operations;
     operations.borrow(bytes);

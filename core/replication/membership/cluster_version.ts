@@ -66,6 +66,13 @@ export class ClusterVersion implements VersionGate {
   allows(feature: Version): boolean {
     return feature <= this.current;
   }
+  /** True if a member is known to run an earlier release. */
+  get hasOutdated(): boolean {
+    return this.#membership.topology.nodes.some((node) => {
+      const last = node.index === 0 ? undefined : this.#parts.peers.lastAnnouncementOf(node);
+      return last !== undefined && (last.version ?? UNVERSIONED).program < OWN_VERSION;
+    });
+  }
   /** The earliest release that can join. */
   get required(): Version {
     return this.#stored.agreed;

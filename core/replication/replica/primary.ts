@@ -39,6 +39,7 @@ import { PrimaryReplies, type ReplyingReplica } from "./primary_replies.ts";
 import { RefusedRequests } from "./refused_requests.ts";
 import type { UnbatchedRequest } from "./waiting_replies.ts";
 import { Participant } from "../transactions/participant.ts";
+import { CHANGED, ReadValidator } from "../transactions/read_validation.ts";
 
 interface PrimaryReplica extends SharedReplica {
   readonly election: { readonly isRunning: boolean; start(): void };
@@ -71,6 +72,7 @@ export class Primary {
   readonly blocked: BlockedRequests = new BlockedRequests();
   readonly transactions: Participant;
   readonly #flow: FlowControl;
+  readonly #validator = new ReadValidator();
   #isServingBlocked = false;
   readonly replies: PrimaryReplies;
   /** Pool of finished calls, for reuse. */
@@ -480,7 +482,10 @@ export class Primary {
     if (isServed || isLogged) this.#doneCount++;
     if (isServed) {
       if (reply.length >= node.sizes.value && this.#delegatesRead(from, request)) return this.#serveBlocked();
-      this.replies.add(level, from, request, log.end, reply, isLogged);
+      const { condition } = request.command;
+      if (condition !== undefined && !this.#validator.holds(condition, log)) reply = CHANGED;
+      // The coordinator needs the position for its next condition.
+      this.replies.add(level, from, request, log.end, reply, isLogged || condition !== undefined);
       this.#flow.replied(from, reply.length);
     } else if (!isLate) this.#answer(from, request, RETRY);
     this.#serveBlocked();

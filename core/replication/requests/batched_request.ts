@@ -3,17 +3,25 @@
  * allocate no objects. The requests of a tick travel in one `requests` message, and the reader reuses one object for
  * all of them:
  *
- *     request      flags | database, reply format (if not 0) | length | frame
+ *     request      flags | database, reply format (if not 0) | condition (if any) | length | frame
  *     flags        level (2 bits) | is a write | has database and reply format | its node can repeat it | is recorded
+ *                  | has a condition
  *
  * Terms used in this file:
  * - A *tick* is one turn of the event loop. Outgoing messages are collected during a tick, and sent at its end.
  * - A request id consists of an *origin*, a random number that identifies the sending process, and a sequence number.
  */
-import { type BinaryReader, integer } from "../../lib/binary_codec.ts";
+import { type BinaryReader, integer, list } from "../../lib/binary_codec.ts";
 import { type ByteWriter, NO_BYTES } from "../../lib/bytes.ts";
 import type { Consistency } from "../../pipeline/consistency.ts";
-import { type ClientCommand, clientOf, CommandKind, copyCommand, type KeyName } from "../../effects/effect.ts";
+import {
+  type ClientCommand,
+  clientOf,
+  CommandKind,
+  copyCommand,
+  type KeyName,
+  type ReadCondition,
+} from "../../effects/effect.ts";
 import { Access, type Request } from "../../pipeline/request.ts";
 import type { LogRequest } from "../messages/messages.ts";
 
@@ -23,24 +31,36 @@ const SETTINGS = 8;
 const REPEATABLE = 16;
 /** The reply is logged even if the command changes nothing. Older versions ignore this flag. */
 const RECORDED = 32;
+/** Needs `Feature.ValidatedReads`. */
+const CONDITION = 64;
+const hashes = list(integer);
 const NO_KEYS: readonly KeyName[] = [];
 
 /** Encodes a request. `isRepeatable` marks a read that the sender's own replica could serve, too. */
 export function writeBatchedRequest(
-  { kind, bytes, start, end, database, replyFormat, isRecorded }: ClientCommand,
+  { kind, bytes, start, end, database, replyFormat, isRecorded, condition }: ClientCommand,
   level: Consistency,
   isRepeatable: boolean,
   out: ByteWriter,
 ): void {
   const hasSettings = database !== 0 || replyFormat !== 0;
   const use = kind === CommandKind.Write ? WRITE : isRepeatable ? REPEATABLE : 0;
-  out.byte(level | use | (hasSettings ? SETTINGS : 0) | (isRecorded ? RECORDED : 0));
+  out.byte(level | use | (hasSettings ? SETTINGS : 0) | (isRecorded ? RECORDED : 0) | (condition ? CONDITION : 0));
   if (hasSettings) {
     integer.write(database, out);
     integer.write(replyFormat, out);
   }
+  if (condition !== undefined) writeCondition(condition, out);
   integer.write(end - start, out);
   out.copy(bytes, start, end);
+}
+function writeCondition(condition: ReadCondition, out: ByteWriter): void {
+  integer.write(condition.since.epoch, out);
+  integer.write(condition.since.position, out);
+  hashes.write(condition.hashes, out);
+}
+function readCondition(input: BinaryReader): ReadCondition {
+  return { since: { epoch: integer.read(input), position: integer.read(input) }, hashes: hashes.read(input) };
 }
 
 export class BorrowedCommand implements ClientCommand {
@@ -54,6 +74,7 @@ export class BorrowedCommand implements ClientCommand {
   end = 0;
   database = 0;
   replyFormat = 0;
+  condition: ReadCondition | undefined = undefined;
   readonly awaited = NO_KEYS;
   readonly watched = undefined;
   readonly step = undefined;
@@ -61,12 +82,13 @@ export class BorrowedCommand implements ClientCommand {
   readonly exceedsLimit = undefined;
   readonly addsNoData = undefined;
 
-  borrow(request: Request): this {
+  borrow(request: Request, condition?: ReadCondition): this {
+    this.condition = condition;
     this.kind = request.command.access === Access.Write ? CommandKind.Write : CommandKind.Read;
     this.request = request;
     const { scripts, byPrimary, cursorArg } = request.command;
     this.isRepeatable = this.kind === CommandKind.Read && scripts === undefined && byPrimary === undefined &&
-      cursorArg === undefined && !request.isRecorded && !request.mayBeSlow;
+      cursorArg === undefined && !request.isRecorded && !request.mayBeSlow && condition === undefined;
     this.isRecorded = request.isRecorded;
     this.client = clientOf(request);
     this.bytes = request.bytes;
@@ -108,6 +130,7 @@ export class BatchedRequest implements LogRequest {
     command.isRepeatable = false;
     command.isRecorded = source.isRecorded === true;
     command.client = source.client;
+    command.condition = source.condition;
     command.bytes = source.bytes;
     command.start = source.start;
     command.end = source.end;
@@ -130,6 +153,7 @@ export class BatchedRequest implements LogRequest {
     const hasSettings = (flags & SETTINGS) !== 0;
     command.database = hasSettings ? integer.read(input) : 0;
     command.replyFormat = hasSettings ? integer.read(input) : 0;
+    command.condition = (flags & CONDITION) === 0 ? undefined : readCondition(input);
     command.bytes = input.bytes;
     command.start = input.take(input.count());
     command.end = input.offset;
@@ -144,6 +168,7 @@ export class BatchedRequest implements LogRequest {
     this.command.isRepeatable = false;
     this.command.isRecorded = command.isRecorded;
     this.command.client = command.client;
+    this.command.condition = command.condition;
     return this;
   }
   /** Returns a copy that stays valid. */
@@ -155,6 +180,7 @@ export class BatchedRequest implements LogRequest {
     Object.assign(kept.id, this.id);
     Object.assign(kept.command, copyCommand(this.command));
     kept.command.isRecorded = this.command.isRecorded;
+    kept.command.condition = this.command.condition;
     return kept;
   }
 }

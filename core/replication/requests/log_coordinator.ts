@@ -31,6 +31,7 @@ import type { LogNode, LogReplicaSet } from "../log_node.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
 import type { LogRequest, Message, Outcome } from "../messages/messages.ts";
 import { ProtocolLevel } from "../messages/protocol_level.ts";
+import { unvalidated } from "../transactions/read_validation.ts";
 import { OwnVote } from "./own_vote.ts";
 import { LogReply, type LogRequestSink, PendingRequest, type WaitingCommand } from "./pending_request.ts";
 import { BatchedReply } from "./batched_reply.ts";
@@ -249,7 +250,7 @@ export class LogCoordinator {
       id,
       command,
       level,
-      new LogReply(this.#node, sink, target),
+      new LogReply(this.#node, command.condition === undefined ? sink : unvalidated(sink), target),
       false,
       this.#node,
     );

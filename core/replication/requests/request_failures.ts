@@ -39,8 +39,10 @@ export function locked(wasSent: boolean): Failure {
   const text = "A key is locked by a transaction whose other keys are unavailable";
   return wasSent
     ? new Failure(FailureKind.Timeout, "Dynomite", text + UNKNOWN)
-    : new Failure(FailureKind.State, "Dynomite", `${text}; the request was not executed`);
+    : new Failure(FailureKind.State, "Dynomite", `${text}; the request was not executed`, LOCKED_ACTION);
 }
+/** The `Failure.action` of a request that wasn't executed because of a lock. */
+export const LOCKED_ACTION = "has locked a key";
 
 /** Details of a request that the primary has rejected before its deadline. */
 export interface Refusal {

@@ -14,6 +14,7 @@ import { assert } from "../../lib/assert.ts";
 import { type ClientCommand, CommandKind, type KeyName, NO_CLIENT, type Step, StepKind } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import { extraMsOf, LOCKS_DATABASE, recordsOf } from "../../effects/locks.ts";
+import { Consistency } from "../../pipeline/consistency.ts";
 import { Reply, ReplyKind } from "../../pipeline/reply.ts";
 import { nameOf, textOf } from "../log/entry_log.ts";
 import { TIMESTAMPS_PER_MS, wallTimeOf } from "../log/hybrid_clock.ts";
@@ -27,7 +28,7 @@ import { Part, type PartState, readRecord } from "./part.ts";
 import { FinishReplies } from "./finish_replies.ts";
 import { recover, type RunStep } from "./recovery.ts";
 import { writeOfStep } from "./step_writes.ts";
-import { Answer, replyOf } from "./steps.ts";
+import { Answer, BLIND, replyOf } from "./steps.ts";
 
 /** What a participant needs of its `Primary`. */
 export interface StepRunner {
@@ -383,9 +384,7 @@ export class Participant {
       if (kind === StepKind.Abort) return this.#primary.run(from, request);
       return reply(state === "prepared" ? Answer.Prepared : Answer.Committed, true);
     }
-    // A server may have executed the first attempt although it isn't in the log, so the coordinator must not restart
-    // the transaction.
-    if (kind === StepKind.Commit && request.isRetry && state !== "locked") {
+    if (kind === StepKind.Commit && request.isRetry && state !== "locked" && this.#mayHaveCommitted(part, request)) {
       return this.#primary.failed(from, request, UNKNOWN);
     }
     const refusal = this.#confirmLocks(part, request.command);
@@ -401,10 +400,18 @@ export class Participant {
     reply(part!.isSmall && part!.times.first <= this.#wall ? Answer.Absent : Answer.Done);
   }
   /**
+   * True if the first attempt of a `Commit` may take effect although it isn't in the log, so that the coordinator must
+   * not restart the transaction. A server outlives its node's log, and a former primary's `dc_one` entries are merged.
+   */
+  #mayHaveCommitted(part: Part | undefined, { level }: LogRequest): boolean {
+    return part !== undefined || level === Consistency.One || this.#replica.datastore.deletesExpired;
+  }
+  /**
    * Reads any expiry times that the step still needs. Returns true if it had to: the step is then handled again once
    * they have arrived.
    */
   #readsTimes(part: Part, from: number, request: LogRequest): boolean {
+    if (part.transaction.startsWith(BLIND)) return false;
     const { command, command: { step, watched, deadline } } = request;
     const { codec } = this.#host;
     part.isWatching ||= deadline !== undefined;

@@ -35,6 +35,12 @@ export function renewalOf(transaction: string): ClientCommand {
   return stepCommand({ kind: StepKind.TryLock, transaction, ticket: { epoch: 0, position: 0 } });
 }
 
+/**
+ * Begins the id of a *blind* transaction, in which each key's outcome depends on no other key, as in MSET and DEL. Its
+ * keys may expire while they are locked. Older versions suspend their expiry anyway.
+ */
+export const BLIND = "=";
+
 /** Builds the command for a step. `commands` is what the datastore executes for it, if anything. */
 export function stepCommand(
   step: Pick<Step, "kind" | "transaction"> & Partial<Step>,

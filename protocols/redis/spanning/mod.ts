@@ -20,6 +20,7 @@ import { programOf } from "./program.ts";
 import { buildQuery } from "./queries.ts";
 import { counterOf, streamReads } from "./rules.ts";
 import { Scratch } from "./scratch.ts";
+import { splitProgramOf } from "./split_program.ts";
 import { Tries } from "./tries.ts";
 
 /** `createProtocol` is called for the first request that runs on copies of its keys. `limitMs` limits each such run. */
@@ -88,6 +89,7 @@ export function spanningCodec(
         onCaughtDenial: (denial) => protocol.guard.noteCaught(denial, context.clock.now()),
         runOnCopies: (work, ms) => scratchFor(context).run(work, ms, protocol.allowsDeniedCommands),
       }),
+    splitProgramOf,
     flushReplyOf: (request) =>
       flushedBy(request, 0) && !databasesRefusal(request, { isWhole: true }) ? replyOf("+OK\r\n") : undefined,
     beginsSnapshot: (request) => request.command.name === SNAPSHOT && onlyBegins(request),

@@ -1,0 +1,69 @@
+/** The option `atomic_commands`: what makes multi-key commands atomic across shards, and orders pushes to queues. */
+import { Feature, type VersionGate } from "../../contracts/cluster_version.ts";
+import type { Pool } from "../../lib/pool.ts";
+import type { ReplyQueue } from "../../pipeline/reply_queue.ts";
+import type { Request } from "../../pipeline/request.ts";
+import type { Client } from "../../pipeline/request_sink.ts";
+import type { LogRouter } from "../log_router.ts";
+import { countParts, type MergedReply } from "../merged_reply.ts";
+import type { AtomicSupport, Plan } from "../planner.ts";
+import { canDefer, DeferredPushes, type PushParts } from "./deferred_pushes.ts";
+import { GroupCommit } from "./group_commit.ts";
+import { ReadParts, ValidatedReads } from "./validated_reads.ts";
+
+/** Older members split their clients' commands, so nothing would be gained while the cluster has one. */
+export function atomicSupportOf(
+  router: LogRouter,
+  version: VersionGate & { readonly hasOutdated: boolean },
+): AtomicSupport {
+  return ({ logs, hasLogsOnDemand }) => {
+    const canHaveLogs = logs.length > 0 || (hasLogsOnDemand && router.canHandOver);
+    if (!canHaveLogs || router.findNodeWithoutLocks() !== undefined) return "nothing";
+    if (version.allows(Feature.ValidatedReads)) return logs.length > 0 ? "validation" : "locks";
+    return version.hasOutdated ? "nothing" : "locks";
+  };
+}
+
+export class AtomicCommands {
+  readonly #parts: PushParts;
+  readonly #locked: GroupCommit;
+  readonly #readParts: ReadParts;
+  readonly #reads = new WeakMap<ReplyQueue, ValidatedReads>();
+
+  constructor(parts: PushParts, merged: Pool<MergedReply>) {
+    this.#parts = parts;
+    this.#locked = new GroupCommit(parts.span, parts.planner);
+    this.#readParts = new ReadParts(parts.span, parts.planner, merged, this.#locked);
+  }
+
+  /** Runs `Action.Validate`. Returns the request's number in the client's replies. */
+  validate(request: Request, client: Client, plan: Plan): number {
+    const { replies } = client;
+    this.#begin(request, client, plan);
+    let reads = this.#reads.get(replies);
+    if (reads === undefined) this.#reads.set(replies, reads = new ValidatedReads(this.#readParts, replies));
+    // A recorded reply wouldn't keep the next round from seeing the client's later writes.
+    request.isRecorded = false;
+    const number = replies.push(request.quiet);
+    reads.add(request, plan, number);
+    return number;
+  }
+  /** Runs `Action.Lock`. */
+  lock(request: Request, client: Client, plan: Plan): void {
+    this.#begin(request, client, plan);
+    this.#locked.begin(request, plan.level, client.replies);
+  }
+  #begin(request: Request, { stats }: Client, { replicaSets }: Plan): void {
+    const { span, planner } = this.#parts;
+    countParts(request, replicaSets.length, stats);
+    // A single rack has to keep its logs. Elsewhere, reads at `dc_one` may stay local.
+    if (planner.isStrict || span.cluster().hasLogsOnDemand) span.router.noteSpanning();
+  }
+
+  /** Begins to defer pushes if this one could overtake a write of its client. */
+  beforePush(request: Request, client: Client, { owner }: Plan): void {
+    const { replies: { order }, session } = client;
+    if (order.pushes !== undefined || !order.storesElsewhere(owner) || !canDefer(request)) return;
+    if (this.#parts.planner.isAtomic(request, session)) order.pushes = new DeferredPushes(this.#parts, client, request);
+  }
+}

@@ -1,0 +1,178 @@
+/**
+ * Runs commands such as MSET and DEL, whose keys are in several ranges, in cross-shard transactions. Most of a
+ * transaction's cost is per step, so the commands that arrive while one runs share the next one.
+ *
+ * Only commands for the same ranges share a transaction, so an unavailable range fails no other command.
+ */
+import type { Decision, Program, SplitProgram } from "../../contracts/spanning.ts";
+import type { Consistency } from "../../pipeline/consistency.ts";
+import { Failure, Reply } from "../../pipeline/reply.ts";
+import type { ReplyQueue } from "../../pipeline/reply_queue.ts";
+import { Access, type Request, Routing } from "../../pipeline/request.ts";
+import { LOCKED_ACTION } from "../../replication/requests/request_failures.ts";
+import { within } from "../../system/clock.ts";
+import { Plan, type Planner } from "../planner.ts";
+import { Ranges, type SpanParts } from "../spanning/ranges.ts";
+import { pass, runAttempts } from "../spanning/spanning_request.ts";
+import { untilReady, untilResumed } from "../spanning/until_ready.ts";
+
+/** The size of the commands that share a transaction. A larger command gets its own. */
+const GROUP_BYTES_MAX = 64 * 1024;
+/** A transaction that takes this long may be waiting for a lock, so the next one starts beside it. */
+const PATIENCE_MS = 50;
+
+/** A request that owns its bytes, and its number in the client's replies. */
+interface NumberedRequest {
+  readonly request: Request;
+  readonly number: number;
+}
+/** Requests of one client, which run in order. Either all read, or all write. */
+interface Batch {
+  readonly replies: ReplyQueue;
+  readonly requests: readonly NumberedRequest[];
+  readonly bytes: number;
+}
+
+export class GroupCommit {
+  readonly #span: SpanParts;
+  readonly #planner: Planner;
+  readonly #plan = new Plan();
+  /** The batches that wait for a running transaction of their kind. Each client has at most one. */
+  readonly #waiting = new Map<string, Batch[]>();
+
+  constructor(span: SpanParts, planner: Planner) {
+    this.#span = span;
+    this.#planner = planner;
+  }
+
+  /** Runs a request, which is borrowed, with similar ones that follow it. The client has no other request pending. */
+  begin(first: Request, level: Consistency, replies: ReplyQueue): void {
+    const { order } = replies;
+    const requests = [{ request: first.copy(), number: replies.push(first.quiet) }];
+    order.isExclusive = true;
+    if (!order.isFollowed) return this.add(replies, requests, level);
+    const { access } = first.command;
+    let bytes = first.end - first.start;
+    order.tries = {
+      accepts: (request) =>
+        request.command.routing === Routing.Split && request.command.access === access &&
+        bytes + request.end - request.start <= GROUP_BYTES_MAX && this.#hasSeveralKeys(request),
+      add(request, _, number) {
+        requests.push({ request: request.copy(), number });
+        bytes += request.end - request.start;
+        order.isExclusive = true;
+      },
+    };
+    queueMicrotask(() => {
+      order.tries = undefined;
+      this.add(replies, requests, level);
+    });
+  }
+  /** A malformed request counts as having one key. */
+  #hasSeveralKeys(request: Request): boolean {
+    const { keys } = this.#plan;
+    keys.clear();
+    this.#span.protocol.findKeys(request, keys);
+    return keys.count > 1;
+  }
+
+  /** Runs requests of one client, and answers them. */
+  add(replies: ReplyQueue, requests: readonly NumberedRequest[], level: Consistency): void {
+    const batch = { replies, requests, bytes: requests.reduce((sum, { request }) => sum + request.end, 0) };
+    if (batch.bytes > GROUP_BYTES_MAX) return void this.#runEach(batch, level);
+    const kind = this.#kindOf(requests, level);
+    const waiting = this.#waiting.get(kind);
+    if (waiting !== undefined) return void waiting.push(batch);
+    this.#waiting.set(kind, [batch]);
+    queueMicrotask(() => this.#runNext(kind, level));
+  }
+  #kindOf(requests: readonly NumberedRequest[], level: Consistency): string {
+    const ranges: number[] = [];
+    for (const { request } of requests) {
+      this.#planner.split(request, this.#span.cluster(), this.#plan);
+      for (const { id } of this.#plan.replicaSets) if (!ranges.includes(id)) ranges.push(id);
+    }
+    const { command, database, replyFormat } = requests[0]!.request;
+    return `${level} ${command.access} ${database} ${replyFormat} ${ranges.sort((a, b) => a - b)}`;
+  }
+  async #runNext(kind: string, level: Consistency): Promise<void> {
+    const waiting = this.#waiting.get(kind)!;
+    while (waiting.length > 0) {
+      const running = groupsOf(waiting.splice(0)).map((group) => this.#run(group, level));
+      await within(Promise.all(running), PATIENCE_MS, this.#span.clock);
+    }
+    this.#waiting.delete(kind);
+  }
+
+  async #run(group: readonly Batch[], level: Consistency): Promise<void> {
+    const requests = group.flatMap(({ requests }) => requests.map(({ request }) => request));
+    let outcome = await this.#untilReady(group) ?? await this.#commit(requests, level);
+    // A full datastore or a locked key needn't concern the other requests.
+    const mayBeOfOne = outcome instanceof Reply || (outcome instanceof Failure && outcome.action === LOCKED_ACTION);
+    if (mayBeOfOne && requests.length > 1) return group.forEach((batch) => void this.#runEach(batch, level));
+    if (outcome instanceof Reply) outcome = await this.#refused(requests[0]!, level, outcome);
+    let index = 0;
+    for (const { replies, requests } of group) {
+      for (const { number } of requests) pass(Array.isArray(outcome) ? outcome[index++]! : outcome, replies, number);
+    }
+  }
+  async #runEach({ replies, requests }: Batch, level: Consistency): Promise<void> {
+    for (const one of requests) await this.#run([{ replies, requests: [one], bytes: one.request.end }], level);
+  }
+  /** Waits for the end of a ring change, and for the logs of a single rack. */
+  async #untilReady(group: readonly Batch[]): Promise<Failure | undefined> {
+    const span = this.#span;
+    if (!span.router.hasPausedClients && span.cluster().logs.length > 0) return undefined;
+    for (const { replies } of group) replies.order.awaitsCluster = true;
+    await untilResumed(span, () => group.every(({ replies }) => replies.closed));
+    const failure = span.cluster().logs.length === 0 ? await untilReady(span) : undefined;
+    for (const { replies } of group) replies.order.awaitsCluster = false;
+    return failure;
+  }
+  /** Returns the replies. A single reply is the error of a datastore that has refused the transaction. */
+  async #commit(requests: readonly Request[], level: Consistency): Promise<Reply[] | Reply | Failure> {
+    let replies: Reply[] | undefined;
+    const programOf = (ranges: Ranges): Program => {
+      const { keys, commands, repliesOf } = this.#programOf(requests, ranges);
+      const decision: Decision = { commands, messages: [], reply: (received) => (replies = repliesOf(received))[0]! };
+      return { keys, reads: new Map(), isBlind: true, decide: () => decision };
+    };
+    this.#span.stats.locked_commands += requests.length;
+    const outcome = await runAttempts(this.#span, programOf, level);
+    return replies ?? outcome;
+  }
+  #programOf(requests: readonly Request[], ranges: Ranges): SplitProgram {
+    return this.#span.protocol.spanning!.splitProgramOf(requests, ranges);
+  }
+  /** A deletion must be able to free a datastore that has no room for a record, so it then runs without one. */
+  async #refused(request: Request, level: Consistency, error: Reply): Promise<Reply[] | Reply | Failure> {
+    const { locks, replyTo } = this.#span.protocol.spanning!;
+    const { access, denyOom } = request.command;
+    if (access !== Access.Write || denyOom || !locks.isTemporary(error.copyBytes())) return replyTo(request, error);
+    const ranges = new Ranges(this.#span);
+    const { commands, repliesOf } = this.#programOf([request], ranges);
+    const sent = [...commands].map(([range, command]) => [range, ranges.run(range, command, level)] as const);
+    const replies = new Map<number, Uint8Array>();
+    let failure: Failure | undefined;
+    for (const [range, pending] of sent) {
+      const outcome = await pending;
+      if (outcome instanceof Failure) failure ??= outcome.withoutRetry();
+      else replies.set(range, outcome.reply);
+    }
+    return failure ?? repliesOf(replies);
+  }
+}
+
+function groupsOf(batches: readonly Batch[]): Batch[][] {
+  const groups: Batch[][] = [];
+  let room = 0;
+  for (const batch of batches) {
+    if (batch.bytes > room) {
+      groups.push([]);
+      room = GROUP_BYTES_MAX;
+    }
+    groups.at(-1)!.push(batch);
+    room -= batch.bytes;
+  }
+  return groups;
+}

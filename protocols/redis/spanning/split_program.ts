@@ -1,0 +1,111 @@
+/** Divides commands such as MSET, DEL and MGET, which share a cross-shard transaction, among their ranges. */
+import type { ByRange, SpanContext, SplitProgram } from "../../../core/contracts/spanning.ts";
+import { type ClientCommand, CommandKind, type KeyName, plainCommand } from "../../../core/effects/effect.ts";
+import { ByteWriter, decodeLatin1, digitsOf } from "../../../core/lib/bytes.ts";
+import type { Reply } from "../../../core/pipeline/reply.ts";
+import { Access, type Request } from "../../../core/pipeline/request.ts";
+import type { RedisCommand } from "../commands/command_table.ts";
+import { mergeReplies } from "../commands/multi_key.ts";
+import { writeBulk, writeLine } from "../wire/build_request.ts";
+import { elementsOf } from "../wire/reply_cursor.ts";
+import { ARRAY, BULK } from "../wire/type_bytes.ts";
+import { replyOf } from "./commands.ts";
+
+/** A command for one range. Its arguments follow the offset `start` of `RangeCommands.args`. */
+interface Part {
+  readonly request: Request;
+  readonly start: number;
+  argCount: number;
+  reply: Reply | undefined;
+}
+
+class RangeCommands {
+  readonly #parts: Part[] = [];
+  readonly #args = new ByteWriter(1024);
+
+  /** Adds a key with its value, if any. Consecutive MSETs become one, because they have the same reply. */
+  add(request: Request, keyArg: number, count: number): Part {
+    let part = this.#parts.at(-1);
+    if (part === undefined || (part.request !== request && !(isMset(request) && isMset(part.request)))) {
+      this.#parts.push(part = { request, start: this.#args.length, argCount: 1, reply: undefined });
+      this.#write(request, 0);
+    }
+    for (let arg = keyArg; arg < keyArg + count; arg++) this.#write(request, arg);
+    part.argCount += count;
+    return part;
+  }
+  #write(request: Request, arg: number): void {
+    writeBulk(request.bytes, request.argStart(arg), request.argEnd(arg), this.#args);
+  }
+
+  /** A transaction (transaction_codec.ts). A single command stays plain, because a full server refuses transactions. */
+  get command(): ClientCommand {
+    const [parts, args] = [this.#parts, this.#args];
+    const out = new ByteWriter(args.length + 16 * (parts.length + 3));
+    if (parts.length > 1) {
+      writeLine(ARRAY, parts.reduce((sum, { argCount }) => sum + 1 + argCount, 2), out);
+      out.ascii("$5\r\nMULTI\r\n");
+      writeNumber(parts.length, out);
+    }
+    for (const [i, { start, argCount }] of parts.entries()) {
+      if (parts.length > 1) writeNumber(argCount, out);
+      else writeLine(ARRAY, argCount, out);
+      out.copy(args.bytes, start, parts[i + 1]?.start ?? args.length);
+    }
+    const { command, database, replyFormat } = parts[0]!.request;
+    const kind = command.access === Access.Write ? CommandKind.Write : CommandKind.Read;
+    return plainCommand(kind, out.bytes.subarray(0, out.length), database, replyFormat);
+  }
+  /** Stores the range's reply. That of a write can begin with the replies for its record. */
+  take(bytes: Uint8Array): void {
+    const parts = this.#parts;
+    const isPlain = bytes[0] !== ARRAY || (parts.length === 1 && parts[0]!.request.command.access !== Access.Write);
+    const offsets = isPlain ? undefined : elementsOf({ bytes, start: 0 }).slice(-parts.length - 1);
+    for (const [i, part] of parts.entries()) {
+      part.reply = replyOf(offsets === undefined ? bytes : bytes.subarray(offsets[i], offsets[i + 1]));
+    }
+  }
+}
+
+export function splitProgramOf(requests: readonly Request[], { rangeAt }: SpanContext): SplitProgram {
+  const keys: KeyName[] = [];
+  const ranges = new Map<number, RangeCommands>();
+  const divided = requests.map((request) => {
+    const { bytes, database, argCount } = request;
+    const { step } = (request.command as RedisCommand).metadata.keys;
+    const parts: Part[] = [];
+    const partOf = new Int32Array((argCount - 1) / step);
+    for (let arg = 1, key = 0; arg < argCount; arg += step, key++) {
+      const start = request.argStart(arg);
+      const end = request.argEnd(arg);
+      keys.push({ database, key: decodeLatin1(bytes, start, end) });
+      const range = rangeAt(bytes, start, end, database);
+      if (!ranges.has(range)) ranges.set(range, new RangeCommands());
+      const part = ranges.get(range)!.add(request, arg, step);
+      partOf[key] = parts.includes(part) ? parts.indexOf(part) : parts.push(part) - 1;
+    }
+    return { merge: request.command.merge, parts, partOf };
+  });
+  return {
+    keys,
+    commands: new Map([...ranges].map(([range, { command }]) => [range, command])),
+    repliesOf(received: ByRange<Uint8Array>) {
+      for (const [range, commands] of ranges) commands.take(received.get(range)!);
+      const out = new ByteWriter();
+      return divided.map(({ merge, parts, partOf }) => {
+        out.clear();
+        mergeReplies(merge, parts.map(({ reply }) => reply!), partOf, partOf.length, out);
+        return replyOf(out.bytes.slice(0, out.length));
+      });
+    },
+  };
+}
+
+function isMset({ command }: Request): boolean {
+  return command.name === "mset";
+}
+function writeNumber(value: number, out: ByteWriter): void {
+  writeLine(BULK, digitsOf(value), out);
+  out.decimal(value);
+  out.ascii("\r\n");
+}
