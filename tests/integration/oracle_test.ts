@@ -11,7 +11,7 @@ import { outcomeOf, Session } from "../../conf/cli/torture/oracle/session.ts";
 import { seed } from "../support/seed.ts";
 
 const SESSIONS_PER_KILL = 60;
-const mix = { commands: new Commands(), hasScripts: true, isStrict: false, bytesMax: 2 ** 21 };
+const mix = { commands: new Commands(), hasScripts: true, isAtomic: false, bytesMax: 2 ** 21 };
 
 Deno.test(`the checklist's cluster replies like one engine while each node is killed in turn: seed ${seed}`, async () => {
   await using machines = await startChecklistCluster();

@@ -39,7 +39,6 @@ export function datacentersLayout({ level, nodesPerRack }: LayoutOptions): Layou
     nodes: nodes.map((node) => ({ name: nameOf(node, nodes), datacenter: node.datacenter })),
     startOrder: [racks.flat()],
     copies: racks.length,
-    hasAtomicMget: true,
     configure({ index, ports, files }, [first]) {
       const plans = planCluster({
         datacenters,

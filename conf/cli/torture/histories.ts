@@ -101,7 +101,6 @@ interface Datacenter {
 
 export class Histories {
   readonly #now: () => number;
-  readonly #hasAtomicMget: boolean;
   readonly #datacenters = new Map<string, Datacenter>();
   readonly #counts = { histories: 0, operations: 0, violations: 0 };
   /** Histories with violations. They are minimised at the end, because that is slow enough to disturb the run. */
@@ -109,10 +108,9 @@ export class Histories {
   #lastHistory = 0;
   #lastValue = 0;
 
-  /** `now` is a monotonic clock in ms, shared by all clients. `hasAtomicMget`: MGET is atomic without MULTI. */
-  constructor(now: () => number, hasAtomicMget = true) {
+  /** `now` is a monotonic clock in ms, shared by all clients. */
+  constructor(now: () => number) {
     this.#now = now;
-    this.#hasAtomicMget = hasAtomicMget;
   }
 
   /**
@@ -126,7 +124,7 @@ export class Histories {
     if (history === undefined) return undefined;
     const isWrite = retired === undefined && !onlyReads && random.next() < WRITE_SHARE;
     const { kind, keys, expected } = history;
-    const context = { keys, value: `v${++this.#lastValue}`, expected, random, hasAtomicMget: this.#hasAtomicMget };
+    const context = { keys, value: `v${++this.#lastValue}`, expected, random };
     history.inFlight++;
     const startMs = this.#now();
     const { outcome, ...step } = await attempt(kind, isWrite, context, send);

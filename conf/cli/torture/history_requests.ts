@@ -4,7 +4,7 @@
  *     kind          keys   requests
  *     register      1      GET, SET, SET GET, compare-and-set with a script and with WATCH
  *     lock          1      GET, SET NX PX, release with a script
- *     transaction   3      MGET; MULTI and scripts that read some keys and write others; WATCH of several keys
+ *     transaction   3      MGET, MSET, DEL; MULTI and scripts that read some keys and write others; WATCH
  */
 import type { Random } from "../../../core/system/random.ts";
 import { type Outcome, outcomeOf } from "./ledger.ts";
@@ -25,8 +25,6 @@ export interface RequestContext {
   /** What the first key probably has now. */
   readonly expected: Value;
   readonly random: Random;
-  /** False if the keys may be on several nodes without `strict_order`. Only a transaction then reads them at once. */
-  readonly hasAtomicMget: boolean;
 }
 
 export interface Attempt extends Step {
@@ -108,10 +106,20 @@ const get: Request = async (exchange, { keys }) => {
   return { reads: valuesOf(keys, reply), writes: {} };
 };
 
-const getAtomically: Request = async (exchange, context) => {
-  const { keys, hasAtomicMget } = context;
-  if (hasAtomicMget || keys.length === 1) return await get(exchange, context);
+const getInTransaction: Request = async (exchange, { keys }) => {
   return { reads: valuesOf(keys, await exchange.transaction(keys.map((key) => ["GET", key]), NO_STEP)), writes: {} };
+};
+
+const setAll: Request = async (exchange, { keys, value }) => {
+  const step = { reads: {}, writes: Object.fromEntries(keys.map((key) => [key, value])) };
+  await exchange.call(["MSET", ...keys.flatMap((key) => [key, value])], step);
+  return step;
+};
+
+const deleteAll: Request = async (exchange, { keys }) => {
+  const step = { reads: {}, writes: Object.fromEntries(keys.map((key) => [key, null])) };
+  await exchange.call(["DEL", ...keys], step);
+  return step;
 };
 
 const set: Request = async (exchange, { keys: [key], value }) => {
@@ -134,13 +142,12 @@ const compareAndSet: Request = async (exchange, { keys: [key], value, expected }
 
 /** Writes one key unless a watched key has changed. An abort proves nothing: a failover can also cause it. */
 const watchAndSet: Request = async (exchange, context) => {
-  const { keys, value, random, hasAtomicMget } = context;
+  const { keys, value, random } = context;
   await exchange.call(["WATCH", ...keys]);
   const read = await get(exchange, context);
   const key = keys[random.below(keys.length)]!;
   const step = { reads: read.reads, writes: { [key]: value } };
-  if (await exchange.transaction([["SET", key, value]], step) !== null) return step;
-  return hasAtomicMget ? read : { reads: { [key]: read.reads[key]! }, writes: {} };
+  return await exchange.transaction([["SET", key, value]], step) === null ? read : step;
 };
 
 const acquire: Request = async (exchange, { keys: [key], value }) => {
@@ -173,7 +180,7 @@ function getOneSetTwo(form: "script" | "multi"): Request {
 const writeRequests: Readonly<Record<HistoryKind, readonly Request[]>> = {
   register: [set, swap, compareAndSet, watchAndSet],
   lock: [acquire, release],
-  transaction: [getOneSetTwo("multi"), getOneSetTwo("script"), watchAndSet],
+  transaction: [getOneSetTwo("multi"), getOneSetTwo("script"), watchAndSet, setAll, deleteAll, getInTransaction],
 };
 
 /** The keys of the history `name`. With two nodes per rack, those of most transactions have different owners. */
@@ -188,7 +195,7 @@ export async function attempt(
   context: RequestContext,
   send: Send,
 ): Promise<Attempt> {
-  const requests = isWrite ? writeRequests[kind] : [getAtomically];
+  const requests = isWrite ? writeRequests[kind] : [get];
   const exchange = new Exchange(send);
   try {
     const step = await requests[context.random.below(requests.length)]!(exchange, context);

@@ -70,7 +70,6 @@ export function joinLayout(options: LayoutOptions): Layout {
     nodes: indexes.map((index) => ({ name: `node${index + 1}`, datacenter: "dc1" })),
     startOrder: indexes.slice(0, count).map((index) => [index]),
     copies: RACKS,
-    hasAtomicMget: false,
     configure(node, members) {
       const flags = [...commonFlags(node, options), "--port", String(node.ports.clients)];
       const contact = members.find(({ index }) => index !== node.index);

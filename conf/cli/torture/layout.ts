@@ -43,8 +43,6 @@ export interface Layout extends Pick<LayoutOptions, "redisServer" | "workers"> {
   readonly startOrder: readonly (readonly number[])[];
   /** The number of replicas of each key, in all datacenters together. */
   readonly copies: number;
-  /** True if `MGET` is atomic outside a transaction. */
-  readonly hasAtomicMget: boolean;
   /**
    * Returns the flags of a node, and writes the files that they name. It is called before each start with an empty
    * disk; other starts repeat the flags. `members` are those that stay in the cluster, and may include this node. The

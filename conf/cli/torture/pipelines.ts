@@ -50,7 +50,6 @@ export class Pipelines implements Disposable {
   readonly #commands: Commands;
   readonly #engine: EngineReference;
   readonly #server: RespClient | undefined;
-  readonly #isStrict: boolean;
   readonly #choose: Choose;
   readonly #clock = new SystemClock();
   /** The sessions that are waiting to be checked, oldest first. */
@@ -62,23 +61,21 @@ export class Pipelines implements Disposable {
     cluster: Cluster,
     commands: Commands,
     server: RespClient | undefined,
-    isStrict: boolean,
     random: Random,
   ) {
     this.#cluster = cluster;
     this.#commands = commands;
     this.#engine = new EngineReference(commands);
     this.#server = server;
-    this.#isStrict = isStrict;
     this.#choose = new Choose(random);
   }
 
   /**
-   * Loads the scripts and connects to the oracle. `isStrict`: cross-shard commands such as MSET are atomic.
+   * Loads the scripts and connects to the oracle.
    *
    * @throws {ClusterError} if the cluster refuses the scripts of the sessions.
    */
-  static async start(cluster: Cluster, isStrict: boolean, random: Random): Promise<Pipelines> {
+  static async start(cluster: Cluster, random: Random): Promise<Pipelines> {
     const { oracle, nodes: [first] } = cluster;
     using client = await connect(first!.ports.clients, cluster);
     // The clients of all datacenters call the functions at once.
@@ -88,7 +85,7 @@ export class Pipelines implements Disposable {
     const server = oracle && await RespClient.connect(oracle.port);
     const names = (await server?.pipeline([["COMMAND", "LIST"], ...LOAD_SCRIPTS]))?.[0]?.items;
     const commands = new Commands((name) => names?.some(({ text }) => text === name) ?? true);
-    return new Pipelines(cluster, commands, server, isStrict, random);
+    return new Pipelines(cluster, commands, server, random);
   }
 
   get results(): PipelineResults {
@@ -105,7 +102,7 @@ export class Pipelines implements Disposable {
     const mix = {
       commands: this.#commands,
       hasScripts: true,
-      isStrict: this.#isStrict,
+      isAtomic: true,
       bytesMax,
     };
     await this.#withClient(datacenter, async (client) => {

@@ -95,7 +95,7 @@ export class Torture {
   constructor(options: TortureOptions, print: (line: string) => void) {
     this.#options = options;
     this.#print = print;
-    this.#histories = new Histories(() => this.#now(), options.layout.hasAtomicMget);
+    this.#histories = new Histories(() => this.#now());
   }
 
   /**
@@ -110,9 +110,7 @@ export class Torture {
       if (this.#isStopped) return undefined;
       await cluster.form();
       // dc_one doesn't promise the replies of one server.
-      using pipelines = level === Consistency.One
-        ? undefined
-        : await Pipelines.start(cluster, layout.hasAtomicMget, new SeededRandom(seed));
+      using pipelines = level === Consistency.One ? undefined : await Pipelines.start(cluster, new SeededRandom(seed));
       const { ports, files } = cluster.nodes[0]!;
       const target = cluster.login
         ? `--data ${files.data} --ca-file ${caFileIn(files.disk)}`

@@ -30,6 +30,7 @@ export async function simulateSessions(
   const datastore = choose.of(["file", "file", "memory", "memory", "server"] as const);
   const locations = choose.of([racks(3), racks(3), FOUR_NODES, FOUR_NODES, FOUR_NODES, racks(3, 2)]);
   const [isEmbedded, isStrict] = [datastore !== "server", choose.onceIn(4)];
+  const atomicCommands = seed % 5 !== 0;
   // With a file, the engine moves values out of its memory in place of refusing writes.
   const plan = planEpisodes(choose, locations.length > 3, datastore !== "memory", datastore === "memory");
   if (regroups) {
@@ -48,6 +49,7 @@ export async function simulateSessions(
       writeConsistency: Consistency.Quorum,
       hashTag: "{}",
       strictOrder: isStrict,
+      atomicCommands,
       autoKeepTogether: regroups,
       ...(plan.includes("join") || plan.includes("remove")) && { enableGossip: true, gossipIntervalMs: 200 },
     },
@@ -57,7 +59,7 @@ export async function simulateSessions(
   const clients = new Clients(cluster, choose, {
     commands: commands[isEmbedded ? "embedded" : "server"],
     hasScripts: isEmbedded,
-    isStrict,
+    isAtomic: isStrict || atomicCommands,
     bytesMax: !plan.includes("killSender") ? 20_000 : isEmbedded ? 2 ** 21 : 2 ** 18,
   });
   try {

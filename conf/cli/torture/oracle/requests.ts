@@ -14,8 +14,8 @@ export interface Mix {
   readonly commands: Commands;
   /** A simulated Redis server can't run scripts. */
   readonly hasScripts: boolean;
-  /** With `strict_order`, commands such as MSET are atomic even if their keys have several owners. */
-  readonly isStrict: boolean;
+  /** True if commands such as MSET are atomic even if their keys have several owners. */
+  readonly isAtomic: boolean;
   /** Limit for the values of one unit together. */
   readonly bytesMax: number;
 }
@@ -104,7 +104,7 @@ export class Requests {
       return [this.#inScript(args, keyIndexes.map((i) => args[i]!), command.access === Access.Read)];
     }
     const isSplit = command.routing === Routing.Split && keyIndexes.length > 1;
-    return isSplit && !this.#mix.isStrict && !this.#prefix.startsWith("{") ? transaction(args) : [args];
+    return isSplit && !this.#mix.isAtomic && !this.#prefix.startsWith("{") ? transaction(args) : [args];
   }
   #inScript(args: Args, keys: Args, isRead: boolean): Args {
     const declared = this.#choose.onceIn(3) ? [this.#key("count")] : keys;

@@ -70,16 +70,3 @@ Deno.test("Histories accepts a write that was done despite a timeout or an error
     /^SET (\S+) (v\d+) -> \(error\) LOADING not now\nGET \1 -> \2$/,
   );
 });
-
-Deno.test("Histories reads several keys in a transaction if MGET isn't atomic", async () => {
-  let now = 0;
-  const [histories, random, names] = [new Histories(() => now++, false), new SeededRandom(1), new Set<string>()];
-  const send: Send = ([name]) => {
-    names.add(name!);
-    return Promise.resolve(name === "EXEC" ? [null, null, null] : null);
-  };
-  for (let i = 0; i < 100; i++) {
-    await histories.run({ datacenter: "dc1", node: "node1", onlyReads: true, random, send });
-  }
-  assertEquals([[...names].sort(), histories.finish().violations], [["EXEC", "GET", "MULTI"], 0]);
-});

@@ -49,7 +49,7 @@ Deno.test("findViolation() lets a key expire between two requests, but not insid
 
 Deno.test("Requests draws each command of the table that names keys, unless it is excluded with a reason", () => {
   const [commands, choose] = [new Commands(), new Choose(new SeededRandom(1))];
-  const mix = { commands, hasScripts: true, isStrict: false, bytesMax: 1000, hasExpiry: false };
+  const mix = { commands, hasScripts: true, isAtomic: false, bytesMax: 1000, hasExpiry: false };
   const missing = new Set(
     commands.protocol.table.byName.values().filter(namesKeys).map(({ name }) => name.replace(/\..*/, ".*")),
   );
