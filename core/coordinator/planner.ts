@@ -152,9 +152,10 @@ export class Planner {
     else if (request.scope === Scope.Node) this.#planForwarded(request, cluster, plan);
     else if (cluster.oneCopy !== undefined && this.#isQuorumWrite(request, session)) plan.refuse(cluster.oneCopy);
     else if (request.scope === Scope.Share) this.#planShare(request, session, cluster, plan);
-    else if (this.#partitioner.hasDatabaseRule && request.command.namesDatabases && cluster.partitioned) {
-      if (routing === Routing.AllNodes) plan.refuse(differentPlaces);
-      else this.#planKeys(request, session, cluster, plan);
+    else if (request.command.namesDatabases && routing === Routing.AllNodes && cluster.partitioned) {
+      this.#planSwap(request, session, cluster, plan);
+    } else if (this.#partitioner.hasDatabaseRule && request.command.namesDatabases && cluster.partitioned) {
+      this.#planKeys(request, session, cluster, plan);
     } else if (routing === Routing.Owner) this.#planKey(request, request.keyArg, session, cluster, plan);
     else if (routing === Routing.AllNodes) this.#planAllNodes(request, session, cluster, plan);
     else this.#planKeys(request, session, cluster, plan);
@@ -368,6 +369,16 @@ export class Planner {
     return replicaSets.length;
   }
 
+  /** Datastores swap their databases in constant time. Where that would be wrong, a transaction copies the keys. */
+  #planSwap(request: Request, session: Session, cluster: ClusterView, plan: Plan): void {
+    const { hasDatabaseRule } = this.#partitioner;
+    plan.keys.clear();
+    plan.runsAtCoordinator = (hasDatabaseRule || sharesDatastores(cluster)) && this.runsAtCoordinator(request, cluster);
+    if (plan.runsAtCoordinator) this.#planSpan(request, session, plan);
+    else if (hasDatabaseRule) plan.refuse(differentPlaces);
+    else this.#planAllNodes(request, session, cluster, plan);
+  }
+
   #planAllNodes(request: Request, session: Session, cluster: ClusterView, plan: Plan): void {
     const { racks, topology, everywhere } = cluster;
     if (topology.nodes.length === 1) return this.#planLocal(request, cluster, plan);
@@ -452,6 +463,14 @@ export class Planner {
 export function readsRack({ routing, merge, isPlaceholder }: Command, { logs }: ClusterView): boolean {
   if (logs.length !== 1) return logs.length > 0;
   return routing !== Routing.AllNodes || merge === Merge.Cursor || isPlaceholder === true;
+}
+
+/** True if a datastore has keys of several logs. */
+function sharesDatastores({ topology, logs, ownership }: ClusterView): boolean {
+  const { replicaSets } = topology.replicaSets;
+  const nodes = replicaSets.flatMap(({ nearest }) => nearest);
+  const isMoving = replicaSets.some(({ learners = [] }) => learners.length > 0) || ownership?.hasForeignKeys() === true;
+  return logs.length > 1 && (isMoving || new Set(nodes).size < nodes.length);
 }
 
 /** Orders the replicas as all nodes of the datacenter do, so that a cursor gets back to the server that made it. */

@@ -158,8 +158,8 @@ testWith(
     assertEquals(await run(["WATCH", "key0"], ["MULTI"], ...all, ["EXEC"]), "*-1");
     assertEquals(await run(["DBSIZE"]), ":0");
     await run(["WATCH", ...all.map(([, key]) => key!)], ["MULTI"], ...all, ["EXEC"]);
-    assertMatch(await run(["MULTI"], ["SWAPDB", "0", "1"], ["EXEC"]), /^-CROSSSLOT/);
     assertEquals(await run(["DBSIZE"]), ":20");
+    assertEquals(await run(["MULTI"], ["SWAPDB", "0", "1"], ["EXEC"], ["DBSIZE"]), ":0");
   },
 );
 

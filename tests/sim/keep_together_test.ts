@@ -129,7 +129,9 @@ for (const count of [1, 3]) {
       assertEquals(await other.call("EVAL", "redis.call('SELECT', 1) return redis.call('INCR', KEYS[1])", 1, key), "3");
       assertEquals([await other.call("GET", key), await client.call("GET", key)], ["2", "3"]);
     }
-    assertMatch(await client.call("SWAPDB", 0, 1), /^-CROSSSLOT .* kept together/);
+    for (const size of ["400", "206"]) {
+      assertEquals([await client.call("SWAPDB", 0, 1), await client.call("DBSIZE")], ["OK", size]);
+    }
     await change(cluster, 1, false);
     assertEquals([await client.call("DBSIZE"), await other.call("DBSIZE")], ["206", "400"]);
     assertEquals(await client.call("MGET", ...JOBS), `[${JOBS.map(() => 6).join(" ")}]`);

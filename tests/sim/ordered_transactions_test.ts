@@ -158,7 +158,7 @@ testOrdered("transactions run over several replica sets, without a key, and over
   assertEquals(await client.call("DBSIZE"), "0");
 });
 
-testOrdered("SWAPDB swaps the keys of all nodes, or of none", async (start) => {
+testOrdered("SWAPDB swaps the keys of all nodes, whatever their tokens", async (start) => {
   const swap = async (cluster: SimCluster) => {
     for (const key of ["a", "b", "c", "d"]) await cluster.call(0, "SET", key, "0");
     const reply = await cluster.call(1, "SWAPDB", "0", "1");
@@ -168,10 +168,7 @@ testOrdered("SWAPDB swaps the keys of all nodes, or of none", async (start) => {
   await using equal = await start(racks(3, 2), { databases: 2 });
   assertEquals(await swap(equal), { reply: "OK", size: "0" });
   await using unequal = await start([...racks(1, 2), { ...racks(2)[1]!, tokens: [5] }], { databases: 2 });
-  assertEquals(await swap(unequal), {
-    reply: "-ERR SWAPDB needs racks whose nodes have equal tokens (option replication)",
-    size: "4",
-  });
+  assertEquals(await swap(unequal), { reply: "OK", size: "0" });
 });
 
 testOrdered("deleting all keys changes a watched key only if it existed", async (start) => {

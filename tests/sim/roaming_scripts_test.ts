@@ -23,7 +23,7 @@ for (const count of [1, 3]) {
     assertEquals(await cluster.call(1, "FCALL", "up", 1, a, b), "8");
     assertEquals(await exec(client, ["EVAL", CALL, 0, "FLUSHDB"], ["INCR", b], ["RANDOMKEY"]), `[OK 1 ${b}]`);
     assertEquals(await cluster.call(1, "MGET", a, b), "[nil 1]");
-    assertMatch(await client.call("EVAL", CALL, 0, "SWAPDB", 0, 1), /^-CROSSSLOT .* SWAPDB concerns all nodes/);
+    assertEquals([await client.call("EVAL", CALL, 0, "SWAPDB", 0, 1), await client.call("GET", b)], ["OK", "nil"]);
   });
 }
 

@@ -267,6 +267,8 @@ export class LoggedEffects extends RedisEffects {
     const { name } = effect.command;
     // A command of a transaction has no array header.
     if (effect.bytes[effect.start] !== ARRAY) effect = this.#copyOf(effect);
+    // `needsOf` doesn't look into transactions.
+    if (effect.command.scripts === "change") this.learn(effect);
     if (name === "script|load") return addWithDummyKey(effect, database, SCRIPT_KEYS, out);
     const keys = this.#keys;
     keys.clear();

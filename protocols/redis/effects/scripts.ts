@@ -154,7 +154,7 @@ export class Scripts {
   }
 }
 
-function libraryNameOf(code: Uint8Array): string | undefined {
+export function libraryNameOf(code: Uint8Array): string | undefined {
   return readFirstLine(code)?.words.find((word) => /^name=/i.test(word))?.slice("name=".length);
 }
 

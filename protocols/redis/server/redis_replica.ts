@@ -564,7 +564,9 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     let isRefused = false;
     const run = async () => {
       for (let i = 0; i < effects.length && !isRefused;) {
-        const databases = flushedBy(this.#parse(asWrite(effects[i]!)), this.parts.databases);
+        const request = this.#parse(asWrite(effects[i]!));
+        if (request.command.scripts === "change") this.parts.scripts.learn(request);
+        const databases = flushedBy(request, this.parts.databases);
         let end = i + 1;
         if (databases !== undefined) await this.#removeKeys(databases);
         else {

@@ -21,7 +21,7 @@ export interface AllKeys {
   delete(database: number, key: string): void;
 }
 
-const ANY = encode("*");
+export const ANY = encode("*");
 /** COUNT is only a hint. Larger pages would exceed what Lua's `unpack` can pass to a command. */
 const SCANNED_MIN = 1000;
 /** Earlier versions have lower cursors, and start again at these. */

@@ -115,6 +115,10 @@ export class FetchedKeys {
     return this.#probed.size + this.#asked.size + this.#uncounted.size;
   }
 
+  has(name: KeyName): boolean {
+    return this.#keys.has(textOf(name));
+  }
+
   // ---- Each of these returns undefined for what is missing, and asks for it.
   get(name: KeyName): FetchedKey | undefined {
     const found = this.#keys.get(textOf(name));

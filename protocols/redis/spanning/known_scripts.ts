@@ -115,6 +115,8 @@ export class KnownScripts {
     if (name === "script|exists") return isQueued ? request : this.#withKnownHashes(request, context);
     // The client may have found that an owner lacks a script.
     if (name === "script|load") this.#loads = new WeakMap();
+    // A later command of the transaction may call it.
+    if (name === "script|load" && isQueued) this.#scripts.learn(request, 2);
     const isWhole = context.hasOneKeyspace();
     const isFunction = name.startsWith("fcall");
     if (isFunction ? isWhole : !name.startsWith("eval")) return request;

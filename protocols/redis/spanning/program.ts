@@ -3,20 +3,22 @@
  *
  *     keys of one range                     it runs there as it is
  *     a rule (rules.ts, transfer.ts)        a few reads, then a few commands
+ *     SCRIPT LOAD and the like              it runs in every range
  *     any other command, and a script       runs on copies of its keys (scratch.ts)
  *
  * A command that may share a key with one of the last kind runs on the copies, too. So both groups have keys of their own,
  * and their order doesn't matter.
  */
 import type { KeyName } from "../../../core/effects/effect.ts";
-import { decodeLatin1 } from "../../../core/lib/bytes.ts";
+import { ANY_KEY } from "../../../core/effects/replica_datastore.ts";
+import { ByteWriter, decodeLatin1 } from "../../../core/lib/bytes.ts";
 import { Failure, failureFrom, FailureKind, type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import { Access, type Request, Routing } from "../../../core/pipeline/request.ts";
 import type { Decision, Program, SpanContext } from "../../../core/contracts/spanning.ts";
 import type { ScriptDenial } from "../acl/script_denials.ts";
 import { renamed } from "../caller_codec.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
-import { hasKeyPattern } from "../commands/multi_key.ts";
+import { hasKeyPattern, mergeReplies } from "../commands/multi_key.ts";
 import { Problem } from "../problem.ts";
 import { numberAt } from "../transaction_codec.ts";
 import { resolvedRequest } from "../wire/build_request.ts";
@@ -37,6 +39,7 @@ import {
 } from "./commands.ts";
 import { FetchedKeys, ReadError } from "./fetched_keys.ts";
 import type { KnownScripts } from "./known_scripts.ts";
+import { managesLibraries } from "./libraries.ts";
 import { type Rule, type RuleCall, ruleOf, whole } from "./rules.ts";
 import type { ScratchCommand, ScratchResult, ScratchWork } from "./scratch.ts";
 import { transferOf, UnportableValue } from "./transfer.ts";
@@ -56,11 +59,15 @@ export interface ProgramParts {
   runOnCopies(work: ScratchWork, ms: number): ScratchResult | Problem | undefined;
 }
 
+interface ProgramCall extends RuleCall {
+  runEverywhere(words: readonly Word[]): LaterReply[];
+}
+
 interface Planned {
   readonly command: Request;
   readonly keys: readonly KeyName[];
   /** The command's rule; undefined if it runs on scratch copies. */
-  rule: Rule | undefined;
+  rule: Rule<ProgramCall> | undefined;
 }
 
 type Next = ReturnType<Program["decide"]>;
@@ -81,13 +88,22 @@ export function programOf(request: Request, parts: ProgramParts, fetched?: Fetch
 
   const named = planned.flatMap(({ keys }) => keys);
   const anyKey = named[0] ?? { database: request.database, key: "" };
-  const keys = named.length > 0 || request.command.name.startsWith("eval") ? named : [anyKey];
+  const keys = planned.some(({ command }) => isForDatastores(command))
+    ? [ANY_KEY]
+    : named.length > 0 || request.command.name.startsWith("eval")
+    ? named
+    : [anyKey];
   const [reads, steps] = [new Batch(ReplyFormat.Resp2), new Batch(request.replyFormat)];
-  const applying = planned.map(({ command, rule }) => rule?.apply(callOf(command, anyKey, rangeOf, reads, steps)));
+  const applying = planned.map(({ command, rule }) =>
+    rule?.apply(callOf(command, anyKey, parts.context, reads, steps))
+  );
   for (const rule of applying) rule?.next();
   const finish = (ran: ScratchResult): Decision => {
     const ofRules = applying.map((rule) => rule?.next().value as LaterReply | undefined);
     const written = addWrites(ran.writes, steps, rangeOf);
+    for (const words of ran.libraryChanges ?? []) {
+      for (const range of parts.context.ranges) written.push(steps.add(range, anyKey.database, Access.Write, words));
+    }
     return {
       commands: steps.commands,
       messages: ran.messages.map((words) => resolvedRequest(table, words)),
@@ -163,7 +179,8 @@ function onCopies(
     else fetched.wantWhole(name);
   }
   const called = copied.find(({ command }) => command.command.name.startsWith("fcall"));
-  const libraries = called !== undefined
+  const changesLibraries = copied.some(({ command }) => command.command.scripts === "change");
+  const libraries = called !== undefined || copied.some(({ command }) => managesLibraries(command.command))
     ? first.add(context.rangeOf(anyKey), anyKey.database, Access.Read, ["FUNCTION", "DUMP"])
     : undefined;
   const commands = copied.map(({ command }) => scratchCommandOf(command, scripts));
@@ -176,6 +193,7 @@ function onCopies(
       work ??= {
         keys: fetched,
         libraries: libraries && new ReplyCursor().begin(libraries()).value,
+        changesLibraries,
         commands,
         countsReceivers: scripted.some(({ command }) => scripts.factsOf(command).countsReceivers),
         replyFormat: copied[0]!.command.replyFormat,
@@ -217,7 +235,12 @@ function costOnCopies(copied: readonly { readonly command: Request }[], bytes: n
   return cost;
 }
 
+/** True for a command that concerns every datastore, but none of its keys. */
+function isForDatastores({ command }: Request): boolean {
+  return command.routing === Routing.AllNodes && command.ignoresDatabase === true;
+}
 function usesUnnamedKeys(command: Request, scripts: ProgramParts["scripts"]): boolean {
+  if (isForDatastores(command)) return false;
   if (command.command.scripts !== "run") return command.command.routing === Routing.AllNodes || hasKeyPattern(command);
   return scripts.factsOf(command).keys !== "declared" || scripts.factsOf(command).selects;
 }
@@ -231,6 +254,9 @@ function plan(
   const written = new Set<string>();
   const planned = commands.map((command): Planned => {
     const keys = keysOf(command);
+    if (isForDatastores(command)) {
+      return { command, keys, rule: managesLibraries(command.command) ? undefined : inEveryRange };
+    }
     const isScript = command.command.scripts === "run";
     const isKeyless = keys.length === 0 && command.command.routing !== Routing.AllNodes &&
       keyArgsOf(command).isComplete;
@@ -266,13 +292,26 @@ const withoutKeys: Rule = {
   },
 };
 
+const inEveryRange: Rule<ProgramCall> = {
+  isBlind: true,
+  *apply({ command, runEverywhere }) {
+    yield;
+    const ran = runEverywhere(wordsOf(command));
+    return () => {
+      const out = new ByteWriter();
+      mergeReplies(command.command.merge, ran.map((later) => later()), new Int32Array(), 0, out);
+      return replyOf(out.take());
+    };
+  },
+};
+
 function callOf(
   command: Request,
   anyKey: KeyName,
-  rangeOf: SpanContext["rangeOf"],
+  { rangeOf, ranges }: SpanContext,
   reads: Batch,
   steps: Batch,
-): RuleCall {
+): ProgramCall {
   const { database, command: { access } } = command;
   const rangeOfKey = (key: Uint8Array | undefined) =>
     rangeOf(key === undefined ? anyKey : { database, key: decodeLatin1(key) });
@@ -281,12 +320,14 @@ function callOf(
     rangeOf: rangeOfKey,
     read: (key, words) => reads.add(rangeOfKey(key), database, Access.Read, words),
     run: (key, words) => steps.add(rangeOfKey(key), database, access, words),
+    runEverywhere: (words) => ranges.map((range) => steps.add(range, database, access, words)),
   };
 }
 
 /** Returns the name of a command in the request that the embedded engine doesn't support, if any. */
 function serverCommandOf(request: Request): string | undefined {
   const { name, row } = request.command as RedisCommand;
+  if (managesLibraries(request.command)) return undefined;
   return row.run === undefined && request.command.scripts !== "run" ? name.replace("|", " ") : undefined;
 }
 /** The scratch engine has no cached scripts, so EVALSHA becomes EVAL. */

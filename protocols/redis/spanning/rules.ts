@@ -23,13 +23,13 @@ export interface RuleCall {
   run(key: Uint8Array | undefined, words: readonly Word[]): LaterReply;
 }
 
-export interface Rule {
+export interface Rule<Call = RuleCall> {
   /** True if the rule reads nothing, so earlier commands of the transaction may change its keys. */
   readonly isBlind?: true;
   /** False for arguments that the rule doesn't check, which may be invalid. */
   accepts?(command: Request): boolean;
   /** Yields once, when it has asked for its reads. */
-  apply(call: RuleCall): Generator<void, LaterReply>;
+  apply(call: Call): Generator<void, LaterReply>;
 }
 
 const isError = (reply: Reply) => reply.kind === ReplyKind.Error;

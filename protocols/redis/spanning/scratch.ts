@@ -20,6 +20,7 @@ import { RespWriter } from "../wire/encode.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
 import { replyOf, type Word } from "./commands.ts";
 import type { FetchedKeys } from "./fetched_keys.ts";
+import { libraryChanges } from "./libraries.ts";
 import { type RunParts, ScratchRun, type ScratchWrite } from "./scratch_run.ts";
 import { dialectOf } from "../engine/scripts/dialect.ts";
 
@@ -29,8 +30,9 @@ export interface ScratchCommand {
 }
 export interface ScratchWork {
   readonly keys: FetchedKeys;
-  /** The payload of FUNCTION DUMP, if a command calls a function. */
+  /** The payload of FUNCTION DUMP, if a command uses the libraries. */
   readonly libraries: Uint8Array | undefined;
+  readonly changesLibraries: boolean;
   readonly commands: readonly ScratchCommand[];
   readonly replyFormat: number;
   /** False if no script looks at the reply to PUBLISH. */
@@ -48,6 +50,8 @@ export interface ScratchResult {
   /** The denials that scripts have caught. */
   readonly denials?: readonly ScriptDenial[];
   readonly hasFlushed?: boolean;
+  /** The commands with which every range updates its libraries. */
+  readonly libraryChanges?: readonly (readonly Word[])[];
 }
 
 /** A separate protocol instance, because an engine adds its commands to the table. */
@@ -95,7 +99,11 @@ export class Scratch {
       work.wallMs,
     );
     try {
-      return this.#run(work, engine.clock.now() + limitMs);
+      if (work.changesLibraries) this.#libraries = NO_BYTES;
+      const result = this.#run(work, engine.clock.now() + limitMs);
+      if (!work.changesLibraries || result === undefined || result instanceof Problem) return result;
+      const dump = this.#execute(resolvedRequest(this.#parts.table, ["FUNCTION", "DUMP"]));
+      return { ...result, libraryChanges: libraryChanges(work.libraries!, new ReplyCursor().begin(dump).value) };
     } catch (error) {
       return new Problem(messageOf(error));
     } finally {

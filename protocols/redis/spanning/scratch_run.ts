@@ -4,6 +4,7 @@
  * last command of that name has found, or else nothing. So a loop over similar keys needs few round trips.
  */
 import { type Effect, EffectKind, type KeyName } from "../../../core/effects/effect.ts";
+import { SPANNED_KEYS_MAX } from "../../../core/contracts/spanning.ts";
 import { EffectList } from "../../../core/effects/effect_list.ts";
 import { ByteWriter, decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
@@ -20,14 +21,16 @@ import { databasesRefusal } from "../effects/replica_requests.ts";
 import { KeyPattern } from "../engine/commands/sort.ts";
 import type { RedisExecutor } from "../engine/executor.ts";
 import { copyOf } from "../engine/replica/key_copies.ts";
+import { numberAt } from "../transaction_codec.ts";
 import { encodeCommands, resolvedRequest } from "../wire/build_request.ts";
 import { isResp3, ReplyFormat, RespWriter } from "../wire/encode.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
-import { type AllKeys, commandsForAllKeys } from "./all_keys.ts";
+import { type AllKeys, ANY, commandsForAllKeys } from "./all_keys.ts";
 import { dataOf, keyArgsOf, keysOf, replyOf, textOf, type Word, wordsOf } from "./commands.ts";
 import { type FetchedKeys, type LargeValue, type ScanFilter, type ScanPage, textsOf } from "./fetched_keys.ts";
 import type { CopyAccess, PartialCopy, Words } from "./partial/copy.ts";
 import { partialTypes } from "./partial/mod.ts";
+import { managesLibraries } from "./libraries.ts";
 import { ruleOf } from "./rules.ts";
 import type { Dialect } from "../engine/scripts/dialect.ts";
 import { LOCKS_DATABASE } from "../../../core/effects/locks.ts";
@@ -104,6 +107,7 @@ export class ScratchRun implements AllKeys, WriteRecorder {
     if (missingCount > 0) this.#idle.commands++;
     if (this.hasEnded) return ENDED;
     if (scripts === "run" || publishesTo !== undefined) return undefined;
+    if (managesLibraries(command.command)) return undefined;
     if (this.#parts.datastore.find(name) === undefined) {
       return replyOf("-ERR Unknown Redis command called from script\r\n");
     }
@@ -305,6 +309,7 @@ export class ScratchRun implements AllKeys, WriteRecorder {
   // ---- Commands for all keys
   #answerForAll(command: Request): Reply {
     const { database, command: { name, access } } = command;
+    if (name === "swapdb") return this.#swap(command);
     if (!Object.hasOwn(commandsForAllKeys, name)) {
       return this.#refuse(`${name.replace("|", " ").toUpperCase()} concerns all nodes`);
     }
@@ -312,6 +317,32 @@ export class ScratchRun implements AllKeys, WriteRecorder {
     const isHarmless = access === Access.Read || databasesRefusal(command, { isWhole: true }) !== undefined;
     const checked = isHarmless ? this.#here(database, wordsOf(command)) : undefined;
     return checked?.kind === ReplyKind.Error ? checked : commandsForAllKeys[name]!(command, this);
+  }
+  /** SWAPDB rewrites every key of both databases, because a datastore can't swap the keys of only one range. */
+  #swap(command: Request): Reply {
+    const databases = [numberAt(command, 1), numberAt(command, 2)];
+    const isValid = databases.every((database) => database >= 0 && database < this.databases);
+    const names = !isValid || databases[0] === databases[1]
+      ? []
+      : databases.flatMap((database) => this.list(database, ANY).map((key) => ({ database, key })));
+    if (names.length > SPANNED_KEYS_MAX) return this.#refuse(`SWAPDB would copy more than ${SPANNED_KEYS_MAX} keys`);
+    for (const name of names) {
+      if (!this.#isOnlyListed(name) || this.#fetched.has(name)) this.#load(name, "swapdb");
+      else this.#fetched.wantWhole(name);
+    }
+    this.#wantWhole(names.filter((name) => this.#isPartial(name)));
+    const reply = this.#here(command.database, wordsOf(command));
+    if (reply.kind === ReplyKind.Error) return reply;
+    for (const key of new Set(names.map(({ key }) => key))) {
+      for (const database of databases) {
+        const id = textOf({ database, key });
+        this.#keys.set(id, "written");
+        this.#partial.delete(id);
+        this.#loadedTimes.delete(id);
+        this.#writes.push(copyOf(this.#parts.engine.dataset(database), encodeLatin1(key)));
+      }
+    }
+    return reply;
   }
   list(database: number, pattern: Uint8Array): readonly string[] {
     const others = this.#fetched.list(database, pattern)?.filter((key) => this.#noteListed({ database, key })) ?? [];
@@ -363,6 +394,7 @@ export class ScratchRun implements AllKeys, WriteRecorder {
   prepare(request: Request): Request | undefined {
     const { effects, engine } = this.#parts;
     if (request.command.access !== Access.Write || effects.runsScript(request)) return undefined;
+    if (managesLibraries(request.command)) return undefined;
     const write = effects.withAbsoluteTimes(request, engine.clock.wall());
     this.#needs = effects.needsOf(write);
     return write;

@@ -408,6 +408,7 @@ export class EmbeddedReplica extends EngineReplica {
   }
   #apply(request: Request): void {
     if (this.#flush(request)) return;
+    if (request.command.scripts === "change") this.#parts.effects.learn(request);
     try {
       this.#run(request);
     } catch (error) {
