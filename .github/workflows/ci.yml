@@ -77,6 +77,9 @@ jobs:
             ruby-dalli php-cli php-memcached haproxy golang-go golang-gopkg-redis.v5-dev
           # For the tests of commands of a module, which are skipped without it.
           sudo apt-get install -qy --no-install-recommends redis-redisearch || true
+      - name: Install client libraries
+        if: runner.os == 'Linux'
+        run: deno task test:install
       - name: Allow user namespaces, for the tests with several machines
         if: runner.os == 'Linux'
         run: sudo sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0

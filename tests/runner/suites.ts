@@ -35,7 +35,7 @@ export const SUITES: readonly Suite[] = [
   { paths: ["tests/unit/"], args: [...ALLOW_SEED, LESS_COLLECTION], time: "virtual", isBatched: true },
   { paths: ["tests/sim/"], args: [...ALLOW_ALL, LESS_COLLECTION], time: "virtual" },
   { paths: ["tests/upgrade/", "tests/package/", "tests/binary/"], args: ALLOW_ALL, time: "real", needsHost: true },
-  { paths: ["tests/frameworks/", "tests/integration/"], args: ALLOW_ALL, time: "real" },
+  { paths: ["tests/clients/", "tests/frameworks/", "tests/integration/"], args: ALLOW_ALL, time: "real" },
 ];
 
 /** The examples in the comments of the sources. */
@@ -80,6 +80,7 @@ export const QUICK_SEEDS = 2;
 /** These start first, so that a run doesn't end with one of them alone. */
 export const SLOW: readonly string[] = [
   ...filesIn("upgrade", "rolling_upgrade downgrade checklist"),
+  ...filesIn("clients", "libraries"),
   ...filesIn("integration", "join join_life rollout bench readme readme_cluster ui workers"),
   ...filesIn("sim", "ring_changes ordered/simulate spanning_history spanning_requests"),
 ];
