@@ -22,6 +22,8 @@ export const Feature = {
   ShortCursors: 6,
   /** A batched read has a condition (replication/transactions/read_validation.ts). */
   ValidatedReads: 6,
+  /** Results that each replica computes for itself follow Redis 8.8 instead of 7.0 (protocols/redis/engine/dialects.ts). */
+  Redis8Results: 6,
 } as const satisfies Record<string, Version>;
 
 export interface VersionGate {

@@ -26,6 +26,7 @@ import type { SlotCodec } from "../pipeline/slots.ts";
 import type { SpanningCodec } from "./spanning.ts";
 import type { Connection } from "../system/transport.ts";
 import type { UserDirectory } from "./users.ts";
+import type { EngineHost } from "./engine_host.ts";
 
 /** The frame isn't complete: call again with more bytes. */
 export const INCOMPLETE = -1;
@@ -216,6 +217,20 @@ export interface CopiesWaitCodec {
   /** `timeoutMs` is 0 for no timeout. Undefined if the request is invalid: then `Protocol.answer` replies. */
   read(request: Request): { readonly copies: number; readonly timeoutMs: number } | undefined;
   writeReply(copies: number, out: ByteWriter): void;
+  /** Reads a request that waits for fsyncs. Undefined for other requests, and if `Protocol.answer` has an error for it. */
+  readSync(request: Request, node: NodeView): SyncRequest | undefined;
+}
+
+/** A request that waits until the earlier writes of its client are fsynced (WAITAOF, SAVE). */
+export interface SyncRequest {
+  /** The number of replicas to wait for. With 0, each replica is tried once. */
+  readonly copies: number;
+  /** 0 for no timeout. */
+  readonly timeoutMs: number;
+  /** The fsync counts as a save, whose time clients can query. */
+  readonly isSave: boolean;
+  /** `copies` of the datacenter's `all` replicas have fsynced the writes. */
+  replyFor(copies: number, all: number): Reply;
 }
 
 /** Queries a datastore for facts about its version that this program doesn't know. */
@@ -400,5 +415,7 @@ export interface Protocol extends ErrorCodec {
   readonly lateEffects?: LateEffectCodec;
   readonly copies?: CopyCodec;
   readonly copiesWait?: CopiesWaitCodec;
+  /** Called once, by the node that uses this protocol. */
+  useHost?(host: EngineHost): void;
   readonly gate?: GateCodec;
 }

@@ -2,7 +2,7 @@ import type { BlockedRequest } from "../pipeline/blocked_request.ts";
 import type { Kinds } from "../reports/node_state.ts";
 import type { Outage } from "../reports/outage.ts";
 import type { Failure, Reply, ReplySink } from "../pipeline/reply.ts";
-import type { Request } from "../pipeline/request.ts";
+import { type ChannelKind, type Request } from "../pipeline/request.ts";
 
 /** How a replica treats a request that it is sent. Flags, combined with `|`. */
 export const SendFlags = {
@@ -40,6 +40,8 @@ export interface Replica {
   readonly avoid?: Kinds;
   /** For a peer: true if its clients may be subscribed to what the request (Routing.Subscribers) is about. */
   concerns?(request: Request): boolean;
+  /** For a peer: true if its clients may be subscribed to the channel `name`, or without one, to anything of this kind. */
+  hasSubscribers?(kind: ChannelKind, name?: Uint8Array): boolean;
   /**
    * For a peer whose clients cache keys: a number that changes whenever the connection that carries key changes is
    * replaced. Undefined if the peer doesn't need key changes.

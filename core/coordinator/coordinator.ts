@@ -65,6 +65,7 @@ import { beginSnapshots, isAtomicFlush, runFlush } from "./spanning/whole_keyspa
 import type { Relay } from "./subscriber_answers.ts";
 import { TransactionReply } from "./transaction_reply.ts";
 import { TryParts, TryQueue } from "./spanning/try_queue.ts";
+import { waitForSync } from "./sync_wait.ts";
 
 /** Maximum number of idle objects in each pool. */
 const POOL_MAX = 16 * 1024;
@@ -508,7 +509,12 @@ export class Coordinator implements RequestSink {
   /** Asks the datastores what the answer to a request depends on. Returns false if it depends on nothing. */
   #ask(request: Request, client: Client, cluster: ClusterView): boolean {
     const { protocol, node } = this.#parts;
-    if (request.command.awaitsCopies === true) return waitForCopies(request, client, cluster.logs, this.#logs);
+    if (request.command.awaitsCopies === true) {
+      const sync = client.session.localOnly ? undefined : protocol.copiesWait?.readSync(request, node);
+      if (sync === undefined) return waitForCopies(request, client, cluster.logs, this.#logs);
+      waitForSync(request, sync, client, { node, router: this.#logs?.router, cluster: () => this.cluster });
+      return true;
+    }
     const query = protocol.ask?.(request, client, node);
     if (query === undefined) return false;
     const { replies, session } = client;

@@ -49,3 +49,17 @@ export function formatDigits(digits: string, exponent: number, precision: number
   if (digits.length <= exponent + 1) return digits.padEnd(exponent + 1, "0");
   return `${digits.slice(0, exponent + 1)}.${digits.slice(exponent + 1)}`;
 }
+
+/** Formats a double with the fewest digits that identify it, and with an exponent where Redis 7.2 and later write one. */
+export function formatShortest(value: number): string {
+  if (!Number.isFinite(value) || value === 0) return formatDouble(value);
+  const size = Math.abs(value);
+  if (Number.isSafeInteger(value) || (size >= 1e-3 && size < 1e4)) return String(value);
+  if (Number.isInteger(value) && size <= 2 ** 62) return BigInt(value).toString();
+  const scientific = value.toExponential();
+  const [mantissa, exponent] = scientific.split("e") as [string, string];
+  const digits = mantissa.replace(".", "");
+  const zeros = Number(exponent) + 1 - digits.replace("-", "").length;
+  if (zeros >= 0) return zeros < 8 ? digits + "0".repeat(zeros) : scientific;
+  return zeros > -7 ? String(value) : scientific;
+}

@@ -13,7 +13,7 @@ import { confirmationOf, watchMessage, watchShardsMessage } from "../pubsub/anno
 import { RemoteInterest } from "../pubsub/interest.ts";
 import { type DedicatedLink, type Replica, SendFlags } from "../contracts/replica.ts";
 import { Failure, FailureKind, noSink, type ReplySink } from "../pipeline/reply.ts";
-import { type Request, Routing } from "../pipeline/request.ts";
+import { type ChannelKind, type Request, Routing } from "../pipeline/request.ts";
 import type { HopStats } from "../stats/hop_stats.ts";
 import { UpstreamStats } from "../stats/upstream_stats.ts";
 import { formatAddress } from "../system/transport.ts";
@@ -240,6 +240,9 @@ export class Peer implements Replica {
 
   concerns(request: Request): boolean {
     return this.up && !this.#identity.legacy && this.#interest.concerns(request);
+  }
+  hasSubscribers(kind: ChannelKind, name?: Uint8Array): boolean {
+    return this.up && !this.#identity.legacy && this.#interest.hasSubscribers(kind, name);
   }
   get changesLink(): number | undefined {
     if (!this.#sameRack && this.#interest.wantsOnlyOwnRack) return undefined;

@@ -83,6 +83,7 @@ import { type Address, addressError, addressOf, formatAddress, type Listener } f
 import type { Ends } from "../reports/client_view.ts";
 import { deniesAnonymous } from "./protected_mode.ts";
 import type { CredentialName } from "../contracts/credential.ts";
+import { engineHostOf } from "./engine_host.ts";
 
 const SWEEP_MS = 250;
 const REPORT_MS = 5_000;
@@ -302,6 +303,7 @@ export class Node implements NodeView {
     };
     dataStore.onMessage = messageReceiver(this);
     dataStore.ownsKey = (key, database) => ownsKey(key, this, database);
+    parts.protocol.useHost?.(engineHostOf(this));
     dataStore.isMonitored = () => this.gate.isMonitored;
     dataStore.countReceivers = (message) => estimateReceivers(message, this);
     if (dataStore.snapshots !== undefined) dataStore.snapshots.owns = (key, database) => ownsKey(key, this, database);

@@ -49,6 +49,8 @@ export interface BlockingCodec {
   queueOf(request: Request): string;
   /** True if all requests of this queue get the same element, as readers of a stream do. */
   sharesElements(queue: string): boolean;
+  /** True if the datastore must see the command even if there is nothing to get, because it tracks its consumers. */
+  registersClient(command: Command): boolean;
   /** Adds the keys that the request waits for to `keys`. */
   findAwaitedKeys(request: Request, keys: KeyList): void;
   /** True if the command pushes the popped element to another key. */

@@ -275,6 +275,14 @@ export class RemoteInterest {
     return this.#isKnown && this.#numbers.has(numberOf(kind, hash));
   }
 
+  /** See `Replica.hasSubscribers`. */
+  hasSubscribers(kind: ChannelKind, name?: Uint8Array): boolean {
+    if (!this.#isKnown) return true;
+    if (kind === ChannelKind.Pattern) return this.#patterns.length > 0;
+    if (name !== undefined) return this.#numbers.has(numberOf(kind, hashName(name, 0, name.length)));
+    return this.#numbers.size >
+      [changesChannel, ownRackChannel, writesChannel].filter((one) => this.#wants(one)).length;
+  }
   /** True if the node may have a subscriber for the message of this request, or if the request has none (PUBSUB). */
   concerns(request: Request): boolean {
     const kind = request.command.publishesTo;

@@ -192,7 +192,16 @@ interface ProcessView {
 interface StorageView {
   readonly dataStore: Pick<
     DataStore,
-    "name" | "up" | "keyCount" | "expiredKeys" | "cacheFigures" | "latencySpikes" | "meter" | "neededEvents"
+    | "name"
+    | "up"
+    | "keyCount"
+    | "expiredKeys"
+    | "cacheFigures"
+    | "latencySpikes"
+    | "meter"
+    | "neededEvents"
+    | "isVolatile"
+    | "sync"
   >;
   /** The local datastore, restricted by the node's state. */
   readonly localStore: { readonly outage: Outage | undefined };

@@ -288,7 +288,7 @@ class BlockedByKeys implements BlockedRequest, ReplySink {
     const { codec } = this.#store;
     const keys = this.#keys;
     if (keys.length === 0) return this.try();
-    if (!this.isNext && keys.every(({ first }) => first!.#isRetry)) {
+    if (!this.isNext && !codec.registersClient(this.command) && keys.every(({ first }) => first!.#isRetry)) {
       this.#isRetry = true;
       return;
     }

@@ -30,6 +30,7 @@ export function blockingCodec(table: CommandTable): BlockingCodec {
   return {
     queueOf,
     sharesElements: (queue) => queue === STREAM,
+    registersClient: ({ name }) => name === "xreadgroup" && table.dialect.tracksPolls,
     findAwaitedKeys,
     pushes: ({ name }) => moves.has(name),
     timeoutMsOf,
@@ -37,7 +38,7 @@ export function blockingCodec(table: CommandTable): BlockingCodec {
     findStart: (copy) => findStart(table, copy),
     setStart: (copy, reply, error) => setStart(table, copy, reply, error),
     commandOf: (copy) => standaloneOf(table, copy),
-    readReply,
+    readReply: (command, transaction, isRetry, reply) => readReply(table, command, transaction, isRetry, reply),
     undo: (transaction, reply) => undo(table, transaction, reply),
     unblockRequest: (id, reason) => resolvedRequest(table, ["CLIENT", "UNBLOCK", String(id), reasons[reason]!]),
     hasTimedOut: isNil,
@@ -162,13 +163,19 @@ function setStart(table: CommandTable, copy: Request, reply: Reply, error: Reply
   return transactionOf(table, copy, [resolvedRequest(table, args)]);
 }
 
-/** The error for a blocked XREADGROUP, by the error that the datastore returns when the command is retried. */
+/** Redis 7.0's error for a blocked XREADGROUP, by the error that the datastore returns when the command is retried. */
 const groupGone: ReadonlyMap<string, Uint8Array> = new Map([
   ["WRONGTYPE", encode("-UNBLOCKED the stream key no longer exists\r\n")],
   ["NOGROUP", encode("-NOGROUP the stream or consumer group this client was blocked on no longer exists\r\n")],
 ]);
 
-function readReply(command: Command, transaction: Reply, isRetry: boolean, reply: Reply): boolean {
+function readReply(
+  { dialect }: CommandTable,
+  command: Command,
+  transaction: Reply,
+  isRetry: boolean,
+  reply: Reply,
+): boolean {
   const { bytes, start, end, kind } = transaction;
   reply.set(bytes, start, end, kind);
   // The datastore has refused the transaction, for example because it is loading its data.
@@ -177,6 +184,7 @@ function readReply(command: Command, transaction: Reply, isRetry: boolean, reply
   const hasFailed = isError(bytes, first);
   reply.set(bytes, first, end, hasFailed ? ReplyKind.Error : ReplyKind.Value);
   if (!hasFailed) return !isNil(reply);
+  if (command.name === "xreadgroup" && dialect.hasNewErrors) return true;
   const gone = isRetry && command.name === "xreadgroup" ? groupGone.get(errorName(bytes, first, end)) : undefined;
   if (gone !== undefined) {
     reply.set(gone, 0, gone.length, ReplyKind.Error);

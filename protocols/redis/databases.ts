@@ -20,7 +20,11 @@ export function namesMissingDatabase(request: Request, databases: number): boole
   };
   if (name === "select") return isMissing(1);
   if (name === "move") return isMissing(2);
-  if (name === "swapdb") return isMissing(1) || isMissing(2);
+  if (name === "swapdb") {
+    // The datastore has another error for an index that isn't a number.
+    return (isMissing(1) || isMissing(2)) &&
+      [1, 2].every((arg) => /^(0|-?[1-9]\d{0,9})$/.test(decode(request.arg(arg))));
+  }
   for (let arg = 3; arg + 1 < request.argCount; arg++) {
     if (!request.isWord(arg, "db")) continue;
     if (isMissing(++arg)) return true;

@@ -25,6 +25,7 @@ export function createRedis(): NodeProtocol {
   protocol.spanning = spanningCodec(protocol, () => {
     const scratch = new RedisProtocol();
     scratch.effects.logged = protocol.effects;
+    scratch.host = protocol.host;
     return scratch;
   }, () => pauseMsOf(embedded));
   const { table, effects } = protocol;

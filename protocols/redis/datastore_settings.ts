@@ -9,6 +9,7 @@ import { elementsOf } from "./wire/reply_cursor.ts";
 const names = `
   hash-max-listpack-entries hash-max-listpack-value hash-max-ziplist-entries hash-max-ziplist-value
   list-max-listpack-size list-max-ziplist-size list-compress-depth set-max-intset-entries
+  set-max-listpack-entries set-max-listpack-value
   zset-max-listpack-entries zset-max-listpack-value zset-max-ziplist-entries zset-max-ziplist-value
   stream-node-max-bytes stream-node-max-entries hll-sparse-max-bytes
   maxmemory maxmemory-policy maxmemory-samples maxmemory-eviction-tenacity lfu-log-factor lfu-decay-time

@@ -33,7 +33,7 @@ import { applySettings, askSettings } from "./answers/config.ts";
 import { askInfo } from "./answers/info.ts";
 import { lostMessages } from "./answers/sentinel.ts";
 import { findWatched, readWatched } from "./watched.ts";
-import { readWait } from "./answers/server.ts";
+import { readSync, readWait } from "./answers/waits.ts";
 import { askOthers } from "./answers/workers.ts";
 import { blockingCodec } from "./blocking.ts";
 import { buildRequest, commandOf } from "./wire/build_request.ts";
@@ -66,6 +66,7 @@ import { countCommands, FIRST_COMMAND, readCommand, writeDiscarded, writeTransac
 import { finishTransaction, sliceReply } from "./transaction_reply.ts";
 import { LoggedEffects } from "./effects/logged_effects.ts";
 import { portablePayload } from "./engine/dump/conversion.ts";
+import type { EngineHost } from "../../core/contracts/engine_host.ts";
 
 /** The null array in each reply format. */
 const nullReplies = [encode("*-1\r\n"), encode("_\r\n")];
@@ -120,9 +121,12 @@ export class RedisProtocol implements Protocol {
   /** Set for the protocol of a node (datastore.ts). */
   spanning: SpanningCodec | undefined;
   feeds: Feeds | undefined;
+  host: EngineHost | undefined;
+  readonly useHost = (host: EngineHost): void => void (this.host = host);
   readonly close = (): void => this.feeds?.close();
   readonly copiesWait: CopiesWaitCodec = {
     read: readWait,
+    readSync,
     writeReply: (copies, out) => new RespWriter(out, ReplyFormat.Resp2).integer(copies),
   };
   readonly gate = gateCodec(this.table, secretArgs, this.effects.scripts);

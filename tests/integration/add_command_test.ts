@@ -55,5 +55,5 @@ testWith([LOOPBACK_ADDRESSES], "a command that is added as the README says works
 
   await call("ACL", "SETUSER", "reader", "on", "nopass", "~*", "+@read");
   await call("AUTH", "reader", "any");
-  assertEquals(await call("APPENDX", "k", "d"), "NOPERM this user has no permissions to run the 'appendx' command");
+  assertEquals(await call("APPENDX", "k", "d"), "NOPERM User reader has no permissions to run the 'appendx' command");
 });

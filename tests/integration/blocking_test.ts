@@ -8,7 +8,7 @@ import {
   streamSequences,
 } from "../support/blocking_sequences.ts";
 import { ProcessCluster } from "../support/process_cluster.ts";
-import { LOOPBACK_ADDRESSES, REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
+import { LOOPBACK_ADDRESSES, REDIS_8_8, REFERENCE, startRedis, testWith } from "../support/real_servers.ts";
 import { startEmbeddedCluster, startEmbeddedNode, startEngineNode } from "../support/test_node.ts";
 
 /** Plays all sequences on both servers. `change` changes each first. */
@@ -27,9 +27,9 @@ async function compare(
   }
 }
 
-testWith(["redis-server"], "blocked clients get the same replies as from Redis", async () => {
-  await using redis = await startRedis(REDIS_7_0);
-  await using engine = await startRedis(REDIS_7_0);
+testWith([REFERENCE], "blocked clients get the same replies as from Redis", async () => {
+  await using redis = await startRedis(REDIS_8_8);
+  await using engine = await startRedis(REDIS_8_8);
   await using node = await startEngineNode(engine);
   await using embedded = await startEmbeddedNode();
   for (const server of [node, embedded]) {
@@ -39,8 +39,8 @@ testWith(["redis-server"], "blocked clients get the same replies as from Redis",
   }
 });
 
-testWith(["redis-server"], "the same at the second of three racks", async () => {
-  await using redis = await startRedis(REDIS_7_0);
+testWith([REFERENCE], "the same at the second of three racks", async () => {
+  await using redis = await startRedis(REDIS_8_8);
   const [first, second, third] = await startEmbeddedCluster(3);
   await using _first = first!;
   await using _second = second!;
@@ -51,12 +51,12 @@ testWith(["redis-server"], "the same at the second of three racks", async () => 
 });
 
 testWith(
-  ["redis-server", LOOPBACK_ADDRESSES],
+  [REFERENCE, LOOPBACK_ADDRESSES],
   "the same through the owner of the keys and through another node",
   async () => {
-    await using redis = await startRedis(REDIS_7_0);
-    await using first = await startRedis(REDIS_7_0);
-    await using second = await startRedis(REDIS_7_0);
+    await using redis = await startRedis(REDIS_8_8);
+    await using first = await startRedis(REDIS_8_8);
+    await using second = await startRedis(REDIS_8_8);
     const locations = [first, second].map(({ port }, i) => ({ rack: "r1", tokens: [i * 2 ** 31], redisPort: port }));
     await using cluster = await ProcessCluster.start(locations, ["hash_tag: '{}'"]);
     const change = (sequence: string) => sequence.replaceAll(/ ([k-n])\b/g, " {t}$1");
@@ -68,11 +68,11 @@ testWith(
   },
 );
 
-testWith(["redis-server"], "a reader that is blocked on a stream learns that its group is gone", async () => {
-  await using engine = await startRedis(REDIS_7_0);
+testWith([REFERENCE], "a reader that is blocked on a stream learns that its group is gone", async () => {
+  await using engine = await startRedis(REDIS_8_8);
   await using node = await startEngineNode(engine);
   for (const end of ["DEL k", "XGROUP DESTROY k g"]) {
     const sequence = `a XGROUP CREATE k g $ MKSTREAM \n a? XREADGROUP GROUP g a BLOCK 0 STREAMS k > \n b ${end} \n a!`;
-    assertMatch((await play(node, 2, sequence)).at(-1)!, /^a: -NOGROUP .* no longer exists$/);
+    assertMatch((await play(node, 2, sequence)).at(-1)!, /^a: -NOGROUP No such key/);
   }
 });

@@ -1,7 +1,7 @@
 /** DEBUG on the embedded engine: its replies are those of Redis, the digests of data included. */
 import { assertEquals } from "@std/assert";
 import { report, runFromEmpty } from "../support/differential.ts";
-import { REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
+import { REDIS_8_8, REFERENCE, startRedis, testWith } from "../support/real_servers.ts";
 import { type Args, RespClient } from "../support/resp_client.ts";
 import { startEmbeddedNode } from "../support/test_node.ts";
 
@@ -41,8 +41,8 @@ const questions: readonly Args[] = [
 ];
 
 for (const protocol of [2, 3] as const) {
-  testWith(["redis-server"], `the embedded engine replies to DEBUG like Redis, RESP${protocol}`, async () => {
-    await using server = await startRedis({ ...REDIS_7_0, args: ["--enable-debug-command", "yes"] });
+  testWith([REFERENCE], `the embedded engine replies to DEBUG like Redis, RESP${protocol}`, async () => {
+    await using server = await startRedis({ ...REDIS_8_8, args: ["--enable-debug-command", "yes"] });
     await using embedded = await startEmbeddedNode({ enableDebugCommand: true, databases: 2 });
     using redis = await RespClient.connect(server.port, protocol);
     using node = await RespClient.connect(embedded.port, protocol);

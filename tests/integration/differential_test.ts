@@ -1,5 +1,5 @@
 /**
- * A node must give the same replies as a Redis server, with the embedded engine and in front of a Redis. These tests
+ * A node must give the same replies as Redis 8.8, with the embedded engine and in front of a Redis. These tests
  * run the same commands on both and compare the replies, in RESP2 and RESP3: first the examples
  * (tests/support/examples), which cover every command and option, then random sequences (tests/support/generators).
  *
@@ -16,14 +16,14 @@ import { laterGenerators } from "../../conf/cli/torture/oracle/generators/later.
 import { type Generator, generators } from "../../conf/cli/torture/oracle/generators/mod.ts";
 import { until } from "../support/program.ts";
 import { isComparable } from "../support/random_replies.ts";
-import { REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
+import { REDIS_8_8, REFERENCE, startRedis, testWith } from "../support/real_servers.ts";
 import { type Args, RespClient } from "../support/resp_client.ts";
 import { fromLatin1 } from "../support/resp_value.ts";
 import { seed } from "../support/seed.ts";
 import { startEmbeddedNode, startEngineNode } from "../support/test_node.ts";
 
 /** The examples contain SLOWLOG, whose reply must not depend on the speed of the machine. */
-const withoutSlowLog = { ...REDIS_7_0, args: ["--slowlog-log-slower-than", "-1"] };
+const withoutSlowLog = { ...REDIS_8_8, args: ["--slowlog-log-slower-than", "-1"] };
 const settings = { slowlogSlowerThanUs: -1 };
 
 const sequences = Number(Deno.env.get("DIFFERENTIAL_SEQUENCES") ?? 12);
@@ -34,7 +34,7 @@ const MISTAKE_ONCE_IN = 25;
 type Body = (servers: Servers) => Promise<void>;
 
 /** Compares a node with the embedded engine. */
-function testEmbedded(title: string, body: Body, program = "redis-server"): void {
+function testEmbedded(title: string, body: Body, program = REFERENCE): void {
   for (const protocol of [2, 3] as const) {
     testWith([program], `embedded engine ${title}, RESP${protocol}`, async () => {
       await using server = await startRedis({ ...withoutSlowLog, program });
@@ -47,9 +47,9 @@ function testEmbedded(title: string, body: Body, program = "redis-server"): void
 /** Compares a node in front of another redis-server. */
 function testInFront(title: string, body: Body): void {
   for (const protocol of [2, 3] as const) {
-    testWith(["redis-server"], `node in front of Redis ${title}, RESP${protocol}`, async () => {
+    testWith([REFERENCE], `node in front of Redis ${title}, RESP${protocol}`, async () => {
       await using server = await startRedis(withoutSlowLog);
-      await using engine = await startRedis(REDIS_7_0);
+      await using engine = await startRedis(REDIS_8_8);
       await using node = await startEngineNode(engine, settings);
       await withClients(node.port, server.port, protocol, body);
     });
@@ -67,19 +67,17 @@ async function assertSameReplies(servers: Servers, commands: readonly Args[], na
   if (difference !== undefined) fail(`${name}: ${await report(servers, commands, difference)}`);
 }
 
-/** `getsMistakes`: false for a command that is always sent as it was generated. */
 async function assertSameRandomReplies(
   servers: Servers,
   generator: Generator,
-  getsMistakes: (command: Args) => boolean = () => true,
 ): Promise<void> {
   const choose = new Choose(new SeededRandom(seed));
   console.log(`seed ${seed}, ${sequences} sequences of ${COMMANDS_PER_SEQUENCE} commands`);
   for (let i = 0; i < sequences; i++) {
-    const commands = Array.from({ length: COMMANDS_PER_SEQUENCE }, () => {
-      const command = generator(choose);
-      return getsMistakes(command) ? withMistake(choose, command, MISTAKE_ONCE_IN) : command;
-    }).filter(isComparable);
+    const commands = Array.from(
+      { length: COMMANDS_PER_SEQUENCE },
+      () => withMistake(choose, generator(choose), MISTAKE_ONCE_IN),
+    ).filter(isComparable);
     await assertSameReplies(servers, commands, `seed ${seed}, sequence ${i}`);
   }
 }
@@ -100,30 +98,54 @@ for (const [name, generator] of Object.entries(generators)) {
 testEmbedded("replies to random commands like Redis", (servers) => assertSameRandomReplies(servers, anyCommand));
 testInFront("replies to random commands like Redis", (servers) => assertSameRandomReplies(servers, anyCommand));
 
-const REDIS_8 = "redis-server-8.8";
-
 for (const [program, text] of Object.entries(laterExamples)) {
   const body: Body = (servers) => assertSameReplies(servers, parse(text), program);
   testEmbedded(`replies to the examples of later commands like ${program}`, body, program);
 }
 for (const [name, generator] of Object.entries(laterGenerators)) {
-  // The errors of older commands are those of Redis 7.0.
-  const isLater = ([name]: Args) => laterMetadata.has(String(name).toLowerCase());
-  const body: Body = (servers) => assertSameRandomReplies(servers, generator, isLater);
-  testEmbedded(`replies to random commands (${name}) like Redis 8`, body, REDIS_8);
+  const body: Body = (servers) => assertSameRandomReplies(servers, generator);
+  testEmbedded(`replies to random commands (${name}) like Redis 8`, body);
 }
+testEmbedded("replies to WAITAOF, and to server commands in scripts, like Redis", (servers) => {
+  const waits = ["0 0 0", "0 1 1", "1 0 0", "2 0 0", "x 0 0", "0 -1 0", "0 0 -1", "0 0"].map((args) =>
+    `WAITAOF ${args}`
+  );
+  const others = [
+    "WAIT 1 1",
+    "PUBSUB NUMSUB a b",
+    "PUBSUB SHARDNUMSUB",
+    "PUBSUB NUMPAT",
+    "PUBSUB CHANNELS a b",
+    "BGSAVE x",
+  ];
+  const commands = parse([...waits, ...others].join("\n"));
+  const scripts = commands.map((command) => ["EVAL", "return redis.pcall(unpack(ARGV))", 0, ...command]);
+  return assertSameReplies(servers, [...commands, ...scripts], "server commands");
+});
+testEmbedded("lists small sets in the order of Redis", (servers) => {
+  const writes = parse(`SADD s 5 -1 9223372036854775807 3
+SADD s w h 2 a q
+SREM s h 3
+SADD s h
+COPY s t
+SADD t b
+RENAME t s`);
+  // The replies of scripts are compared exactly.
+  const read = ["EVAL", "return {redis.call('SMEMBERS', 's'), redis.call('SSCAN', 's', 0)}", 0];
+  return assertSameReplies(servers, writes.flatMap((write) => [write, read]), "small sets");
+});
 testEmbedded("describes later commands like Redis 8", (servers) => {
   // Only Valkey has it.
   const names = [...laterMetadata.keys()].filter((name) => name !== "delifeq");
   return assertSameReplies(servers, names.map((name) => ["COMMAND", "INFO", name]), "COMMAND INFO");
-}, REDIS_8);
+});
 testEmbedded("has the digests of Redis 8 for values of any length", (servers) => {
   const random = new SeededRandom(seed);
   const lengths = [...Array.from({ length: 330 }, (_, i) => i), 1023, 1024, 1025, 1088, 1089, 2048, 2049, 300_001];
   const values = lengths.map((length) => Uint8Array.from({ length }, () => random.below(256)));
   values.push(new Uint8Array(5000).fill(255));
   return assertSameReplies(servers, values.flatMap((value) => [["SET", "k", value], ["DIGEST", "k"]]), "DIGEST");
-}, REDIS_8);
+});
 
 testEmbedded("finds the places in a polygon like Valkey", (servers) => {
   const random = new SeededRandom(seed);
@@ -152,7 +174,7 @@ testEmbedded("exchanges streams with released entries with Redis 8", async ({ no
     );
     assertEquals(entries, ["3-0 9223372036854775807", "1-0 0"]);
   }
-}, REDIS_8);
+});
 
 testEmbedded("exchanges streams with idempotent producers with Redis 8", async ({ node, redis }) => {
   const add = ["XADD", "s", "IDMP", "producer", "first", "*", "f", "v"];
@@ -166,7 +188,7 @@ testEmbedded("exchanges streams with idempotent producers with Redis 8", async (
       (await client.call("XINFO", "STREAM", "s")).items!.slice(14, 26).map(({ text }) => text);
     assertEquals(await figuresOf(node), await figuresOf(redis));
   }
-}, REDIS_8);
+});
 
 testEmbedded("expires keys like Redis", async (servers) => {
   const steps: readonly Args[] = [
@@ -209,4 +231,4 @@ testEmbedded("exchanges arrays with Redis 8, and keeps the text of each number",
     assertEquals((await to.call("RESTORE", "a", 0, payload, "REPLACE")).text, "OK");
     assertEquals(await run({ node, redis }, reads), undefined);
   }
-}, REDIS_8);
+});

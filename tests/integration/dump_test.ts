@@ -1,6 +1,6 @@
 /** Keys can be copied between the embedded engine and a Redis server with DUMP and RESTORE, in both directions. */
 import { assertEquals } from "@std/assert";
-import { REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
+import { REDIS_8_8, REFERENCE, startRedis, testWith } from "../support/real_servers.ts";
 import { type Args, RespClient } from "../support/resp_client.ts";
 import { fromLatin1 } from "../support/resp_value.ts";
 import { startEmbeddedNode } from "../support/test_node.ts";
@@ -51,8 +51,8 @@ async function valueOf(client: RespClient, key: string): Promise<unknown> {
   return fields.map((field, i) => i % 2 === 0 ? `${field} ${fields[i + 1]}` : "").sort();
 }
 
-testWith(["redis-server"], "DUMP and RESTORE copy keys between the embedded engine and Redis", async () => {
-  await using server = await startRedis(REDIS_7_0);
+testWith([REFERENCE], "DUMP and RESTORE copy keys between the embedded engine and Redis", async () => {
+  await using server = await startRedis(REDIS_8_8);
   await using embedded = await startEmbeddedNode();
   using redis = await RespClient.connect(server.port);
   using node = await RespClient.connect(embedded.port);
@@ -69,8 +69,8 @@ testWith(["redis-server"], "DUMP and RESTORE copy keys between the embedded engi
   }
 });
 
-testWith(["redis-server"], "DUMP and RESTORE copy streams with their consumer groups", async () => {
-  await using server = await startRedis(REDIS_7_0);
+testWith([REFERENCE], "DUMP and RESTORE copy streams with their consumer groups", async () => {
+  await using server = await startRedis(REDIS_8_8);
   await using embedded = await startEmbeddedNode();
   using redis = await RespClient.connect(server.port);
   using node = await RespClient.connect(embedded.port);
@@ -92,10 +92,10 @@ testWith(["redis-server"], "DUMP and RESTORE copy streams with their consumer gr
     for (const step of steps) await from.call(...step);
     const payload = fromLatin1((await from.call("DUMP", "s")).text);
     assertEquals((await to.call("RESTORE", "s", 0, payload)).text, "OK");
-    // The node counts the inner nodes of Redis' tree by a simple rule.
+    // The node counts the inner nodes of Redis' tree by a simple rule. Its payloads, which Redis 7.0 can read, lack active times.
     const describe = async (client: RespClient) =>
       new TextDecoder("latin1").decode((await client.call("XINFO", "STREAM", "s", "FULL", "COUNT", 0)).raw)
-        .replaceAll(/(radix-tree-\w+\r\n):\d+/g, "$1");
+        .replaceAll(from === node ? /(radix-tree-\w+|active-time)\r\n:-?\d+/g : /(radix-tree-\w+)\r\n:\d+/g, "$1");
     assertEquals(await describe(to), await describe(from));
   }
 });

@@ -20,7 +20,7 @@ import { effectExamples } from "../support/examples/effects.ts";
 import { examples, parse } from "../support/examples/mod.ts";
 import { Choose, withMistake } from "../../conf/cli/torture/oracle/generators/choose.ts";
 import { type Generator, generators } from "../../conf/cli/torture/oracle/generators/mod.ts";
-import { startRedis, testWith } from "../support/real_servers.ts";
+import { REDIS_8_8, REFERENCE, startRedis, testWith } from "../support/real_servers.ts";
 import { type Args, RespClient, showCommand } from "../support/resp_client.ts";
 import type { RespValue } from "../support/resp_value.ts";
 import { table } from "../support/redis_requests.ts";
@@ -129,11 +129,10 @@ with the effect ${pair.lastEffect}`);
 }
 
 testWith(
-  ["redis-server"],
+  [REFERENCE],
   "the effects of random commands on Redis give the embedded engine the same data",
   async () => {
-    // The engine has what Redis 7.0 tells about streams.
-    await using primary = await startRedis({ program: "redis-server" });
+    await using primary = await startRedis(REDIS_8_8);
     using client = await RespClient.connect(primary.port);
     const choose = new Choose(new SeededRandom(seed));
     const data = Object.entries(generators).filter(([name]) => name !== "databases");

@@ -3,7 +3,7 @@
  */
 import { assertEquals } from "@std/assert";
 import { testOnAllLayouts } from "../support/framework_nodes.ts";
-import { REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
+import { REDIS_8_8, REFERENCE, startRedis, testWith } from "../support/real_servers.ts";
 import { withRedisRacks } from "../support/redis_racks.ts";
 import { type Args, RespClient } from "../support/resp_client.ts";
 import { startEmbeddedNode } from "../support/test_node.ts";
@@ -58,8 +58,8 @@ async function eventsOf(port: number, classes: string, commands: readonly Args[]
   }
 }
 
-testWith(["redis-server"], "the embedded engine sends the keyspace notifications of Redis", async () => {
-  await using server = await startRedis(REDIS_7_0);
+testWith([REFERENCE], "the embedded engine sends the keyspace notifications of Redis", async () => {
+  await using server = await startRedis(REDIS_8_8);
   await using node = await startEmbeddedNode();
   for (const classes of ["KEA", "Eln"]) {
     const [actual, expected] = [
@@ -148,7 +148,7 @@ testOnAllLayouts("keyspace notifications", {
 });
 
 testWith(
-  ["redis-server"],
+  [REFERENCE],
   "keyspace notifications reach subscribers once with three racks of Redis servers",
   () =>
     withRedisRacks(async ({ cluster, engines, primary }) => {

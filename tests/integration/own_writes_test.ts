@@ -5,7 +5,7 @@
 import { assertEquals } from "@std/assert";
 import { ProcessCluster, type ProcessLocation } from "../support/process_cluster.ts";
 import { until } from "../support/program.ts";
-import { LOOPBACK_ADDRESSES, REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
+import { LOOPBACK_ADDRESSES, REDIS_8_8, REFERENCE, startRedis, testWith } from "../support/real_servers.ts";
 import { type Args, RespClient } from "../support/resp_client.ts";
 import { showValue } from "../support/resp_value.ts";
 
@@ -109,10 +109,10 @@ for (
     { name: "a rack of two nodes with Redis servers", nodes: racks(1, [0, HALF]), hasRedis: true },
   ]
 ) {
-  testWith([LOOPBACK_ADDRESSES, "redis-server"], `pipelines get the same replies as from Redis: ${name}`, async () => {
+  testWith([LOOPBACK_ADDRESSES, REFERENCE], `pipelines get the same replies as from Redis: ${name}`, async () => {
     await using stack = new AsyncDisposableStack();
-    const redis = stack.use(await startRedis(REDIS_7_0));
-    const servers = hasRedis ? await Promise.all(nodes.map(async () => stack.use(await startRedis(REDIS_7_0)))) : [];
+    const redis = stack.use(await startRedis(REDIS_8_8));
+    const servers = hasRedis ? await Promise.all(nodes.map(async () => stack.use(await startRedis(REDIS_8_8)))) : [];
     const locations = nodes.map((node, i) => hasRedis ? { ...node, redisPort: servers[i]!.port } : node);
     await using cluster = await ProcessCluster.start(locations, conf);
     const isWhole = new Set(nodes.map(({ rack }) => rack)).size === nodes.length;

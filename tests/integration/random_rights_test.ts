@@ -9,7 +9,7 @@ import { SeededRandom } from "../../core/system/random.ts";
 import { rowOf } from "../../protocols/redis/commands/rows.ts";
 import { Choose } from "../../conf/cli/torture/oracle/generators/choose.ts";
 import { isHarmless, request, rule } from "../support/generators/rights.ts";
-import { REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
+import { REDIS_8_8, REFERENCE, startRedis, testWith } from "../support/real_servers.ts";
 import { type Args, RespClient } from "../support/resp_client.ts";
 import { type RespReply, type RespValue, showValue } from "../support/resp_value.ts";
 import { seed } from "../support/seed.ts";
@@ -96,15 +96,15 @@ async function compare(nodePort: number, redisPort: number): Promise<void> {
   for (const admin of admins) admin.close();
 }
 
-testWith(["redis-server"], "users have the same rights on a node as on Redis", async () => {
-  await using server = await startRedis(REDIS_7_0);
-  await using engine = await startRedis(REDIS_7_0);
+testWith([REFERENCE], "users have the same rights on a node as on Redis", async () => {
+  await using server = await startRedis(REDIS_8_8);
+  await using engine = await startRedis(REDIS_8_8);
   await using node = await startEngineNode(engine);
   await compare(node.port, server.port);
 });
 
-testWith(["redis-server"], "users have the same rights with the embedded engine as on Redis", async () => {
-  await using server = await startRedis(REDIS_7_0);
+testWith([REFERENCE], "users have the same rights with the embedded engine as on Redis", async () => {
+  await using server = await startRedis(REDIS_8_8);
   await using node = await startEmbeddedNode();
   await compare(node.port, server.port);
 });

@@ -57,7 +57,7 @@ testWithBoth("redis-cli runs commands from its input, as in an interactive sessi
   ];
   const lines = (await cli(port, ["--no-raw"], session.join("\n") + "\n")).split("\n");
   assertEquals(lines.slice(0, 4), ["OK", "(integer) 2", "OK", '"x\\x00y"']);
-  assert(lines.includes("(error) ERR unknown command 'NOSUCH', with args beginning with: "), lines.join("\n"));
+  assert(lines.some((line) => line.startsWith("(error) ERR unknown command 'NOSUCH'")), lines.join("\n"));
   assertEquals(lines.at(-2), '"2"');
 });
 

@@ -4,7 +4,7 @@
  * own connection. Commands that differ on purpose are left out (COMMAND DOCS, HELP, refused commands, READONLY).
  */
 import { assertEquals } from "@std/assert";
-import { REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
+import { REDIS_8_8, REFERENCE, startRedis, testWith, withoutModules } from "../support/real_servers.ts";
 import { resp } from "../support/redis_requests.ts";
 import { fromLatin1, latin1 } from "../support/resp_value.ts";
 import { startEngineNode } from "../support/test_node.ts";
@@ -208,7 +208,10 @@ async function replyTo(port: number, sample: string): Promise<string> {
   }
   await written;
   // Connection IDs and versions differ.
-  return text.replace(/(\$2\r\nid\r\n:)\d+/g, "$1N").replace(/(\$7\r\nversion\r\n)\$\d+\r\n[^\r]+/g, "$1V");
+  return withoutModules(text).replace(/(\$2\r\nid\r\n:)\d+/g, "$1N").replace(
+    /(\$7\r\nversion\r\n)\$\d+\r\n[^\r]+/g,
+    "$1V",
+  );
 }
 
 async function compare(port: number, redisPort: number): Promise<void> {
@@ -220,17 +223,17 @@ async function compare(port: number, redisPort: number): Promise<void> {
 }
 
 /** Disables the slow log, so that a slow machine doesn't change the replies. */
-const databases = { ...REDIS_7_0, args: ["--databases", "1", "--slowlog-log-slower-than", "-1"] };
+const databases = { ...REDIS_8_8, args: ["--databases", "1", "--slowlog-log-slower-than", "-1"] };
 const settings = { slowlogSlowerThanUs: -1, databases: 1 };
 
-testWith(["redis-server"], "a node in front of Redis replies to raw bytes as Redis does", async () => {
+testWith([REFERENCE], "a node in front of Redis replies to raw bytes as Redis does", async () => {
   await using redis = await startRedis(databases);
   await using engine = await startRedis(databases);
   await using node = await startEngineNode(engine, settings);
   await compare(node.port, redis.port);
 });
 
-testWith(["redis-server"], "a node with the embedded engine replies to raw bytes as Redis does", async () => {
+testWith([REFERENCE], "a node with the embedded engine replies to raw bytes as Redis does", async () => {
   await using redis = await startRedis(databases);
   await using node = await startEngineNode(
     {},

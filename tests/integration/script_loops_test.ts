@@ -21,15 +21,6 @@ const wanted = Deno.env.get("SCRIPT_LOOPS");
 const rounds = Number(wanted ?? 30);
 /** No guard can check a script that uses `_G`, so it runs on copies. */
 const ON_COPIES = "local _ = _G";
-/** Versions word some errors differently, so their texts aren't compared. */
-const PLAIN_ERRORS = LOOP.replace(
-  "return replies",
-  "for _, one in pairs(replies) do if type(one) == 'table' and one.err then one.err = 'ERR' end end return replies",
-);
-/** Once a script has written their key, these follow Redis 7.0 in their digits and in which arguments they accept. */
-const BY_VERSION = /^(geopos|bitcount|bitpos)$/i;
-/** So does the estimate of a consumer group's lag. */
-const LAG = /(?<=\$"lag" )[^ \]]+/g;
 const DIALECT = `local all = {redis.REDIS_VERSION, redis.REDIS_VERSION_NUM, redis.SERVER_NAME or '',
     (pcall(function() return server.call('PING') end)), (pcall(function() return os.clock() + 1 end)),
     string.match(redis.call('INFO', 'server'), 'redis_version:%S+')}
@@ -57,7 +48,7 @@ for (const program of ["redis-server", ...Object.keys(redisPackages)]) {
     const compare = async (script: string, commands: readonly Args[] = []) => {
       const call = ["EVAL", `${ON_COPIES} ${script}`, 0, ...loopArguments(commands)];
       const [actual, expected] = (await Promise.all([client.call(...call), redis.call(...call)])).map((reply) =>
-        showValue(reply).replace(LAG, "")
+        showValue(reply)
       );
       assertEquals(actual, expected, `seed ${seed}: ${commands.map(showCommand).join("; ") || script}`);
     };
@@ -91,10 +82,10 @@ for (const program of ["redis-server", ...Object.keys(redisPackages)]) {
       const loops = new ScriptLoops(choose, size, program.endsWith("8.8"));
       for (let i = 0; i < rounds; i++) {
         if (i % 15 === 0) await fill(size);
-        const commands = loops.mixed(true).filter((args) => isComparable(args) && !BY_VERSION.test(String(args[0])));
+        const commands = loops.mixed(true).filter(isComparable);
         // Lua returns the fields of a map in any order.
         const hasMap = commands.some(([name]) => /^x(info|read)/i.test(String(name)));
-        await compare(i % 5 === 0 && !hasMap ? `redis.setresp(3) ${PLAIN_ERRORS}` : PLAIN_ERRORS, commands);
+        await compare(i % 5 === 0 && !hasMap ? `redis.setresp(3) ${LOOP}` : LOOP, commands);
         // The digests of the largest collections take seconds.
         if (size > 1000 && i % 15 < 14 && i < rounds - 1) continue;
         assertEquals(await digestsOf(...owners), await digestsOf(redis), commands.map(showCommand).join("; "));

@@ -1,7 +1,7 @@
 /** The slow log and the statistics of commands, compared with those of a Redis server. */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { MemcachedClient } from "../support/memcached_client.ts";
-import { REDIS_7_0, startMemcached, startRedis, testWith } from "../support/real_servers.ts";
+import { REDIS_8_8, REFERENCE, startMemcached, startRedis, testWith } from "../support/real_servers.ts";
 import { type Arg, RespClient } from "../support/resp_client.ts";
 import type { RespValue } from "../support/resp_value.ts";
 import { startEmbeddedNode, startEngineNode, type TestNode } from "../support/test_node.ts";
@@ -61,7 +61,7 @@ const comparable = (entries: readonly Entry[]) =>
   entries.filter(({ args }) => args[0] !== "SLOWLOG").map(({ args, clientName }) => ({ args, clientName }));
 
 async function compareLogs(node: TestNode): Promise<void> {
-  await using redis = await startRedis(REDIS_7_0);
+  await using redis = await startRedis(REDIS_8_8);
   using mine = await RespClient.connect(node.port);
   using theirs = await RespClient.connect(redis.port);
   await play(mine);
@@ -75,14 +75,14 @@ async function compareLogs(node: TestNode): Promise<void> {
   }
 }
 
-testWith(["redis-server"], "SLOWLOG has the same entries as Redis, in front of a Redis server", async () => {
-  await using engine = await startRedis(REDIS_7_0);
+testWith([REFERENCE], "SLOWLOG has the same entries as Redis, in front of a Redis server", async () => {
+  await using engine = await startRedis(REDIS_8_8);
   await using node = await startEngineNode(engine);
   await compareLogs(node);
 });
 
 testWith(
-  ["redis-server"],
+  [REFERENCE],
   "SLOWLOG has the same entries as Redis, with the embedded engine",
   async () => {
     await using node = await startEmbeddedNode();
@@ -90,8 +90,8 @@ testWith(
   },
 );
 
-testWith(["redis-server"], "the slow log has a slow request to a Redis server, with its duration", async () => {
-  await using engine = await startRedis(REDIS_7_0);
+testWith([REFERENCE], "the slow log has a slow request to a Redis server, with its duration", async () => {
+  await using engine = await startRedis(REDIS_8_8);
   await using node = await startEngineNode(engine, { slowlogSlowerThanUs: 30_000 });
   using client = await RespClient.connect(node.port);
   const busy = "local function now() local t = redis.call('TIME') return t[1] * 1000000 + t[2] end " +
@@ -115,11 +115,11 @@ Deno.test("the slow log has a slow request to the embedded engine, with its dura
 });
 
 testWith(
-  ["redis-server"],
+  [REFERENCE],
   "INFO commandstats, errorstats and latencystats have the same lines as Redis",
   async () => {
-    await using redis = await startRedis(REDIS_7_0);
-    await using engine = await startRedis(REDIS_7_0);
+    await using redis = await startRedis(REDIS_8_8);
+    await using engine = await startRedis(REDIS_8_8);
     await using node = await startEngineNode(engine);
     const info = async (port: number, section: string) => {
       using client = await RespClient.connect(port);

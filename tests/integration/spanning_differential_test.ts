@@ -8,7 +8,7 @@ import { agree, commandName, comparisonOf } from "../../conf/cli/torture/oracle/
 import { allKeys, Choose, withMistake } from "../../conf/cli/torture/oracle/generators/choose.ts";
 import { generators } from "../../conf/cli/torture/oracle/generators/mod.ts";
 import { isComparable } from "../support/random_replies.ts";
-import { REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
+import { REDIS_8_8, REFERENCE, startRedis, testWith } from "../support/real_servers.ts";
 import { type Args, RespClient, showCommand } from "../support/resp_client.ts";
 import { type RespReply, showValue } from "../support/resp_value.ts";
 import { seed } from "../support/seed.ts";
@@ -70,6 +70,7 @@ function inScript(command: Args, choose: Choose): Args {
 async function assertSameReplies(node: RespClient, redis: RespClient): Promise<void> {
   const choose = new Choose(new SeededRandom(seed));
   const log: string[] = [];
+  let flushedAt = Date.now();
   const run = async (commands: readonly Args[], isTransaction = false) => {
     const sent = isTransaction ? [["MULTI"], ...commands, ["EXEC"]] : commands;
     log.push(sent.map(showCommand).join("; "));
@@ -79,12 +80,13 @@ async function assertSameReplies(node: RespClient, redis: RespClient): Promise<v
     assertEquals(actual!.length, expected!.length, `${log.at(-1)}: ${actual!.map(showValue)}`);
     for (const [i, reply] of expected!.entries()) {
       assert(
-        agree(comparisonOf(commands[i]!), actual![i]!, reply),
+        agree(comparisonOf(commands[i]!), actual![i]!, reply, Date.now() - flushedAt),
         `seed ${seed}:\n${log.slice(-6).join("\n")}\nreply ${i}: ${showValue(actual![i]!)}\nRedis: ${showValue(reply)}`,
       );
     }
   };
   for (let sequence = 0; sequence < sequences; sequence++) {
+    flushedAt = Date.now();
     await run([["FLUSHALL"], ["SELECT", 0]]);
     for (let i = 0; i < REQUESTS; i++) {
       const next = () => choose.onceIn(8) ? inScript(randomCommand(choose), choose) : randomCommand(choose);
@@ -97,9 +99,9 @@ async function assertSameReplies(node: RespClient, redis: RespClient): Promise<v
 
 for (const [protocol, hasServers] of [[2, false], [3, false], [2, true], [3, true]] as const) {
   const datastore = hasServers ? "in front of Redis" : "with the embedded engine";
-  testWith(["redis-server"], `racks of two nodes ${datastore} reply like one Redis, RESP${protocol}`, async () => {
-    await using server = await startRedis(REDIS_7_0);
-    await using cluster = await startTwoPerRack(hasServers);
+  testWith([REFERENCE], `racks of two nodes ${datastore} reply like one Redis, RESP${protocol}`, async () => {
+    await using server = await startRedis(REDIS_8_8);
+    await using cluster = await startTwoPerRack(hasServers, {}, REDIS_8_8);
     using node = await RespClient.connect(cluster.ports[0]!, protocol);
     using redis = await RespClient.connect(server.port, protocol);
     await assertSameReplies(node, redis);

@@ -4,7 +4,7 @@
  */
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { ProcessCluster } from "../support/process_cluster.ts";
-import { LOOPBACK_ADDRESSES, REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
+import { LOOPBACK_ADDRESSES, REDIS_8_8, REFERENCE, startRedis, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
 import { showValue } from "../support/resp_value.ts";
 import { startEmbeddedNode, startEngineNode } from "../support/test_node.ts";
@@ -105,10 +105,10 @@ async function compare(server: Server, redis: Server, change = (sequence: string
 }
 
 testWith(
-  ["redis-server"],
+  [REFERENCE],
   "a client that sends a whole transaction at once gets all replies in one write",
   async () => {
-    await using engine = await startRedis(REDIS_7_0);
+    await using engine = await startRedis(REDIS_8_8);
     await using node = await startEngineNode(engine);
     using client = await Deno.connect({ port: node.port });
     const buffer = new Uint8Array(1024);
@@ -120,26 +120,26 @@ testWith(
   },
 );
 
-testWith(["redis-server"], "transactions in front of Redis get the same replies as from Redis", async () => {
-  await using redis = await startRedis(REDIS_7_0);
-  await using engine = await startRedis(REDIS_7_0);
+testWith([REFERENCE], "transactions in front of Redis get the same replies as from Redis", async () => {
+  await using redis = await startRedis(REDIS_8_8);
+  await using engine = await startRedis(REDIS_8_8);
   await using node = await startEngineNode(engine);
   await compare(node, redis);
 });
 
-testWith(["redis-server"], "transactions of the embedded engine get the same replies as from Redis", async () => {
-  await using redis = await startRedis(REDIS_7_0);
+testWith([REFERENCE], "transactions of the embedded engine get the same replies as from Redis", async () => {
+  await using redis = await startRedis(REDIS_8_8);
   await using node = await startEmbeddedNode();
   await compare(node, redis);
 });
 
 testWith(
-  [LOOPBACK_ADDRESSES, "redis-server"],
+  [LOOPBACK_ADDRESSES, REFERENCE],
   "transactions in a rack of two nodes get the same replies as from Redis, through the owner and the other node",
   async () => {
-    await using redis = await startRedis(REDIS_7_0);
-    await using first = await startRedis(REDIS_7_0);
-    await using second = await startRedis(REDIS_7_0);
+    await using redis = await startRedis(REDIS_8_8);
+    await using first = await startRedis(REDIS_8_8);
+    await using second = await startRedis(REDIS_8_8);
     const locations = [first, second].map(({ port }, i) => ({ rack: "r1", tokens: [i * 2 ** 31], redisPort: port }));
     await using cluster = await ProcessCluster.start(locations, ["hash_tag: '{}'"]);
     // Commands for the keys of all nodes would start the logs.
@@ -185,8 +185,8 @@ Deno.test("each command of a transaction counts, and the slow log shows all of t
   assertStringIncludes(log, `*[$"EXEC" $"GET" $"s" $"INCR" $"s" $"GET" $"s"]`);
 });
 
-testWith(["redis-server"], "WATCH on the embedded engine ignores a key that a command only could change", async () => {
-  await using redis = await startRedis(REDIS_7_0);
+testWith([REFERENCE], "WATCH on the embedded engine ignores a key that a command only could change", async () => {
+  await using redis = await startRedis(REDIS_8_8);
   await using node = await startEmbeddedNode();
   const commands = [
     ["SADD {k}1 a b | SADD {k}2 a", "SMOVE {k}1 {k}2 a"],
@@ -204,19 +204,19 @@ testWith(["redis-server"], "WATCH on the embedded engine ignores a key that a co
   }
 });
 
-testWith(["redis-server"], "blocking commands in a transaction don't wait", async () => {
-  await using redis = await startRedis(REDIS_7_0);
-  await using engine = await startRedis(REDIS_7_0);
+testWith([REFERENCE], "blocking commands in a transaction don't wait", async () => {
+  await using redis = await startRedis(REDIS_8_8);
+  await using engine = await startRedis(REDIS_8_8);
   await using node = await startEngineNode(engine);
   const sequence = "a RPUSH l 1 | MULTI | BLPOP l 0 | BLPOP l 0 | BZPOPMIN z 0 | XREAD BLOCK 0 STREAMS s $ | EXEC";
   assertEquals(await run(node, 2, sequence), await run(redis, 2, sequence));
 });
 
 testWith(
-  ["redis-server"],
+  [REFERENCE],
   "EXEC names the error if the engine is out of memory, and nothing was executed",
   async () => {
-    await using engine = await startRedis(REDIS_7_0);
+    await using engine = await startRedis(REDIS_8_8);
     await using node = await startEngineNode(engine);
     using direct = await RespClient.connect(engine.port!);
     using client = await RespClient.connect(node.port);
@@ -254,10 +254,10 @@ print(client.get("n"), client.get("k"))
 `;
 
 testWith(
-  ["redis-server", "python3-redis"],
+  [REFERENCE, "python3-redis"],
   "redis-py: pipelines, and increments of 5 threads that watch the key",
   async () => {
-    await using engine = await startRedis(REDIS_7_0);
+    await using engine = await startRedis(REDIS_8_8);
     await using inFront = await startEngineNode(engine);
     await using embedded = await startEmbeddedNode();
     for (const { port } of [inFront, embedded]) {

@@ -1,14 +1,19 @@
 /** Scripts and functions run with the rights of the user that calls them. */
 import { assertEquals, assertMatch } from "@std/assert";
 import { testOnAllLayouts } from "../support/framework_nodes.ts";
-import { REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
+import { REDIS_8_8, REFERENCE, startRedis, testWith } from "../support/real_servers.ts";
 import { startEmbeddedNode } from "../support/test_node.ts";
 import { type Args, RespClient } from "../support/resp_client.ts";
 
-const noCommand = "ERR The user executing the script can't run this command or subcommand";
-const noKey =
-  "ERR The user executing the script can't access at least one of the keys mentioned in the command arguments";
-const noChannel = "ERR The user executing the script can't publish to the channel mentioned in the command";
+/** Matches a denial in the wording of Redis 7.0, which some layouts have, or of later versions. */
+const denial = (old: string, current: string) =>
+  new RegExp(`^ERR (The user executing the script can't ${old}|ACL failure in script: ${current})`);
+const noCommand = denial("run this command or subcommand", "User s has no permissions to run the 'incr' command");
+const noKey = denial(
+  "access at least one of the keys mentioned in the command arguments",
+  "No permissions to access a key",
+);
+const noChannel = denial("publish to the channel mentioned in the command", "No permissions to access a channel");
 
 const library = `#!lua name=lib
 local function get(keys, args) return redis.call('GET', args[1]) end
@@ -48,14 +53,14 @@ testOnAllLayouts("scripts of users", {
     const run = async (code: string) => (await client.call("EVAL", code, "1", "{u}a1")).text.replace(/ script: .*/, "");
     assertEquals(await run("return redis.call('GET', KEYS[1])"), "1");
     assertEquals(await run("return redis.call('get', '{u}r1y')"), "2");
-    assertEquals(await run("return redis.call('SET', '{u}r1y', 1)"), noKey);
-    assertEquals(await run("return redis.call('GET', '{u}secret')"), noKey);
-    assertEquals(await run("return redis.call('INCR', KEYS[1])"), noCommand);
-    assertEquals(await run("return redis.pcall('INCR', KEYS[1]).err"), noCommand);
-    assertEquals(await run("return redis.call('PUBLISH', 'd', 1)"), noChannel);
-    assertEquals(await run("return redis.call('MGET', '{u}a1', '{u}secret')"), noKey);
+    assertMatch(await run("return redis.call('SET', '{u}r1y', 1)"), noKey);
+    assertMatch(await run("return redis.call('GET', '{u}secret')"), noKey);
+    assertMatch(await run("return redis.call('INCR', KEYS[1])"), noCommand);
+    assertMatch(await run("return redis.pcall('INCR', KEYS[1]).err"), noCommand);
+    assertMatch(await run("return redis.call('PUBLISH', 'd', 1)"), noChannel);
+    assertMatch(await run("return redis.call('MGET', '{u}a1', '{u}secret')"), noKey);
     assertEquals(await run("return redis.call('BITFIELD', '{u}r1y', 'GET', 'u8', 0) and 1"), "1");
-    assertEquals(await run("return redis.call('ZUNIONSTORE', '{u}a2', 2, '{u}a3', '{u}secret')"), noKey);
+    assertMatch(await run("return redis.call('ZUNIONSTORE', '{u}a2', 2, '{u}a3', '{u}secret')"), noKey);
     assertEquals(
       await run("return redis.call('SET', KEYS[1], ARGV[1] or 5) and redis.call('GET', KEYS[1])"),
       "5",
@@ -78,12 +83,12 @@ testOnAllLayouts("scripts of users", {
     assertEquals((await client.call("EVALSHA", hash, "1", "{u}a1")).text, "1");
     assertMatch(
       (await client.call("EVALSHA", hash, "0")).text,
-      new RegExp(`^${noKey} script: (${hash}, )?on @user_script:1.$`),
+      new RegExp(`${noKey.source} script: (${hash}, )?on @user_script:1.$`),
     );
     assertMatch((await client.call("EVALSHA", hash.replace(/./g, "a"), "0")).text, /^NOSCRIPT/);
     assertEquals((await client.call("FCALL", "put", "1", "{u}a1", "7")).text, "OK");
     assertEquals((await client.call("FCALL", "get", "1", "{u}a1", "{u}a1")).text, "7");
-    assertMatch((await client.call("FCALL", "get", "1", "{u}a1", "{u}secret")).text, /^ERR The user executing/);
+    assertMatch((await client.call("FCALL", "get", "1", "{u}a1", "{u}secret")).text, noKey);
   },
 
   "keep the flags of functions": async ([port]) => {
@@ -129,16 +134,16 @@ testOnAllLayouts("scripts of users", {
     await client.call("EVAL", "return redis.call('GET', '{u}secret')", "1", "{u}a1");
     await client.call("EVAL", "return redis.call('GET', '{u}a1')", "1", "{u}a1");
     const replies = (await client.call("EXEC")).items!;
-    assertMatch(replies[1]!.text, /^ERR The user executing the script can't access[^{]*$/);
+    assertMatch(replies[1]!.text, new RegExp(`${noKey.source}[^{]*$`));
     assertEquals(replies[2]!.text, "9");
   },
 });
 
 testWith(
-  ["redis-server"],
+  [REFERENCE],
   "the embedded engine gives a user's scripts the replies and the ACL LOG of Redis",
   async () => {
-    await using server = await startRedis(REDIS_7_0);
+    await using server = await startRedis(REDIS_8_8);
     await using node = await startEmbeddedNode();
     const commands = [
       "GET a",

@@ -2,7 +2,14 @@
 import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
 import { encode } from "../../core/lib/bytes.ts";
 import { testOnAllLayouts } from "../support/framework_nodes.ts";
-import { LOOPBACK_ADDRESSES, REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
+import {
+  LOOPBACK_ADDRESSES,
+  REDIS_8_8,
+  REFERENCE,
+  startRedis,
+  testWith,
+  withoutModules,
+} from "../support/real_servers.ts";
 import { ProcessCluster } from "../support/process_cluster.ts";
 import { until } from "../support/program.ts";
 import { joined, RespClient } from "../support/resp_client.ts";
@@ -30,16 +37,16 @@ const commands: readonly (readonly string[])[] = `
   AUTH default any | ACL CAT nosuch | ACL LOG x | ACL LOG -1 | ACL LOG RESET
 `.trim().split(/ \| |\n/).map((line) => line.trim().split(" ").map((word) => word.replaceAll(",", " ")));
 
-testWith(["redis-server"], "ACL and refused requests have the replies of Redis", async () => {
-  await using engine = await startRedis(REDIS_7_0);
+testWith([REFERENCE], "ACL and refused requests have the replies of Redis", async () => {
+  await using engine = await startRedis(REDIS_8_8);
   await using node = await startEngineNode(engine);
-  await using server = await startRedis(REDIS_7_0);
+  await using server = await startRedis(REDIS_8_8);
   const answers = async (port: number) => {
     using client = await RespClient.connect(port);
     const lines: string[] = [];
     for (const command of commands) {
       const reply = latin1((await client.call(...command)).raw).replace(/id\r\n:\d+/, "id");
-      lines.push(`${command.join(" ")}: ${command[0] === "CONFIG" ? reply[0] : reply}`);
+      lines.push(`${command.join(" ")}: ${command[0] === "CONFIG" ? reply[0] : withoutModules(reply)}`);
     }
     return lines;
   };
@@ -54,11 +61,14 @@ testOnAllLayouts("users", {
     assertEquals((await client.call("AUTH", "reader", "pw")).text, "OK");
     await admin.call("SET", "{u}a", "1");
     assertEquals((await client.call("GET", "{u}a")).text, "1");
-    const noKey = "NOPERM this user has no permissions to access one of the keys used as arguments";
-    assertEquals((await client.call("MGET", "{u}a", "b")).text, noKey);
-    assertEquals(
+    // The wording depends on the version of the datastore.
+    assertMatch(
+      (await client.call("MGET", "{u}a", "b")).text,
+      /^NOPERM .* permissions to access (a key|one of the keys)/,
+    );
+    assertMatch(
       (await client.call("SET", "{u}a", "2")).text,
-      "NOPERM this user has no permissions to run the 'set' command",
+      /^NOPERM .* has no permissions to run the 'set' command$/,
     );
     // The rules change for clients that are logged in, too.
     await admin.call("ACL", "SETUSER", "reader", "+set");

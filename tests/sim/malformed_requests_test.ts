@@ -38,7 +38,7 @@ const exceptions: Readonly<Record<string, { readonly answer: string | RegExp; re
   "SELECT 1": { answer: error(7, "DB index is out of range"), why: closesLink },
   "EVAL 0 keys": { answer: message(7, 5, ":1\r\n", own), why: closesLink },
   "bad RESP while another request is in flight": {
-    answer: value(7) + error(8, "unknown command 'FOO', with args beginning with: "),
+    answer: value(7) + error(8, "unknown command 'FOO'"),
     why: closesLink,
   },
   "INFO": {

@@ -182,7 +182,7 @@ Deno.test("the script of a limited user keeps its rights, wherever it runs", asy
     assertEquals(cluster.nodes[0]!.running.node.stats.spanning_requests, 0);
     await client.call("EVAL", INCR, 1, declared, used);
     await exec(client, ["EVAL", INCR, 1, declared, used]);
-    assertMatch(await client.call("EVAL", INCR, 1, declared, `{${b}}`), /^-ERR The user executing the script/);
+    assertMatch(await client.call("EVAL", INCR, 1, declared, `{${b}}`), /^-ERR ACL failure in script/);
   }
   assertEquals(await client.call("GET", b), "5");
 });

@@ -6,7 +6,7 @@ import { usersOf } from "../../protocols/redis/acl/users.ts";
 import { racks, show, type SimClient, SimCluster } from "../support/sim_cluster.ts";
 import { SimRedis } from "../support/sim_redis.ts";
 
-const DENIED = /^-ERR The user executing the script can't [^{]*$/;
+const DENIED = /^-ERR ACL failure in script: [^{]*$/;
 const RUN = "return redis.call(unpack(ARGV))";
 const LIBRARY = `#!lua name=l
 local function run(_, args) return redis.call(unpack(args)) end
@@ -134,7 +134,7 @@ Deno.test("EXEC checks the command that the client has sent, and runs all script
   };
   assertEquals(await execAfter(["-eval"]), "[1]");
   assertMatch(await execAfter([`~${"x".repeat(500)}`], 20), /^-EXECABORT .* too large/);
-  assertMatch(await execAfter(["-incr"]), /^\[-ERR The user executing/);
+  assertMatch(await execAfter(["-incr"]), /^\[-ERR ACL failure in script/);
   assertMatch(await execAfter(["+@all", "-evalsha"]), /^\[-NOPERM/);
   assertEquals(await client.call("GET", "n:own"), "1");
   await client.pipeline([["MULTI"], ["EVAL", RUN, ...call.slice(2)]]);

@@ -2,7 +2,7 @@
  * Runs the same commands on a node and on a Redis server, and compares the replies (comparisons.ts). A sequence that
  * leads to different replies is reduced to the few commands that are needed for them.
  */
-import { agree, comparisonOf } from "../../conf/cli/torture/oracle/comparisons.ts";
+import { agree, commandName, comparisonOf } from "../../conf/cli/torture/oracle/comparisons.ts";
 import { type Outcome, runRandom, runScan, type Servers } from "./random_replies.ts";
 import { type Args, showCommand } from "./resp_client.ts";
 import { showValue } from "./resp_value.ts";
@@ -20,6 +20,7 @@ const BATCH = 32;
 
 /** Returns the first difference, or undefined. */
 export async function run(servers: Servers, commands: readonly Args[]): Promise<Difference | undefined> {
+  const startedAt = Date.now();
   for (let index = 0; index < commands.length;) {
     const comparison = comparisonOf(commands[index]!);
     if (comparison === "random" || comparison === "scan") {
@@ -31,7 +32,7 @@ export async function run(servers: Servers, commands: readonly Args[]): Promise<
     const batch = nextBatch(commands, index);
     const [actual, expected] = await Promise.all([servers.node.pipeline(batch), servers.redis.pipeline(batch)]);
     for (let i = 0; i < batch.length; i++) {
-      if (agree(comparisonOf(batch[i]!), actual[i]!, expected[i]!)) continue;
+      if (agree(comparisonOf(batch[i]!), actual[i]!, expected[i]!, Date.now() - startedAt)) continue;
       return { actual: actual[i]!, expected: expected[i]!, fault: "different replies", index: index + i };
     }
     index += batch.length;
@@ -45,6 +46,8 @@ function nextBatch(commands: readonly Args[], first: number): readonly Args[] {
   while (end < commands.length && end - first < BATCH) {
     const comparison = comparisonOf(commands[end]!);
     if (comparison === "random" || comparison === "scan") break;
+    // Redis 8.8 omits the error of a failed AUTH if earlier replies are still unsent.
+    if (end > first && commandName(commands[end]!) === "auth") break;
     end++;
   }
   return commands.slice(first, end);

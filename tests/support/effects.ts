@@ -194,7 +194,7 @@ const CLOSE_MS = 5000;
 
 /**
  * True for a consumer that has never got a message. Since Redis 7.2, XREADGROUP and XAUTOCLAIM create it where they run,
- * also if they find none. That isn't logged: a consumer can ask many times a second.
+ * even if they find none. `effects` has the dialect of Redis 7.0, so it doesn't log that.
  */
 function isIdleConsumer({ items = [] }: RespValue): boolean {
   const index = items.findIndex(({ text }) => text === "active-time");

@@ -51,13 +51,11 @@ const REPETITIONS_MAX = 1000;
  * - SORT with a BY pattern without `*`: it keeps the order of a set, which is Redis' own
  * - floats out of range: they leave an error number behind that makes a later SORT fail in Redis
  * - ids of streams that contain the time, and scripts whose result depends on the time or on chance
- * - ZRANK with an unknown option: versions with WITHSCORE have another error
  * - a score other than 0 in a set that is used for ranges of members: Redis' reply then depends on chance
  */
 export function isComparable(args: Args): boolean {
   const texts = args.map((arg) => latin1(argBytes(arg)).toLowerCase());
   if (comparisonOf(args) === "random") return !(Number(texts[2] ?? 0) < -REPETITIONS_MAX);
-  if (/^z(rev)?rank$/.test(texts[0]!) && texts.length === 4) return texts[3] === "withscore";
   if (texts[0] === "xadd" && texts.includes("*")) return false;
   if (texts[0] === "eval" && /'\*'|'time'|'spop'/.test(texts[1] ?? "")) return false;
   if (texts.some((text) => /^[+-]?1e[+-]?\d{3}/.test(text))) return false;

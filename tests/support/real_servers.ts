@@ -154,7 +154,10 @@ export interface RealServer {
   [Symbol.asyncDispose](): Promise<void>;
 }
 
-/** For tests that compare with it: later versions have other errors, and more facts in some replies. */
+/** The version that the embedded engine announces, and so the reference of the tests that compare replies. */
+export const REFERENCE = "redis-server-8.8";
+export const REDIS_8_8: RedisOptions = { program: REFERENCE };
+/** The oldest version that ordered replication supports. */
 export const REDIS_7_0: RedisOptions = { program: "redis-server" };
 
 export interface RedisOptions {
@@ -321,4 +324,9 @@ async function accepts(socketPath: string | undefined, port: number): Promise<bo
   } catch {
     return false;
   }
+}
+
+/** Removes the built-in module of Redis 8 from replies to HELLO and MODULE LIST, in which a node lists no modules. */
+export function withoutModules(replies: string): string {
+  return replies.replace(/\*1\r\n[*%]\d\r\n\$4\r\nname\r\n\$9\r\nvectorset\r\n.*?args\r\n/gs, "");
 }

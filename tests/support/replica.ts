@@ -59,7 +59,7 @@ function withoutSeenTimes(effect: Uint8Array): string {
   if (value?.stream === undefined) return decodeLatin1(effect);
   const groups = value.stream.groups.map((group) => ({
     ...group,
-    consumers: group.consumers.map((consumer) => ({ ...consumer, seenAt: 0 })),
+    consumers: group.consumers.map((consumer) => ({ ...consumer, seenAt: 0, activeAt: 0 })),
   }));
   return Deno.inspect([decode(request.arg(1)), decode(request.arg(2)), { ...value.stream, groups }], { depth: 9 });
 }

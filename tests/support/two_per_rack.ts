@@ -10,9 +10,13 @@ export interface TwoPerRack extends AsyncDisposable {
 }
 
 /** `hasServers`: each node is in front of a Redis server. Otherwise it has the embedded engine. */
-export async function startTwoPerRack(hasServers: boolean, settings: Partial<Conf> = {}): Promise<TwoPerRack> {
+export async function startTwoPerRack(
+  hasServers: boolean,
+  settings: Partial<Conf> = {},
+  redis = REDIS_7_0,
+): Promise<TwoPerRack> {
   await using stack = new AsyncDisposableStack();
-  const servers = await Promise.all(Array.from({ length: hasServers ? 6 : 0 }, () => startRedis(REDIS_7_0)));
+  const servers = await Promise.all(Array.from({ length: hasServers ? 6 : 0 }, () => startRedis(redis)));
   for (const server of servers) stack.use(server);
   const nodes = hasServers
     ? await startRacks([0, 2, 4].map((first) => servers.slice(first, first + 2)), settings)

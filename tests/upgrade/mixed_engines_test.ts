@@ -7,7 +7,7 @@ import { laterGenerators } from "../../conf/cli/torture/oracle/generators/later.
 import { generators } from "../../conf/cli/torture/oracle/generators/mod.ts";
 import { ProcessCluster } from "../support/process_cluster.ts";
 import { until } from "../support/program.ts";
-import { testWithRelease } from "../support/releases.ts";
+import { PREVIOUS_RELEASE, testWithRelease } from "../support/releases.ts";
 import type { Arg, Args, RespClient } from "../support/resp_client.ts";
 import { showValue } from "../support/resp_value.ts";
 import { seed } from "../support/seed.ts";
@@ -29,12 +29,18 @@ async function contentsOf(client: RespClient): Promise<string[]> {
     const { text: type } = await client.call("TYPE", key);
     const [value, expiry] = await client.pipeline([readers[type]?.(key) ?? ["EXISTS", key], ["PEXPIRETIME", key]]);
     const shown = type === "hash" ? value!.items!.map(showValue).sort().join() : showValue(value!);
-    contents.push(`${key} ${type} ${expiry!.text} ${shown}`);
+    // Earlier releases print scores with 17 digits.
+    const members = type === "zset" &&
+      value!.items!.map(({ text }, i) => i % 2 === 0 ? text : Number(text.replace("inf", "Infinity")));
+    const groups = type === "stream"
+      ? showValue(await client.call("XINFO", "GROUPS", key)).replace(/"lag" [^\]]+/g, "")
+      : "";
+    contents.push(`${key} ${type} ${expiry!.text} ${members || shown} ${groups}`);
   }
   return contents;
 }
 
-for (const commit of ["cffb1bb", "e9b09821"]) {
+for (const commit of ["cffb1bb", "e9b09821", PREVIOUS_RELEASE]) {
   testWithRelease(commit, [], `a follower of ${commit} has the same data as its upgraded primary`, async (release) => {
     await using cluster = await ProcessCluster.start(
       [{ rack: "a", tokens: [0] }, { rack: "b", tokens: [0] }],
@@ -91,3 +97,47 @@ for (const commit of ["cffb1bb", "e9b09821"]) {
     await until("later commands work", async () => (await upgraded.call(...later)).type !== "-");
   });
 }
+
+testWithRelease(
+  PREVIOUS_RELEASE,
+  [],
+  "this release and the previous one read each other's consumers",
+  async (release) => {
+    await using cluster = await ProcessCluster.start([{ rack: "a", tokens: [0], isDurable: true }], [], release);
+    /** Runs the commands, stops the node, and returns the times of the consumers. */
+    const run = async (...lines: string[]) => {
+      using client = await cluster.connect(0);
+      const replies = await client.pipeline([...lines, "XINFO STREAM s FULL"].map((line) => line.split(" ")));
+      await cluster.stop(0);
+      const timesOf = (name: string) =>
+        showValue(replies.at(-1)!).match(new RegExp(`(?<="${name}-time" :)-?\\d+`, "g"))!;
+      return { seen: timesOf("seen"), active: timesOf("active") };
+    };
+    const poll = (name: string) => `XREADGROUP GROUP g ${name} STREAMS s >`;
+    const old = await run("XADD s 1 f v", "XGROUP CREATE s g 0", poll("a"));
+    await cluster.restart(0);
+    const upgraded = await run(poll("b"));
+    assertEquals([upgraded.seen[0], ...upgraded.active], [old.seen[0], old.seen[0], "-1"]);
+    await cluster.restart(0, release);
+    assertEquals((await run()).seen, upgraded.seen);
+  },
+);
+
+testWithRelease(
+  PREVIOUS_RELEASE,
+  [],
+  "leaderless replicas store the same number during an upgrade",
+  async (release) => {
+    await using cluster = await ProcessCluster.start(
+      [{ rack: "a", tokens: [0] }, { rack: "b", tokens: [0] }],
+      ["replication: leaderless", "write_consistency: dc_safe_quorum"],
+      release,
+    );
+    const script = "redis.call('SET', KEYS[1], 0.1) return redis.call('GET', KEYS[1])";
+    await cluster.stop(0);
+    await cluster.restart(0);
+    using client = await cluster.connect(0);
+    await until("both replicas answer", async () => (await client.call("SET", "k", 1)).text === "OK");
+    assertEquals((await client.call("EVAL", script, 1, "k")).text, "0.10000000000000001");
+  },
+);

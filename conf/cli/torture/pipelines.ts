@@ -142,7 +142,7 @@ export class Pipelines implements Disposable {
   #findViolation(session: Session): Promise<string | undefined> {
     // Only the engine's clock can be set. Sessions that need it use commands that are the same in all versions.
     const server = session.expiresAt === undefined ? this.#server : undefined;
-    return findViolation(session, server === undefined ? this.#engine : serverReference(server, this.#engine));
+    return findViolation(session, server === undefined ? this.#engine : serverReference(server));
   }
 
   /** Returns the error of `use`, or that of the connection. */

@@ -54,7 +54,11 @@ export class LocalReads {
   #read(command: ClientCommand, sink: LocalReadSink): void {
     const { datastore } = this.#replica;
     if (!this.#isComplete) return sink.failed();
-    if (command.start === command.end) return sink.replied(NO_BYTES);
+    if (command.start === command.end) {
+      // The embedded engine may have postponed the effects of the entry.
+      if (datastore.deletesExpired || !datastore.isBusy) return sink.replied(NO_BYTES);
+      return datastore.whenAnswered(() => sink.replied(NO_BYTES), () => sink.failed());
+    }
     const call = new Reading(sink);
     if (datastore.takesReads) datastore.read(command, call);
     else datastore.inOrder(() => datastore.read(command, call), () => sink.failed());

@@ -410,15 +410,15 @@ export class Primary {
     const { step } = request.command;
     if (step === undefined) return this.#log(from, request, reply, effects, isLate);
     if (this.transactions.mustRepeat(request, reply!)) {
-      this.#logDeletions(effects);
+      this.#logSideEffects(effects);
       return void (isLate || this.failed(from, request, REFUSED));
     }
     const own = this.transactions.executed(request, reply!);
     if (step.kind === StepKind.Wake && own !== undefined) this.blocked.suspend(request.id, false);
     this.#log(from, request, own, this.transactions.withExactRecords(effects), isLate);
   }
-  /** Logs the deletions that the datastore made on its own, ahead of a command that it didn't execute. */
-  #logDeletions(effects: EffectList): void {
+  /** Logs the effects of a command that has no result yet: expired keys, or the consumer of a blocked read. */
+  #logSideEffects(effects: EffectList): void {
     if (effects.isEmpty) return;
     const { log, isPrimary } = this.#replica;
     log.appendWrite(0, this.#timestampFor(effects), undefined, effects, undefined);
@@ -447,6 +447,7 @@ export class Primary {
     // After a pause, the reply waits for the confirmation, so that a slow command isn't run again.
     const isServed = replica.isPrimary && !isLate && this.#canMeet(level) && !this.#mustWait;
     if (reply === undefined) {
+      this.#logSideEffects(effects);
       if (isServed) this.#block(from, request);
       else if (!isLate) this.failed(from, request);
       return;

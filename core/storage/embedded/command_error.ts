@@ -1,4 +1,4 @@
-/** Error replies of the Redis commands. The texts are those of Redis 7.0. */
+/** Error replies of the Redis commands. The texts are those of Redis. */
 import { decodeToZero } from "../../lib/bytes.ts";
 
 /** Thrown to answer a command with an error reply. The message is the whole reply text with its code. */

@@ -237,6 +237,9 @@ export class EmbeddedDataStore implements DataStore {
   get isVolatile(): boolean {
     return this.#parts.engine.file === undefined;
   }
+  sync(isSave: boolean): Promise<boolean> {
+    return this.#parts.engine.file?.syncs.request(isSave) ?? Promise.resolve(false);
+  }
   get diskIsFull(): boolean {
     const { file } = this.#parts.engine;
     return file?.isFull === true && file.problem === undefined;

@@ -94,10 +94,12 @@ export class Engine {
   #locks: Dataset | undefined;
   /** The dataset of `STAGING_DATABASE`, once it has been used. */
   staging: Dataset | undefined;
+  readonly #startedAt: number;
 
   /** Loads the data file. Throws an error with the file's path if the file can't be used. */
   constructor(options: EngineOptions) {
     this.clock = options.clock;
+    this.#startedAt = options.clock.wall();
     this.expiry = new Expiry(options.clock);
     this.random = options.random;
     this.databases = options.databases ?? 1;
@@ -210,6 +212,10 @@ export class Engine {
   }
 
   // ---- The file
+  /** When SAVE or BGSAVE last succeeded, or else the engine started, in Unix ms. */
+  get savedAt(): number {
+    return this.file?.syncs.savedAt ?? this.#startedAt;
+  }
   /** Commands that add data must be refused: the disk is full, or fails (`file.problem`). */
   get isFull(): boolean {
     return this.file !== undefined && this.file.isFull;

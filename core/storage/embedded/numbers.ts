@@ -60,8 +60,13 @@ export const HEXADECIMAL = /^([+-]?)0[xX]([0-9a-fA-F]*)\.?([0-9a-fA-F]*)(?:[pP](
 export const INFINITE = /^([+-]?)inf(?:inity)?$/i;
 
 /** Returns undefined if `bytes[start, end)` isn't a float, is NaN, or is out of range. */
-export function parseDouble(bytes: Uint8Array, start = 0, end: number = bytes.length): number | undefined {
-  return parseShortDecimal(bytes, start, end) ?? parseLongDouble(bytes.subarray(start, end));
+export function parseDouble(
+  bytes: Uint8Array,
+  start = 0,
+  end: number = bytes.length,
+  needsDecimal = false,
+): number | undefined {
+  return parseShortDecimal(bytes, start, end) ?? parseLongDouble(bytes.subarray(start, end), needsDecimal);
 }
 
 /**
@@ -89,7 +94,7 @@ function parseShortDecimal(bytes: Uint8Array, start: number, end: number): numbe
   return negative ? -value : value;
 }
 
-function parseLongDouble(bytes: Uint8Array): number | undefined {
+function parseLongDouble(bytes: Uint8Array, needsDecimal: boolean): number | undefined {
   const text = decodeLatin1(bytes);
   if (DECIMAL.test(text)) {
     const value = Number(text);
@@ -100,7 +105,7 @@ function parseLongDouble(bytes: Uint8Array): number | undefined {
   }
   const infinite = INFINITE.exec(text);
   if (infinite !== null) return infinite[1] === "-" ? -Infinity : Infinity;
-  return parseHexadecimalDouble(text);
+  return needsDecimal ? undefined : parseHexadecimalDouble(text);
 }
 
 function parseHexadecimalDouble(text: string): number | undefined {

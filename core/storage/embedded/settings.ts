@@ -11,9 +11,8 @@ export const evictionPolicies = [
 export type EvictionPolicy = typeof evictionPolicies[number];
 
 /**
- * Settings that clients can change with CONFIG SET, with the names and default values of Redis 7.0. The limits of
- * encodings say what OBJECT ENCODING replies; they don't change how the engine stores values. So those of lists, which
- * have one encoding, have no effect.
+ * Settings that clients can change with CONFIG SET, with the names and default values of Redis. The limits of
+ * encodings say what OBJECT ENCODING replies; they don't change how the engine stores values.
  */
 export class EngineSettings {
   readonly values = {
@@ -22,6 +21,8 @@ export class EngineSettings {
     "zset-max-listpack-entries": 128,
     "zset-max-listpack-value": 64,
     "set-max-intset-entries": 512,
+    "set-max-listpack-entries": 128,
+    "set-max-listpack-value": 64,
     /** XTRIM with `~` removes whole nodes of this many entries. */
     "stream-node-max-entries": 100,
     "list-max-listpack-size": -2,

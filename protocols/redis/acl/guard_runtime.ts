@@ -8,11 +8,11 @@
  * script_guard.ts fills in these placeholders:
  *
  *     SPECS        the functions that find the keys of commands (lua/key_specs.ts)
+ *     REASONS      the error for each reason of a denial, in parts that its object joins
  *     SELECTORS    {commands=' get ', allows={}, keys={{needs, pattern}}, channels={pattern}, all=reads all keys}
  *
  * After `forbid_writes()`, the script can only read.
  */
-import { SCRIPT_REASONS } from "./script_denials.ts";
 
 export const GUARD = String.raw`
 local redis,server,forbid_writes,_G,load,loadstring,getfenv,setfenv=(function(redis)
@@ -67,7 +67,7 @@ local redis,server,forbid_writes,_G,load,loadstring,getfenv,setfenv=(function(re
     end
     return false
   end
-  local reasons={"${Object.values(SCRIPT_REASONS).join('","')}"}
+  local reasons=REASONS
   local readOnly='ERR Write commands are not allowed from read-only scripts.'
   local function check(...)
     local a,n={...},select('#',...)
@@ -95,7 +95,7 @@ local redis,server,forbid_writes,_G,load,loadstring,getfenv,setfenv=(function(re
       if not reason then option=keys.option elseif reason>worst then worst=reason object=refused end
     end
     if option then return 'ERR '..option..' option of SORT denied due to insufficient ACL permissions.' end
-    return 'ERR The user executing the script '..reasons[worst],worst,object
+    return 'ERR '..table.concat(reasons[worst],object),worst,object
   end
   local library={}
   for name,value in pairs(redis) do library[name]=value end

@@ -12,6 +12,8 @@ export interface LogEntry {
   readonly count: number;
   /** When the event last occurred, in monotonic ms. */
   readonly at: number;
+  readonly firstAt: number;
+  readonly id: number;
 }
 
 /** An event is merged with an equal entry that is at most this old and among the newest ones. */
@@ -30,14 +32,16 @@ export class AclLog {
   entries: readonly LogEntry[] = [];
   /** `acllog-max-len`. */
   lengthMax = 128;
+  #nextId = 0;
 
-  note(entry: Omit<LogEntry, "count">): void {
+  note(entry: Omit<LogEntry, "count" | "firstAt" | "id">): void {
     const same = this.entries.slice(0, SAME_ENTRIES).find(({ reason, context, object, username, at }) =>
       reason === entry.reason && context === entry.context && object === entry.object && username === entry.username &&
       entry.at - at <= SAME_MS
     );
     const others = this.entries.filter((other) => other !== same);
-    const entries = [{ ...entry, count: (same?.count ?? 0) + 1 }, ...others];
+    const { id, firstAt } = same ?? { id: this.#nextId++, firstAt: entry.at };
+    const entries = [{ ...entry, id, firstAt, count: (same?.count ?? 0) + 1 }, ...others];
     this.entries = same === undefined ? entries.slice(0, this.lengthMax) : entries;
   }
   clear(): void {

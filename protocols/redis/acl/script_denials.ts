@@ -4,15 +4,16 @@
  */
 import { Buffer } from "node:buffer";
 import type { Denial } from "./user.ts";
+import type { Dialect } from "../dialect.ts";
 
 /** The reasons in the order of their numbers, from 1, with the texts of Redis 7.0. */
-export const SCRIPT_REASONS = {
+const SCRIPT_REASONS = {
   command: "can't run this command or subcommand",
   key: "can't access at least one of the keys mentioned in the command arguments",
   channel: "can't publish to the channel mentioned in the command",
 } as const;
 type Reason = keyof typeof SCRIPT_REASONS;
-const reasons = Object.keys(SCRIPT_REASONS) as Reason[];
+export const reasons = Object.keys(SCRIPT_REASONS) as Reason[];
 const MARKER = / \{refused ([123]) ([0-9a-f]*)\}/;
 
 /** A denial as ACL LOG records it. The strings are in latin-1. */
@@ -22,11 +23,27 @@ export interface ScriptDenial {
   readonly username: string;
 }
 
-/** The error for a denied command, without the code ERR. */
-export function denialText({ reason, object }: Denial): string {
-  return reason === "pattern"
-    ? `${object} option of SORT denied due to insufficient ACL permissions.`
-    : `The user executing the script ${SCRIPT_REASONS[reason]}`;
+/** The error for a client's denied command, without the code NOPERM. The result is in latin-1, like the arguments. */
+export function refusalText({ reason, object }: Denial, username: string, { hasNewErrors }: Dialect): string {
+  if (reason === "command") {
+    return `${hasNewErrors ? `User ${username}` : "this user"} has no permissions to run the '${object}' command`;
+  }
+  return hasNewErrors
+    ? `No permissions to access a ${reason}`
+    : `this user has no permissions to access one of the ${reason}s used as arguments`;
+}
+
+/** The error for SORT with a pattern of keys, without the code ERR. `option` is BY or GET. */
+export function patternText(option: string): string {
+  return `${option} option of SORT denied due to insufficient ACL permissions.`;
+}
+
+/** The error for a script's denied command, without the code ERR. */
+export function denialText(denial: Denial, username: string, dialect: Dialect): string {
+  if (denial.reason === "pattern") return patternText(denial.object);
+  return dialect.hasNewErrors
+    ? `ACL failure in script: ${Buffer.from(refusalText(denial, username, dialect), "latin1")}`
+    : `The user executing the script ${SCRIPT_REASONS[denial.reason]}`;
 }
 
 export function markerOf({ reason, object }: ScriptDenial): string {

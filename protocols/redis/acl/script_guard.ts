@@ -16,7 +16,7 @@ import { ReplyCursor } from "../wire/reply_cursor.ts";
 import type { NodeView } from "../../../core/reports/node_view.ts";
 import { Callers } from "./callers.ts";
 import { AclLog, unknownClient } from "./log.ts";
-import type { ScriptDenial } from "./script_denials.ts";
+import { denialText, reasons, type ScriptDenial } from "./script_denials.ts";
 import { GUARD } from "./guard_runtime.ts";
 import { isFullyDescribed } from "./key_accesses.ts";
 import { luaPattern, luaText } from "../lua/literals.ts";
@@ -132,23 +132,27 @@ export class ScriptGuard {
     hashes.set(original, (hashes.get(original) ?? new Map()).set(name, script.hash));
     return script;
   }
-  #guardOf({ selectors }: User): Guard {
+  #guardOf({ name, selectors }: User): Guard {
     const { generation } = this.#table;
     let guard = this.#guards.get(selectors);
     if (guard?.generation !== generation) {
-      guard = { code: this.#write(selectors), generation, hashes: new WeakMap() };
+      guard = { code: this.#write(name, selectors), generation, hashes: new WeakMap() };
       this.#guards.set(selectors, guard);
     }
     return guard;
   }
 
-  #write(selectors: readonly Selector[]): Uint8Array {
+  #write(username: string, selectors: readonly Selector[]): Uint8Array {
+    const errors = reasons.map((reason) =>
+      denialText({ reason, object: "\0" }, username, this.#table.dialect).split("\0")
+    );
     const rows = [...this.#table.byName.values()].filter(({ routing }) => routing !== Routing.Refused);
     const parts: Readonly<Record<string, string>> = {
       SPECS: writeSpecs(this.#table),
+      REASONS: `{${errors.map((parts) => `{${parts.map((part) => luaText(encode(part)))}}`)}}`,
       SELECTORS: `{${selectors.map((selector) => writeSelector(selector, rows)).join(",")}}`,
     };
-    return encode(GUARD.replace(/\b(?:SPECS|SELECTORS)\b/g, (name) => parts[name]!));
+    return encode(GUARD.replace(/\b(?:SPECS|REASONS|SELECTORS)\b/g, (name) => parts[name]!));
   }
 
   /** Makes the error of a guarded script name the script or function that the client has called. */

@@ -176,19 +176,21 @@ export class User {
     return this.selectors.some((selector) => selector.allowsChannel(name, isPattern));
   }
 
-  get flags(): readonly string[] {
+  /** With `namesDefault`, the flags include `sanitize-payload` even if no rule has set it. */
+  flags(namesDefault: boolean): readonly string[] {
+    const sanitizing = this.#sanitizing ?? (namesDefault ? "sanitize-payload" : undefined);
     return [
       this.isEnabled ? "on" : "off",
       ...(this.needsNoPassword ? ["nopass"] : []),
-      ...(this.#sanitizing === undefined ? [] : [this.#sanitizing]),
+      ...(sanitizing === undefined ? [] : [sanitizing]),
     ];
   }
   /** A line of ACL LIST, and of an ACL file. */
-  describe(): string {
+  describe(namesDefault = false): string {
     const [root, ...others] = this.selectors;
     const hashes = this.hashes.map((hash) => `#${hash}`);
     const selectors = others.map((other) => `(${other.describe().split(" ").map(quoted).join(" ")})`);
-    return ["user", this.name, ...this.flags, ...hashes, root!.describe(), ...selectors].join(" ");
+    return ["user", this.name, ...this.flags(namesDefault), ...hashes, root!.describe(), ...selectors].join(" ");
   }
 }
 

@@ -14,6 +14,7 @@ import type { RedisSession } from "../session.ts";
 import { writeAclLog } from "./acl_log.ts";
 import type { Call, Handler } from "./call.ts";
 import { note } from "./denials.ts";
+import type { LogEntry } from "../acl/log.ts";
 
 const noFile =
   "ERR This Redis instance is not configured to use an ACL file. Set it with the option aclfile of the node.";
@@ -129,13 +130,14 @@ function writeSelector(selector: Selector, out: RespWriter): void {
   out.bulk(encodeLatin1(selector.channelText));
 }
 
-function getUser({ request, node, out }: Call): void {
+function getUser({ request, node, table, out }: Call): void {
   const user = usersOf(node).find(decodeLatin1(request.arg(2)));
   if (user === undefined) return out.nil();
   out.map(6);
   out.bulkText("flags");
-  out.set(user.flags.length);
-  for (const flag of user.flags) out.bulkText(flag);
+  const flags = user.flags(table.dialect.hasAclDetails);
+  out.set(flags.length);
+  for (const flag of flags) out.bulkText(flag);
   out.bulkText("passwords");
   out.array(user.hashes.length);
   for (const hash of user.hashes) out.bulkText(hash);
@@ -185,7 +187,7 @@ function save({ node, out }: Call): void {
   }
 }
 
-function log({ args, node, out }: Call): void {
+function log({ args, node, table, out }: Call): void {
   const { log } = usersOf(node);
   if (args.length > 3) {
     return out.error(`ERR unknown subcommand or wrong number of arguments for '${args[1]}'. Try ACL HELP.`);
@@ -195,7 +197,11 @@ function log({ args, node, out }: Call): void {
     return out.status("OK");
   }
   if (args.length > 2 && !isInteger(args[2]!)) return out.error("ERR value is not an integer or out of range");
-  writeAclLog(log.entries, node.clock.now(), args[2], out);
+  const now = node.clock.now();
+  const wallOf = (at: number) => Math.round(node.clock.wall() - now + at);
+  const stampsOf = ({ id, firstAt, at }: LogEntry) =>
+    table.dialect.hasAclDetails ? [id, wallOf(firstAt), wallOf(at)] : [];
+  writeAclLog(log.entries.map((entry) => ({ ...entry, stamps: stampsOf(entry) })), now, args[2], out);
 }
 
 function dryRun({ request, node, table, out }: Call): void {
@@ -219,7 +225,9 @@ function dryRun({ request, node, table, out }: Call): void {
   if (denial === undefined || denial.reason === "pattern") return out.status("OK");
   const { reason, object } = denial;
   const text = reason === "command" ? `run the '${object}' command` : `access the '${object}' ${reason}`;
-  out.bulk(encodeLatin1(`This user has no permissions to ${text}`));
+  out.bulk(
+    encodeLatin1(`${table.dialect.hasNewErrors ? `User ${user.name}` : "This user"} has no permissions to ${text}`),
+  );
 }
 
 function categories({ args, table, out }: Call): void {
@@ -249,7 +257,8 @@ export const aclHandlers: Readonly<Record<string, Handler>> = {
   "acl|setuser": setUser,
   "acl|getuser": getUser,
   "acl|deluser": deleteUsers,
-  "acl|list": ({ node, out }) => writeLines(usersOf(node).all.map((user) => user.describe()), out),
+  "acl|list": ({ node, table, out }) =>
+    writeLines(usersOf(node).all.map((user) => user.describe(table.dialect.hasAclDetails)), out),
   "acl|users": ({ node, out }) => writeLines(usersOf(node).all.map(({ name }) => name), out),
   "acl|cat": categories,
   "acl|whoami": ({ session, out }) => out.bulk(encodeLatin1(session.user.name)),

@@ -7,18 +7,24 @@ import { elementsOf, ReplyCursor } from "../wire/reply_cursor.ts";
 
 /** Default number of entries in a reply. */
 const ENTRIES = 10;
+const STAMPS = ["entry-id", "timestamp-created", "timestamp-last-updated"];
+
+interface ListedEntry extends Omit<LogEntry, "id" | "firstAt"> {
+  /** The values of `STAMPS`; empty for Redis 7.0. */
+  readonly stamps: readonly number[];
+}
 
 /** Writes the reply to ACL LOG. `entries` is ordered newest first. `wanted` is the command's count argument. */
 export function writeAclLog(
-  entries: readonly LogEntry[],
+  entries: readonly ListedEntry[],
   now: number,
   wanted: string | undefined,
   out: RespWriter,
 ): void {
   const newest = entries.slice(0, Math.max(0, Number(wanted ?? ENTRIES)));
   out.array(newest.length);
-  for (const { count, reason, context, object, username, at, client } of newest) {
-    out.map(7);
+  for (const { count, reason, context, object, username, at, client, stamps } of newest) {
+    out.map(7 + stamps.length);
     out.bulkText("count");
     out.integer(count);
     for (const [name, text] of Object.entries({ reason, context, object, username })) {
@@ -26,16 +32,21 @@ export function writeAclLog(
       out.bulk(encodeLatin1(text));
     }
     out.bulkText("age-seconds");
-    out.double((now - at) / 1000);
+    out.double(Math.round(now - at) / 1000);
     out.bulkText("client-info");
     out.bulkText(client);
+    for (const [i, stamp] of stamps.entries()) {
+      out.bulkText(STAMPS[i]!);
+      out.integer(stamp);
+    }
   }
 }
 
 /** Reads what `writeAclLog` has written. The times are relative to the time of the reply. */
-export function readAclLog(reply: Reply): LogEntry[] {
+export function readAclLog(reply: Reply): ListedEntry[] {
   return elementsOf(reply).slice(0, -1).map((offset) => {
     const cursor = new ReplyCursor().beginAt(reply.bytes, offset);
+    const stampCount = cursor.count / 2 - 7;
     const value = () => cursor.next().next();
     const name = () => decodeLatin1(value().bytes.subarray(cursor.start, cursor.end));
     return {
@@ -46,6 +57,7 @@ export function readAclLog(reply: Reply): LogEntry[] {
       username: name(),
       at: -1000 * Number(value().text),
       client: value().text,
+      stamps: Array.from({ length: stampCount }, () => value().integer),
     };
   });
 }

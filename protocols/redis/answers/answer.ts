@@ -141,7 +141,7 @@ function refuse(request: Request, client: ClientView, node: NodeView, table: Com
   const command = request.command as RedisCommand;
   const { flags } = command.metadata;
   const inTransaction = session.transaction !== undefined;
-  if (command === table.unknown) unknownCommand(request, node, out);
+  if (command === table.unknown) unknownCommand(request, node, table, out);
   else if (command === table.wrongArity) wrongArity(request, client, table, out);
   else if (command === table.unknownSubcommand) unknownSubcommand(request, out);
   else if (!session.authenticated && !openCommands.has(command.name)) {
@@ -185,7 +185,7 @@ function titleOf({ name }: Command): string {
 const QUOTED_BYTES_MAX = 128;
 
 /** The error quotes arguments until they have filled 128 bytes. */
-function unknownCommand(request: Request, node: NodeView, out: RespWriter): void {
+function unknownCommand(request: Request, node: NodeView, { dialect }: CommandTable, out: RespWriter): void {
   const quoted = new ByteWriter();
   for (let i = 1; i < request.argCount && quoted.length < QUOTED_BYTES_MAX; i++) {
     const lengthMax = QUOTED_BYTES_MAX - quoted.length;
@@ -195,6 +195,7 @@ function unknownCommand(request: Request, node: NodeView, out: RespWriter): void
   }
   const name = quotable(request.arg(0), QUOTED_BYTES_MAX);
   if (lacksModuleOf(decode(name), node)) quoted.ascii(`(the embedded engine has no modules; ${MODULE_ADVICE})`);
+  if (quoted.length === 0 && dialect.hasLatestErrors) return out.errorParts("ERR unknown command '", name, "'");
   out.errorParts("ERR unknown command '", name, "', with args beginning with: ", quoted.take());
 }
 

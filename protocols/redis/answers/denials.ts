@@ -5,7 +5,7 @@ import type { NodeView } from "../../../core/reports/node_view.ts";
 import { Reply } from "../../../core/pipeline/reply.ts";
 import { Request } from "../../../core/pipeline/request.ts";
 import type { LogEntry } from "../acl/log.ts";
-import { denialText, takeMarker } from "../acl/script_denials.ts";
+import { patternText, refusalText, takeMarker } from "../acl/script_denials.ts";
 import type { Denial } from "../acl/user.ts";
 import { usersOf } from "../acl/users.ts";
 import type { CommandTable } from "../commands/command_table.ts";
@@ -49,17 +49,11 @@ export function deny(request: Request, client: ClientView, node: NodeView, table
   note(reason, object, user.name, { request, client, node });
   if (name === "exec") endTransaction(client);
   const prefix = name === "exec" ? "EXECABORT Transaction discarded because of: " : "";
-  out.error(
-    prefix +
-      (reason === "command"
-        ? `NOPERM this user has no permissions to run the '${object}' command`
-        : `NOPERM this user has no permissions to access one of the ${reason}s used as arguments`),
-  );
+  out.errorParts(`${prefix}NOPERM `, encodeLatin1(refusalText({ reason, object }, user.name, table.dialect)));
 }
 
-/** The error for SORT with a pattern of keys. `option` is BY or GET. */
 function patternError(option: string): string {
-  return `ERR ${denialText({ reason: "pattern", object: option })}`;
+  return `ERR ${patternText(option)}`;
 }
 
 const whatIsDenied: Readonly<Record<Denial["reason"], string>> = {

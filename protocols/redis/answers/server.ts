@@ -1,30 +1,12 @@
-/** Commands about the server: TIME, ROLE, WAIT, MEMORY, ACL and others that tools expect an answer to. */
+/** Commands about the server: TIME, ROLE, MEMORY, ACL and others that tools expect an answer to. */
 import { role } from "./role.ts";
-import { decode } from "../../../core/lib/bytes.ts";
 import type { NodeView } from "../../../core/reports/node_view.ts";
-import type { Request } from "../../../core/pipeline/request.ts";
 import { clusterHandlers } from "./cluster.ts";
 import { replconf, sync } from "./sync.ts";
-import { isInteger } from "../wire/integers.ts";
-import type { Call, Handler } from "./call.ts";
+import { waitHandlers } from "./waits.ts";
+import type { Handler } from "./call.ts";
 import { info, memory } from "./info.ts";
 import { latencyHandlers } from "./latency.ts";
-
-/** Parses the arguments of WAIT. Returns undefined if they are invalid. */
-export function readWait(request: Request): { readonly copies: number; readonly timeoutMs: number } | undefined {
-  const [copies, timeout] = [decode(request.arg(1)), decode(request.arg(2))];
-  if (!isInteger(copies) || !isInteger(timeout) || timeout.startsWith("-")) return undefined;
-  return { copies: Number(copies), timeoutMs: Number(timeout) };
-}
-
-/** Without a replication log, WAIT replies 0: the consistency level decides how many replicas acknowledge a write. */
-function wait({ args, out }: Call): void {
-  const [copies, timeout] = [args[1]!, args[2]!];
-  if (!isInteger(copies)) out.error("ERR value is not an integer or out of range");
-  else if (!isInteger(timeout)) out.error("ERR timeout is not an integer or out of range");
-  else if (timeout.startsWith("-")) out.error("ERR timeout is negative");
-  else out.integer(0);
-}
 
 /** The fields of Redis' MEMORY STATS that the embedded engine has. */
 function dataMemory({ dataStore, processInfo }: NodeView): (readonly [name: string, value: number])[] {
@@ -46,7 +28,7 @@ const ok: Handler = ({ out }) => out.status("OK");
 
 export const serverHandlers: Readonly<Record<string, Handler>> = {
   info: (call) => info(call),
-  wait,
+  ...waitHandlers,
   sync,
   psync: sync,
   replconf,

@@ -5,13 +5,14 @@
 import { Access, type Command, Merge, type Request, Routing, type StatsGroup } from "../../../core/pipeline/request.ts";
 import { buildRequest } from "../wire/build_request.ts";
 import { type CommandMetadata, commandMetadata, noKeys } from "./command_metadata.ts";
-import { baseVersion, type DatastoreVersion } from "../datastore_version.ts";
+import type { DatastoreVersion } from "../datastore_version.ts";
 import type { KnownOptions } from "../effects/options.ts";
 import { endOfName, hasCaller } from "../caller_codec.ts";
 import { NameTable } from "./name_table.ts";
 import { isTransaction } from "../transaction_codec.ts";
 import type { EffectRule, Row } from "./row.ts";
 import { rowOf, rows as commandRows, SNAPSHOT } from "./rows.ts";
+import { baseDialect, type Dialect, dialectOf } from "../dialect.ts";
 
 export interface RedisCommand extends Command {
   readonly row: Row;
@@ -39,8 +40,8 @@ const TEST_REFUSAL = "not allowed; it is for tests, and the option enable_debug_
 const SPARE_ROWS = 500;
 
 export class CommandTable {
-  /** The version of the datastore whose commands the table contains. */
-  version: DatastoreVersion = baseVersion;
+  /** The dialect of the datastore whose commands the table contains. */
+  dialect: Dialect = baseDialect;
   readonly #rows: RedisCommand[] = [];
   readonly #all = new Map<string, RedisCommand>();
   readonly rows: readonly RedisCommand[] = this.#rows;
@@ -148,6 +149,13 @@ export class CommandTable {
     this.#multi = all.get("multi")!;
     this.selectMissing = buildRequest(all.get("select")!, "SELECT", "-1");
     this.#findCategories();
+  }
+
+  get version(): DatastoreVersion {
+    return this.dialect.version;
+  }
+  set version(version: DatastoreVersion) {
+    this.dialect = dialectOf(version);
   }
 
   /** Routes scans of a key to its primary. Needed with a server, whose cursors are invalid on other replicas. */

@@ -30,6 +30,7 @@ import * as info from "../engine/commands/info.ts";
 import * as keys from "../engine/commands/keys.ts";
 import * as lcs from "../engine/commands/lcs.ts";
 import * as lists from "../engine/commands/lists.ts";
+import * as pubsub from "../engine/commands/pubsub.ts";
 import * as scan from "../engine/commands/scan.ts";
 import * as setAlgebra from "../engine/commands/set_algebra.ts";
 import * as sets from "../engine/commands/sets.ts";
@@ -383,11 +384,11 @@ export const rows: Readonly<Record<string, Row>> = {
   psubscribe: { local: true, subscribes: true },
   publish: { subscribers: Merge.Sum, publishesTo: ChannelKind.Channel },
   pubsub: { local: true },
-  "pubsub|channels": { subscribers: Merge.Union },
-  "pubsub|numpat": { subscribers: Merge.UnionSize },
-  "pubsub|numsub": { subscribers: Merge.SumByName },
-  "pubsub|shardchannels": { subscribers: Merge.Union },
-  "pubsub|shardnumsub": { subscribers: Merge.SumByName },
+  "pubsub|channels": { run: pubsub.channels(ChannelKind.Channel), subscribers: Merge.Union },
+  "pubsub|numpat": { run: pubsub.numpat, subscribers: Merge.UnionSize },
+  "pubsub|numsub": { run: pubsub.numsub(ChannelKind.Channel), subscribers: Merge.SumByName },
+  "pubsub|shardchannels": { run: pubsub.channels(ChannelKind.Shard), subscribers: Merge.Union },
+  "pubsub|shardnumsub": { run: pubsub.numsub(ChannelKind.Shard), subscribers: Merge.SumByName },
   punsubscribe: { local: true },
   spublish: { subscribers: Merge.Sum, publishesTo: ChannelKind.Shard },
   ssubscribe: { local: true, subscribes: true },
@@ -433,7 +434,9 @@ export const rows: Readonly<Record<string, Row>> = {
   reset: { local: true },
   sentinel: { metadata: sentinel, local: true },
   unwatch: { local: true, ignoresDatabase: true },
-  wait: { local: true, awaitsCopies: true, asksDatastores: true },
+  wait: { run: connection.wait, local: true, awaitsCopies: true, asksDatastores: true },
+  waitaof: { metadata: ofConnection(4), run: connection.waitaof, local: true, awaitsCopies: true, asksDatastores: true,
+    spans: Span.Nodes },
 
   // ---- The server
   acl: { local: true },
@@ -487,8 +490,8 @@ export const rows: Readonly<Record<string, Row>> = {
   replconf: { local: true },
   replicaof: { refusal: REPLICATED },
   role: { local: true },
-  save: { refusal: ONE_DATASTORE },
-  shutdown: { refusal: ONE_DATASTORE },
+  save: { local: true, awaitsCopies: true, asksDatastores: true, spans: Span.Nodes },
+  shutdown: { refusal: "stop the node with a signal, such as SIGTERM" },
   slaveof: { refusal: REPLICATED },
   slowlog: { local: true },
   "slowlog|get": { asksDatastores: true },

@@ -12,9 +12,9 @@ import { ByteWriter, decode, digitsOf, equalsIgnoreCase } from "../../../core/li
 import type { ExpiryCodec } from "../../../core/contracts/expiry_codec.ts";
 import type { Reply } from "../../../core/pipeline/reply.ts";
 import { type Command, Request } from "../../../core/pipeline/request.ts";
-import { buildRequest, type CommandResolver, findWord } from "../wire/build_request.ts";
+import { buildRequest, findWord } from "../wire/build_request.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
-import { CommandWriter } from "../wire/command_writer.ts";
+import { CommandWriter, type WriterTable } from "../wire/command_writer.ts";
 import { parseInteger } from "../../../core/storage/embedded/numbers.ts";
 
 /** Sums of larger numbers can exceed JavaScript's safe integer range. */
@@ -102,7 +102,7 @@ export class RedisExpiry implements ExpiryCodec {
   /** Tests for SET with PXAT by asking for GETEX, which was added in the same Redis version. */
   readonly supportQuery: Request;
 
-  constructor(table: CommandResolver) {
+  constructor(table: WriterTable) {
     this.supportQuery = buildRequest(table.find("command|info")!, "COMMAND", "INFO", "GETEX");
     this.#writer = new CommandWriter(table);
     this.#relativeWriter = new CommandWriter(table);

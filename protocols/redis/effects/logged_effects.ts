@@ -24,6 +24,7 @@ import { ReplyCursor } from "../wire/reply_cursor.ts";
 import { FIRST_COMMAND, hasCommand, numberAt, readCommand } from "../transaction_codec.ts";
 import { ARRAY } from "../wire/type_bytes.ts";
 import { TRY_CHANNEL } from "../try_codec.ts";
+import { isPoll } from "./streams.ts";
 
 /** `SET k v KEEPTTL`; with another expiry time it has 5 arguments. */
 const KEEPTTL_ARGS = 4;
@@ -283,6 +284,8 @@ export class LoggedEffects extends RedisEffects {
     findElements(effect, elements);
     let kind = exact ?? (effect.command as RedisCommand).row.kind ?? EffectKind.Other;
     if (name === "restore" && isLocalCopy(effect)) kind = EffectKind.Exact;
+    // Consumers that poll in several datacenters are no conflict.
+    if (isPoll(effect)) kind = EffectKind.Commutative;
     const hasOptions = kind === EffectKind.Add && elements.count === 0;
     const keepsTime = kind === EffectKind.Overwrite && name === "set" && effect.argCount === KEEPTTL_ARGS;
     const sum = kind === EffectKind.Commutative && this.logsAbsent ? sums.get(name) : undefined;

@@ -6,11 +6,12 @@
  *     XADD s MAXLEN ~ 1000 * f v            XADD s MAXLEN 1050 1766000000000-0 f v
  *     XREADGROUP GROUP g c STREAMS s >      the same, and XCLAIM s g c 0 1-0 2-0 TIME 1766000000000 JUSTID
  *     XCLAIM s g c 60000 1-0 2-0            XCLAIM s g c 0 1-0 TIME 1766000000000, if only 1-0 was idle for 60 s
+ *     a read or claim that finds nothing    XREADGROUP GROUP g c STREAMS s POLL_ID, which only refreshes the consumer
  *
  * A write with options that options.ts doesn't know is logged as the whole stream (later_streams.ts).
  */
-import { equalBytes, NINE, ZERO } from "../../../core/lib/bytes.ts";
-import type { Request } from "../../../core/pipeline/request.ts";
+import { decodeLatin1, equalBytes, NINE, ZERO } from "../../../core/lib/bytes.ts";
+import type { Command, Request } from "../../../core/pipeline/request.ts";
 import type { CommandWriter } from "../wire/command_writer.ts";
 import type { ReplyCursor } from "../wire/reply_cursor.ts";
 import { integerArg } from "./expiry.ts";
@@ -20,6 +21,27 @@ import { findWord } from "../wire/build_request.ts";
 const NEWEST = ">";
 /** A `min-idle-time` that no message has. */
 const NEVER = "9223372036854775807";
+/** A read of the pending messages after this ID finds none, but creates or refreshes its consumer in every version. */
+const POLL_ID = "18446744073709551615-18446744073709551614";
+
+/** True for the commands that refresh a consumer. */
+export function isOfConsumer({ name }: Command): boolean {
+  return name === "xreadgroup" || name === "xclaim" || name === "xautoclaim";
+}
+/** True for an effect of `writePoll`. */
+export function isPoll(effect: Request): boolean {
+  return effect.command.name === "xreadgroup" && effect.argCount === 7 && decodeLatin1(effect.arg(6)) === POLL_ID;
+}
+/** Writes the effect of a command that has found nothing for its consumer, if the datastore tracks those. */
+function writePoll(write: Request, keyArg: number, groupArg: number, out: CommandWriter): void {
+  if (!out.dialect.tracksPolls) return;
+  out.begin("XREADGROUP");
+  out.text("GROUP");
+  out.copyArgs(write, groupArg, groupArg + 2);
+  out.text("STREAMS");
+  out.copyArg(write, keyArg);
+  out.text(POLL_ID);
+}
 
 /**
  * Returns the index of the ID in `XADD key [NOMKSTREAM] [KEEPREF] [MAXLEN | MINID [= | ~] threshold [LIMIT count]] id
@@ -96,8 +118,21 @@ function beginWithoutKeepref(name: string, write: Request, to: number, out: Comm
  * delivered. Then the messages get the primary's delivery time.
  */
 export const xreadgroup: EffectWriter = (write, reply, nowMs, out) => {
-  if (reply.isNull) return Outcome.Unchanged;
-  if (claims(write)) return writeClaimed(write, reply, nowMs, out);
+  const { count } = out;
+  const served = reply.isNull ? 0 : reply.isMap ? reply.count / 2 : reply.count;
+  if (served > 0) (claims(write) ? writeClaimed : writeRead)(write, reply, nowMs, out);
+  let [arg, groupArg] = [1, 0];
+  for (; !write.isWord(arg, "streams"); arg++) {
+    if (!write.isWord(arg, "group")) continue;
+    groupArg = arg + 1;
+    arg += 2;
+  }
+  const streams = (write.argCount - arg - 1) / 2;
+  if (served < streams) { for (let i = 1; i <= streams; i++) writePoll(write, arg + i, groupArg, out); }
+  return out.count === count ? Outcome.Unchanged : Outcome.Written;
+};
+
+function writeRead(write: Request, reply: ReplyCursor, nowMs: number, out: CommandWriter): void {
   out.begin("XREADGROUP");
   let groupArg = 0;
   let hasNoAck = false;
@@ -129,8 +164,7 @@ export const xreadgroup: EffectWriter = (write, reply, nowMs, out) => {
     if (hasNoAck && write.isWord(keyArg + streams, NEWEST)) reply.skip();
     else copyDelivered(write, keyArg, groupArg, reply, nowMs, out);
   }
-  return Outcome.Written;
-};
+}
 
 /** True for XREADGROUP with CLAIM, of Redis 8.4. */
 function claims(write: Request): boolean {
@@ -149,7 +183,7 @@ function claims(write: Request): boolean {
  *     XREADGROUP GROUP g c CLAIM 60000 STREAMS s >    XCLAIM s g c 0 1-0 TIME 1766000000000
  *                                                     XREADGROUP GROUP g c COUNT 2 STREAMS s >, and its XCLAIM
  */
-function writeClaimed(write: Request, reply: ReplyCursor, nowMs: number, out: CommandWriter): Outcome {
+function writeClaimed(write: Request, reply: ReplyCursor, nowMs: number, out: CommandWriter): void {
   const groupArg = findWord(write, "group", 1) + 1;
   const firstKey = findWord(write, "streams", groupArg + 2) + 1;
   const noAckArg = findWord(write, "noack", groupArg + 2);
@@ -188,7 +222,6 @@ function writeClaimed(write: Request, reply: ReplyCursor, nowMs: number, out: Co
     out.copyArg(write, keyArg + streams);
     if (!hasNoAck || !isNewest) claim(keyArg, delivered, true);
   }
-  return out.count === 0 ? Outcome.Unchanged : Outcome.Written;
 }
 
 /** Writes an XCLAIM that sets the delivery time of the entries at `reply`. */
@@ -247,6 +280,7 @@ export const xclaim: EffectWriter = (write, reply, nowMs, out) => {
     out.text(NEVER);
     out.copyArgs(write, 5, optionArg);
   }
+  if (count === 0) writePoll(write, 1, 2, out);
   return Outcome.Written;
 };
 
@@ -318,11 +352,11 @@ export const xautoclaim: EffectWriter = (write, reply, nowMs, out) => {
     beginClaim(write, 1, 2, out);
     copyClaimedIds(reply, out);
     endClaim(nowMs, write.isWord(write.argCount - 1, "justid") || write.isWord(6, "justid"), out);
-  }
+  } else writePoll(write, 1, 2, out);
   const hasDeleted = reply.next().count > 0;
   if (hasDeleted) {
     out.beginWith("XACK", write, 1, 3);
     copyClaimedIds(reply, out);
   }
-  return hasClaimed || hasDeleted ? Outcome.Written : Outcome.Unchanged;
+  return hasClaimed || hasDeleted || out.dialect.tracksPolls ? Outcome.Written : Outcome.Unchanged;
 };

@@ -70,11 +70,8 @@ export function checkTimeout(call: Call, index: number): void {
   if (seconds * 1000 > Number(INT64_MAX)) throw new CommandError("ERR timeout is out of range");
 }
 
-/**
- * Reads how many random elements to return: `count` distinct ones, or, if it is negative, `-count` that may repeat.
- * The smallest 64-bit integer can't be negated and is refused.
- */
-export function readRandomCount(call: Call, index: number): number {
+/** Reads a count whose sign selects a mode. The smallest 64-bit integer can't be negated and is refused. */
+export function readSignedCount(call: Call, index: number): number {
   const value = parseInteger(call.arg(index)) ?? fail(notInteger);
   if (value === INT64_MIN) {
     throw new CommandError(`${outOfRange}, value must between -9223372036854775807 and 9223372036854775807`);
@@ -84,7 +81,7 @@ export function readRandomCount(call: Call, index: number): number {
 
 /** Reads `count [WITHVALUES]` of HRANDFIELD and `count [WITHSCORES]` of ZRANDMEMBER. */
 export function readRandomOptions(call: Call, option: "withvalues" | "withscores"): { count: number; paired: boolean } {
-  const count = readRandomCount(call, 2);
+  const count = readSignedCount(call, 2);
   const paired = call.argCount > 3;
   if (call.argCount > 4 || (paired && call.word(3) !== option)) throw new CommandError(syntaxError);
   if (paired) {

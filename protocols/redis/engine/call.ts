@@ -6,6 +6,8 @@ import type { Dataset } from "../../../core/storage/embedded/dataset.ts";
 import type { Engine } from "../../../core/storage/embedded/engine.ts";
 import { clampToSafe, parseDouble, parseInteger } from "../../../core/storage/embedded/numbers.ts";
 import { writeRequest } from "../wire/build_request.ts";
+import { baseDialect, type Dialect } from "../dialect.ts";
+import { Dialects } from "./dialects.ts";
 
 /**
  * A Redis command in execution: its arguments, and the writer of its reply. Reused for every command. Arguments are
@@ -25,7 +27,11 @@ export class Call {
   onEvent: ((kind: string, event: string, database: number, key: Uint8Array) => void) | undefined;
   #request!: Request;
 
-  constructor(engine: Engine, out: ReusableValueWriter) {
+  constructor(
+    engine: Engine,
+    out: ReusableValueWriter,
+    readonly dialects: Dialects = new Dialects(baseDialect, engine.expiry, {}),
+  ) {
     this.engine = engine;
     this.dataset = engine.dataset(0);
     this.out = out;
@@ -36,12 +42,15 @@ export class Call {
     this.dataset = dataset;
     this.argCount = request.argCount;
   }
+  get dialect(): Dialect {
+    return this.dialects.current;
+  }
   get request(): Request {
     return this.#request;
   }
   /** Returns a call for another handler, whose reply is the reply to this one. */
   withArgs(args: readonly Uint8Array[]): Call {
-    const call = new Call(this.engine, this.out);
+    const call = new Call(this.engine, this.out, this.dialects);
     call.begin(writeRequest(args, new Request(this.#request.command), new ByteWriter()), this.dataset);
     return call;
   }
@@ -84,7 +93,8 @@ export class Call {
   }
   /** Throws `error` if the argument is invalid. */
   float(index: number, error: string = notFloat): number {
-    return parseDouble(this.bytes, this.startOf(index), this.endOf(index)) ?? fail(error);
+    return parseDouble(this.bytes, this.startOf(index), this.endOf(index), this.dialects.announced.needsDecimals) ??
+      fail(error);
   }
 
   /** Replies with a string, or with null for undefined. */

@@ -40,7 +40,10 @@ import { ReplyFormat, RespWriter } from "../wire/encode.ts";
 import { Attempt } from "./scripts/attempt.ts";
 import { FLAGS_ARG, isTry, TryFlag, undoneError } from "../try_codec.ts";
 import { readOutage } from "../failures.ts";
-import { type Dialect, dialectOf } from "./scripts/dialect.ts";
+import { type Dialect, dialectOf } from "../dialect.ts";
+import { Dialects } from "./dialects.ts";
+import type { EngineHost } from "../../../core/contracts/engine_host.ts";
+import { isOfConsumer } from "../effects/streams.ts";
 
 const createWriter = () => new RespWriter(new ByteWriter(), ReplyFormat.Resp2);
 
@@ -59,6 +62,7 @@ export interface RedisCommands {
   readonly table: CommandTable;
   readonly commands: readonly RedisCommand[];
   readonly transactions: TransactionCodec;
+  readonly host?: EngineHost | undefined;
   isError(bytes: Uint8Array, start: number, end: number): boolean;
   findKeys(request: Request, keys: KeyList): void;
   /** Adds the argument indexes of the keys that a request may change. */
@@ -136,14 +140,16 @@ export class RedisExecutor implements Executor {
   constructor(engine: Engine, protocol: RedisCommands, logger?: Logger, dialect: Dialect = dialectOf(embeddedVersion)) {
     const { commands, table } = protocol;
     table.learn(laterMetadata);
-    table.version = embeddedVersion;
+    table.dialect = dialect;
     this.#protocol = protocol;
     this.#part = new Request(commands[0]!);
     this.#engine = engine;
     this.#costs = new CostEstimator(table, engine);
-    this.#call = new Call(engine, Object.assign(createWriter(), { formatDouble: dialect.formatNumber }));
-    this.#scriptCall = new Call(engine, createWriter());
-    this.#queryCall = new Call(engine, createWriter());
+    const dialects = new Dialects(dialect, engine.expiry, protocol);
+    const formatNumber = (value: number) => dialects.current.formatNumber(value);
+    this.#call = new Call(engine, Object.assign(createWriter(), { formatDouble: formatNumber }), dialects);
+    this.#scriptCall = new Call(engine, createWriter(), dialects);
+    this.#queryCall = new Call(engine, createWriter(), dialects);
     this.#events = new KeyspaceEvents(engine, {
       findWrittenKeys: protocol.findWrittenKeys,
       publish: (channel, message) => this.onMessage?.(protocol.buildMessage(channel, message)),
@@ -159,6 +165,7 @@ export class RedisExecutor implements Executor {
     const host: ScriptHost = {
       clock,
       dialect,
+      formatNumber,
       undo: {
         open: () => this.#openSavepoint(),
         rollBack: (savepoint) => undo.rollBack(savepoint),
@@ -449,7 +456,10 @@ export class RedisExecutor implements Executor {
       call.out.error(error.message);
     }
     if (observers !== undefined) notify(observers, "wrote", request);
-    if (changeCount >= 0) watches.onCommand(request, changeCount, this.#protocol.findWrittenKeys, sizes);
+    // As in Redis, consumers don't abort the transactions that watch their stream.
+    if (changeCount >= 0 && !isOfConsumer(request.command)) {
+      watches.onCommand(request, changeCount, this.#protocol.findWrittenKeys, sizes);
+    }
     this.#running = undefined;
   }
   changedAll(): void {

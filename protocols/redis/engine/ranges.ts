@@ -14,8 +14,11 @@ export function clampRange(start: number, stop: number, length: number): [from: 
   return from > to ? undefined : [from, to];
 }
 
+const notBound = "ERR min or max is not a float";
+
 /** Throws `ERR min or max is not a float`. */
-export function parseScoreRange(min: Uint8Array, max: Uint8Array): ScoreRange {
+export function parseScoreRange(min: Uint8Array, max: Uint8Array, needsDecimals = false): ScoreRange {
+  if (needsDecimals && [min, max].some((bound) => /[\sx]/i.test(decodeLatin1(bound)))) throw new CommandError(notBound);
   const [low, high] = [parseScoreBound(min), parseScoreBound(max)];
   return { min: low.value, minExcluded: low.excluded, max: high.value, maxExcluded: high.excluded };
 }
@@ -27,7 +30,7 @@ const PLUS = 43;
 function parseScoreBound(text: Uint8Array): { readonly value: number; readonly excluded: boolean } {
   const excluded = text[0] === OPEN_PARENTHESIS;
   const value = parseBoundValue(excluded ? text.subarray(1) : text);
-  if (value === undefined) throw new CommandError("ERR min or max is not a float");
+  if (value === undefined) throw new CommandError(notBound);
   return { value, excluded };
 }
 

@@ -3,6 +3,7 @@
  * exact as long as no entry was removed from the middle of the stream.
  */
 import type { ConsumerGroup, StreamId, StreamMetadata } from "../../../core/storage/embedded/data_types/stream_id.ts";
+import type { Dialect } from "../dialect.ts";
 
 export interface StreamState extends StreamMetadata {
   readonly length: number;
@@ -28,20 +29,43 @@ export function countUntil(stream: StreamState, id: StreamId): number | undefine
   return undefined;
 }
 
+/** The group's counter, unless entries that it hasn't read may have been deleted. */
+function validCount({ lastId, readCount }: ConsumerGroup, { length, deletedId }: StreamState): number | undefined {
+  return length > 0 && deletedId !== 0n && lastId <= deletedId ? undefined : readCount;
+}
+/** Like `countUntil`, but also unknown before a deleted entry. */
+function safeCountUntil(stream: StreamState, id: StreamId): number | undefined {
+  return stream.length > 0 && id !== 0n && id < stream.deletedId ? undefined : countUntil(stream, id);
+}
+
 /** The group after it was given the entries `ids`, which follow its last one. */
-export function advance(group: ConsumerGroup, stream: StreamState, ids: readonly StreamId[]): ConsumerGroup {
-  let { lastId, readCount } = group;
+export function advance(
+  group: ConsumerGroup,
+  stream: StreamState,
+  ids: readonly StreamId[],
+  dialect: Dialect,
+): ConsumerGroup {
+  const next = { ...group };
   for (const id of ids) {
-    if (readCount !== undefined && !hasGapFrom(stream, id)) readCount++;
-    else if (stream.added > 0) readCount = countUntil(stream, id);
-    lastId = id;
+    const isValid = dialect.countsRemovedEntries
+      ? validCount(next, stream) !== undefined && (next.lastId >= stream.firstId || !dialect.limitsEntriesRead)
+      : !hasGapFrom(stream, id);
+    if (next.readCount !== undefined && isValid) next.readCount++;
+    else if (stream.added > 0) {
+      next.readCount = (dialect.countsRemovedEntries ? safeCountUntil : countUntil)(stream, id);
+    }
+    next.lastId = id;
   }
-  return { name: group.name, lastId, readCount };
+  return next;
 }
 
 /** How many entries remain to be delivered to the group; undefined if it is unknown. */
-export function lagOf({ lastId, readCount }: ConsumerGroup, stream: StreamState): number | undefined {
-  if (stream.added === 0) return 0;
-  const count = readCount !== undefined && !hasGapFrom(stream, lastId) ? readCount : countUntil(stream, lastId);
-  return count === undefined ? undefined : stream.added - count;
+export function lagOf(group: ConsumerGroup, stream: StreamState, dialect: Dialect): number | undefined {
+  const [{ lastId, readCount }, { added, length, firstId, deletedId }] = [group, stream];
+  if (added === 0) return 0;
+  if (dialect.countsRemovedEntries && (length === 0 || (lastId < firstId && deletedId < firstId))) return length;
+  const count = dialect.countsRemovedEntries
+    ? validCount(group, stream) ?? safeCountUntil(stream, lastId)
+    : (hasGapFrom(stream, lastId) ? undefined : readCount) ?? countUntil(stream, lastId);
+  return count === undefined ? undefined : added - count;
 }

@@ -64,6 +64,7 @@ import {
 } from "../effects/replica_requests.ts";
 import { readOutage } from "../failures.ts";
 import { withoutDiscarded } from "../transaction_codec.ts";
+import { isOfConsumer } from "../effects/streams.ts";
 
 export interface RedisReplicaParts extends ScriptParts {
   readonly journal: Journal;
@@ -345,15 +346,19 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
       return this.failed(task);
     }
     let value = reply;
+    let isBlocked = false;
     if (write.command.byPrimary === "block") {
       value = new Reply();
       const isDone = protocol.blocking!.readReply(write.command, reply, kind === CommandKind.BlockAgain, value);
-      if (!isDone && isBlocking(kind)) return this.#done(() => task.executed(undefined, this.#noEffects()));
+      isBlocked = !isDone && isBlocking(kind);
+      // The first attempt of a consumer has registered it.
+      const hasPolled = kind !== CommandKind.BlockAgain && isOfConsumer(write.command);
+      if (isBlocked && !hasPolled) return this.#done(() => task.executed(undefined, this.#noEffects()));
     }
     const changes = this.takeUnlogged();
     effects.addEffects(write, now, value, state, changes);
     this.#noteEffects(changes);
-    this.#done(() => task.executed(this.toClientReply(write, value), changes));
+    this.#done(() => task.executed(isBlocked ? undefined : this.toClientReply(write, value), changes));
   }
   /** True if the server didn't run a write's state query, for example because the write used up its memory. */
   #isUnanswered(state: Reply): boolean {

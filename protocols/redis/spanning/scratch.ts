@@ -22,7 +22,6 @@ import { replyOf, type Word } from "./commands.ts";
 import type { FetchedKeys } from "./fetched_keys.ts";
 import { libraryChanges } from "./libraries.ts";
 import { type RunParts, ScratchRun, type ScratchWrite } from "./scratch_run.ts";
-import { dialectOf } from "../engine/scripts/dialect.ts";
 
 export interface ScratchCommand {
   readonly database: number;
@@ -76,7 +75,7 @@ export class Scratch {
     engine.settings.values["lua-time-limit"] = 0;
     engine.undo.open();
     engine.undo.keepAll();
-    const dialect = dialectOf(datastore.version);
+    const { dialect } = datastore;
     this.#parts = {
       datastore,
       dialect,

@@ -32,7 +32,7 @@ import type { CopyAccess, PartialCopy, Words } from "./partial/copy.ts";
 import { partialTypes } from "./partial/mod.ts";
 import { managesLibraries } from "./libraries.ts";
 import { ruleOf } from "./rules.ts";
-import type { Dialect } from "../engine/scripts/dialect.ts";
+import type { Dialect } from "../dialect.ts";
 import { LOCKS_DATABASE } from "../../../core/effects/locks.ts";
 
 export interface RunParts {
@@ -59,7 +59,7 @@ const GUESSED_BYTES_MAX = 16 * 1024;
 /** The commands that see no more of a large key than its placeholder has. */
 const FOR_PLACEHOLDER = /^(del|unlink|exists|type|touch|persist|p?expire(at|time)?|p?ttl|mget|mset(nx)?)$/;
 /** These reads depend on how the datastore stores a key, or on its version. It answers them until the key is written. */
-const OF_DATASTORE = /^(memory\||object\||xinfo\||(geopos|geosearch|bitcount|bitpos)$)/;
+const OF_DATASTORE = /^(memory\||object\||xinfo\||geosearch$)/;
 /** Ends a command of a partial copy that lacks a reply, or has got an error. */
 const [MISSING, UNREADABLE] = [Symbol("missing"), Symbol("unreadable")];
 

@@ -13,16 +13,19 @@ import { Request } from "../../../core/pipeline/request.ts";
 import { FIRST_COMMAND } from "../transaction_codec.ts";
 import { type CommandResolver, writeLine } from "./build_request.ts";
 import { ARRAY, BULK } from "./type_bytes.ts";
+import type { Dialect } from "../dialect.ts";
 
 /** Room for `*1048576 CR LF $5 CR LF MULTI CR LF $7 CR LF 1048576 CR LF`. */
 const HEAD_BYTES_MAX = 64;
 /** A placeholder for a command's argument count, which is known only at its end. */
 const COUNT = "0000000";
 
+export type WriterTable = CommandResolver & { readonly dialect: Dialect };
+
 export class CommandWriter {
   /** The number of commands so far. */
   count = 0;
-  readonly #table: CommandResolver;
+  readonly #table: WriterTable;
   readonly #request: Request;
   readonly #out = new ByteWriter();
   /** Where each argument begins and ends. The number of a command's arguments comes first, as in a transaction. */
@@ -31,9 +34,14 @@ export class CommandWriter {
   /** Index in `#args` of the current command's argument count. */
   #command = 0;
 
-  constructor(table: CommandResolver) {
+  constructor(table: WriterTable) {
     this.#table = table;
     this.#request = new Request(table.unknown);
+  }
+
+  /** The dialect of the node's datastore. */
+  get dialect(): Dialect {
+    return this.#table.dialect;
   }
 
   clear(): this {

@@ -4,7 +4,7 @@
  * boolean to 0 or 1, null to `$-1` or `*-1`.
  */
 import { type ByteWriter, copyBytes, CR, encode, isAscii, LF, SPACE, ZERO } from "../../../core/lib/bytes.ts";
-import { formatDouble } from "../../../core/lib/format_double.ts";
+import { formatShortest } from "../../../core/lib/format_double.ts";
 import type { ValueWriter } from "../../../core/pipeline/reply_writer.ts";
 import { writeLine } from "./build_request.ts";
 import {
@@ -40,7 +40,7 @@ const OK = encode("+OK\r\n");
 
 export class RespWriter implements ValueWriter {
   /** Servers differ in their digits. */
-  formatDouble: (value: number) => string = formatDouble;
+  formatDouble: (value: number) => string = formatShortest;
   out: ByteWriter;
   replyFormat: number;
 

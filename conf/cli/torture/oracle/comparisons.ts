@@ -5,6 +5,7 @@
 import type { Args } from "./resp_client.ts";
 import { argBytes } from "./resp_client.ts";
 import { fromLatin1, latin1, type RespValue } from "./resp_value.ts";
+import { FUTURE_SECONDS } from "./generators/choose.ts";
 
 /** Replies that are identical always agree. */
 export type Comparison =
@@ -14,9 +15,12 @@ export type Comparison =
   | "elements"
   /** The same pairs in any order, as a map or as a flat array. */
   | "pairs"
-  /** -0 equals 0: Redis keeps the sign only in a sorted set that isn't, or wasn't always, a listpack. */
+  /**
+   * -0 equals 0: Redis keeps the sign only in a sorted set that isn't, or wasn't always, a listpack. Where Redis needs 16
+   * or more digits, the node may spell the same double differently, but not longer: Redis' digits aren't always minimal.
+   */
   | "scores"
-  /** Times that are close, because the servers run the command at different times. */
+  /** Times that are no further apart than the executions on the two servers. Absolute times must be equal. */
   | "seconds"
   | "milliseconds"
   /** An entry of a stream that was released counts as idle since 1970. */
@@ -57,6 +61,7 @@ const comparisons: Readonly<Record<string, Comparison>> = {
   zunion: "scores",
   zinter: "scores",
   zdiff: "scores",
+  geopos: "scores",
   ttl: "seconds",
   pttl: "milliseconds",
   expiretime: "seconds",
@@ -92,12 +97,15 @@ export function comparisonOf(args: Args): Comparison {
   return Object.hasOwn(comparisons, name) ? comparisons[name]! : "exact";
 }
 
-/** Compares the replies to a single call. Not for "scan" and "random". */
+/**
+ * Compares the replies to a single call. Not for "scan" and "random". `skewMs`: how much the times of execution can differ
+ * between the servers, in total for this command and the one that has set the expiry time.
+ */
 export function agree(
   comparison: Comparison,
   actual: RespValue,
   expected: RespValue,
-  closeSeconds = CLOSE_SECONDS,
+  skewMs = 0,
 ): boolean {
   if (sameValue(actual, expected)) return true;
   if (actual.type !== expected.type) return false;
@@ -109,13 +117,17 @@ export function agree(
     case "pairs":
       return sameElements(actual.items, expected.items, 2);
     case "scores":
-      return sameValue(withoutNegativeZero(actual), withoutNegativeZero(expected));
+      return sameLeaves(actual, expected, isSameScore);
     case "seconds":
-      return isClose(actual, expected, 1, closeSeconds);
+      return sameLeaves(actual, expected, (a, b) => isClose(1000 * Number(a), 1000 * Number(b), skewMs + 1000));
     case "milliseconds":
-      return isClose(actual, expected, 1000, closeSeconds);
+      return sameLeaves(actual, expected, (a, b) => isClose(Number(a), Number(b), skewMs + ROUNDING_MS));
     case "idle":
-      return sameValue(withoutNow(actual), withoutNow(expected));
+      return sameLeaves(
+        actual,
+        expected,
+        (a, b) => Number(b) > RECENT_MS && isClose(Number(a), Number(b), skewMs + ROUNDING_MS),
+      );
     case "positive":
       return actual.type === ":" && Number(actual.text) > 0 && Number(expected.text) > 0;
     case "text":
@@ -132,19 +144,29 @@ function asUtf8({ text }: RespValue): string {
 }
 
 /** Pairs of the node's encoding and a larger one that Redis may have kept. */
-const allowedEncodings = new Set(["listpack hashtable", "listpack skiplist", "intset hashtable"]);
+const allowedEncodings = new Set([
+  "listpack hashtable",
+  "listpack skiplist",
+  "listpack quicklist",
+  "intset hashtable",
+  "intset listpack",
+]);
 
 export function sameValue(a: RespValue, b: RespValue): boolean {
   if (a.type !== b.type || a.text !== b.text || a.items?.length !== b.items?.length) return false;
   return a.items === undefined || a.items.every((item, i) => sameValue(item, b.items![i]!));
 }
 
-function withoutNow(value: RespValue): RespValue {
-  const isNow = value.type === ":" && Math.abs(Number(value.text) - Date.now()) < 1000 * CLOSE_SECONDS;
-  return { ...value, text: isNow ? "now" : value.text, items: value.items?.map(withoutNow) };
+/** Like `sameValue`, but `agrees` decides about strings and numbers that differ. */
+function sameLeaves(a: RespValue, b: RespValue, agrees: (a: string, b: string) => boolean): boolean {
+  if (a.type !== b.type || a.items?.length !== b.items?.length) return false;
+  return a.items?.every((item, i) => sameLeaves(item, b.items![i]!, agrees)) ??
+    (a.text === b.text || agrees(a.text, b.text));
 }
-function withoutNegativeZero(value: RespValue): RespValue {
-  return { ...value, text: value.text === "-0" ? "0" : value.text, items: value.items?.map(withoutNegativeZero) };
+
+function isSameScore(actual: string, expected: string): boolean {
+  if (/^-?0$/.test(actual)) return /^-?0$/.test(expected);
+  return /(\d\.?){16}/.test(expected) && actual.length <= expected.length && Number(actual) === Number(expected);
 }
 
 /** True if both have the same groups of `size` elements, in any order. */
@@ -168,20 +190,16 @@ export function groups(items: readonly RespValue[], size: number): string[] {
   return texts;
 }
 
-/** Longer than a busy machine needs between two replies, shorter than the error of a wrong unit. */
-const CLOSE_SECONDS = 60;
+/** Each of two commands reads a clock that counts whole milliseconds. */
+const ROUNDING_MS = 2;
+/** The year 2001. */
+const RECENT_MS = 1e12;
 /** The embedded engine clamps later times (expire_time.ts): the year 287,000. */
-const FAR_SECONDS = 9e12;
+const FAR_MS = 9e15;
 
-/** `unit`: 1 for seconds, 1000 for milliseconds. */
-function isClose(actual: RespValue, expected: RespValue, unit: number, closeSeconds: number): boolean {
-  if (actual.items !== undefined) {
-    return actual.text === expected.text &&
-      actual.items.every((item, i) =>
-        sameValue(item, expected.items![i]!) || isClose(item, expected.items![i]!, unit, closeSeconds)
-      );
-  }
-  const [a, b] = [Number(actual.text) / unit, Number(expected.text) / unit];
-  if (a >= FAR_SECONDS && b >= FAR_SECONDS) return true;
-  return a > 0 && b > 0 && Math.abs(a - b) <= closeSeconds;
+function isClose(actualMs: number, expectedMs: number, toleranceMs: number): boolean {
+  if (actualMs >= FAR_MS && expectedMs >= FAR_MS) return true;
+  const isAbsolute = expectedMs >= 1000 * FUTURE_SECONDS.first &&
+    expectedMs <= 1000 * (FUTURE_SECONDS.first + FUTURE_SECONDS.count);
+  return !isAbsolute && actualMs >= 0 && expectedMs >= 0 && Math.abs(actualMs - expectedMs) <= toleranceMs;
 }

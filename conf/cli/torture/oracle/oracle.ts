@@ -49,30 +49,34 @@ async function replay(
   const steps = exchanges.flatMap((exchange, i) =>
     resultsOf(exchange).map(([command, actual]) => ({ exchange, command, actual, wallMs: times[i]! }))
   );
-  const onCopies = [...await reference.onCopies?.replay(steps) ?? []];
-  const explained = new Set(
-    steps.filter(({ command, actual }, i) => actual && onCopies[i] && matches(command, actual, onCopies[i], reference)),
-  );
-  // What the engine has refused mustn't change the server.
-  const executed = steps.filter((step) => !explained.has(step) || step.actual!.type !== "-");
+  const replies = await reference.replay(steps);
+  const skewMs = skewOf(exchanges, times, reference);
   let index = 0;
-  for (const expected of await reference.replay(executed)) {
-    const step = executed[index++]!;
-    const { exchange, command, actual } = step;
-    if (outcomeOf(exchange) !== "done" || explained.has(step)) continue;
+  for (const expected of replies) {
+    const { exchange, command, actual } = steps[index++]!;
+    if (outcomeOf(exchange) !== "done") continue;
     if (actual !== undefined && exchange.unit[0]![0] === "WATCH" && isFailure(actual)) continue;
-    if (actual === undefined || !matches(command, actual, expected, reference)) return { exchange, expected };
+    if (actual === undefined || !matches(command, actual, expected, skewMs)) return { exchange, expected };
   }
   return undefined;
 }
 
-function matches(command: Args, actual: RespValue, expected: RespValue, { closeSeconds }: Reference): boolean {
+/** Twice the longest time between the executions of a unit in the cluster and in the reference. */
+function skewOf(exchanges: readonly Exchange[], times: readonly number[], reference: Reference): number {
+  const distances = exchanges.flatMap((exchange, i) => {
+    const { answeredAt } = outcomeOf(exchange) === "done" ? exchange : exchanges.at(-1)!;
+    return [exchange.sentAt, answeredAt].map((at) => Math.abs(at - (reference.wall?.() ?? times[i]!)));
+  });
+  return 2 * Math.max(0, ...distances);
+}
+
+function matches(command: Args, actual: RespValue, expected: RespValue, skewMs: number): boolean {
   // These commands return a different type of null in a transaction than after a timeout.
   if (isNull(expected) && ["blmove", "brpoplpush"].includes(commandName(command))) return isNull(actual);
   const comparison = comparisonOf(command);
   // Scans and random choices select all elements (commands.ts).
   if (comparison === "scan") return agree("elements", actual.items?.[1] ?? actual, expected.items?.[1] ?? expected);
-  return agree(comparison === "random" ? "elements" : comparison, actual, expected, closeSeconds);
+  return agree(comparison === "random" ? "elements" : comparison, actual, expected, skewMs);
 }
 
 /** The commands of a unit that use keys, each with its reply. */

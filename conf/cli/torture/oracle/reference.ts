@@ -17,18 +17,12 @@ export interface Step {
 export interface Reference {
   /** Deletes all keys, runs the steps, and returns their replies. Calls must not overlap. */
   replay(steps: readonly Step[]): Iterable<RespValue> | Promise<Iterable<RespValue>>;
-  /** How far its clock may be from the time at which the cluster ran a step. */
-  readonly closeSeconds: number;
-  /**
-   * For a server: the embedded engine, whose replies are accepted, too. A node runs some requests on copies of their
-   * keys in that engine (docs/internals/transactions.md), and versions differ in details.
-   */
-  readonly onCopies?: Reference;
+  /** The current Unix time, if the steps run at that time instead of their own. */
+  wall?(): number;
 }
 
 /** The embedded engine, with a clock that shows the time of each step. */
 export class EngineReference implements Reference, Disposable {
-  readonly closeSeconds = 60;
   readonly #commands: Commands;
   readonly #engine: Engine;
   readonly #executor: RedisExecutor;
@@ -73,11 +67,9 @@ export class EngineReference implements Reference, Disposable {
 }
 
 /** A server that has run `LOAD_SCRIPTS`. It uses its own clock, so no key may expire during the steps. */
-export function serverReference(client: RespClient, onCopies: Reference): Reference {
+export function serverReference(client: RespClient): Reference {
   return {
-    onCopies,
-    // Less than half the distance between two results of `Choose.secondsFromNow`.
-    closeSeconds: 290,
+    wall: Date.now,
     async replay(steps) {
       const replies = await client.pipeline([["FLUSHALL"], ["MULTI"], ...steps.map(({ command }) => command), [
         "EXEC",

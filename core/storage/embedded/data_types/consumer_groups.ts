@@ -3,7 +3,7 @@
  * consumer acknowledges it. A released entry is pending without a consumer.
  *
  *     group       name | last id | read count | table of consumers | index of its pending entries | last release
- *     consumer    name | time of its last command | index of its pending entries
+ *     consumer    name | time of its last command | time of its last delivery | index of its pending entries
  *     pending     id | time of delivery | deliveries | consumer
  */
 import type { Changes } from "../file/changes.ts";
@@ -11,7 +11,7 @@ import type { Keyspace } from "../keyspace.ts";
 import type { Arena } from "../memory/arena.ts";
 import { HashTable } from "../memory/hash_table.ts";
 import { ID_WORDS, IdOrder } from "./id_order.ts";
-import type { Consumer, ConsumerGroup, PendingEntry, StreamId } from "./stream_id.ts";
+import { type Consumer, type ConsumerGroup, NEVER_ACTIVE, type PendingEntry, type StreamId } from "./stream_id.ts";
 
 /** The word of a stream with the table of its groups; 0 if it has none. */
 export const GROUPS = 0;
@@ -25,9 +25,10 @@ const Group = {
   LastRelease: 7 + ID_WORDS,
   Name: 9 + ID_WORDS,
 };
-const ConsumerWord = { SeenAt: 3, Pending: 5, Name: 6 } as const;
+const ConsumerWord = { SeenAt: 3, ActiveAt: 5, Pending: 7, Name: 8 } as const;
 const Pending = { DeliveredAt: ID_WORDS, Deliveries: 2 + ID_WORDS, Consumer: 4 + ID_WORDS } as const;
 const PENDING_BYTES = 4 * (5 + ID_WORDS);
+const POLL_PERIOD_MS = 1000;
 
 /** In the methods for commands, `id` is that of the stream's key. */
 export class ConsumerGroups {
@@ -80,8 +81,23 @@ export class ConsumerGroups {
   putConsumer(id: number, group: Uint8Array, consumer: Consumer): boolean {
     if (this.#keyspace.undo.covers(id)) this.#saveConsumer(id, group.slice(), consumer.name.slice());
     const isNew = this.#putConsumer(this.#findGroup(id, group), consumer);
-    this.#keyspace.changes.consumer(id, group, consumer.name, consumer.seenAt);
+    this.#keyspace.changes.consumer(id, group, consumer);
     return isNew;
+  }
+  /**
+   * Notes a command of a consumer, and returns true if the consumer is new. Commands that deliver nothing count as a
+   * change only once in `POLL_PERIOD_MS`, so that polling fills neither the file nor the replication log.
+   */
+  touchConsumer(id: number, group: Uint8Array, name: Uint8Array, now: number, isActive: boolean): boolean {
+    const consumer = isActive ? 0 : this.#findConsumer(this.#findGroup(id, group), name);
+    if (consumer === 0) {
+      return this.putConsumer(id, group, { name, seenAt: now, activeAt: isActive ? now : NEVER_ACTIVE });
+    }
+    const old = this.#consumerOf(consumer);
+    const isRecent = Math.floor(old.seenAt / POLL_PERIOD_MS) === Math.floor(now / POLL_PERIOD_MS);
+    if (!isRecent || this.#keyspace.undo.covers(id)) return this.putConsumer(id, group, { ...old, seenAt: now });
+    this.#arena.setDouble(consumer, ConsumerWord.SeenAt, now);
+    return false;
   }
   /** Deletes a consumer with its pending entries. */
   deleteConsumer(id: number, groupName: Uint8Array, name: Uint8Array): void {
@@ -174,7 +190,7 @@ export class ConsumerGroups {
     for (const group of sorted(this.#groups, this.#tableOf(id))) {
       const metadata = this.#groupOf(group);
       changes.group(id, metadata);
-      for (const { name, seenAt } of this.#consumersOf(group)) changes.consumer(id, metadata.name, name, seenAt);
+      for (const consumer of this.#consumersOf(group)) changes.consumer(id, metadata.name, consumer);
       for (const entry of this.#allPending(group)) changes.pending(id, metadata.name, entry);
     }
   }
@@ -234,12 +250,16 @@ export class ConsumerGroups {
     return group;
   }
   #consumersOf(group: number): Consumer[] {
-    return sorted(this.#consumers, this.#arena.get(group, Group.Consumers)).map((consumer) => ({
+    return sorted(this.#consumers, this.#arena.get(group, Group.Consumers)).map((one) => this.#consumerOf(one));
+  }
+  #consumerOf(consumer: number): Consumer {
+    return {
       name: this.#consumers.nameOf(consumer).slice(),
       seenAt: this.#arena.getDouble(consumer, ConsumerWord.SeenAt),
-    }));
+      activeAt: this.#arena.getDouble(consumer, ConsumerWord.ActiveAt),
+    };
   }
-  #putConsumer(group: number, { name, seenAt }: Consumer): boolean {
+  #putConsumer(group: number, { name, seenAt, activeAt }: Consumer): boolean {
     let consumer = this.#findConsumer(group, name);
     const isNew = consumer === 0;
     if (isNew) {
@@ -248,6 +268,7 @@ export class ConsumerGroups {
       this.#arena.set(consumer, ConsumerWord.Pending, this.#ids.order.create());
     }
     this.#arena.setDouble(consumer, ConsumerWord.SeenAt, seenAt);
+    this.#arena.setDouble(consumer, ConsumerWord.ActiveAt, activeAt);
     return isNew;
   }
 
@@ -326,10 +347,10 @@ export class ConsumerGroups {
   }
   #saveConsumer(id: number, group: Uint8Array, name: Uint8Array): void {
     const consumer = this.#findConsumer(this.#findGroup(id, group), name);
-    const seenAt = consumer === 0 ? undefined : this.#arena.getDouble(consumer, ConsumerWord.SeenAt);
+    const old = consumer === 0 ? undefined : this.#consumerOf(consumer);
     this.#keyspace.undo.add(id, () => {
-      if (seenAt === undefined) this.deleteConsumer(id, group, name);
-      else this.putConsumer(id, group, { name, seenAt });
+      if (old === undefined) this.deleteConsumer(id, group, name);
+      else this.putConsumer(id, group, old);
     });
   }
   #savePending(id: number, group: Uint8Array, entryId: StreamId): void {

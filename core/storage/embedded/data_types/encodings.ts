@@ -1,6 +1,6 @@
 /**
  * The replies to OBJECT ENCODING and MEMORY USAGE. The engine has one form for each type, so the encoding is the one
- * that Redis 7.0 would use for the same content and settings.
+ * that Redis 8.8 would use for the same content and settings.
  */
 import type { KeyRecords } from "../memory/key_records.ts";
 import { parseInteger } from "../numbers.ts";
@@ -15,8 +15,10 @@ import type { SortedSets } from "./sorted_sets.ts";
 import type { Streams } from "./streams.ts";
 import { StringForm, type Strings } from "./strings.ts";
 
-/** Longest string with the encoding `embstr`. */
-const EMBEDDED_STRING_BYTES_MAX = 44;
+/** A string has the encoding `embstr` up to this size, together with its key. */
+const EMBEDDED_STRING_BYTES_MAX = 41;
+/** The size of a list's listpack if `list-max-listpack-size` is -1, and the limit if that setting counts elements. */
+const [LISTPACK_BYTES_MIN, COUNTED_LISTPACK_BYTES] = [4096, 8192];
 const INTEGER_BYTES_MAX = 20;
 
 /** The overhead of an element in a hash table: its bucket, and what the arena adds to its size on average. */
@@ -52,9 +54,10 @@ export class Encodings {
       case KeyType.String:
         return this.#stringEncoding(id);
       case KeyType.List:
-        return "quicklist";
+        return this.#isSmallList(id, count) ? "listpack" : "quicklist";
       case KeyType.Set:
-        return this.#isIntegerSet(id, count) ? "intset" : "hashtable";
+        if (this.#isIntegerSet(id, count)) return "intset";
+        return this.#fitsListpack("set", count, () => this.#types.sets.longestOf(id)) ? "listpack" : "hashtable";
       case KeyType.SortedSet:
         return this.#fitsListpack("zset", count, () => this.#types.sortedSets.longestOf(id)) ? "listpack" : "skiplist";
       case KeyType.Hash:
@@ -93,16 +96,27 @@ export class Encodings {
   #stringEncoding(id: number): string {
     if (this.#records.formOf(id) === StringForm.Changed) return "raw";
     if (this.integerOf(id) !== undefined) return "int";
-    return this.#records.sizeOf(id) <= EMBEDDED_STRING_BYTES_MAX ? "embstr" : "raw";
+    return this.#records.nameOf(id).length + this.#records.sizeOf(id) <= EMBEDDED_STRING_BYTES_MAX ? "embstr" : "raw";
   }
 
+  #isSmallList(id: number, count: number): boolean {
+    const limit = this.#settings["list-max-listpack-size"];
+    const bytesMax = limit < 0 ? LISTPACK_BYTES_MIN << (-limit - 1) : COUNTED_LISTPACK_BYTES;
+    if (count > (limit < 0 ? bytesMax / 2 : Math.max(1, limit))) return false;
+    // A listpack has 7 bytes of its own, and about 2 or 4 for each element.
+    let bytes = 7;
+    const bulk = (element: Uint8Array, start = 0, end = element.length) =>
+      void (bytes += end - start + (end - start < 64 ? 2 : 4));
+    this.#types.lists.write(id, count, 0, count - 1, { bulk });
+    return bytes <= bytesMax;
+  }
   #isIntegerSet(id: number, count: number): boolean {
     if (count > this.#settings["set-max-intset-entries"]) return false;
     const { sets } = this.#types;
     return sets.records(id).every((record) => parseInteger(sets.table.nameOf(record)) !== undefined);
   }
   /** `longest` returns the size of the longest element. */
-  #fitsListpack(type: "hash" | "zset", count: number, longest: () => number): boolean {
+  #fitsListpack(type: "hash" | "set" | "zset", count: number, longest: () => number): boolean {
     return count <= this.#settings[`${type}-max-listpack-entries`] &&
       longest() <= this.#settings[`${type}-max-listpack-value`];
   }

@@ -36,10 +36,7 @@ export class SetAlgebra {
     const { table } = this.#sets;
     const result = table.create();
     for (const operand of operands) {
-      if (operand === 0) continue;
-      for (let record = table.first(operand); record !== 0; record = table.next(operand, record)) {
-        this.#sets.insertCopy(result, record);
-      }
+      if (operand !== 0) this.#sets.visit(operand, (record) => this.#sets.insertCopy(result, record));
     }
     return result;
   }
@@ -48,11 +45,10 @@ export class SetAlgebra {
   #select(operand: number, limit: number, matches: (record: number) => boolean): number {
     const { table } = this.#sets;
     const result = table.create();
-    for (let record = table.first(operand); record !== 0; record = table.next(operand, record)) {
-      if (!matches(record)) continue;
-      this.#sets.insertCopy(result, record);
-      if (table.size(result) === limit) break;
-    }
+    this.#sets.visit(operand, (record) => {
+      if (matches(record)) this.#sets.insertCopy(result, record);
+      return table.size(result) === limit;
+    });
     return result;
   }
 }

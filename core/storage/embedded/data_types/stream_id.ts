@@ -77,7 +77,10 @@ export interface Consumer {
   readonly name: Uint8Array;
   /** The time of the consumer's last command, in Unix ms. */
   readonly seenAt: number;
+  /** When an entry last became pending for the consumer, in Unix ms, or `NEVER_ACTIVE`. */
+  readonly activeAt: number;
 }
+export const NEVER_ACTIVE = -1;
 
 export interface PendingEntry {
   readonly id: StreamId;

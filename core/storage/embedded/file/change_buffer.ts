@@ -168,3 +168,9 @@ export class ChangeBuffer {
     this.number(Number(value & 0xffffffffn));
   }
 }
+
+/**
+ * `ChangeKind.Consumer` has the time of the consumer's last command. If its last delivery has another time, a change with
+ * that time plus this offset comes first. Releases before 0.6 read both, and keep the second.
+ */
+export const ACTIVE_TIME_OFFSET = 2 ** 52;

@@ -6,7 +6,7 @@ import { BinaryError, BinaryReader, byteString, integer, readFixed } from "../..
 import { copyBytes, decode, NO_BYTES } from "../../../lib/bytes.ts";
 import { KeySelection } from "../../../ring/key_selection.ts";
 import type { End } from "../data_types/lists.ts";
-import { type ConsumerGroup, idOfBytes, type StreamId } from "../data_types/stream_id.ts";
+import { type ConsumerGroup, idOfBytes, NEVER_ACTIVE, type StreamId } from "../data_types/stream_id.ts";
 import { StringForm } from "../data_types/strings.ts";
 import type { Dataset } from "../dataset.ts";
 import type { Contents } from "./contents.ts";
@@ -14,7 +14,7 @@ import type { StoredLogs } from "./stored_logs.ts";
 import { hashOf } from "../memory/hash.ts";
 import { selects } from "../range_tombstones.ts";
 import { KeyType } from "../schema.ts";
-import { ChangeKind } from "./change_buffer.ts";
+import { ACTIVE_TIME_OFFSET, ChangeKind } from "./change_buffer.ts";
 import { leaveInFile } from "./key_state.ts";
 import { LookAhead } from "./look_ahead.ts";
 
@@ -34,6 +34,8 @@ export class ChangeReader {
   /** The id of the selected key, 0 if it doesn't exist, and its number of elements. Valid if `#isFound`. */
   #id = 0;
   #count = 0;
+  /** Set between the two changes of a consumer (`ACTIVE_TIME_OFFSET`). */
+  #activeAt: number | undefined;
   #isFound = false;
   readonly #lookAhead = new LookAhead();
   /** The offset up to which `#lookAhead` has read. */
@@ -405,8 +407,9 @@ export class ChangeReader {
       }
       case ChangeKind.Consumer: {
         const group = this.#input.borrow();
-        const consumer = { name: byteString.read(input), seenAt: this.#input.time() };
-        if (exists) groups.putConsumer(id, group, consumer);
+        const [name, seenAt] = [byteString.read(input), this.#input.time()];
+        if (exists) groups.putConsumer(id, group, { name, seenAt, activeAt: this.#activeAt ?? seenAt });
+        this.#activeAt = seenAt >= ACTIVE_TIME_OFFSET + NEVER_ACTIVE ? seenAt - ACTIVE_TIME_OFFSET : undefined;
         return;
       }
       case ChangeKind.RemoveConsumer: {

@@ -14,6 +14,7 @@
  */
 import {
   bytesOfId,
+  type Consumer,
   type ConsumerGroup,
   type PendingEntry,
   type ProducerMetadata,
@@ -22,7 +23,7 @@ import {
 } from "../data_types/stream_id.ts";
 import { STAGING_DATABASE } from "../large/value_readers.ts";
 import type { KeyType } from "../schema.ts";
-import { ChangeBuffer, ChangeKind } from "./change_buffer.ts";
+import { ACTIVE_TIME_OFFSET, ChangeBuffer, ChangeKind } from "./change_buffer.ts";
 
 /** What the file needs to know about keys. Implemented by `KeyRecords`. */
 export interface RecordedKeys {
@@ -302,11 +303,15 @@ export class Changes {
   removeGroup(id: number, group: Uint8Array): void {
     if (this.#begin(id, ChangeKind.RemoveGroup)) this.#buffer.bytes(group);
   }
-  consumer(id: number, group: Uint8Array, name: Uint8Array, seenAt: number): void {
+  consumer(id: number, group: Uint8Array, { name, seenAt, activeAt }: Consumer): void {
+    if (activeAt !== seenAt) this.#consumerTime(id, group, name, ACTIVE_TIME_OFFSET + activeAt);
+    this.#consumerTime(id, group, name, seenAt);
+  }
+  #consumerTime(id: number, group: Uint8Array, name: Uint8Array, time: number): void {
     if (!this.#begin(id, ChangeKind.Consumer)) return;
     this.#buffer.bytes(group);
     this.#buffer.bytes(name);
-    this.#buffer.time(seenAt);
+    this.#buffer.time(time);
   }
   /** A consumer is removed with its pending entries. */
   removeConsumer(id: number, group: Uint8Array, name: Uint8Array): void {

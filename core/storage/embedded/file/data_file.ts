@@ -401,6 +401,25 @@ export class DataFile {
     }
   }
 
+  /** Fsyncs what has been committed, in the background. Resolves to false if any of it may not be on the disk. */
+  syncWritten(): Promise<boolean> {
+    if (this.#isClosed || this.isBehind || this.problem !== undefined) return Promise.resolve(false);
+    const result = this.#syncWritten();
+    this.#background.add(result.then(() => {}));
+    return result;
+  }
+  async #syncWritten(): Promise<boolean> {
+    try {
+      this.#steps.finish();
+      if (this.#last.synced < this.#last.size) await this.#last.syncInBackground();
+    } catch (error) {
+      if (!this.#isClosed) this.#fail(error);
+      return false;
+    }
+    // The system reports a failure to only one of two concurrent fsyncs.
+    return this.problem === undefined;
+  }
+
   /** Fsyncs and seals the file at shutdown. A file without changes isn't modified. */
   finish(hasChanged: boolean): void {
     this.#steps.finish();

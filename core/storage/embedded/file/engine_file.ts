@@ -19,6 +19,7 @@ import type { DiskSpace } from "./disk_space.ts";
 import { OldDatabase } from "./migration.ts";
 import type { NodeChanges } from "./node_changes.ts";
 import { Repair } from "./repair.ts";
+import { RequestedSyncs } from "./requested_syncs.ts";
 
 const MB = 1 << 20;
 /** Time between two log lines about a long start. */
@@ -38,6 +39,7 @@ export interface EngineFileOptions {
 export class EngineFile {
   readonly logs: StoredLogs;
   readonly repair: Repair;
+  readonly syncs: RequestedSyncs;
   readonly #data: DataFile;
   readonly #engine: Contents;
   readonly #changes: ChangeBuffer;
@@ -62,6 +64,7 @@ export class EngineFile {
     records.lacksRoom = (bytes) => this.#changes.isRecording && !this.isFull && engine.eviction.keepsValuesCold(bytes);
     this.logs = new StoredLogs(nodeChanges, this.#data);
     this.repair = new Repair(this.#data, options.logger);
+    this.syncs = new RequestedSyncs(this.#data, engine.clock);
     this.#compaction = new Compaction(engine, this.#data, this.logs, this.repair);
     this.#data.onSegment = () => this.#recordNode();
     this.#data.countKeys = () => engine.keyCount;
@@ -219,7 +222,11 @@ export class EngineFile {
     this.logs.use();
     const { clock } = this.#engine;
     const dueAt = clock.now() + this.#changes.out.length / WRITE_RATE_MIN;
-    this.#data.commit();
+    try {
+      this.#data.commit();
+    } finally {
+      this.syncs.resume();
+    }
     this.#writes++;
     this.#waitedMs += Math.max(0, clock.now() - dueAt);
     try {
@@ -232,6 +239,7 @@ export class EngineFile {
   maintain(): void {
     const now = this.#engine.clock.now();
     this.#data.maintain(now);
+    this.syncs.resume();
     if (this.problem === undefined) this.repair.run(now);
     this.#compaction.run();
   }

@@ -131,7 +131,7 @@ export class OldDatabase implements Disposable {
         "SELECT name, seen_at FROM consumers WHERE key_id = ? AND group_name = ?",
         id,
         name,
-      ).map(([consumer, seenAt]) => ({ name: consumer, seenAt })),
+      ).map(([consumer, seenAt]) => ({ name: consumer, seenAt, activeAt: seenAt })),
       pending: this.#all<[Uint8Array, Uint8Array, number, number]>(
         `SELECT id, consumer, delivered_at, deliveries FROM pending_entries WHERE key_id = ? AND group_name = ?
          ORDER BY id`,

@@ -67,15 +67,15 @@ function readUnit(call: Call, index: number): boolean {
 
 export function bitcount(call: Call): void {
   const { argCount, out } = call;
-  const value = call.dataset.strings.view(call.arg(1));
-  // Redis doesn't check the other arguments if the key doesn't exist.
-  if (value === undefined) return out.integer(0);
-  if (argCount === 2) return out.integer(countBits(value, 0, value.length * 8));
-  if (argCount === 3 || argCount > 5) throw new CommandError(syntaxError);
-  const start = call.count(2);
-  const end = call.count(3);
-  if (start < 0 && end < 0 && start > end) return out.integer(0);
-  const range = bitRange(start, end, argCount === 5 && readUnit(call, 4), value.length);
+  const { checksBitRanges, hasOpenBitRanges } = call.dialect;
+  if (!checksBitRanges && call.dataset.strings.view(call.arg(1)) === undefined) return out.integer(0);
+  if ((argCount === 3 && !hasOpenBitRanges) || argCount > 5) throw new CommandError(syntaxError);
+  const start = argCount > 2 ? call.count(2) : 0;
+  const end = argCount > 3 ? call.count(3) : -1;
+  const isEmpty = start < 0 && end < 0 && start > end;
+  const inBits = argCount === 5 && (checksBitRanges || !isEmpty) && readUnit(call, 4);
+  const value = call.dataset.strings.view(call.arg(1)) ?? NO_BYTES;
+  const range = isEmpty ? undefined : bitRange(start, end, inBits, value.length);
   out.integer(range === undefined ? 0 : countBits(value, range.from, range.to));
 }
 
@@ -83,13 +83,16 @@ export function bitpos(call: Call): void {
   const { argCount, out } = call;
   const bit = call.integer(2);
   if (bit !== 0n && bit !== 1n) throw new CommandError("ERR The bit argument must be 1 or 0.");
-  const value = call.dataset.strings.view(call.arg(1));
-  // As in BITCOUNT.
-  if (value === undefined) return out.integer(bit === 1n ? -1 : 0);
+  const ifMissing = bit === 1n ? -1 : 0;
+  if (!call.dialect.checksBitRanges && call.dataset.strings.view(call.arg(1)) === undefined) {
+    return out.integer(ifMissing);
+  }
   if (argCount > 6) throw new CommandError(syntaxError);
   const start = argCount > 3 ? call.count(3) : 0;
   const inBits = argCount === 6 && readUnit(call, 5);
   const end = argCount > 4 ? call.count(4) : -1;
+  const value = call.dataset.strings.view(call.arg(1));
+  if (value === undefined) return out.integer(ifMissing);
   const range = bitRange(start, end, inBits, value.length);
   if (range === undefined) return out.integer(-1);
   const found = findBit(value, range.from, range.to, bit === 1n);

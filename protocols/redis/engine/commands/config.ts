@@ -1,10 +1,10 @@
 /**
  * CONFIG for the data-related settings of Redis: the engine's own (settings.ts), and fixed values for others that tools
- * query. Also BGSAVE, BGREWRITEAOF and LASTSAVE. BGSAVE has nothing to do, because a data file already contains every
+ * query. Also BGSAVE, BGREWRITEAOF and LASTSAVE. BGSAVE is an fsync, because a data file already contains every
  * acknowledged write.
  */
 import { decode } from "../../../../core/lib/bytes.ts";
-import { CommandError } from "../../../../core/storage/embedded/command_error.ts";
+import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
 import type { Engine } from "../../../../core/storage/embedded/engine.ts";
 import type { EngineFile } from "../../../../core/storage/embedded/file/engine_file.ts";
 import { evictionPolicies } from "../../../../core/storage/embedded/settings.ts";
@@ -58,7 +58,7 @@ export function get(call: Call): void {
   const { engine } = call;
   const { settings } = engine;
   const sync = syncNames[engine.file?.synchronous ?? "normal"];
-  // If `A` is set, Redis 7.0 doesn't show `n`, although it applies.
+  // If `A` is set, Redis doesn't show `n`, although it applies.
   const events = settings.notifiedEvents.replace("An", "A");
   const own = { ...settings.values, [EVENTS]: events, [POLICY]: settings.policy, [SYNC]: sync };
   const found = Object.entries({ ...fixedSettings(engine), ...own })
@@ -127,14 +127,17 @@ function readLimit(call: Call, arg: number, min: number): number {
   throw refusal(call, arg, `argument must be between ${min} and ${Number.MAX_SAFE_INTEGER} inclusive`);
 }
 
+export const NO_FILE = "ERR the data is in memory only; the option servers can name a file: embedded:PATH";
+
 /** Returns the data file. Throws if the engine runs in memory only. */
 function checkFile({ engine: { file } }: Call): EngineFile {
   if (file !== undefined) return file;
-  throw new CommandError("ERR the data is in memory only; the option servers can name a file: embedded:PATH");
+  throw new CommandError(NO_FILE);
 }
 
 export function bgsave(call: Call): void {
-  checkFile(call);
+  if (call.argCount > 2 || (call.argCount === 2 && call.word(1) !== "schedule")) throw new CommandError(syntaxError);
+  void checkFile(call).syncs.request(true);
   call.out.status("Background saving started");
 }
 
@@ -142,4 +145,4 @@ export function bgrewriteaof(call: Call): void {
   checkFile(call).compact();
   call.out.status("Background append only file rewriting started");
 }
-export const lastsave: Handler = ({ dataset, out }) => out.integer(Math.floor(dataset.clock.wall() / 1000));
+export const lastsave: Handler = ({ engine, out }) => out.integer(Math.floor(engine.savedAt / 1000));

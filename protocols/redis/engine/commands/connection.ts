@@ -1,5 +1,8 @@
 /** Commands that need no data. Clients get their answers from the node; scripts call them here. */
 import type { Call, Handler } from "../call.ts";
+import { fail } from "../../../../core/storage/embedded/command_error.ts";
+import { parseWait, parseWaitAof } from "../../wait_arguments.ts";
+import { writeData } from "../reply_data.ts";
 
 export const ping: Handler = (call) => call.argCount > 1 ? call.out.bulk(call.arg(1)) : call.out.status("PONG");
 export const echo: Handler = (call) => call.out.bulk(call.arg(1));
@@ -9,4 +12,17 @@ export function time({ dataset, out }: Call): void {
   out.array(2);
   out.bulkText(String(Math.floor(microseconds / 1e6)));
   out.bulkText(String(microseconds % 1e6));
+}
+
+/** A script can't wait, and no replica has its writes yet. */
+export function wait({ request, out }: Call): void {
+  const parsed = parseWait(request);
+  if (typeof parsed === "string") fail(parsed);
+  out.integer(0);
+}
+
+export function waitaof({ request, engine, out }: Call): void {
+  const parsed = parseWaitAof(request, engine.file !== undefined);
+  if (typeof parsed === "string") fail(parsed);
+  writeData(out, [0, 0]);
 }

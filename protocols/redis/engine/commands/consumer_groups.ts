@@ -50,6 +50,10 @@ function readGroupOptions(call: Call, subcommand: "CREATE" | "SETID") {
   return { createsStream, readCount };
 }
 
+function limitReadCount({ dataset, dialects }: Call, stream: number, count: number | undefined): number | undefined {
+  return count && dialects.shared.limitsEntriesRead ? Math.min(count, dataset.streams.metadata(stream).added) : count;
+}
+
 export function create(call: Call): void {
   const { dataset: { streams, groups, keyspace }, out } = call;
   const { createsStream, readCount } = readGroupOptions(call, "CREATE");
@@ -62,7 +66,7 @@ export function create(call: Call): void {
   if (groups.group(stream, call.arg(3)) !== undefined) {
     throw new CommandError("BUSYGROUP Consumer Group name already exists");
   }
-  groups.putGroup(stream, { name: call.arg(3), lastId, readCount });
+  groups.putGroup(stream, { name: call.arg(3), lastId, readCount: limitReadCount(call, stream, readCount) });
   out.status("OK");
 }
 
@@ -76,7 +80,7 @@ export function setid(call: Call): void {
     : word === "-" || word === "+"
     ? readFirst(call.arg(4))
     : readId(call.arg(4));
-  groups.putGroup(stream, { name: group.name, lastId, readCount });
+  groups.putGroup(stream, { name: group.name, lastId, readCount: limitReadCount(call, stream, readCount) });
   call.out.status("OK");
 }
 
@@ -93,7 +97,7 @@ export function createconsumer(call: Call): void {
   const { groups } = call.dataset;
   const name = call.arg(4);
   const exists = groups.hasConsumer(stream, group, name);
-  if (!exists) groups.putConsumer(stream, group, { name, seenAt: now(call) });
+  if (!exists) groups.touchConsumer(stream, group, name, now(call), false);
   call.out.integer(exists ? 0 : 1);
 }
 
@@ -243,12 +247,16 @@ function isIdle({ consumer, deliveredAt }: PendingEntry, time: number, idleMin: 
   return idleMin === 0 || consumer === undefined || time - deliveredAt >= idleMin;
 }
 
-/** Gives the pending entry to another consumer. */
-function claim(call: Call, { stream, group }: Found, consumer: Uint8Array, entry: PendingEntry): void {
-  const { groups } = call.dataset;
-  const isNew = groups.putConsumer(stream, group.name, { name: consumer, seenAt: now(call) });
+/** Creates or refreshes the consumer in argument 3. */
+function touchConsumer(call: Call, { stream, group }: Found, isActive: boolean): void {
+  const isNew = call.dataset.groups.touchConsumer(stream, group.name, call.arg(3), now(call), isActive);
   if (isNew) call.notify("t xgroup-createconsumer", call.arg(1));
-  groups.putPending(stream, group.name, { ...entry, consumer });
+}
+
+/** Gives the pending entry to another consumer. */
+function claim(call: Call, found: Found, consumer: Uint8Array, entry: PendingEntry): void {
+  touchConsumer(call, found, true);
+  call.dataset.groups.putPending(found.stream, found.group.name, { ...entry, consumer });
 }
 
 function writeClaimed(call: Call, stream: number, ids: readonly StreamId[], onlyIds: boolean): void {
@@ -289,6 +297,7 @@ export function xclaim(call: Call): void {
     claim(call, found, call.arg(3), { id, consumer: call.arg(3), deliveredAt: options.deliveredAt, deliveries });
     claimed.push(id);
   }
+  if (claimed.length === 0 && call.dialect.tracksPolls) touchConsumer(call, found, false);
   writeClaimed(call, stream, claimed, options.onlyIds);
 }
 
@@ -330,6 +339,7 @@ export function xautoclaim(call: Call): void {
       claimed.push(entry.id);
     }
   }
+  if (claimed.length === 0 && call.dialect.tracksPolls) touchConsumer(call, found, false);
   out.array(3);
   writeId(out, entries[next]?.id ?? 0n);
   writeClaimed(call, stream, claimed, onlyIds);

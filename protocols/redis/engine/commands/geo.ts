@@ -62,9 +62,11 @@ function writeDistance({ out }: Call, distance: number): void {
   const digits = String(value).padStart(5, "0");
   out.bulkText(`${digits.slice(0, -4)}.${digits.slice(-4)}`);
 }
-function writePoint({ out }: Call, { longitude, latitude }: Point): void {
+function writePoint({ out, dialect }: Call, { longitude, latitude }: Point): void {
   out.array(2);
-  for (const value of [longitude, latitude]) out.double(value, value.toFixed(17).replace(/\.?0+$/, ""));
+  for (const value of [longitude, latitude]) {
+    out.double(value, dialect.hasShortCoordinates ? undefined : value.toFixed(17).replace(/\.?0+$/, ""));
+  }
 }
 
 /** GEOPOS and GEOHASH reply with one value for each member. */
@@ -142,8 +144,12 @@ function readSearch(call: Call, { source, center: from, canStore }: SearchKind, 
   let hasCenter = !isOption;
   let isMember = false;
   let shape: Shape | undefined;
+  const missing = (arg: number) =>
+    call.dialect.hasValkeyErrors
+      ? `ERR member ${decodeToZero(call.arg(arg))} does not exist`
+      : "ERR could not decode requested zset member";
   const memberPoint = (arg: number) =>
-    id === 0 ? undefined : pointOfMember(call, id, call.arg(arg)) ?? fail("ERR could not decode requested zset member");
+    id === 0 ? undefined : pointOfMember(call, id, call.arg(arg)) ?? fail(missing(arg));
   let i = source + 1;
   if (!isOption) {
     center = from === "member" ? memberPoint(2) : readPoint(call, 2);

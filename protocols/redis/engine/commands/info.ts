@@ -1,8 +1,9 @@
-/** The INFO fields that only the engine knows. The coordinator adds the rest. */
+/** The INFO fields that the engine knows, which are all that scripts get. For clients, the coordinator adds the rest. */
 import type { Engine } from "../../../../core/storage/embedded/engine.ts";
 import type { Call } from "../call.ts";
 
-const sections: Readonly<Record<string, (engine: Engine) => readonly string[]>> = {
+const sections: Readonly<Record<string, (engine: Engine, call: Call) => readonly string[]>> = {
+  Server: (_, { dialects }) => dialects.announced.version.entries.map((entry) => entry.join(":")),
   Memory: ({ arena, lazyRemoval, unfreedCount, cachedScripts, libraries, settings }) => [
     `used_memory:${arena.usedBytes}`,
     `maxmemory:${settings.values.maxmemory}`,
@@ -20,9 +21,12 @@ const sections: Readonly<Record<string, (engine: Engine) => readonly string[]>> 
     // MIGRATE is refused.
     "migrate_cached_sockets:0",
   ],
-  Persistence: ({ file, changeCount }) => [
+  Persistence: ({ file, changeCount, savedAt }) => [
     // A data file already contains every acknowledged write.
     `rdb_changes_since_last_save:${file === undefined ? changeCount : 0}`,
+    `rdb_bgsave_in_progress:${file?.syncs.isSaving ? 1 : 0}`,
+    `rdb_last_save_time:${Math.floor(savedAt / 1000)}`,
+    `rdb_last_bgsave_status:${file?.syncs.hasSaveFailed ? "err" : "ok"}`,
     `aof_enabled:${file === undefined ? 0 : 1}`,
     `aof_rewrite_in_progress:${file?.compactionPauseMs === undefined ? 0 : 1}`,
     ...file === undefined ? [] : [`aof_current_size:${file.bytes}`],
@@ -33,11 +37,12 @@ const sections: Readonly<Record<string, (engine: Engine) => readonly string[]>> 
     ),
 };
 
-/** `INFO [section]` */
+/** `INFO [section ...]` */
 export function info(call: Call): void {
-  const wanted = call.argCount > 1 ? call.word(1) : undefined;
+  const wanted = Array.from({ length: call.argCount - 1 }, (_, i) => call.word(i + 1));
+  const wantsAll = wanted.length === 0 || wanted.some((word) => /^(all|default|everything)$/.test(word));
   const texts = Object.entries(sections)
-    .filter(([name]) => wanted === undefined || wanted === name.toLowerCase())
-    .map(([name, read]) => [`# ${name}`, ...read(call.engine), ""].join("\r\n"));
+    .filter(([name]) => wantsAll || wanted.includes(name.toLowerCase()))
+    .map(([name, read]) => [`# ${name}`, ...read(call.engine, call), ""].join("\r\n"));
   call.out.bulkText(texts.join("\r\n"));
 }

@@ -13,6 +13,7 @@ import {
   readCount,
   readKeyCount,
   readPopCount,
+  readSignedCount,
 } from "../arguments.ts";
 import type { Call, Handler } from "../call.ts";
 import { clampRange } from "../ranges.ts";
@@ -116,7 +117,7 @@ export function linsert(call: Call): void {
 
 export function lrem(call: Call): void {
   const { lists, keyspace } = call.dataset;
-  const count = call.count(2);
+  const count = call.dialect.checksRemovalCount ? readSignedCount(call, 2) : call.count(2);
   const id = findKey(call, 1, KeyType.List);
   if (id === 0) return call.out.integer(0);
   const limit = count === 0 ? keyspace.count : Math.abs(count);
@@ -161,7 +162,7 @@ function readPositionOptions(call: Call): PositionOptions {
 }
 
 function readRank(call: Call, index: number): number {
-  const rank = call.number(index);
+  const rank = call.dialect.checksBounds ? readSignedCount(call, index) : call.number(index);
   if (rank === 0) {
     throw new CommandError(
       "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to start from the end of the list",

@@ -35,13 +35,12 @@ const ELEMENTS_STEP = 2 ** 8;
 
 /** Reads a cursor as C's strtoul does. A cursor that this engine can't have issued restarts the scan. */
 function readCursor(call: Call, index: number, step: number): number {
-  // strtoul stops at a zero byte, and an empty text is 0.
-  const text = decodeLatin1(call.arg(index)).split("\0", 1)[0]!;
-  if (text === "") return 0;
-  if (!/^[+-]?\d+$/.test(text)) throw new CommandError("ERR invalid cursor");
+  // strtoul stops at a zero byte, and skips spaces.
+  const text = decodeLatin1(call.arg(index)).split("\0", 1)[0]!.replace(/^[ \t-\r]+/, "");
+  if (!/^(\+?\d+|-0+)$/.test(text)) throw new CommandError("ERR invalid cursor");
   const value = BigInt(text.replace(/^[+-]/, ""));
   if (value > UINT64_MAX) throw new CommandError("ERR invalid cursor");
-  return text.startsWith("-") || value >= CURSOR_LIMIT || Number(value) % step !== 0 ? 0 : Number(value);
+  return value >= CURSOR_LIMIT || Number(value) % step !== 0 ? 0 : Number(value);
 }
 
 /** Reads the options from argument `first` on. `scanned`: the type of the key; undefined for SCAN. */

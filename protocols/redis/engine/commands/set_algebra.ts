@@ -24,7 +24,7 @@ function reply(operation: Operation): Handler {
     const { sets, setAlgebra } = call.dataset;
     const result = setAlgebra[operation](readOperands(call, 1, call.argCount));
     try {
-      const records = sets.table.all(result);
+      const records = sets.ordered(result);
       call.out.set(records.length);
       writeMembers(call, records);
     } finally {

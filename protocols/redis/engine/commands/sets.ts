@@ -2,7 +2,7 @@
 import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
 import { pickRecords } from "../../../../core/storage/embedded/data_types/random_picks.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
-import { findKey, findOrCreateKey, readCount, readRandomCount } from "../arguments.ts";
+import { findKey, findOrCreateKey, readCount, readSignedCount } from "../arguments.ts";
 import type { Call } from "../call.ts";
 import { scanElements } from "./scan.ts";
 
@@ -96,7 +96,7 @@ export function srandmember(call: Call): void {
   const { sets, random } = call.dataset;
   if (call.argCount > 3) throw new CommandError(syntaxError);
   const hasCount = call.argCount === 3;
-  const count = hasCount ? readRandomCount(call, 2) : 1;
+  const count = hasCount ? readSignedCount(call, 2) : 1;
   const id = findKey(call, 1, KeyType.Set);
   if (hasCount) {
     const records = id === 0 || count === 0 ? [] : pickRecords(sets, id, count, random);

@@ -11,6 +11,7 @@ import { parseDouble } from "../../../../core/storage/embedded/numbers.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import type { Call, Handler } from "../call.ts";
 import { readValue, writeValue } from "../../../../core/storage/embedded/values.ts";
+import type { Dialect } from "../../dialect.ts";
 
 class SortOptions {
   /** Undefined: sort by the elements themselves. A pattern without a star disables sorting. */
@@ -107,28 +108,28 @@ function run(call: Call, allowStore: boolean): void {
   }
   // The elements are in list order, or ordered by score.
   const elements = id === 0 ? [] : readValue(dataset).elements;
-  const sorted = sortElements(elements, type, options, dataset);
+  const sorted = sortElements(elements, type, options, call);
   const end = options.limit < 0 ? sorted.length : options.offset + options.limit;
   const page = sorted.slice(options.offset, end);
   if (options.storeArg !== 0) store(call, page, options);
   else write(call, page, options);
 }
 
-function sortElements(elements: readonly Uint8Array[], type: KeyType | 0, options: SortOptions, dataset: Dataset) {
-  if (options.by?.hasStar !== false) return sortedBy(elements, options, dataset);
+function sortElements(elements: readonly Uint8Array[], type: KeyType | 0, options: SortOptions, call: Call) {
+  if (options.by?.hasStar !== false) return sortedBy(elements, options, call);
   // A set has no order. Sort it anyway, so that the stored list and scripts are the same on all replicas.
-  if (type === KeyType.Set) return sortedBy(elements, { ...options, alpha: true, by: undefined }, dataset);
+  if (type === KeyType.Set) return sortedBy(elements, { ...options, alpha: true, by: undefined }, call);
   return options.descending ? elements.toReversed() : elements;
 }
 
-function sortedBy(elements: readonly Uint8Array[], options: SortOptions, dataset: Dataset): Uint8Array[] {
+function sortedBy(elements: readonly Uint8Array[], options: SortOptions, { dataset, dialect }: Call): Uint8Array[] {
   const { by, alpha, descending } = options;
   const sign = descending ? -1 : 1;
   const weights = elements.map((element) => by === undefined ? element : by.valueFor(element, dataset));
   const items = elements.map((element, i) => ({
     element,
     weight: weights[i],
-    number: alpha ? 0 : parseWeight(weights[i]),
+    number: alpha ? 0 : parseWeight(weights[i], dialect),
   }));
   items.sort((a, b) =>
     sign *
@@ -137,14 +138,17 @@ function sortedBy(elements: readonly Uint8Array[], options: SortOptions, dataset
   return items.map(({ element }) => element);
 }
 
-/** Parses a number as C's strtod does: skips spaces and stops at a zero byte. A missing or empty weight is 0. */
-function parseWeight(weight: Uint8Array | undefined): number {
+const notDouble = "ERR One or more scores can't be converted into double";
+
+/** A missing weight is 0. In older versions, so is an empty one, spaces are skipped, and a zero byte ends the number. */
+function parseWeight(weight: Uint8Array | undefined, dialect: Dialect): number {
   if (weight === undefined) return 0;
+  if (dialect.checksWeights) return parseDouble(weight, 0, weight.length, dialect.needsDecimals) ?? fail(notDouble);
   const end = weight.indexOf(0);
   const text = end < 0 ? weight : weight.subarray(0, end);
   if (text.length === 0) return 0;
   const spaces = /^[ \t\n\v\f\r]*/.exec(decodeLatin1(text))![0].length;
-  return parseDouble(text.subarray(spaces)) ?? fail("ERR One or more scores can't be converted into double");
+  return parseDouble(text.subarray(spaces)) ?? fail(notDouble);
 }
 
 /** A missing weight comes first. */

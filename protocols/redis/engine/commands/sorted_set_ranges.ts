@@ -55,7 +55,7 @@ function readBounds(call: Call, first: number, kind: RangeKind, descending: bool
   if (kind === "rank") return { kind, start: call.count(first), stop: call.count(first + 1) };
   const min = call.arg(descending ? first + 1 : first);
   const max = call.arg(descending ? first : first + 1);
-  if (kind === "score") return { kind, scores: parseScoreRange(min, max) };
+  if (kind === "score") return { kind, scores: parseScoreRange(min, max, call.dialect.needsDecimals) };
   return { kind, names: parseNameRange(min, max) };
 }
 

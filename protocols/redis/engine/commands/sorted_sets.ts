@@ -176,25 +176,24 @@ export function zrandmember(call: Call): void {
 }
 
 export function zscan(call: Call): void {
-  const { sortedSets } = call.dataset;
+  const { sortedSets, encodings, keyspace } = call.dataset;
+  let isListpack: boolean | undefined;
   scanElements(call, KeyType.SortedSet, sortedSets, 2, (member) => {
     writeMember(call, member, MemberForm.Names);
+    isListpack ??= encodings.nameOf(keyspace.id, KeyType.SortedSet, keyspace.count) === "listpack";
     // A string, in RESP3 too.
-    call.out.bulkText(formatScanned(call, sortedSets.sets.scoreOf(member)));
+    call.out.bulkText(formatScanned(call, sortedSets.sets.scoreOf(member), isListpack));
   });
 }
 
-/** From this size on `%.17g` prints an exponent. */
-const EXPONENT_MIN = 1e17;
 /** A larger integer is stored in a listpack as text. */
 const LISTPACK_INTEGER_MAX = 2 ** 62;
 
-/** Formats a score for ZSCAN. From a listpack, Redis prints large integers with all digits. */
-function formatScanned({ dataset: { encodings, keyspace } }: Call, score: number): string {
-  const magnitude = Math.abs(score);
-  if (magnitude < EXPONENT_MIN || magnitude > LISTPACK_INTEGER_MAX) return formatDouble(score);
-  const isListpack = encodings.nameOf(keyspace.id, KeyType.SortedSet, keyspace.count) === "listpack";
-  return isListpack ? BigInt(score).toString() : formatDouble(score);
+/** Formats a score for ZSCAN. Redis returns what a listpack stores, and otherwise 17 digits. */
+function formatScanned({ dialect }: Call, score: number, isListpack: boolean): string {
+  if (!isListpack) return formatDouble(score);
+  const isInteger = Number.isInteger(score) && Math.abs(score) <= LISTPACK_INTEGER_MAX;
+  return isInteger ? BigInt(score).toString() : dialect.formatNumber(score);
 }
 
 export const zrank = rank("zrank", false);

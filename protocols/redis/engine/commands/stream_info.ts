@@ -7,6 +7,7 @@ import {
   deliveriesOf,
   formatId,
   LAST_ID,
+  NEVER_ACTIVE,
   type StreamProducers,
 } from "../../../../core/storage/embedded/data_types/stream_id.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
@@ -15,13 +16,17 @@ import type { Call } from "../call.ts";
 import { failWithoutGroup } from "../stream_arguments.ts";
 import { lagOf, type StreamState } from "../stream_lag.ts";
 import { stateOf } from "./stream_reads.ts";
-import type { Dataset } from "../../../../core/storage/embedded/dataset.ts";
 import { writeData } from "../reply_data.ts";
+import { defaultMetadata } from "../../../../core/storage/embedded/data_types/producers.ts";
 
 const COUNT = 10;
 
-function progressOf(group: ConsumerGroup, state: StreamState) {
-  return { "last-delivered-id": formatId(group.lastId), "entries-read": group.readCount, lag: lagOf(group, state) };
+function progressOf({ dialect }: Call, group: ConsumerGroup, state: StreamState) {
+  return {
+    "last-delivered-id": formatId(group.lastId),
+    "entries-read": group.readCount,
+    lag: lagOf(group, state, dialect),
+  };
 }
 
 export function groups(call: Call): void {
@@ -32,7 +37,7 @@ export function groups(call: Call): void {
     name: group.name,
     consumers: groups.consumers(id, group.name).length,
     pending: groups.countPending(id, group.name),
-    ...progressOf(group, state),
+    ...progressOf(call, group, state),
   });
   writeData(call.out, groups.groups(id).map(describe));
 }
@@ -42,10 +47,11 @@ export function consumers(call: Call): void {
   const id = findExistingKey(call, 2, KeyType.Stream);
   const { name: group } = groups.group(id, call.arg(3)) ?? failWithoutGroup(call);
   const now = Math.floor(clock.wall());
-  const describe = ({ name, seenAt }: Consumer) => ({
+  const describe = ({ name, seenAt, activeAt }: Consumer) => ({
     name,
     pending: groups.countPending(id, group, name),
     idle: Math.max(0, now - seenAt),
+    ...call.dialect.tracksPolls && { inactive: activeAt === NEVER_ACTIVE ? -1 : Math.max(0, now - activeAt) },
   });
   writeData(call.out, groups.consumers(id, group).map(describe));
 }
@@ -66,7 +72,7 @@ export function stream(call: Call): void {
     ? { groups: groups.groups(id).length, "first-entry": entries(1)[0], "last-entry": entries(1, true)[0] }
     : {
       entries: entries(count),
-      groups: groups.groups(id).map((group) => describeGroup(dataset, id, group, state, count)),
+      groups: groups.groups(id).map((group) => describeGroup(call, id, group, state, count)),
     };
   writeData(out, {
     length: state.length,
@@ -76,14 +82,16 @@ export function stream(call: Call): void {
     "max-deleted-entry-id": formatId(state.deletedId),
     "entries-added": state.added,
     "recorded-first-entry-id": formatId(state.firstId),
-    ...describeProducers(streams.producers.read(id)),
+    ...call.dialect.describesProducers && describeProducers(streams.producers.read(id)),
     ...content,
   });
 }
 
-/** The XINFO fields about idempotent producers. Omitted for other streams: some clients reject unknown fields. */
-function describeProducers(found: StreamProducers | undefined): Readonly<Record<string, number>> {
-  return found === undefined ? {} : {
+/** The XINFO fields about idempotent producers. */
+function describeProducers(
+  found: StreamProducers = { ...defaultMetadata, producers: [] },
+): Readonly<Record<string, number>> {
+  return {
     "idmp-duration": found.seconds,
     "idmp-maxsize": found.tagsMax,
     "pids-tracked": found.producers.length,
@@ -94,9 +102,14 @@ function describeProducers(found: StreamProducers | undefined): Readonly<Record<
 }
 
 /** A group with its pending entries, for XINFO STREAM FULL. */
-function describeGroup({ groups }: Dataset, id: number, group: ConsumerGroup, state: StreamState, count: number) {
+function describeGroup(call: Call, id: number, group: ConsumerGroup, state: StreamState, count: number) {
+  const { dataset: { groups }, dialect } = call;
+  const members = groups.consumers(id, group.name);
+  const owned = members.reduce((sum, { name }) => sum + groups.countPending(id, group.name, name), 0);
+  const released = dialect.describesProducers && { "nacked-count": groups.countPending(id, group.name) - owned };
   const pendingOf = (consumer: Uint8Array | undefined) => ({
     "pel-count": groups.countPending(id, group.name, consumer),
+    ...consumer === undefined && released,
     pending: groups.pendingRange(id, group.name, consumer, 0n, LAST_ID, count).map((entry) => [
       formatId(entry.id),
       ...consumer === undefined ? [entry.consumer ?? NO_BYTES] : [],
@@ -104,10 +117,11 @@ function describeGroup({ groups }: Dataset, id: number, group: ConsumerGroup, st
       deliveriesOf(entry),
     ]),
   });
-  const consumers = groups.consumers(id, group.name).map(({ name, seenAt }) => ({
+  const consumers = members.map(({ name, seenAt, activeAt }) => ({
     name,
     "seen-time": seenAt,
+    ...dialect.tracksPolls && { "active-time": activeAt },
     ...pendingOf(name),
   }));
-  return { name: group.name, ...progressOf(group, state), ...pendingOf(undefined), consumers };
+  return { name: group.name, ...progressOf(call, group, state), ...pendingOf(undefined), consumers };
 }

@@ -29,6 +29,14 @@ class ReadOptions {
   keyCount = 0;
 }
 
+function unbalanced({ dialect, request }: Call, isGroup: boolean): CommandError {
+  const name = dialect.hasNewErrors ? `'${request.command.name}'` : "XREAD";
+  const others = isGroup && dialect.hasNewErrors ? " or '>'" : dialect.hasLatestErrors ? ", '+', or '$'" : " or '$'";
+  return new CommandError(
+    `ERR Unbalanced ${name} list of streams: for each stream key an ID${others} must be specified.`,
+  );
+}
+
 function readOptions(call: Call, isGroup: boolean): ReadOptions {
   const onlyForGroups = (option: string) =>
     new CommandError(`ERR The ${option} option is only supported by XREADGROUP. You called XREAD instead.`);
@@ -53,11 +61,7 @@ function readOptions(call: Call, isGroup: boolean): ReadOptions {
       if (!isGroup) throw onlyForGroups("NOACK");
       options.isAcknowledged = true;
     } else if (word === "streams" && more > 0) {
-      if (more % 2 === 1) {
-        throw new CommandError(
-          "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.",
-        );
-      }
+      if (more % 2 === 1) throw unbalanced(call, isGroup);
       if (isGroup && options.group === undefined) throw new CommandError("ERR Missing GROUP option for XREADGROUP");
       options.firstKey = i + 1;
       options.keyCount = more / 2;
@@ -115,7 +119,7 @@ export function stateOf({ streams, keyspace }: Dataset, id: number): StreamState
 
 /** Delivers new entries to a consumer. */
 function deliver(
-  dataset: Dataset,
+  { dataset, dialects }: Call,
   stream: number,
   state: StreamState,
   group: ConsumerGroup,
@@ -124,7 +128,7 @@ function deliver(
   const { streams, groups, clock } = dataset;
   const entries = streams.range(stream, group.lastId + 1n, LAST_ID, count);
   if (!isAcknowledged) groups.deliver(stream, group.name, consumer, entries, Math.floor(clock.wall()));
-  groups.putGroup(stream, advance(group, state, entries.map((entry) => streams.idOf(entry))));
+  groups.putGroup(stream, advance(group, state, entries.map((entry) => streams.idOf(entry)), dialects.shared));
   return entries;
 }
 
@@ -195,10 +199,10 @@ export function xreadgroup(call: Call): void {
     }
     const id = call.arg(firstKey + keyCount + i);
     const word = decode(id);
-    if (word === "$") {
+    if (word === "$" || (word === "+" && call.dialect.hasLastEntryId)) {
       throw new CommandError(
-        "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by " +
-          "specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.",
+        `ERR The ${word} ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by ` +
+          `specifying a proper ID, or use the > ID to get new messages. The ${word} ID would just return an empty result set.`,
       );
     }
     return { key, stream, group, after: word === ">" ? undefined : readId(id) };
@@ -209,8 +213,11 @@ export function xreadgroup(call: Call): void {
     const state = stateOf(dataset, stream);
     const idle = after === undefined ? findIdle(dataset, stream, options, now) : [];
     const hasNew = streams.topId(stream) > group.lastId && idle.length !== options.count;
-    if (after === undefined && !hasNew && idle.length === 0) continue;
-    if (groups.putConsumer(stream, name, { name: consumer, seenAt: now })) call.notify("t xgroup-createconsumer", key);
+    const isEmpty = after === undefined && !hasNew && idle.length === 0;
+    if (isEmpty && !call.dialect.tracksPolls) continue;
+    const isActive = idle.length > 0 || (after === undefined && hasNew && !options.isAcknowledged);
+    if (groups.touchConsumer(stream, name, consumer, now, isActive)) call.notify("t xgroup-createconsumer", key);
+    if (isEmpty) continue;
     if (after !== undefined) {
       found.push([key, () => writeHistory(call, stream, name, options, after)]);
       continue;
@@ -219,7 +226,7 @@ export function xreadgroup(call: Call): void {
       groups.putPending(stream, name, { id, consumer, deliveredAt: now, deliveries: addDeliveries(deliveries, 1) });
     }
     const count = options.count < 0 ? -1 : options.count - idle.length;
-    const entries = hasNew ? deliver(dataset, stream, state, group, { ...options, count }) : [];
+    const entries = hasNew ? deliver(call, stream, state, group, { ...options, count }) : [];
     const isClaim = options.idleMin !== undefined;
     found.push([key, () => isClaim ? writeClaimed(call, stream, idle, entries, now) : writeEntries(call, entries)]);
   }

@@ -234,13 +234,16 @@ export function xsetid(call: Call): void {
     } else throw new CommandError(syntaxError);
   }
   const stream = findExistingKey(call, 1, KeyType.Stream);
+  const metadata = streams.metadata(stream);
+  if (lastId < metadata.deletedId && call.dialect.checksBounds) {
+    throw new CommandError("ERR The ID specified in XSETID is smaller than current max_deleted_entry_id");
+  }
   if (lastId < streams.topId(stream)) {
     throw new CommandError("ERR The ID specified in XSETID is smaller than the target stream top item");
   }
   if (added !== undefined && keyspace.count > added) {
     throw new CommandError("ERR The entries_added specified in XSETID is smaller than the target stream length");
   }
-  const metadata = streams.metadata(stream);
   streams.setMetadata(stream, {
     lastId,
     added: added ?? metadata.added,

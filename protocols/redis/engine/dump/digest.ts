@@ -3,7 +3,7 @@
  * whichever engine it is in. Defined by `debug.c` of Redis. Those of arrays differ from Redis' own.
  */
 import { createHash } from "node:crypto";
-import { formatDouble } from "../../../../core/lib/format_double.ts";
+import { formatShortest } from "../../../../core/lib/format_double.ts";
 import type { Dataset } from "../../../../core/storage/embedded/dataset.ts";
 import { millisecondsOf, sequenceOf } from "../../../../core/storage/embedded/data_types/stream_id.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
@@ -58,7 +58,7 @@ export function digestValue(dataset: Dataset, key: Uint8Array, digest: Digest): 
     if (array !== undefined) digest.append(String(array.positions[i])).append(element);
     else if (type === KeyType.Set) digest.add(element);
     else if (type === KeyType.SortedSet) {
-      digest.add(new Digest().append(element).append(formatDouble(scores[i]!)));
+      digest.add(new Digest().append(element).append(formatShortest(scores[i]!)));
     } else if (type !== KeyType.Hash) digest.append(element);
     else if (i % 2 === 0) {
       const field = new Digest().append(element).append(elements[i + 1]!);

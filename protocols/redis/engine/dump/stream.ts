@@ -89,10 +89,10 @@ export function writeStreamState(
       writeLength(deliveriesOf(entry), out);
     }
     writeLength(consumers.length, out);
-    for (const { name, seenAt } of consumers) {
+    for (const { name, seenAt, activeAt } of consumers) {
       writeString(name, out);
       writeTime(seenAt, out);
-      if (isLatestForm) writeTime(seenAt, out);
+      if (isLatestForm) writeTime(activeAt, out);
       writeIds(pending.filter(({ consumer }) => consumer && equalBytes(consumer, 0, consumer.length, name)), out);
     }
     if (!isLatestForm) continue;
@@ -235,8 +235,8 @@ function readGroup(reader: PayloadReader, form: StreamForm): DumpedGroup {
   };
   const pending: PendingEntry[] = [];
   const consumers = Array.from({ length: reader.count() }, () => {
-    const consumer = { name: reader.string(), seenAt: reader.time() };
-    if (form >= StreamForm.Active) reader.time();
+    const [name, seenAt] = [reader.string(), reader.time()];
+    const consumer = { name, seenAt, activeAt: form >= StreamForm.Active ? reader.time() : seenAt };
     for (let left = reader.count(); left > 0; left--) pending.push({ ...readDelivery(), consumer: consumer.name });
     return consumer;
   });
@@ -255,7 +255,9 @@ function readGroup(reader: PayloadReader, form: StreamForm): DumpedGroup {
 export function inOlderForm(stream: DumpedStream): DumpedStream {
   const groups = stream.groups.map((group) => {
     if (group.pending.every(({ consumer }) => consumer !== undefined)) return group;
-    const consumers = group.consumers.length > 0 ? group.consumers : [{ name: encode("released"), seenAt: 0 }];
+    const consumers = group.consumers.length > 0
+      ? group.consumers
+      : [{ name: encode("released"), seenAt: 0, activeAt: 0 }];
     const owned = { consumer: consumers[0]!.name, deliveredAt: 0 };
     const pending = group.pending.map((entry) => entry.consumer === undefined ? { ...entry, ...owned } : entry);
     return { ...group, consumers, pending };

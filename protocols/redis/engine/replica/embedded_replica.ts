@@ -32,6 +32,7 @@ import { asWrite, deletionOf, overwrite } from "../../effects/key_commands.ts";
 import { databasesRefusal, findRecordedFlush, flushedBy, parseLogged } from "../../effects/replica_requests.ts";
 import { isTry } from "../../try_codec.ts";
 import { pauseMsOf, UNANNOUNCED_MS } from "../scripts/attempt.ts";
+import { isOfConsumer } from "../../effects/streams.ts";
 
 /** A script that repeatedly finishes within this time is expected to be quick again. */
 const QUICK_MS = 50;
@@ -271,11 +272,17 @@ export class EmbeddedReplica extends EngineReplica {
       this.#parts.executor.recorder = this.#recorder;
       return this.#run(request);
     }
+    const { changeCount } = engine;
     if (write.command.byPrimary !== "block") this.#run(write);
     else if (!this.#runOnce(write, command.kind === CommandKind.BlockAgain) && isBlocking(command.kind)) {
+      if (isOfConsumer(write.command) && engine.changeCount !== changeCount) {
+        effects.addEffects(write, now, this.#reply, undefined, this.#effects);
+      }
       this.#reply.set(NO_BYTES, 0, 0, ReplyKind.Value);
       return;
     }
+    // Most polls of a consumer change nothing (`ConsumerGroups.touchConsumer`).
+    if (engine.changeCount === changeCount && isOfConsumer(write.command)) return;
     const state = needs === Needs.State ? this.#query(effects.queryFor(write)) : undefined;
     const result = (state && this.#parts.executor.resultOf?.(write, this.#reply)) ?? this.#reply;
     effects.addEffects(write, now, result, state, this.#effects);

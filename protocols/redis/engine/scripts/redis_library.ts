@@ -10,12 +10,14 @@ import { pushError, raise } from "./values.ts";
 import type { UndoLog } from "../../../../core/storage/embedded/undo_log.ts";
 import type { Callers } from "../../acl/callers.ts";
 import type { ScriptDenial } from "../../acl/script_denials.ts";
-import type { Dialect } from "./dialect.ts";
+import type { Dialect } from "../../dialect.ts";
 
 /** What scripts need of the engine. */
 export interface ScriptHost {
   readonly clock: Pick<Clock, "now">;
   readonly dialect: Dialect;
+  /** Formats a score, or a number that a script passes to a command. */
+  readonly formatNumber: Dialect["formatNumber"];
   readonly undo: Pick<UndoLog, "open" | "rollBack" | "close">;
   /** True if the whole request is going to be undone (attempt.ts). `now`: the latest reading of the clock. */
   readonly isStopped: (now: number) => boolean;
@@ -79,7 +81,7 @@ const statusReply = replyOf((lua) => {
 
 /** `redis.set_repl` only validates its argument: unlike in Redis, a script's writes are always replicated. */
 function setReplication(lua: Lua): number {
-  if (lua.top !== 1) return raise(lua, "redis.set_repl() requires two arguments.");
+  if (lua.top !== 1) return raise(lua, "redis.set_repl() requires one argument.");
   if ((lua.toNumber(1) & ~REPLICATION_MAX) !== 0) {
     return raise(lua, "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.");
   }
@@ -90,13 +92,15 @@ const answer = (value: boolean): HostFunction => (lua) => {
   return 1;
 };
 
-export function logFunction({ logger }: ScriptHost): HostFunction {
+export function logFunction({ logger, dialect }: ScriptHost): HostFunction {
   return (lua) => {
     const count = lua.top;
     if (count < 2) return raise(lua, "redis.log() requires two arguments or more.");
     if (!lua.isNumber(1)) return raise(lua, "First argument must be a number (log level).");
     const level = lua.toNumber(1);
-    if (level < logLevels.LOG_DEBUG || level > logLevels.LOG_WARNING) return raise(lua, "Invalid debug level.");
+    if (level < logLevels.LOG_DEBUG || level > logLevels.LOG_WARNING) {
+      return raise(lua, `Invalid ${dialect.namesLogLevel ? "log" : "debug"} level.`);
+    }
     if (level < logLevels.LOG_NOTICE) return 0;
     const words = Array.from({ length: count - 1 }, (_, i) => decode(lua.toBytes(i + 2) ?? new Uint8Array(0)));
     logger?.notice("script log: {text}", { text: words.join(" ") });

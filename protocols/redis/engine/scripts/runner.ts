@@ -15,6 +15,7 @@ import type { ScriptFlag } from "./flags.ts";
 import { logFunction, logLevels, redisLibrary, type ScriptHost } from "./redis_library.ts";
 import { Sandbox } from "./sandbox.ts";
 import { LuaValueWriter, pushError, raise, writeResult } from "./values.ts";
+import type { Dialect } from "../../dialect.ts";
 
 /** Redis never stops a script that has written, so a low `lua-time-limit` leaves it at least this many ms. */
 export const WRITING_MS_MIN = 5000;
@@ -99,7 +100,7 @@ export class ScriptRunner {
         os: dialect.hasClock ? { clock: readClock } : undefined,
       },
     );
-    this.#writer = new LuaValueWriter(this.#sandbox.lua, dialect.formatNumber);
+    this.#writer = new LuaValueWriter(this.#sandbox.lua, this.host.formatNumber);
     return this.#sandbox;
   }
   /** Forgets all functions. */
@@ -152,7 +153,7 @@ export class ScriptRunner {
         const outcome = undo.rollBack(savepoint) ? "it has changed nothing" : "its writes could not be undone";
         call.out.error(`ERR Script stopped: it took longer than lua-time-limit, ${this.#exceeded} ms; ${outcome}`);
       } else if (succeeded) writeResult(lua, call.out, this.#replyFormat);
-      else call.out.error(this.#withDenial(describeError(lua, name)));
+      else call.out.error(this.#withDenial(describeError(lua, name, this.host.dialect)));
     } finally {
       while (this.#denials.length > 0) this.host.onCaughtDenial(this.#denials.shift()!);
       undo.close();
@@ -163,7 +164,9 @@ export class ScriptRunner {
   /** Marks the error of a script if its last denial has ended it. */
   #withDenial(error: string): string {
     const last = this.#denials.at(-1);
-    return last !== undefined && error.includes(denialText(last)) ? error + markerOf(this.#denials.pop()!) : error;
+    return last !== undefined && error.includes(denialText(last, last.username, this.host.dialect))
+      ? error + markerOf(this.#denials.pop()!)
+      : error;
   }
 
   /** Runs the code of a library, which registers its functions. Throws a CommandError if it fails. */
@@ -243,7 +246,7 @@ export class ScriptRunner {
         return "Lua redis lib command arguments must be strings or integers";
       }
       const offset = type === LuaType.Number
-        ? writeText(this.host.dialect.formatNumber(lua.toNumber(index)), out)
+        ? writeText(this.#formatArgument(lua.toNumber(index)), out)
         : writeString(lua, index, out);
       request.setArg(index - 1, offset, out.length - "\r\n".length);
     }
@@ -254,23 +257,28 @@ export class ScriptRunner {
     this.host.table.resolve(request);
     return undefined;
   }
+  #formatArgument(value: number): string {
+    return value === 0 && this.host.dialect.hasShortestDoubles ? "0" : this.host.formatNumber(value);
+  }
   #check(): string | undefined {
-    const { table } = this.host;
+    const { table, dialect } = this.host;
     const { command } = this.#request;
-    if (command.byPrimary === "block" && command.name.startsWith("xread")) {
+    const isAllowed = dialect.allowsBlockingInScripts && (command.byPrimary === "block" || command.name === "wait");
+    if (!dialect.allowsBlockOptionInScripts && command.byPrimary === "block" && command.name.startsWith("xread")) {
       return `${decodeToZero(this.#request.arg(0))} command is not allowed with BLOCK option from scripts`;
     }
-    if (command === table.wrongArity) return "Wrong number of args calling Redis command from script";
-    if (command.isPlaceholder === true) return "Unknown Redis command called from script";
-    if (command.isDeniedInScripts === true && !this.host.allowsDenied()) {
-      return "This Redis command is not allowed from script";
+    const subject = dialect.hasValkeyErrors ? "command" : "Redis command";
+    if (command === table.wrongArity) return `Wrong number of args calling ${subject} from script`;
+    if (command.isPlaceholder === true) return `Unknown ${subject} called from script`;
+    if (command.isDeniedInScripts === true && !isAllowed && !this.host.allowsDenied()) {
+      return `This ${dialect.hasValkeyErrors ? "Valkey" : "Redis"} command is not allowed from script`;
     }
     const denial = this.#caller?.check(this.#request);
     if (denial !== undefined) {
       const { reason, object } = denial;
       if (reason !== "pattern") this.#denials.push({ reason, object, username: this.#caller!.name });
       if (this.#denials.length > DENIALS_MAX) this.#denials.shift();
-      return denialText(denial);
+      return denialText(denial, this.#caller!.name, dialect);
     }
     const changes = command.access === Access.Write || command.publishesTo !== undefined;
     if (this.#isReadOnly && changes) return "Write commands are not allowed from read-only scripts.";
@@ -281,11 +289,14 @@ export class ScriptRunner {
     if (command.denyOom !== true || this.#hasWritten) return undefined;
     return this.host.diskRefusal() ?? (!this.#allowsFullMemory && this.host.isMemoryFull() ? outOfMemory : undefined);
   }
-  /** `redis.acl_check_cmd`. As in Redis 7.0, it ignores the number of arguments, and the patterns of SORT. */
+  /** `redis.acl_check_cmd`. As in Redis, it ignores the patterns of SORT. */
   #checkPermission(lua: Lua): number {
     const problem = this.#readRequest(lua);
     if (problem !== undefined) raise(lua, problem);
     const request = this.#request;
+    if (request.command === this.host.table.wrongArity && this.host.dialect.hasLatestErrors) {
+      raise(lua, "Wrong number of args for redis.acl_check_cmd()");
+    }
     request.command = this.host.table.commandNamedBy(request) ??
       raise(lua, "Invalid command passed to redis.acl_check_cmd()");
     const denial = this.#caller?.check(request);
@@ -333,14 +344,15 @@ function textOf(lua: Lua): string {
   return text;
 }
 /** Formats the error on top of the stack, with its position in the script. */
-function describeError(lua: Lua, name: string): string {
+function describeError(lua: Lua, name: string, { hasValkeyErrors }: Dialect): string {
   if (lua.typeOf(-1) !== LuaType.Table) {
     return `ERR Error running script ${name}, ${decode(lua.toBytes(-1) ?? new Uint8Array(0)).slice(0, 100)}`;
   }
   const text = textOf(lua);
   lua.rawGetField(-1, "source");
   lua.rawGetField(-2, "line");
-  const place = lua.typeOf(-1) === LuaType.Nil ? "" : ` script: ${name}, on ${lua.toText(-2)}:${lua.toText(-1)}.`;
+  const script = hasValkeyErrors ? "" : `${name}, `;
+  const place = lua.typeOf(-1) === LuaType.Nil ? "" : ` script: ${script}on ${lua.toText(-2)}:${lua.toText(-1)}.`;
   lua.pop(2);
   return text + place;
 }

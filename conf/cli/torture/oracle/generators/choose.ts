@@ -2,6 +2,9 @@
 import type { Random } from "../../../../../core/system/random.ts";
 import type { Arg, Args } from "../resp_client.ts";
 
+/** The absolute expiry times that commands use. */
+export const FUTURE_SECONDS = { first: 33_000_000_000, count: 1000 } as const;
+
 export type KeyKind = "string" | "hash" | "list" | "set" | "zset";
 
 /** Few keys, so that commands often use the same ones. One is binary, one empty, one has a hash tag. */
@@ -160,7 +163,7 @@ export class Choose {
   }
   /** Seconds since 1970, in the distant future. */
   futureSeconds(): number {
-    return 33_000_000_000 + this.below(1000);
+    return FUTURE_SECONDS.first + this.below(FUTURE_SECONDS.count);
   }
   futureMilliseconds(): number {
     return this.futureSeconds() * 1000 + this.below(1000);

@@ -28,7 +28,7 @@ Deno.test("MEMORY STATS and DOCTOR show the node's memory", () => {
 Deno.test("refused commands return their name and the reason", () => {
   for (
     const [line, start] of [
-      ["SHUTDOWN", "-ERR SHUTDOWN: this command acts on one datastore"],
+      ["SHUTDOWN", "-ERR SHUTDOWN: stop the node with a signal"],
       ["CONFIG REWRITE", "-ERR CONFIG REWRITE: Dynomite doesn't rewrite its configuration file"],
     ] as const
   ) assertEquals(new RedisAnswers().line(line).slice(0, start.length), start);

@@ -28,7 +28,7 @@ const classes: Readonly<Record<string, string>> = {
     memory|help memory|malloc-stats memory|purge memory|stats module|help module|list monitor multi object|help ping psubscribe sentinel|ckquorum
     sentinel|get-master-addr-by-name sentinel|master sentinel|masters sentinel|myid sentinel|replicas sentinel|sentinels
     sentinel|slaves pubsub|help punsubscribe quit readonly readwrite reset role script|help select slowlog|get slowlog|help slowlog|len
-    slowlog|reset ssubscribe subscribe sunsubscribe time unsubscribe unwatch wait xgroup|help xinfo|help`,
+    slowlog|reset ssubscribe subscribe sunsubscribe time unsubscribe unwatch save wait waitaof xgroup|help xinfo|help`,
   subscribers: `
     publish pubsub|channels pubsub|numpat pubsub|numsub pubsub|shardchannels pubsub|shardnumsub spublish`,
   oneKeyRead: `
@@ -61,7 +61,7 @@ const classes: Readonly<Record<string, string>> = {
   refused: `
     debug
     failover migrate module|load module|loadex module|unload pfdebug pfselftest replicaof
-    restore-asking save script|debug shutdown slaveof`,
+    restore-asking script|debug shutdown slaveof`,
 };
 
 const rowClasses: Readonly<Record<string, readonly [Routing, Access]>> = {

@@ -1,7 +1,7 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { encode } from "../../../../../core/lib/bytes.ts";
 import { CommandError } from "../../../../../core/storage/embedded/command_error.ts";
-import { readCount, readRandomCount } from "../../../../../protocols/redis/engine/arguments.ts";
+import { readCount, readSignedCount } from "../../../../../protocols/redis/engine/arguments.ts";
 import type { Call } from "../../../../../protocols/redis/engine/call.ts";
 
 /** A call whose arguments are all `text`. */
@@ -20,11 +20,11 @@ Deno.test("readCount() accepts integers from the minimum on, and throws the give
   assertThrows(() => readCount(callWith("0"), 1, 1), CommandError);
 });
 
-Deno.test("readRandomCount() accepts every integer that can be negated", () => {
-  assertEquals(readRandomCount(callWith("-3"), 1), -3);
-  assertThrows(() => readRandomCount(callWith("x"), 1), CommandError, "ERR value is not an integer or out of range");
+Deno.test("readSignedCount() accepts every integer that can be negated", () => {
+  assertEquals(readSignedCount(callWith("-3"), 1), -3);
+  assertThrows(() => readSignedCount(callWith("x"), 1), CommandError, "ERR value is not an integer or out of range");
   assertThrows(
-    () => readRandomCount(callWith("-9223372036854775808"), 1),
+    () => readSignedCount(callWith("-9223372036854775808"), 1),
     CommandError,
     "ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807",
   );

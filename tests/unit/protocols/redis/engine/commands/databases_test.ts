@@ -1,4 +1,4 @@
-/** Several databases. The expected replies are those of Redis 7.0.15. */
+/** Several databases. The expected replies are those of Redis. */
 import { assertEquals } from "@std/assert";
 import { EmbeddedRedis } from "../../../../../support/embedded_redis.ts";
 

@@ -1,4 +1,4 @@
-/** Hash commands. The expected replies are those of Redis 7.0.15. */
+/** Hash commands. The expected replies are those of Redis. */
 import { assert, assertEquals } from "@std/assert";
 import { EmbeddedRedis } from "../../../../../support/embedded_redis.ts";
 

@@ -1,4 +1,4 @@
-/** List commands. The expected replies are those of Redis 7.0.15. */
+/** List commands. The expected replies are those of Redis. */
 import { assertEquals } from "@std/assert";
 import { SeededRandom } from "../../../../../../core/system/random.ts";
 import { EmbeddedRedis } from "../../../../../support/embedded_redis.ts";
@@ -89,7 +89,10 @@ Deno.test("LPOS supports RANK, COUNT and MAXLEN", () => {
     ["LPOS l c RANK -1 MAXLEN 1", "5"],
     ["LPOS l b RANK -1 MAXLEN 1", "nil"],
     ["LPOS l a MAXLEN 0", "0"],
-    ["LPOS l a RANK -9223372036854775808", "3"],
+    [
+      "LPOS l a RANK -9223372036854775808",
+      "-ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807",
+    ],
     ["LPOS l a COUNT -1", "-ERR COUNT can't be negative"],
     ["LPOS l a MAXLEN x", "-ERR MAXLEN can't be negative"],
     ["LPOS l a RANK", "-ERR syntax error"],
@@ -156,7 +159,7 @@ Deno.test("commands on keys work with lists", () => {
   redis.check([
     ["RPUSH l a b", "2"],
     ["TYPE l", "list"],
-    ["OBJECT ENCODING l", "quicklist"],
+    ["OBJECT ENCODING l", "listpack"],
     ["COPY l copy", "1"],
     ["RPUSH l c", "3"],
     ["LRANGE copy 0 -1", "[a b]"],

@@ -1,4 +1,4 @@
-/** Set commands. The expected replies are those of Redis 7.0.15, with sorted members. */
+/** Set commands. The expected replies are those of Redis, with sorted members. */
 import { assert, assertEquals } from "@std/assert";
 import { EmbeddedRedis } from "../../../../../support/embedded_redis.ts";
 
@@ -186,7 +186,7 @@ Deno.test("commands on keys work with sets", () => {
     ["SADD s 1 2", "2"],
     ["OBJECT ENCODING s", "intset"],
     ["SADD s x", "1"],
-    ["OBJECT ENCODING s", "hashtable"],
+    ["OBJECT ENCODING s", "listpack"],
     ["RENAME s t", "OK"],
     ["SCARD t", "3"],
     ["COPY t u", "1"],

@@ -1,4 +1,4 @@
-/** SORT. The expected replies are those of Redis 7.0.15. */
+/** SORT. The expected replies are those of Redis. */
 import { EmbeddedRedis } from "../../../../../support/embedded_redis.ts";
 
 Deno.test("SORT orders lists, sets and sorted sets by number or by bytes", () => {

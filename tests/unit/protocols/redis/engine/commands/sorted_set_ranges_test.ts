@@ -1,4 +1,4 @@
-/** Ranges of sorted sets. The expected replies are those of Redis 7.0.15. */
+/** Ranges of sorted sets. The expected replies are those of Redis. */
 import { assertEquals } from "@std/assert";
 import { EmbeddedRedis } from "../../../../../support/embedded_redis.ts";
 

@@ -1,4 +1,4 @@
-/** Sorted set commands on one key. The expected replies are those of Redis 7.0.15. */
+/** Sorted set commands on one key. The expected replies are those of Redis. */
 import { assertEquals } from "@std/assert";
 import { EmbeddedRedis } from "../../../../../support/embedded_redis.ts";
 
@@ -73,17 +73,17 @@ Deno.test("ZSCORE, ZMSCORE, ZRANK, ZREVRANK and ZREM find members", () => {
   ]);
 });
 
-Deno.test("scores are doubles, printed with 17 digits, and a zero has no sign", () => {
+Deno.test("scores are doubles, printed with the fewest digits, and a zero has no sign", () => {
   using redis = new EmbeddedRedis();
   redis.check([
     ["ZADD z 0.1 a 1e300 b -0 c 1e17 d 2.9802322387695312e-8 e 0x10 f", "6"],
     [
       "ZRANGE z 0 -1 WITHSCORES",
-      "[c 0 e 2.9802322387695312e-08 a 0.10000000000000001 f 16 d 1e+17 b 1.0000000000000001e+300]",
+      "[c 0 e 2.9802322387695312e-8 a 0.1 f 16 d 100000000000000000 b 1e+300]",
     ],
     [
       "ZSCAN z 0",
-      "[0 [c 0 e 2.9802322387695312e-08 a 0.10000000000000001 f 16 d 100000000000000000 b 1.0000000000000001e+300]]",
+      "[0 [c 0 e 2.9802322387695312e-8 a 0.1 f 16 d 100000000000000000 b 1e+300]]",
     ],
   ]);
   redis.args("ZADD", "z", "1", "x".repeat(65));

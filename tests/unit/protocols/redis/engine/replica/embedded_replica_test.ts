@@ -1,4 +1,4 @@
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertNotEquals } from "@std/assert";
 import { ByteWriter } from "../../../../../../core/lib/bytes.ts";
 import { CommandKind, type Effect, EffectKind } from "../../../../../../core/effects/effect.ts";
 import { SeededRandom } from "../../../../../../core/system/random.ts";
@@ -236,4 +236,27 @@ Deno.test("an entry of another datacenter gets the next ID if it comes late", ()
     "9-0",
     "b",
   ]);
+});
+
+Deno.test("execute() logs a consumer's empty polls once per second", () => {
+  const clock = new SimClock();
+  using replica = new TestReplica(clock);
+  replica.execute(["XGROUP", "CREATE", "s", "g", 0, "MKSTREAM"]);
+  const counts = Array.from({ length: 6 }, () => {
+    clock.advance(300);
+    return replica.execute(["XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", ">"]).effects.length;
+  });
+  assertEquals(counts, [1, 0, 0, 1, 0, 0]);
+});
+
+Deno.test("apply() accepts the effects of older primaries that clients can no longer send", () => {
+  using replica = new TestReplica();
+  for (const line of ["RPUSH l  1", "RPUSH m a", "XADD s 5 f v", "XDEL s 5"]) replica.execute(line.split(" "));
+  for (const line of ["SORT l STORE sorted", "LREM m -9223372036854775808 a", "XSETID s 1"]) {
+    const [words, before] = [line.split(" "), replica.contents()];
+    assertEquals(replica.execute(words).effects, []);
+    const effect = { kind: EffectKind.Other, database: 0, keys: [words[1]!], elements: [], readsOtherKeys: false };
+    replica.apply([{ ...effect, bytes: commandOf(...words) }]);
+    assertNotEquals(replica.contents(), before, line);
+  }
 });

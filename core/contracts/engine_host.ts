@@ -1,0 +1,13 @@
+/** What the commands of the embedded engine need to know about their node. */
+import type { ChannelKind } from "../pipeline/request.ts";
+
+export interface EngineHost {
+  /** False while other replicas may run a release before 0.6, whose engine follows Redis 7.0. */
+  isUpgraded(): boolean;
+  /** True if each replica runs the clients' requests itself, so that all must come to the same results. */
+  isLeaderless(): boolean;
+  /** The subscribers of a channel. Another node with subscribers counts as one, because commands can't wait for it. */
+  countSubscribers(kind: ChannelKind, name: Uint8Array): number;
+  /** The names that clients are subscribed to, borrowed. Undefined if other nodes may have more. */
+  listSubscriptions(kind: ChannelKind): readonly Uint8Array[] | undefined;
+}

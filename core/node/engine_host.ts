@@ -1,0 +1,32 @@
+/** A node as the commands of its embedded engine see it. */
+import { Feature, type VersionGate } from "../contracts/cluster_version.ts";
+import type { EngineHost } from "../contracts/engine_host.ts";
+import type { ClusterView } from "../coordinator/cluster_view.ts";
+import type { ChannelKind } from "../pipeline/request.ts";
+import type { PubSub } from "../pubsub/pubsub.ts";
+
+interface HostNode {
+  readonly clusterVersion: VersionGate;
+  readonly pubsub: PubSub;
+  readonly coordinator: { readonly cluster: ClusterView };
+}
+
+export function engineHostOf(node: HostNode): EngineHost {
+  const countPeers = (kind: ChannelKind, name?: Uint8Array) =>
+    node.coordinator.cluster.replicas.filter((replica) => replica.hasSubscribers?.(kind, name)).length;
+  return {
+    isUpgraded() {
+      const { logs, hasPrimaries } = node.coordinator.cluster;
+      const isOnlyReplica = logs.length === 0 && hasPrimaries;
+      return isOnlyReplica || node.clusterVersion.allows(Feature.Redis8Results);
+    },
+    isLeaderless() {
+      const { logs, hasPrimaries } = node.coordinator.cluster;
+      return logs.length === 0 && !hasPrimaries;
+    },
+    countSubscribers: (kind, name) =>
+      (node.pubsub.tableOf(kind).find(name, 0, name.length)?.subscribers.size ?? 0) + countPeers(kind, name),
+    listSubscriptions: (kind) =>
+      countPeers(kind) > 0 ? undefined : [...node.pubsub.tableOf(kind).all].map(({ name }) => name),
+  };
+}

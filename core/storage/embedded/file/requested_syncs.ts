@@ -1,0 +1,51 @@
+/** The fsyncs that clients ask for. They run in the background, one at a time, and those that wait share the next one. */
+import type { Clock } from "../../../system/clock.ts";
+import type { DataFile } from "./data_file.ts";
+
+type SyncedFile = Pick<DataFile, "hasChanges" | "syncWritten">;
+
+export class RequestedSyncs {
+  /** When the last successful save ended, in Unix ms. */
+  savedAt: number | undefined;
+  hasSaveFailed = false;
+  #saveCount = 0;
+  readonly #file: SyncedFile;
+  readonly #clock: Pick<Clock, "wall">;
+  #next: PromiseWithResolvers<boolean> | undefined;
+  #isRunning = false;
+
+  constructor(file: SyncedFile, clock: Pick<Clock, "wall">) {
+    this.#file = file;
+    this.#clock = clock;
+  }
+
+  get isSaving(): boolean {
+    return this.#saveCount > 0;
+  }
+
+  /** Resolves to true when all changes so far are on the disk, including those of the current tick. */
+  async request(isSave: boolean): Promise<boolean> {
+    const { promise } = this.#next ??= Promise.withResolvers();
+    this.resume();
+    if (!isSave) return await promise;
+    this.#saveCount++;
+    const isSynced = await promise;
+    this.#saveCount--;
+    this.hasSaveFailed = !isSynced;
+    if (isSynced) this.savedAt = this.#clock.wall();
+    return isSynced;
+  }
+
+  /** To be called after each commit, even a failed one. */
+  resume(): void {
+    const next = this.#next;
+    if (next === undefined || this.#isRunning || this.#file.hasChanges) return;
+    this.#next = undefined;
+    this.#isRunning = true;
+    this.#file.syncWritten().then((isSynced) => {
+      this.#isRunning = false;
+      next.resolve(isSynced);
+      this.resume();
+    });
+  }
+}

@@ -1,0 +1,62 @@
+/** The replies of Redis 8.8 that depend on more than one engine. */
+import { assert, assertEquals, assertMatch } from "@std/assert";
+import { Consistency } from "../../core/pipeline/consistency.ts";
+import { racks, SimCluster } from "../support/sim_cluster.ts";
+
+async function start(rackCount: number, nodes = 1): Promise<SimCluster> {
+  const conf = {
+    replication: "ordered",
+    readConsistency: Consistency.Quorum,
+    writeConsistency: Consistency.Quorum,
+  } as const;
+  const cluster = await SimCluster.start(racks(rackCount, nodes), { hasDisks: true, conf });
+  await cluster.clock.run(5000);
+  return cluster;
+}
+
+const read = (
+  name: string,
+  ...options: string[]
+) => ["XREADGROUP", "GROUP", "g", name, ...options, "STREAMS", "s", ">"];
+
+for (const count of [1, 3]) {
+  Deno.test(`a consumer that finds nothing is inactive but not idle, even after a restart: ${count} racks`, async () => {
+    await using cluster = await start(count);
+    const client = await cluster.connect(0);
+    await client.pipeline([["XADD", "s", 1, "f", "v"], ["XGROUP", "CREATE", "s", "g", 0], read("a")]);
+    await cluster.clock.run(20_000);
+    await client.pipeline([
+      read("a"),
+      ["XAUTOCLAIM", "s", "g", "b", 1e6, 0],
+      ["XCLAIM", "s", "g", "c", 1e6, 1],
+      ["EVAL", "return redis.call(unpack(ARGV))", 1, "s", ...read("d")],
+      ...[["MULTI"], read("e"), ["EXEC"]],
+    ]);
+    for (const name of ["f", "g"]) {
+      (await cluster.connect(0)).send([read(name, "BLOCK", "0")]);
+      await cluster.clock.run(100);
+    }
+    await cluster.stop(0);
+    await cluster.restart(0);
+    for (const text of await cluster.engines("XINFO", "CONSUMERS", "s", "g")) {
+      const found = [...text.matchAll(/name (\w) pending \d idle (\d+) inactive (-?\d+)/g)];
+      assertEquals(found.map(([, name]) => name).join(""), "abcdefg");
+      for (const [, name, idle, inactive] of found) {
+        assert(Number(idle) < 10_000 && (name === "a" ? Number(inactive) >= 20_000 : inactive === "-1"), text);
+      }
+    }
+  });
+}
+
+for (const nodes of [1, 2]) {
+  Deno.test(`PUBSUB in a script sees the subscribers of all nodes, or fails: racks of ${nodes}`, async () => {
+    await using cluster = await start(3, nodes);
+    const run = (...args: string[]) =>
+      cluster.call(0, "EVAL", "return redis.pcall('PUBSUB', unpack(ARGV))", 0, ...args);
+    assertEquals([await run("CHANNELS"), await run("NUMPAT")], ["[]", "0"]);
+    for (const index of [0, 1, 2]) await (await cluster.connect(index)).call("SUBSCRIBE", "news");
+    await (await cluster.connect(1)).call("PSUBSCRIBE", "*");
+    assertEquals(await run("NUMSUB", "news", "none"), "[news 3 none 0]");
+    assertMatch(await run("CHANNELS"), /^-ERR a script can't list/);
+  });
+}
