@@ -76,7 +76,8 @@ export class KeyspaceEvents {
       // Between lists, the element is added before it is removed.
       const i = kind === "l" && names.length === 2 ? 1 - turn : turn;
       const [id, length, wasDueAt] = this.#before[i]!;
-      const [newId, newLength] = this.#find(request, i);
+      // A key must not expire here: its removal would be logged before the write, and survive on the followers.
+      const [newId, newLength] = expiry.ignoreDuring(() => this.#find(request, i));
       const { type, expiresAt } = this.#engine.dataset(database).keyspace;
       if (id === 0 && newId === 0) continue;
       // A multi-key command may leave some keys unchanged. That can't be detected for strings, which are replaced in

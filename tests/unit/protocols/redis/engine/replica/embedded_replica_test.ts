@@ -45,6 +45,18 @@ Deno.test("execute() returns the effects that give another replica the same data
   }
 });
 
+Deno.test("with keyspace events, a key that is written with a past expiry time is removed on all replicas", () => {
+  const clock = new SimClock();
+  using primary = new TestReplica(clock);
+  using follower = new TestReplica(clock);
+  primary.execute(["CONFIG", "SET", "notify-keyspace-events", "KA"]);
+  for (const args of [["SET", "a", 100, "PXAT", clock.wall() - 1], ["INCR", "a"]]) {
+    follower.apply(primary.execute(args).effects);
+  }
+  assertEquals(primary.contents().length, 1);
+  assertEquals(follower.contents(), primary.contents());
+});
+
 Deno.test("apply() deletes a key whose new value has an unknown type", () => {
   using replica = new TestReplica();
   replica.execute(["SET", "a", "old"]);
