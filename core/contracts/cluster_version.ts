@@ -24,6 +24,8 @@ export const Feature = {
   ValidatedReads: 6,
   /** Results that each replica computes for itself follow Redis 8.8 instead of 7.0 (protocols/redis/engine/dialects.ts). */
   Redis8Results: 6,
+  /** Messages travel in numbered streams (replication/streams). Until then, each peer's release decides. */
+  MessageStreams: 6,
 } as const satisfies Record<string, Version>;
 
 export interface VersionGate {

@@ -19,7 +19,7 @@ import type { TrackingCodec } from "../pubsub/tracking.ts";
 import type { Replica } from "./replica.ts";
 import type { Query } from "../pipeline/query.ts";
 import type { Failure, Reply } from "../pipeline/reply.ts";
-import type { Command, KeyCopies, KeyList, Merge, Request } from "../pipeline/request.ts";
+import type { ChannelKind, Command, KeyCopies, KeyList, Merge, Request } from "../pipeline/request.ts";
 import type { GateCodec } from "../pipeline/request_gate.ts";
 import type { Session } from "../pipeline/session.ts";
 import type { SlotCodec } from "../pipeline/slots.ts";
@@ -27,6 +27,7 @@ import type { SpanningCodec } from "./spanning.ts";
 import type { Connection } from "../system/transport.ts";
 import type { UserDirectory } from "./users.ts";
 import type { EngineHost } from "./engine_host.ts";
+import type { MessageCodec } from "./message_streams.ts";
 
 /** The frame isn't complete: call again with more bytes. */
 export const INCOMPLETE = -1;
@@ -115,11 +116,15 @@ export interface Transaction {
   readonly isLocal: boolean;
   /** True if the node writes a part of the reply. It does that at the end, with the connection's state at that time. */
   readonly hasOwnReplies: boolean;
+  /** The messages that `request` carries, without their payloads. */
+  readonly messages: readonly Request[];
   /** What the slow log shows. */
   readonly text: Request;
 }
 
 export interface TransactionObserver {
+  /** The number of receivers of each of `Transaction.messages`. */
+  readonly receivers: readonly number[];
   /**
    * Called for each command with Routing.Subscribers. `[start, end)` locates this node's reply within the transaction's
    * reply.
@@ -191,8 +196,8 @@ export interface DatastoreMessages {
   createParser(bytesMax: number): ReplyParser;
   /** Subscribes to a shard channel, or unsubscribes. Undefined for a channel that nodes use themselves. */
   shardRequest(name: string, isWanted: boolean): Request | undefined;
-  /** True for the marker before a script's unlogged messages, false for the marker after them; otherwise undefined. */
-  markOf(message: Request): boolean | undefined;
+  /** Recognizes the markers around a script's messages, which tell whether those are in a replication log. */
+  markOf(message: Request): "logged" | "unlogged" | "end" | undefined;
   /** Recognizes the markers around the keyspace events of a script that may be undone. */
   tryMarkOf(message: Request): "begun" | "kept" | "undone" | undefined;
   /** The key that a message is about, and its database, if it is a keyspace event. */
@@ -334,6 +339,9 @@ export interface PubSubCodec {
   mayPublish(request: Request): boolean;
   /** The messages that announce a failover from `lost` to `next`. `names` are those of the option sentinel_masters. */
   lostMessages(lost: ClientAddress, next: ClientAddress, names: readonly string[]): readonly Request[];
+  /** False if no keyspace event can match this channel or pattern. */
+  mayMatchEvents(name: Uint8Array, kind: ChannelKind): boolean;
+  readonly messages: MessageCodec;
   readonly datastoreMessages: DatastoreMessages;
   /** The changes of keys that a datastore reports. */
   readonly datastoreChanges: Pick<DatastoreMessages, "replyFormat" | "handshake" | "read"> & ChangeCodec;

@@ -42,6 +42,10 @@ export interface Replica {
   concerns?(request: Request): boolean;
   /** For a peer: true if its clients may be subscribed to the channel `name`, or without one, to anything of this kind. */
   hasSubscribers?(kind: ChannelKind, name?: Uint8Array): boolean;
+  /** Like `concerns`, but also true if a message is kept for a peer whose subscriptions are unknown. */
+  wants?(request: Request): boolean;
+  /** For a peer: true if it is known to answer late, or not at all. */
+  readonly isLate?: boolean;
   /**
    * For a peer whose clients cache keys: a number that changes whenever the connection that carries key changes is
    * replaced. Undefined if the peer doesn't need key changes.

@@ -38,6 +38,8 @@ export interface Decision {
   readonly needsNoReplies?: boolean;
   /** The messages to publish once the commands have run. */
   readonly messages: readonly Request[];
+  /** Returns the commands with the messages added to those of this range. */
+  withMessages?(range: number): ByRange<ClientCommand>;
 }
 
 /** Requests with `Routing.Split`, divided among their ranges. */

@@ -27,7 +27,7 @@ import { Consistency } from "../pipeline/consistency.ts";
 import type { NodeView } from "../reports/node_view.ts";
 import { Pool } from "../lib/pool.ts";
 import { After, type Protocol } from "../contracts/protocol.ts";
-import { Failure, noSink, Reply, ReplyKind, type ReplySink } from "../pipeline/reply.ts";
+import { Failure, Reply, ReplyKind, type ReplySink } from "../pipeline/reply.ts";
 import { type ReplyBudget, ReplyBuffer } from "../pipeline/reply_buffer.ts";
 import type { ReplyQueue, RetryingSink } from "../pipeline/reply_queue.ts";
 import { type Replica, SendFlags } from "../contracts/replica.ts";
@@ -62,7 +62,7 @@ import { SpanningPrimary } from "./spanning/spanning_primary.ts";
 import { pass } from "./spanning/spanning_request.ts";
 import { untilReady } from "./spanning/until_ready.ts";
 import { beginSnapshots, isAtomicFlush, runFlush } from "./spanning/whole_keyspace.ts";
-import type { Relay } from "./subscriber_answers.ts";
+import { type Relay, relayToAll } from "./subscriber_answers.ts";
 import { TransactionReply } from "./transaction_reply.ts";
 import { TryParts, TryQueue } from "./spanning/try_queue.ts";
 import { waitForSync } from "./sync_wait.ts";
@@ -133,7 +133,7 @@ export class Coordinator implements RequestSink {
     const mergedParts: MergedReplyParts = { protocol, memory, retries, pool: this.#merged };
     this.earlyReplies = new Pool(() => new ReplyBuffer(memory), POOL_MAX);
     this.#part = new Request(protocol.commands[0]!);
-    this.#order = new RequestOrder(protocol, planner, parts.sampler);
+    this.#order = new RequestOrder(protocol, planner, parts.sampler, parts.node.pubsub);
     const { clock, logger } = parts.node;
     this.#blockedParts = { codec: protocol.blocking!, clock, findPrimary: this.#findPrimary };
     this.#queries = protocol.spanning && new PeerQueries(protocol.spanning, clock);
@@ -157,9 +157,10 @@ export class Coordinator implements RequestSink {
       countReceivers: (message) => this.#queries!.countReceivers(message, parts.node.pubsub, this.cluster),
       // This sends this node's tracking clients one invalidation, instead of one per cached key.
       onFlush: () => parts.node.tracking.emptied(),
+      logsMessages: () => parts.node.pubsub.intake?.ordersWrites === true,
       publish: (message) => {
         parts.node.pubsub.publish(message);
-        this.#relay(message, noSink, 0);
+        return relayToAll(message, this.#relay);
       },
     };
     this.#tries = protocol.spanning && this.#logs &&
@@ -386,6 +387,7 @@ export class Coordinator implements RequestSink {
     whole.isRecorded = replies.order.records(whole.command.access === Access.Write);
     const number = replies.push(request.quiet, transaction.text);
     const sink = new TransactionReply(transaction, protocol, client, node, number, this.#relay);
+    if (transaction.messages.length > 0) sink.countReceivers(this.#logs!.countReceivers);
     client.queuedBytes = 0;
     // A client that sends a whole transaction at once gets all replies at once, as from Redis.
     if (replies.count === 1) replies.out.delayFlush();
@@ -474,13 +476,15 @@ export class Coordinator implements RequestSink {
     const { replies } = client;
     const barrier = replies.pushBarrier();
     this.#askOrAnswer(request, client, cluster);
+    const whenKnown = () => node.keyChanges.whenReady(replies, barrier);
     if (request.command.changesUsers) node.sharedUsers.whenKnown(replies, barrier);
-    else node.keyChanges.whenReady(replies, barrier);
+    else if (node.pubsub.intake === undefined) whenKnown();
+    else node.pubsub.intake.whenListening(whenKnown);
   }
 
   /** Sends a request about subscribers to the other nodes that may have some. Returns how many. */
   readonly #relay: Relay = (request, sink, target) => {
-    const concerned = this.cluster.replicas.filter((replica) => replica.concerns?.(request));
+    const concerned = this.cluster.replicas.filter((replica) => replica.wants?.(request));
     for (const replica of concerned) replica.send(request, sink, target, SendFlags.Subscribers);
     return concerned.length;
   };
@@ -498,6 +502,7 @@ export class Coordinator implements RequestSink {
       return void replies.onReply(replies.push(), this.#reply.set(out.bytes, 0, out.length, ReplyKind.Error));
     }
     const merged = this.#merged.acquire();
+    replies.order.beginMessage();
     merged.beginOptional(replies, replies.push(request.quiet), request, several.count + 1);
     merged.onReply(0, this.#reply.set(out.bytes, 0, out.length, ReplyKind.Value));
     this.#shrinkScratch();

@@ -1,10 +1,10 @@
 /**
- * Messages that were published in this node's datastore: by a script, by another program, or as keyspace events. Each
- * subscriber gets them once, whichever node it is connected to:
+ * Messages of this node's datastore that aren't in a replication log. Each subscriber gets them once:
  *
- *     a script's message    every rack runs all writes, so each datastore's message goes to the clients of its own rack
- *     a keyspace event      the same; but where replicas share a log, only the primary runs the command itself, so its
- *                           event goes to the clients of the whole datacenter
+ *     a script's message, without logs   every rack runs all writes, so it goes to the clients of its own rack
+ *     a message of another program       the same
+ *     a keyspace event                   the same; but where replicas share a log, only the primary runs the command
+ *                                        itself, so its event goes to the clients of the whole datacenter
  */
 import type { Protocol } from "../contracts/protocol.ts";
 import type { PubSub } from "../pubsub/pubsub.ts";
@@ -15,6 +15,7 @@ import type { Request } from "../pipeline/request.ts";
 import type { Partitioner } from "../ring/partitioner.ts";
 import type { ClusterView } from "./cluster_view.ts";
 import type { Clock } from "../system/clock.ts";
+import type { TopologyNode } from "../ring/topology.ts";
 
 /** What the delivery needs of its node. */
 export interface MessageNode {
@@ -52,22 +53,29 @@ export function messageReceiver(node: MessageNode): (message: Request, isUnlogge
 
 function deliverMessage(message: Request, node: MessageNode, isUnlogged = false): void {
   const { pubsub, partitioner, logs, options: { databases }, coordinator: { cluster }, parts: { protocol } } = node;
-  const { replicas, topology } = cluster;
+  const { topology } = cluster;
   const event = protocol.pubsub!.datastoreMessages.eventOf(message);
   let targets = isUnlogged && event === undefined ? topology.nodes : topology.localRacks[0]!.nodes;
   if (event !== undefined) {
     // Ignore events in the node's internal databases.
     if (event.database >= databases) return;
+    pubsub.hasKeyspaceEvents = true;
     if (cluster.logs.length > 0) {
       const { id } = topology.replicaSetOf(partitioner.tokenOf(event.key, 0, event.key.length, event.database));
       if (!logs.status.leads(cluster.logs[id]!)) return;
       targets = topology.localRacks.flatMap(({ nodes }) => nodes);
     }
   }
+  deliverTo(targets, message, node);
+}
+export function deliverInRack(message: Request, node: MessageNode): void {
+  deliverTo(node.coordinator.cluster.topology.localRacks[0]!.nodes, message, node);
+}
+function deliverTo(targets: readonly TopologyNode[], message: Request, { pubsub, coordinator }: MessageNode): void {
   pubsub.publish(message);
   for (const { index: target } of targets) {
-    const replica = replicas[target]!;
-    if (replica.concerns?.(message)) replica.send(message, noSink, 0, SendFlags.Subscribers);
+    const replica = coordinator.cluster.replicas[target]!;
+    if (replica.wants?.(message)) replica.send(message, noSink, 0, SendFlags.Subscribers);
   }
 }
 

@@ -6,13 +6,13 @@
  *                 ->  part 1: MGET b    ->  onReply(1) --'->  one reply -> ReplyQueue
  *
  * It also merges the replies of nodes that each answer for their own clients (PUBLISH). There a node that doesn't
- * answer has nothing to add, instead of failing the request.
+ * answer has nothing to add, instead of failing the request, unless it is this node that is cut off.
  */
 import { assert } from "../lib/assert.ts";
 import { ByteWriter } from "../lib/bytes.ts";
 import type { Pool } from "../lib/pool.ts";
 import type { Protocol } from "../contracts/protocol.ts";
-import { type Failure, Reply, ReplyKind, type ReplySink } from "../pipeline/reply.ts";
+import { type Failure, FailureKind, Reply, ReplyKind, type ReplySink } from "../pipeline/reply.ts";
 import { noMemory, type ReplyBudget, ReplyBuffer } from "../pipeline/reply_buffer.ts";
 import { NO_RETRY, type ReplyQueue, type Retries, type RetryingSink } from "../pipeline/reply_queue.ts";
 import { Access, KeyCopies, Merge, type Request } from "../pipeline/request.ts";
@@ -126,6 +126,7 @@ export class MergedReply implements RetryingSink {
       retries.release(retry);
     }
     this.#failures[part] = failure;
+    if (failure.kind === FailureKind.NoQuorum) this.#isOptional = false;
     this.#replied();
   }
 

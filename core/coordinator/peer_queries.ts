@@ -43,10 +43,12 @@ export class PeerQueries {
     return true;
   }
 
-  /** Counts the subscribers on all nodes that would receive a message. */
+  /** Counts the subscribers on all nodes that would receive a message. A late node with any counts as one. */
   async countReceivers(message: Request, pubsub: PubSub, { replicas }: ClusterView): Promise<number> {
     let count = pubsub.countReceivers(message.command.publishesTo!, message.arg(1));
-    await this.#ask(this.#codec.askForReceivers(message, (more) => count += more), replicas, message);
+    count += replicas.filter((replica) => replica.isLate && replica.concerns!(message)).length;
+    const asked = replicas.filter(({ isLate }) => !isLate);
+    await this.#ask(this.#codec.askForReceivers(message, (more) => count += more), asked, message);
     return count;
   }
 
@@ -60,6 +62,7 @@ export class PeerQueries {
         node.send(request, { onReply, onFailure: resolve }, 0, SendFlags.Subscribers);
       })
     );
+    if (answers.length === 0) return Promise.resolve();
     return within(Promise.all(answers), ANSWER_MS_MAX, this.#clock);
   }
 }

@@ -435,7 +435,7 @@ export class Planner {
     const { several } = plan;
     several.clear(Consistency.One);
     for (let node = 1; node < replicas.length && request.scope === Scope.Ring; node++) {
-      if (replicas[node]!.concerns?.(request)) several.add(node, SendFlags.Subscribers, NO_VOTE);
+      if (replicas[node]!.wants?.(request)) several.add(node, SendFlags.Subscribers, NO_VOTE);
     }
     plan.replicas = replicas;
     // The sum of one number is that number. All other replies are made by merging.

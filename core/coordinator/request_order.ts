@@ -10,6 +10,7 @@ import type { Session } from "../pipeline/session.ts";
 import { canDefer } from "./atomic/deferred_pushes.ts";
 import type { ClusterView } from "./cluster_view.ts";
 import { Action, Plan, type Planner, readsRack } from "./planner.ts";
+import type { PubSub } from "../pubsub/pubsub.ts";
 
 /** True for a read that any replica may answer. All other requests for a log run in the order they are sent. */
 export function isOutOfOrder({ command, followsWrite }: Request, level: Consistency): boolean {
@@ -33,10 +34,17 @@ export class RequestOrder {
   readonly #protocol: Protocol;
   readonly #planner: Planner;
   readonly #sampler: PipelineSampler | undefined;
+  readonly #pubsub: Pick<PubSub, "hasKeyspaceEvents"> | undefined;
   readonly #keys = new KeyList();
   readonly #plan = new Plan();
 
-  constructor(protocol: Protocol, planner: Planner, sampler?: PipelineSampler) {
+  constructor(
+    protocol: Protocol,
+    planner: Planner,
+    sampler?: PipelineSampler,
+    pubsub?: Pick<PubSub, "hasKeyspaceEvents">,
+  ) {
+    this.#pubsub = pubsub;
     this.#sampler = sampler;
     this.#protocol = protocol;
     this.#planner = planner;
@@ -66,7 +74,8 @@ export class RequestOrder {
       this.#planner.runsAtCoordinator(request, cluster)
     ) return true;
     // PUBLISH waits even inside a transaction, so that the EXEC follows the earlier writes.
-    if (command.publishesTo !== undefined) return order.hasWrite;
+    if (command.publishesTo !== undefined) return order.hasWrite || (session.localOnly && order.hasMessage);
+    if (order.hasMessage && command.access === Access.Write && this.#mayPublish(request)) return true;
     // A script that may publish must wait, because only writes to the same owner stay in order.
     if (
       command.scripts === "run" && cluster.partitioned && order.hasWrite && this.#protocol.pubsub!.mayPublish(request)
@@ -96,6 +105,10 @@ export class RequestOrder {
     }
     if (!order.hasValidatedRead || access === Access.None) return false;
     return (access === Access.Write && this.#planner.isStrict) || this.#usesKeyOfRead(request, order);
+  }
+  #mayPublish(write: Request): boolean {
+    return this.#pubsub?.hasKeyspaceEvents === true ||
+      (write.command.scripts === "run" && this.#protocol.pubsub!.mayPublish(write));
   }
   #usesKeyOfRead(request: Request, order: PendingOrder): boolean {
     if (mayUseAnyKey(request)) return true;

@@ -119,6 +119,9 @@ class TracedReplica implements Replica {
   openLink(replyFormat: number, database: number): DedicatedLink | Failure {
     return this.#replica.openLink!(replyFormat, database);
   }
+  wants(request: Request): boolean {
+    return this.#replica.wants?.(request) ?? false;
+  }
   concerns(request: Request): boolean {
     return this.#replica.concerns?.(request) ?? false;
   }

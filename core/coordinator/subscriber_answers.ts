@@ -1,10 +1,22 @@
 import { ByteWriter } from "../lib/bytes.ts";
 import type { Protocol } from "../contracts/protocol.ts";
-import { Reply, ReplyKind, type ReplySink } from "../pipeline/reply.ts";
+import { type Failure, FailureKind, Reply, ReplyKind, type ReplySink } from "../pipeline/reply.ts";
 import { type Command, KeyCopies, type Request } from "../pipeline/request.ts";
 
 /** Sends a request to the other nodes that have subscribers, which answer to `sink`. Returns how many. */
 export type Relay = (request: Request, sink: ReplySink, target: number) => number;
+
+/** Resolves when all nodes that are sent the message have answered. */
+export function relayToAll(message: Request, relay: Relay): Promise<void> {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  let left = 0;
+  const settle = () => {
+    if (--left === 0) resolve();
+    return true;
+  };
+  const asked = relay(message, { onReply: settle, onFailure: settle }, 0);
+  return (left += asked) === 0 ? Promise.resolve() : promise;
+}
 
 interface Answer {
   readonly command: Command;
@@ -44,7 +56,12 @@ export class SubscriberAnswers implements ReplySink {
     this.#countAnswer();
     return isUsed;
   }
-  onFailure(): void {
+  onFailure(target: number, failure: Failure): void {
+    if (failure.kind === FailureKind.NoQuorum) {
+      const error = new ByteWriter();
+      this.#protocol.writeFailure(failure, error);
+      this.#answers[target]!.others.push(Reply.of(error, ReplyKind.Error));
+    }
     this.#countAnswer();
   }
   #countAnswer(): void {

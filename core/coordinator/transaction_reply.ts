@@ -1,6 +1,6 @@
 import type { NodeView } from "../reports/node_view.ts";
 import type { Protocol, Transaction, TransactionObserver } from "../contracts/protocol.ts";
-import type { Failure, Reply, ReplySink } from "../pipeline/reply.ts";
+import { type Failure, Reply, type ReplySink } from "../pipeline/reply.ts";
 import type { Request } from "../pipeline/request.ts";
 import type { Client } from "../pipeline/request_sink.ts";
 import { UNKNOWN_DATABASE } from "../pipeline/session.ts";
@@ -8,6 +8,7 @@ import { type Relay, SubscriberAnswers } from "./subscriber_answers.ts";
 
 /** Turns the datastore's reply to a transaction into the client's reply. */
 export class TransactionReply implements ReplySink, TransactionObserver {
+  receivers: readonly number[] = [];
   readonly #transaction: Transaction;
   readonly #protocol: Protocol;
   readonly #client: Client;
@@ -17,6 +18,7 @@ export class TransactionReply implements ReplySink, TransactionObserver {
   readonly #relay: Relay;
   readonly #sentAt: number;
   #answers: SubscriberAnswers | undefined;
+  #counting: Promise<void> | undefined;
 
   constructor(
     transaction: Transaction,
@@ -35,6 +37,13 @@ export class TransactionReply implements ReplySink, TransactionObserver {
     this.#sentAt = client.replies.now;
   }
 
+  /** Counts before the transaction runs, because many subscribers leave as soon as they have a message. */
+  countReceivers(count: (message: Request) => Promise<number>): void {
+    this.#counting = Promise.all(this.#transaction.messages.map(count)).then((counts) => {
+      this.receivers = counts;
+      this.#counting = undefined;
+    });
+  }
   /** `reply` is undefined if nothing was sent. */
   finish(reply: Reply | undefined): boolean {
     const durationUs = (this.#client.replies.now - this.#sentAt) * 1000;
@@ -49,7 +58,10 @@ export class TransactionReply implements ReplySink, TransactionObserver {
     (this.#answers ??= new SubscriberAnswers(this.#protocol, this.#relay)).add(request, start, end);
   }
   onReply(_: number, reply: Reply): boolean {
-    return this.finish(reply);
+    if (this.#counting === undefined) return this.finish(reply);
+    const kept = Reply.of(reply.copyBytes(), reply.kind);
+    this.#counting.then(() => this.finish(kept));
+    return true;
   }
   onFailure(_: number, failure: Failure): void {
     const { session } = this.#client;

@@ -11,6 +11,7 @@ import type { EntryRange } from "./entry_codec.ts";
 import type { EpochStart, LogBase } from "./log_entry.ts";
 import type { MapStore } from "./map_store.ts";
 import type { Reply } from "../pipeline/reply.ts";
+import type { Request } from "../pipeline/request.ts";
 
 export interface ExecuteTask {
   /**
@@ -185,6 +186,8 @@ export interface KeyRange {
   readonly isShared?: boolean;
   /** True if other datacenters have these keys, and no replica is known to be too old for `asExpired`. */
   readonly marksExpired?: boolean;
+  /** True if a keyspace event, which is borrowed, belongs in the entry of its write. */
+  readonly logsEvent?: (event: Request) => boolean;
   owns(key: Uint8Array, database: number): boolean;
   /** Like `owns`, but false for the keys of other nodes even if the range `isWhole`. */
   readonly contains?: (key: Uint8Array, database: number) => boolean;

@@ -22,6 +22,7 @@ import { PeerFraming, type PeerIdentity, writeNotice } from "./peer_messages.ts"
 import type { Link, UpstreamParts } from "./upstream_options.ts";
 import type { LinkKind, UpstreamPoolOptions } from "./upstream_options.ts";
 import { UpstreamPool } from "./upstream_pool.ts";
+import type { MessageRoute } from "../contracts/message_streams.ts";
 
 export interface PeerOptions extends Omit<UpstreamPoolOptions, "kind" | "address" | "preconnect"> {
   readonly host: string;
@@ -59,6 +60,8 @@ export class Peer implements Replica {
   readonly #logger: Logger;
   /** The peer's latest report. */
   report: NodeReport | undefined;
+  /** Carries published messages. Without it, they are sent as requests, at most once. */
+  route: MessageRoute | undefined;
   #down = false;
   #disabled = false;
   #contact: Contact | undefined;
@@ -244,6 +247,18 @@ export class Peer implements Replica {
   hasSubscribers(kind: ChannelKind, name?: Uint8Array): boolean {
     return this.up && !this.#identity.legacy && this.#interest.hasSubscribers(kind, name);
   }
+  wants(request: Request): boolean {
+    const route = this.#routeFor(request);
+    if (route === undefined) return this.concerns(request);
+    return this.#interest.concerns(request) || this.#contact === "lost" || route.wantsAll;
+  }
+  #routeFor({ command }: Request): MessageRoute | undefined {
+    const isExcluded = command.publishesTo === undefined || this.#disabled || this.#foreignCluster !== undefined;
+    return isExcluded ? undefined : this.route;
+  }
+  get isLate(): boolean {
+    return this.#contact === "lost" || this.route?.isAwaited === false;
+  }
   get changesLink(): number | undefined {
     if (!this.#sameRack && this.#interest.wantsOnlyOwnRack) return undefined;
     return this.up && !this.#identity.legacy ? this.#interest.changesLink : undefined;
@@ -269,6 +284,8 @@ export class Peer implements Replica {
   }
 
   send(request: Request, sink: ReplySink, target: number, flags?: number): void {
+    const route = this.#routeFor(request);
+    if (route !== undefined) return route.send(request, sink, target, Number(this.concerns(request)));
     const sent = this.legacy && !this.#protocol.peers.isLegacy(request)
       ? this.#protocol.peers.legacyForm?.(request) ?? request
       : request;

@@ -172,7 +172,7 @@ export class ClientAddresses {
         : this.find(subscriber.local);
       if (next === undefined) continue;
       for (const message of protocol.pubsub.lostMessages(address, next, options.sentinelMasters ?? [])) {
-        pubsub.publish(message, true);
+        pubsub.deliver(message, true);
       }
     }
   }

@@ -84,6 +84,7 @@ import type { Ends } from "../reports/client_view.ts";
 import { deniesAnonymous } from "./protected_mode.ts";
 import type { CredentialName } from "../contracts/credential.ts";
 import { engineHostOf } from "./engine_host.ts";
+import { intakeOf, messagePartsOf } from "./messages.ts";
 
 const SWEEP_MS = 250;
 const REPORT_MS = 5_000;
@@ -247,7 +248,8 @@ export class Node implements NodeView {
         sendReports(this);
       },
     });
-    this.logs = createReplication(options, parts, this);
+    this.logs = createReplication(options, parts, this, messagePartsOf(this));
+    this.pubsub.intake = intakeOf(this.logs, this);
     const cluster = createClusterView(options.topology, this.peers.replicasOf(options.topology), protocol, memory);
     const limitMs = () => options.peers.localTimeoutMs * this.timeoutMultiplier;
     const atomicSupport = options.atomicCommands && protocol.spanning

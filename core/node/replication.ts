@@ -9,7 +9,6 @@ import type { ClusterMapManager } from "../replication/membership/cluster_map_ma
 import { Replication } from "../replication/replication.ts";
 import type { Partitioner } from "../ring/partitioner.ts";
 import type { Protocol } from "../contracts/protocol.ts";
-import type { RangeHold } from "../replication/replication_parts.ts";
 import { KeyList, type Request, Routing } from "../pipeline/request.ts";
 import type { RequestGate } from "../pipeline/request_gate.ts";
 import type { ClientView } from "../reports/client_view.ts";
@@ -21,6 +20,7 @@ import type { Verifier } from "../verify/verifier.ts";
 import { stepBytesMaxOf } from "../effects/locks.ts";
 import { withFields } from "../system/logger.ts";
 import { heapBudgetOf } from "../system/process_info.ts";
+import type { MessageParts, RangeHold } from "../replication/replication_parts.ts";
 
 /** The share of the heap that replication log entries may use, and the absolute limit. */
 const HEAP_SHARE = 1 / 8;
@@ -57,7 +57,12 @@ export interface ReplicationOwner {
   clients(): readonly { readonly replies: Pick<ReplyQueue, "order" | "isBlocked"> }[];
 }
 
-export function createReplication(options: NodeOptions, parts: NodeParts, owner: ReplicationOwner): Replication {
+export function createReplication(
+  options: NodeOptions,
+  parts: NodeParts,
+  owner: ReplicationOwner,
+  messages?: MessageParts,
+): Replication {
   const { dataStore: { logDatastore: datastore }, peerCodec, processInfo, backpressure } = parts;
   const { peers, partitioner } = owner;
   const nameOf = memoized(addressOf);
@@ -92,6 +97,7 @@ export function createReplication(options: NodeOptions, parts: NodeParts, owner:
     logger,
     datastore,
     map: owner.map,
+    messages,
     isForeign: (node) => peerOf(node)?.foreignCluster !== undefined,
     isUp: (node) => peerOf(node)?.up === true,
     refusesConnections: (node) => peerOf(node)?.pool.isRefused === true,

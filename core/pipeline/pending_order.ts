@@ -13,6 +13,7 @@
  *     any write                                     PUBLISH; a script that publishes, if keys have several owners
  *     SET or HSET, with `atomic_commands`           a push to a queue of another owner
  *     MGET a b that is validated                    any other kind of request for a or b
+ *     PUBLISH                                       a write that may publish
  *     any write, with `strict_order`                a write for another owner, and a transaction
  *     any request                                   one that may use keys which it doesn't name, if keys have several owners
  *     a script that may use undeclared keys         all that can't share its queue, if keys have several owners
@@ -65,6 +66,8 @@ export class PendingOrder {
   readonly #ring: RingBuffer;
   /** Number of the last write. */
   #write = NONE;
+  /** Number of the last message that was sent to other nodes. */
+  #message = NONE;
   #writeOwner: object | undefined;
   /** The last write that may have stored a job, its owner's id, and the last such write for any other owner. */
   #store = NONE;
@@ -134,6 +137,14 @@ export class PendingOrder {
   }
   get repeatsRead(): boolean {
     return this.#isPending(this.#repeated);
+  }
+
+  /** Marks the next request as a message for other nodes. */
+  beginMessage(): void {
+    this.#message = this.#ring.nextNumber;
+  }
+  get hasMessage(): boolean {
+    return this.#isPending(this.#message);
   }
 
   /** A write has to wait for a read. */

@@ -133,6 +133,12 @@ export class Announcer implements Flushable {
     else this.#waiting.push({ version, sink, target, since: this.#tick.now });
   }
 
+  /** True if a subscription has been confirmed to its client, or soon will be, although a node doesn't know it. */
+  isOverdue(now: number): boolean {
+    return now - (this.#waiting[0]?.since ?? now) > PATIENCE_MS / 2 ||
+      this.#watchers.values().some(({ isSlow }) => isSlow);
+  }
+
   flush(): void {
     this.#isScheduled = false;
     this.#announceChanges();

@@ -4,7 +4,7 @@
  *
  *     PUBLISH -> Planner: which nodes have subscribers?
  *             -> publish() here                                    -> Subscriber.push
- *             -> the same request to each of the other nodes       -> publish() there   -> Subscriber.push
+ *             -> the stream to each of the other nodes             -> deliver() there   -> Subscriber.push
  *             -> the reply: the sum of the receivers
  */
 import { ByteWriter } from "../lib/bytes.ts";
@@ -12,6 +12,7 @@ import type { Tick } from "../system/clock.ts";
 import { ChannelKind, type Request } from "../pipeline/request.ts";
 import { Announcer } from "./announcer.ts";
 import { Channel, ChannelTable, Pattern, type Subscriber } from "./channels.ts";
+import type { MessageIntake } from "../contracts/message_streams.ts";
 
 /** The approximate memory of a subscription, excluding the name of its channel. */
 const SUBSCRIPTION_BYTES = 512;
@@ -34,6 +35,9 @@ interface MessageCodec {
 
 export class PubSub {
   readonly announcer: Announcer;
+  intake: MessageIntake | undefined;
+  /** True once the datastore has raised a keyspace event. Any write may then publish. */
+  hasKeyspaceEvents = false;
   readonly channels: ChannelTable = new ChannelTable((name, hash) => new Channel(ChannelKind.Channel, name, hash));
   readonly patterns: ChannelTable<Pattern> = new ChannelTable((name, hash) => new Pattern(name, hash));
   readonly shardChannels: ChannelTable = new ChannelTable((name, hash) => new Channel(ChannelKind.Shard, name, hash));
@@ -61,6 +65,9 @@ export class PubSub {
       : this.channels;
   }
 
+  get hasSubscribers(): boolean {
+    return this.#clients.size > 0;
+  }
   isSubscriber(client: Subscriber): boolean {
     return this.#clients.has(client);
   }
@@ -76,6 +83,7 @@ export class PubSub {
 
   /** Copies the name. Does nothing if the client has the subscription already. */
   subscribe(client: Subscriber, kind: ChannelKind, name: Uint8Array): void {
+    this.intake?.listen();
     const table = this.tableOf(kind);
     let channel = table.find(name, 0, name.length);
     if (channel === undefined) {
@@ -116,11 +124,17 @@ export class PubSub {
     if (kind === ChannelKind.Shard) this.announcer.setShard(channel, false);
   }
 
+  /** Like `deliver`, for a message that is published at this node. It may have to wait for earlier ones. */
+  publish(request: Request): number {
+    if (!this.hasSubscribers) return 0;
+    if (!this.intake?.holds(request)) return this.deliver(request);
+    return this.countReceivers(request.command.publishesTo!, request.arg(1));
+  }
   /**
    * Sends the message of a request (`Command.publishesTo`) to the subscribers among the clients of this node. Returns
    * how many times: a client gets it once for its channel, and once for each pattern that matches.
    */
-  publish(request: Request, isOfSentinel = false): number {
+  deliver(request: Request, isOfSentinel = false): number {
     const kind = request.command.publishesTo!;
     const { bytes } = request;
     const [start, end] = [request.argStart(1), request.argEnd(1)];

@@ -13,10 +13,10 @@ import type { LogLinks } from "./messages/log_links.ts";
 import type { ReplicationOptions, ReplicationParts } from "./replication_parts.ts";
 import { reportClock, reportDiscarded } from "./reports/log_reports.ts";
 import { ProtocolLevel } from "./messages/protocol_level.ts";
-import { RunningLogs } from "./running_logs.ts";
+import { RunningLogs, type RunningLogsOptions } from "./running_logs.ts";
 
 /** What the running logs need from their owner. The results of the methods change with the ring. */
-export interface LogsOwner {
+export interface LogsOwner extends Pick<RunningLogsOptions, "sourceOf">, Pick<KeyRange, "logsEvent"> {
   readonly links: LogLinks;
   readonly peers: LogPeers;
   readonly resyncThrottle: ResyncThrottle;
@@ -76,11 +76,13 @@ export function createRunningLogs(
         owns: (key, database) => owns(id, key, database),
         contains: (key, database) => logOf(key, database) === id,
         select: () => owner.select(id),
+        logsEvent: owner.logsEvent,
       }),
     timings,
     sizes,
     resyncThrottle,
     archive: parts.archive,
+    sourceOf: owner.sourceOf,
     keys: {
       scan: async (replicaSet, cursor, count) => {
         const { keys, cursor: next } = await datastore!.scanKeys(cursor, count);

@@ -18,7 +18,7 @@ import type { LogPeers } from "./cluster/log_peers.ts";
 import { logReplicaSetOf, ownShares, startOf } from "./cluster/log_replica_sets.ts";
 import { MovedRequests } from "./cluster/moved_requests.ts";
 import type { ResyncThrottle } from "./resync_throttle.ts";
-import { createRunningLogs } from "./create_logs.ts";
+import { createRunningLogs, type LogsOwner } from "./create_logs.ts";
 import { type InitialKeys, type LogReplicaSet, membersOf } from "./log_node.ts";
 import type { ChangePlan, LogEnd } from "./membership/announcement.ts";
 import {
@@ -45,7 +45,7 @@ import type { RunningLogs } from "./running_logs.ts";
 const MOVE_WAIT_MS = 2_000;
 
 /** What the logs need from the rest of replication. */
-export interface LogManagerOwner {
+export interface LogManagerOwner extends Pick<LogsOwner, "sourceOf" | "logsEvent"> {
   /** The text by which this node identifies itself to peers: `datacenter/rack/token,token`. */
   readonly location: string;
   readonly resyncThrottle: ResyncThrottle;
@@ -282,6 +282,8 @@ export class LogManager {
       links: this.#links,
       peers: this.#peers,
       resyncThrottle: this.#owner.resyncThrottle,
+      sourceOf: this.#owner.sourceOf,
+      logsEvent: this.#owner.logsEvent,
       isInService: () => this.#owner.isInService() && !this.#isCandidate,
       isWhole: () => this.#ranges.isWhole && !this.#reconfigurator.hasOrphanedKeys,
       shareOf: (id) => this.#ranges.shares.get(id),

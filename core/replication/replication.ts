@@ -8,6 +8,7 @@
  *     RoutingState        the ring and the log ids that requests currently use
  *     RequestRouter       passes client requests to the logs
  *     KeyCleanup          deletes orphaned, expired and evicted keys
+ *     MessageStreams      carries published messages between nodes
  *     RingControl         the state of ring changes, and requests for them
  *     ReplicationStatus   read-only queries about replicas and peers
  *
@@ -40,6 +41,8 @@ import { VoteReports } from "./reports/vote_reports.ts";
 import { RequestRouter } from "./request_router.ts";
 import { RingControl } from "./ring_control.ts";
 import { RoutingState } from "./routing_state.ts";
+import { MessageStreams } from "./streams/message_streams.ts";
+import { processOf, ReplicatedCluster } from "./streams/stream_cluster.ts";
 
 /** The interval between updates during startup. */
 const UPDATE_MS = 50;
@@ -65,6 +68,9 @@ export class Replication {
   readonly members: Members;
   readonly status: ReplicationStatus;
   readonly resyncThrottle: ResyncThrottle;
+  /** Undefined if the protocol has no messages. */
+  readonly streams: MessageStreams | undefined;
+  readonly #streamCluster: ReplicatedCluster;
   readonly #options: ReplicationOptions;
   readonly #parts: ReplicationParts;
   readonly #links: LogLinks;
@@ -129,6 +135,7 @@ export class Replication {
       roster: () => this.#reconfigurator.config.roster,
       onAnnouncement: (announcement) => this.#onAnnouncement(announcement),
       runningLogs: () => this.#logs.running,
+      streams: () => this.streams,
     });
     this.#reconfigurator = new Reconfigurator({
       isOrdered: options.offersLog,
@@ -168,12 +175,24 @@ export class Replication {
         submit: (log, command, level, sink) => this.router.submit(log, command, level, sink),
         allUnderstand: (level) => this.router.allUnderstand(level),
         announce: () => this.#announce(),
+        sourceOf: (replica) => this.streams?.sourceOf(replica),
+        logsEvent: (event) => this.#streamCluster.logsEvent(event),
         update,
       },
     });
     const all = { ...base, routing, ring, logs };
     this.router = new RequestRouter(all, () => this.#updateSoon());
     this.status = new ReplicationStatus({ ...all, reports: this.#reports });
+    const cluster = this.#streamCluster = new ReplicatedCluster(all, location);
+    this.streams = parts.messages && new MessageStreams({
+      ...parts,
+      ...parts.messages,
+      cluster,
+      causes: this.#links.causes,
+      process: processOf({ location, startedAt }),
+      timeoutMs: options.timings.primaryTimeout,
+      bytesMax: options.sizes.log / 2,
+    });
     this.members = new Members(this.#reconfigurator, this.#peers, update);
     this.#cleanup = new KeyCleanup({
       ...all,
@@ -250,6 +269,7 @@ export class Replication {
     this.#cancelUpdate?.();
     this.#reconfigurator.close();
     this.#logs.close();
+    this.streams?.close();
     await this.#peers.close();
   }
   /** Prepares the datastore for logs, on the first call. Returns true once it is ready. */
@@ -339,6 +359,10 @@ export class Replication {
     if (running !== undefined) {
       this.#reports.share(running, this.routing.ids, this.#peers.numbers);
       this.#cleanup.logRemovedKeys(running);
+    }
+    if (this.streams !== undefined) {
+      this.#streamCluster.update(this.streams);
+      this.streams.update();
     }
     this.#logs.resubmitBlocked();
     this.#cleanup.deleteOrphanedKeys();

@@ -12,6 +12,9 @@ import type { KeySampler, LogTimings } from "./log_node.ts";
 import type { LogSizes } from "./log_sizes.ts";
 import type { LogPeersParts } from "./cluster/log_peers.ts";
 import type { ReconfiguratorParts } from "./membership/reconfigurator.ts";
+import type { MessageCodec, MessageRoute } from "../contracts/message_streams.ts";
+import type { Request } from "../pipeline/request.ts";
+import type { Subscribers } from "./streams/stream_node.ts";
 
 export interface RangeHold {
   /** True for the tokens whose requests continue during a ring change. Undefined if all requests are held. */
@@ -36,6 +39,20 @@ export interface ReplicationOptions {
   readonly requestBytesMax: number;
 }
 
+/** What the streams of published messages need of their node. */
+export interface MessageParts {
+  readonly codec: MessageCodec;
+  readonly subscribers: Subscribers;
+  /** False if the node, which may be this one, has no subscriber for the message. */
+  wants(node: TopologyNode, message: Request): boolean;
+  /** Called for each keyspace event of a primary. */
+  onEvent(): void;
+  /** True if the node's writes need a quorum by default. */
+  needsQuorum(): boolean;
+  /** Sets the stream for the messages to a peer; undefined if the peer has none. */
+  useRoute(node: TopologyNode, route: MessageRoute | undefined): void;
+}
+
 export interface ReplicationParts extends
   Pick<
     LogPeersParts,
@@ -56,6 +73,7 @@ export interface ReplicationParts extends
   /** Undefined if this node's datastore can't be replicated by a log. */
   readonly datastore: LogDatastore | undefined;
   readonly partitioner: Pick<Partitioner, "tokenOf" | "useGroups" | "hashName" | "hashTag" | "rules" | "automatic">;
+  readonly messages?: MessageParts | undefined;
   readonly sampler?: KeySampler | undefined;
   readonly protocol: Pick<Protocol, "isError" | "readOutage" | "lateEffects" | "spanning">;
   /** Applies backpressure: the current client's next request should wait while `busy.throttles` returns true. */

@@ -45,6 +45,7 @@ import { HeartbeatPace } from "./messages/heartbeat_pace.ts";
 import type { Contacts } from "./health/contacts.ts";
 import { HealthTable } from "./health/health_table.ts";
 import { Transfers } from "./messages/large_messages.ts";
+import type { ReplicaMessages } from "./replica/shared.ts";
 
 export interface RunningLogsOptions {
   readonly clock: Pick<Clock, "now" | "wall" | "after" | "cpuMs">;
@@ -54,6 +55,8 @@ export interface RunningLogsOptions {
   readonly datastore: DatastoreStatus;
   /** Called once for each replica set of which this node has a replica. */
   datastoreOf(replicaSet: LogReplicaSet): ReplicaDatastore;
+  /** Called once for each replica. */
+  sourceOf?(replica: LogReplica): ReplicaMessages | undefined;
   readonly timings: LogTimings;
   readonly sizes: LogSizes;
   /** Retains dropped entries for other datacenters. Without it, a lagging datacenter needs a resync. */
@@ -217,6 +220,7 @@ export class RunningLogs implements LogNode, Flushable {
       const datastore = this.#options.datastoreOf(replicaSet);
       const replica = coordinator.replica = new LogReplica(this, replicaSet, datastore, this.#memory, coordinator);
       this.#replicas = [...this.#replicas, replica];
+      replica.messages = replica.log.observer = this.#options.sourceOf?.(replica);
       if (this.isDatastoreDown) replica.datastoreDown();
       const initial = keys.get(replicaSet.id);
       if (initial === undefined) continue;

@@ -124,11 +124,11 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
       wait: (onArrived: () => void) => this.#awaitReplies(onArrived),
     };
     const codec = subscription?.protocol.pubsub?.datastoreMessages;
-    let isUnlogged = false;
+    let origin: "logged" | "unlogged" | "end" = "end";
     const order = new MessageOrder(replies, (message) => {
       const mark = codec?.markOf(message);
-      if (mark === undefined) this.onMessage?.(message, isUnlogged);
-      else isUnlogged = mark;
+      if (mark !== undefined) origin = mark;
+      else if (origin !== "logged") this.onMessage?.(message, origin === "unlogged");
     });
     this.shardListener = codec && new ShardSubscriptions((name, isWanted, sink) => {
       const request = codec.shardRequest(name, isWanted);
@@ -143,7 +143,7 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
       onMessage: (message) => order.add(message),
       onSweep: () => this.shardListener?.retry(),
       onInterruption: (isUp) => {
-        isUnlogged = false;
+        origin = "end";
         this.shardListener?.reset(isUp);
       },
     }, parts);

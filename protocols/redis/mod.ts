@@ -67,6 +67,7 @@ import { finishTransaction, sliceReply } from "./transaction_reply.ts";
 import { LoggedEffects } from "./effects/logged_effects.ts";
 import { portablePayload } from "./engine/dump/conversion.ts";
 import type { EngineHost } from "../../core/contracts/engine_host.ts";
+import { mayMatchEvents, messageCodec } from "./message_codec.ts";
 
 /** The null array in each reply format. */
 const nullReplies = [encode("*-1\r\n"), encode("_\r\n")];
@@ -167,6 +168,8 @@ export class RedisProtocol implements Protocol {
     writeMessage,
     mayPublish: (request) => this.#mayPublish(request),
     lostMessages: (lost, next, names) => lostMessages(lost, next, names, this.table),
+    mayMatchEvents,
+    messages: messageCodec(this.createRequestParser({ maxRequestBytes: Infinity })),
     datastoreMessages: datastoreMessages(this.table, handshake),
     datastoreChanges: datastoreChanges(this.table, handshake),
     tracking: trackingCodec(this.table, this.effects.scripts),

@@ -10,8 +10,9 @@ import { type Command, Request, Routing } from "../../core/pipeline/request.ts";
 import { endOfName } from "./caller_codec.ts";
 import type { CommandTable, RedisCommand } from "./commands/command_table.ts";
 import { FIRST_COMMAND, numberAt } from "./transaction_codec.ts";
-import { writeLine } from "./wire/build_request.ts";
+import { buildRequest, writeLine } from "./wire/build_request.ts";
 import { BULK } from "./wire/type_bytes.ts";
+import { carrierOf } from "./message_codec.ts";
 
 /** The maximum number of arguments that a node accepts in a request. */
 const ARGUMENTS_MAX = 1024 * 1024;
@@ -37,6 +38,7 @@ export class QueuedTransaction implements Transaction {
   /** The commands by which the client has called scripts, by their index. An EVALSHA may be queued as EVAL. */
   readonly scriptCalls = new Map<number, Command>();
   hasRestrictedScripts = false;
+  readonly messages: Request[] = [];
   bytesMax = 0;
   #databases = 0;
   readonly #forDatastore: CommandList;
@@ -57,6 +59,7 @@ export class QueuedTransaction implements Transaction {
     this.isAborted = this.isRefused = this.hasRestrictedScripts = false;
     if (this.scriptCalls.size > 0) this.scriptCalls.clear();
     this.commands.length = 0;
+    if (this.messages.length > 0) this.messages.length = 0;
     if (this.selected.size > 0) this.selected.clear();
     if (this.refused.size > 0) this.refused.clear();
     this.rights = this.scripts = undefined;
@@ -71,7 +74,7 @@ export class QueuedTransaction implements Transaction {
     return this.#forDatastore.count === 0;
   }
   get hasOwnReplies(): boolean {
-    return this.#forNode !== undefined || this.refused.size > 0;
+    return this.#forNode !== undefined || this.refused.size + this.messages.length > 0;
   }
   get text(): Request {
     return this.#forDatastore.text;
@@ -89,6 +92,14 @@ export class QueuedTransaction implements Transaction {
   isForNode({ name, routing }: Command): boolean {
     if (routing === Routing.Subscribers) return true;
     return routing === Routing.Local && (name !== "select" || this.#databases === 1);
+  }
+
+  /** Adds a message that is executed with the writes. The node only writes its reply. */
+  carry(message: Request, table: CommandTable): void {
+    const { command } = message;
+    this.messages.push(buildRequest(command, command.name, message.arg(1), ""));
+    this.add(buildRequest(table.find("ping")!, ...carrierOf(message)), undefined, table.transaction);
+    this.commands[this.commands.length - 1] = command as RedisCommand;
   }
 
   /** Adds a command that gets an error when the others are executed. */

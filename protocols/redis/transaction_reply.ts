@@ -87,12 +87,16 @@ function merge(
   const request = new Request(table.unknown);
   let local = FIRST_COMMAND;
   let element = 0;
+  let message = 0;
   const writer = new RespWriter(out, client.session.replyFormat);
   writer.array(commands.length);
   for (const [i, command] of commands.entries()) {
     const error = refused.get(i);
     if (error !== undefined) writer.error(error);
-    else if (transaction.isForNode(command)) {
+    else if (command.publishesTo !== undefined && transaction.messages.length > 0) {
+      writer.integer(observer.receivers[message++]!);
+      element++;
+    } else if (transaction.isForNode(command)) {
       local = readCommand(table, localRequest!, local, request);
       const start = out.length;
       answer(request, client, node, table, out);

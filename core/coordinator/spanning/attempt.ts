@@ -168,13 +168,16 @@ export class Attempt {
   }
 
   // ---- The decision
-  async #decide({ commands, reply, messages, needsNoReplies }: Decision): Promise<Outcome> {
+  async #decide({ commands, reply, messages, withMessages, needsNoReplies }: Decision): Promise<Outcome> {
     const sizeOf = (range: number) => commands.get(range)!.end - commands.get(range)!.start;
     for (const range of commands.keys()) this.#checkSize(sizeOf(range));
     const writers = [...commands].filter(([, { kind }]) => kind === CommandKind.Write).map(([range]) => range);
     // The commands of the deciding range aren't stored in a record, which halves the cost of large ones.
     const weightOf = (range: number) => Math.max(LARGE_STEP_BYTES, sizeOf(range));
     const [decider, ...prepared] = writers.sort((a, b) => weightOf(b) - weightOf(a) || a - b);
+    // The commit precedes each later write to any of the keys, so their messages keep the order of the writes.
+    const areLogged = messages.length > 0 && decider !== undefined && this.#parts.logsMessages();
+    if (areLogged) commands = withMessages!(decider);
     const replies = new Map<number, Uint8Array>();
     const prepare = async (range: number, keys: readonly KeyName[] = []) => {
       const own = { commands: commands.get(range), keys };
@@ -195,7 +198,7 @@ export class Attempt {
     const failure = decider === undefined ? undefined : await this.#commit(decider, prepared, commands, replies);
     if (failure !== undefined) return failure;
     if (!needsNoReplies && !prepared.every((range) => replies.has(range))) return unanswered;
-    for (const message of messages) this.#parts.publish(message);
+    if (messages.length > 0 && !areLogged) await Promise.all(messages.map(this.#parts.publish));
     return reply(replies);
   }
   /**

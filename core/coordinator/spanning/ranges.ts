@@ -27,7 +27,9 @@ export interface SpanParts extends LogParts, Pick<SpanContext, "countReceivers" 
   /** The time after which a transaction is no longer retried, in ms. */
   limitMs(): number;
   /** Sends a message to its subscribers at all nodes. */
-  publish(message: Request): void;
+  /** True if messages are logged with their writes. */
+  logsMessages(): boolean;
+  publish(message: Request): Promise<void>;
 }
 
 export interface StepReply {

@@ -29,6 +29,8 @@ import { type ClusterConfig, compareConfigs, haveSameOrigin } from "../membershi
 import { isAdmitted, memberAt, type Roster, standingOf } from "../membership/roster.ts";
 import { identityOf, locationOf } from "./locations.ts";
 import type { LogReports } from "../reports/log_reports.ts";
+import { BASE_VERSION, type Version } from "../../contracts/cluster_version.ts";
+import type { Packet } from "../streams/packets.ts";
 
 /** A connection to another node (net/log_link.ts). */
 export interface StartedLink extends PeerLink {
@@ -71,6 +73,8 @@ export interface LogPeersParts {
   onAnnouncement(announcement: Announcement): void;
   /** Undefined while there are no logs. */
   runningLogs(): RunningLogs | undefined;
+  /** Undefined if the protocol has no messages. */
+  streams(): { opened(peer: number): void; receive(peer: number, packet: Packet): void } | undefined;
 }
 
 /** A peer that is up for this long without an announcement is assumed to run C Dynomite or an older version. */
@@ -317,7 +321,7 @@ export class LogPeers {
 
   /** Returns the handlers for the events and messages of a peer's link. */
   observe(peer: number): PeerObserver {
-    const { runningLogs, onAnnouncement, onHandshake, reports } = this.#parts;
+    const { runningLogs, onAnnouncement, onHandshake, reports, streams, links } = this.#parts;
     const announced = (announcement: Announcement) => {
       this.#announcements.set(peer, announcement);
       onAnnouncement(announcement);
@@ -327,6 +331,7 @@ export class LogPeers {
         this.#refusing.delete(peer);
         reports.forget(peer);
         runningLogs()?.opened(peer, isInbound);
+        streams()?.opened(peer);
       },
       refused: () => {
         this.#refusing.add(peer);
@@ -341,6 +346,8 @@ export class LogPeers {
       },
       heard: (message) => {
         if (message.type === "heartbeat") runningLogs()?.onHeartbeat(peer, message);
+        else if (message.type === "packet") streams()?.receive(peer, message.packet);
+        else if (message.type === "causes") links.addCauses(peer, message.causes);
         else if (message.type === "pause") runningLogs()?.onPause(peer, Math.min(message.ms, PAUSE_MS_MAX));
         else if (message.type === "misdirected") this.#onMisdirected(message.location);
         else if (message.type === "progress") reports.receive(peer, message);
@@ -380,6 +387,14 @@ export class LogPeers {
   }
   /** The `ProtocolLevel` that the peer last announced; undefined if it hasn't connected yet. */
   readonly levelOf = (peer: number): number | undefined => this.#announcements.get(peer)?.level;
+  /** The release that the peer last announced; undefined if it hasn't connected yet. */
+  programOf(peer: number): Version | undefined {
+    const announced = this.#announcements.get(peer);
+    return announced && (announced.version?.program ?? BASE_VERSION);
+  }
+  nodeOf(peer: number): TopologyNode | undefined {
+    return this.#byNumber.get(peer);
+  }
   /** Whether the peer supports the locks of cross-shard requests; undefined if it hasn't connected yet. */
   canLock(peer: number): boolean | undefined {
     const announced = this.#announcements.get(peer);

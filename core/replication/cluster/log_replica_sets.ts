@@ -123,6 +123,11 @@ export function startOf(id: number): number {
   return id % START_COUNT;
 }
 
+/** How many configurations after the one with this number the log began, modulo 2 ** 16. */
+export function changesBetween(number: number, id: number): number {
+  return (startOf(id) - number % START_COUNT + START_COUNT) % START_COUNT;
+}
+
 function compare(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }

@@ -44,7 +44,16 @@ const INITIAL_STATE: ReplicaState = {
   base: EMPTY_BASE,
 };
 
+export interface LogObserver {
+  /** The entry at `offset` is borrowed. */
+  appended(bytes: Uint8Array, offset: number, position: number): void;
+  truncated(end: number): void;
+  /** All entries were replaced by a summary. */
+  replaced(base: LogBase): void;
+}
+
 export class StoredLog extends EntryLog implements LogPosition {
+  observer: LogObserver | undefined;
   /**
    * The keys that this replica had when the log began. Undefined if all replicas began with the same keys, or once
    * enough of them have been resynced.
@@ -103,6 +112,7 @@ export class StoredLog extends EntryLog implements LogPosition {
       const start = out.length;
       out.copy(bytes);
       this.added(out.bytes, start);
+      this.observer?.appended(out.bytes, start, this.end);
     }
   }
 
@@ -288,6 +298,7 @@ export class StoredLog extends EntryLog implements LogPosition {
     this.added(bytes, offset);
     this.#datastore.saveEntry(this.end, bytes, offset, endOfEntry(bytes, offset));
     if (this.isOwn?.(epochOf(bytes, offset))) this.#datastore.saveKeys?.(bytes, offset);
+    this.observer?.appended(bytes, offset, this.end);
   }
   /**
    * The keys that this datacenter had recently written before the node restarted, if the datastore has recorded them.
@@ -300,11 +311,13 @@ export class StoredLog extends EntryLog implements LogPosition {
   truncate(end: number): void {
     if (end >= this.end) return;
     this.removeAfter(end, this.base);
+    this.observer?.truncated(end);
     this.#datastore.trimEntries(this.after, end);
   }
   /** Removes all entries. The next entry will have the position `after + 1`. */
   replaceAfter(after: number, base: LogBase): void {
     this.clear(after, base);
+    this.observer?.replaced(base);
     this.#setState({ ...this.#state, base });
     this.#datastore.saveState(this.#state);
     this.#datastore.trimEntries(after, after);

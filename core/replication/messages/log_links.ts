@@ -26,6 +26,8 @@ import { abridge } from "../membership/abridged.ts";
 import { type Announcement, announcement } from "../membership/announcement.ts";
 import { type MessageReceiver, readMessages, writeMessage, writeNodeMessage } from "./message_codec.ts";
 import type { Heartbeat, Message, NodeMessage, Progress } from "./messages.ts";
+import { Causes } from "../streams/causes.ts";
+import type { Cause, Packet } from "../streams/packets.ts";
 
 /** The first message on each connection, which identifies the sender. */
 export interface LogHandshake {
@@ -116,6 +118,7 @@ const STATELESS: ReadonlySet<(Message | NodeMessage)["type"]> = new Set(
     "pause",
     "misdirected",
     "leave",
+    "packet",
     "request",
     "requests",
     "retry",
@@ -140,6 +143,8 @@ class PeerState {
   /** True if a message was written to the peer in this tick. */
   isWritten = false;
   heardAt = -Infinity;
+  /** The `Causes.version` that the current connection has carried. */
+  causesVersion = 0;
   /** The last announcement that was sent after the handshake of the current connection. */
   announced: Announcement | undefined;
 
@@ -152,6 +157,7 @@ class PeerState {
 }
 
 export class LogLinks implements RunningLogsLinks, Flushable {
+  readonly causes: Causes = new Causes();
   readonly #parts: LogLinksParts;
   readonly #numbers = new Map<string, number>();
   readonly #peers: PeerState[] = [];
@@ -181,6 +187,9 @@ export class LogLinks implements RunningLogsLinks, Flushable {
   }
   idOf(peer: number): number {
     return this.#peers[peer]!.id;
+  }
+  hasLink(peer: number): boolean {
+    return this.#peers[peer]!.link !== undefined;
   }
   setLink(peer: number, link: PeerLink | undefined): void {
     this.#peers[peer]!.link = link;
@@ -239,7 +248,24 @@ export class LogLinks implements RunningLogsLinks, Flushable {
       this.#written.push(peer);
     }
     this.scheduleFlush();
+    if (peer.causesVersion !== this.causes.version) this.#writeCauses(peer, link);
     return link;
+  }
+  /** Other datacenters order their messages themselves. */
+  #writeCauses(peer: PeerState, link: PeerLink): void {
+    if (!peer.isRemote) {
+      writeNodeMessage({ type: "causes", causes: this.causes.since(peer.causesVersion) }, link.payload);
+    }
+    peer.causesVersion = this.causes.version;
+  }
+  addCauses(peer: number, causes: readonly Cause[]): void {
+    if (!this.#peers[peer]!.isRemote) { for (const cause of causes) this.causes.add(cause); }
+  }
+  shareCauses(): void {
+    for (const peer of this.#peers) if (!peer.isRemote) this.#use(peer);
+  }
+  sendPacket(peer: number, packet: Packet): void {
+    if (this.#tell(peer, { type: "packet", packet })) this.#peers[peer]!.link!.endMessage();
   }
 
   send(peer: number, replicaSet: number, message: Message): void {
@@ -303,6 +329,7 @@ export class LogLinks implements RunningLogsLinks, Flushable {
   }
   opened(peer: number): void {
     this.#peers[peer]!.announced = undefined;
+    this.#peers[peer]!.causesVersion = 0;
     this.#peers[peer]!.observer.opened(false);
   }
   refused(peer: number): void {

@@ -56,6 +56,7 @@ import {
   type ReplicaSetProgress,
   type Speed,
 } from "./messages.ts";
+import { causes, packet } from "../streams/packets.ts";
 
 const LENGTH_BYTES = 4;
 const REPLICA_SET_BYTES = 6;
@@ -127,6 +128,8 @@ const nodeMessage: UnionCodec<WrittenNodeMessage> = union<WrittenNodeMessage>({
   // An announcement that leaves out the cluster configurations which the previous announcement already contained.
   abridged: { repeats: list(integer), value: announcement },
   misdirected: { location: latin1 },
+  packet: { packet },
+  causes: { causes },
 });
 
 function toWritten(value: NodeMessage): WrittenNodeMessage {

@@ -22,6 +22,7 @@ import type { Fault } from "../../reports/health.ts";
 import type { ReplicaLag } from "../../reports/node_view.ts";
 import type { Abridged } from "../membership/abridged.ts";
 import type { Announcement } from "../membership/announcement.ts";
+import type { Cause, Packet } from "../streams/packets.ts";
 
 /** What a replica reports about its log in an election. */
 export interface LogSummary {
@@ -181,7 +182,11 @@ export type NodeMessage =
   /** An operator wants the receiver to leave the ring. */
   | { readonly type: "leave" }
   /** The receiver's link to the node at `location` has reached the sender instead. */
-  | { readonly type: "misdirected"; readonly location: string };
+  | { readonly type: "misdirected"; readonly location: string }
+  /** A part of a stream of published messages. */
+  | { readonly type: "packet"; readonly packet: Packet }
+  /** Published messages that precede whatever follows on this link (streams/causes.ts). */
+  | { readonly type: "causes"; readonly causes: readonly Cause[] };
 
 /** A command that was cut out of an `appendOwn`: its offset in `rest`, its request number and its length. */
 export interface Gap {

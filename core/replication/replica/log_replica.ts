@@ -41,7 +41,7 @@ import { StoredLog } from "../log/stored_log.ts";
 import { Primary } from "./primary.ts";
 import { RequestSources } from "./request_sources.ts";
 import { Role, RoleKind } from "./role.ts";
-import type { ReplicaCoordinator, SharedReplica } from "./shared.ts";
+import type { ReplicaCoordinator, ReplicaMessages, SharedReplica } from "./shared.ts";
 
 /** A datastore that was full counts as full for this long, in units of `primaryTimeout`. */
 const FULL_TIMEOUTS = 5;
@@ -67,6 +67,7 @@ export class LogReplica implements SharedReplica {
 
   readonly role: Role = new Role();
   readonly sources: RequestSources;
+  messages: ReplicaMessages | undefined;
   round = 0;
   hasWrongClock = false;
   /** When its datastore last refused a write because its memory or disk is full. */
@@ -267,6 +268,7 @@ export class LogReplica implements SharedReplica {
   }
   /** Shuts the replica down when its log is no longer used. Timers that fire afterwards have no effect. */
   end(): void {
+    this.messages?.ended(this.coordinator.isFrozen && !this.isLearner);
     this.election.abandon();
     this.datastoreDown();
     this.log.release();

@@ -473,6 +473,7 @@ export class Primary {
       const isMerged = level === Consistency.One && kind !== CommandKind.Read;
       const flags = (isMerged ? EntryFlags.RepliedEarly : 0) | (isRetry ? EntryFlags.Retry : 0);
       const timestamp = this.#timestampFor(effects);
+      if (!effects.isCommand) effects = replica.messages?.withCauses(effects) ?? effects;
       if (kind === CommandKind.Read && !isRecorded) log.appendWrite(flags, timestamp, undefined, effects, undefined);
       else log.appendWrite(flags, timestamp, id, effects, reply);
       if (effects.isCommand && from !== node.self) this.#noteOwn(from, request, effects);
@@ -644,6 +645,7 @@ export class Primary {
     if (!this.followers.onAck(from, message)) return;
     this.sendReadyReplies();
     this.#replica.datacenters.onAck();
+    this.#replica.messages?.wake();
   }
 
   /**

@@ -3,15 +3,27 @@
  * parts, and `LogReplica` implements them all.
  */
 import type { RequestId } from "../../effects/log_entry.ts";
-import type { StoredLog } from "../log/stored_log.ts";
+import type { LogObserver, StoredLog } from "../log/stored_log.ts";
 import type { LogNode, LogReplicaSet } from "../log_node.ts";
 import type { Message, Outcome } from "../messages/messages.ts";
 import type { DatastoreLink } from "./datastore_link.ts";
 import type { KnownPrimary } from "./known_primary.ts";
 import type { RequestSources } from "./request_sources.ts";
 import type { Role } from "./role.ts";
+import type { EffectList } from "../../effects/effect_list.ts";
+
+/** Sends the messages in a replica's log to subscribers (streams/log_source.ts). */
+export interface ReplicaMessages extends LogObserver {
+  /** Returns the effects to log. If they publish, these also name the messages that must be delivered first. */
+  withCauses(effects: EffectList): EffectList;
+  /** Called when more entries may be committed. */
+  wake(): void;
+  /** Called when the ring stops using the log. `isComplete`: this replica has all its entries. */
+  ended(isComplete: boolean): void;
+}
 
 export interface SharedReplica {
+  readonly messages?: ReplicaMessages | undefined;
   readonly node: LogNode;
   readonly replicaSet: LogReplicaSet;
   /** The other replicas. */

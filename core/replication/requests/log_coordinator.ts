@@ -670,6 +670,10 @@ export class LogCoordinator {
     this.#noteWrite(entry);
     pending.sink.replied(reply, entry);
   }
+  /** Makes `dc_one` reads see the write whose message a subscriber has received. */
+  readAfter(entry: EntryId): void {
+    if (entry.epoch === this.known.epoch) this.#noteWrite(entry);
+  }
   #noteWrite(entry: EntryId | undefined): void {
     const last = this.lastWrite;
     const isOlder = last !== undefined && entry?.epoch === last.epoch && entry.position < last.position;

@@ -1,7 +1,7 @@
 /** MULTI, EXEC, DISCARD and UNWATCH, and the queueing of commands in a transaction. */
 import { decode } from "../../../core/lib/bytes.ts";
 import { After } from "../../../core/contracts/protocol.ts";
-import { Request } from "../../../core/pipeline/request.ts";
+import { Access, Request, Routing } from "../../../core/pipeline/request.ts";
 import { UNKNOWN_DATABASE } from "../../../core/pipeline/session.ts";
 import { legacyPeersError, outOfRange } from "../databases.ts";
 import { isInteger } from "../wire/integers.ts";
@@ -70,8 +70,15 @@ function multi({ session, node, out }: Call): void {
   out.error(node.noRing === undefined ? `ERR MULTI: ${noPrimaries}` : errorText(node.noRing));
 }
 
-/** Rechecks the queued commands against the user's permissions, which its scripts then run with. */
-function recheck({ client, session, node, table }: Call, queued: QueuedTransaction): QueuedTransaction {
+/**
+ * Rechecks the queued commands against the user's permissions, which its scripts then run with. With `carries`, the
+ * messages go to the datastore.
+ */
+function recheck(
+  { client, session, node, table }: Call,
+  queued: QueuedTransaction,
+  carries: boolean,
+): QueuedTransaction {
   const { user } = session;
   const checked = session.transactions.begin(queued.bytesMax, node.options.databases);
   const part = new Request(table.unknown);
@@ -88,6 +95,7 @@ function recheck({ client, session, node, table }: Call, queued: QueuedTransacti
       part.command = sentAs;
     }
     if (error !== undefined) checked.refuse(command, error);
+    else if (carries && command.publishesTo !== undefined) checked.carry(part, table);
     else {
       let request = standalone(part, client.id);
       if (command.scripts === "run" && !user.isUnrestricted) {
@@ -100,6 +108,11 @@ function recheck({ client, session, node, table }: Call, queued: QueuedTransacti
   return checked;
 }
 
+function mixesMessages({ commands, hasOwnReplies }: QueuedTransaction): boolean {
+  return hasOwnReplies && commands.some(({ publishesTo }) => publishesTo !== undefined) &&
+    commands.some(({ access, routing }) => access === Access.Write && routing !== Routing.AllNodes);
+}
+
 function exec(call: Call): After | void {
   const { client, session, out } = call;
   const { transaction } = session;
@@ -107,8 +120,11 @@ function exec(call: Call): After | void {
   if (!transaction.isAborted && !transaction.isRefused) {
     const { user } = session;
     const hasChanged = transaction.rights !== user.selectors;
-    if (hasChanged || (!user.isUnrestricted && transaction.commands.some(({ scripts }) => scripts === "run"))) {
-      session.transaction = recheck(call, transaction);
+    const carries = mixesMessages(transaction) && call.node.pubsub.intake?.ordersWrites === true;
+    if (
+      hasChanged || carries || (!user.isUnrestricted && transaction.commands.some(({ scripts }) => scripts === "run"))
+    ) {
+      session.transaction = recheck(call, transaction, carries);
       if (session.transaction.isAborted) {
         endTransaction(client);
         return out.error(`EXECABORT Transaction discarded because of: ${tooLarge(transaction)}`);

@@ -25,6 +25,8 @@ import { FIRST_COMMAND, hasCommand, numberAt, readCommand } from "../transaction
 import { ARRAY } from "../wire/type_bytes.ts";
 import { TRY_CHANNEL } from "../try_codec.ts";
 import { isPoll } from "./streams.ts";
+import { isCarrier } from "../message_codec.ts";
+import { messageEffect } from "../../../core/effects/message_effect.ts";
 
 /** `SET k v KEEPTTL`; with another expiry time it has 5 arguments. */
 const KEEPTTL_ARGS = 4;
@@ -127,9 +129,26 @@ export class LoggedEffects extends RedisEffects {
 
   /** Adds the effects of a write to `out`: none if it changed nothing. See `RedisEffects.effectOf`. */
   addEffects(write: Request, nowMs: number, reply: Reply, state: Reply | undefined, out: EffectList): void {
-    if (write.command.publishesTo !== undefined) {
-      return write.isWord(1, TRY_CHANNEL) ? undefined : addWithDummyKey(write, write.database, MESSAGE_KEYS, out);
+    if (write.command.publishesTo === undefined) {
+      this.#addChanges(write, nowMs, reply, state, out);
+      this.addCarried(write, reply, out);
+    } else if (!write.isWord(1, TRY_CHANNEL)) {
+      out.add(messageEffect(write.bytes.slice(write.start, write.end), write.database, false));
     }
+  }
+  /** Adds the messages that a transaction, or one of its commands, carries. */
+  addCarried(write: Request, reply: Reply, out: EffectList): void {
+    if (isCarrier(write)) return out.add(messageEffect(write.arg(1), write.database, false));
+    if (write.command !== this.#table.transaction || this.#reply.begin(reply).count < 0) return;
+    for (let arg = FIRST_COMMAND; arg < write.argCount;) {
+      arg = readCommand(this.#table, write, arg, this.#part);
+      if (isCarrier(this.#part)) this.addCarried(this.#part, reply, out);
+    }
+  }
+  carriesMessages(write: Request): boolean {
+    return hasCommand(this.#table, write, this.#part, isCarrier);
+  }
+  #addChanges(write: Request, nowMs: number, reply: Reply, state: Reply | undefined, out: EffectList): void {
     if (state !== undefined && this.logged.logsAbsent && isLaterStreamWrite(write)) {
       return this.#addStreamChange(write, nowMs, reply, state, out);
     }
@@ -297,8 +316,6 @@ export class LoggedEffects extends RedisEffects {
   }
 }
 
-/** A message that a script has published is logged, so that it reaches the clients of all racks. */
-const MESSAGE_KEYS: readonly string[] = ["dynomite:message"];
 const SCRIPT_KEYS: readonly string[] = ["dynomite:script"];
 
 /**

@@ -23,6 +23,8 @@ import type { CommandTable } from "../commands/command_table.ts";
 import { rows } from "../commands/rows.ts";
 import { laterStreamWrites } from "./later_streams.ts";
 import { type Script, startOfCode } from "./scripts.ts";
+import { MARK_CHANNEL } from "../message_codec.ts";
+import { TRY_CHANNEL } from "../try_codec.ts";
 
 export interface RecordedScript {
   readonly text: Uint8Array;
@@ -93,6 +95,7 @@ local function kindOf(name)
   if find(' EXPIRE PEXPIRE ',word,1,true) then return 2 end
   if find(' SET SETEX PSETEX GETEX RESTORE ',word,1,true) then return 3 end
   if find(' XADD XTRIM ',word,1,true) then return 4 end
+  if word==' PUBLISH ' or word==' SPUBLISH ' then return 8 end
   if word==' SORT ' then return 5 end
   if find(FIELD_WRITES,word,1,true) then return 7 end
   return find(WRITES,word,1,true) and 1 or 6
@@ -157,8 +160,10 @@ local function wrap(raises)
     end
     local added=kind==4 and upper(name)=='XADD' and select(2,pcall(hasUnknown,args,known[name]))==true and addedTo(args[2])
     local denial=kind==6 and call('COMMAND','GETKEYS','GET','k').err
+    local marks=kind==8 and args[2]~='${TRY_CHANNEL}' and call('PUBLISH','${MARK_CHANNEL}','logged')
     if denial then value={err='ERR Dynomite: '..name..' needs COMMAND GETKEYS to be replicated: '..denial}
     elseif converted then value=call(unpack(args)) else value=call(...) end
+    if marks then call('PUBLISH','${MARK_CHANNEL}','end') end
     if type(value)=='table' and value.err then
       if not raises then return value end
       local _,place=pcall(error,'',3)

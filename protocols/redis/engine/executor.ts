@@ -44,6 +44,7 @@ import { type Dialect, dialectOf } from "../dialect.ts";
 import { Dialects } from "./dialects.ts";
 import type { EngineHost } from "../../../core/contracts/engine_host.ts";
 import { isOfConsumer } from "../effects/streams.ts";
+import { unwrapped } from "../message_codec.ts";
 
 const createWriter = () => new RespWriter(new ByteWriter(), ReplyFormat.Resp2);
 
@@ -93,6 +94,7 @@ export interface ScriptHooks {
 export class RedisExecutor implements Executor {
   /** Called with each message that a script publishes, and with keyspace notifications, as a borrowed request. */
   onMessage: ((message: Request) => void) | undefined;
+  logsMessage: Executor["logsMessage"];
   countReceivers: ((message: Request) => number) | undefined;
   /** Called with each command of a script, borrowed. */
   onScriptCommand: ((request: Request, index: number) => void) | undefined;
@@ -152,7 +154,7 @@ export class RedisExecutor implements Executor {
     this.#queryCall = new Call(engine, createWriter(), dialects);
     this.#events = new KeyspaceEvents(engine, {
       findWrittenKeys: protocol.findWrittenKeys,
-      publish: (channel, message) => this.onMessage?.(protocol.buildMessage(channel, message)),
+      publish: (channel, message) => this.#publish(protocol.buildMessage(channel, message), true),
       onChange: (key) => this.onChange?.(key),
     });
     this.#call.onEvent = this.#scriptCall.onEvent = this.#events.notify;
@@ -344,11 +346,12 @@ export class RedisExecutor implements Executor {
       if (call === this.#call) attempt.index = index;
       arg = readCommand(transaction, arg, part);
       part.database = database;
-      const write = part.command.access === Access.Write ? recorder?.prepare(part) : undefined;
+      const command = unwrapped(part, this.#protocol.table);
+      const write = part.command.access === Access.Write || command !== part ? recorder?.prepare(command) : undefined;
       const { out } = call.out;
       const start = out.length;
-      this.#execute(call, write ?? part);
-      database = call.dataset.number;
+      this.#execute(call, write ?? command);
+      if (command === part) database = call.dataset.number;
       if (write !== undefined) recorder!.ran(write, this.resultOf(write, this.#replyAt(out, start), call), this.#query);
     }
   }
@@ -416,9 +419,9 @@ export class RedisExecutor implements Executor {
     if (this.feeds !== undefined && !isFed && isSingleWrite(request)) {
       return this.#executeForFeeds(call, request, this.feeds);
     }
-    // A publish from a script, or from the log entry of a script.
+    // A message of a script or a transaction.
     if (request.command.publishesTo !== undefined) {
-      this.onMessage?.(request);
+      this.#publish(request, false);
       return call.out.integer(this.countReceivers?.(request) ?? 0);
     }
     const { out } = call.out;
@@ -461,6 +464,9 @@ export class RedisExecutor implements Executor {
       watches.onCommand(request, changeCount, this.#protocol.findWrittenKeys, sizes);
     }
     this.#running = undefined;
+  }
+  #publish(message: Request, isEvent: boolean): void {
+    if (!this.logsMessage?.(message, isEvent)) this.onMessage?.(message);
   }
   changedAll(): void {
     this.onChange?.();

@@ -11,6 +11,7 @@ import { commandOf, resolvedRequest } from "../wire/build_request.ts";
 import { ReplyFormat } from "../wire/encode.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
 import { TRY_CHANNEL } from "../try_codec.ts";
+import { MARK_CHANNEL } from "../message_codec.ts";
 
 /** Redis confirms a subscription with a push message, which isn't counted; PING shows that there was no error. */
 const SUBSCRIBE = encode("*2\r\n$10\r\nPSUBSCRIBE\r\n$1\r\n*\r\n*1\r\n$4\r\nPING\r\n");
@@ -21,12 +22,12 @@ const SHARD_HEAD = encode(">3\r\n$8\r\nsmessage\r\n");
 /** `__keyspace@0__:the key`, with the event as the message, and `__keyevent@0__:the event`, with the key. */
 const EVENT = /^__key(space|event)@(\d+)__:([^]*)$/;
 
+const MARKS = ["logged", "unlogged", "end"] as const;
 const TRY_MARKS = ["begun", "kept", "undone"] as const;
-const MARK = "dynomite:unlogged";
 /** Markers to send directly before and after a script whose commands aren't recorded. */
 export const unloggedMarks: readonly [Uint8Array, Uint8Array] = [
-  commandOf("PUBLISH", MARK, "1"),
-  commandOf("PUBLISH", MARK, ""),
+  commandOf("PUBLISH", MARK_CHANNEL, "unlogged"),
+  commandOf("PUBLISH", MARK_CHANNEL, "end"),
 ];
 
 export function datastoreMessages(
@@ -51,7 +52,7 @@ export function datastoreMessages(
       EVENT.test(name)
         ? undefined
         : resolvedRequest(table, [isWanted ? "SSUBSCRIBE" : "SUNSUBSCRIBE", encodeLatin1(name)]),
-    markOf: (message) => message.isWord(1, MARK) ? message.arg(2).length > 0 : undefined,
+    markOf: (message) => message.isWord(1, MARK_CHANNEL) ? MARKS.find((mark) => message.isWord(2, mark)) : undefined,
     tryMarkOf: (message) =>
       message.isWord(1, TRY_CHANNEL) ? TRY_MARKS.find((mark) => message.isWord(2, mark)) : undefined,
     eventOf(message) {

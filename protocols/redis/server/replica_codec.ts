@@ -40,6 +40,7 @@ import type { ServerWork } from "../../../core/storage/server_work.ts";
 import { SLOW_COST } from "../../../core/storage/embedded/slow_reads.ts";
 import { CostEstimator } from "../commands/cost_estimator.ts";
 import { FIRST_COMMAND, hasCommand, readCommand, writeTransaction } from "../transaction_codec.ts";
+import { isMessage } from "../message_codec.ts";
 
 /** Events are published in the database's own channel: `__keyevent@0__:expired`. The message is the key. */
 const CHANNEL = /^__keyevent@(\d+)__:(expired|evicted)$/;
@@ -265,6 +266,8 @@ export class RedisReplicaCodec {
       }
       if (isRestore(effects.bytes, effects.start)) count += this.#writeRestore(effects, out);
       else if (this.#lacksFieldExpiry && isFieldExpiry(effects.bytes, effects.start)) out.copy(PING);
+      // Subscribers get a message from the log.
+      else if (isMessage(effects.bytes, effects.start)) out.copy(PING);
       else if (this.#lacksArrays && isOfArray(effects.bytes, effects.start)) this.#skipUnstorable(out);
       else out.copy(effects.bytes, effects.start, effects.end);
       count++;

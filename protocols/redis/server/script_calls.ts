@@ -201,6 +201,7 @@ function runWatched(replica: ScriptReplica, write: Request, task: ExecuteTask, d
         changes!.add(value);
       }
     });
+    replica.parts.effects.addCarried(write, reply!, changes!);
     task.executed(replica.toClientReply(write, reply!), changes!);
   };
   replica.inSteps(run, answer, task);

@@ -47,6 +47,7 @@ import { SLOW_COST } from "../../../core/storage/embedded/slow_reads.ts";
 import { COMPUTED_BYTES } from "../commands/costs.ts";
 import { UNANNOUNCED_MS } from "../engine/scripts/attempt.ts";
 import { isDeletion, KEYS_MAX } from "../effects/deletions.ts";
+import { carrierOf, unwrapped } from "../message_codec.ts";
 
 export interface ProgramParts {
   readonly table: CommandTable;
@@ -81,7 +82,7 @@ const NOTHING: ScratchResult = { replies: [], writes: [], messages: [] };
 export function programOf(request: Request, parts: ProgramParts, fetched?: FetchedKeys): Program | Failure {
   const { table, context: { rangeOf } } = parts;
   const transfer = fetched === undefined ? transferOf(request) : undefined;
-  const planned = plan(commandsOf(request, table), parts, transfer);
+  const planned = plan(commandsOf(request, table).map((command) => unwrapped(command, table)), parts, transfer);
   const copied = planned.filter(({ rule }) => rule === undefined);
   const [unknown] = copied.flatMap(({ command }) => serverCommandOf(command) ?? []);
   if (unknown !== undefined) return refusal(`only the server knows ${unknown.toUpperCase()}`);
@@ -104,9 +105,15 @@ export function programOf(request: Request, parts: ProgramParts, fetched?: Fetch
     for (const words of ran.libraryChanges ?? []) {
       for (const range of parts.context.ranges) written.push(steps.add(range, anyKey.database, Access.Write, words));
     }
+    const messages = planned.filter(({ rule }) => rule === publishing).map(({ command }) => command)
+      .concat(ran.messages.map((words) => resolvedRequest(table, words)));
     return {
       commands: steps.commands,
-      messages: ran.messages.map((words) => resolvedRequest(table, words)),
+      messages,
+      withMessages(range) {
+        for (const message of messages) steps.add(range, request.database, Access.Write, carrierOf(message));
+        return steps.commands;
+      },
       reply(received): Reply {
         steps.take(received);
         const failed = written.map((later) => later()).find(({ kind }) => kind === ReplyKind.Error);
@@ -251,6 +258,7 @@ function plan(
   transfer: Rule | undefined,
 ): Planned[] {
   const sharesAll = commands.some((command) => usesUnnamedKeys(command, scripts));
+  const hasScript = commands.some(({ command }) => command.scripts === "run");
   const written = new Set<string>();
   const planned = commands.map((command): Planned => {
     const keys = keysOf(command);
@@ -258,6 +266,10 @@ function plan(
       return { command, keys, rule: managesLibraries(command.command) ? undefined : inEveryRange };
     }
     const isScript = command.command.scripts === "run";
+    // Beside a script, a message runs on the copies, too, and so keeps its place among those of the script.
+    if (command.command.publishesTo !== undefined) {
+      return { command, keys: [], rule: hasScript ? undefined : publishing };
+    }
     const isKeyless = keys.length === 0 && command.command.routing !== Routing.AllNodes &&
       keyArgsOf(command).isComplete;
     if (isKeyless && !isScript) return { command, keys, rule: withoutKeys };
@@ -305,6 +317,15 @@ const inEveryRange: Rule<ProgramCall> = {
   },
 };
 
+/** The rule for a transaction's messages, which become `Decision.messages`. The node writes their real replies. */
+const publishing: Rule = {
+  isBlind: true,
+  *apply() {
+    yield;
+    return () => replyOf(":0\r\n");
+  },
+};
+
 function callOf(
   command: Request,
   anyKey: KeyName,
@@ -328,7 +349,9 @@ function callOf(
 function serverCommandOf(request: Request): string | undefined {
   const { name, row } = request.command as RedisCommand;
   if (managesLibraries(request.command)) return undefined;
-  return row.run === undefined && request.command.scripts !== "run" ? name.replace("|", " ") : undefined;
+  return row.run === undefined && row.publishesTo === undefined && request.command.scripts !== "run"
+    ? name.replace("|", " ")
+    : undefined;
 }
 /** The scratch engine has no cached scripts, so EVALSHA becomes EVAL. */
 function scratchCommandOf(command: Request, scripts: ProgramParts["scripts"]): ScratchCommand {

@@ -14,6 +14,7 @@ import { elementsOf } from "../wire/reply_cursor.ts";
 import { commandsOf, joined, replyOf } from "./commands.ts";
 import { fitsGuard } from "./key_guard.ts";
 import { endOfKeys, findTag, type KnownScripts } from "./known_scripts.ts";
+import { unwrapped } from "../message_codec.ts";
 
 const isScript = ({ command }: Request) => command.scripts === "run";
 
@@ -89,8 +90,9 @@ export class Tries implements TryCodec {
   ): Try | undefined {
     const first = requests[0]!;
     const isTransaction = commands !== requests;
+    commands = commands.map((command) => unwrapped(command, this.#table));
     const fits = (command: Request) => {
-      if (!isScript(command)) return fitsGuard(command);
+      if (!isScript(command)) return command.command.publishesTo !== undefined || fitsGuard(command);
       const script = this.#guardable(command);
       return script !== undefined && (!isTransaction || commands.length === 1 || isOrdinary(command, script));
     };

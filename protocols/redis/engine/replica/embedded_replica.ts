@@ -33,6 +33,7 @@ import { databasesRefusal, findRecordedFlush, flushedBy, parseLogged } from "../
 import { isTry } from "../../try_codec.ts";
 import { pauseMsOf, UNANNOUNCED_MS } from "../scripts/attempt.ts";
 import { isOfConsumer } from "../../effects/streams.ts";
+import { messageEffect } from "../../../../core/effects/message_effect.ts";
 
 /** A script that repeatedly finishes within this time is expected to be quick again. */
 const QUICK_MS = 50;
@@ -149,6 +150,7 @@ export class EmbeddedReplica extends EngineReplica {
     expiry.onRemoved = this.#onExpired;
     expiry.onFieldsRemoved = this.#onFieldsExpired;
     eviction.owns = this.#owns;
+    this.#parts.executor.logsMessage = command.kind === CommandKind.Read ? this.#logsEvent : this.#logsMessage;
     // The first run of a postponed script may have evicted keys.
     if (!this.#isAnnounced) this.#effects.clear();
     try {
@@ -162,13 +164,21 @@ export class EmbeddedReplica extends EngineReplica {
       eviction.owns = undefined;
       eviction.isExempt = false;
       engine.followerRoom = Infinity;
-      this.#parts.executor.recorder = this.#running = undefined;
+      this.#parts.executor.logsMessage = this.#parts.executor.recorder = this.#running = undefined;
     }
     if (this.#pauseMs !== undefined) return this.#callLater(this.executeNow.bind(this, copyCommand(command), task));
     const reply = this.#reply;
     task.executed(reply.start === reply.end ? undefined : reply, this.#effects);
   }
   readonly #owns = (key: Uint8Array, database: number): boolean => this.#range.owns(key, database);
+  /** The messages of a write are among its effects. */
+  readonly #logsMessage = (message: Request, isEvent: boolean): boolean => !isEvent || this.#logsEvent(message, true);
+  /** Followers can't derive the events from the effects: LPOP is logged as LREM, and an expiration as DEL. */
+  readonly #logsEvent = (event: Request, isEvent: boolean): boolean => {
+    if (!isEvent || this.#range.logsEvent?.(event) !== true) return false;
+    this.#effects.add(messageEffect(event.bytes.subarray(event.start, event.end), 0, true));
+    return true;
+  };
   readonly #onExpired = (database: number, key: Uint8Array, isEvicted?: boolean): void => {
     this.#effects.add(this.removal(deletionOf({ database, key: decodeLatin1(key) }), isEvicted));
   };
@@ -267,7 +277,8 @@ export class EmbeddedReplica extends EngineReplica {
     }
     const write = effects.withAbsoluteTimes(request, now);
     const needs = effects.needsOf(write);
-    if (needs === Needs.State && write.command.byPrimary === "transaction") {
+    const mixesMessages = engine.settings.notifiedEvents !== "" && effects.carriesMessages(write);
+    if ((needs === Needs.State || mixesMessages) && write.command.byPrimary === "transaction") {
       // Record each command separately. Afterwards, only the keys' full values would show what the transaction did.
       this.#parts.executor.recorder = this.#recorder;
       return this.#run(request);
@@ -414,7 +425,7 @@ export class EmbeddedReplica extends EngineReplica {
     return count;
   }
   #apply(request: Request): void {
-    if (this.#flush(request)) return;
+    if (request.command.publishesTo !== undefined || this.#flush(request)) return;
     if (request.command.scripts === "change") this.#parts.effects.learn(request);
     try {
       this.#run(request);

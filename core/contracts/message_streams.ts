@@ -1,0 +1,40 @@
+/** The contracts between publish/subscribe and the streams that carry its messages (docs/internals/messages.md). */
+import type { ReplySink } from "../pipeline/reply.ts";
+import type { Request } from "../pipeline/request.ts";
+
+/** The stream to one other node. */
+export interface MessageRoute {
+  /** True while the node's announced subscriptions may be out of date. */
+  readonly wantsAll: boolean;
+  /** False while publishers don't wait for the node, because it is down, sick or behind. */
+  readonly isAwaited: boolean;
+  /**
+   * Sends a borrowed message. `sink` gets the number of its receivers, or a failure of the kind `NoQuorum` if the
+   * message must not be acknowledged. It gets `estimate` if the node runs, but isn't waited for.
+   */
+  send(message: Request, sink: ReplySink, target: number, estimate: number): void;
+}
+
+/** What a node's own subscribers need of the streams. */
+export interface MessageIntake {
+  /** To be called for each new subscription. */
+  listen(): void;
+  /** Calls `done` once no later message of a replication log can be missed, or after about a second. */
+  whenListening(done: () => void): void;
+  /** Returns true if the borrowed message has to follow others that haven't arrived. It is then delivered later. */
+  holds(message: Request): boolean;
+  /** True if the messages of a transaction should be executed with its writes, and so take their order. */
+  readonly ordersWrites: boolean;
+}
+
+/** What the streams need of the protocol. A message travels as the request that publishes it. */
+export interface MessageCodec {
+  isMessage(bytes: Uint8Array, start: number): boolean;
+  /** The result is valid until the next call. Undefined if the bytes aren't a message. */
+  read(frame: Uint8Array): Request | undefined;
+  /** Returns a message with this payload, which nodes of all versions hide from their clients. */
+  hide(payload: Uint8Array): Uint8Array;
+  isHidden(message: Request): boolean;
+  /** Gives `sink` the reply to a message that has this many receivers. */
+  reply(receivers: number, sink: ReplySink, target: number): void;
+}

@@ -1,0 +1,82 @@
+/** Connects a node's subscribers and peers to the message streams (replication/streams). */
+import type { MessageIntake } from "../contracts/message_streams.ts";
+import { deliverInRack, type MessageNode } from "../coordinator/datastore_messages.ts";
+import { memoized } from "../lib/memoized.ts";
+import type { ClientConnection } from "../net/client_connection.ts";
+import type { Peers } from "../net/peers.ts";
+import { Consistency, type Levels } from "../pipeline/consistency.ts";
+import { ChannelKind } from "../pipeline/request.ts";
+import type { Replication } from "../replication/replication.ts";
+import type { MessageParts } from "../replication/replication_parts.ts";
+import { Loss } from "../replication/streams/packets.ts";
+import type { TopologyNode } from "../ring/topology.ts";
+import type { Logger } from "../system/logger.ts";
+import { addressOf } from "../system/transport.ts";
+
+export interface SubscribedNode extends MessageNode {
+  readonly peers: Peers;
+  readonly levels: Levels;
+  readonly logger: Logger;
+  clients(): readonly ClientConnection[];
+}
+
+/** Undefined if the protocol has no messages. */
+export function messagePartsOf(node: SubscribedNode): MessageParts | undefined {
+  const { pubsub, peers, parts: { protocol: { pubsub: codec } } } = node;
+  const nameOf = memoized(addressOf);
+  const peerOf = (other: TopologyNode) => peers.find(nameOf(other));
+  return codec && {
+    codec: codec.messages,
+    subscribers: {
+      get areAny() {
+        return pubsub.hasSubscribers;
+      },
+      get areUnconfirmed() {
+        return pubsub.announcer.isOverdue(node.clock.now());
+      },
+      deliver: (message) => pubsub.deliver(message),
+      deliverInRack: (message) => deliverInRack(message, node),
+      disconnect: (loss, reason) => disconnect(node, loss, reason),
+    },
+    wants: (other, message) =>
+      other.index === 0
+        ? pubsub.countReceivers(message.command.publishesTo!, message.arg(1)) > 0
+        : peerOf(other)?.wants(message) !== false,
+    onEvent: () => void (pubsub.hasKeyspaceEvents = true),
+    needsQuorum: () => node.levels.write !== Consistency.One,
+    useRoute(other, route) {
+      const peer = peerOf(other);
+      if (peer !== undefined) peer.route = route;
+    },
+  };
+}
+
+export function intakeOf({ streams, router, routing }: Replication, node: MessageNode): MessageIntake | undefined {
+  return streams && {
+    listen: () => streams.listen(),
+    whenListening: (done) => streams.whenListening(done),
+    holds: (message) => streams.holds(message),
+    get ordersWrites() {
+      // Without a log, only the embedded engine publishes what a transaction carries.
+      const hasOtherOwners = node.coordinator.cluster.partitioned && routing.isAgreed && router.allAreEmbedded();
+      return streams.cluster.allHaveStreams && (routing.ids.length > 0 || hasOtherOwners);
+    },
+  };
+}
+
+/** Closes the subscribers that may have missed a message, as Redis does. Sentinel's messages come from this node. */
+function disconnect(node: SubscribedNode, loss: Loss, reason: string): void {
+  const { pubsub, logger, parts: { protocol } } = node;
+  const wantsEvents = (client: ClientConnection) =>
+    pubsub.hasKeyspaceEvents &&
+    [ChannelKind.Channel, ChannelKind.Pattern].some((kind) =>
+      pubsub.subscriptionsOf(client, kind).values().some(({ name }) => protocol.pubsub!.mayMatchEvents(name, kind))
+    );
+  const concerned = node.clients().filter((client) =>
+    pubsub.isSubscriber(client) && !client.session.isAtSentinel && (loss === Loss.Any || wantsEvents(client))
+  );
+  if (concerned.length === 0) return;
+  const fields = { category: "clients", count: concerned.length, reason };
+  logger.warn("disconnected the subscribers that may have missed messages ({count}): {reason}", fields);
+  for (const client of concerned) client.close();
+}

@@ -1,0 +1,145 @@
+/** What nodes send each other to deliver messages. A *process* number identifies one run of a node. */
+import type { EntryId } from "../../effects/effect.ts";
+import { entryId } from "../../effects/log_codec.ts";
+import {
+  byteString,
+  choice,
+  type Codec,
+  flag,
+  integer,
+  list,
+  optional,
+  struct,
+  union,
+} from "../../lib/binary_codec.ts";
+
+/** A message that later ones must follow: an entry of a log, or a record of a stream, whose `epoch` is 0. */
+export interface Cause extends EntryId {
+  /** The id of the log, or the process that sends the stream. */
+  readonly source: number;
+  /** The process that receives the stream; `ALL_NODES` for a log. */
+  readonly receiver: number;
+}
+export const ALL_NODES = 0;
+
+/** What a node's subscribers may have missed. */
+export const Loss = { None: 0, KeyspaceEvents: 1, Any: 2 } as const;
+export type Loss = typeof Loss[keyof typeof Loss];
+
+/** The unit that a stream numbers and resends. */
+export type StreamRecord =
+  /** `ageMs`: how long ago it was published. */
+  | { readonly type: "message"; readonly frame: Uint8Array; ageMs: number }
+  /** The following messages wait for these. */
+  | { readonly type: "barrier"; readonly causes: readonly Cause[] }
+  /** A node hasn't confirmed the sender's subscriptions, so none should rely on them for a while. */
+  | { readonly type: "wantsAll" }
+  /** Asks for an `offer`, which only the log's primary sends. */
+  | { readonly type: "poll"; readonly log: number }
+  | { readonly type: "offer"; readonly log: number; readonly epoch: number; readonly isDegraded: boolean }
+  /** Accepts an offer: asks for the messages that `cursor` lacks, or without one, for those of the last `ageMs`. */
+  | Session & {
+    readonly type: "follow";
+    readonly epoch: number;
+    readonly cursor: readonly EntryId[] | undefined;
+    readonly ageMs: number;
+  }
+  | Session & { readonly type: "unfollow" }
+  | Session & {
+    readonly type: "entry";
+    readonly id: EntryId;
+    readonly causes: readonly Cause[];
+    readonly frames: readonly Uint8Array[];
+  }
+  /** All messages of `version` have been sent. With `isCaughtUp`, so have all that remain of earlier epochs. */
+  | Session & {
+    readonly type: "progress";
+    readonly version: readonly EntryId[];
+    readonly isCaughtUp: boolean;
+    readonly isFinal: boolean;
+    readonly loss: Loss;
+  };
+export type RecordOf<Type extends StreamRecord["type"]> = StreamRecord & { readonly type: Type };
+
+interface Session {
+  readonly log: number;
+  readonly session: number;
+}
+
+export interface Batch {
+  /** The records up to this number won't be sent again. */
+  readonly base: number;
+  /** The last message that was dropped without an acknowledgement, and its age. */
+  readonly lost: { readonly number: number; readonly ageMs: number } | undefined;
+  /** The number of the record before the first one. */
+  readonly after: number;
+  readonly records: readonly StreamRecord[];
+  /** Nonzero if the batch tests a route. */
+  readonly probe: number;
+}
+
+export interface Ack {
+  /** The sender of the stream. */
+  readonly process: number;
+  readonly received: number;
+  /** No message up to this number still waits for its causes. */
+  readonly delivered: number;
+  /** Pairs of a message's number and its receivers, where those aren't 1. */
+  readonly counts: readonly number[];
+  readonly probe: number;
+}
+
+export interface Packet {
+  /** The ids of both ends. Any other node relays the packet. */
+  readonly from: number;
+  readonly to: number;
+  readonly process: number;
+  readonly batch: Batch | undefined;
+  readonly ack: Ack | undefined;
+}
+
+export const causes: Codec<readonly Cause[]> = list(
+  struct<Cause>({ source: integer, receiver: integer, epoch: integer, position: integer }),
+);
+
+const session = { log: integer, session: integer };
+const record = union<StreamRecord>({
+  message: () => ({
+    write({ frame, ageMs }, out) {
+      byteString.write(frame, out);
+      integer.write(ageMs, out);
+    },
+    read: (input) => ({ type: "message", frame: byteString.read(input), ageMs: integer.read(input) }),
+  }),
+  barrier: { causes },
+  wantsAll: {},
+  poll: { log: integer },
+  offer: { log: integer, epoch: integer, isDegraded: flag },
+  follow: { ...session, epoch: integer, cursor: optional(list(entryId)), ageMs: integer },
+  unfollow: session,
+  entry: { ...session, id: entryId, causes, frames: list(byteString) },
+  progress: { ...session, version: list(entryId), isCaughtUp: flag, isFinal: flag, loss: choice<Loss>(Loss.Any) },
+});
+
+export const packet: Codec<Packet> = struct<Packet>({
+  from: integer,
+  to: integer,
+  process: integer,
+  batch: optional(struct<Batch>({
+    base: integer,
+    lost: optional(struct<NonNullable<Batch["lost"]>>({ number: integer, ageMs: integer })),
+    after: integer,
+    records: list(record),
+    probe: integer,
+  })),
+  ack: optional(
+    struct<Ack>({ process: integer, received: integer, delivered: integer, counts: list(integer), probe: integer }),
+  ),
+});
+
+/** The approximate memory of a queued record or message, besides its bytes. */
+export const OVERHEAD_BYTES = 256;
+
+export function bytesOf(frames: readonly Uint8Array[]): number {
+  return frames.reduce((sum, { length }) => sum + length + OVERHEAD_BYTES, OVERHEAD_BYTES);
+}
