@@ -8,6 +8,7 @@ export const requirements = {
   "unreported": "from 10 s after the fault, status names the node and the kind of fault",
   "false-alarm": "status accuses no healthy node, and doesn't say that requests fail",
   "wrong-count": "no acknowledged write is lost or applied twice",
+  "messages": "subscribers get each message once and in order, and those at healthy nodes stay connected",
   "crash": "no node throws an uncaught error, and no healthy node exits",
 } as const;
 export type ViolationKind = keyof typeof requirements;

@@ -129,6 +129,7 @@ class Run {
       const findKeys = async (prefix: string) =>
         (await Promise.all(shards.map((shard, k) => keysOf(machine, shard, `${prefix}${i + 1}-${k}`, 1)))).flat();
       workload.start(machine, await findKeys("counter"), await findKeys("page"));
+      await workload.startMessages(machine);
     }
     return workload;
   }

@@ -1,12 +1,15 @@
-/** A light load at every node: counters, values of several packets, and for some faults a bulk load. */
+/** A light load at every node: counters, values of several packets, messages, and for some faults a bulk load. */
 import type { Reply } from "../../../conf/cli/torture/client.ts";
 import { type Client, type Command, describeReply, isFailure } from "../membership/client.ts";
 import type { Machine } from "../operator/machine.ts";
 import type { Report, Sample } from "./checks.ts";
 import type { LivenessWorld } from "./world.ts";
+import { ALL_FORMS, Audience, ENABLE_EVENTS } from "../../support/audience.ts";
 
 const COUNTER_PERIOD_MS = 250;
 const PAGE_PERIOD_MS = 1_500;
+const MESSAGE_PERIOD_MS = 700;
+const DELIVERY_MS = 500;
 const PAGE = "p".repeat(3_000);
 
 /** This heap gives the log and the window of flow control 1/64 of their usual size, so the load stands for 5 MB/s. */
@@ -30,11 +33,16 @@ export class Workload {
   readonly #report: Report;
   readonly #counters: Counter[] = [];
   readonly #clients: Promise<void>[] = [];
+  readonly #audience: Audience;
   #isStopping = false;
 
   constructor(world: LivenessWorld, report: Report) {
     this.#world = world;
     this.#report = report;
+    const { hasRemote, store } = world.layout;
+    // Other datacenters keep only the order of each source. The simulated server runs no scripts.
+    const forms = hasRemote ? ["plain"] as const : store === "file" ? ALL_FORMS : ["plain", "transaction"] as const;
+    this.#audience = new Audience(world.random, forms, 1);
   }
 
   /** Both lists have a key of each shard. */
@@ -52,6 +60,14 @@ export class Workload {
       const key = pageKeys[turn % pageKeys.length]!;
       return call(turn % 3 === 2 ? ["GET", key] : ["SET", key, PAGE]);
     });
+  }
+  async startMessages(machine: Machine): Promise<void> {
+    const [world, audience, { host }] = [this.#world, this.#audience, machine];
+    const publisher = (await world.connect(machine))!;
+    if (audience.forms.includes("event")) await publisher.call(...ENABLE_EVENTS);
+    void audience.subscribe(host, (await world.connect(machine))!);
+    const publish = () => audience.publish(host, publisher, 1);
+    this.#startClient(machine, MESSAGE_PERIOD_MS, false, () => this.#measure(machine, "a message", publish, false));
   }
   startBulk(machine: Machine, keys: readonly string[]): void {
     const periodMs = 1000 * BULK_VALUE.length / BULK_BYTES_PER_SECOND;
@@ -71,6 +87,17 @@ export class Workload {
       using client = await this.#world.connect(reader);
       this.#check(counter, await this.#call(reader, client, ["GET", counter.key], false), 0);
     }));
+    await this.#checkMessages(healthy);
+  }
+  async #checkMessages(healthy: readonly Machine[]): Promise<void> {
+    const audience = this.#audience;
+    await this.#world.sleep(DELIVERY_MS);
+    const served = audience.subscribers.filter(({ name }) => healthy.some(({ host }) => host === name));
+    const lost = served.find(({ isConnected }) => !isConnected);
+    using reader = await this.#world.connect(healthy[0]!);
+    const problem = await audience.findViolation(reader!) ?? audience.findMissing(served) ??
+      (lost && `${lost.name} has disconnected its subscriber`);
+    if (problem !== undefined) this.#report("messages", problem);
   }
 
   #startClient(
@@ -94,12 +121,15 @@ export class Workload {
     };
     this.#clients.push(run());
   }
-  async #call(machine: Machine, client: Client | undefined, command: Command, isBulk: boolean) {
+  #call(machine: Machine, client: Client | undefined, command: Command, isBulk: boolean) {
+    return this.#measure(machine, `${command[0]} ${command[1]}`, () => client?.call(...command), isBulk);
+  }
+  async #measure(machine: Machine, name: string, send: () => Promise<Reply | undefined> | undefined, isBulk: boolean) {
     const world = this.#world;
     const sentAt = world.clock.now();
-    const reply = await client?.call(...command);
+    const reply = await send();
     const [ms, error] = [world.clock.now() - sentAt, isFailure(reply) ? describeReply(reply) : undefined];
-    const request = `${command[0]} ${command[1]} at ${machine}`;
+    const request = `${name} at ${machine}`;
     this.samples.push({ host: machine.host, request, isBulk, sentAt, ms, error });
     if (error !== undefined || ms > 150) world.trace(`${request}: ${error ?? "done"} after ${Math.round(ms)} ms`);
     return reply;

@@ -45,8 +45,8 @@ export class Client implements Disposable {
     }
     return await this.receive(commands.length);
   }
-  async receive(count: number): Promise<Reply[]> {
-    const cancel = this.#clock.after(TIMEOUT_MS, () => this.close());
+  async receive(count: number, limitMs = TIMEOUT_MS): Promise<Reply[]> {
+    const cancel = this.#clock.after(limitMs, () => this.close());
     const replies: Reply[] = [];
     while (replies.length < count) {
       const reply = this.#parser.next();

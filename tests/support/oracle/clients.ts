@@ -5,6 +5,7 @@ import type { Mix } from "../../../conf/cli/torture/oracle/requests.ts";
 import { Session, type SessionKind } from "../../../conf/cli/torture/oracle/session.ts";
 import { RespClient } from "../resp_client.ts";
 import type { SimCluster } from "../sim_cluster.ts";
+import type { Messages } from "./messages.ts";
 
 const RUNNING_MAX = 30;
 
@@ -12,7 +13,7 @@ export class Clients {
   readonly sessions: Session[] = [];
   #running = 0;
 
-  constructor(readonly cluster: SimCluster, readonly choose: Choose, readonly mix: Mix) {}
+  constructor(readonly cluster: SimCluster, readonly choose: Choose, readonly messages: Messages, readonly mix: Mix) {}
 
   get isAnswered(): boolean {
     return this.#running === 0;
@@ -21,6 +22,7 @@ export class Clients {
   /** Begins sessions at random ones of these nodes, and doesn't wait for replies. */
   async begin(count: number, nodes: readonly number[], kind?: SessionKind): Promise<void> {
     const { cluster, choose, mix, sessions } = this;
+    this.messages.begin(nodes);
     for (let i = 0; i < count && this.#running < RUNNING_MAX; i++) {
       const client = await this.#connect(choose.of(nodes));
       const session = new Session(String(sessions.length), choose, mix, cluster.clock, kind);

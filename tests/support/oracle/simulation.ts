@@ -11,6 +11,7 @@ import { racks, SimCluster } from "../sim_cluster.ts";
 import { countGroups } from "../spanning_keys.ts";
 import { Clients } from "./clients.ts";
 import { Episodes } from "./episodes.ts";
+import { Messages } from "./messages.ts";
 
 type Episode = Exclude<keyof Episodes, "members" | "cluster" | "clients" | "choose">;
 
@@ -19,7 +20,7 @@ const FOUR_NODES = [...racks(1, 2), ...racks(3).slice(1)];
 const commands = { embedded: new Commands(), server: new Commands(() => false) };
 
 /**
- * Throws if a history isn't that of one engine, or if the replicas differ in the end. Returns the number of requests
+ * Throws if a history isn't that of one engine, a message is wrong, or the replicas differ in the end. Returns the number of requests
  * that were answered under faults. With `regroups`, automatic groups form and dissolve meanwhile.
  */
 export async function simulateSessions(
@@ -56,7 +57,9 @@ export async function simulateSessions(
   });
   await cluster.ready();
   for (const command of isEmbedded ? LOAD_SCRIPTS : []) await cluster.call(0, ...command);
-  const clients = new Clients(cluster, choose, {
+  const messages = new Messages(cluster, seed);
+  await messages.start();
+  const clients = new Clients(cluster, choose, messages, {
     commands: commands[isEmbedded ? "embedded" : "server"],
     hasScripts: isEmbedded,
     isAtomic: isStrict || atomicCommands,
@@ -89,6 +92,7 @@ async function runAndCheck(episodes: Episodes, plan: readonly Episode[]): Promis
   const { cluster, clients } = episodes;
   for (const episode of plan) await episodes[episode]();
   await episodes.settle();
+  await clients.messages.check(episodes.members[0]!);
   const exchanges = clients.sessions.flatMap(({ exchanges }) => exchanges);
   assert(plan.includes("fill") || !exchanges.some(({ replies }) => replies.some(isOutOfMemory)), "OOM without a limit");
   await clients.readKeys(episodes.members);
