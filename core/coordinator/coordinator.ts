@@ -66,6 +66,7 @@ import { type Relay, relayToAll } from "./subscriber_answers.ts";
 import { TransactionReply } from "./transaction_reply.ts";
 import { TryParts, TryQueue } from "./spanning/try_queue.ts";
 import { waitForSync } from "./sync_wait.ts";
+import { UnloggedMessages } from "./unlogged_messages.ts";
 
 /** Maximum number of idle objects in each pool. */
 const POOL_MAX = 16 * 1024;
@@ -105,6 +106,7 @@ export class Coordinator implements RequestSink {
   readonly #logs: SpanParts | undefined;
   readonly #localReader: LocalReader | undefined;
   readonly #order: RequestOrder;
+  readonly #unlogged: UnloggedMessages;
   readonly #blockedParts: BlockedClientParts;
   readonly #scriptContext: ScriptContext | undefined;
   readonly #queries: PeerQueries | undefined;
@@ -134,6 +136,7 @@ export class Coordinator implements RequestSink {
     this.earlyReplies = new Pool(() => new ReplyBuffer(memory), POOL_MAX);
     this.#part = new Request(protocol.commands[0]!);
     this.#order = new RequestOrder(protocol, planner, parts.sampler, parts.node.pubsub);
+    this.#unlogged = new UnloggedMessages(protocol, parts.node.pubsub);
     const { clock, logger } = parts.node;
     this.#blockedParts = { codec: protocol.blocking!, clock, findPrimary: this.#findPrimary };
     this.#queries = protocol.spanning && new PeerQueries(protocol.spanning, clock);
@@ -181,8 +184,11 @@ export class Coordinator implements RequestSink {
   mustWait(request: Request, client: Client): boolean {
     return this.#order.mustWait(request, client, this.cluster);
   }
-  awaitsScripts(request: Request, client: Client): boolean {
-    return this.#queries?.awaitsScripts(request, client, this.cluster) === true;
+  awaitsPeers(request: Request, client: Client): boolean {
+    if (request.command.scripts !== undefined && this.#queries?.awaitsScripts(request, client, this.cluster)) {
+      return true;
+    }
+    return this.#unlogged.awaitsEarlier(request, client, this.cluster);
   }
 
   submit(received: Request, client: Client): void {

@@ -384,7 +384,10 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
       const hasOwnLink = this.watchedKeys !== undefined || request.command.byPrimary === "watch" ||
         (!isPeer && request.command.interrupts === true);
       if (replies.count > 0 && (hasOwnLink || (!isPeer && sink.mustWait(request, this)))) this.#waitsForReplies = true;
-      else if (request.command.scripts !== undefined && !isPeer && sink.awaitsScripts?.(request, this)) {
+      else if (
+        (request.command.scripts ?? request.command.publishesTo) !== undefined && !isPeer &&
+        sink.awaitsPeers?.(request, this)
+      ) {
         this.#waitsForReplies = true;
       }
       const isEarly = isNew && replies.count >= NEW_PENDING_MAX && request.command.access !== Access.Write;

@@ -140,8 +140,8 @@ export class ClusterClients implements ClusterClientsView, RequestSink {
   mustWait(request: Request, client: Client): boolean {
     return this.#node.coordinator.mustWait(request, client);
   }
-  awaitsScripts(request: Request, client: Client): boolean {
-    return this.#node.coordinator.awaitsScripts?.(request, client) === true;
+  awaitsPeers(request: Request, client: Client): boolean {
+    return this.#node.coordinator.awaitsPeers?.(request, client) === true;
   }
 
   submit(request: Request, client: Client): void {

@@ -56,6 +56,7 @@ export function intakeOf({ streams, router, routing }: Replication, node: Messag
     listen: () => streams.listen(),
     whenListening: (done) => streams.whenListening(done),
     holds: (message) => streams.holds(message),
+    drain: () => streams.drains.drainAll(),
     get ordersWrites() {
       // Without a log, only the embedded engine publishes what a transaction carries.
       const hasOtherOwners = node.coordinator.cluster.partitioned && routing.isAgreed && router.allAreEmbedded();

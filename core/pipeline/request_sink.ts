@@ -27,6 +27,6 @@ export interface RequestSink {
    * before one that it depends on, or that must not see what it does.
    */
   mustWait(request: Request, client: Client): boolean;
-  /** Like `mustWait`, for each request with `Command.scripts`. Other nodes are asked for its scripts meanwhile. */
-  awaitsScripts?(request: Request, client: Client): boolean;
+  /** Like `mustWait`, for each script and message. Other nodes are asked for what it needs meanwhile. */
+  awaitsPeers?(request: Request, client: Client): boolean;
 }

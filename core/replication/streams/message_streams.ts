@@ -20,6 +20,7 @@ import { LogSource } from "./log_source.ts";
 import { Outbox, type OutboxNode } from "./outbox.ts";
 import { type Ack, ALL_NODES, type Batch, Loss, type Packet, type StreamRecord } from "./packets.ts";
 import { type StreamCluster, type Subscribers, TICK_MS } from "./stream_node.ts";
+import { Drains } from "./drains.ts";
 
 /** SUBSCRIBE waits a second for a node's confirmation, so a pause of this length can hide a subscription. */
 const PAUSE_MS = 750;
@@ -43,6 +44,7 @@ export class MessageStreams implements OutboxNode, InboxNode, FollowingNode {
   readonly codec: MessageCodec;
   readonly causes: Causes;
   readonly lanes: Lanes;
+  readonly drains: Drains;
   readonly onBusy: OutboxNode["onBusy"];
   behindCount = 0;
   readonly #parts: StreamParts;
@@ -75,6 +77,7 @@ export class MessageStreams implements OutboxNode, InboxNode, FollowingNode {
     this.codec = parts.codec;
     this.causes = parts.causes;
     this.onBusy = parts.onBusy;
+    this.drains = new Drains(this, parts.clock, this.#outboxes);
     this.#backlogs = { bytes: 0, bytesMax: parts.bytesMax / 4 };
     this.#updatedAt = parts.clock.now();
     this.#inboxes.set(this.process, this.#own = new Inbox(-1, this.process, this));
@@ -100,6 +103,7 @@ export class MessageStreams implements OutboxNode, InboxNode, FollowingNode {
     return source;
   }
   push(peer: number, record: StreamRecord): void {
+    if (this.#isClosed) return;
     if (peer !== this.cluster.self) this.routeTo(peer).push(record);
     else if (this.#loopback.push(record) === 1) this.cluster.schedule(this);
   }
@@ -162,6 +166,10 @@ export class MessageStreams implements OutboxNode, InboxNode, FollowingNode {
     switch (record.type) {
       case "wantsAll":
         return void (this.routeTo(peer).wantsAllUntil = this.clock.now() + WANTS_ALL_MS);
+      case "drain":
+        return void this.drains.onDrain(peer, record.id);
+      case "drained":
+        return this.drains.onDrained(record.id);
       case "poll":
         return this.#sources.get(record.log)?.onPoll(peer);
       case "follow":
@@ -273,6 +281,7 @@ export class MessageStreams implements OutboxNode, InboxNode, FollowingNode {
   close(): void {
     this.#isClosed = true;
     this.#cancelTick?.();
+    this.drains.close();
     for (const outbox of this.#outboxes.values()) outbox.discard();
     this.#stopListening();
   }

@@ -70,6 +70,7 @@ export class Outbox implements MessageRoute {
   #bytesInFlight = 0;
   #received = 0;
   #delivered = 0;
+  #lastMessage = 0;
   #lost: { readonly number: number; readonly at: number } | undefined;
   readonly #publishers = new Deque<Publisher>();
   #causesVersion = 0;
@@ -118,10 +119,27 @@ export class Outbox implements MessageRoute {
     if (this.#state === "cutOff" && sink !== noSink) return sink.onFailure(target, cutOff);
     if (this.#causesVersion !== this.#node.causes.version) this.#pushBarrier();
     this.push({ type: "message", frame: bytes.slice(start, end), ageMs: 0 });
+    this.#lastMessage = this.#end;
     if (sink === noSink) return this.#addCause(this.#end);
     this.#publishers.push({ number: this.#end, sink, target, estimate });
     if (!isAwaited) this.#releasePublishers();
     else if (this.throttles()) this.#node.onBusy(this);
+  }
+  /** Waits like the publisher of the last message. */
+  whenDelivered(): Promise<void> | undefined {
+    if (this.#lastMessage <= this.#delivered || !this.isAwaited) return undefined;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const settle = () => {
+      resolve();
+      return true;
+    };
+    this.#publishers.push({
+      number: this.#lastMessage,
+      sink: { onReply: settle, onFailure: settle },
+      target: 0,
+      estimate: 0,
+    });
+    return promise;
   }
   #pushBarrier(): void {
     const { causes: all, cluster, process } = this.#node;

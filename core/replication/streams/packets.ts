@@ -34,6 +34,9 @@ export type StreamRecord =
   | { readonly type: "barrier"; readonly causes: readonly Cause[] }
   /** A node hasn't confirmed the sender's subscriptions, so none should rely on them for a while. */
   | { readonly type: "wantsAll" }
+  /** Asks for `drained`, once all messages that the receiver has sent are delivered. */
+  | { readonly type: "drain"; readonly id: number }
+  | { readonly type: "drained"; readonly id: number }
   /** Asks for an `offer`, which only the log's primary sends. */
   | { readonly type: "poll"; readonly log: number }
   | { readonly type: "offer"; readonly log: number; readonly epoch: number; readonly isDegraded: boolean }
@@ -113,6 +116,8 @@ const record = union<StreamRecord>({
   }),
   barrier: { causes },
   wantsAll: {},
+  drain: { id: integer },
+  drained: { id: integer },
   poll: { log: integer },
   offer: { log: integer, epoch: integer, isDegraded: flag },
   follow: { ...session, epoch: integer, cursor: optional(list(entryId)), ageMs: integer },

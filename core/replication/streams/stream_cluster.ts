@@ -123,8 +123,13 @@ export class ReplicatedCluster implements StreamCluster {
   get isCutOff(): boolean {
     const { logs: { running }, routing: { topology } } = this.#of;
     if (running === undefined || topology.localRacks.length < 2 || !this.needsQuorum) return false;
-    const silent = running.peers.filter((peer) => this.#isDown(peer) && !running.health.contacts.hasStopped(peer));
+    const silent = running.peers.filter((peer) => this.#isDown(peer) && !this.#hasStopped(peer, running));
     return 2 * silent.length > running.peers.length;
+  }
+  /** Such a node has no subscribers. */
+  #hasStopped(peer: number, { health }: RunningLogs): boolean {
+    const node = this.#of.peers.nodeOf(peer);
+    return node === undefined || health.contacts.hasStopped(peer) || this.#of.parts.refusesConnections(node);
   }
   isPaused(peer: number): boolean {
     return this.#of.logs.running?.isPaused(peer) === true;
