@@ -50,7 +50,8 @@ testOnAllLayouts("scripts of users", {
     using client = await RespClient.connect(port);
     await client.call("AUTH", "s", "pw");
     // The key decides which node runs the script.
-    const run = async (code: string) => (await client.call("EVAL", code, "1", "{u}a1")).text.replace(/ script: .*/, "");
+    const run = async (code: string) =>
+      (await client.call("EVAL", code, "1", "{u}a1")).text.replace(/(?<! in) script: .*/, "");
     assertEquals(await run("return redis.call('GET', KEYS[1])"), "1");
     assertEquals(await run("return redis.call('get', '{u}r1y')"), "2");
     assertMatch(await run("return redis.call('SET', '{u}r1y', 1)"), noKey);

@@ -29,7 +29,7 @@ const TYPES = {
     ],
     reads: ["HGETALL %", `HPEXPIRETIME % FIELDS ${ELEMENTS} ${[...Array(ELEMENTS).keys()].join(" ")}`],
   },
-  set: { writes: ["SADD % m# m#", "SREM % m#", "SPOP %"], reads: ["SMEMBERS %"] },
+  set: { writes: ["SADD % m# m#", "SREM % m#", "SPOP %"], reads: ["SORT_RO % ALPHA"] },
   sorted: {
     writes: ["ZADD % # m#", "ZINCRBY % ~ m#", "ZREM % m#", "ZREMRANGEBYRANK % 0 ~"],
     reads: ["ZRANGE % 0 -1 WITHSCORES"],
