@@ -42,7 +42,7 @@ export interface RackData {
   readonly isComplete: boolean;
   /** This node may miss writes: for some of its keys, it has lost contact with the primary or with the majority. */
   readonly isCutOff: boolean;
-  /** This node's rack has all keys and follows their replication logs, and all nodes of the datacenter are ready. */
+  /** This node's rack has all keys and follows their replication logs, and all nodes are ready and healthy. */
   readonly isCurrent: boolean;
   readonly owns: (key: Uint8Array, database: number) => boolean;
   readonly openSpool: () => Spool;

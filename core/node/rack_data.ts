@@ -79,7 +79,7 @@ export function rackDataOf(node: RackNode): RackData {
       const { topology: { localRacks }, logs, clientAddresses } = node;
       const owners = localRacks[0]!.nodes.filter(({ tokens }) => tokens.length > 0);
       return logs.hasLogs && localRacks.every(({ nodes }) => nodes.every((one) => clientAddresses.isReady(one))) &&
-        owners.length > 0 && owners.every(isUsable);
+        owners.length > 0 && owners.every(isUsable) && logs.status.faults.size === 0;
     },
     owns: (key, database) => ownsKey(key, node, database),
     openSpool: () => openSpool(node.parts.dataFolder, node.parts.readCapacity?.().disk),

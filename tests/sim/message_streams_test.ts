@@ -141,3 +141,25 @@ Deno.test("a burst that exceeds a stream's memory slows its publisher, and loses
   await cluster.clock.until(() => subscriber.arrived.length === sizes.length);
   assertEquals([new Set(replies.map(show)), textsOf(subscriber).map(({ length }) => length)], [new Set(["1"]), sizes]);
 });
+
+for (const fault of ["its replica is frozen", "the link to its replica is cut", "its replica is cut off"] as const) {
+  Deno.test(`a cached key is invalidated within 3 s if ${fault}`, async () => {
+    await using cluster = await start(racks(3, 2));
+    const key = [..."abcdefgh"].find((key) => cluster.ownerOf(key) !== 0)!;
+    const cache = await cluster.connect(0);
+    await cache.pipeline([["HELLO", 3], ["CLIENT", "TRACKING", "ON"]]);
+    await cluster.clock.run(1_000);
+    if (fault === "its replica is frozen") cluster.nodes[1]!.host.freeze();
+    else for (const node of fault === "its replica is cut off" ? [3, 5] : [0]) cluster.cut(1, node);
+    for (let round = 0; round < 3; round++) {
+      cache.arrived.length = 0;
+      cache.send([["GET", key]]);
+      const findReply = () => cache.arrived.findIndex(({ type }) => type !== ">");
+      await cluster.clock.until(() => findReply() >= 0);
+      assertEquals(await cluster.call(2, "SET", key, round), "OK");
+      await cluster.clock.run(3_000);
+      assertMatch(cache.arrived.slice(findReply()).map(show).join(), /invalidate/, `round ${round}`);
+    }
+    cluster.nodes[1]!.host.thaw();
+  });
+}
