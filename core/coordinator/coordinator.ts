@@ -209,6 +209,9 @@ export class Coordinator implements RequestSink {
     this.#planner.plan(request, client.session, cluster, plan);
     switch (plan.action) {
       case Action.Answer:
+        if (request.command.publishesTo !== undefined && this.#mayHearItself(client)) {
+          return this.#notify(request, client, plan);
+        }
         return request.command.subscribes || request.command.changesUsers
           ? this.#answerWhenKnown(request, client, cluster)
           : this.#askOrAnswer(request, client, cluster);
@@ -371,8 +374,6 @@ export class Coordinator implements RequestSink {
       replies.answered(start, ((clock?.now() ?? 0) - since) * 1000);
       replies.out.scheduleFlush();
     } else {
-      // The reply's slot is reserved only now, because the client may receive its own message, which must precede the
-      // reply.
       const number = after === After.Queued ? replies.pushQueued() : replies.push();
       const kind = protocol.isError(out.bytes, 0, out.length) ? ReplyKind.Error : ReplyKind.Value;
       replies.onReply(number, this.#reply.set(out.bytes, 0, out.length, kind));
@@ -495,21 +496,24 @@ export class Coordinator implements RequestSink {
     return concerned.length;
   };
 
+  #mayHearItself(client: Client): boolean {
+    return !client.session.localOnly && this.#parts.node.pubsub.isSubscriber(client);
+  }
   /** Answers a request about subscribers together with the other nodes that have some. */
   #notify(request: Request, client: Client, { replicas, several }: Plan): void {
     const { protocol, node } = this.#parts;
     const { replies } = client;
     const out = this.#scratch;
     out.clear();
-    // Answer locally first, because the client may be a subscriber. As in Redis, it receives the message before the
-    // reply.
+    // A client that subscribes to its own message gets the reply first, as since Redis 7.2.
+    replies.order.beginMessage();
+    const number = replies.push(request.quiet);
     protocol.answer(request, client, node, out);
     if (out.length > 0 && protocol.isError(out.bytes, 0, out.length)) {
-      return void replies.onReply(replies.push(), this.#reply.set(out.bytes, 0, out.length, ReplyKind.Error));
+      return void replies.onReply(number, this.#reply.set(out.bytes, 0, out.length, ReplyKind.Error));
     }
     const merged = this.#merged.acquire();
-    replies.order.beginMessage();
-    merged.beginOptional(replies, replies.push(request.quiet), request, several.count + 1);
+    merged.beginOptional(replies, number, request, several.count + 1);
     merged.onReply(0, this.#reply.set(out.bytes, 0, out.length, ReplyKind.Value));
     this.#shrinkScratch();
     for (let i = 0; i < several.count; i++) {

@@ -5,14 +5,14 @@
 import { assertEquals } from "@std/assert";
 import { type PubSubClient, type PubSubClientKind, pubsubClients } from "../support/pubsub_clients.ts";
 import { until } from "../support/program.ts";
-import { pathOf, REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
+import { pathOf, REDIS_8_8, REFERENCE, startRedis, testWith } from "../support/real_servers.ts";
 import { encodeCommand, joined, RespClient } from "../support/resp_client.ts";
 import { latin1, type RespReply } from "../support/resp_value.ts";
 import { startEmbeddedCluster, startEmbeddedNode } from "../support/test_node.ts";
 
 /** Runs `test` with the ports for subscribers and publishers: of Redis, of one node, and of two nodes. */
 async function onAllServers<T>(test: (ports: readonly [number, number]) => Promise<T>): Promise<[T, T, T]> {
-  await using redis = await startRedis(REDIS_7_0);
+  await using redis = await startRedis(REDIS_8_8);
   await using single = await startEmbeddedNode();
   const [first, second] = await startEmbeddedCluster(2);
   await using _first = first!;
@@ -77,7 +77,7 @@ const hasText = ({ text, items }: { text: string; items?: RespReply["items"] }, 
   text === wanted || (items?.some((item) => hasText(item, wanted)) ?? false);
 
 testWith(
-  ["redis-server"],
+  [REFERENCE],
   "subscribers and publishers get the same bytes as from Redis, in RESP2 and RESP3",
   async () => {
     const [redis, single, cluster] = await onAllServers(async ([subscribers, publishers]) => {
@@ -143,7 +143,7 @@ const sanitizes = ({ name }: PubSubClientKind) => !name.startsWith("ioredis");
 
 for (const kind of pubsubClients) {
   const sanitize = { sanitizeOps: sanitizes(kind), sanitizeResources: sanitizes(kind) };
-  testWith(["redis-server"], `${kind.name} gets the same messages as from Redis`, async () => {
+  testWith([REFERENCE], `${kind.name} gets the same messages as from Redis`, async () => {
     const [redis, single, cluster] = await onAllServers(async ([subscribers, publishers]) => {
       const subscriber = await kind.connect(subscribers);
       const publisher = await kind.connect(publishers);

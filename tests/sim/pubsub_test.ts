@@ -191,9 +191,9 @@ Deno.test("a message doesn't overtake the replies to earlier requests of a RESP3
   await cluster.clock.run(10);
   client.send([["PING"]]);
   assertEquals(await received(cluster, client), ["OK", "v", "[message news 1]", "[message news 2]", "PONG"]);
-  // Its own message comes before the reply, as in Redis 7.0.
+  // Its own message comes after the reply, as in Redis 8.8.
   client.send([["GET", key], ["PUBLISH", "news", "own"], ["PING"]]);
-  assertEquals(await received(cluster, client), ["v", "[message news own]", "1", "PONG"]);
+  assertEquals(await received(cluster, client), ["v", "1", "[message news own]", "PONG"]);
   closeAll(client, publisher);
 });
 

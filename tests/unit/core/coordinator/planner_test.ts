@@ -59,7 +59,7 @@ function planned(words: string, options: Options = {}): string {
       name,
       up: !down.includes(i),
       legacy: legacy.includes(i),
-      concerns: () => concerned.includes(i),
+      wants: () => concerned.includes(i),
       send() {},
     };
   });
