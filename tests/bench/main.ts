@@ -20,6 +20,7 @@ import { benchRacks } from "./racks.ts";
 import { benchReplicas } from "./replicas.ts";
 import { benchSingle } from "./single.ts";
 import { benchSpanning } from "./spanning.ts";
+import { benchAtomic } from "./atomic.ts";
 import { benchTransactions } from "./transactions.ts";
 import { benchTransfers } from "./transfers.ts";
 import { benchWorkers } from "./workers.ts";
@@ -62,6 +63,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   ordered: benchOrdered,
   transactions: benchTransactions,
   spanning: benchSpanning,
+  atomic: benchAtomic,
   keep_together: benchKeepTogether,
   growth: benchGrowth,
   cluster_clients: benchClusterClients,
