@@ -1,11 +1,11 @@
 /** Runs a request whose keys are in several ranges, in as many attempts as it takes. */
 import type { Consistency } from "../../pipeline/consistency.ts";
-import { Failure, Reply, type ReplySink } from "../../pipeline/reply.ts";
-import type { Request } from "../../pipeline/request.ts";
+import { Failure, FailureKind, Reply, type ReplySink } from "../../pipeline/reply.ts";
+import { type Request, Routing } from "../../pipeline/request.ts";
 import type { ByRange, Program } from "../../contracts/spanning.ts";
 import { BLIND } from "../../replication/transactions/steps.ts";
 import { sleep } from "../../system/clock.ts";
-import { Attempt, nameTransaction, type RangeWatch, Restart } from "./attempt.ts";
+import { Attempt, exceedsLimits, nameTransaction, type RangeWatch, Restart } from "./attempt.ts";
 import { Ranges, type SpanParts } from "./ranges.ts";
 
 /** Maximum backoff between attempts. The backoff starts at up to 1 ms, and doubles. */
@@ -29,6 +29,7 @@ export async function runSpanning(
   const outcome = await runAttempts(parts, (ranges) => codec.programOf(request, ranges), level, watches, name);
   stats.spanning_requests++;
   stats.spanning_ms += clock.now() - since;
+  if (request.command.routing === Routing.AllNodes && exceedsLimits(outcome)) return cantSwap;
   return outcome instanceof Reply ? codec.replyTo(request, outcome) : outcome;
 }
 
@@ -69,3 +70,10 @@ export function pass(outcome: Reply | Failure, sink: ReplySink, target: number):
   sink.onFailure(target, outcome);
   return false;
 }
+
+const cantSwap = new Failure(
+  FailureKind.Keys,
+  "Dynomite",
+  "The databases exceed the limits of a cross-shard request, and weren't swapped; there is no limit when all racks " +
+    "have the same tokens (add nodes until they are equally large), no keys are moving, and no database is kept together",
+);

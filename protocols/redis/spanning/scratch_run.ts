@@ -333,8 +333,9 @@ export class ScratchRun implements AllKeys, WriteRecorder {
     this.#wantWhole(names.filter((name) => this.#isPartial(name)));
     const reply = this.#here(command.database, wordsOf(command));
     if (reply.kind === ReplyKind.Error) return reply;
-    for (const key of new Set(names.map(({ key }) => key))) {
-      for (const database of databases) {
+    const keys = new Set(names.map(({ key }) => key));
+    for (const database of databases) {
+      for (const key of keys) {
         const id = textOf({ database, key });
         this.#keys.set(id, "written");
         this.#partial.delete(id);
