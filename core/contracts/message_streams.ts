@@ -23,6 +23,8 @@ export interface MessageIntake {
   whenListening(done: () => void): void;
   /** Returns true if the borrowed message has to follow others that haven't arrived. It is then delivered later. */
   holds(message: Request): boolean;
+  /** Sends a borrowed message to the nodes outside the ring that have subscribers. */
+  sendToGuests(message: Request): void;
   /** Resolves when the healthy nodes have delivered all messages that any of them has sent. */
   drain(): Promise<void>;
   /** True if the messages of a transaction should be executed with its writes, and so take their order. */

@@ -34,6 +34,9 @@ export function messagePartsOf(node: SubscribedNode): MessageParts | undefined {
       get areUnconfirmed() {
         return pubsub.announcer.isOverdue(node.clock.now());
       },
+      get watcherCount() {
+        return pubsub.announcer.watcherCount;
+      },
       deliver: (message) => pubsub.deliver(message),
       deliverInRack: (message) => deliverInRack(message, node),
       disconnect: (loss, reason) => disconnect(node, loss, reason),
@@ -55,6 +58,7 @@ export function intakeOf({ streams, router, routing }: Replication, node: Messag
   return streams && {
     listen: () => streams.listen(),
     whenListening: (done) => streams.whenListening(done),
+    sendToGuests: (message) => streams.sendToGuests(message),
     holds: (message) => streams.holds(message),
     drain: () => streams.drains.drainAll(),
     get ordersWrites() {

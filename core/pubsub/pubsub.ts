@@ -126,6 +126,7 @@ export class PubSub {
 
   /** Like `deliver`, for a message that is published at this node. It may have to wait for earlier ones. */
   publish(request: Request): number {
+    this.intake?.sendToGuests(request);
     if (!this.hasSubscribers) return 0;
     if (!this.intake?.holds(request)) return this.deliver(request);
     return this.countReceivers(request.command.publishesTo!, request.arg(1));

@@ -360,10 +360,7 @@ export class Replication {
       this.#reports.share(running, this.routing.ids, this.#peers.numbers);
       this.#cleanup.logRemovedKeys(running);
     }
-    if (this.streams !== undefined) {
-      this.#streamCluster.update(this.streams);
-      this.streams.update();
-    }
+    if (this.streams !== undefined) this.#streamCluster.update(this.streams);
     this.#logs.resubmitBlocked();
     this.#cleanup.deleteOrphanedKeys();
   }

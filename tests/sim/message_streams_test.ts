@@ -163,3 +163,15 @@ for (const fault of ["its replica is frozen", "the link to its replica is cut", 
     cluster.nodes[1]!.host.thaw();
   });
 }
+
+Deno.test("a node that leaves the ring serves its subscribers until it stops", async () => {
+  await using cluster = await start(racks(2, 2), { conf: { ...conf, enableGossip: true, gossipIntervalMs: 200 } });
+  const [subscriber, publisher] = [await subscribe(cluster, 3), await cluster.connect(0)];
+  assertEquals(cluster.nodes[3]!.running.node.setState("LEAVING"), undefined);
+  const texts = Array.from({ length: 60 }, (_, i) => String(i));
+  for (const [i, text] of texts.entries()) {
+    await publisher.call(...i % 2 === 0 ? ["PUBLISH", "news", text] : ["EVAL", SCRIPT, 1, text, text]);
+    await cluster.clock.run(5 * i);
+  }
+  assertEquals([cluster.nodes[0]!.running.node.topology.owners.length, textsOf(subscriber)], [3, texts]);
+});

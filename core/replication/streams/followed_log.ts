@@ -79,7 +79,7 @@ export class FollowedLog extends Lane {
     this.#unpolledMs = 0;
     for (const peer of this.#replicas) if (node.hasRoom(peer)) node.push(peer, { type: "poll", log: this.#id });
   }
-  onOffer(peer: number, { epoch, isDegraded }: RecordOf<"offer">): void {
+  onOffer(peer: number, { at, epoch, isDegraded }: RecordOf<"offer">): void {
     const [node, last] = [this.#node, this.#feeder];
     if (last !== undefined) {
       if (last.state === "final") return;
@@ -89,8 +89,9 @@ export class FollowedLog extends Lane {
     }
     const session = node.nextSession();
     this.#feeder = { peer, epoch, isDegraded, session, state: "asked", doubtedMs: 0 };
-    const ageMs = Math.floor(node.followedMs);
-    node.push(peer, { type: "follow", log: this.#id, session, epoch, cursor: this.#cursor?.ids, ageMs });
+    // A delay of the offer makes this earlier, so nothing is missed.
+    const since = Math.max(0, Math.floor(at - node.followedMs));
+    node.push(peer, { type: "follow", log: this.#id, session, epoch, cursor: this.#cursor?.ids, since });
   }
   /** To be called when records of the peer were dropped. */
   onGap(peer: number): void {

@@ -18,6 +18,8 @@ const CHANGES_AHEAD = 1_000;
 
 export class Listener {
   readonly startedAt: number;
+  /** When the first subscription could be confirmed. */
+  readyAt = Infinity;
   readonly logs: Map<number, FollowedLog> = new Map();
   readonly #node: FollowingNode;
   #ids: readonly number[] | undefined;
@@ -71,13 +73,12 @@ export class Listener {
     this.checkReady();
   }
   checkReady(isStopping = false): void {
-    if (this.#waiting.length === 0) return;
-    const isOverdue = isStopping || this.#node.listenedMs >= SUBSCRIBE_WAIT_MS;
-    if (isOverdue || this.logs.values().every(({ hasBegun }) => hasBegun)) {
-      for (const done of this.#waiting.splice(0)) {
-        done();
-      }
+    if (this.readyAt === Infinity) {
+      const isOverdue = isStopping || this.#node.listenedMs >= SUBSCRIBE_WAIT_MS;
+      if (!isOverdue && !this.logs.values().every(({ hasBegun }) => hasBegun)) return;
+      this.readyAt = this.#node.clock.now();
     }
+    if (this.#waiting.length > 0) { for (const done of this.#waiting.splice(0)) done(); }
   }
 
   tick(): void {

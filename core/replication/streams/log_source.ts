@@ -187,15 +187,16 @@ export class LogSource implements ReplicaMessages {
     if (epoch === undefined) return;
     this.#node.push(peer, {
       type: "offer",
+      at: Math.floor(this.#node.clock.now()),
       log: replicaSet.id,
       epoch,
       isDegraded: epoch !== ENDED && log.epoch.isDegraded,
     });
   }
-  onFollow(peer: number, { session, epoch, cursor: ids, ageMs }: RecordOf<"follow">): void {
+  onFollow(peer: number, { session, epoch, cursor: ids, since }: RecordOf<"follow">): void {
     this.#checkEpoch();
     if (epoch !== this.#epoch) return;
-    const [backlog, cursor, since] = [this.#backlog, ids && new VersionVector(ids), this.#node.clock.now() - ageMs];
+    const [backlog, cursor] = [this.#backlog, ids && new VersionVector(ids)];
     const feed = { session, cursor, next: backlog.start, reportedEnd: 0, isCaughtUp: false };
     // An entry that isn't committed may still be acknowledged after the subscription.
     const released = this.#released;

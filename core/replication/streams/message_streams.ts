@@ -21,10 +21,13 @@ import { Outbox, type OutboxNode } from "./outbox.ts";
 import { type Ack, ALL_NODES, type Batch, Loss, type Packet, type StreamRecord } from "./packets.ts";
 import { type StreamCluster, type Subscribers, TICK_MS } from "./stream_node.ts";
 import { Drains } from "./drains.ts";
+import { noSink } from "../../pipeline/reply.ts";
 
 /** SUBSCRIBE waits a second for a node's confirmation, so a pause of this length can hide a subscription. */
 const PAUSE_MS = 750;
 const WANTS_ALL_MS = 2_000;
+/** A node that is silent for longer disconnects its subscribers (listener.ts). */
+const GUEST_MS = CAUSE_MS / 2;
 const UPDATE_MS = 200;
 
 export interface StreamParts
@@ -52,6 +55,10 @@ export class MessageStreams implements OutboxNode, InboxNode, FollowingNode {
   readonly #outboxes = new Map<number, Outbox>();
   readonly #inboxes = new Map<number, Inbox>();
   readonly #sources = new Map<number, LogSource>();
+  /** The peers of the ring that have streams. */
+  #members: readonly number[] = [];
+  /** The streams to nodes with subscribers that have yet to join the ring, or have left it. */
+  #guests: readonly Outbox[] = [];
   readonly #backlogs: BacklogMemory;
   /** The records from this node to itself, and the messages of its own clients that have to wait. */
   #loopback: StreamRecord[] = [];
@@ -114,8 +121,11 @@ export class MessageStreams implements OutboxNode, InboxNode, FollowingNode {
   hasRoom(peer: number): boolean {
     return peer === this.cluster.self || this.routeTo(peer).hasRoom;
   }
+  get now(): number {
+    return this.#parts.tick.now;
+  }
   get hasPaused(): boolean {
-    const { now } = this.#parts.tick;
+    const { now } = this;
     return now - this.#updatedAt > PAUSE_MS || now - this.#pausedAt < WANTS_ALL_MS;
   }
   transmit(peer: number, route: number, batch: Batch | undefined, ack?: Ack): void {
@@ -165,7 +175,8 @@ export class MessageStreams implements OutboxNode, InboxNode, FollowingNode {
   dispatch(peer: number, record: StreamRecord): void {
     switch (record.type) {
       case "wantsAll":
-        return void (this.routeTo(peer).wantsAllUntil = this.clock.now() + WANTS_ALL_MS);
+        this.routeTo(peer).wantsAllUntil = this.clock.now() + WANTS_ALL_MS;
+        return this.#findGuests();
       case "drain":
         return void this.drains.onDrain(peer, record.id);
       case "drained":
@@ -198,7 +209,7 @@ export class MessageStreams implements OutboxNode, InboxNode, FollowingNode {
     return this.#listener === undefined ? -Infinity : this.clock.now() - this.#listener.startedAt;
   }
   get followedMs(): number {
-    return Math.min(this.listenedMs, this.clock.now() - this.#mixedAt);
+    return Math.max(0, this.clock.now() - Math.max(this.#listener!.readyAt, this.#mixedAt));
   }
   listen(): void {
     if (this.#listener !== undefined) return;
@@ -208,8 +219,35 @@ export class MessageStreams implements OutboxNode, InboxNode, FollowingNode {
     this.wake();
   }
   whenListening(done: () => void): void {
-    if (this.#listener === undefined) done();
-    else this.#listener.whenReady(done);
+    if (this.#listener === undefined) return done();
+    this.#listener.whenReady(() =>
+      this.#isUnannounced
+        ? void Promise.all(this.#askForAll().map((outbox) => outbox.whenAcknowledged())).then(done)
+        : done()
+    );
+  }
+  /** True if a running node doesn't get this node's announcements of subscriptions. */
+  get #isUnannounced(): boolean {
+    const { cluster, subscribers: { watcherCount } } = this;
+    if (this.#members.length === 0 || !cluster.isInRing) return this.#members.length > 0;
+    return watcherCount < this.#members.length &&
+      watcherCount < this.#members.filter((peer) => cluster.conditionOf(peer) !== "down").length;
+  }
+  #askForAll(): readonly Outbox[] {
+    const outboxes = this.#members.map((peer) => this.routeTo(peer)).filter((outbox) =>
+      outbox.hasRoom || outbox.isAwaited
+    );
+    for (const outbox of outboxes) outbox.push({ type: "wantsAll" });
+    return outboxes;
+  }
+  sendToGuests(message: Request): void {
+    for (let i = 0; i < this.#guests.length; i++) this.#guests[i]!.send(message, noSink, 0, 0);
+  }
+  #findGuests(): void {
+    const now = this.clock.now();
+    this.#guests = [...this.#outboxes].filter(([peer, { wantsAllUntil }]) =>
+      now < wantsAllUntil + GUEST_MS && !this.#members.includes(peer)
+    ).map(([, outbox]) => outbox);
   }
   holds({ bytes, start, end }: Request): boolean {
     const [own, { process, causes: all }] = [this.#own, this];
@@ -252,17 +290,22 @@ export class MessageStreams implements OutboxNode, InboxNode, FollowingNode {
     if (active.length > 0 || this.#listener !== undefined) this.wake();
   };
   /** To be called a few times per second, and when the ring has changed. */
-  update(): void {
+  update(members: readonly number[]): void {
     const now = this.clock.now();
+    const left = this.#members.filter((peer, i) =>
+      peer !== members[i] && !members.includes(peer) && this.cluster.hasStreams(peer)
+    );
+    this.#members = members;
+    // They don't know yet that they have to ask.
+    for (const peer of left) this.routeTo(peer).wantsAllUntil = now + WANTS_ALL_MS;
+    if (left.length + this.#guests.length > 0) this.#findGuests();
     if (!this.cluster.allHaveStreams) this.#mixedAt = now;
     this.#listener?.useLogs();
     if (now - this.#updatedAt < UPDATE_MS) return;
     if (now - this.#updatedAt > PAUSE_MS) this.#pausedAt = now;
     this.#updatedAt = now;
     for (const source of this.#sources.values()) source.update(now);
-    if (this.subscribers.areUnconfirmed) {
-      for (const outbox of this.#outboxes.values()) if (outbox.hasRoom) outbox.push({ type: "wantsAll" });
-    }
+    if (this.subscribers.areAny && (this.subscribers.areUnconfirmed || this.#isUnannounced)) this.#askForAll();
     this.#forgetOld(now);
   }
   #forgetOld(now: number): void {

@@ -34,6 +34,8 @@ const cutOff = new Failure(
 );
 
 export interface OutboxNode extends StreamNode {
+  /** The time at the start of the tick, which is cheaper than the clock. */
+  readonly now: number;
   /** True just after a pause of this process, when announcements of subscriptions may be unread. */
   readonly hasPaused: boolean;
   /** The number of streams that share the memory for nodes which are behind. */
@@ -99,7 +101,7 @@ export class Outbox implements MessageRoute {
     return this.#delivered === this.#end;
   }
   get wantsAll(): boolean {
-    return this.#node.hasPaused || this.#route !== this.#peer || this.#node.clock.now() < this.wantsAllUntil;
+    return this.#node.hasPaused || this.#route !== this.#peer || this.#node.now < this.wantsAllUntil;
   }
   get isAwaited(): boolean {
     const now = this.#node.clock.now();
@@ -127,14 +129,17 @@ export class Outbox implements MessageRoute {
   }
   /** Waits like the publisher of the last message. */
   whenDelivered(): Promise<void> | undefined {
-    if (this.#lastMessage <= this.#delivered || !this.isAwaited) return undefined;
+    return this.#lastMessage > this.#delivered ? this.whenAcknowledged() : undefined;
+  }
+  whenAcknowledged(): Promise<void> | undefined {
+    if (this.isIdle || !this.isAwaited) return undefined;
     const { promise, resolve } = Promise.withResolvers<void>();
     const settle = () => {
       resolve();
       return true;
     };
     this.#publishers.push({
-      number: this.#lastMessage,
+      number: this.#end,
       sink: { onReply: settle, onFailure: settle },
       target: 0,
       estimate: 0,
@@ -281,8 +286,8 @@ export class Outbox implements MessageRoute {
   #releasePublishers(): void {
     const { cluster, codec } = this.#node;
     if (this.#publishers.length === 0) return;
-    if (this.#state !== "cutOff") {
-      this.#addCause(this.#publishers.at(this.#publishers.length - 1)!.number);
+    if (this.#state !== "cutOff" && this.#lastMessage > this.#delivered) {
+      this.#addCause(this.#lastMessage);
       cluster.shareCauses();
     }
     for (let next; (next = this.#publishers.shift()) !== undefined;) {

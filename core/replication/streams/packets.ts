@@ -39,13 +39,20 @@ export type StreamRecord =
   | { readonly type: "drained"; readonly id: number }
   /** Asks for an `offer`, which only the log's primary sends. */
   | { readonly type: "poll"; readonly log: number }
-  | { readonly type: "offer"; readonly log: number; readonly epoch: number; readonly isDegraded: boolean }
-  /** Accepts an offer: asks for the messages that `cursor` lacks, or without one, for those of the last `ageMs`. */
+  /** `at` is the sender's monotonic time. */
+  | {
+    readonly type: "offer";
+    readonly at: number;
+    readonly log: number;
+    readonly epoch: number;
+    readonly isDegraded: boolean;
+  }
+  /** Accepts an offer: asks for the messages that `cursor` lacks, or without one, for those since this time of the primary. */
   | Session & {
     readonly type: "follow";
     readonly epoch: number;
     readonly cursor: readonly EntryId[] | undefined;
-    readonly ageMs: number;
+    readonly since: number;
   }
   | Session & { readonly type: "unfollow" }
   | Session & {
@@ -119,8 +126,8 @@ const record = union<StreamRecord>({
   drain: { id: integer },
   drained: { id: integer },
   poll: { log: integer },
-  offer: { log: integer, epoch: integer, isDegraded: flag },
-  follow: { ...session, epoch: integer, cursor: optional(list(entryId)), ageMs: integer },
+  offer: { at: integer, log: integer, epoch: integer, isDegraded: flag },
+  follow: { ...session, epoch: integer, cursor: optional(list(entryId)), since: integer },
   unfollow: session,
   entry: { ...session, id: entryId, causes, frames: list(byteString) },
   progress: { ...session, version: list(entryId), isCaughtUp: flag, isFinal: flag, loss: choice<Loss>(Loss.Any) },

@@ -15,6 +15,7 @@ import type { RunningLogs } from "../running_logs.ts";
 import type { Packet } from "./packets.ts";
 import type { KnownLog, PeerCondition, StreamCluster } from "./stream_node.ts";
 import type { MessageRoute } from "../../contracts/message_streams.ts";
+import { includesPlace, isAgreed } from "../membership/cluster_config.ts";
 
 const SLOW: ReadonlySet<FaultKind> = new Set(
   ["slow-disk", "slow-process", "slow-network", "unstable", "lagging"] as const,
@@ -51,14 +52,18 @@ export class ReplicatedCluster implements StreamCluster {
   }
 
   /** To be called when a peer's version may have changed. A peer that has never connected isn't assumed to be old. */
-  update(streams: { routeTo(peer: number): MessageRoute }): void {
+  update(streams: { routeTo(peer: number): MessageRoute; update(members: readonly number[]): void }): void {
     const { peers, parts, routing, reconfigurator: { version } } = this.#of;
     this.allHaveStreams = version.allows(Feature.MessageStreams) ||
       routing.homePeers.every((peer) => (peers.programOf(peer) ?? Infinity) >= Feature.MessageStreams);
+    const members: number[] = [];
     for (const node of routing.topology.nodes) {
       const peer = peers.numberOf(node);
-      if (peer !== this.self) parts.messages!.useRoute(node, this.hasStreams(peer) ? streams.routeTo(peer) : undefined);
+      const hasStreams = node.index > 0 && peer !== this.self && this.hasStreams(peer);
+      if (hasStreams) members.push(peer);
+      parts.messages!.useRoute(node, hasStreams ? streams.routeTo(peer) : undefined);
     }
+    streams.update(members);
   }
   /** A keyspace event is logged only if the datacenter may have a subscriber for it. */
   logsEvent(event: Request): boolean {
@@ -91,6 +96,10 @@ export class ReplicatedCluster implements StreamCluster {
   processOf(peer: number): number | undefined {
     const handshake = this.#of.links.handshakeOf(peer);
     return handshake && processOf(handshake);
+  }
+  get isInRing(): boolean {
+    const { config, topology: { local } } = this.#of.reconfigurator;
+    return !isAgreed(config) || includesPlace(config.ring, local) || includesPlace(config.next ?? [], local);
   }
   isMember(peer: number): boolean {
     return this.#of.peers.nodeOf(peer) !== undefined && this.hasStreams(peer);

@@ -14,6 +14,8 @@ export interface Subscribers {
   readonly areAny: boolean;
   /** True if another node is late in confirming their subscriptions. */
   readonly areUnconfirmed: boolean;
+  /** The number of nodes that get the announcements of their subscriptions. */
+  readonly watcherCount: number;
   /** Returns the number of receivers. */
   deliver(message: Request): number;
   /** Also delivers the message at the other nodes of this rack, as version 0.5 expects of each replica. */
@@ -46,6 +48,8 @@ export interface StreamCluster {
   peerWith(id: number): number | undefined;
   /** The process at the other end of the current connection. */
   processOf(peer: number): number | undefined;
+  readonly isInRing: boolean;
+  hasStreams(peer: number): boolean;
   isMember(peer: number): boolean;
   isRemote(peer: number): boolean;
   isPaused(peer: number): boolean;
