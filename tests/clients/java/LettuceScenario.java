@@ -40,7 +40,9 @@ class LettuceScenario extends Scenario {
   }
 
   private StatefulRedisPubSubConnection<String, String> connectToCluster() {
-    var nodes = addresses("CLUSTER_NODES").stream().map(node -> RedisURI.create("redis://" + node)).toList();
+    // A failover can take as long as the timeout, which is a minute by default.
+    var nodes = addresses("CLUSTER_NODES").stream()
+        .map(node -> RedisURI.create("redis://" + node + "?timeout=20s")).toList();
     var client = RedisClusterClient.create(nodes);
     var refresh = ClusterTopologyRefreshOptions.builder().enablePeriodicRefresh(Duration.ofSeconds(2)).build();
     client.setOptions(ClusterClientOptions.builder().topologyRefreshOptions(refresh).build());
