@@ -5,7 +5,7 @@ import { memoized } from "../lib/memoized.ts";
 import type { ClientConnection } from "../net/client_connection.ts";
 import type { Peers } from "../net/peers.ts";
 import { Consistency, type Levels } from "../pipeline/consistency.ts";
-import { ChannelKind } from "../pipeline/request.ts";
+import { ChannelKind, type Request } from "../pipeline/request.ts";
 import type { Replication } from "../replication/replication.ts";
 import type { MessageParts } from "../replication/replication_parts.ts";
 import { Loss } from "../replication/streams/packets.ts";
@@ -25,6 +25,7 @@ export function messagePartsOf(node: SubscribedNode): MessageParts | undefined {
   const { pubsub, peers, parts: { protocol: { pubsub: codec } } } = node;
   const nameOf = memoized(addressOf);
   const peerOf = (other: TopologyNode) => peers.find(nameOf(other));
+  const count = (message: Request) => pubsub.countReceivers(message.command.publishesTo!, message.arg(1));
   return codec && {
     codec: codec.messages,
     subscribers: {
@@ -38,13 +39,11 @@ export function messagePartsOf(node: SubscribedNode): MessageParts | undefined {
         return pubsub.announcer.watcherCount;
       },
       deliver: (message) => pubsub.deliver(message),
+      count,
       deliverInRack: (message) => deliverInRack(message, node),
       disconnect: (loss, reason) => disconnect(node, loss, reason),
     },
-    wants: (other, message) =>
-      other.index === 0
-        ? pubsub.countReceivers(message.command.publishesTo!, message.arg(1)) > 0
-        : peerOf(other)?.wants(message) !== false,
+    wants: (other, message) => other.index === 0 ? count(message) > 0 : peerOf(other)?.wants(message) !== false,
     onEvent: () => void (pubsub.hasKeyspaceEvents = true),
     needsQuorum: () => node.levels.write !== Consistency.One,
     useRoute(other, route) {

@@ -1,4 +1,5 @@
 /** The receiving end of one process's stream: takes each record once and in order, and acknowledges it. */
+import { Deque } from "../../lib/deque.ts";
 import { Lane, type Lanes } from "./lanes.ts";
 import { type Ack, type Batch, type Cause, OVERHEAD_BYTES, type StreamRecord } from "./packets.ts";
 import type { StreamNode } from "./stream_node.ts";
@@ -22,8 +23,8 @@ export class Inbox extends Lane {
   readonly #process: number;
   readonly #node: InboxNode;
   #received = 0;
-  /** While steps wait: the last record that has passed. */
-  #passed = 0;
+  /** The numbers of the records in `steps`. */
+  readonly #waiting = new Deque<number>();
   #counts: number[] = [];
   /** The route of the last batch. */
   #route: number;
@@ -40,7 +41,7 @@ export class Inbox extends Lane {
     return this.#received;
   }
   get delivered(): number {
-    return this.steps.length === 0 ? this.#received : this.#passed;
+    return (this.#waiting.at(0) ?? this.#received + 1) - 1;
   }
 
   receive({ base, lost, after, records, probe }: Batch, route: number): void {
@@ -59,29 +60,29 @@ export class Inbox extends Lane {
   }
   take(record: StreamRecord): void {
     const node = this.#node;
-    if (this.steps.length === 0) this.#passed = this.#received;
     const number = ++this.#received;
     if (record.type === "barrier") {
-      node.lanes.add(this, { causes: record.causes, bytes: OVERHEAD_BYTES, run: () => this.#pass(number, 1) });
-    } else if (record.type !== "message") node.dispatch(this.peer, record);
-    // It is older than all subscriptions, and an earlier process may have delivered it.
-    else if (record.ageMs > node.listenedMs) this.#add(number, undefined);
-    else this.#add(number, record.frame);
+      this.#waiting.push(number);
+      node.lanes.add(this, { causes: record.causes, bytes: OVERHEAD_BYTES, run: () => this.#waiting.shift() });
+    } else if (record.type === "message") {
+      // If it is older than all subscriptions, an earlier process may have delivered it.
+      const receivers = record.ageMs > node.listenedMs ? 0 : this.#accept(number, record.frame);
+      if (receivers !== 1 && this.#process !== node.process) this.#counts.push(number, receivers);
+    } else node.dispatch(this.peer, record);
   }
-  #add(number: number, frame: Uint8Array | undefined): void {
-    if (this.steps.length === 0) return this.#deliver(number, frame);
-    const bytes = Math.min(frame?.length ?? 0, this.#node.bytesMax / 4) + OVERHEAD_BYTES;
-    this.#node.lanes.add(this, { causes: NO_CAUSES, bytes, run: () => this.#deliver(number, frame) });
-  }
-  #deliver(number: number, frame: Uint8Array | undefined): void {
-    const message = frame && this.#node.codec.read(frame);
-    this.#pass(number, message === undefined ? 0 : this.#node.subscribers.deliver(message));
-  }
-  #pass(number: number, receivers: number): void {
-    this.#passed = number;
-    if (this.#process === this.#node.process) return;
-    if (receivers !== 1) this.#counts.push(number, receivers);
-    this.#schedule();
+  /** Delivers a message now, or after those that wait. Returns the number of its receivers. */
+  #accept(number: number, frame: Uint8Array): number {
+    const { codec, subscribers, lanes, bytesMax } = this.#node;
+    const message = codec.read(frame);
+    if (message === undefined) return 0;
+    if (this.steps.length === 0) return subscribers.deliver(message);
+    this.#waiting.push(number);
+    const run = () => {
+      this.#waiting.shift();
+      subscribers.deliver(codec.read(frame)!);
+    };
+    lanes.add(this, { causes: NO_CAUSES, bytes: Math.min(frame.length, bytesMax / 4) + OVERHEAD_BYTES, run });
+    return subscribers.count(message);
   }
 
   #schedule(): void {

@@ -71,7 +71,6 @@ export class Outbox implements MessageRoute {
   #bytes = 0;
   #bytesInFlight = 0;
   #received = 0;
-  #delivered = 0;
   #lastMessage = 0;
   #lost: { readonly number: number; readonly at: number } | undefined;
   readonly #publishers = new Deque<Publisher>();
@@ -98,7 +97,7 @@ export class Outbox implements MessageRoute {
     return this.#base + this.#queue.length;
   }
   get isIdle(): boolean {
-    return this.#delivered === this.#end;
+    return this.#received === this.#end;
   }
   get wantsAll(): boolean {
     return this.#node.hasPaused || this.#route !== this.#peer || this.#node.now < this.wantsAllUntil;
@@ -129,7 +128,7 @@ export class Outbox implements MessageRoute {
   }
   /** Waits like the publisher of the last message. */
   whenDelivered(): Promise<void> | undefined {
-    return this.#lastMessage > this.#delivered ? this.whenAcknowledged() : undefined;
+    return this.#lastMessage > this.#received ? this.whenAcknowledged() : undefined;
   }
   whenAcknowledged(): Promise<void> | undefined {
     if (this.isIdle || !this.isAwaited) return undefined;
@@ -211,16 +210,17 @@ export class Outbox implements MessageRoute {
 
   onAck({ received, delivered, counts, probe }: Ack, route: number): void {
     if (received > this.#end || delivered > received) return;
-    const hasMoved = received > this.#received || delivered > this.#delivered;
+    const hasMoved = received > this.#received;
     this.#received = Math.max(this.#received, received);
-    this.#delivered = Math.max(this.#delivered, delivered);
+    // The peer has these messages, so their publishers needn't wait while it holds them back.
+    if (delivered < received) this.#addCause(received);
     while (this.#base < received) this.#shift();
     if (received >= (this.#lost?.number ?? Infinity)) this.#lost = undefined;
     // A late answer through a relay must not divert a stream that is moving again.
     if (probe > this.#settledProbe && (route === this.#peer || this.#stalledMs > 0)) this.#resendOn(route);
     if (hasMoved) this.#stalledMs = 0;
     if (this.#state !== "healthy") this.#judge(this.#node.clock.now());
-    for (let i = 0; (this.#publishers.at(0)?.number ?? Infinity) <= delivered;) {
+    for (let i = 0; (this.#publishers.at(0)?.number ?? Infinity) <= received;) {
       const { number, sink, target } = this.#publishers.shift()!;
       while (i < counts.length && counts[i]! < number) i += 2;
       this.#node.codec.reply(counts[i] === number ? counts[i + 1] ?? 0 : 1, sink, target);
@@ -251,7 +251,7 @@ export class Outbox implements MessageRoute {
       const relays = cluster.relaysTo(this.#peer);
       const chosen = relays.filter((_, i) => (i + this.#probe * RELAYS_PER_PROBE) % relays.length < RELAYS_PER_PROBE);
       this.#sendProbes([this.#peer, ...chosen]);
-      if (this.#queue.length > 0 && this.#overdueMs > RESET_TIMEOUTS * timeoutMs) cluster.resetLink(this.#peer);
+      if (this.#overdueMs > RESET_TIMEOUTS * timeoutMs) cluster.resetLink(this.#peer);
     }
   }
   /** True while `tick` has something to do. */
@@ -273,7 +273,7 @@ export class Outbox implements MessageRoute {
     if (this.isIdle) this.#stalledMs = 0;
     this.#judgedAt = now;
     this.process ??= cluster.processOf(this.#peer);
-    if (this.#queue.length > 0 && this.#overdueMs > timeoutMs / 2 && cluster.isOnProbation(this.#peer)) {
+    if (this.#overdueMs > timeoutMs / 2 && cluster.isOnProbation(this.#peer)) {
       this.#distrust = { process: this.process, until: now + DISTRUST_TIMEOUTS * timeoutMs };
     }
     const isDistrusted = this.#distrust !== undefined && now < this.#distrust.until &&
@@ -286,7 +286,7 @@ export class Outbox implements MessageRoute {
   #releasePublishers(): void {
     const { cluster, codec } = this.#node;
     if (this.#publishers.length === 0) return;
-    if (this.#state !== "cutOff" && this.#lastMessage > this.#delivered) {
+    if (this.#state !== "cutOff" && this.#lastMessage > this.#received) {
       this.#addCause(this.#lastMessage);
       cluster.shareCauses();
     }
@@ -305,7 +305,7 @@ export class Outbox implements MessageRoute {
     this.#state = "down";
     this.#releasePublishers();
     this.#dropExcess(Infinity);
-    this.#delivered = this.#end;
+    this.#received = this.#end;
     this.#route = this.#peer;
   }
 }

@@ -18,6 +18,7 @@ export interface Subscribers {
   readonly watcherCount: number;
   /** Returns the number of receivers. */
   deliver(message: Request): number;
+  count(message: Request): number;
   /** Also delivers the message at the other nodes of this rack, as version 0.5 expects of each replica. */
   deliverInRack(message: Request): void;
   disconnect(loss: Loss, reason: string): void;
