@@ -16,6 +16,7 @@ import { RedisProtocol } from "../../protocols/redis/mod.ts";
 import commands from "../../protocols/redis/commands/commands.json" with { type: "json" };
 import type { MemoryNetwork } from "./memory_transport.ts";
 import type { SimClock } from "./sim_clock.ts";
+import { embeddedVersion } from "../../protocols/redis/datastore_version.ts";
 
 interface Refusal {
   /** The whole error. */
@@ -174,7 +175,9 @@ export class SimRedis {
       out.ascii("+QUEUED\r\n");
     } else if (name === "ping") out.ascii("+PONG\r\n");
     else if (name === "info" && request.argCount === 2 && decode(request.arg(1)) === "server") {
-      new RespWriter(out, served.replyFormat).bulkText(`run_id:${this.#runs}\r\n`);
+      new RespWriter(out, served.replyFormat).bulkText(
+        `redis_version:${embeddedVersion.version}\r\nrun_id:${this.#runs}\r\n`,
+      );
     } else if (name === "client|id") out.ascii(`:${++this.#clientIds}\r\n`);
     // A simulated connection delivers nothing after its end.
     else if (name === "client|kill") out.ascii(":0\r\n");

@@ -20,8 +20,8 @@ const FOUR_NODES = [...racks(1, 2), ...racks(3).slice(1)];
 const commands = { embedded: new Commands(), server: new Commands(() => false) };
 
 /**
- * Throws if a history isn't that of one engine, a message is wrong, or the replicas differ in the end. Returns the number of requests
- * that were answered under faults. With `regroups`, automatic groups form and dissolve meanwhile.
+ * Throws if a history isn't that of one engine, a message is wrong, or the replicas differ in the end. Returns the
+ * number of requests that were answered under faults. With `regroups`, automatic groups form and dissolve meanwhile.
  */
 export async function simulateSessions(
   seed: number,
