@@ -56,6 +56,8 @@ export interface LockCodec {
   keysOf(command: ClientCommand): readonly KeyName[] | undefined;
   /** True if the effect only deletes a key. */
   isDeletion(effect: Effect): boolean;
+  /** True if the effect aborts no transaction that watches its key. */
+  isUnwatched(effect: Effect): boolean;
   /** A read of all records. */
   recordsQuery(records: KeyName): ClientCommand;
   /** The records by their names; undefined if the reply to `recordsQuery` is an error. */

@@ -60,3 +60,16 @@ for (const nodes of [1, 2]) {
     assertMatch(await run("CHANNELS"), /^-ERR a script can't list/);
   });
 }
+
+Deno.test("consumers don't abort a transaction that watches their stream, but producers do", async () => {
+  await using cluster = await start(3);
+  const client = await cluster.connect(0);
+  await client.pipeline([["XADD", "s", 1, "f", "v"], ["XGROUP", "CREATE", "s", "g", 0]]);
+  for (
+    const [other, expected] of [[read("a"), "[1]"], [read("b"), "[1]"], [["XADD", "s", "2", "f", "v"], "nil"]] as const
+  ) {
+    await client.pipeline([["WATCH", "s"], ["MULTI"], ["XLEN", "s"]]);
+    await cluster.call(1, ...other);
+    assertEquals(await client.call("EXEC"), expected, other.join(" "));
+  }
+});

@@ -15,7 +15,7 @@
  */
 import { BinaryReader } from "../../lib/binary_codec.ts";
 import { type ByteWriter, decodeLatin1 } from "../../lib/bytes.ts";
-import { type Effect, EffectKind, type KeyName } from "../../effects/effect.ts";
+import type { Effect, KeyName } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import {
   addEffects,
@@ -438,18 +438,15 @@ export class EntryLog {
     });
     return entries;
   }
-  /**
-   * True if one of the keys may have changed after the position `after`. Pass `isDeletion` if none of the keys existed
-   * at that position: then neither FLUSHALL nor the late removal of an expired key counts as a change.
-   */
-  hasChanged(keys: readonly KeyName[], after: number, isDeletion?: (effect: Effect) => boolean): boolean {
+  /** True if one of the keys may have changed after the position `after`, by an effect that isn't ignored. */
+  hasChanged(keys: readonly KeyName[], after: number, isIgnored?: (effect: Effect) => boolean): boolean {
     if (after < this.after) return true;
     const names = new Set(keys.map(({ database, key }) => nameOf(database, key)));
     const changes = this.changesOf(names, after);
-    if (isDeletion === undefined) return changes.length > 0;
+    if (isIgnored === undefined) return changes.length > 0;
     return changes.some(({ effects, operations }) =>
-      [...effects, ...operations].filter((effect) => !isDeletion(effect)).some(({ kind, database, keys }) =>
-        keys.length === 0 ? kind !== EffectKind.Overwrite : keys.some((key) => names.has(nameOf(database, key)))
+      [...effects, ...operations].filter((effect) => !isIgnored(effect)).some(({ database, keys }) =>
+        keys.length === 0 || keys.some((key) => names.has(nameOf(database, key)))
       )
     );
   }

@@ -384,8 +384,8 @@ export class StoredLog extends EntryLog implements LogPosition {
     return id.position === position && this.epochs.findLast(({ start }) => start < position)?.epoch === id.epoch;
   }
   /** True if a key may have changed since it was watched. After a change of epoch, all keys count as changed. */
-  hasWatchedChanged({ keys, since }: WatchedKeys, isDeletion?: (effect: Effect) => boolean): boolean {
-    return since.epoch !== this.epoch.epoch || this.hasChanged(keys, since.position, isDeletion);
+  hasWatchedChanged({ keys, since }: WatchedKeys, isIgnored?: (effect: Effect) => boolean): boolean {
+    return since.epoch !== this.epoch.epoch || this.hasChanged(keys, since.position, isIgnored);
   }
   /** True if the log has, or had, this entry; or if it has followed the epoch up to this position. */
   has(id: EntryId): boolean {

@@ -11,7 +11,15 @@
  * - A timeout releases only locks that have no record. The transaction then can't commit, and is retried.
  */
 import { assert } from "../../lib/assert.ts";
-import { type ClientCommand, CommandKind, type KeyName, NO_CLIENT, type Step, StepKind } from "../../effects/effect.ts";
+import {
+  type ClientCommand,
+  CommandKind,
+  type Effect,
+  type KeyName,
+  NO_CLIENT,
+  type Step,
+  StepKind,
+} from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import { extraMsOf, LOCKS_DATABASE, recordsOf } from "../../effects/locks.ts";
 import { Consistency } from "../../pipeline/consistency.ts";
@@ -29,6 +37,7 @@ import { FinishReplies } from "./finish_replies.ts";
 import { recover, type RunStep } from "./recovery.ts";
 import { writeOfStep } from "./step_writes.ts";
 import { Answer, BLIND, replyOf } from "./steps.ts";
+import { isFlush } from "../log/merge.ts";
 
 /** What a participant needs of its `Primary`. */
 export interface StepRunner {
@@ -453,8 +462,12 @@ export class Participant {
     return undefined;
   }
   hasWatchedChanged({ watched, awaited }: ClientCommand): boolean {
-    const isDeletion = awaited.length > 0 ? this.#replica.node.locks?.codec.isDeletion : undefined;
-    return watched !== undefined && this.#replica.log.hasWatchedChanged(watched, isDeletion);
+    if (watched === undefined) return false;
+    const { log, node: { locks } } = this.#replica;
+    // If none of the keys existed, neither a flush nor the late removal of an expired key changes them.
+    const removes = (effect: Effect) => isFlush(effect) || locks!.codec.isDeletion(effect);
+    const isIgnored = (effect: Effect) => locks!.codec.isUnwatched(effect) || (awaited.length > 0 && removes(effect));
+    return log.hasWatchedChanged(watched, locks && isIgnored);
   }
   /**
    * Executes the read of a `Lock` step, and replies. The reply's log position is the ticket, which later steps must

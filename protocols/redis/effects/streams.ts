@@ -28,6 +28,10 @@ const POLL_ID = "18446744073709551615-18446744073709551614";
 export function isOfConsumer({ name }: Command): boolean {
   return name === "xreadgroup" || name === "xclaim" || name === "xautoclaim";
 }
+/** Like `isOfConsumer`, for the frame of an effect. */
+export function isConsumerEffect(bytes: Uint8Array): boolean {
+  return /^\*\d+\r\n\$\d+\r\nx(?:readgroup|claim)\r/i.test(decodeLatin1(bytes.subarray(0, 32)));
+}
 /** True for an effect of `writePoll`. */
 export function isPoll(effect: Request): boolean {
   return effect.command.name === "xreadgroup" && effect.argCount === 7 && decodeLatin1(effect.arg(6)) === POLL_ID;
