@@ -53,7 +53,7 @@ Deno.test("SELECT in a transaction applies to the commands behind it, and to the
   const finish = (text: string) => {
     const kind = text.startsWith("-") ? ReplyKind.Error : ReplyKind.Value;
     const reply = new Reply().set(encode(text), 0, text.length, kind);
-    transactions.finish(transaction, reply, 0, client.client, client.node, { onSubscriberCommand() {} });
+    transactions.finish(transaction, reply, 0, client.client, client.node, { receivers: [], onSubscriberCommand() {} });
     return client.session.database;
   };
   const error = "-ERR DB index is out of range\r\n";
