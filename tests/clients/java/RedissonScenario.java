@@ -36,7 +36,7 @@ class RedissonScenario extends Scenario {
     redisson = connect();
     checkLock(redisson.getLock(name + "lock"));
     checkLock(redisson.getFairLock(name + "fair"));
-    checkLock(redisson.getReadWriteLock(name + "shared").writeLock());
+    checkReadWriteLock();
     checkLatch();
     checkQueues();
     checkTopics();
@@ -60,10 +60,24 @@ class RedissonScenario extends Scenario {
     expect(counter.get(), 12L);
   }
 
+  /** No thread waits here: competing writers sometimes stall, even on Redis. */
+  private void checkReadWriteLock() throws Exception {
+    var lock = redisson.getReadWriteLock(name + "shared");
+    lock.writeLock().lock();
+    expect(await(inThread(lock.readLock()::tryLock)), false);
+    lock.writeLock().unlock();
+    expect(await(inThread(lock.readLock()::tryLock)), true);
+    expect(lock.writeLock().tryLock(), false);
+  }
+
   private void checkLatch() throws Exception {
     var latch = redisson.getCountDownLatch(name + "latch");
     latch.trySetCount(1);
-    var opened = latch.awaitAsync();
+    // awaitAsync() can miss a concurrent countDown(), even on Redis.
+    var opened = inThread(() -> {
+      latch.await();
+      return null;
+    });
     latch.countDown();
     await(opened);
   }
