@@ -208,6 +208,7 @@ Deno.test("ClientListener lets timers pass while it accepts many connections", a
   clock.after(10, () => countAtTimer = clients.count);
   await Promise.all(Array.from({ length: 100 }, () => network.connect(listener.address, 1000)));
   await clock.until(() => clients.count === 100 && countAtTimer > 0);
-  assertEquals(countAtTimer <= 25, true, `${countAtTimer} were accepted before the timer`);
+  // The time budget allows 20 ms before it watches the event loop, and then a slice of 15 ms.
+  assertEquals(countAtTimer <= 35, true, `${countAtTimer} were accepted before the timer`);
   await clients.close(1000);
 });
