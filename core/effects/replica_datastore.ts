@@ -188,6 +188,8 @@ export interface KeyRange {
   readonly marksExpired?: boolean;
   /** True if a keyspace event, which is borrowed, belongs in the entry of its write. */
   readonly logsEvent?: (event: Request) => boolean;
+  /** Called for each keyspace event of an applied effect. True on a follower, whose primary has sent the real ones. */
+  readonly dropsEvent?: () => boolean;
   owns(key: Uint8Array, database: number): boolean;
   /** Like `owns`, but false for the keys of other nodes even if the range `isWhole`. */
   readonly contains?: (key: Uint8Array, database: number) => boolean;

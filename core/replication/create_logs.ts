@@ -53,7 +53,7 @@ export function createRunningLogs(
       return datastore!.patience ?? 0;
     },
   };
-  return new RunningLogs({
+  const logs: RunningLogs = new RunningLogs({
     clock,
     tick: links,
     random,
@@ -77,6 +77,10 @@ export function createRunningLogs(
         contains: (key, database) => logOf(key, database) === id,
         select: () => owner.select(id),
         logsEvent: owner.logsEvent,
+        dropsEvent() {
+          parts.messages?.onEvent();
+          return logs.coordinatorOf(id)?.replica?.isPrimary !== true;
+        },
       }),
     timings,
     sizes,
@@ -107,4 +111,5 @@ export function createRunningLogs(
     keysOf: (effect) => protocol.lateEffects?.keysOf(effect) ?? [],
     isFull: (error) => protocol.readOutage(error)?.kinds === Kinds.Writes,
   });
+  return logs;
 }

@@ -45,7 +45,7 @@ export interface MessageParts {
   readonly subscribers: Subscribers;
   /** False if the node, which may be this one, has no subscriber for the message. */
   wants(node: TopologyNode, message: Request): boolean;
-  /** Called for each keyspace event of a primary. */
+  /** Called for each keyspace event of a replica. */
   onEvent(): void;
   /** True if the node's writes need a quorum by default. */
   needsQuorum(): boolean;

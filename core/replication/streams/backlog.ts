@@ -50,9 +50,21 @@ export class Backlog {
   at(index: number): Logged | undefined {
     return this.#items.at(index - this.start);
   }
-  /** True if the backlog has all messages that the cursor lacks, or without one, all since the given time. */
-  reaches(cursor: VersionVector | undefined, since: number): boolean {
-    return cursor === undefined ? this.#unknownAt < since : this.#unknown.ids.every((id) => cursor.has(id));
+  /** The entries of the log whose messages are unknown. Some may have been discarded since. */
+  unknownOf(log: VersionVector): EntryId[] {
+    return this.#unknown.ids.map(({ epoch, position }) => ({ epoch, position: Math.min(position, log.lastOf(epoch)) }))
+      .filter(({ position }) => position > 0);
+  }
+  /** True if the backlog has all messages of the log that the cursor lacks, or without one, all since the given time. */
+  reaches(log: VersionVector, cursor: VersionVector | undefined, since: number): boolean {
+    return cursor === undefined ? this.#unknownAt < since : this.unknownOf(log).every((id) => cursor.has(id));
+  }
+  /** The index after the item with this id, or else the first one. */
+  indexAfter(id: EntryId | undefined): number {
+    let index = id === undefined ? this.start : this.end;
+    const isMatch = ({ epoch, position }: EntryId) => epoch === id!.epoch && position === id!.position;
+    while (index > this.start && !isMatch(this.at(index - 1)!.id)) index--;
+    return index;
   }
   /** Lowers the log's `version`, so that it excludes the items from this index on. */
   versionBefore(index: number, version: readonly EntryId[]): EntryId[] {

@@ -24,9 +24,13 @@ interface Feeder {
   readonly epoch: number;
   readonly isDegraded: boolean;
   readonly session: number;
-  state: "asked" | "catchingUp" | "current" | "final";
+  state: "asked" | "recalling" | "catchingUp" | "current" | "final";
   /** The time since it was last known to work. */
   doubtedMs: number;
+}
+
+function isFeeding({ state }: Feeder): boolean {
+  return state === "catchingUp" || state === "current";
 }
 
 export class FollowedLog extends Lane {
@@ -37,6 +41,8 @@ export class FollowedLog extends Lane {
   #replicas: readonly number[] = [];
   #feeder: Feeder | undefined;
   #unpolledMs = Infinity;
+  /** The replicas that were asked in vain since the last progress. */
+  readonly #asked = new Set<number>();
   /** The entries whose messages have arrived. Undefined until the first feed has begun. */
   #cursor: VersionVector | undefined;
   readonly #delivered = new VersionVector();
@@ -72,7 +78,7 @@ export class FollowedLog extends Lane {
     this.#unpolledMs += TICK_MS;
     if (feeder !== undefined) {
       const isPrimary = feeder.peer === known?.primary && feeder.epoch === known.epoch && !feeder.isDegraded;
-      if (feeder.state === "final" || (isPrimary && feeder.state !== "asked")) return void (feeder.doubtedMs = 0);
+      if (feeder.state === "final" || (isPrimary && isFeeding(feeder))) return void (feeder.doubtedMs = 0);
       feeder.doubtedMs += TICK_MS;
     }
     if (this.#unpolledMs < POLL_MS) return;
@@ -83,7 +89,7 @@ export class FollowedLog extends Lane {
     const [node, last] = [this.#node, this.#feeder];
     if (last !== undefined) {
       if (last.state === "final") return;
-      if (last.peer === peer && last.epoch === epoch && last.state !== "asked") return void (last.doubtedMs = 0);
+      if (last.peer === peer && last.epoch === epoch && isFeeding(last)) return void (last.doubtedMs = 0);
       const isBetter = last.peer === peer || isDegraded === last.isDegraded ? epoch > last.epoch : last.isDegraded;
       if (!isBetter && last.doubtedMs < node.timeoutMs) return;
     }
@@ -91,7 +97,15 @@ export class FollowedLog extends Lane {
     this.#feeder = { peer, epoch, isDegraded, session, state: "asked", doubtedMs: 0 };
     // A delay of the offer makes this earlier, so nothing is missed.
     const since = Math.max(0, Math.floor(at - node.followedMs));
-    node.push(peer, { type: "follow", log: this.#id, session, epoch, cursor: this.#cursor?.ids, since });
+    node.push(peer, {
+      type: "follow",
+      log: this.#id,
+      session,
+      epoch,
+      cursor: this.#cursor?.ids,
+      since,
+      known: node.lanes.excusedOf(this.#id),
+    });
   }
   /** To be called when records of the peer were dropped. */
   onGap(peer: number): void {
@@ -99,13 +113,26 @@ export class FollowedLog extends Lane {
   }
 
   /** Returns false if the record belongs to an abandoned feed. */
-  receive(record: RecordOf<"entry" | "progress">): boolean {
+  receive(record: RecordOf<"entry" | "progress" | "lacking">): boolean {
     const feeder = this.#feeder;
     if (feeder?.session !== record.session) return false;
     feeder.doubtedMs = 0;
     if (record.type === "entry") this.#onEntry(record, feeder);
+    else if (record.type === "lacking") this.#recall(record.version, feeder);
     else this.#onProgress(record, feeder);
     return true;
+  }
+  /** Turns to another replica for the messages that the primary lacks. */
+  #recall(version: readonly EntryId[], last: Feeder): void {
+    const node = this.#node;
+    this.#asked.add(last.peer);
+    const peer = this.#replicas.find((peer) => !this.#asked.has(peer));
+    if (peer === undefined || this.#cursor === undefined) {
+      return node.lose(Loss.Any, "no replica has the messages that this node missed");
+    }
+    this.#asked.add(peer);
+    const { session } = this.#feeder = { ...last, peer, session: node.nextSession(), state: "recalling" };
+    node.push(peer, { type: "recall", log: this.#id, session, cursor: this.#cursor.ids, version });
   }
   #onEntry({ id, causes, frames }: RecordOf<"entry">, { epoch, isDegraded }: Feeder): void {
     const { lanes, codec, subscribers, cluster, bytesMax } = this.#node;
@@ -125,9 +152,10 @@ export class FollowedLog extends Lane {
     };
     lanes.add(this, { causes, bytes: Math.min(bytesOf(frames), Math.floor(bytesMax / 4)), run });
   }
-  #onProgress({ version, isCaughtUp, isFinal, loss }: RecordOf<"progress">, feeder: Feeder): void {
-    if (loss === Loss.Any) return this.#node.lose(loss, "a primary no longer has the messages that this node missed");
-    if (loss === Loss.KeyspaceEvents) this.#node.lose(loss, "a former primary may not have sent its last events");
+  #onProgress({ version, isCaughtUp, isFinal, lacksEvents }: RecordOf<"progress">, feeder: Feeder): void {
+    this.#asked.clear();
+    if (feeder.state === "recalling") this.#feeder = undefined;
+    if (lacksEvents) this.#node.lose(Loss.KeyspaceEvents, "a former primary may not have sent its last events");
     (this.#cursor ??= new VersionVector()).addAll(version);
     feeder.state = isFinal ? "final" : isCaughtUp ? "current" : "catchingUp";
     if (isCaughtUp && feeder.epoch !== this.#minorityEpoch) this.#minorityEpoch = 0;

@@ -38,6 +38,10 @@ export class Lanes {
   start(known: readonly Cause[]): void {
     this.#excused = new Map(known.filter((cause) => this.#concerns(cause)).map((cause) => [cause.source, cause]));
   }
+  /** The last message of a source from before all subscriptions. */
+  excusedOf(source: number): Cause | undefined {
+    return this.#excused?.get(source);
+  }
   /** Runs all waiting steps. */
   stop(): void {
     this.#excused = undefined;

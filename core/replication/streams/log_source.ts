@@ -22,12 +22,12 @@ import { VersionVector } from "../log/version_vector.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
 import type { ReplicaMessages } from "../replica/shared.ts";
 import { Backlog, type BacklogMemory, type Logged } from "./backlog.ts";
-import { ALL_NODES, bytesOf, type Cause, causes as causesCodec, Loss, type RecordOf } from "./packets.ts";
+import { ALL_NODES, bytesOf, type Cause, causes as causesCodec, type RecordOf } from "./packets.ts";
 import type { StreamNode } from "./stream_node.ts";
 
 /** The epoch that is offered for a log which has ended. It follows all others. */
 const ENDED = Number.MAX_SAFE_INTEGER;
-/** A younger entry counts as published on arrival, because clocks differ. */
+/** A younger entry that wasn't loaded counts as published on arrival, because clocks differ. */
 const SKEW_MS = 1_000;
 
 interface Feed {
@@ -127,13 +127,13 @@ export class LogSource implements ReplicaMessages {
       causes,
       frames,
       bytes: Math.min(bytesOf(frames), Math.floor(bytesMax / 4)),
-      publishedAt: this.#timeOf(timestampOf(bytes, offset)),
+      publishedAt: this.#timeOf(timestampOf(bytes, offset), this.#resumedAt < Infinity ? SKEW_MS : 0),
       addedAt: clock.now(),
     };
   }
-  #timeOf(timestamp: number): number {
+  #timeOf(timestamp: number, skewMs = 0): number {
     const ageMs = this.#replica.node.timestamps.ageOf(timestamp);
-    return this.#node.clock.now() - (ageMs > SKEW_MS ? ageMs : 0);
+    return this.#node.clock.now() - (ageMs > skewMs ? ageMs : 0);
   }
   #add(item: Logged, hasClient: boolean): void {
     const { causes, cluster } = this.#node;
@@ -193,24 +193,42 @@ export class LogSource implements ReplicaMessages {
       isDegraded: epoch !== ENDED && log.epoch.isDegraded,
     });
   }
-  onFollow(peer: number, { session, epoch, cursor: ids, since }: RecordOf<"follow">): void {
+  onFollow(peer: number, { session, epoch, cursor: ids, since, known }: RecordOf<"follow">): void {
     this.#checkEpoch();
     if (epoch !== this.#epoch) return;
     const [backlog, cursor] = [this.#backlog, ids && new VersionVector(ids)];
-    const feed = { session, cursor, next: backlog.start, reportedEnd: 0, isCaughtUp: false };
-    // An entry that isn't committed may still be acknowledged after the subscription.
-    const released = this.#released;
-    const isOld = ({ id, publishedAt, position }: Logged) =>
-      cursor?.has(id) ?? (publishedAt < since && position <= released);
+    if (!backlog.reaches(this.#version, cursor, since)) return this.#refuse(peer, session);
+    const feed = {
+      session,
+      cursor,
+      next: cursor ? backlog.start : backlog.indexAfter(known),
+      reportedEnd: 0,
+      isCaughtUp: false,
+    };
+    const isOld = ({ id, publishedAt }: Logged) => cursor?.has(id) ?? publishedAt < since;
     while (feed.next < backlog.end && isOld(backlog.at(feed.next)!)) feed.next++;
     this.#feeds.set(peer, feed);
-    const loss = !backlog.reaches(cursor, since)
-      ? Loss.Any
-      : this.#lacksEvents(cursor)
-      ? Loss.KeyspaceEvents
-      : Loss.None;
-    this.#report(peer, feed, loss);
+    this.#report(peer, feed, this.#lacksEvents(cursor));
     this.wake();
+  }
+  get #version(): VersionVector {
+    return this.#replica.log.version;
+  }
+  #refuse(peer: number, session: number, version: readonly EntryId[] = this.#backlog.unknownOf(this.#version)): void {
+    this.#feeds.delete(peer);
+    this.#node.push(peer, { type: "lacking", log: this.#replica.replicaSet.id, session, version });
+  }
+  /** Sends the messages that the primary has lost, as in a restart. It still has their writes. */
+  onRecall(peer: number, { log, session, cursor: ids, version }: RecordOf<"recall">): void {
+    const [backlog, cursor, wanted] = [this.#backlog, new VersionVector(ids), new VersionVector(version)];
+    const hasAll = backlog.reaches(wanted, cursor, 0) && version.every((id) => this.#version.has(id));
+    if (!hasAll) return this.#refuse(peer, session, version);
+    for (let index = backlog.start; index < backlog.end; index++) {
+      const { id, causes, frames } = backlog.at(index)!;
+      if (wanted.has(id) && !cursor.has(id)) this.#node.push(peer, { type: "entry", log, session, id, causes, frames });
+    }
+    const lacksEvents = this.#replica.datastore.deletesExpired;
+    this.#node.push(peer, { type: "progress", log, session, version, isCaughtUp: false, isFinal: false, lacksEvents });
   }
   /** A server's keyspace events aren't in the log, so those of a former primary's last writes may never be sent. */
   #lacksEvents(cursor: VersionVector | undefined): boolean {
@@ -247,7 +265,7 @@ export class LogSource implements ReplicaMessages {
   }
   #send(peer: number, feed: Feed): void {
     const [node, backlog, released] = [this.#node, this.#backlog, this.#released];
-    if (feed.next < backlog.start) return this.#report(peer, feed, Loss.Any);
+    if (feed.next < backlog.start) return this.#refuse(peer, feed.session);
     for (let item; (item = backlog.at(feed.next)) !== undefined && item.position <= released && node.hasRoom(peer);) {
       const { id, causes } = item;
       const next = backlog.at(++feed.next);
@@ -258,7 +276,7 @@ export class LogSource implements ReplicaMessages {
       if (frames.length + causes.length === 0 && isFollowed) continue;
       node.push(peer, { type: "entry", log: this.#replica.replicaSet.id, session: feed.session, id, causes, frames });
     }
-    if (this.#isCaughtUp(feed) !== feed.isCaughtUp || this.#isFinal(feed)) this.#report(peer, feed, Loss.None);
+    if (this.#isCaughtUp(feed) !== feed.isCaughtUp || this.#isFinal(feed)) this.#report(peer, feed);
   }
   #isCaughtUp({ next, isCaughtUp }: Feed): boolean {
     const position = this.#backlog.at(next)?.position ?? Infinity;
@@ -267,13 +285,13 @@ export class LogSource implements ReplicaMessages {
   #isFinal({ next }: Feed): boolean {
     return this.#epoch === ENDED && next === this.#backlog.end;
   }
-  #report(peer: number, feed: Feed, loss: Loss): void {
+  #report(peer: number, feed: Feed, lacksEvents = false): void {
     const { log, replicaSet } = this.#replica;
-    feed.next = Math.max(feed.next, this.#backlog.start);
+    if (feed.next < this.#backlog.start) return this.#refuse(peer, feed.session);
     feed.reportedEnd = log.end;
     const [isCaughtUp, isFinal] = [feed.isCaughtUp = this.#isCaughtUp(feed), this.#isFinal(feed)];
     const version = this.#backlog.versionBefore(feed.next, log.version.ids);
-    if (isFinal || loss === Loss.Any) this.#feeds.delete(peer);
+    if (isFinal) this.#feeds.delete(peer);
     this.#node.push(peer, {
       type: "progress",
       log: replicaSet.id,
@@ -281,7 +299,7 @@ export class LogSource implements ReplicaMessages {
       version,
       isCaughtUp,
       isFinal,
-      loss,
+      lacksEvents,
     });
   }
 
@@ -291,7 +309,7 @@ export class LogSource implements ReplicaMessages {
     if (this.#feeds.size === 0) return;
     this.flush();
     for (const [peer, feed] of this.#feeds) {
-      if (feed.reportedEnd !== this.#replica.log.end && this.#node.hasRoom(peer)) this.#report(peer, feed, Loss.None);
+      if (feed.reportedEnd !== this.#replica.log.end && this.#node.hasRoom(peer)) this.#report(peer, feed);
     }
   }
 }

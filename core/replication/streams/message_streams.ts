@@ -185,11 +185,14 @@ export class MessageStreams implements OutboxNode, InboxNode, FollowingNode {
         return this.#sources.get(record.log)?.onPoll(peer);
       case "follow":
         return this.#sources.get(record.log)?.onFollow(peer, record);
+      case "recall":
+        return this.#sources.get(record.log)?.onRecall(peer, record);
       case "unfollow":
         return this.#sources.get(record.log)?.unfollow(peer, record.session);
       case "offer":
         return this.#listener?.logs.get(record.log)?.onOffer(peer, record);
       case "entry":
+      case "lacking":
       case "progress": {
         const { log, session } = record;
         if (!this.#listener?.logs.get(log)?.receive(record)) this.push(peer, { type: "unfollow", log, session });

@@ -1,17 +1,7 @@
 /** What nodes send each other to deliver messages. A *process* number identifies one run of a node. */
 import type { EntryId } from "../../effects/effect.ts";
 import { entryId } from "../../effects/log_codec.ts";
-import {
-  byteString,
-  choice,
-  type Codec,
-  flag,
-  integer,
-  list,
-  optional,
-  struct,
-  union,
-} from "../../lib/binary_codec.ts";
+import { byteString, type Codec, flag, integer, list, optional, struct, union } from "../../lib/binary_codec.ts";
 
 /** A message that later ones must follow: an entry of a log, or a record of a stream, whose `epoch` is 0. */
 export interface Cause extends EntryId {
@@ -23,7 +13,7 @@ export interface Cause extends EntryId {
 export const ALL_NODES = 0;
 
 /** What a node's subscribers may have missed. */
-export const Loss = { None: 0, KeyspaceEvents: 1, Any: 2 } as const;
+export const Loss = { KeyspaceEvents: 0, Any: 1 } as const;
 export type Loss = typeof Loss[keyof typeof Loss];
 
 /** The unit that a stream numbers and resends. */
@@ -47,13 +37,21 @@ export type StreamRecord =
     readonly epoch: number;
     readonly isDegraded: boolean;
   }
-  /** Accepts an offer: asks for the messages that `cursor` lacks, or without one, for those since this time of the primary. */
+  /**
+   * Accepts an offer, and asks for the messages that `cursor` lacks. Without a cursor, it asks for those since this time
+   * of the primary, and after the entry `known`.
+   */
   | Session & {
     readonly type: "follow";
     readonly epoch: number;
     readonly cursor: readonly EntryId[] | undefined;
     readonly since: number;
+    readonly known: EntryId | undefined;
   }
+  /** The sender doesn't have the messages of `version`, although the cursor lacks some. */
+  | Session & { readonly type: "lacking"; readonly version: readonly EntryId[] }
+  /** Asks any replica for those messages. */
+  | Session & { readonly type: "recall"; readonly cursor: readonly EntryId[]; readonly version: readonly EntryId[] }
   | Session & { readonly type: "unfollow" }
   | Session & {
     readonly type: "entry";
@@ -67,7 +65,8 @@ export type StreamRecord =
     readonly version: readonly EntryId[];
     readonly isCaughtUp: boolean;
     readonly isFinal: boolean;
-    readonly loss: Loss;
+    /** A former primary may not have sent its server's last keyspace events. */
+    readonly lacksEvents: boolean;
   };
 export type RecordOf<Type extends StreamRecord["type"]> = StreamRecord & { readonly type: Type };
 
@@ -127,10 +126,12 @@ const record = union<StreamRecord>({
   drained: { id: integer },
   poll: { log: integer },
   offer: { at: integer, log: integer, epoch: integer, isDegraded: flag },
-  follow: { ...session, epoch: integer, cursor: optional(list(entryId)), since: integer },
+  follow: { ...session, epoch: integer, cursor: optional(list(entryId)), since: integer, known: optional(entryId) },
+  lacking: { ...session, version: list(entryId) },
+  recall: { ...session, cursor: list(entryId), version: list(entryId) },
   unfollow: session,
   entry: { ...session, id: entryId, causes, frames: list(byteString) },
-  progress: { ...session, version: list(entryId), isCaughtUp: flag, isFinal: flag, loss: choice<Loss>(Loss.Any) },
+  progress: { ...session, version: list(entryId), isCaughtUp: flag, isFinal: flag, lacksEvents: flag },
 });
 
 export const packet: Codec<Packet> = struct<Packet>({

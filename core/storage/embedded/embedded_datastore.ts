@@ -76,7 +76,7 @@ export interface Executor {
   refuse(request: Request, watch?: Watch): boolean;
   /** Set by the datastore: called with each message that a script publishes, as a borrowed request. */
   onMessage?: ((message: Request) => void) | undefined;
-  /** Set while a primary executes a command. Returns true if the log gets the message, in place of `onMessage`. */
+  /** Set while a replica executes commands. Returns true if the log has the message, in place of `onMessage`. */
   logsMessage?: ((message: Request, isEvent: boolean) => boolean) | undefined;
   /** Set by the datastore: returns the receiver count that a script's PUBLISH replies with. */
   countReceivers?: ((message: Request) => number) | undefined;

@@ -179,6 +179,7 @@ export class EmbeddedReplica extends EngineReplica {
     this.#effects.add(messageEffect(event.bytes.subarray(event.start, event.end), 0, true));
     return true;
   };
+  readonly #dropsEvent = (_: Request, isEvent: boolean): boolean => isEvent && this.#range.dropsEvent!();
   readonly #onExpired = (database: number, key: Uint8Array, isEvicted?: boolean): void => {
     this.#effects.add(this.removal(deletionOf({ database, key: decodeLatin1(key) }), isEvicted));
   };
@@ -405,6 +406,7 @@ export class EmbeddedReplica extends EngineReplica {
     const { refusesLaterWrites = false } = executor;
     expiry.mode = ExpiryMode.Ignore;
     executor.refusesLaterWrites = false;
+    executor.logsMessage = this.#range.dropsEvent && this.#dropsEvent;
     try {
       if (engine.lacksMargin(effects.byteCount, this.followerRoom) && this.#refuses(effects)) return task.applied(true);
       effects.rewind();
@@ -414,6 +416,7 @@ export class EmbeddedReplica extends EngineReplica {
     } finally {
       expiry.mode = ExpiryMode.Hide;
       executor.refusesLaterWrites = refusesLaterWrites;
+      executor.logsMessage = undefined;
     }
     task.applied(false);
   }
