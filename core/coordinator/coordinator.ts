@@ -73,6 +73,7 @@ const POOL_MAX = 16 * 1024;
 /** A scratch buffer that has grown above this is freed. */
 const SCRATCH_BYTES_MAX = 64 * 1024;
 const LOCAL_FIRST = [0, 1];
+const SEVERAL_LOGS: readonly Action[] = [Action.Split, Action.Validate, Action.Lock, Action.EachLog];
 
 export interface CoordinatorParts {
   readonly protocol: Protocol;
@@ -470,6 +471,8 @@ export class Coordinator implements RequestSink {
     const plan = new Plan();
     if (failure === undefined) this.#planner.plan(request, client.session, this.cluster, plan);
     else plan.refuse(failure);
+    // The request has its place among the replies, so it stays a transaction even if there is a cheaper way by now.
+    if (SEVERAL_LOGS.includes(plan.action)) [plan.action, plan.runsAtCoordinator] = [Action.Span, runsAtCoordinator];
     if (plan.action === Action.Refuse) refuse(request, client, plan.failure, sink, target);
     else this.#sendToPrimary(request, client, plan, sink, target);
   }

@@ -54,3 +54,14 @@ Deno.test("with strict_order, a cluster that can't make MSET atomic refuses it",
   assertEquals(await cluster.call(0, "MSET", a, 1, a2, 1), "OK");
   assertMatch(await cluster.call(0, "MSET", a, 1, b, 1), /^-CROSSSLOT/);
 });
+
+for (const [command, expected] of [["MSET", "OK"], ["EXISTS", "0"]] as const) {
+  Deno.test(`with atomic_commands too, the first cross-shard request can be ${command}`, async () => {
+    const levels = { readConsistency: Consistency.Quorum, writeConsistency: Consistency.Quorum };
+    await using cluster = await SimCluster.start(racks(3, 2), {
+      conf: { ...levels, strictOrder: true, atomicCommands: true },
+    });
+    await cluster.ready();
+    assertEquals(await cluster.call(0, command, ..."abcdefghijklmnop"), expected);
+  });
+}
