@@ -85,3 +85,41 @@ testWith(["redis-server"], "the log says why messages of the datastore don't arr
     "-NOPERM this user has no permissions to run the 'psubscribe' command",
   ]);
 });
+
+testWith(["redis-server"], "the messages of any transaction arrive once and in order through servers", async () => {
+  const [engines, stack] = await startEngines(3);
+  await using _engines = stack;
+  const nodes = (await startRacks([engines.slice(0, 2), engines.slice(2)], { hashTag: "{}" })).map((node) =>
+    stack.use(node)
+  );
+  await until(
+    "all nodes are ready",
+    () => nodes.every(({ running }) => running.node.insight.whyNotReady() === undefined),
+  );
+  const subscribers = await Promise.all(nodes.map(async ({ port }) => stack.use(await subscribe(port))));
+  using client = await RespClient.connect(nodes[0]!.port);
+  const inner = "redis.call('PUBLISH', 'news', 'inner')";
+  const writes = [
+    ["SET", "a", 1],
+    ["INCRBYFLOAT", "a", 0.1],
+    ["DEL", "missing"],
+    ["MSET", ..."abcdefghijklmnop"],
+    ["SUNIONSTORE", ..."qrstuvwxyz"],
+    ["EVAL", `redis.call('SET', KEYS[1], 1) ${inner}`, 1, "a"],
+    ["EVAL", `redis.call('SET', KEYS[1] .. 'x', 1) ${inner}`, 1, "{a}"],
+    ["EVAL", `for i = 1, 9 do redis.call('SET', KEYS[1] .. i, 1) end ${inner}`, 1, "a"],
+  ];
+  for (const write of writes) {
+    const [first, last] = [["PUBLISH", "news", "first"], ["PUBLISH", "news", "last"]];
+    const replies = await client.pipeline([["MULTI"], first, write, last, ["EXEC"], ["PUBLISH", "news", "end"]]);
+    assertEquals(replies[4]!.items?.map(({ type, text }, i) => i === 1 && type !== "-" ? "done" : text), [
+      "3",
+      "done",
+      "3",
+    ], `${write}`);
+    const expected = ["first", ...write[0] === "EVAL" ? ["inner"] : [], "last", "end"].map((text) => `news: ${text}`);
+    for (const subscriber of subscribers) {
+      assertEquals(await received(subscriber, expected.length), expected, `${write}`);
+    }
+  }
+});

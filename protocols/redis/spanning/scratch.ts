@@ -143,6 +143,11 @@ export class Scratch {
     executor.scriptHooks = { answers, isStopped, nextSeed: () => this.#random.below(2 ** 32) };
     const replies = commands.map(({ database, words }) => {
       const request = Object.assign(resolvedRequest(table, words), { database, replyFormat });
+      if (request.command.publishesTo !== undefined) {
+        executor.onMessage!(request);
+        // The node writes the real reply to a transaction's message.
+        return replyOf(":0\r\n");
+      }
       const out = new ByteWriter();
       return answers(request, new RespWriter(out, replyFormat & ~NO_TOUCH))
         ? replyOf(out.take())
