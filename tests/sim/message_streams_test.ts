@@ -175,3 +175,22 @@ Deno.test("a node that leaves the ring serves its subscribers until it stops", a
   }
   assertEquals([cluster.nodes[0]!.running.node.topology.owners.length, textsOf(subscriber)], [3, texts]);
 });
+
+Deno.test("another datacenter gets each message and event once, also those of an outage", async () => {
+  await using cluster = await start([...racks(2), ...racks(2, 1, "dc2")], { remoteDelayMs: 20 });
+  await cluster.call(0, ...ENABLE_EVENTS);
+  const subscribers = [await subscribe(cluster, 2), await subscribe(cluster, 3)];
+  for (const subscriber of subscribers) await subscriber.call("SUBSCRIBE", "__keyspace@0__:key");
+  const links = [[0, 2], [0, 3], [1, 2], [1, 3]] as const;
+  for (const [a, b] of links) cluster.cut(a, b);
+  const transaction = [["MULTI"], ["SET", "other", 1], ["PUBLISH", "news", "c"], ["EXEC"]];
+  await (await cluster.connect(0)).pipeline([
+    ["PUBLISH", "news", "a"],
+    ["EVAL", SCRIPT, 1, "key", "b"],
+    ...transaction,
+  ]);
+  await cluster.clock.run(8_000);
+  for (const [a, b] of links) cluster.heal(a, b);
+  await cluster.clock.run(8_000);
+  for (const subscriber of subscribers) assertEquals(textsOf(subscriber).sort(), ["a", "b", "c", "set"]);
+});
