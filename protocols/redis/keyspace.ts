@@ -1,7 +1,7 @@
 /**
  * The Keyspace section of INFO. A node asks the datastores of a rack for it, and adds up their counts:
  *
- *     db0:keys=3,expires=1,avg_ttl=1000
+ *     db0:keys=3,expires=1,avg_ttl=1000,subexpiry=0
  */
 import { type ByteWriter, decode } from "../../core/lib/bytes.ts";
 import type { Reply } from "../../core/pipeline/reply.ts";
@@ -12,9 +12,11 @@ export interface DatabaseSize {
   expires: number;
   /** Average remaining time of the keys that expire, ms. */
   ttlMs: number;
+  /** Hashes with fields that expire. Redis reports them since 7.4. */
+  subexpiry?: number;
 }
 
-const LINE = /db(\d+):keys=(\d+),expires=(\d+),avg_ttl=(\d+)/g;
+const LINE = /db(\d+):keys=(\d+),expires=(\d+),avg_ttl=(\d+)(?:,subexpiry=(\d+))?/g;
 const SAVING = /^(?:rdb_bgsave_in_progress|aof_rewrite_in_progress|aof_rewrite_scheduled)(?=:1)/gm;
 
 /** Reads the sizes by database from replies to INFO keyspace, or that of database 0 from a reply to DBSIZE. */
@@ -33,10 +35,15 @@ export function readKeyspace(replies: readonly Reply[]): Map<number, DatabaseSiz
       size.ttlMs = total === 0 ? 0 : Math.round((size.ttlMs * size.expires + ttlMs * expires) / total);
       size.expires = total;
       size.keys += keys;
+      if (match[5] !== undefined) size.subexpiry = (size.subexpiry ?? 0) + Number(match[5]);
       sizes.set(database, size);
     }
   }
   return sizes;
+}
+
+export function formatDatabaseSize({ keys, expires, ttlMs, subexpiry }: DatabaseSize): string {
+  return `keys=${keys},expires=${expires},avg_ttl=${ttlMs}${subexpiry === undefined ? "" : `,subexpiry=${subexpiry}`}`;
 }
 
 /** Returns the fields of INFO persistence which show that a datastore is still writing a file. */
@@ -46,8 +53,8 @@ export function readSaving(replies: readonly Reply[]): string[] {
 
 /** Merges replies to INFO keyspace or INFO persistence. */
 export function mergeKeyspace(replies: readonly Reply[], out: ByteWriter): void {
-  const lines = [...readKeyspace(replies)].sort(([a], [b]) => a - b).map(([database, { keys, expires, ttlMs }]) =>
-    `db${database}:keys=${keys},expires=${expires},avg_ttl=${ttlMs}\r\n`
+  const lines = [...readKeyspace(replies)].sort(([a], [b]) => a - b).map(([database, size]) =>
+    `db${database}:${formatDatabaseSize(size)}\r\n`
   );
   for (const name of readSaving(replies)) lines.push(`${name}:1\r\n`);
   const text = `# Keyspace\r\n${lines.join("")}`;

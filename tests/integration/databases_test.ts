@@ -121,9 +121,10 @@ testWith(redis, "with datastore_database clients have one database, whatever its
     "+QUEUED",
     '*[+OK $"v"]',
   ]);
-  assertEquals(await replies(client, "INFO keyspace"), [
-    '$"# Keyspace\\x0d\\x0adb0:keys=1,expires=0,avg_ttl=0\\x0d\\x0a"',
-  ]);
+  assertMatch(
+    (await client.call("INFO", "keyspace")).text,
+    /^# Keyspace\r\ndb0:keys=1,expires=0,avg_ttl=0(,subexpiry=0)?\r\n$/,
+  );
   using direct = await RespClient.connect(server.port);
   assertEquals(await replies(direct, "DBSIZE", "SELECT 5", "GET k"), [":0", "+OK", '$"v"']);
 });
@@ -157,7 +158,7 @@ testWith([LOOPBACK_ADDRESSES, ...redis], "databases of a rack with two nodes, th
     }
     assertMatch(
       (await replies(b, "INFO keyspace"))[0]!,
-      /# Keyspace\\x0d\\x0adb3:keys=40,expires=1,avg_ttl=\d+\\x0d\\x0a/,
+      /# Keyspace\\x0d\\x0adb3:keys=40,expires=1,avg_ttl=\d+(,subexpiry=0)?\\x0d\\x0a/,
     );
     assertEquals(await replies(b, "MOVE key0 1", "COPY key1 key1 DB 1", "SWAPDB 3 0", "DBSIZE"), [
       ":1",

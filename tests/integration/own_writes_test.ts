@@ -26,6 +26,7 @@ const sequences: readonly string[] = [
   "SET k 1 | KEYS * | DEL k | KEYS * | SET k 1 | KEYS *",
   "SET k 1 | RANDOMKEY | DEL k | RANDOMKEY | SET k 1 | RANDOMKEY",
   `${SET_ALL} | INFO keyspace | DEL a | INFO keyspace | FLUSHALL | INFO keyspace`,
+  "HSETEX a EX 99 FIELDS 1 f v | HSETEX b EX 99 FIELDS 1 f v | INFO keyspace | DEL a | INFO keyspace",
   `${SET_ALL} | MGET ${KEYS} | EXISTS ${KEYS} | UNLINK a c e | MGET ${KEYS} | DBSIZE | TOUCH ${KEYS}`,
   `${SET_ALL} | FLUSHALL | DBSIZE | GET a | GET b | MGET a b c d | SET c 1 | DBSIZE`,
   `${SET_ALL} | FLUSHDB | DBSIZE | ${SET_ALL} | DBSIZE | FLUSHDB | EXISTS ${KEYS}`,

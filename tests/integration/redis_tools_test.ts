@@ -92,7 +92,7 @@ testWithBoth("INFO has what tools read", async (port) => {
   const figures = new Map(
     (await cli(port, ["INFO"])).split(/\r?\n/).map((line) => line.split(":", 2) as [string, string]),
   );
-  assertEquals(figures.get("db0"), "keys=1,expires=0,avg_ttl=0");
+  assertMatch(figures.get("db0")!, /^keys=1,expires=0,avg_ttl=0(,subexpiry=0)?$/);
   assertEquals(figures.get("total_error_replies"), "1");
   assertMatch(figures.get("run_id")!, /^[0-9a-f]{40}$/);
   assertMatch(figures.get("used_memory_human")!, /^[\d.]+[BKMG]$/);

@@ -252,6 +252,10 @@ export class Keyspace {
   countExpiring(): number {
     return Math.min(this.#queue.size, this.size());
   }
+  /** The number of hashes with fields that expire. */
+  countExpiringHashes(): number {
+    return this.#timedNames.size(this.#expiringHashes);
+  }
 
   /** Calls `visit` for about `count` random keys, or random ones with an expiry. */
   sample(count: number, onlyExpiring: boolean, visit: (id: number) => void): void {

@@ -11,7 +11,7 @@ import type { Query, QueryPart } from "../../../core/pipeline/query.ts";
 import { type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import { buildRequest } from "../wire/build_request.ts";
 import { RespWriter } from "../wire/encode.ts";
-import { readKeyspace, readSaving } from "../keyspace.ts";
+import { formatDatabaseSize, readKeyspace, readSaving } from "../keyspace.ts";
 import type { Call } from "./call.ts";
 
 type Entries = readonly (readonly [name: string, value: string | number])[];
@@ -276,8 +276,8 @@ function dynomite({ dataStore, options, levels, processInfo, workers }: NodeView
 function keyspace({ options: { databases } }: NodeView, _: Caller, reply: Reply | undefined): Entries | undefined {
   if (reply === undefined) return undefined;
   return [...readKeyspace([reply])].filter(([database]) => database < databases).map((
-    [database, { keys, expires, ttlMs }],
-  ) => [`db${database}`, `keys=${keys},expires=${expires},avg_ttl=${ttlMs}`]);
+    [database, size],
+  ) => [`db${database}`, formatDatabaseSize(size)]);
 }
 
 /** Times cover the whole client request, not only the datastore's part. */

@@ -33,7 +33,8 @@ const sections: Readonly<Record<string, (engine: Engine, call: Call) => readonly
   ],
   Keyspace: ({ datasets }) =>
     datasets.filter(({ keyspace }) => keyspace.size() > 0).map(({ number, keyspace }) =>
-      `db${number}:keys=${keyspace.size()},expires=${keyspace.countExpiring()},avg_ttl=0`
+      `db${number}:keys=${keyspace.size()},expires=${keyspace.countExpiring()},avg_ttl=0,` +
+      `subexpiry=${keyspace.countExpiringHashes()}`
     ),
 };
 
