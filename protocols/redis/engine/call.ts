@@ -2,6 +2,8 @@ import { ByteWriter, decodeLatin1 } from "../../../core/lib/bytes.ts";
 import type { ReusableValueWriter } from "../../../core/pipeline/reply_writer.ts";
 import { Request } from "../../../core/pipeline/request.ts";
 import { fail, notFloat, notInteger } from "../../../core/storage/embedded/command_error.ts";
+import { BitBlocks } from "../../../core/storage/embedded/data_types/bit_blocks.ts";
+import { HyperLogLog } from "../../../core/storage/embedded/data_types/hyperloglog.ts";
 import type { Dataset } from "../../../core/storage/embedded/dataset.ts";
 import type { Engine } from "../../../core/storage/embedded/engine.ts";
 import { clampToSafe, parseDouble, parseInteger } from "../../../core/storage/embedded/numbers.ts";
@@ -26,6 +28,8 @@ export class Call {
   isDuplicate = false;
   onEvent: ((kind: string, event: string, database: number, key: Uint8Array) => void) | undefined;
   #request!: Request;
+  #bitBlocks: BitBlocks | undefined;
+  #hyperLogLog: HyperLogLog | undefined;
 
   constructor(
     engine: Engine,
@@ -53,6 +57,14 @@ export class Call {
     const call = new Call(this.engine, this.out, this.dialects);
     call.begin(writeRequest(args, new Request(this.#request.command), new ByteWriter()), this.dataset);
     return call;
+  }
+
+  get bitBlocks(): BitBlocks {
+    return this.#bitBlocks ??= new BitBlocks();
+  }
+  /** Returns an empty HyperLogLog, which is valid until the next call. */
+  emptyHyperLogLog(): HyperLogLog {
+    return (this.#hyperLogLog ??= new HyperLogLog()).clear();
   }
 
   /** Publishes a keyspace event of a command without `Row.event`. */

@@ -6,21 +6,27 @@
  */
 import { formatDigits } from "../../../core/lib/format_double.ts";
 import { DECIMAL, HEXADECIMAL, INFINITE } from "../../../core/storage/embedded/numbers.ts";
-import { decodeLatin1 } from "../../../core/lib/bytes.ts";
+import { decodeLatin1, DOT, MINUS, ZERO } from "../../../core/lib/bytes.ts";
 
 const MANTISSA_BITS = 64;
 /** Range of the exponent for an integer mantissa of 64 bits, subnormal values included. */
 const EXPONENT_MIN = -16445;
 const EXPONENT_MAX = 16320;
 /** Redis refuses a longer text. */
-const TEXT_MAX = 5119;
+export const TEXT_MAX = 5119;
 /** A number with a larger decimal exponent is out of range however many digits it has. */
 const DECIMAL_RANGE = 11000;
+const MANTISSA_END = 1n << BigInt(MANTISSA_BITS);
+/** The digits after the point in a result. */
+const PLACES = 17;
+/** A number of this many digits is always a safe integer. */
+const SAFE_DIGITS = 15;
+const POWERS_OF_TEN = Array.from({ length: 2 * SAFE_DIGITS + 1 }, (_, i) => 10n ** BigInt(i));
 
 export class LongDouble {
   static readonly ZERO: LongDouble = new LongDouble(0n, 0);
   /** The largest finite value. */
-  static readonly MAX: LongDouble = new LongDouble((1n << BigInt(MANTISSA_BITS)) - 1n, EXPONENT_MAX);
+  static readonly MAX: LongDouble = new LongDouble(MANTISSA_END - 1n, EXPONENT_MAX);
 
   /** Signed, at most 64 bits. The sign of an infinity. */
   readonly #mantissa: bigint;
@@ -36,6 +42,8 @@ export class LongDouble {
    */
   static parse(bytes: Uint8Array): LongDouble | undefined {
     if (bytes.length > TEXT_MAX) return undefined;
+    const plain = parsePlain(bytes);
+    if (plain !== undefined) return LongDouble.#rounded(plain[0], plain[1], 0);
     const text = decodeLatin1(bytes);
     const infinite = INFINITE.exec(text);
     if (infinite !== null) return new LongDouble(infinite[1] === "-" ? -1n : 1n, Infinity);
@@ -107,13 +115,13 @@ export class LongDouble {
     if (!this.isFinite) return this.#mantissa < 0n ? "-inf" : "inf";
     const negative = this.#mantissa < 0n;
     const magnitude = negative ? -this.#mantissa : this.#mantissa;
-    const scaled = this.#exponent >= 0
-      ? (magnitude << BigInt(this.#exponent)) * 10n ** 17n
-      : divide(magnitude * 10n ** 17n, 1n << BigInt(-this.#exponent));
+    const scaled = shiftRight(magnitude * POWERS_OF_TEN[PLACES]!, -this.#exponent);
     if (scaled === 0n) return "0";
-    const digits = scaled.toString().padStart(18, "0");
-    const fraction = digits.slice(-17).replace(/0+$/, "");
-    return `${negative ? "-" : ""}${digits.slice(0, -17)}${fraction === "" ? "" : `.${fraction}`}`;
+    const digits = scaled.toString().padStart(PLACES + 1, "0");
+    const point = digits.length - PLACES;
+    let end = digits.length;
+    while (end > point && digits.charCodeAt(end - 1) === ZERO) end--;
+    return `${negative ? "-" : ""}${digits.slice(0, point)}${end === point ? "" : `.${digits.slice(point, end)}`}`;
   }
 
   /** `numerator / denominator * 2^exponent`, rounded to 64 bits. */
@@ -121,14 +129,16 @@ export class LongDouble {
     if (numerator === 0n) return new LongDouble(0n, 0);
     const negative = numerator < 0n;
     const magnitude = negative ? -numerator : numerator;
-    // Scale the quotient to 64 or 65 bits, unless the exponent would get too small.
-    let shift = bitLength(magnitude) - bitLength(denominator) - MANTISSA_BITS;
+    // Scale the quotient to 64 bits, unless the exponent would get too small. The estimate may be one too low.
+    let shift = Math.ceil(log2(magnitude) - log2(denominator) - 1e-9) - MANTISSA_BITS;
     for (;;) {
       if (exponent + shift < EXPONENT_MIN) shift = EXPONENT_MIN - exponent;
-      const quotient = shift > 0
+      const quotient = denominator === 1n
+        ? shiftRight(magnitude, shift)
+        : shift > 0
         ? divide(magnitude, denominator << BigInt(shift))
         : divide(magnitude << BigInt(-shift), denominator);
-      if (bitLength(quotient) > MANTISSA_BITS) {
+      if (quotient >= MANTISSA_END) {
         shift++;
         continue;
       }
@@ -137,6 +147,22 @@ export class LongDouble {
       return new LongDouble(negative ? -quotient : quotient, quotient === 0n ? 0 : scale);
     }
   }
+}
+
+/** Returns the numerator and denominator of a short number such as -3.75, without creating a string. */
+function parsePlain(bytes: Uint8Array): [bigint, bigint] | undefined {
+  const isNegative = bytes[0] === MINUS;
+  let high = 0, low = 0, count = 0, point = -1;
+  for (let i = isNegative ? 1 : 0; i < bytes.length; i++) {
+    const digit = bytes[i]! - ZERO;
+    if (bytes[i] === DOT && point < 0) point = count;
+    else if (digit < 0 || digit > 9 || ++count > 2 * SAFE_DIGITS) return undefined;
+    else if (count <= SAFE_DIGITS) high = 10 * high + digit;
+    else low = 10 * low + digit;
+  }
+  if (count === 0) return undefined;
+  const digits = count <= SAFE_DIGITS ? BigInt(high) : BigInt(high) * POWERS_OF_TEN[count - SAFE_DIGITS]! + BigInt(low);
+  return [isNegative ? -digits : digits, POWERS_OF_TEN[point < 0 ? 0 : count - point]!];
 }
 
 /** Returns numerator, denominator and binary exponent. */
@@ -165,15 +191,23 @@ function parseHexadecimal(text: string): [bigint, bigint, number] | undefined {
   return [sign === "-" ? -digits : digits, 1n, exponent];
 }
 
-function bitLength(value: bigint): number {
-  const hexadecimal = value.toString(16);
-  return (hexadecimal.length - 1) * 4 + (32 - Math.clz32(parseInt(hexadecimal[0]!, 16)));
+function log2(value: bigint): number {
+  const number = Number(value);
+  return number === Infinity ? 900 + log2(value >> 900n) : Math.log2(number);
+}
+
+/** Like `divide`, by `2 ** count`. */
+function shiftRight(value: bigint, count: number): bigint {
+  if (count <= 0) return value << BigInt(-count);
+  const halves = value >> BigInt(count - 1);
+  const isEvenTie = (halves & 3n) === 1n && BigInt.asUintN(count - 1, value) === 0n;
+  return (isEvenTie ? halves : halves + 1n) >> 1n;
 }
 
 /** The quotient, rounded to nearest, ties to even. */
 function divide(numerator: bigint, denominator: bigint): bigint {
   const quotient = numerator / denominator;
-  const twice = (numerator % denominator) * 2n;
+  const twice = (numerator - quotient * denominator) * 2n;
   if (twice < denominator) return quotient;
   return twice > denominator || (quotient & 1n) === 1n ? quotient + 1n : quotient;
 }

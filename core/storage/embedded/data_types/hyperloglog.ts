@@ -10,10 +10,9 @@
  *
  * Estimation: Otmar Ertl, "New cardinality estimation algorithms for HyperLogLog sketches", arXiv:1702.01284.
  */
-import { ByteWriter } from "../../../lib/bytes.ts";
 
 const REGISTERS = 16384;
-const INDEX_BITS = 14n;
+const INDEX_BITS = 14;
 const HASH_BITS = 50;
 const HEADER_BYTES = 16;
 const DENSE_BYTES = HEADER_BYTES + REGISTERS * 6 / 8;
@@ -22,6 +21,8 @@ const Encoding = { Dense: 0, Sparse: 1 } as const;
 const MAGIC = [72, 89, 76, 76];
 /** Set in the last byte of the cached count if that is out of date. */
 const IS_STALE = 0x80;
+const DENSE_HEADER = headerOf(Encoding.Dense);
+const SPARSE_HEADER = headerOf(Encoding.Sparse);
 
 /** True if the string can be a HyperLogLog: its header is valid. */
 export function isHyperLogLog(value: Uint8Array): boolean {
@@ -32,10 +33,14 @@ export function isHyperLogLog(value: Uint8Array): boolean {
 /** The index of an element's register, and the minimum value of that register once the element is added. */
 function registerOf(element: Uint8Array): [index: number, value: number] {
   const hash = murmurHash(element);
-  let rest = (hash >> INDEX_BITS) | (1n << BigInt(HASH_BITS));
-  let zeros = 0;
-  for (; (rest & 1n) === 0n; rest >>= 1n) zeros++;
-  return [Number(hash & BigInt(REGISTERS - 1)), zeros + 1];
+  const low = Number(BigInt.asIntN(32, hash));
+  const zeros = low >>> INDEX_BITS !== 0
+    ? trailingZeros(low >>> INDEX_BITS)
+    : 32 - INDEX_BITS + trailingZeros(Number(BigInt.asIntN(32, hash >> 32n)));
+  return [low & REGISTERS - 1, zeros + 1];
+}
+function trailingZeros(word: number): number {
+  return 32 - Math.clz32(~word & word - 1);
 }
 
 /** A change of a string. */
@@ -54,37 +59,55 @@ export function patchesFor(value: Uint8Array, element: Uint8Array): readonly Pat
   if ((word >> shift & 63) >= wanted) return [];
   const changed = word & ~(63 << shift) | wanted << shift;
   const register: Patch = [offset, shift > 2 ? Uint8Array.of(changed, changed >> 8) : Uint8Array.of(changed)];
-  const header = new Uint8Array(HEADER_BYTES);
-  writeHeader(header, Encoding.Dense);
-  return header.every((byte, i) => value[i] === byte) ? [register] : [register, [0, header]];
+  return DENSE_HEADER.every((byte, i) => value[i] === byte) ? [register] : [register, [0, DENSE_HEADER]];
 }
-/** Reads a register of a sparse HyperLogLog; -1 if the run lengths don't add up. */
+/** Reads a register of a sparse HyperLogLog; -1 if the runs end before it. */
 function sparseRegister(value: Uint8Array, index: number): number {
-  let [end, found] = [0, 0];
-  for (let i = HEADER_BYTES; i < value.length; i++) {
+  for (let i = HEADER_BYTES, end = value.length | 0; i < end; i++) {
     const code = value[i]!;
-    if (code < 0x40) end += code + 1;
-    else if (code < 0x80) end += (((code & 0x3f) << 8) | (value[++i] ?? 0)) + 1;
-    else {
-      if (index >= end && index <= end + (code & 3)) found = ((code >> 2) & 31) + 1;
-      end += (code & 3) + 1;
-    }
+    index -= (code & 0xc0) === 0x40 ? longRun(code, value[++i] ?? 0) : shortRun(code);
+    if (index < 0) return valueOfRun(code);
   }
-  return end === REGISTERS ? found : -1;
+  return -1;
 }
+// These have no branches, because the processor can't predict whether a run has zeros.
+const shortRun = (code: number): number => (code & 63 >> (code >> 5 & 4)) + 1;
+const longRun = (code: number, next: number): number => ((code & 63) << 8 | next) + 1;
+const valueOfRun = (code: number): number => (code >> 2 & 31) + 1 & -(code >> 7);
 
+/** A decoded HyperLogLog. Allocating one takes longer than most commands, so it is reused with `clear`. */
 export class HyperLogLog {
   /** One byte per register. */
   readonly registers: Uint8Array = new Uint8Array(REGISTERS);
   isDense = false;
+  /** The registers in groups of four. */
+  readonly #groups = new DataView(this.registers.buffer);
+  /** Unless it is dense, a bit for each register that isn't 0. */
+  readonly #used = new Int32Array(REGISTERS / 32);
+  readonly #histogram = new Int32Array(64);
+  /** The sparse encoding has at most a byte per register. */
+  readonly #encoded = new Uint8Array(HEADER_BYTES + REGISTERS);
+
+  clear(): this {
+    this.registers.fill(0);
+    this.#used.fill(0);
+    this.isDense = false;
+    return this;
+  }
 
   /** Raises the registers to those of `value`, a valid HyperLogLog. Returns false if its registers are damaged. */
   merge(value: Uint8Array): boolean {
     if (value[4] === Encoding.Sparse) return this.#mergeSparse(value);
     this.isDense = true;
-    for (let i = 0, bit = HEADER_BYTES * 8; i < REGISTERS; i++, bit += 6) {
-      const byte = bit >> 3;
-      this.#raise(i, ((value[byte]! | ((value[byte + 1] ?? 0) << 8)) >> (bit & 7)) & 63);
+    const groups = this.#groups;
+    const packed = new DataView(value.buffer, value.byteOffset, value.length);
+    for (let i = 0, offset = HEADER_BYTES; i < REGISTERS; i += 4, offset += 3) {
+      const bits = packed.getInt32(offset - 1, true) >> 8;
+      const other = bits & 0x3f | bits << 2 & 0x3f00 | bits << 4 & 0x3f0000 | bits << 6 & 0x3f000000;
+      const own = groups.getInt32(i, true);
+      // In each byte, the subtraction borrows bit 6 if the other register is larger.
+      const kept = ((own | 0x40404040) - other >> 6 & 0x01010101) * 63;
+      groups.setInt32(i, own & kept | other & ~kept, true);
     }
     return true;
   }
@@ -92,12 +115,11 @@ export class HyperLogLog {
     let index = 0;
     for (let i = HEADER_BYTES; i < value.length; i++) {
       const code = value[i]!;
-      if (code < 0x40) index += code + 1;
-      else if (code < 0x80) index += (((code & 0x3f) << 8) | (value[++i] ?? 0)) + 1;
+      if (code < 0x80) index += code < 0x40 ? code + 1 : longRun(code, value[++i] ?? 0);
       else {
-        const end = index + (code & 3) + 1;
+        const end = index + shortRun(code);
         if (end > REGISTERS) return false;
-        while (index < end) this.#raise(index++, ((code >> 2) & 31) + 1);
+        while (index < end) this.#raise(index++, valueOfRun(code));
       }
     }
     return index === REGISTERS;
@@ -105,7 +127,17 @@ export class HyperLogLog {
   #raise(index: number, value: number): boolean {
     if (value <= this.registers[index]!) return false;
     this.registers[index] = value;
+    this.#used[index >> 5]! |= 1 << index;
     return true;
+  }
+  /** The first register from `index` on that isn't 0, or `REGISTERS`. Not for a dense HyperLogLog. */
+  #nextUsed(index: number): number {
+    const used = this.#used;
+    for (; index < REGISTERS; index = (index | 31) + 1) {
+      const bits = used[index >> 5]! >> index;
+      if (bits !== 0) return index + trailingZeros(bits);
+    }
+    return REGISTERS;
   }
 
   /** Returns true if this changes a register. */
@@ -114,57 +146,62 @@ export class HyperLogLog {
   }
 
   count(): number {
-    const histogram = new Array<number>(64).fill(0);
-    for (const value of this.registers) histogram[value]!++;
+    const { registers } = this;
+    const histogram = this.#histogram.fill(0);
+    if (this.isDense) { for (let i = 0; i < REGISTERS; i++) histogram[registers[i]!]!++; }
+    else {
+      let zeros = REGISTERS;
+      for (let i = this.#nextUsed(0); i < REGISTERS; i = this.#nextUsed(i + 1), zeros--) histogram[registers[i]!]!++;
+      histogram[0] = zeros;
+    }
     let z = REGISTERS * tau((REGISTERS - histogram[HASH_BITS + 1]!) / REGISTERS);
     for (let value = HASH_BITS; value >= 1; value--) z = (z + histogram[value]!) * 0.5;
     z += REGISTERS * sigma(histogram[0]! / REGISTERS);
     return Math.round(0.5 / Math.LN2 * REGISTERS * REGISTERS / z);
   }
 
-  /** The string, without a cached count. `sparseMax`: bytes above which it becomes dense. */
+  /** The string without a cached count, valid until the next call. `sparseMax`: bytes above which it becomes dense. */
   encode(sparseMax: number): Uint8Array {
     const sparse = this.isDense ? undefined : this.#encodeSparse(sparseMax);
     if (sparse !== undefined) return sparse;
     this.isDense = true;
-    const bytes = new Uint8Array(DENSE_BYTES);
-    writeHeader(bytes, Encoding.Dense);
-    for (let i = 0, bit = HEADER_BYTES * 8; i < REGISTERS; i++, bit += 6) {
-      const shifted = this.registers[i]! << (bit & 7);
-      bytes[bit >> 3]! |= shifted;
-      if (shifted > 255) bytes[(bit >> 3) + 1]! |= shifted >> 8;
+    const [bytes, groups] = [this.#encoded, this.#groups];
+    bytes.set(DENSE_HEADER);
+    const packed = new DataView(bytes.buffer);
+    for (let i = 0, offset = HEADER_BYTES; i < REGISTERS; i += 4, offset += 3) {
+      const four = groups.getInt32(i, true);
+      packed.setInt32(offset, four & 0x3f | four >> 2 & 0xfc0 | four >> 4 & 0x3f000 | four >> 6 & 0xfc0000, true);
     }
-    return bytes;
+    return bytes.subarray(0, DENSE_BYTES);
   }
   /** Undefined if the dense encoding has to be used. */
   #encodeSparse(bytesMax: number): Uint8Array | undefined {
     const { registers } = this;
-    const out = new ByteWriter(256);
-    out.length = HEADER_BYTES;
-    for (let i = 0; i < REGISTERS;) {
+    const bytes = this.#encoded;
+    let length = HEADER_BYTES;
+    for (let i = 0, end; i < REGISTERS; i = end) {
       const value = registers[i]!;
       if (value > SPARSE_VALUE_MAX) return undefined;
-      let end = i + 1;
-      while (end < REGISTERS && registers[end] === value && (value === 0 || end < i + 4)) end++;
-      const length = end - i;
-      if (value > 0) out.byte(0x80 | ((value - 1) << 2) | (length - 1));
-      else {
-        if (length > 64) out.byte(0x40 | ((length - 1) >> 8));
-        out.byte(length - 1);
+      if (value === 0) {
+        end = this.#nextUsed(i);
+        if (end - i > 64) bytes[length++] = 0x40 | end - i - 1 >> 8;
+        bytes[length++] = end - i - 1;
+      } else {
+        for (end = i + 1; end < REGISTERS && registers[end] === value && end < i + 4;) end++;
+        bytes[length++] = 0x80 | value - 1 << 2 | end - i - 1;
       }
-      i = end;
     }
-    if (out.length - HEADER_BYTES > bytesMax) return undefined;
-    writeHeader(out.bytes, Encoding.Sparse);
-    return out.take();
+    if (length - HEADER_BYTES > bytesMax) return undefined;
+    bytes.set(SPARSE_HEADER);
+    return bytes.subarray(0, length);
   }
 }
 
-function writeHeader(bytes: Uint8Array, encoding: number): void {
-  bytes.fill(0, 0, HEADER_BYTES);
-  bytes.set(MAGIC);
-  bytes[4] = encoding;
+function headerOf(encoding: number): Uint8Array {
+  const bytes = new Uint8Array(HEADER_BYTES);
+  bytes.set([...MAGIC, encoding]);
   bytes[HEADER_BYTES - 1] = IS_STALE;
+  return bytes;
 }
 
 function sigma(x: number): number {
@@ -194,23 +231,26 @@ function tau(x: number): number {
 
 const MULTIPLIER = 0xc6a4a7935bd1e995n;
 const SEED = 0xadc83b19n;
-const BITS = 64;
+
+// V8 computes with machine words where each result is cut to 64 bits.
+const multiply = (word: bigint): bigint => BigInt.asUintN(64, word * MULTIPLIER);
+const mix = (word: bigint): bigint => BigInt.asUintN(64, word ^ BigInt.asUintN(64, word) >> 47n);
 
 /** MurmurHash64A. */
 function murmurHash(bytes: Uint8Array): bigint {
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-  const multiply = (a: bigint, b: bigint) => BigInt.asUintN(BITS, a * b);
-  let hash = SEED ^ multiply(BigInt(bytes.length), MULTIPLIER);
-  let offset = 0;
-  for (; offset + 8 <= bytes.length; offset += 8) {
-    let word = multiply(view.getBigUint64(offset, true), MULTIPLIER);
-    word = multiply(word ^ (word >> 47n), MULTIPLIER);
-    hash = multiply(hash ^ word, MULTIPLIER);
+  let hash = BigInt.asUintN(64, SEED ^ multiply(BigInt(bytes.length | 0)));
+  for (let offset = 0; offset < bytes.length; offset += 8) {
+    const word = BigInt.asUintN(
+      64,
+      BigInt.asUintN(32, BigInt(readInt32(bytes, offset))) | BigInt(readInt32(bytes, offset + 4)) << 32n,
+    );
+    hash = offset + 8 <= bytes.length ? multiply(hash ^ multiply(mix(multiply(word)))) : multiply(hash ^ word);
   }
-  if (offset < bytes.length) {
-    for (let i = bytes.length - 1; i >= offset; i--) hash ^= BigInt(bytes[i]!) << BigInt(8 * (i - offset));
-    hash = multiply(hash, MULTIPLIER);
-  }
-  hash = multiply(hash ^ (hash >> 47n), MULTIPLIER);
-  return hash ^ (hash >> 47n);
+  return mix(multiply(mix(hash)));
+}
+/** Little-endian. Missing bytes count as 0. */
+function readInt32(bytes: Uint8Array, offset: number): number {
+  let word = 0;
+  for (let i = Math.min(offset + 4, bytes.length) - 1; i >= offset; i--) word = word << 8 | bytes[i]!;
+  return word;
 }

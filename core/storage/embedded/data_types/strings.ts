@@ -4,12 +4,15 @@ import type { Changes } from "../file/changes.ts";
 import type { Keyspace } from "../keyspace.ts";
 import { type KeyRecords, SHORT_BYTES_MAX } from "../memory/key_records.ts";
 import { KeyType } from "../schema.ts";
+import { forEachDifference } from "./bitmaps.ts";
 
 /** Longest string: Redis' default of `proto-max-bulk-len`. */
 export const STRING_BYTES_MAX = 512 * 1024 * 1024;
 
 /** While memory is full, a read loads a cold string back only if its previous use was this recent. */
 const RECENT_SECONDS = 10;
+/** A longer string isn't loaded or copied for a command that needs little of it. */
+const LARGE_BYTES = 16 * 1024;
 
 /** How a string was written, which determines its encoding in Redis (OBJECT ENCODING). */
 export const StringForm = {
@@ -23,13 +26,6 @@ export const StringForm = {
 export type StringForm = typeof StringForm[keyof typeof StringForm];
 
 export class Strings {
-  /** Id of the key last loaded; 0 if it doesn't exist. */
-  id = 0;
-  /** The value of the key last loaded, a copy that the caller may change. Empty if the key doesn't exist. */
-  value: Uint8Array = NO_BYTES;
-  /** Wall ms; 0 for never. */
-  expiresAt = 0;
-
   readonly #keyspace: Keyspace;
   readonly #records: KeyRecords;
   readonly #digits = new ByteWriter(32);
@@ -55,6 +51,19 @@ export class Strings {
     return idleSeconds >= RECENT_SECONDS && records.lacksRoom!(count) ? records.readCold(id) : undefined;
   }
 
+  /** Borrows the bytes `[start, end)` of a string, as far as it has them. A large cold string stays cold. */
+  range(id: number, start: number, end: number): Uint8Array {
+    const records = this.#records;
+    const length = id === 0 ? 0 : records.sizeOf(id);
+    end = Math.min(end, length);
+    if (start >= end) return NO_BYTES;
+    if (length > LARGE_BYTES && records.isCold(id) && (2 * (end - start) < length || records.lacksRoom!(length))) {
+      return records.readCold(id, start, end);
+    }
+    const first = this.startOf(id);
+    return this.bytesOf(id).subarray(first + start, first + end);
+  }
+
   /** Returns the value, borrowed; undefined if the key doesn't exist. Throws WRONGTYPE. */
   view(key: Uint8Array): Uint8Array | undefined {
     const id = this.#keyspace.find(key, KeyType.String);
@@ -74,14 +83,6 @@ export class Strings {
     return this.bytesOf(id).slice(start, start + this.#records.sizeOf(id));
   }
 
-  /** Fills `id`, `value` and `expiresAt`. Returns the id; 0 if the key doesn't exist. Throws WRONGTYPE. */
-  load(key: Uint8Array): number {
-    this.id = this.#keyspace.find(key, KeyType.String);
-    this.value = this.id === 0 ? NO_BYTES : this.copy(this.id);
-    this.expiresAt = this.#keyspace.expiresAt;
-    return this.id;
-  }
-
   /** Replaces a key of any type. `expiresAt`: wall ms, 0 for never. */
   set(key: Uint8Array, value: Uint8Array, expiresAt = 0): void {
     this.setRange(key, 0, key.length, value, 0, value.length, expiresAt);
@@ -98,7 +99,8 @@ export class Strings {
   ): void {
     const keyspace = this.#keyspace;
     let id = keyspace.findRange(name, nameStart, nameEnd);
-    if (id !== 0 && keyspace.type !== KeyType.String) {
+    // The undo log keeps a removed key without copying it.
+    if (id !== 0 && (keyspace.type !== KeyType.String || (keyspace.count > LARGE_BYTES && keyspace.undo.isActive))) {
       keyspace.remove(id);
       id = 0;
     }
@@ -120,10 +122,29 @@ export class Strings {
     this.#write(id, value, 0, value.length, form);
   }
 
-  /** Updates the key last loaded, or creates it if it didn't exist. */
-  store(key: Uint8Array, value: Uint8Array, form: StringForm): void {
-    if (this.id !== 0) this.update(this.id, value, form);
-    else this.create(key, value, form);
+  /** Updates the string `id`; with id 0, creates it. Returns its id. */
+  store(key: Uint8Array, id: number, value: Uint8Array, form: StringForm): number {
+    if (id === 0) return this.create(key, value, form);
+    this.update(id, value, form);
+    return id;
+  }
+
+  /** Like `store`, for a value that may resemble the old one: the file gets only the parts that differ. */
+  revise(key: Uint8Array, id: number, value: Uint8Array): void {
+    const { records, changes, undo } = this.#keyspace;
+    const length = id === 0 ? 0 : records.sizeOf(id);
+    // The file has no change that shortens a string.
+    if (length === 0 || length > value.length || records.isCold(id)) {
+      return void this.store(key, id, value, StringForm.Changed);
+    }
+    if (undo.covers(id)) this.#saveString(id);
+    if (changes.count()) {
+      const record = (start: number, end: number) => changes.stringPart(id, start, value.subarray(start, end));
+      forEachDifference(this.range(id, 0, length), value, record);
+      // Even an empty part sets the form.
+      record(length, value.length);
+    }
+    records.writeString(id, value, 0, value.length, StringForm.Changed);
   }
 
   /** Creates a key that doesn't exist. Returns its id. */
@@ -143,9 +164,9 @@ export class Strings {
 
   /**
    * Writes `patch` into the string `id` from `offset` on; with id 0, into a new one. The string becomes longer if
-   * necessary, with zeros between its old end and the patch.
+   * necessary, with zeros between its old end and the patch. Returns its id.
    */
-  patch(key: Uint8Array, id: number, offset: number, patch: Uint8Array): void {
+  patch(key: Uint8Array, id: number, offset: number, patch: Uint8Array): number {
     const records = this.#records;
     const form = StringForm.Changed;
     if (id === 0) id = this.create(key, NO_BYTES, form);
@@ -158,6 +179,7 @@ export class Strings {
     copyBytes(patch, 0, patch.length, bytes, start + offset);
     records.setForm(id, form);
     this.#keyspace.changes.stringPart(id, offset, patch);
+    return id;
   }
 
   /** Writes an integer to the string `id`; with id 0, to a new one with the name `name[start, end)`. */

@@ -51,6 +51,9 @@ const SPARE_BYTES_MAX = 1 << 20;
  * address there. It is read back when it is needed (file/key_state.ts).
  */
 const COLD = 1 << 31;
+/** A string's form has two bits. The bits between them and `COLD` are its memo plus 1. */
+const MEMO_SHIFT = KIND_BITS + 2;
+const MEMO_MASK = ~COLD & -1 << MEMO_SHIFT;
 
 /** Where cold values are. */
 export interface ValueFile {
@@ -128,7 +131,8 @@ export class KeyRecords implements RecordedKeys {
   }
   /** What the type has stored with `setForm`; 0 at first. */
   formOf(id: number): number {
-    return (this.arena.get(id, KeyWord.Kind) & ~COLD) >>> KIND_BITS;
+    const kind = this.arena.get(id, KeyWord.Kind) & ~COLD;
+    return ((kind & TYPE_MASK) === KeyType.String ? kind & ~MEMO_MASK : kind) >>> KIND_BITS;
   }
   setForm(id: number, form: number): void {
     this.arena.set(id, KeyWord.Kind, this.typeOf(id) | form << KIND_BITS);
@@ -206,6 +210,16 @@ export class KeyRecords implements RecordedKeys {
     return this.arena.get(id, KeyWord.Value);
   }
 
+  /** A number that was computed from the string, or -1. It is only in memory, and any write clears it. */
+  memoOf(id: number): number {
+    return ((this.arena.get(id, KeyWord.Kind) & MEMO_MASK) >> MEMO_SHIFT) - 1;
+  }
+  /** Does nothing if the number needs more than 25 bits. */
+  setMemo(id: number, memo: number): void {
+    if (memo >= MEMO_MASK >> MEMO_SHIFT) return;
+    this.arena.set(id, KeyWord.Kind, this.arena.get(id, KeyWord.Kind) & ~MEMO_MASK | memo + 1 << MEMO_SHIFT);
+  }
+
   // ---- Cold values
   isCold(id: number): boolean {
     return this.arena.get(id, KeyWord.Kind) < 0;
@@ -247,12 +261,12 @@ export class KeyRecords implements RecordedKeys {
   addressOf(id: number): number {
     return this.arena.getDouble(this.arena.get(id, KeyWord.Value), 0);
   }
-  /** Reads the string, but leaves it cold. */
-  readCold(id: number): Uint8Array {
+  /** Reads the string, or a part of it, but leaves it cold. */
+  readCold(id: number, start = 0, end: number = this.sizeOf(id)): Uint8Array {
     const size = this.sizeOf(id);
     // Skip the length prefix, a varint.
     const lengthBytes = Math.max(1, Math.ceil((32 - Math.clz32(size)) / 7));
-    return this.file!.readRange(this.addressOf(id) + lengthBytes, size);
+    return this.file!.readRange(this.addressOf(id) + lengthBytes + start, end - start);
   }
   /** Frees the string, which is in the file at `address`. */
   makeCold(id: number, address: number, size: number = this.sizeOf(id)): void {

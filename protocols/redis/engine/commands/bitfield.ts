@@ -3,11 +3,12 @@
  * Each operation sees the changes of the earlier ones.
  */
 import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
-import { STRING_BYTES_MAX, StringForm } from "../../../../core/storage/embedded/data_types/strings.ts";
+import { STRING_BYTES_MAX } from "../../../../core/storage/embedded/data_types/strings.ts";
 import { parseInteger } from "../../../../core/storage/embedded/numbers.ts";
+import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import type { Call, Handler } from "../call.ts";
-import { badOffset, padded, parseBitOffset } from "./bits.ts";
-import { decodeLatin1 } from "../../../../core/lib/bytes.ts";
+import { badOffset, parseBitOffset } from "./bits.ts";
+import { decodeLatin1, NO_BYTES } from "../../../../core/lib/bytes.ts";
 
 const badType = "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.";
 
@@ -29,19 +30,22 @@ export const bitfield: Handler = (call) => run(call, false);
 export const bitfieldReadOnly: Handler = (call) => run(call, true);
 
 function run(call: Call, readOnly: boolean): void {
-  const { strings } = call.dataset;
+  const { strings, keyspace } = call.dataset;
   const operations = readOperations(call, readOnly);
-  strings.load(call.arg(1));
-  let value = strings.value;
+  const key = call.arg(1);
+  let id = keyspace.find(key, KeyType.String);
   let bytesNeeded = 0;
   for (const { kind, offset, width } of operations) {
     if (kind !== "get") bytesNeeded = Math.max(bytesNeeded, Math.ceil((offset + width) / 8));
   }
-  value = padded(value, bytesNeeded);
+  // As in Redis, the string grows even if every write overflows.
+  if (bytesNeeded > 0) id = strings.patch(key, id, bytesNeeded, NO_BYTES);
   const { out } = call;
   out.array(operations.length);
   for (const operation of operations) {
-    const old = readField(value, operation);
+    const start = Math.floor(operation.offset / 8);
+    const bytes = strings.range(id, start, Math.ceil((operation.offset + operation.width) / 8));
+    const old = readField(bytes, operation);
     if (operation.kind === "get") {
       out.integer(old);
       continue;
@@ -52,10 +56,9 @@ function run(call: Call, readOnly: boolean): void {
       out.nil();
       continue;
     }
-    writeField(value, operation, stored);
+    if (stored !== old) strings.patch(key, id, start, withField(bytes, operation, stored));
     out.integer(operation.kind === "set" ? old : stored);
   }
-  if (bytesNeeded > 0) strings.store(call.arg(1), value, StringForm.Changed);
 }
 
 function readOperations(call: Call, readOnly: boolean): Operation[] {
@@ -112,24 +115,27 @@ function valueToSet({ signed, operand }: Operation): bigint {
   return signed ? operand : BigInt.asUintN(64, operand);
 }
 
+/** `bytes` begin with the field's first byte. Missing ones count as 0. */
 function readField(bytes: Uint8Array, { offset, width, signed }: Operation): bigint {
   let value = 0n;
-  const last = Math.floor((offset + width - 1) / 8);
-  for (let i = Math.floor(offset / 8); i <= last; i++) value = (value << 8n) | BigInt(bytes[i] ?? 0);
-  value >>= BigInt((last + 1) * 8 - offset - width);
+  const end = offset % 8 + width;
+  for (let i = 0; 8 * i < end; i++) value = (value << 8n) | BigInt(bytes[i] ?? 0);
+  value >>= BigInt(-end & 7);
   return signed ? BigInt.asIntN(width, value) : BigInt.asUintN(width, value);
 }
 
-function writeField(bytes: Uint8Array, { offset, width }: Operation, value: bigint): void {
-  const last = Math.floor((offset + width - 1) / 8);
-  const shift = BigInt((last + 1) * 8 - offset - width);
+/** Returns a copy of the field's bytes, with another value. */
+function withField(bytes: Uint8Array, { offset, width }: Operation, value: bigint): Uint8Array {
+  const shift = BigInt(8 * bytes.length - offset % 8 - width);
   let bits = BigInt.asUintN(width, value) << shift;
   let mask = ((1n << BigInt(width)) - 1n) << shift;
-  for (let i = last; i >= Math.floor(offset / 8); i--) {
-    bytes[i] = (bytes[i]! & ~Number(mask & 255n)) | Number(bits & 255n);
+  const changed = new Uint8Array(bytes.length);
+  for (let i = bytes.length - 1; i >= 0; i--) {
+    changed[i] = (bytes[i]! & ~Number(mask & 255n)) | Number(bits & 255n);
     bits >>= 8n;
     mask >>= 8n;
   }
+  return changed;
 }
 
 /** Applies the overflow mode. Returns undefined if the mode is `fail` and the value doesn't fit. */

@@ -1,21 +1,24 @@
 import { encode } from "../../../../core/lib/bytes.ts";
 import { CommandError } from "../../../../core/storage/embedded/command_error.ts";
 import { HyperLogLog, isHyperLogLog, patchesFor } from "../../../../core/storage/embedded/data_types/hyperloglog.ts";
-import { StringForm } from "../../../../core/storage/embedded/data_types/strings.ts";
+import { KeyType } from "../../../../core/storage/embedded/schema.ts";
+import { findKey } from "../arguments.ts";
 import type { Call } from "../call.ts";
 
 /** Merges the HyperLogLog of a key, if that exists. Returns false if it doesn't. Throws if it isn't one. */
 function merge(call: Call, arg: number, target: HyperLogLog): boolean {
-  const value = call.dataset.strings.get(call.arg(arg));
-  if (value === undefined) return false;
+  const id = findKey(call, arg, KeyType.String);
+  if (id !== 0) mergeString(call, id, target);
+  return id !== 0;
+}
+function mergeString({ dataset: { strings } }: Call, id: number, target: HyperLogLog): void {
+  const value = strings.range(id, 0, Infinity);
   if (!isHyperLogLog(value)) throw new CommandError("WRONGTYPE Key is not a valid HyperLogLog string value.");
   if (!target.merge(value)) throw new CommandError("INVALIDOBJ Corrupted HLL object detected");
-  return true;
 }
 function store(call: Call, value: HyperLogLog): void {
   const { dataset: { strings }, engine } = call;
-  strings.load(call.arg(1));
-  strings.store(call.arg(1), value.encode(engine.settings.values["hll-sparse-max-bytes"]), StringForm.Changed);
+  strings.revise(call.arg(1), findKey(call, 1), value.encode(engine.settings.values["hll-sparse-max-bytes"]));
 }
 
 export function pfadd(call: Call): void {
@@ -37,7 +40,7 @@ export function pfadd(call: Call): void {
   call.out.integer(hasChanged ? 1 : 0);
 }
 function addDecoded(call: Call): boolean {
-  const value = new HyperLogLog();
+  const value = call.emptyHyperLogLog();
   let hasChanged = !merge(call, 1, value);
   for (let arg = 2; arg < call.argCount; arg++) hasChanged = value.add(call.arg(arg)) || hasChanged;
   if (hasChanged) store(call, value);
@@ -45,13 +48,25 @@ function addDecoded(call: Call): boolean {
 }
 
 export function pfcount(call: Call): void {
-  const union = new HyperLogLog();
+  if (call.argCount === 2) return call.out.integer(countOf(call, findKey(call, 1, KeyType.String)));
+  const union = call.emptyHyperLogLog();
   for (let arg = 1; arg < call.argCount; arg++) merge(call, arg, union);
   call.out.integer(union.count());
 }
+/** Redis caches the count in the string. Here that would make the replicas differ, because a read runs on only one. */
+function countOf(call: Call, id: number): number {
+  const { records } = call.dataset.keyspace;
+  const known = id === 0 ? 0 : records.memoOf(id);
+  if (known >= 0) return known;
+  const value = call.emptyHyperLogLog();
+  mergeString(call, id, value);
+  const count = value.count();
+  records.setMemo(id, count);
+  return count;
+}
 
 export function pfmerge(call: Call): void {
-  const union = new HyperLogLog();
+  const union = call.emptyHyperLogLog();
   for (let arg = 1; arg < call.argCount; arg++) merge(call, arg, union);
   store(call, union);
   call.out.status("OK");
@@ -60,7 +75,7 @@ export function pfmerge(call: Call): void {
 /** `PFDEBUG GETREG | ENCODING | TODENSE key` */
 export function debugHyperLogLog(call: Call): void {
   const { strings } = call.dataset;
-  const value = new HyperLogLog();
+  const value = call.emptyHyperLogLog();
   if (!merge(call, 2, value)) throw new CommandError("ERR The specified key does not exist");
   const word = call.word(1);
   if (word === "encoding") call.out.status(value.isDense ? "dense" : "sparse");
@@ -69,8 +84,7 @@ export function debugHyperLogLog(call: Call): void {
     for (const register of value.registers) call.out.integer(register);
   } else if (word === "todense") {
     call.out.integer(value.isDense ? 0 : 1);
-    strings.load(call.arg(2));
-    strings.store(call.arg(2), value.encode(0), StringForm.Changed);
+    strings.revise(call.arg(2), findKey(call, 2), value.encode(0));
   } else throw new CommandError(`ERR Unknown PFDEBUG subcommand '${word}'`);
 }
 

@@ -3,9 +3,10 @@ import { encode } from "../../../../core/lib/bytes.ts";
 import { fail, notFloat, notInteger, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
 import { StringForm } from "../../../../core/storage/embedded/data_types/strings.ts";
 import { INT64_MAX, INT64_MIN, parseInteger } from "../../../../core/storage/embedded/numbers.ts";
+import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import type { Call } from "../call.ts";
 import { readExpireTime, type TimeUnit, timeUnitOf } from "../expire_time.ts";
-import { LongDouble } from "../long_double.ts";
+import { LongDouble, TEXT_MAX } from "../long_double.ts";
 
 /** The operations that INCREX needs, for integers or floats. */
 interface Arithmetic<T> {
@@ -125,8 +126,8 @@ function add<T>(call: Call, increment: T, options: Options, numbers: Arithmetic<
   const expiresAt = time === undefined ? 0 : readExpireTime(call, time.arg, time.unit, "increx");
 
   const key = call.arg(1);
-  const id = strings.load(key);
-  const old = id === 0 ? numbers.zero : numbers.parseValue(strings.value);
+  const id = keyspace.find(key, KeyType.String);
+  const old = id === 0 ? numbers.zero : numbers.parseValue(strings.range(id, 0, TEXT_MAX + 1));
   const sum = numbers.add(old, increment);
   const isLow = sum === undefined ? numbers.isLess(increment, numbers.zero) : numbers.isLess(sum, min);
   const isInRange = sum !== undefined && !isLow && !numbers.isLess(max, sum);
@@ -137,14 +138,14 @@ function add<T>(call: Call, increment: T, options: Options, numbers: Arithmetic<
   numbers.write(added, out);
   if (!isInRange && !options.saturate) return;
 
-  const hadExpiry = strings.expiresAt !== 0;
+  const hadExpiry = keyspace.expiresAt !== 0;
   const setsExpiry = options.persist ? hadExpiry : time !== undefined && !(options.enx && hadExpiry);
   if (setsExpiry && !options.persist && expiresAt <= expiry.wall()) {
     call.events = ["g del"];
     if (id !== 0) keyspace.remove(id);
     return;
   }
-  strings.store(key, encode(String(value)), numbers.form);
+  strings.store(key, id, encode(String(value)), numbers.form);
   if (setsExpiry) keyspace.setExpiry(keyspace.id, expiresAt);
   call.events = setsExpiry ? [numbers.event, options.persist ? "g persist" : "g expire"] : [numbers.event];
 }

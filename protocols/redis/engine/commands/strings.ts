@@ -14,7 +14,7 @@ import { INT64_MAX, INT64_MIN, parseInteger } from "../../../../core/storage/emb
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import type { Call, Handler } from "../call.ts";
 import { readExpireTime, type TimeUnit, timeUnitOf, timeUnits } from "../expire_time.ts";
-import { LongDouble } from "../long_double.ts";
+import { LongDouble, TEXT_MAX } from "../long_double.ts";
 import { xxh3 } from "../xxh3.ts";
 import { findKey } from "../arguments.ts";
 
@@ -62,16 +62,17 @@ const DIGEST_LENGTH = 16;
 function isComparison(word: string): word is Comparison {
   return word === "ifeq" || word === "ifne" || word === "ifdeq" || word === "ifdne";
 }
-/** Compares `value` with argument `arg`. */
-function holds(call: Call, comparison: Comparison, arg: number, value: Uint8Array): boolean {
+/** Compares the string `id` with argument `arg`. */
+function holds(call: Call, comparison: Comparison, arg: number, id: number): boolean {
+  const { strings } = call.dataset;
   const other = call.arg(arg);
   if (comparison === "ifeq" || comparison === "ifne") {
-    return (compareBytes(value, other) === 0) === (comparison === "ifeq");
+    return (compareBytes(strings.range(id, 0, other.length + 1), other) === 0) === (comparison === "ifeq");
   }
   if (other.length !== DIGEST_LENGTH) {
     throw new CommandError(`ERR must be exactly ${DIGEST_LENGTH} hexadecimal characters`);
   }
-  return (xxh3(value) === call.word(arg)) === (comparison === "ifdeq");
+  return (xxh3(strings.range(id, 0, Infinity)) === call.word(arg)) === (comparison === "ifdeq");
 }
 
 class SetOptions {
@@ -133,12 +134,12 @@ function setWithOptions(call: Call): void {
 }
 
 function maySet(call: Call, key: Uint8Array, { condition, comparedArg }: SetOptions): boolean {
-  const { strings, keyspace } = call.dataset;
+  const { keyspace } = call.dataset;
   if (condition === undefined) return true;
   if (condition === "nx" || condition === "xx") return (keyspace.find(key) !== 0) === (condition === "xx");
-  const value = strings.view(key);
-  if (value === undefined) return condition === "ifne" || condition === "ifdne";
-  return holds(call, condition, comparedArg, value);
+  const id = keyspace.find(key, KeyType.String);
+  if (id === 0) return condition === "ifne" || condition === "ifdne";
+  return holds(call, condition, comparedArg, id);
 }
 
 /** `MSETEX count key value [key value ...] [NX | XX] [EX s | ... | KEEPTTL]` sets all keys or none. */
@@ -181,10 +182,9 @@ export function delex(call: Call): void {
 }
 
 function deleteIf(call: Call, comparison: Comparison, arg: number): void {
-  const { strings, keyspace } = call.dataset;
-  const value = strings.view(call.arg(1));
-  const isDeleted = value !== undefined && holds(call, comparison, arg, value);
-  if (isDeleted) keyspace.remove(keyspace.id);
+  const id = findKey(call, 1, KeyType.String);
+  const isDeleted = id !== 0 && holds(call, comparison, arg, id);
+  if (isDeleted) call.dataset.keyspace.remove(id);
   call.out.integer(isDeleted ? 1 : 0);
 }
 
@@ -203,25 +203,22 @@ export function setnx(call: Call): void {
 }
 
 export function getex(call: Call): void {
-  const { strings, keyspace, expiry } = call.dataset;
+  const { keyspace, expiry } = call.dataset;
   const options = readOptions(call, 2, "getex");
-  const id = strings.load(call.arg(1));
+  const id = findKey(call, 1, KeyType.String);
   if (id === 0) return call.out.nil();
-  const { value, expiresAt: before } = strings;
-  if (options.timeUnit !== undefined) {
-    const expiresAt = readExpireTime(call, options.timeArg, options.timeUnit, "getex");
-    if (!options.timeUnit.relative && expiresAt <= expiry.wall()) keyspace.remove(id);
-    else keyspace.setExpiry(id, expiresAt);
-  } else if (options.persist && before !== 0) keyspace.setExpiry(id, 0);
-  call.out.bulk(value);
+  const { timeUnit } = options;
+  const expiresAt = timeUnit === undefined ? 0 : readExpireTime(call, options.timeArg, timeUnit, "getex");
+  writeString(call, id);
+  if (timeUnit?.relative === false && expiresAt <= expiry.wall()) keyspace.remove(id);
+  else if (timeUnit !== undefined || (options.persist && keyspace.expiresAt !== 0)) keyspace.setExpiry(id, expiresAt);
 }
 
 export function getdel(call: Call): void {
-  const { strings, keyspace } = call.dataset;
-  const id = strings.load(call.arg(1));
+  const id = findKey(call, 1, KeyType.String);
   if (id === 0) return call.out.nil();
-  keyspace.remove(id);
-  call.out.bulk(strings.value);
+  writeString(call, id);
+  call.dataset.keyspace.remove(id);
 }
 
 export function getset(call: Call): void {
@@ -280,9 +277,7 @@ export function getrange(call: Call): void {
   if (start < 0 && end < 0 && start > end) return call.out.bulk(NO_BYTES);
   start = Math.max(0, start < 0 ? start + length : start);
   end = Math.min(length - 1, Math.max(0, end < 0 ? end + length : end));
-  if (start > end) return call.out.bulk(NO_BYTES);
-  const first = strings.startOf(id);
-  call.out.bulk(strings.bytesOf(id), first + start, first + end + 1);
+  call.out.bulk(strings.range(id, start, end + 1));
 }
 
 export function setrange(call: Call): void {
@@ -305,6 +300,7 @@ function add(call: Call, increment: number | bigint): void {
   const nameStart = call.startOf(1);
   const nameEnd = call.endOf(1);
   const id = keyspace.findRange(name, nameStart, nameEnd, KeyType.String);
+  if (keyspace.count > TEXT_MAX) throw new CommandError(notInteger);
   const start = id === 0 ? 0 : strings.startOf(id);
   const old = id === 0 ? 0 : parseInteger(strings.bytesOf(id), start, start + keyspace.count);
   if (old === undefined) throw new CommandError(notInteger);
@@ -327,12 +323,12 @@ export function decrby(call: Call): void {
 
 export function incrbyfloat(call: Call): void {
   const { strings } = call.dataset;
-  const isNew = strings.load(call.arg(1)) === 0;
-  const old = isNew ? LongDouble.ZERO : LongDouble.parse(strings.value);
+  const id = findKey(call, 1, KeyType.String);
+  const old = id === 0 ? LongDouble.ZERO : LongDouble.parse(strings.range(id, 0, TEXT_MAX + 1));
   const increment = LongDouble.parse(call.arg(2));
   if (old === undefined || increment === undefined) throw new CommandError(notFloat);
   const text = floatSum(old, increment);
-  strings.store(call.arg(1), text, StringForm.Text);
+  strings.store(call.arg(1), id, text, StringForm.Text);
   call.out.bulk(text);
 }
 
