@@ -77,7 +77,7 @@ export function readValue(dataset: Dataset): DumpedValue {
 
 function readStream(dataset: Dataset, id: number): DumpedStream {
   const { streams } = dataset;
-  const entries = streams.range(id, 0n, LAST_ID, -1).map((entry) => streams.read(entry));
+  const entries = streams.read(streams.range(id, 0n, LAST_ID, -1));
   return { ...readStreamState(dataset, id), entries };
 }
 export function readStreamState({ streams, groups }: Dataset, id: number): StreamState {

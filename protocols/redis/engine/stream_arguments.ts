@@ -1,8 +1,9 @@
 /** Ids of streams' entries as commands write them, and the replies that contain entries. */
 import type { ValueWriter } from "../../../core/pipeline/reply_writer.ts";
-import { decode, decodeToZero } from "../../../core/lib/bytes.ts";
+import { decodeLatin1, decodeToZero } from "../../../core/lib/bytes.ts";
 import { CommandError, fail } from "../../../core/storage/embedded/command_error.ts";
-import { formatId, LAST_ID, parseId, type StreamId } from "../../../core/storage/embedded/data_types/stream_id.ts";
+import { formatId, LAST_ID, parseIdBytes, type StreamId } from "../../../core/storage/embedded/data_types/stream_id.ts";
+import type { EntryRun } from "../../../core/storage/embedded/data_types/streams.ts";
 import type { Call } from "./call.ts";
 
 const invalidId = "ERR Invalid stream ID specified as stream command argument";
@@ -10,7 +11,7 @@ const SEQUENCE_MAX = 2n ** 64n - 1n;
 
 /** Reads `ms-seq` or `ms`. */
 export function readId(text: Uint8Array, missing = 0n): StreamId {
-  return parseId(decode(text), missing) ?? fail(invalidId);
+  return parseIdBytes(text, missing) ?? fail(invalidId);
 }
 
 /** Reads the start of a range: also `-`, `+`, and `(id` for the next id. */
@@ -27,7 +28,7 @@ export function readLast(text: Uint8Array): StreamId {
   return id - 1n;
 }
 function readBound(text: Uint8Array, missing: bigint): { readonly id: StreamId; readonly isExcluded: boolean } {
-  const word = decode(text);
+  const word = decodeLatin1(text, 0, Math.min(2, text.length));
   if (word === "-") return { id: 0n, isExcluded: false };
   if (word === "+") return { id: LAST_ID, isExcluded: false };
   const isExcluded = word.length > 1 && word.startsWith("(");
@@ -47,8 +48,7 @@ export function failWithoutGroup(call: Call): never {
 export function writeId(out: ValueWriter, id: StreamId): void {
   out.bulkText(formatId(id));
 }
-/** Writes the stream entries with the given handles. */
-export function writeEntries({ out, dataset: { streams } }: Call, entries: readonly number[]): void {
-  out.array(entries.length);
-  for (const entry of entries) streams.write(entry, out);
+export function writeEntries({ out, dataset: { streams } }: Call, entries: EntryRun): void {
+  out.array(entries.count);
+  streams.write(entries, out);
 }

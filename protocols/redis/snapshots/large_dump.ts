@@ -100,7 +100,7 @@ export class LargeDump {
     this.#back.push(end.take());
     this.#count = 0;
     return this.#openSequence(dataset, id, (index, count, out) => {
-      this.#count += writeNodes(streams.slice(this.reader.id, index, count).map((entry) => streams.read(entry)), out);
+      this.#count += writeNodes(streams.read(streams.slice(this.reader.id, index, count)), out);
     });
   }
   #openSequence(dataset: Dataset, id: number, write: (index: number, count: number, out: ByteWriter) => void) {

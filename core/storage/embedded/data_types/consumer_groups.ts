@@ -2,7 +2,7 @@
  * The consumer groups of streams. An entry is pending from the time when it is delivered to a consumer until the
  * consumer acknowledges it. A released entry is pending without a consumer.
  *
- *     group       name | last id | read count | table of consumers | index of its pending entries | last release
+ *     group       name | last id | read count | table of consumers | its pending entries by id, and by time
  *     consumer    name | time of its last command | time of its last delivery | index of its pending entries
  *     pending     id | time of delivery | deliveries | consumer
  */
@@ -10,7 +10,8 @@ import type { Changes } from "../file/changes.ts";
 import type { Keyspace } from "../keyspace.ts";
 import type { Arena } from "../memory/arena.ts";
 import { HashTable } from "../memory/hash_table.ts";
-import { ID_WORDS, IdOrder } from "./id_order.ts";
+import type { Target } from "../memory/order_index.ts";
+import { compareIds, ID_WORDS, IdOrder } from "./id_order.ts";
 import { type Consumer, type ConsumerGroup, NEVER_ACTIVE, type PendingEntry, type StreamId } from "./stream_id.ts";
 
 /** The word of a stream with the table of its groups; 0 if it has none. */
@@ -22,19 +23,57 @@ const Group = {
   ReadCount: 3 + ID_WORDS,
   Consumers: 5 + ID_WORDS,
   Pending: 6 + ID_WORDS,
-  LastRelease: 7 + ID_WORDS,
-  Name: 9 + ID_WORDS,
+  ByTime: 7 + ID_WORDS,
+  Name: 8 + ID_WORDS,
 };
 const ConsumerWord = { SeenAt: 3, ActiveAt: 5, Pending: 7, Name: 8 } as const;
 const Pending = { DeliveredAt: ID_WORDS, Deliveries: 2 + ID_WORDS, Consumer: 4 + ID_WORDS } as const;
 const PENDING_BYTES = 4 * (5 + ID_WORDS);
 const POLL_PERIOD_MS = 1000;
 
+/** The order in which pending entries can be claimed: released ones first, then by time of delivery, then by id. */
+class TimeOrder implements Target {
+  readonly #arena: Arena;
+  #target = 0;
+  #isOwned = false;
+  #time = 0;
+
+  constructor(arena: Arena) {
+    this.#arena = arena;
+  }
+
+  searching(pending: number): this {
+    this.#target = pending;
+    this.#isOwned = this.#arena.get(pending, Pending.Consumer) !== 0;
+    this.#time = this.#arena.getDouble(pending, Pending.DeliveredAt);
+    return this;
+  }
+  searchingFirstOwned(): this {
+    this.#isOwned = true;
+    this.#time = -Infinity;
+    return this;
+  }
+  compare(pending: number): number {
+    const arena = this.#arena;
+    if ((arena.get(pending, Pending.Consumer) !== 0) !== this.#isOwned) return this.#isOwned ? -1 : 1;
+    const time = arena.getDouble(pending, Pending.DeliveredAt);
+    if (time !== this.#time) return time < this.#time ? -1 : 1;
+    const target = this.#target;
+    return compareIds(
+      arena.wordsOf(pending),
+      arena.firstWordOf(pending),
+      arena.wordsOf(target),
+      arena.firstWordOf(target),
+    );
+  }
+}
+
 /** In the methods for commands, `id` is that of the stream's key. */
 export class ConsumerGroups {
   readonly #arena: Arena;
   readonly #keyspace: Keyspace;
   readonly #ids: IdOrder;
+  readonly #times: TimeOrder;
   readonly #groups: HashTable;
   readonly #consumers: HashTable;
 
@@ -42,6 +81,7 @@ export class ConsumerGroups {
     this.#arena = arena;
     this.#keyspace = keyspace;
     this.#ids = new IdOrder(arena);
+    this.#times = new TimeOrder(arena);
     this.#groups = new HashTable(arena, 4 * Group.Name);
     this.#consumers = new HashTable(arena, 4 * ConsumerWord.Name);
   }
@@ -54,6 +94,10 @@ export class ConsumerGroups {
   /** Returns the groups in the order of their names. */
   groups(id: number): ConsumerGroup[] {
     return sorted(this.#groups, this.#tableOf(id)).map((group) => this.#groupOf(group));
+  }
+  countGroups(id: number): number {
+    const table = this.#tableOf(id);
+    return table === 0 ? 0 : this.#groups.size(table);
   }
   putGroup(id: number, group: ConsumerGroup): void {
     if (this.#keyspace.undo.covers(id)) this.#saveGroup(id, group.name.slice());
@@ -76,6 +120,9 @@ export class ConsumerGroups {
   /** Returns the consumers in the order of their names. */
   consumers(id: number, group: Uint8Array): Consumer[] {
     return this.#consumersOf(this.#findGroup(id, group));
+  }
+  countConsumers(id: number, group: Uint8Array): number {
+    return this.#consumers.size(this.#arena.get(this.#findGroup(id, group), Group.Consumers));
   }
   /** Returns true if the consumer is new. */
   putConsumer(id: number, group: Uint8Array, consumer: Consumer): boolean {
@@ -124,26 +171,27 @@ export class ConsumerGroups {
   }
   /** Makes an entry pending without a consumer, after the entries that were released before. */
   release(id: number, group: Uint8Array, entryId: StreamId, deliveries: number): void {
-    const deliveredAt = this.#arena.getDouble(this.#findGroup(id, group), Group.LastRelease) + 1;
+    const { order } = this.#ids;
+    order.seek(this.#arena.get(this.#findGroup(id, group), Group.ByTime), this.#times.searchingFirstOwned());
+    const last = order.previous();
+    const deliveredAt = last === 0 ? 1 : this.#arena.getDouble(last, Pending.DeliveredAt) + 1;
     this.putPending(id, group, { id: entryId, consumer: undefined, deliveredAt, deliveries });
   }
-  /** Makes entries of the stream, by their handles, pending for a consumer that has just received them. */
-  deliver(id: number, groupName: Uint8Array, name: Uint8Array, entries: readonly number[], deliveredAt: number): void {
-    const arena = this.#arena;
-    const { changes } = this.#keyspace;
+  /** Makes entries pending for a consumer that has just received them. */
+  deliver(
+    id: number,
+    groupName: Uint8Array,
+    name: Uint8Array,
+    entries: readonly StreamId[],
+    deliveredAt: number,
+  ): void {
+    const { changes, undo } = this.#keyspace;
     const group = this.#findGroup(id, groupName);
     const consumer = this.#findConsumer(group, name);
     for (const entry of entries) {
-      if (this.#keyspace.undo.covers(id)) this.#savePending(id, groupName.slice(), this.#ids.read(entry));
-      // It can be pending already, after XGROUP SETID.
-      let pending = this.#ids.findSame(arena.get(group, Group.Pending), entry);
-      if (pending === 0) {
-        pending = this.#allocatePending();
-        this.#ids.copy(entry, 0, pending);
-        this.#ids.insert(arena.get(group, Group.Pending), pending);
-      }
-      this.#assign(pending, consumer, deliveredAt, 1);
-      if (changes.count()) changes.pending(id, groupName, this.#read(pending));
+      if (undo.covers(id)) this.#savePending(id, groupName.slice(), entry);
+      this.#assign(group, entry, consumer, deliveredAt, 1);
+      changes.pending(id, groupName, { id: entry, consumer: name, deliveredAt, deliveries: 1 });
     }
   }
   /** Returns true if the entry was pending. */
@@ -170,14 +218,36 @@ export class ConsumerGroups {
   ): PendingEntry[] {
     const index = this.#pendingOf(id, group, consumer);
     if (index === 0) return [];
-    if (deliveredUntil === Infinity) {
-      return this.#ids.range(index, first, last, limit).map((entry) => this.#read(entry));
+    return this.#ids.range(index, first, last, limit, (pending) => this.#isIdle(pending, deliveredUntil))
+      .map((pending) => this.#read(pending));
+  }
+  /** Like `pendingRange`, for the entries that `accepts` selects: released ones, then those that have waited longest. */
+  longestPending(
+    id: number,
+    group: Uint8Array,
+    limit: number,
+    deliveredUntil: number,
+    accepts: (entry: StreamId) => boolean,
+  ): PendingEntry[] {
+    const { order } = this.#ids;
+    order.seekRank(this.#arena.get(this.#findGroup(id, group), Group.ByTime), 0);
+    const found: PendingEntry[] = [];
+    while (found.length !== limit) {
+      const pending = order.next();
+      if (pending === 0 || !this.#isIdle(pending, deliveredUntil)) break;
+      if (accepts(this.#ids.read(pending))) found.push(this.#read(pending));
     }
-    const arena = this.#arena;
-    const found = this.#ids.range(index, first, last, -1).filter((entry) =>
-      arena.get(entry, Pending.Consumer) === 0 || arena.getDouble(entry, Pending.DeliveredAt) <= deliveredUntil
-    );
-    return (limit < 0 ? found : found.slice(0, limit)).map((entry) => this.#read(entry));
+    return found;
+  }
+  /** The lowest and the highest id of a group that has pending entries. */
+  pendingBounds(id: number, group: Uint8Array): [StreamId, StreamId] {
+    const { order } = this.#ids;
+    const index = this.#pendingOf(id, group);
+    const idAt = (rank: number) => {
+      order.seekRank(index, rank);
+      return this.#ids.read(order.next());
+    };
+    return [idAt(0), idAt(order.length(index) - 1)];
   }
   countPending(id: number, group: Uint8Array, consumer?: Uint8Array): number {
     const index = this.#pendingOf(id, group, consumer);
@@ -243,7 +313,7 @@ export class ConsumerGroups {
       group = this.#groups.addNamed(table, name);
       arena.set(group, Group.Consumers, this.#consumers.create());
       arena.set(group, Group.Pending, this.#ids.order.create());
-      arena.setDouble(group, Group.LastRelease, 0);
+      arena.set(group, Group.ByTime, this.#ids.order.create());
     }
     this.#ids.write(group, lastId, Group.LastId);
     arena.setDouble(group, Group.ReadCount, readCount === undefined ? 0 : readCount + 1);
@@ -284,43 +354,49 @@ export class ConsumerGroups {
       deliveries: this.#arena.getDouble(pending, Pending.Deliveries),
     };
   }
-  #putPending(group: number, entry: PendingEntry): void {
+  #isIdle(pending: number, deliveredUntil: number): boolean {
     const arena = this.#arena;
-    const index = arena.get(group, Group.Pending);
-    let pending = this.#ids.find(index, entry.id);
+    return arena.get(pending, Pending.Consumer) === 0 ||
+      arena.getDouble(pending, Pending.DeliveredAt) <= deliveredUntil;
+  }
+  #putPending(group: number, { id, consumer, deliveredAt, deliveries }: PendingEntry): void {
+    this.#assign(group, id, consumer === undefined ? 0 : this.#findConsumer(group, consumer), deliveredAt, deliveries);
+  }
+  #assign(group: number, entry: StreamId, consumer: number, deliveredAt: number, deliveries: number): void {
+    const arena = this.#arena;
+    const { order } = this.#ids;
+    let pending = this.#ids.find(arena.get(group, Group.Pending), entry);
     if (pending === 0) {
-      pending = this.#allocatePending();
-      this.#ids.write(pending, entry.id);
-      this.#ids.insert(index, pending);
+      pending = arena.allocate(PENDING_BYTES);
+      arena.set(pending, Pending.Consumer, 0);
+      this.#ids.write(pending, entry);
+      order.insert(pending);
+    } else {
+      this.#seekByTime(group, pending);
+      order.remove();
     }
-    const { consumer, deliveredAt, deliveries } = entry;
-    this.#assign(pending, consumer === undefined ? 0 : this.#findConsumer(group, consumer), deliveredAt, deliveries);
-    const isLast = consumer === undefined && deliveredAt > arena.getDouble(group, Group.LastRelease);
-    if (isLast) arena.setDouble(group, Group.LastRelease, deliveredAt);
-  }
-  #allocatePending(): number {
-    const pending = this.#arena.allocate(PENDING_BYTES);
-    this.#arena.set(pending, Pending.Consumer, 0);
-    return pending;
-  }
-  #assign(pending: number, consumer: number, deliveredAt: number, deliveries: number): void {
-    const arena = this.#arena;
-    const before = arena.get(pending, Pending.Consumer);
-    if (before !== consumer) {
-      if (before !== 0) {
-        this.#ids.findSame(arena.get(before, ConsumerWord.Pending), pending);
-        this.#ids.order.remove();
-      }
-      if (consumer !== 0) this.#ids.insert(arena.get(consumer, ConsumerWord.Pending), pending);
-      arena.set(pending, Pending.Consumer, consumer);
-    }
+    this.#setConsumer(pending, consumer);
     arena.setDouble(pending, Pending.DeliveredAt, deliveredAt);
     arena.setDouble(pending, Pending.Deliveries, deliveries);
+    this.#seekByTime(group, pending);
+    order.insert(pending);
+  }
+  #seekByTime(group: number, pending: number): void {
+    this.#ids.order.seek(this.#arena.get(group, Group.ByTime), this.#times.searching(pending));
+  }
+  #setConsumer(pending: number, consumer: number): void {
+    const arena = this.#arena;
+    const before = arena.get(pending, Pending.Consumer);
+    if (before === consumer) return;
+    if (before !== 0) this.#ids.remove(arena.get(before, ConsumerWord.Pending), pending);
+    if (consumer !== 0) this.#ids.insert(arena.get(consumer, ConsumerWord.Pending), pending);
+    arena.set(pending, Pending.Consumer, consumer);
   }
   #removePending(group: number, pending: number): void {
-    this.#assign(pending, 0, 0, 0);
-    this.#ids.findSame(this.#arena.get(group, Group.Pending), pending);
+    this.#seekByTime(group, pending);
     this.#ids.order.remove();
+    this.#setConsumer(pending, 0);
+    this.#ids.remove(this.#arena.get(group, Group.Pending), pending);
     this.#arena.free(pending);
   }
 
@@ -329,6 +405,7 @@ export class ConsumerGroups {
     const index = arena.get(group, Group.Pending);
     for (const pending of this.#ids.all(index)) arena.free(pending);
     this.#ids.order.free(index);
+    this.#ids.order.free(arena.get(group, Group.ByTime));
     const consumers = arena.get(group, Group.Consumers);
     for (const consumer of sorted(this.#consumers, consumers)) this.#freeConsumer(consumer);
     this.#consumers.free(consumers);
@@ -355,11 +432,9 @@ export class ConsumerGroups {
   }
   #savePending(id: number, group: Uint8Array, entryId: StreamId): void {
     const old = this.pending(id, group, entryId);
-    const lastRelease = this.#arena.getDouble(this.#findGroup(id, group), Group.LastRelease);
     this.#keyspace.undo.add(id, () => {
       if (old === undefined) this.deletePending(id, group, entryId);
       else this.putPending(id, group, old);
-      this.#arena.setDouble(this.#findGroup(id, group), Group.LastRelease, lastRelease);
     });
   }
   #saveWholeGroup(id: number, group: Uint8Array): void {

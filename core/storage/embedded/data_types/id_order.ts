@@ -1,6 +1,6 @@
 /**
- * Records in the order of stream ids: the entries of a stream, and those that a consumer group has delivered. A record
- * is a block of the arena that begins with the id: 4 words, the highest first.
+ * Stream ids as 4 words, the highest first, which need no bigint. `IdOrder` keeps records in the order of their ids: a
+ * record is a block of the arena that begins with one.
  */
 import type { ByteWriter } from "../../../lib/bytes.ts";
 import type { Arena } from "../memory/arena.ts";
@@ -11,123 +11,68 @@ export const ID_WORDS = 4;
 
 /** The sequence and the milliseconds of an id, and the same as words. */
 const parts = new BigUint64Array(2);
-const words = new Int32Array(parts.buffer);
+const partWords = new Int32Array(parts.buffer);
 const DASH = 45;
 
-/** Like `OrderIndex`, one instance with one cursor serves all indexes. `word` is the offset of an id in a block. */
-export class IdOrder implements Target {
-  readonly order: OrderIndex;
-  readonly #arena: Arena;
-  /** The id that is searched. */
-  readonly #id = new Uint32Array(ID_WORDS);
-
-  constructor(arena: Arena) {
-    this.#arena = arena;
-    this.order = new OrderIndex(arena);
-  }
-
-  // ---- Ids
-  read(block: number, word = 0): StreamId {
-    for (let i = 0; i < ID_WORDS; i++) words[ID_WORDS - 1 - i] = this.#arena.get(block, word + i);
-    return streamId(parts[1]!, parts[0]!);
-  }
-  write(block: number, id: StreamId, word = 0): void {
-    setWords(id);
-    for (let i = 0; i < ID_WORDS; i++) this.#arena.set(block, word + i, words[ID_WORDS - 1 - i]!);
-  }
-  copy(source: number, sourceWord: number, target: number, word = 0): void {
-    for (let i = 0; i < ID_WORDS; i++) this.#arena.set(target, word + i, this.#arena.get(source, sourceWord + i));
-  }
-
-  /** Raises an id to `milliseconds-0`, or by one if it isn't lower. Returns false if it is the last possible id. */
-  advance(block: number, word: number, milliseconds: number): boolean {
-    const arena = this.#arena;
-    if (milliseconds > toNumber(arena.get(block, word), arena.get(block, word + 1))) {
-      arena.set(block, word, Math.floor(milliseconds / 2 ** 32));
-      arena.set(block, word + 1, milliseconds | 0);
-      arena.set(block, word + 2, 0);
-      arena.set(block, word + 3, 0);
-      return true;
-    }
-    let last = word + ID_WORDS - 1;
-    while (last >= word && arena.get(block, last) === -1) last--;
-    if (last < word) return false;
-    arena.set(block, last, arena.get(block, last) + 1);
-    while (++last < word + ID_WORDS) arena.set(block, last, 0);
-    return true;
-  }
-
-  /** Writes an id as `milliseconds-sequence`. */
-  format(block: number, out: ByteWriter): void {
-    const arena = this.#arena;
-    writePart(arena.get(block, 0), arena.get(block, 1), out);
-    out.byte(DASH);
-    writePart(arena.get(block, 2), arena.get(block, 3), out);
-  }
-
-  // ---- Records
-  /** Goes to the first record whose id isn't below `id`. */
-  seek(index: number, id: StreamId): void {
-    this.order.seek(index, this.#searching(id));
-  }
-  /** Returns the record with this id, and goes to it; 0 if there is none. */
-  find(index: number, id: StreamId): number {
-    return this.order.find(index, this.#searching(id));
-  }
-  /** Like `find`, for the id of a record, which may be in another index. */
-  findSame(index: number, record: number): number {
-    return this.order.find(index, this.#searchingSame(record));
-  }
-  /** Inserts a record that has a new id. */
-  insert(index: number, record: number): void {
-    this.order.seek(index, this.#searchingSame(record));
-    this.order.insert(record);
-  }
-
-  #searching(id: StreamId): Target {
-    setWords(id);
-    for (let i = 0; i < ID_WORDS; i++) this.#id[i] = words[ID_WORDS - 1 - i]!;
-    return this;
-  }
-  #searchingSame(record: number): Target {
-    for (let i = 0; i < ID_WORDS; i++) this.#id[i] = this.#arena.get(record, i);
-    return this;
-  }
-
-  all(index: number): number[] {
-    return this.range(index, 0n, LAST_ID, -1);
-  }
-  /** Up to `count` records (negative for all) with ids from `first` to `last`, beginning at the end if `isBackward`. */
-  range(index: number, first: StreamId, last: StreamId, count: number, isBackward = false): number[] {
-    const { order } = this;
-    this.seek(index, first);
-    const from = order.rank;
-    if (last === LAST_ID) order.seekRank(index, order.length(index));
-    else this.seek(index, last + 1n);
-    const size = Math.max(0, order.rank - from);
-    if (!isBackward) order.seekRank(index, from);
-    const records: number[] = [];
-    for (let left = count < 0 ? size : Math.min(count, size); left > 0; left--) {
-      records.push(isBackward ? order.previous() : order.next());
-    }
-    return records;
-  }
-
-  compare(record: number): number {
-    const words = this.#arena.wordsOf(record);
-    const first = this.#arena.firstWordOf(record);
-    for (let i = 0; i < ID_WORDS; i++) {
-      const difference = (words[first + i]! >>> 0) - this.#id[i]!;
-      if (difference !== 0) return difference;
-    }
-    return 0;
-  }
+export function idOfWords(words: Int32Array, offset = 0): StreamId {
+  for (let i = 0; i < ID_WORDS; i++) partWords[ID_WORDS - 1 - i] = words[offset + i]!;
+  return streamId(parts[1]!, parts[0]!);
 }
-
-function setWords(id: StreamId): void {
+/** Returns `words`. */
+export function setId(id: StreamId, words: Int32Array, offset = 0): Int32Array {
   parts[0] = id;
   parts[1] = id >> 64n;
+  for (let i = 0; i < ID_WORDS; i++) words[offset + i] = partWords[ID_WORDS - 1 - i]!;
+  return words;
 }
+export function copyId(source: Int32Array, sourceOffset: number, target: Int32Array, offset: number): void {
+  for (let i = 0; i < ID_WORDS; i++) target[offset + i] = source[sourceOffset + i]!;
+}
+/** Negative if the first id is lower, 0 if they are equal. */
+export function compareIds(a: Int32Array, aOffset: number, b: Int32Array, bOffset: number): number {
+  for (let i = 0; i < ID_WORDS; i++) {
+    const left = a[aOffset + i]!;
+    const right = b[bOffset + i]!;
+    if (left !== right) return left >>> 0 < right >>> 0 ? -1 : 1;
+  }
+  return 0;
+}
+
+/** Raises an id to `milliseconds-0`, or by one if it isn't lower. Returns false if it is the last possible id. */
+export function advanceId(id: Int32Array, milliseconds: number): boolean {
+  if (milliseconds > toNumber(id[0]!, id[1]!)) {
+    id[0] = Math.floor(milliseconds / 2 ** 32);
+    id[1] = milliseconds;
+    id[2] = id[3] = 0;
+    return true;
+  }
+  let last = ID_WORDS - 1;
+  while (last >= 0 && id[last] === -1) last--;
+  if (last < 0) return false;
+  id[last]!++;
+  while (++last < ID_WORDS) id[last] = 0;
+  return true;
+}
+
+/** Writes an id as `milliseconds-sequence`. */
+export function writeIdText(id: Int32Array, out: ByteWriter): void {
+  writePart(id[0]!, id[1]!, out);
+  out.byte(DASH);
+  writePart(id[2]!, id[3]!, out);
+}
+/** Writes an id like `bytesOfId`. Returns the offset after it. */
+export function writeIdBytes(id: Int32Array, bytes: Uint8Array, offset: number): number {
+  for (let i = 0; i < 4 * ID_WORDS; i++) bytes[offset++] = id[i >> 2]! >> 24 - 8 * (i & 3);
+  return offset;
+}
+/** The reverse of `writeIdBytes`. Returns `id`. */
+export function readIdBytes(bytes: Uint8Array, offset: number, id: Int32Array): Int32Array {
+  for (let i = 0; i < ID_WORDS; i++, offset += 4) {
+    id[i] = bytes[offset]! << 24 | bytes[offset + 1]! << 16 | bytes[offset + 2]! << 8 | bytes[offset + 3]!;
+  }
+  return id;
+}
+
 /** Half of an id. Above 2^53 it is rounded. */
 function toNumber(high: number, low: number): number {
   return (high >>> 0) * 2 ** 32 + (low >>> 0);
@@ -135,4 +80,64 @@ function toNumber(high: number, low: number): number {
 function writePart(high: number, low: number, out: ByteWriter): void {
   const part = toNumber(high, low);
   out.decimal(part < Number.MAX_SAFE_INTEGER ? part : BigInt(high >>> 0) << 32n | BigInt(low >>> 0));
+}
+
+/** Like `OrderIndex`, one instance with one cursor serves all indexes. `word` is the offset of an id in a block. */
+export class IdOrder implements Target {
+  readonly order: OrderIndex;
+  readonly #arena: Arena;
+  /** The id that is searched. */
+  readonly #id = new Int32Array(ID_WORDS);
+
+  constructor(arena: Arena) {
+    this.#arena = arena;
+    this.order = new OrderIndex(arena);
+  }
+
+  read(block: number, word = 0): StreamId {
+    return idOfWords(this.#arena.wordsOf(block), this.#arena.firstWordOf(block) + word);
+  }
+  write(block: number, id: StreamId, word = 0): void {
+    setId(id, this.#arena.wordsOf(block), this.#arena.firstWordOf(block) + word);
+  }
+
+  /** Goes to the first record whose id isn't below `id`. Returns it if it has that id, else 0. */
+  find(index: number, id: StreamId): number {
+    setId(id, this.#id);
+    return this.order.find(index, this);
+  }
+  /** Goes to the position of a record, which may be in another index. */
+  seek(index: number, record: number): void {
+    copyId(this.#arena.wordsOf(record), this.#arena.firstWordOf(record), this.#id, 0);
+    this.order.seek(index, this);
+  }
+  /** Inserts a record that has a new id. */
+  insert(index: number, record: number): void {
+    this.seek(index, record);
+    this.order.insert(record);
+  }
+  remove(index: number, record: number): void {
+    this.seek(index, record);
+    this.order.remove();
+  }
+
+  all(index: number): number[] {
+    return this.range(index, 0n, LAST_ID, -1, () => true);
+  }
+  /** Up to `count` records (negative for all) with ids from `first` to `last` that `accepts` selects. */
+  range(index: number, first: StreamId, last: StreamId, count: number, accepts: (record: number) => boolean): number[] {
+    this.find(index, first);
+    setId(last, this.#id);
+    const records: number[] = [];
+    while (records.length !== count) {
+      const record = this.order.next();
+      if (record === 0 || this.compare(record) > 0) break;
+      if (accepts(record)) records.push(record);
+    }
+    return records;
+  }
+
+  compare(record: number): number {
+    return compareIds(this.#arena.wordsOf(record), this.#arena.firstWordOf(record), this.#id, 0);
+  }
 }

@@ -2,12 +2,15 @@
  * The id of a stream's entry, `milliseconds-sequence`, as one integer: the milliseconds are its high 64 bits. So ids
  * can be compared, and the next one is `id + 1n`.
  */
+import { decode, MINUS, ZERO } from "../../../lib/bytes.ts";
+
 export type StreamId = bigint;
 
 const BITS = 64n;
 const PART_MAX = 2n ** BITS - 1n;
 export const LAST_ID: StreamId = 2n ** (2n * BITS) - 1n;
 const LENGTH_MAX = 127;
+const EXACT_DIGITS = 15;
 
 export function streamId(milliseconds: bigint, sequence: bigint): StreamId {
   return (milliseconds << BITS) | sequence;
@@ -30,6 +33,25 @@ export function parseId(text: string, missing: bigint): StreamId | undefined {
   const milliseconds = parsePart(dash < 0 ? text : text.slice(0, dash));
   const sequence = dash < 0 ? missing : parsePart(text.slice(dash + 1));
   return milliseconds === undefined || sequence === undefined ? undefined : streamId(milliseconds, sequence);
+}
+/** Like `parseId`, but usual ids need no string. */
+export function parseIdBytes(text: Uint8Array, missing: bigint): StreamId | undefined {
+  const dash = text.indexOf(MINUS);
+  const milliseconds = parseDigits(text, 0, dash < 0 ? text.length : dash);
+  const sequence = dash < 0 ? 0 : parseDigits(text, dash + 1, text.length);
+  if (milliseconds < 0 || sequence < 0) return parseId(decode(text), missing);
+  return streamId(BigInt(milliseconds), dash < 0 ? missing : BigInt(sequence));
+}
+/** Returns -1 unless `text[start, end)` has only digits, and few enough for an exact number. */
+function parseDigits(text: Uint8Array, start: number, end: number): number {
+  if (start === end || end - start > EXACT_DIGITS) return -1;
+  let value = 0;
+  for (let i = start; i < end; i++) {
+    const digit = text[i]! - ZERO;
+    if (digit < 0 || digit > 9) return -1;
+    value = value * 10 + digit;
+  }
+  return value;
 }
 /** Parses like C's strtoull: accepts spaces, a sign and zeros in front. A negative number wraps around. */
 function parsePart(text: string): bigint | undefined {

@@ -1,21 +1,31 @@
 /**
  * Streams: entries in the order of their ids. A stream can be empty.
  *
- *     stream    groups (consumer_groups.ts) | entry index | last id | highest deleted id | entries ever added |
- *               producers (producers.ts)
- *     entry     id | length of the fields | fields: each its length and its bytes
+ *     stream    groups (consumer_groups.ts) | entries (stream_entries.ts) | last id | highest deleted id |
+ *               entries ever added | producers (producers.ts)
  */
-import { BinaryReader, integer } from "../../../lib/binary_codec.ts";
-import { ByteWriter } from "../../../lib/bytes.ts";
+import { integer } from "../../../lib/binary_codec.ts";
+import { ByteWriter, copyRange } from "../../../lib/bytes.ts";
 import type { ValueWriter } from "../../../pipeline/reply_writer.ts";
 import type { Changes } from "../file/changes.ts";
 import type { Keyspace } from "../keyspace.ts";
 import type { Arena } from "../memory/arena.ts";
 import type { ValueType } from "../memory/value_type.ts";
 import { ConsumerGroups, GROUPS } from "./consumer_groups.ts";
-import { ID_WORDS, IdOrder } from "./id_order.ts";
+import {
+  advanceId,
+  copyId,
+  ID_WORDS,
+  idOfWords,
+  IdOrder,
+  readIdBytes,
+  setId,
+  writeIdBytes,
+  writeIdText,
+} from "./id_order.ts";
 import { End } from "./packed_list.ts";
 import { PRODUCERS, Producers } from "./producers.ts";
+import { duplicate, ENTRIES, type EntryReader, StreamEntries } from "./stream_entries.ts";
 import { LAST_ID, type StreamId, type StreamMetadata } from "./stream_id.ts";
 
 export interface StreamEntry {
@@ -23,13 +33,18 @@ export interface StreamEntry {
   /** Names and values in turn. */
   readonly fields: readonly Uint8Array[];
 }
+/** Consecutive entries of the stream with the key `id`. It is valid until entries are added or removed. */
+export interface EntryRun {
+  readonly id: number;
+  /** The number of entries before the one that is read first. */
+  readonly index: number;
+  readonly count: number;
+  readonly step: 1 | -1;
+}
 
 /** Words of a stream. */
-const Stream = { Groups: GROUPS, Index: 1, LastId: 2, DeletedId: 2 + ID_WORDS, Added: 2 + 2 * ID_WORDS } as const;
+const Stream = { LastId: 2, DeletedId: 2 + ID_WORDS, Added: 2 + 2 * ID_WORDS } as const;
 const STREAM_BYTES = 4 * (PRODUCERS + 1);
-/** Words of an entry. */
-const Entry = { FieldsLength: ID_WORDS, Fields: ID_WORDS + 1 } as const;
-const FIELDS_AT = 4 * Entry.Fields;
 
 /** `id` is the key's id. A caller that adds or removes entries has to update the key's count. */
 export class Streams implements ValueType {
@@ -38,20 +53,32 @@ export class Streams implements ValueType {
   readonly #arena: Arena;
   readonly #keyspace: Keyspace;
   readonly #ids: IdOrder;
+  readonly #entries: StreamEntries;
+  readonly #id = new Int32Array(ID_WORDS);
   /** The fields of the entry that is inserted next. */
   readonly #fields = new ByteWriter();
-  readonly #text = new ByteWriter();
+  readonly #scratch = new ByteWriter();
 
   constructor(arena: Arena, keyspace: Keyspace) {
     this.#arena = arena;
     this.#keyspace = keyspace;
     this.#ids = new IdOrder(arena);
+    this.#entries = new StreamEntries(arena);
     this.groups = new ConsumerGroups(arena, keyspace);
     this.producers = new Producers(arena, keyspace);
   }
 
   metadata(id: number): StreamMetadata {
     return this.#metadataOf(this.#keyspace.valueOf(id));
+  }
+  lastId(id: number): StreamId {
+    return this.#ids.read(this.#keyspace.valueOf(id), Stream.LastId);
+  }
+  writeLastId(id: number, out: ValueWriter): void {
+    this.#writeId(this.#readLastId(id), out);
+  }
+  countAdded(id: number): number {
+    return this.#arena.getDouble(this.#keyspace.valueOf(id), Stream.Added);
   }
   setMetadata(id: number, metadata: StreamMetadata): void {
     if (this.#keyspace.undo.covers(id)) this.#saveMetadata(id);
@@ -65,151 +92,142 @@ export class Streams implements ValueType {
     integer.write(end - start, this.#fields);
     this.#fields.copy(bytes, start, end);
   }
-  /** Inserts an entry with an id above all that the stream has had. Returns its handle. */
-  insert(id: number, entryId: StreamId): number {
-    if (this.#keyspace.undo.covers(id)) this.#saveMetadata(id);
-    this.#ids.write(this.#keyspace.valueOf(id), entryId, Stream.LastId);
-    return this.#insertFields(id);
+  /** Inserts an entry with an id above all that the stream has had. */
+  insert(id: number, entryId: StreamId): void {
+    this.insertEncoded(id, setId(entryId, this.#id), this.#fields.bytes, 0, this.#fields.length);
+    this.#fields.reset();
   }
-  /**
-   * Inserts an entry whose id follows from the time, in wall ms. Returns 0 if the stream has had the last possible id.
-   */
-  insertAt(id: number, time: number): number {
-    if (this.#keyspace.undo.covers(id)) this.#saveMetadata(id);
-    const isPossible = this.#ids.advance(this.#keyspace.valueOf(id), Stream.LastId, time);
-    if (isPossible) return this.#insertFields(id);
-    this.#fields.clear();
-    return 0;
+  /** Inserts an entry whose id follows from the time, in wall ms. Returns false if the stream has no ids left. */
+  insertAt(id: number, time: number): boolean {
+    const isPossible = advanceId(this.#readLastId(id), time);
+    if (isPossible) this.insertEncoded(id, this.#id, this.#fields.bytes, 0, this.#fields.length);
+    this.#fields.reset();
+    return isPossible;
   }
-  /** Inserts an entry with its fields as they are stored. */
-  insertEncoded(id: number, entryId: StreamId, fields: Uint8Array): void {
-    this.#fields.copy(fields);
-    this.insert(id, entryId);
-  }
-  /** Inserts an entry with the last id of the stream. */
-  #insertFields(id: number): number {
+  /** Inserts an entry as the data file has it, and makes its id the stream's last id. */
+  insertEncoded(id: number, entryId: Int32Array, bytes: Uint8Array, start = 0, end: number = bytes.length): void {
+    const arena = this.#arena;
+    const { undo, readers, changes } = this.#keyspace;
     const stream = this.#keyspace.valueOf(id);
-    this.#keyspace.readers.of(id)?.onSplice(End.Left, this.countBelow(id, this.metadata(id).lastId), 0, 1);
-    const { bytes, length } = this.#fields;
-    const entry = this.#add(stream, stream, Stream.LastId, bytes, 0, length);
-    this.#arena.setDouble(stream, Stream.Added, this.#arena.getDouble(stream, Stream.Added) + 1);
-    const { changes } = this.#keyspace;
-    if (changes.count()) changes.entry(id, this.#ids.read(entry), bytes, 0, length);
-    if (this.#keyspace.undo.covers(id)) this.#saveInsertion(id);
-    this.#fields.clear();
-    return entry;
+    if (undo.covers(id)) this.#saveInsertion(id);
+    copyId(entryId, 0, arena.wordsOf(stream), arena.firstWordOf(stream) + Stream.LastId);
+    readers.of(id)?.onSplice(End.Left, this.#open(id).countBelow(entryId), 0, 1);
+    this.#entries.open(stream).insert(entryId, bytes, start, end);
+    arena.setDouble(stream, Stream.Added, arena.getDouble(stream, Stream.Added) + 1);
+    changes.entry(id, entryId, bytes, start, end);
   }
   /** Returns true if the entry existed. */
   remove(id: number, entryId: StreamId): boolean {
-    this.#keyspace.readers.of(id)?.onSplice(
-      End.Left,
-      this.countBelow(id, entryId),
-      this.find(id, entryId) === 0 ? 0 : 1,
-      0,
-    );
-    const entry = this.#ids.find(this.#index(id), entryId);
-    if (entry === 0) return false;
-    if (this.#keyspace.undo.covers(id)) this.#saveEntries(id, [entry]);
+    const index = this.countBelow(id, entryId);
+    if (!this.#entries.isFound) return false;
+    this.#remove(id, index, 1);
     this.#keyspace.changes.removeEntry(id, entryId);
-    this.#ids.order.remove();
-    this.#arena.free(entry);
     return true;
   }
   /** Removes the first `count` entries. */
   removeFirst(id: number, count: number): void {
     if (count === 0) return;
-    if (this.#keyspace.undo.covers(id)) this.#saveEntries(id, this.range(id, 0n, LAST_ID, count));
-    this.#keyspace.readers.of(id)?.onSplice(End.Left, 0, count, 0);
-    this.#ids.order.freeRecords(this.#index(id), 0, count);
+    this.#remove(id, 0, count);
     this.#keyspace.changes.removeFirstEntries(id, count);
   }
+  #remove(id: number, index: number, count: number): void {
+    if (this.#keyspace.undo.covers(id)) this.#saveEntries(id, index, count);
+    this.#keyspace.readers.of(id)?.onSplice(End.Left, index, count, 0);
+    this.#open(id).remove(index, count);
+  }
 
-  /** Returns the handle of an entry; 0 if it doesn't exist. */
-  find(id: number, entryId: StreamId): number {
-    return this.#ids.find(this.#index(id), entryId);
+  has(id: number, entryId: StreamId): boolean {
+    this.countBelow(id, entryId);
+    return this.#entries.isFound;
   }
   /** The number of entries with a lower id. */
   countBelow(id: number, entryId: StreamId): number {
-    this.#ids.seek(this.#index(id), entryId);
-    return this.#ids.order.rank;
+    return this.#open(id).countBelow(setId(entryId, this.#id));
   }
   /** The id of the first entry; 0 if the stream is empty. */
   firstId(id: number): StreamId {
-    const { order } = this.#ids;
-    order.seekRank(this.#index(id), 0);
-    const entry = order.next();
-    return entry === 0 ? 0n : this.#ids.read(entry);
+    const entries = this.#open(id);
+    return entries.length === 0 ? 0n : idOfWords(entries.at(0).id);
   }
   /** The id of the last entry; 0 if the stream is empty. */
   topId(id: number): StreamId {
-    const { order } = this.#ids;
-    order.seekRank(this.#index(id), order.length(this.#index(id)));
-    const entry = order.previous();
-    return entry === 0 ? 0n : this.#ids.read(entry);
+    const entries = this.#open(id);
+    return entries.length === 0 ? 0n : idOfWords(entries.lastId());
   }
-  /**
-   * The handles of up to `count` entries (negative for all) from `first` to `last`, beginning at the end if
-   * `isBackward`.
-   */
-  range(id: number, first: StreamId, last: StreamId, count: number, isBackward = false): number[] {
-    return this.#ids.range(this.#index(id), first, last, count, isBackward);
+  /** Up to `limit` entries (negative for all) from `first` to `last`, beginning at the end if `isBackward`. */
+  range(id: number, first: StreamId, last: StreamId, limit: number, isBackward = false): EntryRun {
+    const entries = this.#entries;
+    const from = this.countBelow(id, first);
+    const to = last === LAST_ID
+      ? entries.length
+      : (last === first ? from : this.countBelow(id, last)) + Number(entries.isFound);
+    const count = Math.max(0, limit < 0 ? to - from : Math.min(limit, to - from));
+    return { id, index: isBackward ? to - 1 : from, count, step: isBackward ? -1 : 1 };
   }
-  /** The handles of `count` entries, after the first `index`. */
-  slice(id: number, index: number, count: number): number[] {
-    const { order } = this.#ids;
-    order.seekRank(this.#index(id), index);
-    return Array.from({ length: count }, () => order.next());
-  }
-
-  idOf(entry: number): StreamId {
-    return this.#ids.read(entry);
-  }
-  /** Returns a copy of an entry. */
-  read(entry: number): StreamEntry {
-    const fields: Uint8Array[] = [];
-    for (const reader = this.#fieldsOf(entry); reader.offset < reader.end;) {
-      const length = integer.read(reader);
-      const start = reader.take(length);
-      fields.push(reader.bytes.slice(start, start + length));
-    }
-    return { id: this.idOf(entry), fields };
-  }
-  writeId(entry: number, out: ValueWriter): void {
-    this.#text.clear();
-    this.#ids.format(entry, this.#text);
-    out.bulk(this.#text.bytes, 0, this.#text.length);
-  }
-  /** Writes the id and the fields. */
-  write(entry: number, out: ValueWriter, extraElements = 0): void {
-    let count = 0;
-    for (const reader = this.#fieldsOf(entry); reader.offset < reader.end; count++) reader.take(integer.read(reader));
-    out.array(2 + extraElements);
-    this.writeId(entry, out);
-    out.array(count);
-    for (const reader = this.#fieldsOf(entry); reader.offset < reader.end;) {
-      const length = integer.read(reader);
-      const start = reader.take(length);
-      out.bulk(reader.bytes, start, start + length);
-    }
+  /** The `count` entries after the first `index`. */
+  slice(id: number, index: number, count: number): EntryRun {
+    return { id, index, count, step: 1 };
   }
 
-  /** Estimates the memory of all entries from the first `samples` (0 for all). */
+  /** `visit` must not use another method of the streams. */
+  forEach({ id, index, count, step }: EntryRun, visit: (entry: EntryReader) => void): void {
+    const entries = this.#open(id);
+    for (; count > 0; count--, index += step) visit(entries.at(index));
+  }
+  idsOf(run: EntryRun): StreamId[] {
+    const ids: StreamId[] = [];
+    this.forEach(run, ({ id }) => ids.push(idOfWords(id)));
+    return ids;
+  }
+  /** Returns copies of entries. */
+  read(run: EntryRun): StreamEntry[] {
+    const copies: StreamEntry[] = [];
+    this.forEach(run, (entry) => {
+      const fields = Array.from({ length: entry.fieldCount }, () => copyRange(entry.nextField()).bytes);
+      copies.push({ id: idOfWords(entry.id), fields });
+    });
+    return copies;
+  }
+  /** Writes an array for each entry: its id, its fields, and `extraElements` that the caller adds. */
+  write({ id, index, count, step }: EntryRun, out: ValueWriter, extraElements = 0): void {
+    const entries = this.#open(id);
+    for (; count > 0; count--, index += step) {
+      const entry = entries.at(index);
+      out.array(2 + extraElements);
+      this.#writeId(entry.id, out);
+      out.array(entry.fieldCount);
+      for (let left = entry.fieldCount; left > 0; left--) {
+        const { bytes, start, end } = entry.nextField();
+        out.bulk(bytes, start, end);
+      }
+    }
+  }
+
+  /** Estimates the memory of all entries from `samples` blocks (0 for all). */
   bytesOf(id: number, samples: number): number {
-    return this.#ids.order.estimateBytes(this.#index(id), samples);
+    return this.#open(id).estimateBytes(samples);
   }
 
   // ---- ValueType
   create(): number {
-    return this.#create({ lastId: 0n, deletedId: 0n, added: 0 });
+    const stream = this.#arena.allocate(STREAM_BYTES);
+    const start = this.#arena.startOf(stream);
+    this.#arena.bytesOf(stream).fill(0, start, start + STREAM_BYTES);
+    this.#entries.create(stream);
+    return stream;
   }
   record(id: number): void {
     const { changes } = this.#keyspace;
-    for (const entry of this.#ids.all(this.#index(id))) this.recordEntry(id, entry, changes);
+    this.recordEntries(this.slice(id, 0, this.#open(id).length), changes);
     this.recordMetadata(id, changes);
   }
-  recordEntry(id: number, entry: number, changes: Changes): void {
-    const { bytes, offset, end } = this.#fieldsOf(entry);
-    changes.entry(id, this.idOf(entry), bytes, offset, end);
+  recordEntries(run: EntryRun, changes: Changes): void {
+    const fields = this.#scratch;
+    this.forEach(run, (entry) => {
+      fields.reset();
+      entry.copyFields(fields);
+      changes.entry(run.id, entry.id, fields.bytes, 0, fields.length);
+    });
   }
   /** Records everything but the entries. */
   recordMetadata(id: number, changes: Changes): void {
@@ -218,36 +236,25 @@ export class Streams implements ValueType {
     this.producers.record(id, changes);
   }
   copy(value: number): number {
-    const arena = this.#arena;
-    const copy = this.#create(this.#metadataOf(value));
-    for (const entry of this.#ids.all(arena.get(value, Stream.Index))) {
-      const { bytes, offset, end } = this.#fieldsOf(entry);
-      this.#add(copy, entry, 0, bytes, offset, end);
-    }
+    const copy = duplicate(this.#arena, value);
+    this.#entries.open(copy).unshare();
+    this.#arena.set(copy, GROUPS, 0);
+    this.#arena.set(copy, PRODUCERS, 0);
     this.groups.copy(value, copy);
     this.producers.copy(value, copy);
     return copy;
   }
   free(value: number, _cursor = 0, count = Infinity): number {
-    const { order } = this.#ids;
-    const index = this.#arena.get(value, Stream.Index);
-    order.freeRecords(index, 0, Math.min(count, order.length(index)));
-    if (order.length(index) > 0) return order.length(index);
-    order.free(index);
+    const entries = this.#entries.open(value);
+    entries.remove(0, Math.min(count, entries.length));
+    if (entries.length > 0) return entries.length;
+    this.#arena.free(this.#arena.get(value, ENTRIES));
     this.groups.free(value);
     this.producers.free(value);
     this.#arena.free(value);
     return 0;
   }
 
-  #create(metadata: StreamMetadata): number {
-    const stream = this.#arena.allocate(STREAM_BYTES);
-    this.#arena.set(stream, Stream.Groups, 0);
-    this.#arena.set(stream, PRODUCERS, 0);
-    this.#arena.set(stream, Stream.Index, this.#ids.order.create());
-    this.#setMetadata(stream, metadata);
-    return stream;
-  }
   #metadataOf(stream: number): StreamMetadata {
     return {
       lastId: this.#ids.read(stream, Stream.LastId),
@@ -261,21 +268,19 @@ export class Streams implements ValueType {
     this.#arena.setDouble(stream, Stream.Added, added);
   }
 
-  #index(id: number): number {
-    return this.#arena.get(this.#keyspace.valueOf(id), Stream.Index);
+  #open(id: number): StreamEntries {
+    return this.#entries.open(this.#keyspace.valueOf(id));
   }
-  /** Adds an entry with the id that begins at a word of the block `source`. Returns its handle. */
-  #add(stream: number, source: number, word: number, bytes: Uint8Array, start: number, end: number): number {
-    const entry = this.#arena.allocate(FIELDS_AT + end - start);
-    this.#ids.copy(source, word, entry);
-    this.#arena.set(entry, Entry.FieldsLength, end - start);
-    this.#arena.write(entry, FIELDS_AT, bytes, start, end);
-    this.#ids.insert(this.#arena.get(stream, Stream.Index), entry);
-    return entry;
+  #readLastId(id: number): Int32Array {
+    const stream = this.#keyspace.valueOf(id);
+    copyId(this.#arena.wordsOf(stream), this.#arena.firstWordOf(stream) + Stream.LastId, this.#id, 0);
+    return this.#id;
   }
-  #fieldsOf(entry: number): BinaryReader {
-    const start = this.#arena.startOf(entry) + FIELDS_AT;
-    return new BinaryReader(this.#arena.bytesOf(entry), start, start + this.#arena.get(entry, Entry.FieldsLength));
+  #writeId(entryId: Int32Array, out: ValueWriter): void {
+    const text = this.#scratch;
+    text.reset();
+    writeIdText(entryId, text);
+    out.bulk(text.bytes, 0, text.length);
   }
 
   // ---- Steps for the undo log
@@ -291,19 +296,26 @@ export class Streams implements ValueType {
     });
   }
   #saveInsertion(id: number): void {
+    this.#saveMetadata(id);
     this.#keyspace.undo.add(id, () => this.remove(id, this.topId(id)));
   }
-  #saveEntries(id: number, entries: readonly number[]): void {
+  #saveEntries(id: number, index: number, count: number): void {
     this.#saveMetadata(id);
     const { undo, undo: { offset } } = this.#keyspace;
-    const ids = entries.map((entry) => this.idOf(entry));
-    for (const entry of entries) {
-      const fields = this.#fieldsOf(entry);
-      undo.save(fields.bytes, fields.offset, fields.end);
-    }
+    const saved = this.#scratch;
+    this.forEach(this.slice(id, index, count), (entry) => {
+      saved.reset();
+      saved.reserve(4 * ID_WORDS);
+      saved.length = writeIdBytes(entry.id, saved.bytes, 0);
+      entry.copyFields(saved);
+      undo.save(saved.bytes, 0, saved.length);
+    });
     undo.add(id, () => {
       const next = undo.reader(offset);
-      for (const entryId of ids) this.insertEncoded(id, entryId, next());
+      for (let i = 0; i < count; i++) {
+        const bytes = next();
+        this.insertEncoded(id, readIdBytes(bytes, 0, this.#id), bytes, 4 * ID_WORDS);
+      }
     });
   }
 }

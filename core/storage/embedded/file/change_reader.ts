@@ -5,6 +5,7 @@
 import { BinaryError, BinaryReader, byteString, integer, readFixed } from "../../../lib/binary_codec.ts";
 import { copyBytes, decode, NO_BYTES } from "../../../lib/bytes.ts";
 import { KeySelection } from "../../../ring/key_selection.ts";
+import { ID_WORDS, readIdBytes } from "../data_types/id_order.ts";
 import type { End } from "../data_types/lists.ts";
 import { type ConsumerGroup, idOfBytes, NEVER_ACTIVE, type StreamId } from "../data_types/stream_id.ts";
 import { StringForm } from "../data_types/strings.ts";
@@ -37,6 +38,7 @@ export class ChangeReader {
   /** Set between the two changes of a consumer (`ACTIVE_TIME_OFFSET`). */
   #activeAt: number | undefined;
   #isFound = false;
+  readonly #entryId = new Int32Array(ID_WORDS);
   readonly #lookAhead = new LookAhead();
   /** The offset up to which `#lookAhead` has read. */
   #aheadEnd = 0;
@@ -369,10 +371,10 @@ export class ChangeReader {
     const input = this.#input;
     switch (kind) {
       case ChangeKind.Entry: {
-        const entry = this.#input.streamId();
-        const fields = this.#input.borrow();
+        const entry = readIdBytes(input.bytes, input.take(ID_BYTES), this.#entryId);
+        const start = input.skip();
         if (!exists) break;
-        streams.insertEncoded(id, entry, fields);
+        streams.insertEncoded(id, entry, input.bytes, start, input.offset);
         return this.#setCount(this.#count + 1);
       }
       case ChangeKind.RemoveEntry: {

@@ -12,14 +12,14 @@
  *
  * Invariant: a key's full state begins with `string`, `item` or `create`, which replace what the key was before.
  */
-import {
-  bytesOfId,
-  type Consumer,
-  type ConsumerGroup,
-  type PendingEntry,
-  type ProducerMetadata,
-  type StreamId,
-  type StreamMetadata,
+import { ID_WORDS, setId, writeIdBytes } from "../data_types/id_order.ts";
+import type {
+  Consumer,
+  ConsumerGroup,
+  PendingEntry,
+  ProducerMetadata,
+  StreamId,
+  StreamMetadata,
 } from "../data_types/stream_id.ts";
 import { STAGING_DATABASE } from "../large/value_readers.ts";
 import type { KeyType } from "../schema.ts";
@@ -40,6 +40,7 @@ export class Changes {
   readonly #buffer: ChangeBuffer;
   readonly #database: number;
   readonly #keys: RecordedKeys;
+  readonly #entryId = new Int32Array(ID_WORDS);
 
   /** `database` is the database number. */
   constructor(buffer: ChangeBuffer, database: number, keys: RecordedKeys) {
@@ -275,28 +276,28 @@ export class Changes {
   }
 
   // ---- Streams
-  /** A new stream entry. `bytes[start, end)` holds its fields, encoded as in data_types/streams.ts. */
-  entry(id: number, entry: StreamId, bytes: Uint8Array, start = 0, end: number = bytes.length): void {
+  /** A new stream entry. `bytes[start, end)` holds its fields, each with its length. */
+  entry(id: number, entry: Int32Array, bytes: Uint8Array, start = 0, end: number = bytes.length): void {
     if (!this.#begin(id, ChangeKind.Entry)) return;
-    this.#buffer.out.copy(bytesOfId(entry));
+    this.#idWords(entry);
     this.#buffer.bytes(bytes, start, end);
   }
   removeEntry(id: number, entry: StreamId): void {
-    if (this.#begin(id, ChangeKind.RemoveEntry)) this.#buffer.out.copy(bytesOfId(entry));
+    if (this.#begin(id, ChangeKind.RemoveEntry)) this.#streamId(entry);
   }
   removeFirstEntries(id: number, count: number): void {
     if (this.#begin(id, ChangeKind.RemoveFirstEntries)) this.#buffer.number(count);
   }
   streamMetadata(id: number, { lastId, deletedId, added }: StreamMetadata): void {
     if (!this.#begin(id, ChangeKind.StreamMetadata)) return;
-    this.#buffer.out.copy(bytesOfId(lastId));
-    this.#buffer.out.copy(bytesOfId(deletedId));
+    this.#streamId(lastId);
+    this.#streamId(deletedId);
     this.#buffer.number(added);
   }
   group(id: number, { name, lastId, readCount }: ConsumerGroup): void {
     if (!this.#begin(id, ChangeKind.Group)) return;
     this.#buffer.bytes(name);
-    this.#buffer.out.copy(bytesOfId(lastId));
+    this.#streamId(lastId);
     this.#buffer.number(readCount === undefined ? 0 : readCount + 1);
   }
   /** A group is removed with its consumers and pending entries. */
@@ -323,7 +324,7 @@ export class Changes {
   pending(id: number, group: Uint8Array, { id: entry, consumer, deliveredAt, deliveries }: PendingEntry): void {
     if (!this.#begin(id, consumer === undefined ? ChangeKind.Released : ChangeKind.Pending)) return;
     this.#buffer.bytes(group);
-    this.#buffer.out.copy(bytesOfId(entry));
+    this.#streamId(entry);
     if (consumer !== undefined) this.#buffer.bytes(consumer);
     this.#buffer.time(deliveredAt);
     this.#buffer.number(deliveries);
@@ -331,7 +332,7 @@ export class Changes {
   removePending(id: number, group: Uint8Array, entry: StreamId): void {
     if (!this.#begin(id, ChangeKind.RemovePending)) return;
     this.#buffer.bytes(group);
-    this.#buffer.out.copy(bytesOfId(entry));
+    this.#streamId(entry);
   }
 
   producerMetadata(id: number, { seconds, tagsMax, added, duplicates }: ProducerMetadata): void {
@@ -342,13 +343,21 @@ export class Changes {
     if (!this.#begin(id, ChangeKind.Tag)) return;
     this.#buffer.bytes(producer);
     this.#buffer.bytes(tag);
-    this.#buffer.out.copy(bytesOfId(entry));
+    this.#streamId(entry);
   }
   /** The `count` oldest tags of a producer were removed. */
   removeTags(id: number, producer: Uint8Array, count: number): void {
     if (!this.#begin(id, ChangeKind.RemoveTags)) return;
     this.#buffer.bytes(producer);
     this.#buffer.number(count);
+  }
+  #streamId(entry: StreamId): void {
+    this.#idWords(setId(entry, this.#entryId));
+  }
+  #idWords(entry: Int32Array): void {
+    const { out } = this.#buffer;
+    out.reserve(4 * ID_WORDS);
+    out.length = writeIdBytes(entry, out.bytes, out.length);
   }
 
   /** Begins a change of a key. Returns false if nothing is recorded. */

@@ -214,7 +214,7 @@ class StreamCopy extends LiveCopy {
     const { id, changes, dataset: { streams } } = this;
     const count = Math.min(removed, this.#copied - index);
     if (index === 0) changes.removeFirstEntries(id, count);
-    else for (const entry of streams.slice(id, index, count)) changes.removeEntry(id, streams.idOf(entry));
+    else for (const entry of streams.idsOf(streams.slice(id, index, count))) changes.removeEntry(id, entry);
     this.#copied -= count;
     this.countCorrection();
   }
@@ -229,7 +229,7 @@ class StreamCopy extends LiveCopy {
   }
   #record(index: number, count: number): void {
     const { id, changes, dataset: { streams } } = this;
-    for (const entry of streams.slice(id, index, count)) streams.recordEntry(id, entry, changes);
+    streams.recordEntries(streams.slice(id, index, count), changes);
     this.#copied += count;
   }
 }

@@ -8,7 +8,7 @@ import {
   deliveriesOf,
   formatId,
   LAST_ID,
-  parseId,
+  parseIdBytes,
   type PendingEntry,
   type StreamId,
 } from "../../../../core/storage/embedded/data_types/stream_id.ts";
@@ -168,7 +168,7 @@ export function xnack(call: Call): void {
   let released = 0;
   for (const id of ids) {
     const pending = groups.pending(stream, group, id);
-    if (pending === undefined && (!isForced || streams.find(stream, id) === 0)) continue;
+    if (pending === undefined && (!isForced || !streams.has(stream, id))) continue;
     groups.release(stream, group, id, deliveries ?? mode(pending?.deliveries ?? 0));
     released++;
   }
@@ -209,12 +209,12 @@ export function xpending(call: Call): void {
 function summarize(call: Call): void {
   const { stream, group: { name: group } } = findExisting(call);
   const { dataset: { groups }, out } = call;
-  const entries = groups.pendingRange(stream, group, undefined, 0n, LAST_ID, -1);
-  if (entries.length === 0) return writeData(out, [0, undefined, undefined, () => out.nilArray()]);
+  const total = groups.countPending(stream, group);
+  if (total === 0) return writeData(out, [0, undefined, undefined, () => out.nilArray()]);
   const counts = groups.consumers(stream, group)
     .map(({ name }) => [name, String(groups.countPending(stream, group, name))])
     .filter(([, count]) => count !== "0");
-  writeData(out, [entries.length, formatId(entries[0]!.id), formatId(entries.at(-1)!.id), counts]);
+  writeData(out, [total, ...groups.pendingBounds(stream, group).map(formatId), counts]);
 }
 
 // ---- Claims
@@ -264,7 +264,7 @@ function writeClaimed(call: Call, stream: number, ids: readonly StreamId[], only
   out.array(ids.length);
   for (const id of ids) {
     if (onlyIds) writeId(out, id);
-    else streams.write(streams.find(stream, id), out);
+    else streams.write(streams.range(stream, id, id, 1), out);
   }
 }
 
@@ -276,7 +276,7 @@ export function xclaim(call: Call): void {
   const ids: StreamId[] = [];
   let arg = 5;
   for (; arg < call.argCount; arg++) {
-    const id = parseId(decode(call.arg(arg)), 0n);
+    const id = parseIdBytes(call.arg(arg), 0n);
     if (id === undefined) break;
     ids.push(id);
   }
@@ -286,7 +286,7 @@ export function xclaim(call: Call): void {
   const claimed: StreamId[] = [];
   for (const id of ids) {
     const pending = groups.pending(stream, group.name, id);
-    if (streams.find(stream, id) === 0) {
+    if (!streams.has(stream, id)) {
       if (pending !== undefined) groups.deletePending(stream, group.name, id);
       continue;
     }
@@ -330,7 +330,7 @@ export function xautoclaim(call: Call): void {
   let next = 0;
   for (; next < Math.min(limit, entries.length) && claimed.length + deleted.length < count; next++) {
     const entry = entries[next]!;
-    if (streams.find(stream, entry.id) === 0) {
+    if (!streams.has(stream, entry.id)) {
       groups.deletePending(stream, group, entry.id);
       deleted.push(entry.id);
     } else if (isIdle(entry, time, idleMin)) {

@@ -13,7 +13,7 @@ import {
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { findExistingKey } from "../arguments.ts";
 import type { Call } from "../call.ts";
-import { failWithoutGroup } from "../stream_arguments.ts";
+import { failWithoutGroup, writeEntries } from "../stream_arguments.ts";
 import { lagOf, type StreamState } from "../stream_lag.ts";
 import { stateOf } from "./stream_reads.ts";
 import { writeData } from "../reply_data.ts";
@@ -35,7 +35,7 @@ export function groups(call: Call): void {
   const state = stateOf(dataset, id);
   const describe = (group: ConsumerGroup) => ({
     name: group.name,
-    consumers: groups.consumers(id, group.name).length,
+    consumers: groups.countConsumers(id, group.name),
     pending: groups.countPending(id, group.name),
     ...progressOf(call, group, state),
   });
@@ -66,12 +66,12 @@ export function stream(call: Call): void {
   const asked = options === 3 ? call.count(5) : COUNT;
   const count = asked < 0 ? COUNT : asked === 0 ? -1 : asked;
   const nodes = Math.ceil(state.length / (call.engine.settings.values["stream-node-max-entries"] || Infinity));
-  const entries = (count: number, isBackward = false) =>
-    streams.range(id, 0n, LAST_ID, count, isBackward).map((entry) => () => streams.write(entry, out));
+  const entry = (index: number) =>
+    state.length === 0 ? undefined : () => streams.write(streams.slice(id, index, 1), out);
   const content = options === 0
-    ? { groups: groups.groups(id).length, "first-entry": entries(1)[0], "last-entry": entries(1, true)[0] }
+    ? { groups: groups.countGroups(id), "first-entry": entry(0), "last-entry": entry(state.length - 1) }
     : {
-      entries: entries(count),
+      entries: () => writeEntries(call, streams.range(id, 0n, LAST_ID, count)),
       groups: groups.groups(id).map((group) => describeGroup(call, id, group, state, count)),
     };
   writeData(out, {

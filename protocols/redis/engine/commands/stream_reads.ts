@@ -10,6 +10,7 @@ import {
   type PendingEntry,
   type StreamId,
 } from "../../../../core/storage/embedded/data_types/stream_id.ts";
+import type { EntryRun } from "../../../../core/storage/embedded/data_types/streams.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { findKey } from "../arguments.ts";
 import type { Call } from "../call.ts";
@@ -107,7 +108,7 @@ export function xread(call: Call): void {
   for (const { key, stream, after } of reads) {
     if (stream === 0 || after === LAST_ID) continue;
     const entries = streams.range(stream, after + 1n, LAST_ID, count);
-    if (entries.length > 0) found.push([key, () => writeEntries(call, entries)]);
+    if (entries.count > 0) found.push([key, () => writeEntries(call, entries)]);
   }
   writeStreams(call, found);
 }
@@ -124,11 +125,12 @@ function deliver(
   state: StreamState,
   group: ConsumerGroup,
   { consumer, isAcknowledged, count }: ReadOptions,
-): number[] {
+): EntryRun {
   const { streams, groups, clock } = dataset;
   const entries = streams.range(stream, group.lastId + 1n, LAST_ID, count);
-  if (!isAcknowledged) groups.deliver(stream, group.name, consumer, entries, Math.floor(clock.wall()));
-  groups.putGroup(stream, advance(group, state, entries.map((entry) => streams.idOf(entry)), dialects.shared));
+  const ids = streams.idsOf(entries);
+  if (!isAcknowledged) groups.deliver(stream, group.name, consumer, ids, Math.floor(clock.wall()));
+  groups.putGroup(stream, advance(group, state, ids, dialects.shared));
   return entries;
 }
 
@@ -136,25 +138,20 @@ function deliver(
 function findIdle({ streams, groups }: Dataset, stream: number, options: ReadOptions, now: number): PendingEntry[] {
   const { group, idleMin, count } = options;
   if (idleMin === undefined || idleMin > now) return [];
-  const idle = groups.pendingRange(stream, group!, undefined, 0n, LAST_ID, -1, now - idleMin)
-    .filter(({ id }) => streams.find(stream, id) !== 0)
-    .sort((a, b) =>
-      Number(a.consumer !== undefined) - Number(b.consumer !== undefined) || a.deliveredAt - b.deliveredAt
-    );
-  return count < 0 ? idle : idle.slice(0, count);
+  return groups.longestPending(stream, group!, count, now - idleMin, (id) => streams.has(stream, id));
 }
 
-/** With CLAIM, each entry also has its idle time and its earlier deliveries. `entries`: the handles of new ones. */
-function writeClaimed(call: Call, stream: number, idle: readonly PendingEntry[], entries: number[], now: number): void {
+/** With CLAIM, each entry also has its idle time and its earlier deliveries. `entries`: the new ones. */
+function writeClaimed(call: Call, stream: number, idle: readonly PendingEntry[], entries: EntryRun, now: number): void {
   const { dataset: { streams }, out } = call;
-  out.array(idle.length + entries.length);
+  out.array(idle.length + entries.count);
   for (const entry of idle) {
-    streams.write(streams.find(stream, entry.id), out, 2);
+    streams.write(streams.range(stream, entry.id, entry.id, 1), out, 2);
     out.integer(entry.consumer === undefined ? now : now - entry.deliveredAt);
     out.integer(deliveriesOf(entry));
   }
-  for (const entry of entries) {
-    streams.write(entry, out, 2);
+  for (let i = 0; i < entries.count; i++) {
+    streams.write(streams.slice(stream, entries.index + i, 1), out, 2);
     out.integer(0);
     out.integer(0);
   }
@@ -168,8 +165,8 @@ function writeHistory(call: Call, stream: number, group: Uint8Array, options: Re
   const pending = after === LAST_ID ? [] : groups.pendingRange(stream, group, consumer, after + 1n, LAST_ID, count);
   out.array(pending.length);
   for (const entry of pending) {
-    const found = streams.find(stream, entry.id);
-    if (found === 0) {
+    const found = streams.range(stream, entry.id, entry.id, 1);
+    if (found.count === 0) {
       out.array(2);
       writeId(out, entry.id);
       out.nilArray();
@@ -226,7 +223,7 @@ export function xreadgroup(call: Call): void {
       groups.putPending(stream, name, { id, consumer, deliveredAt: now, deliveries: addDeliveries(deliveries, 1) });
     }
     const count = options.count < 0 ? -1 : options.count - idle.length;
-    const entries = hasNew ? deliver(call, stream, state, group, { ...options, count }) : [];
+    const entries = hasNew ? deliver(call, stream, state, group, { ...options, count }) : streams.slice(stream, 0, 0);
     const isClaim = options.idleMin !== undefined;
     found.push([key, () => isClaim ? writeClaimed(call, stream, idle, entries, now) : writeEntries(call, entries)]);
   }

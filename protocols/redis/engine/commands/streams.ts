@@ -1,5 +1,5 @@
 /** Streams without consumer groups: XADD, XTRIM, XRANGE and others. XREAD is in stream_reads.ts. */
-import { decode } from "../../../../core/lib/bytes.ts";
+import { MINUS, STAR } from "../../../../core/lib/bytes.ts";
 import { CommandError, syntaxError, wrongArgumentCount } from "../../../../core/storage/embedded/command_error.ts";
 import {
   LAST_ID,
@@ -106,7 +106,7 @@ function trim(call: Call, stream: number, trimming: Trimming): number {
   if (isApproximate && surplus > 0) {
     if (limit > 0) surplus = Math.min(surplus, limit);
     // Nodes are filled one after the other, so the first one may have lost some entries, and the last one isn't full.
-    const before = Math.max(0, streams.metadata(stream).added - length);
+    const before = Math.max(0, streams.countAdded(stream) - length);
     if (surplus < length) surplus = Math.max(0, surplus - (before + surplus) % nodeEntries(call));
   }
   if (surplus === 0) return 0;
@@ -125,7 +125,7 @@ function removeReleased({ dataset }: Call, stream: number, count: number, trimmi
   let removed = 0;
   let first = 0n;
   do {
-    const ids = streams.range(stream, first, references.lastId, count - removed).map((entry) => streams.idOf(entry));
+    const ids = streams.idsOf(streams.range(stream, first, references.lastId, count - removed));
     if (ids.length === 0) break;
     for (const id of ids) if (references.release(id) && streams.remove(stream, id)) removed++;
     first = ids.at(-1)! + 1n;
@@ -143,7 +143,7 @@ interface NewId {
 }
 
 function readNewId(text: Uint8Array): NewId {
-  const isPartial = decode(text).endsWith("-*");
+  const isPartial = text.at(-1) === STAR && text.at(-2) === MINUS;
   return { id: readId(isPartial ? text.subarray(0, -2) : text), isPartial };
 }
 
@@ -181,13 +181,12 @@ export function xadd(call: Call): void {
     call.events = [];
     return writeId(out, earlier);
   }
-  const id = newId && completeId(newId, streams.metadata(stream).lastId);
+  const id = newId && completeId(newId, streams.lastId(stream));
   for (let i = idArg + 1; i < call.argCount; i++) streams.addField(call.bytes, call.startOf(i), call.endOf(i));
-  const entry = id === undefined ? streams.insertAt(stream, Math.floor(clock.wall())) : streams.insert(stream, id);
-  if (entry === 0) throw new CommandError(exhausted);
-  if (tagged !== undefined && earlier === undefined) remember(call, stream, tagged, streams.idOf(entry));
-  // The entry itself may be trimmed.
-  streams.writeId(entry, out);
+  if (id !== undefined) streams.insert(stream, id);
+  else if (!streams.insertAt(stream, Math.floor(clock.wall()))) throw new CommandError(exhausted);
+  if (tagged !== undefined && earlier === undefined) remember(call, stream, tagged, streams.lastId(stream));
+  streams.writeLastId(stream, out);
   keyspace.setLength(stream, keyspace.count + 1);
   if (trimming !== undefined) trim(call, stream, trimming);
 }

@@ -152,7 +152,7 @@ function writeNode(entries: readonly StreamEntry[]): Uint8Array {
     const own = namesOf(entry);
     const isSame = own.length === names.length && own.every((name, i) => equalBytes(name, 0, name.length, names[i]!));
     pack.integer(isSame ? SAME_FIELDS : 0);
-    pack.integer(Number(millisecondsOf(entry.id) - millisecondsOf(first.id)));
+    pack.integer(BigInt.asIntN(64, millisecondsOf(entry.id) - millisecondsOf(first.id)));
     pack.integer(BigInt.asIntN(64, sequenceOf(entry.id) - sequenceOf(first.id)));
     if (!isSame) pack.integer(own.length);
     for (const field of isSame ? valuesOf(entry) : entry.fields) pack.string(field);
@@ -278,7 +278,7 @@ function readNode(first: StreamId, bytes: Uint8Array, entries: StreamEntry[]): v
   next();
   for (let left = total; left > 0; left--) {
     const flags = Number(integer());
-    const milliseconds = millisecondsOf(first) + integer();
+    const milliseconds = BigInt.asUintN(64, millisecondsOf(first) + integer());
     const id = streamId(milliseconds, BigInt.asUintN(64, sequenceOf(first) + integer()));
     const fields = (flags & SAME_FIELDS) !== 0
       ? names.flatMap((name) => [name, next()])
