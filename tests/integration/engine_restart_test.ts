@@ -22,8 +22,8 @@ function elementsOf({ hashes, sets, sortedSets, lists, keyspace }: Dataset, id: 
     case KeyType.List:
       return lists.all(id, keyspace.count).map((bytes) => decode(bytes));
     default:
-      return sortedSets.records(id).map((member) =>
-        `${decode(sortedSets.table.nameOf(member))} ${sortedSets.sets.scoreOf(member)}`
+      return sortedSets.elementsOf(id).map((member) =>
+        `${decode(sortedSets.nameOf(id, member))} ${sortedSets.scoreOf(id, member)}`
       );
   }
 }

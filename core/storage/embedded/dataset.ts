@@ -60,7 +60,7 @@ export class Dataset {
     this.hashes = new Hashes(arena, this.keyspace);
     this.lists = new Lists(arena, this.keyspace);
     this.sets = new Sets(arena, this.keyspace);
-    this.setAlgebra = new SetAlgebra(this.sets);
+    this.setAlgebra = new SetAlgebra(this.sets.elements);
     this.keyspace.types[KeyType.Hash] = this.keyspace.fields = this.hashes;
     this.keyspace.types[KeyType.List] = this.lists;
     this.keyspace.types[KeyType.Set] = this.sets;

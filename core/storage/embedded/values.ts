@@ -56,11 +56,11 @@ export function readValue(dataset: Dataset): DumpedValue {
     case KeyType.Hash:
       return { type, elements: hashes.all(id), scores: [], fieldExpiries: hashes.expiries(id) };
     case KeyType.SortedSet: {
-      const members = sortedSets.records(id);
+      const members = sortedSets.elementsOf(id);
       return {
         type,
-        elements: members.map((member) => sortedSets.table.nameOf(member).slice()),
-        scores: members.map((member) => sortedSets.sets.scoreOf(member)),
+        elements: members.map((member) => sortedSets.nameOf(id, member).slice()),
+        scores: members.map((member) => sortedSets.scoreOf(id, member)),
       };
     }
     case KeyType.Stream:

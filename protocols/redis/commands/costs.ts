@@ -129,9 +129,8 @@ export const range = (kind?: "index" | "score" | "lex", key = 1): Cost => (reque
   if (by === "lex") {
     // The bounds of a descending range are swapped.
     const { min, max } = parseNameRange(request.arg(key + 1), request.arg(key + 2));
-    const { sets } = sortedSets;
     // With different scores, even finding the range visits the members.
-    if (sets.scoreOf(sortedSets.at(id, 0)) !== sets.scoreOf(sortedSets.at(id, size - 1))) return size;
+    if (!sortedSets.hasEqualScores(id)) return size;
     sortedSets.selectNames(id, { min, max });
     if (sortedSets.count === 0) sortedSets.selectNames(id, { min: max, max: min });
     return Math.min(limit, sortedSets.count);

@@ -16,10 +16,16 @@ export function usualForm({ replyFormat }: ValueWriter, withScores: boolean): Me
 export function writeHead(out: ValueWriter, count: number, form: MemberForm): void {
   out.array(form === MemberForm.Flat ? 2 * count : count);
 }
-export function writeMember({ out, dataset: { sortedSets: { sets } } }: Call, member: number, form: MemberForm): void {
+export function writeMember(call: Call, id: number, member: number, form: MemberForm): void {
+  writeMemberOf(call, call.dataset.keyspace.valueOf(id), member, form);
+}
+/** Like `writeMember`, for a set that needn't belong to a key. */
+export function writeMemberOf({ out, dataset }: Call, set: number, member: number, form: MemberForm): void {
+  const { elements } = dataset.sortedSets;
   if (form === MemberForm.Pairs) out.array(2);
-  sets.members.writeName(member, out);
-  if (form !== MemberForm.Names) out.double(sets.scoreOf(member));
+  const { bytes, start, end } = elements.name(set, member);
+  out.bulk(bytes, start, end);
+  if (form !== MemberForm.Names) out.double(elements.scoreOf(set, member));
 }
 
 /** Writes the members that are selected. */
@@ -27,5 +33,5 @@ export function writeSelected(call: Call, id: number, form: MemberForm): void {
   const { sortedSets } = call.dataset;
   writeHead(call.out, sortedSets.count, form);
   sortedSets.read(id);
-  for (let member = sortedSets.next(); member !== 0; member = sortedSets.next()) writeMember(call, member, form);
+  for (let member = sortedSets.next(); member !== 0; member = sortedSets.next()) writeMember(call, id, member, form);
 }

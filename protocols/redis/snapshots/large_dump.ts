@@ -59,12 +59,12 @@ export class LargeDump {
     switch (keyspace.records.typeOf(id)) {
       case KeyType.Set:
         this.#type = Type.Set;
-        return new FrozenElements(dataset, id, sets, (member) => sets.table.writeName(member, strings));
+        return new FrozenElements(dataset, id, sets, (member) => sets.writeName(this.reader.id, member, strings));
       case KeyType.SortedSet:
         this.#type = Type.SortedSet;
         return new FrozenElements(dataset, id, sortedSets, (member) => {
-          sortedSets.table.writeName(member, strings);
-          appendView(this.#out, 8).setFloat64(0, sortedSets.sets.scoreOf(member), true);
+          sortedSets.writeName(this.reader.id, member, strings);
+          appendView(this.#out, 8).setFloat64(0, sortedSets.scoreOf(this.reader.id, member), true);
         });
       case KeyType.Hash:
         return this.#openHash(dataset, id);
@@ -84,11 +84,11 @@ export class LargeDump {
     if (first !== 0) writeTime(first, this.#prefix);
     return new FrozenElements(dataset, id, hashes, (field) => {
       if (first !== 0) {
-        const time = hashes.expiryOf(this.reader.id, hashes.table.nameOf(field));
+        const time = hashes.expiryOf(this.reader.id, hashes.nameOf(this.reader.id, field));
         writeLength(time === 0 ? 0 : time - first + 1, this.#out);
       }
-      hashes.table.writeName(field, strings);
-      hashes.writeValue(field, strings);
+      hashes.writeName(this.reader.id, field, strings);
+      hashes.writeValue(this.reader.id, field, strings);
     });
   }
   #openStream(dataset: Dataset, id: number): SteppedReader {

@@ -1,5 +1,5 @@
 /**
- * The replies to OBJECT ENCODING and MEMORY USAGE. The engine has one form for each type, so the encoding is the one
+ * The replies to OBJECT ENCODING and MEMORY USAGE. The engine's forms are its own, so the encoding is the one
  * that Redis 8.8 would use for the same content and settings.
  */
 import type { KeyRecords } from "../memory/key_records.ts";
@@ -7,7 +7,6 @@ import { parseInteger } from "../numbers.ts";
 import { KeyType } from "../schema.ts";
 import type { EngineSettings } from "../settings.ts";
 import type { Arrays } from "./arrays.ts";
-import type { Collection } from "./collection.ts";
 import type { Hashes } from "./hashes.ts";
 import type { Lists } from "./lists.ts";
 import type { Sets } from "./sets.ts";
@@ -20,11 +19,6 @@ const EMBEDDED_STRING_BYTES_MAX = 41;
 /** The size of a list's listpack if `list-max-listpack-size` is -1, and the limit if that setting counts elements. */
 const [LISTPACK_BYTES_MIN, COUNTED_LISTPACK_BYTES] = [4096, 8192];
 const INTEGER_BYTES_MAX = 20;
-
-/** The overhead of an element in a hash table: its bucket, and what the arena adds to its size on average. */
-const ELEMENT_BYTES = 8;
-/** The expiry time of a field with a short name. */
-const TIME_BYTES = 48;
 
 /** The data types of a database. */
 interface Types {
@@ -86,10 +80,10 @@ export class Encodings {
     if (this.#records.isCold(id)) return bytes;
     const { lists, sets, sortedSets, hashes, streams, arrays } = this.#types;
     if (type === KeyType.Array) return bytes + arrays.bytesOf(id, samples);
-    if (type === KeyType.List) return bytes + lists.bytesOf(id);
-    if (type === KeyType.Set) return bytes + estimate(sets, id, samples);
-    if (type === KeyType.SortedSet) return bytes + estimate(sortedSets, id, samples);
-    if (type === KeyType.Hash) return bytes + estimate(hashes, id, samples) + hashes.countExpiring(id) * TIME_BYTES;
+    if (type === KeyType.List) return bytes + lists.bytesOf(id, samples);
+    if (type === KeyType.Set) return bytes + sets.bytesOf(id, samples);
+    if (type === KeyType.SortedSet) return bytes + sortedSets.bytesOf(id, samples);
+    if (type === KeyType.Hash) return bytes + hashes.bytesOf(id, samples);
     return type === KeyType.Stream ? bytes + streams.bytesOf(id, samples) : bytes;
   }
 
@@ -113,23 +107,11 @@ export class Encodings {
   #isIntegerSet(id: number, count: number): boolean {
     if (count > this.#settings["set-max-intset-entries"]) return false;
     const { sets } = this.#types;
-    return sets.records(id).every((record) => parseInteger(sets.table.nameOf(record)) !== undefined);
+    return sets.elementsOf(id).every((member) => parseInteger(sets.nameOf(id, member)) !== undefined);
   }
   /** `longest` returns the size of the longest element. */
   #fitsListpack(type: "hash" | "set" | "zset", count: number, longest: () => number): boolean {
     return count <= this.#settings[`${type}-max-listpack-entries`] &&
       longest() <= this.#settings[`${type}-max-listpack-value`];
   }
-}
-
-/** Estimates the memory of all elements from the first `samples` (0 for all). */
-function estimate(source: Collection, id: number, samples: number): number {
-  const table = source.tableOf(id);
-  let bytes = 0;
-  let examined = 0;
-  source.table.scan(table, 0, samples || Infinity, (record) => {
-    bytes += source.bytesOf(record);
-    examined++;
-  });
-  return Math.round(source.table.size(table) * (bytes / examined + ELEMENT_BYTES));
 }

@@ -1,66 +1,42 @@
-/**
- * Hashes. The value of a key is a block with a hash table, whose records have the fields as names, and the first and
- * the last field. A record:
- *
- *     next in the table | hash | name length | value length | earlier field | later field | name | value
- *
- * Replies have the fields in the order they were added. Fields that expire are also in a set with their times, so that
- * the others need no room for one.
- */
+/** Hashes. Their fields and order are defined by memory/field_maps.ts. */
 import type { ValueWriter } from "../../../pipeline/reply_writer.ts";
 import type { Changes } from "../file/changes.ts";
 import type { ExpiringFields, Keyspace } from "../keyspace.ts";
 import type { Arena } from "../memory/arena.ts";
-import { hashOf } from "../memory/hash.ts";
-import { HashTable, Link } from "../memory/hash_table.ts";
-import { TimedNames } from "../memory/timed_names.ts";
-import type { ValueType } from "../memory/value_type.ts";
-import type { Collection } from "./collection.ts";
+import { FieldMaps } from "../memory/field_maps.ts";
+import type { TimedNames } from "../memory/timed_names.ts";
+import { Collection } from "./collection.ts";
 
-/** The words of a value. */
-const Value = { Table: 0, First: 1, Last: 2, Times: 3 } as const;
-const VALUE_BYTES = 16;
-/** The words of a record after `Link`. */
-const Field = { ValueLength: 3, Earlier: 4, Later: 5 } as const;
-const NAME_AT = 24;
-/** Up to this size, a field whose removal is undone gets its place back. Redis keeps no order in larger hashes. */
-const ORDERED_FIELDS_MAX = 512;
-
-export class Hashes implements Collection, ValueType, ExpiringFields {
-  readonly table: HashTable;
-  readonly #arena: Arena;
-  readonly #keyspace: Keyspace;
+export class Hashes extends Collection<FieldMaps> implements ExpiringFields {
   readonly #times: TimedNames;
   /** The fields of this key that expire before `#hiddenBefore` are hidden. */
   #hidingKey = 0;
   #hiddenBefore = 0;
 
   constructor(arena: Arena, keyspace: Keyspace) {
-    this.#arena = arena;
-    this.#keyspace = keyspace;
-    this.table = new HashTable(arena, NAME_AT);
-    this.#times = new TimedNames(arena);
+    super(new FieldMaps(arena), keyspace);
+    this.#times = this.elements.times;
   }
 
-  /** Returns the record of the field `bytes[start, end)`; 0 if it doesn't exist or `id` is 0. */
+  /** Returns the field `bytes[start, end)`; 0 if it doesn't exist or `id` is 0. */
   find(id: number, bytes: Uint8Array, start = 0, end: number = bytes.length): number {
     if (id === 0) return 0;
-    const record = this.table.find(this.tableOf(id), hashOf(bytes, start, end), bytes, start, end);
-    return id === this.#hidingKey && record !== 0 && this.isHidden(id, record) ? 0 : record;
+    const element = this.elements.find(this.keyspace.valueOf(id), bytes, start, end);
+    return id === this.#hidingKey && element !== 0 && this.isHidden(id, element) ? 0 : element;
   }
 
   /** Returns a copy of a field's value; undefined if the field doesn't exist or `id` is 0. */
   get(id: number, field: Uint8Array): Uint8Array | undefined {
-    const record = this.find(id, field);
-    return record === 0 ? undefined : this.valueOf(record).slice();
+    const element = this.find(id, field);
+    return element === 0 ? undefined : this.valueAt(id, element).slice();
   }
 
-  /** Adds a field unless it exists. Returns true if it was added; the caller then updates the key's count. */
+  /** Adds a field unless it exists. Returns true if it was added. */
   insert(id: number, field: Uint8Array, value: Uint8Array): boolean {
     return this.find(id, field) === 0 && this.set(id, field, value);
   }
 
-  /** Sets a field, which keeps its expiry time. Returns true if it is new; the caller then updates the key's count. */
+  /** Sets a field, which keeps its expiry time. Returns true if it is new. */
   set(id: number, field: Uint8Array, value: Uint8Array): boolean {
     return this.setRange(id, field, 0, field.length, value, 0, value.length);
   }
@@ -74,33 +50,39 @@ export class Hashes implements Collection, ValueType, ExpiringFields {
     start: number,
     end: number,
   ): boolean {
-    if (this.#keyspace.undo.covers(id)) this.#saveField(id, name, nameStart, nameEnd);
-    this.#keyspace.readers.of(id)?.onElement(name.subarray(nameStart, nameEnd));
-    const isNew = this.#put(this.#keyspace.valueOf(id), name, nameStart, nameEnd, bytes, start, end);
-    this.#keyspace.changes.field(id, name, nameStart, nameEnd, bytes, start, end);
-    return isNew;
+    if (this.keyspace.undo.covers(id)) this.#saveField(id, name, nameStart, nameEnd);
+    this.keyspace.readers.of(id)?.onElement(name.subarray(nameStart, nameEnd));
+    const before = this.keyspace.valueOf(id);
+    const size = this.elements.size(before);
+    const hash = this.elements.put(before, name, nameStart, nameEnd, bytes, start, end);
+    this.keyspace.setValue(id, hash);
+    this.keyspace.changes.field(id, name, nameStart, nameEnd, bytes, start, end);
+    return this.elements.size(hash) > size;
   }
 
-  /** Removes a field. Returns true if it existed; the caller then updates the key's count. */
+  /** Removes a field. Returns true if it existed. */
   delete(id: number, field: Uint8Array): boolean {
-    const record = this.find(id, field);
-    if (record === 0) return false;
-    this.#remove(id, record, field);
-    if (this.#keyspace.records.hasExpiringFields(id)) this.#setTime(id, field, 0);
+    const element = this.find(id, field);
+    if (element === 0) return false;
+    this.#remove(id, element, field);
+    if (this.keyspace.records.hasExpiringFields(id)) this.#setTime(id, field, 0);
     return true;
   }
-  #remove(id: number, record: number, field: Uint8Array): void {
-    if (this.#keyspace.undo.covers(id)) this.#saveRemoved(id, record, field);
-    this.#keyspace.readers.of(id)?.onElement(field, true);
-    this.#keyspace.changes.removeElement(id, field);
-    const arena = this.#arena;
-    const hash = this.#keyspace.valueOf(id);
-    this.table.remove(arena.get(hash, Value.Table), record);
-    const earlier = arena.get(record, Field.Earlier);
-    const later = arena.get(record, Field.Later);
-    this.#setLater(hash, earlier, later);
-    this.#setEarlier(hash, later, earlier);
-    arena.free(record);
+  #remove(id: number, element: number, field: Uint8Array): void {
+    if (this.keyspace.undo.covers(id)) this.#saveRemoved(id, element, field);
+    this.recordRemoval(id, element);
+    const hasReaders = this.keyspace.readers.of(id) !== undefined;
+    this.keyspace.setValue(id, this.elements.remove(this.keyspace.valueOf(id), element, hasReaders));
+  }
+  /** Moves the last field before the field `later`, if that is an earlier one. */
+  moveLast(id: number, later: Uint8Array): void {
+    const { elements, keyspace } = this;
+    const hash = keyspace.valueOf(id);
+    const element = elements.find(hash, later);
+    if (element === 0 || elements.next(hash, element) === 0) return;
+    elements.moveLast(hash, element);
+    keyspace.readers.of(id)?.onMoved(later);
+    keyspace.changes.fieldPlace(id, later, this.expiryOf(id, later));
   }
 
   // ---- Expiry times, as Unix time in ms; 0 for never
@@ -110,22 +92,19 @@ export class Hashes implements Collection, ValueType, ExpiringFields {
   /** The field must exist. Returns false if it has this time already. */
   setExpiry(id: number, field: Uint8Array, expiresAt: number): boolean {
     if (this.expiryOf(id, field) === expiresAt) return false;
-    if (this.#keyspace.undo.covers(id)) this.#saveExpiry(id, field);
-    this.#keyspace.readers.of(id)?.onElement(field);
+    if (this.keyspace.undo.covers(id)) this.#saveExpiry(id, field);
+    this.keyspace.readers.of(id)?.onElement(field);
     this.#setTime(id, field, expiresAt);
-    this.#keyspace.changes.fieldExpiry(id, field, expiresAt);
+    this.keyspace.changes.fieldExpiry(id, field, expiresAt);
     return true;
   }
   /** The times of the fields in the order of `all`; undefined if none expires. */
   expiries(id: number): number[] | undefined {
     if (this.#timesOf(id) === 0) return undefined;
-    return this.records(id).map((record) => this.expiryOf(id, this.table.nameOf(record)));
+    return this.elementsOf(id).map((element) => this.expiryOf(id, this.nameOf(id, element)));
   }
   nextExpiry(id: number): number {
     return this.#times.firstTime(this.#timesOf(id));
-  }
-  countExpiring(id: number): number {
-    return this.#times.size(this.#timesOf(id));
   }
   countExpired(id: number, now: number): number {
     return this.#times.countBefore(this.#timesOf(id), now);
@@ -149,12 +128,12 @@ export class Hashes implements Collection, ValueType, ExpiringFields {
     this.#hiddenBefore = now;
   }
   /** True if the field has expired, but isn't removed yet. */
-  isHidden(id: number, record: number): boolean {
-    const expiresAt = id === this.#hidingKey ? this.expiryOf(id, this.table.nameOf(record)) : 0;
+  isHidden(id: number, element: number): boolean {
+    const expiresAt = id === this.#hidingKey ? this.expiryOf(id, this.nameOf(id, element)) : 0;
     return expiresAt !== 0 && expiresAt < this.#hiddenBefore;
   }
   #timesOf(id: number): number {
-    return this.#arena.get(this.#keyspace.valueOf(id), Value.Times);
+    return this.elements.timesOf(this.keyspace.valueOf(id));
   }
   #setTime(id: number, field: Uint8Array, expiresAt: number): void {
     const before = this.nextExpiry(id);
@@ -164,196 +143,83 @@ export class Hashes implements Collection, ValueType, ExpiringFields {
   #setTimes(id: number, times: number, before: number): void {
     // A write sees all fields, and the id may have been that of another key.
     this.#hidingKey = 0;
-    this.#arena.set(this.#keyspace.valueOf(id), Value.Times, times);
+    this.elements.setTimes(this.keyspace.valueOf(id), times);
     const next = this.#times.firstTime(times);
-    if (next !== before) this.#keyspace.setFieldExpiry(id, next);
+    if (next !== before) this.keyspace.setFieldExpiry(id, next);
   }
 
-  /** The first field of a key, which may be hidden. */
-  first(id: number): number {
-    return this.#arena.get(this.#keyspace.valueOf(id), Value.First);
+  // ---- Reads
+  lengthOf(id: number, element: number): number {
+    const { start, end } = this.elements.value(this.keyspace.valueOf(id), element);
+    return end - start;
   }
-  /** The field that was added after `record`; 0 at the end. */
-  next(record: number): number {
-    return this.#arena.get(record, Field.Later);
+  /** The value of a field, borrowed until the next value is read. */
+  valueAt(id: number, element: number): Uint8Array {
+    return this.elements.value(this.keyspace.valueOf(id), element).view();
   }
-  previous(record: number): number {
-    return this.#arena.get(record, Field.Earlier);
+  writeValue(id: number, element: number, out: Pick<ValueWriter, "bulk">): void {
+    const { bytes, start, end } = this.elements.value(this.keyspace.valueOf(id), element);
+    out.bulk(bytes, start, end);
   }
-  lengthOf(record: number): number {
-    return this.#arena.get(record, Field.ValueLength);
+  /** Writes the names or values of all fields, or both in turn. */
+  writeAll(id: number, names: boolean, values: boolean, out: Pick<ValueWriter, "bulk">): void {
+    const { elements } = this;
+    const hash = this.keyspace.valueOf(id);
+    if (names && values && id !== this.#hidingKey && elements.isPacked(hash)) return elements.writePack(hash, out);
+    for (let element = elements.next(hash, 0); element !== 0; element = elements.next(hash, element)) {
+      if (this.isHidden(id, element)) continue;
+      if (names) this.writeName(id, element, out);
+      if (values) this.writeValue(id, element, out);
+    }
   }
-  /** The value of a field. Borrowed until data changes. */
-  valueOf(record: number): Uint8Array {
-    const start = this.table.nameEnd(record);
-    return this.#arena.bytesOf(record).subarray(start, start + this.lengthOf(record));
+  override elementsOf(id: number): number[] {
+    const all = super.elementsOf(id);
+    return id === this.#hidingKey ? all.filter((element) => !this.isHidden(id, element)) : all;
   }
-  writeValue(record: number, out: Pick<ValueWriter, "bulk">): void {
-    const start = this.table.nameEnd(record);
-    out.bulk(this.#arena.bytesOf(record), start, start + this.lengthOf(record));
-  }
-
-  tableOf(id: number): number {
-    return this.#arena.get(this.#keyspace.valueOf(id), Value.Table);
-  }
-  records(id: number): number[] {
-    const records: number[] = [];
-    for (let record = this.first(id); record !== 0; record = this.next(record)) records.push(record);
-    return id === this.#hidingKey ? records.filter((record) => !this.isHidden(id, record)) : records;
-  }
-
   /** Copies of all fields and values in turn. */
   all(id: number): Uint8Array[] {
-    return this.records(id).flatMap((record) => [this.table.nameOf(record).slice(), this.valueOf(record).slice()]);
+    return this.elementsOf(id).flatMap((field) => [this.nameOf(id, field).slice(), this.valueAt(id, field).slice()]);
+  }
+  override longestOf(id: number): number {
+    return this.elementsOf(id).reduce((max, field) => Math.max(max, this.lengthOf(id, field)), super.longestOf(id));
   }
 
-  /** Length of the longest field or value. */
-  longestOf(id: number): number {
-    let longest = 0;
-    for (let record = this.first(id); record !== 0; record = this.next(record)) {
-      longest = Math.max(longest, this.#arena.get(record, Link.NameLength), this.lengthOf(record));
-    }
-    return longest;
-  }
-  bytesOf(record: number): number {
-    return NAME_AT + this.#arena.get(record, Link.NameLength) + this.lengthOf(record);
-  }
-
-  record(id: number): void {
-    const { changes } = this.#keyspace;
-    for (let record = this.first(id); record !== 0; record = this.next(record)) this.recordField(id, record, changes);
-  }
-  recordField(id: number, record: number, changes: Changes): void {
-    const bytes = this.#arena.bytesOf(record);
-    const nameEnd = this.table.nameEnd(record);
-    changes.field(id, bytes, this.table.nameStart(record), nameEnd, bytes, nameEnd, nameEnd + this.lengthOf(record));
-    const times = this.#timesOf(id);
-    const expiresAt = times === 0 ? 0 : this.#times.timeOf(times, this.table.nameOf(record));
-    if (expiresAt !== 0) changes.fieldExpiry(id, this.table.nameOf(record), expiresAt);
-  }
-  create(): number {
-    const arena = this.#arena;
-    const hash = arena.allocate(VALUE_BYTES);
-    arena.set(hash, Value.Table, this.table.create());
-    arena.set(hash, Value.First, 0);
-    arena.set(hash, Value.Last, 0);
-    arena.set(hash, Value.Times, 0);
-    return hash;
-  }
-  copy(value: number): number {
-    const copy = this.create();
-    for (let record = this.#arena.get(value, Value.First); record !== 0; record = this.next(record)) {
-      const bytes = this.#arena.bytesOf(record);
-      const nameEnd = this.table.nameEnd(record);
-      const end = nameEnd + this.lengthOf(record);
-      this.#put(copy, bytes, this.table.nameStart(record), nameEnd, bytes, nameEnd, end);
-    }
-    this.#arena.set(copy, Value.Times, this.#times.copy(this.#arena.get(value, Value.Times)));
-    return copy;
-  }
-  free(value: number, cursor = 0, count = Infinity): number {
-    const arena = this.#arena;
-    const table = arena.get(value, Value.Table);
-    if (table !== 0) {
-      const next = this.table.scan(table, cursor, count, (record) => arena.free(record));
-      if (next !== 0) return next;
-      this.table.free(table);
-      arena.set(value, Value.Table, 0);
-    }
-    const left = this.#times.free(arena.get(value, Value.Times), 0, count);
-    if (left === 0) arena.free(value);
-    return left;
-  }
-
-  /** Returns true if the field is new. */
-  #put(
-    hash: number,
-    name: Uint8Array,
-    nameStart: number,
-    nameEnd: number,
-    bytes: Uint8Array,
-    start: number,
-    end: number,
-  ): boolean {
-    const arena = this.#arena;
-    const table = arena.get(hash, Value.Table);
-    const nameHash = hashOf(name, nameStart, nameEnd);
-    const valueAt = NAME_AT + nameEnd - nameStart;
-    const length = end - start;
-    let record = this.table.find(table, nameHash, name, nameStart, nameEnd);
-    const isNew = record === 0;
-    if (isNew) {
-      record = this.table.addNew(table, nameHash, name, nameStart, nameEnd, length);
-      const last = arena.get(hash, Value.Last);
-      arena.set(record, Field.Earlier, last);
-      arena.set(record, Field.Later, 0);
-      this.#setLater(hash, last, record);
-      arena.set(hash, Value.Last, record);
-    } else if (this.lengthOf(record) !== length) record = this.#resize(hash, record, valueAt + length);
-    arena.set(record, Field.ValueLength, length);
-    arena.write(record, valueAt, bytes, start, end);
-    return isNew;
-  }
-
-  #resize(hash: number, record: number, size: number): number {
-    const arena = this.#arena;
-    const moved = arena.resize(record, size);
-    if (moved === record) return record;
-    this.table.replace(arena.get(hash, Value.Table), record, moved);
-    this.#setLater(hash, arena.get(moved, Field.Earlier), moved);
-    this.#setEarlier(hash, arena.get(moved, Field.Later), moved);
-    return moved;
-  }
-
-  /** Sets the field after `record`; with 0, the first one. */
-  #setLater(hash: number, record: number, later: number): void {
-    if (record === 0) this.#arena.set(hash, Value.First, later);
-    else this.#arena.set(record, Field.Later, later);
-  }
-  /** Sets the field before `record`; with 0, the last one. */
-  #setEarlier(hash: number, record: number, earlier: number): void {
-    if (record === 0) this.#arena.set(hash, Value.Last, earlier);
-    else this.#arena.set(record, Field.Earlier, earlier);
+  recordElement(id: number, element: number, changes: Changes): void {
+    const { elements } = this;
+    const hash = this.keyspace.valueOf(id);
+    const name = elements.name(hash, element);
+    const value = elements.value(hash, element);
+    changes.field(id, name.bytes, name.start, name.end, value.bytes, value.start, value.end);
+    const expiresAt = elements.timesOf(hash) === 0 ? 0 : this.expiryOf(id, name.view());
+    if (expiresAt !== 0) changes.fieldExpiry(id, name.view(), expiresAt);
   }
 
   // ---- Steps for the undo log
   #saveField(id: number, name: Uint8Array, start: number, end: number): void {
-    const { undo } = this.#keyspace;
-    const record = this.table.find(this.tableOf(id), hashOf(name, start, end), name, start, end);
+    const { undo } = this.keyspace;
+    const element = this.elements.find(this.keyspace.valueOf(id), name, start, end);
     const saved = undo.save(name, start, end);
-    if (record !== 0) undo.save(this.valueOf(record));
+    if (element !== 0) undo.save(this.valueAt(id, element));
     undo.add(id, () => {
       const next = undo.reader(saved);
       this.#hidingKey = 0;
-      if (record === 0) this.delete(id, next());
+      if (element === 0) this.delete(id, next());
       else this.set(id, next(), next());
     });
   }
   #saveExpiry(id: number, field: Uint8Array): void {
-    const { undo } = this.#keyspace;
+    const { undo } = this.keyspace;
     const [saved, expiresAt] = [undo.save(field), this.expiryOf(id, field)];
     undo.add(id, () => this.setExpiry(id, undo.saved(saved), expiresAt));
   }
-  #saveRemoved(id: number, record: number, field: Uint8Array): void {
-    const { undo, records } = this.#keyspace;
+  #saveRemoved(id: number, element: number, field: Uint8Array): void {
+    const { undo, records } = this.keyspace;
     if (records.hasExpiringFields(id)) this.#saveExpiry(id, field);
-    if (this.next(record) !== 0 && records.sizeOf(id) <= ORDERED_FIELDS_MAX) {
-      const saved = undo.save(this.table.nameOf(this.next(record)));
-      undo.add(id, () => this.#moveLastBefore(id, this.find(id, undo.saved(saved))));
+    const later = this.elements.next(this.keyspace.valueOf(id), element);
+    if (later !== 0) {
+      const saved = undo.save(this.nameOf(id, later));
+      undo.add(id, () => this.moveLast(id, undo.saved(saved)));
     }
     this.#saveField(id, field, 0, field.length);
-  }
-  #moveLastBefore(id: number, later: number): void {
-    const arena = this.#arena;
-    const hash = this.#keyspace.valueOf(id);
-    const link = (first: number, second: number) => {
-      this.#setLater(hash, first, second);
-      this.#setEarlier(hash, second, first);
-    };
-    const last = arena.get(hash, Value.Last);
-    link(arena.get(last, Field.Earlier), 0);
-    link(arena.get(later, Field.Earlier), last);
-    link(last, later);
-    this.#keyspace.recordAnew(id);
   }
 }

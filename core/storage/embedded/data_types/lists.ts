@@ -38,7 +38,8 @@ export class Lists implements ValueType {
     for (let i = 0; i < count; i++) {
       if (end === End.Left) list.next();
       else list.previous();
-      out.bulk(list.bytes, list.start, list.end);
+      const element = list.read();
+      out.bulk(element.bytes, element.start, element.end);
     }
     this.drop(id, count, end);
   }
@@ -49,7 +50,7 @@ export class Lists implements ValueType {
     list.seek(0, 1);
     if (end === End.Left) list.next();
     else list.previous();
-    const value = list.bytes.slice(list.start, list.end);
+    const value = list.read().view().slice();
     this.drop(id, 1, end);
     return value;
   }
@@ -91,7 +92,7 @@ export class Lists implements ValueType {
     list.seek(0, size);
     return Array.from({ length: size }, () => {
       list.next();
-      return list.bytes.slice(list.start, list.end);
+      return list.read().view().slice();
     });
   }
 
@@ -106,11 +107,8 @@ export class Lists implements ValueType {
   insert(id: number, size: number, pivot: Uint8Array, before: boolean, value: Uint8Array): boolean {
     const list = this.#open(id);
     list.seek(0, size);
-    let index = 0;
-    do {
-      if (index++ === size) return false;
-      list.next();
-    } while (!list.matches(pivot));
+    const index = list.search(pivot, size, End.Left) + 1;
+    if (index > size) return false;
     if (this.#keyspace.undo.covers(id)) this.#saveInsertion(id, before ? index - 1 : index);
     if (before) list.previous();
     this.#keyspace.readers.of(id)?.onSplice(End.Left, before ? index - 1 : index, 0, 1);
@@ -126,10 +124,7 @@ export class Lists implements ValueType {
     list.seek(end === End.Left ? 0 : size, size);
     let removed = 0;
     const distances: number[] | undefined = this.#keyspace.undo.covers(id) ? [] : undefined;
-    for (let i = 0; i < size && removed < limit; i++) {
-      if (end === End.Left) list.next();
-      else list.previous();
-      if (!list.matches(value)) continue;
+    for (let i = 0; removed < limit && (i += list.search(value, size - i, end)) < size; i++) {
       this.#keyspace.readers.of(id)?.onSplice(end, i - removed, 1, 0);
       list.remove();
       this.#keyspace.setValue(id, list.first);
@@ -156,17 +151,16 @@ export class Lists implements ValueType {
     const list = this.#open(id);
     list.seek(end === End.Left ? 0 : size, size);
     const found: number[] = [];
-    for (let i = 0; i < Math.min(size, search.within) && found.length < limit; i++) {
-      if (end === End.Left) list.next();
-      else list.previous();
-      if (list.matches(value) && skip-- <= 0) found.push(end === End.Left ? i : size - 1 - i);
+    const within = Math.min(size, search.within);
+    for (let i = 0; found.length < limit && (i += list.search(value, within - i, end)) < within; i++) {
+      if (skip-- <= 0) found.push(end === End.Left ? i : size - 1 - i);
     }
     return found;
   }
 
-  /** Bytes of memory. */
-  bytesOf(id: number): number {
-    return this.#open(id).usedBytes;
+  /** Estimates the memory of the value from its first `samples` chunks (0 for all). */
+  bytesOf(id: number, samples: number): number {
+    return this.#open(id).estimateBytes(this.#keyspace.records.sizeOf(id), samples);
   }
 
   record(id: number, size: number): void {
@@ -174,7 +168,8 @@ export class Lists implements ValueType {
     list.seek(0, size);
     for (let i = 0; i < size; i++) {
       list.next();
-      this.#keyspace.changes.push(id, End.Right, list.bytes, list.start, list.end);
+      const element = list.read();
+      this.#keyspace.changes.push(id, End.Right, element.bytes, element.start, element.end);
     }
   }
 
@@ -185,10 +180,10 @@ export class Lists implements ValueType {
     this.#list.first = value;
     return this.#list.copy();
   }
-  free(value: number): number {
+  free(value: number, _cursor?: number, count?: number): number {
     this.#list.first = value;
-    this.#list.clear();
-    return 0;
+    this.#list.clear(count);
+    return this.#list.first === 0 ? 0 : 1;
   }
 
   #open(id: number): PackedList {
@@ -208,14 +203,15 @@ export class Lists implements ValueType {
     for (let i = 0; i < count; i++) {
       if (end === End.Left) list.next();
       else list.previous();
-      undo.save(list.bytes, list.start, list.end);
+      const element = list.read();
+      undo.save(element.bytes, element.start, element.end);
     }
     undo.add(id, () => this.#putBack(id, Array.from({ length: count }, undo.reader(offset)), end));
   }
   /** Saves the element at the cursor. */
   #saveElement(id: number, size: number, index: number): void {
     const { undo } = this.#keyspace;
-    const saved = undo.save(this.#list.bytes, this.#list.start, this.#list.end);
+    const saved = undo.save(this.#list.read().view());
     undo.add(id, () => this.set(id, size, index, undo.saved(saved)));
   }
   #saveInsertion(id: number, index: number): void {

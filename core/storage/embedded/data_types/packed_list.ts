@@ -12,37 +12,34 @@
  *
  *     list.first = keyspace.value(id);
  *     list.seek(2, size);      // between the second and the third element
- *     list.next();             // the third one is now list.bytes[list.start, list.end)
+ *     list.next();             // list.read() now returns the third one
  */
 import { readLength, writeLength } from "../../../lib/binary_codec.ts";
-import { copyBytes, equalBytes, NO_BYTES } from "../../../lib/bytes.ts";
 import type { ValueWriter } from "../../../pipeline/reply_writer.ts";
 import type { Arena } from "../memory/arena.ts";
+import { LONG_HEAD_BYTES, LONG_TAG, Packer, skipPacked, Unpacker } from "../memory/packed.ts";
 
 /**
- * An element of a list in memory: `length | bytes | length`, so that a list can be read in both directions. A length
- * below `LONG` takes one byte. Other lengths take four, and a byte `LONG` on the outer side.
+ * What an element takes in a chunk if its packed form (packed.ts) has this size. That form is followed by its length,
+ * if it has one, and its tag, so that a list can be read backwards. A single byte needs neither.
  */
-export const LONG = 255;
-
-/** What an element of `length` bytes takes in a chunk. */
-export function sizeOf(length: number): number {
-  return length < LONG ? length + 2 : length + 10;
+function sizeOf(packedSize: number): number {
+  if (packedSize === 1) return 1;
+  return packedSize + (packedSize > LONG_TAG ? LONG_HEAD_BYTES : 1);
 }
-
-/** Writes the element `source[from, to)`. */
-function writeElement(bytes: Uint8Array, offset: number, source: Uint8Array, from: number, to: number): void {
-  const length = to - from;
-  if (length < LONG) {
-    bytes[offset] = length;
-    bytes[copyBytes(source, from, to, bytes, offset + 1)] = length;
-    return;
-  }
-  bytes[offset] = LONG;
-  writeLength(length, bytes, offset + 1);
-  const end = copyBytes(source, from, to, bytes, offset + 5);
-  writeLength(length, bytes, end);
-  bytes[end + 4] = LONG;
+function writeElement(bytes: Uint8Array, offset: number, element: Packer): void {
+  const end = element.write(bytes, offset);
+  if (element.tag === LONG_TAG) writeLength(element.size, bytes, end);
+  bytes[offset + sizeOf(element.size) - 1] = element.tag;
+}
+/** The size of the element that begins at `offset`. */
+function sizeAt(bytes: Uint8Array, offset: number): number {
+  return sizeOf(skipPacked(bytes, offset) - offset);
+}
+/** The size of the element that ends at `offset`. */
+function sizeBefore(bytes: Uint8Array, offset: number): number {
+  const isLong = bytes[offset - 1] === LONG_TAG;
+  return isLong ? sizeOf(readLength(bytes, offset - LONG_HEAD_BYTES)) : sizeAt(bytes, offset - 1);
 }
 
 export const End = { Left: 0, Right: 1 } as const;
@@ -61,15 +58,14 @@ const SPARSE = 4;
 export class PackedList {
   /** The first chunk; 0 if the list is empty. */
   first = 0;
-  /** The element that the cursor has passed last: `bytes[start, end)`. Borrowed until data changes. */
-  bytes: Uint8Array = NO_BYTES;
-  start = 0;
-  end = 0;
 
   readonly #arena: Arena;
-  /** The cursor. */
+  readonly #packer = new Packer();
+  readonly #element = new Unpacker();
+  /** The cursor, and the offset in its chunk of the element that it has passed last. */
   #chunk = 0;
   #offset = 0;
+  #passed = 0;
 
   constructor(arena: Arena) {
     this.#arena = arena;
@@ -77,8 +73,9 @@ export class PackedList {
 
   /** Adds the element `bytes[from, to)` at one end. */
   push(end: End, bytes: Uint8Array, from = 0, to: number = bytes.length): void {
-    if (this.first === 0) this.#create(sizeOf(to - from), end);
-    this.#add(end === End.Left ? this.first : this.#arena.get(this.first, Field.Previous), end, bytes, from, to);
+    const element = this.#packer.set(bytes, from, to);
+    if (this.first === 0) this.#create(sizeOf(element.size), end);
+    this.#add(end === End.Left ? this.first : this.#arena.get(this.first, Field.Previous), end, element);
   }
 
   /** Removes `count` elements at one end. The list must have that many. */
@@ -132,16 +129,19 @@ export class PackedList {
       this.#chunk = arena.get(this.#chunk, Field.Next);
       this.#offset = arena.get(this.#chunk, Field.Start);
     }
-    const bytes = this.bytes = arena.bytesOf(this.#chunk);
-    const offset = arena.startOf(this.#chunk) + this.#offset;
-    const length = bytes[offset]!;
-    this.start = length === LONG ? offset + 5 : offset + 1;
-    this.end = this.start + (length === LONG ? readLength(bytes, offset + 1) : length);
-    this.#offset += this.start + this.end - 2 * offset;
+    this.#passed = this.#offset;
+    this.#offset += sizeAt(arena.bytesOf(this.#chunk), arena.startOf(this.#chunk) + this.#offset);
+  }
+
+  /** Returns the element that the cursor has passed last. It is borrowed until the next call, or until data changes. */
+  read(): Unpacker {
+    this.#element.read(this.#arena.bytesOf(this.#chunk), this.#arena.startOf(this.#chunk) + this.#passed);
+    return this.#element;
   }
 
   /** Writes the next `count` elements, and moves the cursor over them. */
   write(count: number, out: Pick<ValueWriter, "bulk">): void {
+    const element = this.#element;
     const arena = this.#arena;
     while (count > 0) {
       if (this.#offset === arena.get(this.#chunk, Field.End)) {
@@ -153,12 +153,8 @@ export class PackedList {
       const end = base + arena.get(this.#chunk, Field.End);
       let offset = base + this.#offset;
       for (; offset < end && count > 0; count--) {
-        const length = bytes[offset]!;
-        const lengthBytes = length === LONG ? 5 : 1;
-        const from = offset + lengthBytes;
-        const to = from + (length === LONG ? readLength(bytes, offset + 1) : length);
-        out.bulk(bytes, from, to);
-        offset = to + lengthBytes;
+        offset += sizeOf(element.read(bytes, offset) - offset);
+        out.bulk(element.bytes, element.start, element.end);
       }
       this.#offset = offset - base;
     }
@@ -171,17 +167,34 @@ export class PackedList {
       this.#chunk = arena.get(this.#chunk, Field.Previous);
       this.#offset = arena.get(this.#chunk, Field.End);
     }
-    const bytes = this.bytes = arena.bytesOf(this.#chunk);
-    const offset = arena.startOf(this.#chunk) + this.#offset;
-    const length = bytes[offset - 1]!;
-    this.end = length === LONG ? offset - 5 : offset - 1;
-    this.start = this.end - (length === LONG ? readLength(bytes, offset - 5) : length);
-    this.#offset -= 2 * offset - this.start - this.end;
+    this.#offset -= sizeBefore(arena.bytesOf(this.#chunk), arena.startOf(this.#chunk) + this.#offset);
+    this.#passed = this.#offset;
   }
 
-  /** Returns whether the element that the cursor has passed last equals `value`. */
-  matches(value: Uint8Array): boolean {
-    return equalBytes(this.bytes, this.start, this.end, value);
+  /**
+   * Moves the cursor away from `end`, over the first of the next `count` elements that equals `value`. Returns the
+   * number of elements before that one; `count` if there is none.
+   */
+  search(value: Uint8Array, count: number, end: End): number {
+    const arena = this.#arena;
+    const wanted = this.#packer.set(value);
+    for (let passed = 0; passed < count; passed++) {
+      if (end === End.Left) this.next();
+      else this.previous();
+      const bytes = arena.bytesOf(this.#chunk);
+      const base = arena.startOf(this.#chunk);
+      if (wanted.isAt(bytes, base + this.#passed)) return passed;
+      // Skip the elements of this chunk that don't match.
+      const limit = base + arena.get(this.#chunk, end === End.Left ? Field.End : Field.Start);
+      let offset = base + this.#offset;
+      for (; offset !== limit && passed + 1 < count; passed++) {
+        const next = end === End.Left ? offset + sizeAt(bytes, offset) : offset - sizeBefore(bytes, offset);
+        if (wanted.isAt(bytes, Math.min(offset, next))) break;
+        offset = next;
+      }
+      this.#offset = offset - base;
+    }
+    return count;
   }
 
   /** Removes the element that the cursor has passed last. The cursor is then between its neighbours. */
@@ -202,13 +215,14 @@ export class PackedList {
 
   /** Replaces the element that the cursor has passed last. */
   replace(value: Uint8Array): void {
-    const { length } = value;
-    if (this.end - this.start === length) return void copyBytes(value, 0, length, this.bytes, this.start);
-    this.#cut();
     const arena = this.#arena;
+    const element = this.#packer.set(value);
+    const [bytes, offset] = [arena.bytesOf(this.#chunk), arena.startOf(this.#chunk) + this.#passed];
+    if (sizeAt(bytes, offset) === sizeOf(element.size)) return writeElement(bytes, offset, element);
+    this.#cut();
     if (arena.get(this.#chunk, Field.Count) === 0) {
       // It was the only element of its chunk, which may have been large.
-      this.#resize(this.#chunk, HEADER_BYTES + sizeOf(length));
+      this.#resize(this.#chunk, HEADER_BYTES + sizeOf(element.size));
       arena.set(this.#chunk, Field.Start, HEADER_BYTES);
       arena.set(this.#chunk, Field.End, HEADER_BYTES);
       this.#offset = HEADER_BYTES;
@@ -219,21 +233,22 @@ export class PackedList {
   /** Inserts an element at the cursor, which is then undefined. */
   insert(value: Uint8Array): void {
     const arena = this.#arena;
-    const size = sizeOf(value.length);
+    const element = this.#packer.set(value);
+    const size = sizeOf(element.size);
     const behind = arena.get(this.#chunk, Field.End) - this.#offset;
-    if (this.#offset === arena.get(this.#chunk, Field.Start)) return this.#add(this.#chunk, End.Left, value);
+    if (this.#offset === arena.get(this.#chunk, Field.Start)) return this.#add(this.#chunk, End.Left, element);
     if (HEADER_BYTES + this.#sizeOf(this.#chunk) + size > CHUNK_BYTES && behind > 0) this.#split();
     else if (behind > 0) {
       const chunk = this.#reserve(this.#chunk, size, End.Right);
       const bytes = arena.bytesOf(chunk);
       const offset = arena.startOf(chunk) + this.#offset;
       bytes.copyWithin(offset + size, offset, offset + behind);
-      writeElement(bytes, offset, value, 0, value.length);
+      writeElement(bytes, offset, element);
       arena.set(chunk, Field.End, arena.get(chunk, Field.End) + size);
       arena.set(chunk, Field.Count, arena.get(chunk, Field.Count) + 1);
       return;
     }
-    this.#add(this.#chunk, End.Right, value);
+    this.#add(this.#chunk, End.Right, element);
   }
 
   /** Copies the list and returns the first chunk of the copy. */
@@ -243,10 +258,7 @@ export class PackedList {
     let last = 0;
     let chunk = this.first;
     do {
-      const size = arena.sizeOf(chunk);
-      const copied = arena.allocate(size);
-      const start = arena.startOf(chunk);
-      arena.write(copied, 0, arena.bytesOf(chunk), start, start + size);
+      const copied = arena.duplicate(chunk);
       if (first === 0) first = last = copied;
       this.#link(last, copied);
       this.#link(copied, first);
@@ -256,44 +268,47 @@ export class PackedList {
     return first;
   }
 
-  /** Frees the memory of all elements. */
-  clear(): void {
-    while (this.first !== 0) this.#release(this.first);
+  /** Frees up to `count` chunks, the first one last. */
+  clear(count = Infinity): void {
+    while (this.first !== 0 && count-- > 0) this.#release(this.#arena.get(this.first, Field.Previous));
   }
 
-  /** The memory that the list takes. */
-  get usedBytes(): number {
+  /** Estimates the memory of a list of `size` elements from its first `samples` chunks (0 for all). */
+  estimateBytes(size: number, samples: number): number {
     const arena = this.#arena;
     let bytes = 0;
+    let count = 0;
     let chunk = this.first;
     do {
       bytes += arena.sizeOf(chunk);
+      count += arena.get(chunk, Field.Count);
       chunk = arena.get(chunk, Field.Next);
-    } while (chunk !== this.first);
-    return bytes;
+    } while (chunk !== this.first && --samples !== 0);
+    return Math.round(bytes * size / count);
   }
 
   /** Adds an element at one end of a chunk, or in a new one beside it. */
-  #add(chunk: number, side: End, bytes: Uint8Array, from = 0, to: number = bytes.length): void {
+  #add(chunk: number, side: End, element: Packer): void {
     const arena = this.#arena;
-    const size = sizeOf(to - from);
+    const size = sizeOf(element.size);
     chunk = this.#reserve(chunk, size, side);
     arena.set(chunk, Field.Count, arena.get(chunk, Field.Count) + 1);
     let offset = arena.get(chunk, side === End.Left ? Field.Start : Field.End);
     if (side === End.Left) arena.set(chunk, Field.Start, offset -= size);
     else arena.set(chunk, Field.End, offset + size);
-    writeElement(arena.bytesOf(chunk), arena.startOf(chunk) + offset, bytes, from, to);
+    writeElement(arena.bytesOf(chunk), arena.startOf(chunk) + offset, element);
   }
 
   /** Removes the element that the cursor has passed last, but keeps a chunk that has no other. */
   #cut(): void {
     const arena = this.#arena;
     const chunk = this.#chunk;
-    const size = sizeOf(this.end - this.start);
+    const bytes = arena.bytesOf(chunk);
+    const from = arena.startOf(chunk) + this.#passed;
+    const size = sizeAt(bytes, from);
     const end = arena.get(chunk, Field.End);
-    const from = this.start - ((size - this.end + this.start) >> 1);
-    this.#offset = from - arena.startOf(chunk);
-    this.bytes.copyWithin(from, from + size, arena.startOf(chunk) + end);
+    this.#offset = this.#passed;
+    bytes.copyWithin(from, from + size, arena.startOf(chunk) + end);
     arena.set(chunk, Field.End, end - size);
     arena.set(chunk, Field.Count, arena.get(chunk, Field.Count) - 1);
   }
@@ -346,7 +361,9 @@ export class PackedList {
     const needed = HEADER_BYTES + end - start + size;
     if (needed > capacity) {
       if (needed > CHUNK_BYTES) return this.#create(size, side, chunk);
-      chunk = this.#resize(chunk, Math.min(CHUNK_BYTES, Math.max(needed, 2 * capacity)));
+      // Most lists are short, so spare room in their only chunk would add up.
+      const wanted = arena.get(chunk, Field.Next) === chunk ? needed : Math.max(needed, 2 * capacity);
+      chunk = this.#resize(chunk, Math.min(CHUNK_BYTES, wanted));
       capacity = arena.sizeOf(chunk);
     }
     // All free space goes to the end that needs it.

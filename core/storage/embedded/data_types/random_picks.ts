@@ -10,24 +10,26 @@ const ELEMENTS_PER_PICK = 4;
 
 /**
  * Picks elements of the key `id`: `count` distinct ones (all if there are fewer), or `-count` independent ones if it is
- * negative. Returns their records, in random order unless it returns all. Throws `ERR value is out of range`.
+ * negative. They are in random order unless it returns all. Throws `ERR value is out of range`.
  */
-export function pickRecords(source: Collection, id: number, count: number, random: Random): number[] {
+export function pickElements(source: Collection, id: number, count: number, random: Random): number[] {
   if (count < -REPEATED_PICKS_MAX) throw new CommandError(outOfRange);
-  const table = source.tableOf(id);
-  const size = source.table.size(table);
-  if (count >= size) return source.records(id);
-  if (count < 0) return Array.from({ length: -count }, () => source.table.random(table, random));
-  if (count * ELEMENTS_PER_PICK > size) return pickFrom(source.records(id), count, random);
+  const { elements } = source;
+  const value = source.keyspace.valueOf(id);
+  const isMany = elements.isPacked(value) ? Math.abs(count) > 1 : count * ELEMENTS_PER_PICK > elements.size(value);
+  if (isMany) return pickFrom(source.elementsOf(id), count, random);
+  if (count < 0) return Array.from({ length: -count }, () => elements.random(value, random));
   const picked = new Set<number>();
-  while (picked.size < count) picked.add(source.table.random(table, random));
+  while (picked.size < count) picked.add(elements.random(value, random));
   return [...picked];
 }
 
-/** Like `pickRecords`, from a list that isn't empty. */
-export function pickFrom(records: number[], count: number, random: Random): number[] {
+/** Like `pickElements`, from a list that isn't empty. */
+export function pickFrom(elements: number[], count: number, random: Random): number[] {
   if (count < -REPEATED_PICKS_MAX) throw new CommandError(outOfRange);
-  return count >= records.length ? records : pickIndexes(records.length, count, random).map((index) => records[index]!);
+  return count >= elements.length
+    ? elements
+    : pickIndexes(elements.length, count, random).map((index) => elements[index]!);
 }
 
 /**

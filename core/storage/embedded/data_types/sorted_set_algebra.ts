@@ -4,8 +4,9 @@
  * Scores are combined in the same order as in Redis, smallest source first, because a sum of doubles depends on the
  * order.
  */
-import type { HashTable } from "../memory/hash_table.ts";
-import type { ScoredSets } from "../memory/scored_sets.ts";
+import type { ByteRange } from "../../../lib/bytes.ts";
+import type { NamedElements } from "../memory/named_elements.ts";
+import type { ScoredTables } from "../memory/scored_tables.ts";
 import { KeyType } from "../schema.ts";
 import type { Collection } from "./collection.ts";
 import type { SortedSets } from "./sorted_sets.ts";
@@ -29,107 +30,108 @@ const aggregates: Readonly<Record<Aggregate, (score: number, other: number) => n
   max: (score, other) => other > score ? other : score,
 };
 
-/** The members of a source by name: a table of a set or of a sorted set. */
-interface Members {
+/** A source that exists, with its value. */
+interface Operand {
   readonly source: Source;
-  readonly tables: HashTable;
-  readonly table: number;
+  readonly elements: NamedElements;
+  readonly value: number;
 }
 
-/** The methods with a result return a set that belongs to no key. Its members have no order yet. */
+/** The methods with a result return a set of `ScoredTables` that belongs to no key. Its members have no order yet. */
 export class SortedSetAlgebra {
   readonly #sets: Collection;
   readonly #sortedSets: SortedSets;
-  /** The members of sorted sets. */
-  readonly #scored: ScoredSets;
+  readonly #results: ScoredTables;
 
   constructor(sets: Collection, sortedSets: SortedSets) {
     this.#sets = sets;
     this.#sortedSets = sortedSets;
-    this.#scored = sortedSets.sets;
+    this.#results = sortedSets.elements.large;
   }
 
   union(sources: readonly Source[], aggregate: Aggregate): number {
-    const result = this.#scored.create();
-    const results = { tables: this.#scored.members, table: this.#scored.tableOf(result) };
-    for (const members of this.#smallestFirst(sources)) {
-      const { tables, table } = members;
-      for (let member = tables.first(table); member !== 0; member = tables.next(table, member)) {
-        const score = numberOr0(this.#scoreOf(members, member, aggregate));
-        const known = results.tables.findSame(results.table, tables, member);
-        if (known === 0) this.#add(result, members, member, score);
-        else {
-          this.#scored.setUnorderedScore(known, aggregates[aggregate](this.#scored.scoreOf(known), score));
-        }
-      }
+    const results = this.#results;
+    const operands = this.#smallestFirst(sources);
+    const result = results.create();
+    results.members.reserve(results.tableOf(result), operands.at(-1)?.source.size ?? 0);
+    for (const operand of operands) {
+      operand.elements.visit(operand.value, (member) => {
+        const score = numberOr0(this.#scoreOf(operand, member, aggregate));
+        const { bytes, start, end } = operand.elements.name(operand.value, member);
+        const known = results.find(result, bytes, start, end);
+        if (known === 0) results.append(result, score, bytes, start, end);
+        else results.setUnorderedScore(known, aggregates[aggregate](results.scoreOf(known), score));
+      });
     }
     return result;
   }
 
   intersection(sources: readonly Source[], aggregate: Aggregate): number {
-    const result = this.#scored.create();
-    this.#findCommon(sources, aggregate, (members, member, score) => {
-      this.#add(result, members, member, score);
-      return true;
+    const result = this.#results.create();
+    this.#findCommon(sources, aggregate, (score, { bytes, start, end }) => {
+      this.#results.append(result, score, bytes, start, end);
     });
     return result;
   }
   /** The size of the intersection. Stops counting at `limit`. */
   countCommon(sources: readonly Source[], limit: number): number {
     let count = 0;
-    this.#findCommon(sources, "sum", () => ++count < limit);
+    this.#findCommon(sources, "sum", () => ++count >= limit);
     return count;
   }
 
   difference([first, ...others]: readonly Source[]): number {
-    const result = this.#scored.create();
-    if (first!.id === 0) return result;
-    const members = this.#membersOf(first!);
-    const excluded = this.#smallestFirst(others);
-    const { tables, table } = members;
-    for (let member = tables.first(table); member !== 0; member = tables.next(table, member)) {
-      if (excluded.some((other) => other.tables.findSame(other.table, tables, member) !== 0)) continue;
-      this.#add(result, members, member, this.#scoreOf(members, member));
-    }
+    const results = this.#results;
+    if (first!.id === 0) return results.create();
+    const operand = this.#operandOf(first!);
+    // With many small sources, it is cheaper to look each member up only once.
+    const total = others.reduce((sum, { size }) => sum + size, 0);
+    const union = first!.size * (others.length - 1) > 2 * total ? this.union(others, "sum") : 0;
+    const excluded = union === 0 ? this.#smallestFirst(others) : [{ elements: results, value: union }];
+    const result = results.create();
+    operand.elements.visit(operand.value, (member) => {
+      const { bytes, start, end } = operand.elements.name(operand.value, member);
+      for (const { elements, value } of excluded) if (elements.find(value, bytes, start, end) !== 0) return;
+      results.append(result, this.#scoreOf(operand, member), bytes, start, end);
+    });
+    if (union !== 0) results.free(union);
     return result;
   }
 
-  /** Calls `visit` for each member that all sources have, until it returns false. */
+  /** Calls `visit` for each member that all sources have, until it returns true. */
   #findCommon(
     sources: readonly Source[],
     aggregate: Aggregate,
-    visit: (members: Members, member: number, score: number) => boolean,
+    visit: (score: number, name: ByteRange) => boolean | void,
   ): void {
     if (sources.some(({ id }) => id === 0)) return;
     const [first, ...others] = this.#smallestFirst(sources);
-    const { tables, table } = first!;
-    next: for (let member = tables.first(table); member !== 0; member = tables.next(table, member)) {
+    const { elements, value } = first!;
+    elements.visit(value, (member) => {
       let score = numberOr0(this.#scoreOf(first!, member, aggregate));
+      const name = elements.name(value, member);
       for (const other of others) {
-        const same = other.tables.findSame(other.table, tables, member);
-        if (same === 0) continue next;
+        const same = other.elements.find(other.value, name.bytes, name.start, name.end);
+        if (same === 0) return false;
         score = aggregates[aggregate](score, this.#scoreOf(other, same, aggregate));
       }
-      if (!visit(first!, member, score)) return;
-    }
+      return visit(score, name);
+    });
   }
 
   /** Sorts the sources by size, and leaves out those that don't exist. */
-  #smallestFirst(sources: readonly Source[]): Members[] {
+  #smallestFirst(sources: readonly Source[]): Operand[] {
     return sources.filter(({ id }) => id !== 0).sort((a, b) => a.size - b.size).map((source) =>
-      this.#membersOf(source)
+      this.#operandOf(source)
     );
   }
-  #membersOf(source: Source): Members {
-    const collection = source.type === KeyType.Set ? this.#sets : this.#sortedSets;
-    return { source, tables: collection.table, table: collection.tableOf(source.id) };
+  #operandOf(source: Source): Operand {
+    const { elements, keyspace } = source.type === KeyType.Set ? this.#sets : this.#sortedSets;
+    return { source, elements, value: keyspace.valueOf(source.id) };
   }
-  #scoreOf({ source }: Members, member: number, aggregate?: Aggregate): number {
-    return source.weight * (source.type === KeyType.Set || aggregate === "count" ? 1 : this.#scored.scoreOf(member));
-  }
-  #add(result: number, { tables }: Members, member: number, score: number): void {
-    const bytes = tables.bytesOf(member);
-    this.#scored.addUnordered(result, score, bytes, tables.nameStart(member), tables.nameEnd(member));
+  #scoreOf({ source, value }: Operand, member: number, aggregate?: Aggregate): number {
+    const hasScore = source.type !== KeyType.Set && aggregate !== "count";
+    return source.weight * (hasScore ? this.#sortedSets.elements.scoreOf(value, member) : 1);
   }
 }
 

@@ -1,5 +1,5 @@
 /**
- * Sorted sets. A member is named by its handle, which stays the same as long as it exists (memory/scored_sets.ts).
+ * Sorted sets. Their members are stored by memory/scored_sets.ts.
  *
  * Every range, whether of ranks, scores or names, is selected first, and then read, removed or copied:
  *
@@ -11,11 +11,9 @@ import { compareBytes } from "../../../lib/bytes.ts";
 import type { Changes } from "../file/changes.ts";
 import type { Keyspace } from "../keyspace.ts";
 import type { Arena } from "../memory/arena.ts";
-import type { HashTable } from "../memory/hash_table.ts";
 import { ScoredSets } from "../memory/scored_sets.ts";
-import type { ValueType } from "../memory/value_type.ts";
 import { KeyType } from "../schema.ts";
-import type { Collection } from "./collection.ts";
+import { Collection } from "./collection.ts";
 
 /** A range of ZRANGE BYSCORE. */
 export interface ScoreRange {
@@ -39,84 +37,61 @@ export interface NameRange {
   readonly max: NameBound;
 }
 
-/** `id` is the key's id. A caller that adds or removes members has to update the key's count. */
-export class SortedSets implements Collection, ValueType {
-  readonly sets: ScoredSets;
+export class SortedSets extends Collection<ScoredSets> {
   /** The selected members: the rank of the first one, and their number. */
   from = 0;
   count = 0;
   /** True if the selected members are read from the highest rank to the lowest. */
   isDescending = false;
-  readonly #arena: Arena;
-  readonly #keyspace: Keyspace;
   #left = 0;
 
   constructor(arena: Arena, keyspace: Keyspace) {
-    this.#arena = arena;
-    this.sets = new ScoredSets(arena);
-    this.#keyspace = keyspace;
+    super(new ScoredSets(arena), keyspace);
   }
 
   /** Returns the id of the sorted set, 0 if it doesn't exist; `keyspace.count` is then its size. Throws WRONGTYPE. */
   find(key: Uint8Array): number {
-    return this.#keyspace.find(key, KeyType.SortedSet);
-  }
-
-  // ---- Collection
-  get table(): HashTable {
-    return this.sets.members;
-  }
-  tableOf(id: number): number {
-    return this.sets.tableOf(this.#keyspace.valueOf(id));
-  }
-  /** Returns all members in the order of the sorted set. */
-  records(id: number): number[] {
-    const set = this.#keyspace.valueOf(id);
-    this.sets.read(set, 0);
-    return Array.from({ length: this.sets.size(set) }, () => this.sets.next());
-  }
-
-  /** Memory of a member and its place in the order. */
-  bytesOf(member: number): number {
-    return this.#arena.sizeOf(member) + 4;
-  }
-
-  /** Length of the longest name. */
-  longestOf(id: number): number {
-    return Math.max(...this.records(id).map((member) => this.table.nameOf(member).length));
+    return this.keyspace.find(key, KeyType.SortedSet);
   }
 
   // ---- Members
   /** The member with the name `bytes[start, end)`. Returns 0 if it doesn't exist or `id` is 0. */
   member(id: number, bytes: Uint8Array, start = 0, end: number = bytes.length): number {
-    return id === 0 ? 0 : this.sets.find(this.#keyspace.valueOf(id), bytes, start, end);
+    return id === 0 ? 0 : this.elements.find(this.keyspace.valueOf(id), bytes, start, end);
   }
   /** Returns undefined if the member doesn't exist or `id` is 0. */
   score(id: number, name: Uint8Array): number | undefined {
     const member = this.member(id, name);
-    return member === 0 ? undefined : this.sets.scoreOf(member);
+    return member === 0 ? undefined : this.scoreOf(id, member);
+  }
+  scoreOf(id: number, member: number): number {
+    return this.elements.scoreOf(this.keyspace.valueOf(id), member);
+  }
+  hasEqualScores(id: number): boolean {
+    const set = this.keyspace.valueOf(id);
+    return this.elements.scoreAt(set, 0) === this.elements.scoreAt(set, this.elements.size(set) - 1);
   }
   /** The member with this rank, which exists. */
   at(id: number, rank: number): number {
-    return this.sets.at(this.#keyspace.valueOf(id), rank);
+    return this.elements.at(this.keyspace.valueOf(id), rank);
   }
   /** The number of members before this one. */
   rank(id: number, member: number): number {
-    return this.sets.rankOf(this.#keyspace.valueOf(id), member);
+    return this.elements.rankOf(this.keyspace.valueOf(id), member);
   }
 
   /** Adds a member that doesn't exist. */
   add(id: number, score: number, bytes: Uint8Array, start = 0, end: number = bytes.length): void {
-    if (this.#keyspace.undo.covers(id)) this.#saveAdded(id, bytes, start, end);
-    this.#keyspace.readers.of(id)?.onElement(bytes.subarray(start, end));
-    this.sets.add(this.#keyspace.valueOf(id), withoutSign(score), bytes, start, end);
-    this.#keyspace.changes.score(id, score, bytes, start, end);
+    if (this.keyspace.undo.covers(id)) this.#saveAdded(id, bytes, start, end);
+    this.keyspace.readers.of(id)?.onElement(bytes.subarray(start, end));
+    this.keyspace.setValue(id, this.elements.add(this.keyspace.valueOf(id), withoutSign(score), bytes, start, end));
+    this.keyspace.changes.score(id, score, bytes, start, end);
   }
   setScore(id: number, member: number, score: number): void {
-    if (this.#keyspace.undo.covers(id)) this.#saveMembers(id, [member]);
-    this.#keyspace.readers.of(id)?.onElement(this.table.nameOf(member));
-    this.sets.setScore(this.#keyspace.valueOf(id), member, withoutSign(score));
-    this.recordMember(id, member, this.#keyspace.changes);
+    if (this.keyspace.undo.covers(id)) this.#saveMembers(id, [member]);
+    this.keyspace.readers.of(id)?.onElement(this.nameOf(id, member).slice());
+    this.recordElement(id, member, this.keyspace.changes, withoutSign(score));
+    this.keyspace.setValue(id, this.elements.setScore(this.keyspace.valueOf(id), member, withoutSign(score)));
   }
   /** Returns true if the member existed. */
   delete(id: number, name: Uint8Array): boolean {
@@ -125,9 +100,9 @@ export class SortedSets implements Collection, ValueType {
     return member !== 0;
   }
   remove(id: number, member: number): void {
-    if (this.#keyspace.undo.covers(id)) this.#saveMembers(id, [member]);
-    this.#recordRemoval(id, member);
-    this.sets.remove(this.#keyspace.valueOf(id), member);
+    if (this.keyspace.undo.covers(id)) this.#saveMembers(id, [member]);
+    this.recordRemoval(id, member);
+    this.keyspace.setValue(id, this.elements.remove(this.keyspace.valueOf(id), member));
   }
 
   // ---- Ranges
@@ -137,26 +112,24 @@ export class SortedSets implements Collection, ValueType {
   select(id: number, from: number, count: number, isDescending = false): void {
     this.isDescending = isDescending;
     this.count = count;
-    this.from = isDescending && count > 0 ? this.sets.size(this.#keyspace.valueOf(id)) - from - count : from;
+    this.from = isDescending && count > 0 ? this.elements.size(this.keyspace.valueOf(id)) - from - count : from;
   }
   selectScores(id: number, { min, max, minExcluded, maxExcluded }: ScoreRange, isDescending = false): void {
-    const set = this.#keyspace.valueOf(id);
+    const set = this.keyspace.valueOf(id);
     this.isDescending = isDescending;
-    this.from = this.sets.rankOfScore(set, withoutSign(min), minExcluded);
-    this.count = Math.max(0, this.sets.rankOfScore(set, withoutSign(max), !maxExcluded) - this.from);
+    this.from = this.elements.rankOfScore(set, withoutSign(min), minExcluded);
+    this.count = Math.max(0, this.elements.rankOfScore(set, withoutSign(max), !maxExcluded) - this.from);
   }
   selectNames(id: number, { min, max }: NameRange, isDescending = false): void {
-    const set = this.#keyspace.valueOf(id);
-    const { sets } = this;
-    const size = sets.size(set);
+    const set = this.keyspace.valueOf(id);
+    const { elements } = this;
+    const size = elements.size(set);
     this.isDescending = isDescending;
     this.from = this.count = 0;
     if (min.infinite > 0 || max.infinite < 0) return;
-    if (sets.scoreOf(sets.at(set, 0)) !== sets.scoreOf(sets.at(set, size - 1))) {
-      return this.#selectByWalk(set, min, max);
-    }
-    this.from = min.infinite < 0 ? 0 : sets.rankOfName(set, min.value, min.excluded);
-    const end = max.infinite > 0 ? size : sets.rankOfName(set, max.value, !max.excluded);
+    if (!this.hasEqualScores(id)) return this.#selectByWalk(set, min, max);
+    this.from = min.infinite < 0 ? 0 : elements.rankOfName(set, min.value, min.excluded);
+    const end = max.infinite > 0 ? size : elements.rankOfName(set, max.value, !max.excluded);
     this.count = Math.max(0, end - this.from);
   }
   /**
@@ -173,29 +146,34 @@ export class SortedSets implements Collection, ValueType {
   read(id: number): void {
     this.#left = this.count;
     if (this.count === 0) return;
-    this.sets.read(this.#keyspace.valueOf(id), this.isDescending ? this.from + this.count : this.from);
+    this.elements.read(this.keyspace.valueOf(id), this.isDescending ? this.from + this.count : this.from);
   }
   next(): number {
     if (this.#left === 0) return 0;
     this.#left--;
-    return this.isDescending ? this.sets.previous() : this.sets.next();
+    return this.isDescending ? this.elements.previous() : this.elements.next();
   }
 
   removeSelected(id: number): void {
     if (this.count === 0) return;
-    this.#keyspace.load(id);
-    if (this.#keyspace.undo.covers(id)) this.#saveSelected(id);
-    if (this.#keyspace.changes.count() || this.#keyspace.readers.of(id) !== undefined) {
+    this.keyspace.load(id);
+    if (this.keyspace.undo.covers(id)) this.#saveSelected(id);
+    if (this.keyspace.changes.count() || this.keyspace.readers.of(id) !== undefined) {
       this.read(id);
-      for (let member = this.next(); member !== 0; member = this.next()) this.#recordRemoval(id, member);
+      for (let member = this.next(); member !== 0; member = this.next()) this.recordRemoval(id, member);
     }
-    this.sets.removeRange(this.#keyspace.valueOf(id), this.from, this.count);
+    this.keyspace.setValue(id, this.elements.removeRange(this.keyspace.valueOf(id), this.from, this.count));
   }
   /** Returns a set with the selected members, which belongs to no key yet. */
   copySelected(id: number): number {
-    const copy = this.sets.create();
+    const { elements } = this;
+    const copy = elements.large.create();
+    this.isDescending = false;
     this.read(id);
-    for (let member = this.next(); member !== 0; member = this.next()) this.sets.addCopy(copy, member);
+    for (let member = this.next(); member !== 0; member = this.next()) {
+      const { bytes, start, end } = elements.name(this.keyspace.valueOf(id), member);
+      elements.large.append(copy, this.scoreOf(id, member), bytes, start, end);
+    }
     return copy;
   }
 
@@ -203,22 +181,9 @@ export class SortedSets implements Collection, ValueType {
    * Replaces `key` by a set that belongs to no key yet; removes it if the set is empty. Returns the number of members.
    */
   store(key: Uint8Array, set: number): number {
-    const size = this.sets.size(set);
-    this.#keyspace.replace(key, KeyType.SortedSet, set, size);
+    const size = this.elements.size(set);
+    this.keyspace.replace(key, KeyType.SortedSet, this.elements.tidy(set), size);
     return size;
-  }
-  // ---- ValueType
-  create(): number {
-    return this.sets.create();
-  }
-  record(id: number): void {
-    for (const member of this.records(id)) this.recordMember(id, member, this.#keyspace.changes);
-  }
-  copy(value: number): number {
-    return this.sets.copy(value);
-  }
-  free(value: number, _cursor?: number, count?: number): number {
-    return this.sets.free(value, count);
   }
 
   /**
@@ -226,16 +191,16 @@ export class SortedSets implements Collection, ValueType {
    * in the order of the sorted set, and ends before the next one that isn't. This does the same.
    */
   #selectByWalk(set: number, min: NameBound, max: NameBound): void {
-    const { sets, isDescending } = this;
-    const size = sets.size(set);
+    const { elements, isDescending } = this;
+    const size = elements.size(set);
     const isAbove = (member: number) =>
-      min.infinite < 0 || compareBytes(sets.members.nameOf(member), min.value) >= (min.excluded ? 1 : 0);
+      min.infinite < 0 || compareBytes(elements.name(set, member).view(), min.value) >= (min.excluded ? 1 : 0);
     const isBelow = (member: number) =>
-      max.infinite > 0 || compareBytes(sets.members.nameOf(member), max.value) <= (max.excluded ? -1 : 0);
-    if (!isAbove(sets.at(set, size - 1)) || !isBelow(sets.at(set, 0))) return;
+      max.infinite > 0 || compareBytes(elements.name(set, member).view(), max.value) <= (max.excluded ? -1 : 0);
+    if (!isAbove(elements.at(set, size - 1)) || !isBelow(elements.at(set, 0))) return;
     const [isFirst, isInside] = isDescending ? [isBelow, isAbove] : [isAbove, isBelow];
-    const next = () => isDescending ? sets.previous() : sets.next();
-    sets.read(set, isDescending ? size : 0);
+    const next = () => isDescending ? elements.previous() : elements.next();
+    elements.read(set, isDescending ? size : 0);
     let skipped = 0;
     let member = next();
     for (; member !== 0 && !isFirst(member); member = next()) skipped++;
@@ -243,21 +208,14 @@ export class SortedSets implements Collection, ValueType {
     this.from = isDescending ? size - skipped - this.count : skipped;
   }
 
-  recordMember(id: number, member: number, changes: Changes): void {
-    const { table } = this;
-    const [start, end] = [table.nameStart(member), table.nameEnd(member)];
-    changes.score(id, this.sets.scoreOf(member), table.bytesOf(member), start, end);
-  }
-  #recordRemoval(id: number, member: number): void {
-    const { table } = this;
-    const [start, end] = [table.nameStart(member), table.nameEnd(member)];
-    this.#keyspace.readers.of(id)?.onElement(table.nameOf(member), true);
-    this.#keyspace.changes.removeElement(id, table.bytesOf(member), start, end);
+  recordElement(id: number, member: number, changes: Changes, score: number = this.scoreOf(id, member)): void {
+    const { bytes, start, end } = this.elements.name(this.keyspace.valueOf(id), member);
+    changes.score(id, score, bytes, start, end);
   }
 
   // ---- Steps for the undo log
   #saveAdded(id: number, bytes: Uint8Array, start: number, end: number): void {
-    const { undo } = this.#keyspace;
+    const { undo } = this.keyspace;
     const saved = undo.save(bytes, start, end);
     undo.add(id, () => this.remove(id, this.member(id, undo.saved(saved))));
   }
@@ -266,9 +224,9 @@ export class SortedSets implements Collection, ValueType {
     this.#saveMembers(id, Array.from({ length: this.count }, () => this.next()));
   }
   #saveMembers(id: number, members: readonly number[]): void {
-    const { undo, undo: { offset } } = this.#keyspace;
-    const scores = members.map((member) => this.sets.scoreOf(member));
-    for (const member of members) undo.save(this.table.nameOf(member));
+    const { undo, undo: { offset } } = this.keyspace;
+    const scores = members.map((member) => this.scoreOf(id, member));
+    for (const member of members) undo.save(this.nameOf(id, member));
     undo.add(id, () => {
       const next = undo.reader(offset);
       for (const score of scores) {

@@ -15,7 +15,7 @@ import type { StoredLogs } from "./stored_logs.ts";
 import { hashOf } from "../memory/hash.ts";
 import { selects } from "../range_tombstones.ts";
 import { KeyType } from "../schema.ts";
-import { ACTIVE_TIME_OFFSET, ChangeKind } from "./change_buffer.ts";
+import { ACTIVE_TIME_OFFSET, ChangeKind, FIELD_PLACE_TIME } from "./change_buffer.ts";
 import { leaveInFile } from "./key_state.ts";
 import { LookAhead } from "./look_ahead.ts";
 
@@ -269,7 +269,8 @@ export class ChangeReader {
       case ChangeKind.FieldExpiry: {
         const expiresAt = this.#input.time();
         const name = this.#input.borrow();
-        if (exists) hashes.setExpiry(id, name, expiresAt);
+        if (exists && expiresAt === FIELD_PLACE_TIME) hashes.moveLast(id, name);
+        else if (exists) hashes.setExpiry(id, name, expiresAt);
         break;
       }
       case ChangeKind.Member: {

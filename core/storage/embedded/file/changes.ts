@@ -23,7 +23,7 @@ import type {
 } from "../data_types/stream_id.ts";
 import { STAGING_DATABASE } from "../large/value_readers.ts";
 import type { KeyType } from "../schema.ts";
-import { ACTIVE_TIME_OFFSET, ChangeBuffer, ChangeKind } from "./change_buffer.ts";
+import { ACTIVE_TIME_OFFSET, ChangeBuffer, ChangeKind, FIELD_PLACE_TIME } from "./change_buffer.ts";
 
 /** What the file needs to know about keys. Implemented by `KeyRecords`. */
 export interface RecordedKeys {
@@ -207,6 +207,11 @@ export class Changes {
     if (!this.#begin(id, ChangeKind.FieldExpiry)) return;
     this.#buffer.time(expiresAt);
     this.#buffer.bytes(name);
+  }
+  /** The last field of a hash has moved before the field `later`, which expires at `expiresAt`. */
+  fieldPlace(id: number, later: Uint8Array, expiresAt: number): void {
+    this.fieldExpiry(id, later, FIELD_PLACE_TIME);
+    this.fieldExpiry(id, later, expiresAt);
   }
   /** A new member of a set. */
   member(id: number, bytes: Uint8Array, start = 0, end: number = bytes.length): void {

@@ -6,17 +6,19 @@ import { decodeLatin1 } from "../../../lib/bytes.ts";
 import type { Collection } from "../data_types/collection.ts";
 import { End } from "../data_types/lists.ts";
 import type { Dataset } from "../dataset.ts";
+import { hashOf } from "../memory/hash.ts";
+import { positionOf } from "../memory/hash_table.ts";
 import { SteppedReader } from "./stepped_reader.ts";
 
 /** Visits each element of a hash, set or sorted set once, in any order. */
 export class FrozenElements extends SteppedReader {
   readonly #type: Collection;
-  readonly #visit: (record: number) => void;
+  readonly #visit: (element: number) => void;
   #cursor = 0;
   /** The elements that were read out of turn, or added later. */
   readonly #skipped = new Set<string>();
 
-  constructor(dataset: Dataset, id: number, type: Collection, visit: (record: number) => void) {
+  constructor(dataset: Dataset, id: number, type: Collection, visit: (element: number) => void) {
     super(dataset, id);
     this.#type = type;
     this.#visit = visit;
@@ -24,10 +26,9 @@ export class FrozenElements extends SteppedReader {
 
   onElement(name: Uint8Array): void {
     if (this.#cursor === Infinity) return;
-    const { table } = this.#type;
-    const record = table.findNamed(this.#type.tableOf(this.id), name);
-    if (record === 0 || table.positionOf(record) >= this.#cursor) {
-      if (record !== 0) this.#read(record);
+    if (positionOf(hashOf(name)) >= this.#cursor) {
+      const element = this.#type.elements.find(this.#value, name);
+      if (element !== 0) this.#read(element);
       this.#skipped.add(decodeLatin1(name));
     }
     // Writers help with the scan, which bounds `#skipped` even if the owner stalls.
@@ -37,12 +38,15 @@ export class FrozenElements extends SteppedReader {
     if (this.#cursor !== Infinity) this.#scan(this.stepCount);
     return this.#cursor !== Infinity;
   }
-  #scan(count: number): void {
-    this.#cursor = this.#type.table.scan(this.#type.tableOf(this.id), this.#cursor, count, this.#read) || Infinity;
+  get #value(): number {
+    return this.dataset.keyspace.valueOf(this.id);
   }
-  readonly #read = (record: number): void => {
-    const isSkipped = this.#skipped.size > 0 && this.#skipped.has(decodeLatin1(this.#type.table.nameOf(record)));
-    if (!isSkipped) this.#visit(record);
+  #scan(count: number): void {
+    this.#cursor = this.#type.elements.scan(this.#value, this.#cursor, count, this.#read) || Infinity;
+  }
+  readonly #read = (element: number): void => {
+    const isSkipped = this.#skipped.size > 0 && this.#skipped.has(decodeLatin1(this.#type.nameOf(this.id, element)));
+    if (!isSkipped) this.#visit(element);
   };
 }
 

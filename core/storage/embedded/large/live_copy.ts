@@ -104,15 +104,22 @@ class MemberCopy extends LiveCopy {
   protected copy(count: number): boolean {
     const { id, changes, dataset: { keyspace, sets, sortedSets } } = this;
     const type = keyspace.records.typeOf(id) === KeyType.Set ? sets : sortedSets;
-    const table = type.tableOf(id);
-    const record = (member: number) => type.recordMember(id, member, changes);
+    const set = keyspace.valueOf(id);
+    const record = (member: number) => type.recordElement(id, member, changes);
+    if (type === sets && sets.elements.hasOwnOrder(set)) {
+      // The set is small now, and only a new copy has its order.
+      changes.create(id, KeyType.Set, 0);
+      sets.elements.visit(set, record);
+      this.#changed.clear();
+      this.#cursor = undefined;
+    }
     for (const name of this.#changed.values().map((name) => encodeLatin1(name))) {
-      const member = type.table.findNamed(table, name);
+      const member = type.elements.find(set, name);
       if (member === 0) changes.removeElement(id, name);
       else record(member);
     }
     this.#changed.clear();
-    if (this.#cursor !== undefined) this.#cursor = type.table.scan(table, this.#cursor, count, record) || undefined;
+    if (this.#cursor !== undefined) this.#cursor = type.elements.scan(set, this.#cursor, count, record) || undefined;
     return this.#cursor !== undefined;
   }
 }
@@ -125,6 +132,22 @@ class HashCopy extends LiveCopy {
   readonly #unchanged = new IdSet();
   readonly #changed = new Set<string>();
 
+  constructor(dataset: Dataset, id: number) {
+    super(dataset, id);
+    // Only the fields of a table have handles. It stays a table while it has a reader.
+    const { keyspace, hashes: { elements } } = dataset;
+    if (elements.isPacked(keyspace.valueOf(id))) keyspace.setValue(id, elements.unpack(keyspace.valueOf(id)));
+  }
+
+  onMoved(later: Uint8Array): void {
+    const { id, dataset: { hashes } } = this;
+    const field = this.#find(later);
+    if (!this.#unchanged.has(field) && !this.#changed.has(decodeLatin1(later))) return;
+    const moved = hashes.elements.previous(field);
+    this.#record(moved);
+    this.changes.fieldPlace(id, later, hashes.expiryOf(id, later));
+    this.countCorrection(later.length + hashes.lengthOf(id, moved));
+  }
   onElement(name: Uint8Array, isRemoved: boolean): void {
     const field = this.#find(name);
     if (field === 0) return void this.debt++;
@@ -134,31 +157,32 @@ class HashCopy extends LiveCopy {
     this.countCorrection(name.length);
     if (!isRemoved) return void this.#changed.add(text);
     this.changes.removeElement(this.id, name);
-    if (equalBytes(name, 0, name.length, this.#last!)) this.#setLast(this.dataset.hashes.previous(field));
+    if (equalBytes(name, 0, name.length, this.#last!)) this.#setLast(this.dataset.hashes.elements.previous(field));
   }
   protected copy(count: number): boolean {
-    const { id, changes, dataset: { hashes } } = this;
+    const { id, changes, dataset: { keyspace, hashes: { elements } } } = this;
     for (const name of this.#changed.values().map((name) => encodeLatin1(name))) {
       changes.fieldExpiry(id, name, 0);
       this.#record(this.#find(name));
     }
     this.#changed.clear();
     let last = this.#last === undefined ? 0 : this.#find(this.#last);
-    let field = last === 0 ? hashes.first(id) : hashes.next(last);
-    for (; field !== 0 && count > 0; field = hashes.next(field), count--) this.#record(last = field);
+    const hash = keyspace.valueOf(id);
+    let field = elements.next(hash, last);
+    for (; field !== 0 && count > 0; field = elements.next(hash, field), count--) this.#record(last = field);
     this.#setLast(last);
     return field !== 0;
   }
   #record(field: number): void {
-    this.dataset.hashes.recordField(this.id, field, this.changes);
+    this.dataset.hashes.recordElement(this.id, field, this.changes);
     this.#unchanged.add(field);
   }
   #find(name: Uint8Array): number {
-    const { hashes } = this.dataset;
-    return hashes.table.findNamed(hashes.tableOf(this.id), name);
+    const { keyspace, hashes } = this.dataset;
+    return hashes.elements.find(keyspace.valueOf(this.id), name);
   }
   #setLast(field: number): void {
-    this.#last = field === 0 ? undefined : this.dataset.hashes.table.nameOf(field).slice();
+    this.#last = field === 0 ? undefined : this.dataset.hashes.nameOf(this.id, field).slice();
   }
 }
 

@@ -74,7 +74,8 @@ export abstract class SteppedReader implements ValueReader, Disposable {
     if (towards === End.Right) return list.write(count, out);
     while (count-- > 0) {
       list.previous();
-      out.bulk(list.bytes, list.start, list.end);
+      const element = list.read();
+      out.bulk(element.bytes, element.start, element.end);
     }
   }
 

@@ -15,6 +15,8 @@ export const STAGING_DATABASE = 1025;
 export interface ValueReader {
   /** Called before an element of a hash, set or sorted set is added, changed or removed. `name` is borrowed. */
   onElement?(name: Uint8Array, isRemoved: boolean): void;
+  /** Called after the last field of a hash, which was just added, has moved before the field `later`. */
+  onMoved?(later: Uint8Array): void;
   /** Called before `removed` elements of a list or stream, `offset` elements from `end`, are replaced by `added`. */
   onSplice?(end: End, offset: number, removed: number, added: number): void;
   /** Called when the key has lost its name. `id` now stands for the value. */
@@ -31,6 +33,9 @@ class Readers {
   onElement(name: Uint8Array, isRemoved = false): void {
     for (const reader of this.all) reader.onElement!(name, isRemoved);
   }
+  onMoved(later: Uint8Array): void {
+    for (const reader of this.all) reader.onMoved?.(later);
+  }
   onSplice(end: End, offset: number, removed: number, added: number): void {
     if (removed + added === 0) return;
     for (const reader of this.all) reader.onSplice!(end, offset, removed, added);
@@ -44,7 +49,7 @@ export class ValueReaders {
   /** `unitBytes` scales all sizes, so that a simulation needs few elements (`FileSystem.unitBytes`). */
   constructor(readonly unitBytes: number) {}
 
-  of(id: number): Pick<Readers, "onElement" | "onSplice"> | undefined {
+  of(id: number): Pick<Readers, "onElement" | "onMoved" | "onSplice"> | undefined {
     return this.#byId.size === 0 ? undefined : this.#byId.get(id);
   }
   add(id: number, reader: ValueReader): void {

@@ -148,6 +148,14 @@ export class Arena {
     return moved;
   }
 
+  /** Returns a new block with the same size and content. */
+  duplicate(block: number): number {
+    const [start, size] = [this.startOf(block), this.sizeOf(block)];
+    const copy = this.allocate(size);
+    this.write(copy, 0, this.bytesOf(block), start, start + size);
+    return copy;
+  }
+
   /** How many bytes fit in the block: at least as many as were allocated. */
   sizeOf(block: number): number {
     return block > 0 ? classUnits[this.#class[block >>> TO_PAGE]!]! << UNIT_BITS : this.#largeBytes[~block]!.length;

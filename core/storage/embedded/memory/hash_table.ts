@@ -19,7 +19,6 @@ import { compareBytes, equalBytes } from "../../../lib/bytes.ts";
 import type { Random } from "../../../system/random.ts";
 import type { Arena } from "./arena.ts";
 import { hashOf } from "./hash.ts";
-import type { ValueWriter } from "../../../pipeline/reply_writer.ts";
 
 /** The words at the start of each record. */
 export const Link = { Next: 0, Hash: 1, NameLength: 2 } as const;
@@ -75,6 +74,20 @@ export class HashTable {
     arena.free(table);
   }
 
+  /** Frees a table and its records, like `ValueType.free`. */
+  freeAll(table: number, cursor: number, count: number): number {
+    const next = this.scan(table, cursor, count, (record) => this.#arena.free(record));
+    if (next === 0) this.free(table);
+    return next;
+  }
+  /** Copies a table and its records. */
+  copy(table: number): number {
+    const copy = this.create();
+    this.reserve(copy, this.size(table));
+    this.scan(table, 0, Infinity, (record) => this.add(copy, this.#arena.duplicate(record)));
+    return copy;
+  }
+
   /** Number of records. */
   size(table: number): number {
     return this.#arena.get(table, Table.Size);
@@ -93,12 +106,6 @@ export class HashTable {
   /** The name, borrowed. */
   nameOf(record: number): Uint8Array<ArrayBuffer> {
     return this.bytesOf(record).subarray(this.nameStart(record), this.nameEnd(record));
-  }
-  /** Writes the name as a bulk string. */
-  writeName(record: number, out: Pick<ValueWriter, "bulk">): void {
-    const first = this.#arena.firstWordOf(record);
-    const start = 4 * first + this.nameAt;
-    out.bulk(this.#arena.bytesOf(record), start, start + this.#arena.wordsOf(record)[first + Link.NameLength]!);
   }
   /** Negative if the name of `record` comes before that of `other`. */
   compareNames(record: number, other: number): number {
@@ -144,12 +151,6 @@ export class HashTable {
     arena.write(record, this.nameAt, bytes, start, end);
     this.add(table, record);
     return record;
-  }
-
-  /** Returns the record with the same name as `record`, which is in a table of `tables`; 0 if there is none. */
-  findSame(table: number, tables: HashTable, record: number): number {
-    const hash = this.#arena.get(record, Link.Hash);
-    return this.find(table, hash, tables.bytesOf(record), tables.nameStart(record), tables.nameEnd(record));
   }
 
   /** Adds a record whose hash and name are set. The table has no other record with this name. */
@@ -204,9 +205,11 @@ export class HashTable {
     while (arena.get(table, Table.Buckets) > Math.max(1, SPARSE * size)) this.#removeBucket(table);
   }
 
-  /** `record` was moved by `Arena.resize`, which returned `moved`. */
-  replace(table: number, record: number, moved: number): void {
+  /** Changes the size of a record. Returns its new handle. */
+  resize(table: number, record: number, bytes: number): number {
+    const moved = this.#arena.resize(record, bytes);
     if (moved !== record) this.#relink(table, this.#arena.get(moved, Link.Hash), record, moved);
+    return moved;
   }
 
   /** Returns a random record; 0 if the table is empty. */
@@ -294,7 +297,7 @@ export class HashTable {
     const bucket = this.#bucketOf(table, hash);
     // The bucket has all hashes with these low bits. It was split if its other half exists.
     const isSplit = (bucket | (mask + 1) >>> 1) < this.#arena.get(table, Table.Buckets);
-    const positions = POSITIONS / ((isSplit ? mask : mask >>> 1) + 1);
+    const positions = POSITIONS >>> 32 - Math.clz32(isSplit ? mask : mask >>> 1);
     return reverse(bucket) + positions;
   }
 
@@ -424,6 +427,11 @@ export class HashTable {
 /** The size of the directory for this number of chunks: a power of 2. */
 function directorySize(chunks: number): number {
   return 2 ** Math.ceil(Math.log2(chunks));
+}
+
+/** The position of the names with this hash, in the order of any table. */
+export function positionOf(hash: number): number {
+  return reverse(hash);
 }
 
 /** Reverses the 31 bits of a hash or position. */

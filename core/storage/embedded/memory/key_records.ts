@@ -73,8 +73,6 @@ export class KeyRecords implements RecordedKeys {
   lacksRoom: ((bytes: number) => boolean) | undefined;
   /** Size of all cold values in the file. */
   coldBytes = 0;
-  /** Counts the members that were added to any set, as an int32 that wraps around (data_types/sets.ts). */
-  memberSerial = 0;
 
   constructor(arena: Arena) {
     this.arena = arena;

@@ -51,6 +51,10 @@ export function isNumberTag(tag: number): boolean {
   return tag > LONG_TAG;
 }
 
+export function isNegativeTag(tag: number): boolean {
+  return tag > LONG_TAG && tag < ZERO_TAG;
+}
+
 /** Reads an element that was written after `Packer.setNumber`. */
 export function readNumber(bytes: Uint8Array, offset: number): number {
   const tag = bytes[offset]!;

@@ -1,260 +1,190 @@
 /**
- * The members of sorted sets. A set is found by name in a hash table, and in order in an index by score and name:
- *
- *     set ---> table (hash_table.ts) ---> member: next | hash | length of the name | score | name
- *         ---> index (order_index.ts) ------^
- *
- * Sets and members are blocks of the arena. One `ScoredSets` serves all sets.
+ * The members of sorted sets (named_elements.ts). A pack has names and scores in the order of the set. Larger sets are
+ * tables with an index (scored_tables.ts).
  */
-import { compareBytes, NO_BYTES } from "../../../lib/bytes.ts";
+import { compareBytes, copyBytes } from "../../../lib/bytes.ts";
 import type { Arena } from "./arena.ts";
-import { hashOf } from "./hash.ts";
-import { HashTable, Link } from "./hash_table.ts";
-import { OrderIndex, type Target } from "./order_index.ts";
+import { NamedElements } from "./named_elements.ts";
+import { Packer, readNumber, skipPacked, Unpacker } from "./packed.ts";
+import { Packs } from "./packs.ts";
+import { ScoredTables } from "./scored_tables.ts";
 
-/** Words of a set. */
-const Set = { Table: 0, Index: 1 } as const;
-const SET_BYTES = 8;
-/** Words of a member, after the hash table's fields. */
-const Member = { ScoreHigh: 3, ScoreLow: 4 } as const;
-const NAME_AT = 20;
+/** The limits of a pack. A table becomes a pack again when it has shrunk to half as many members. */
+const [MEMBERS_MAX, NAME_BYTES_MAX] = [128, 126];
 
-const double = new Float64Array(1);
-/** The low and high words of `double`. */
-const doubleWords = new Int32Array(double.buffer);
-
-/**
- * A search position in the order of a set. Scores are compared as integers: their high words with a sign, the low ones
- * without. The bits of a negative double are inverted for that, because they grow with its magnitude.
- */
-class ScoreTarget implements Target {
-  high = 0;
-  low = 0;
-  /** False for the position before or after all members with the score. */
-  hasName = false;
-  /** True if the position is after the member with the name, not before it. */
-  isAfter = false;
-  readonly #arena: Arena;
-  /** The name is `#bytes[#start, #end)`. */
-  #bytes = NO_BYTES as Uint8Array;
-  #start = 0;
-  #end = 0;
+export class ScoredSets extends NamedElements {
+  /** Also builds the sets whose members arrive without an order. `tidy` gives such a set its final form. */
+  readonly large: ScoredTables;
+  readonly #score = new Packer();
+  /** Reads names while the caller may hold another one. */
+  readonly #other = new Unpacker();
+  readonly #movedName = new Uint8Array(NAME_BYTES_MAX);
+  /** The number of members before the offset that `#seek` has returned. */
+  #rank = 0;
+  /** The pack that is being read, or 0 for a table; the rank to read next; and the entries up to that rank. */
+  #readPack = 0;
+  #readRank = 0;
+  readonly #readEntries = new Uint16Array(MEMBERS_MAX + 1);
 
   constructor(arena: Arena) {
-    this.#arena = arena;
-  }
-
-  setScore(score: number): void {
-    double[0] = score;
-    const sign = doubleWords[1]! >> 31;
-    this.high = doubleWords[1]! ^ (sign >>> 1);
-    this.low = doubleWords[0]! ^ sign;
-  }
-
-  setName(bytes: Uint8Array, start: number, end: number): void {
-    this.hasName = true;
-    this.#bytes = bytes;
-    this.#start = start;
-    this.#end = end;
-  }
-
-  compare(member: number): number {
-    const words = this.#arena.wordsOf(member);
-    const first = this.#arena.firstWordOf(member);
-    const high = words[first + Member.ScoreHigh]!;
-    if (high !== this.high) return high < this.high ? -1 : 1;
-    const low = words[first + Member.ScoreLow]!;
-    if (low !== this.low) return low >>> 0 < this.low >>> 0 ? -1 : 1;
-    const difference = this.hasName ? this.#compareName(member) : 0;
-    return difference === 0 && this.isAfter ? -1 : difference;
-  }
-
-  #compareName(member: number): number {
-    const start = this.#arena.startOf(member) + NAME_AT;
-    const end = start + this.#arena.get(member, Link.NameLength);
-    return compareBytes(this.#arena.bytesOf(member), this.#bytes, start, end, this.#start, this.#end);
-  }
-}
-
-export class ScoredSets {
-  /** The members by name. */
-  readonly members: HashTable;
-  readonly #arena: Arena;
-  readonly #order: OrderIndex;
-  /** Reads members while others are added. */
-  readonly #reader: OrderIndex;
-  readonly #target: ScoreTarget;
-
-  constructor(arena: Arena) {
-    this.#arena = arena;
-    this.members = new HashTable(arena, NAME_AT);
-    this.#order = new OrderIndex(arena);
-    this.#reader = new OrderIndex(arena);
-    this.#target = new ScoreTarget(arena);
-  }
-
-  create(): number {
-    const set = this.#arena.allocate(SET_BYTES);
-    this.#arena.set(set, Set.Table, this.members.create());
-    this.#arena.set(set, Set.Index, this.#order.create());
-    return set;
-  }
-  tableOf(set: number): number {
-    return this.#arena.get(set, Set.Table);
-  }
-  size(set: number): number {
-    return this.#order.length(this.#arena.get(set, Set.Index));
+    const large = new ScoredTables(arena);
+    super(arena, large.members, new Packs(arena, { hasValues: true }));
+    this.large = large;
   }
 
   // ---- Members
-  /** Returns the member with the name `bytes[start, end)`, 0 if there is none. */
-  find(set: number, bytes: Uint8Array, start = 0, end: number = bytes.length): number {
-    return this.members.find(this.tableOf(set), hashOf(bytes, start, end), bytes, start, end);
+  scoreOf(set: number, member: number): number {
+    if (!this.isPacked(set)) return this.large.scoreOf(member);
+    return readNumber(this.arena.bytesOf(set), this.packs.valueAt(set, member));
   }
-  scoreOf(member: number): number {
-    const high = this.#arena.get(member, Member.ScoreHigh);
-    const sign = high >> 31;
-    doubleWords[1] = high ^ (sign >>> 1);
-    doubleWords[0] = this.#arena.get(member, Member.ScoreLow) ^ sign;
-    return double[0]!;
-  }
-
   /** Adds a member with a new name. */
-  add(set: number, score: number, bytes: Uint8Array, start = 0, end: number = bytes.length): void {
-    const member = this.addUnordered(set, score, bytes, start, end);
-    this.#seek(set, member);
-    this.#order.insert(member);
-  }
-  /** Adds a member that only `find` finds, until `sort` is called. */
-  addUnordered(set: number, score: number, bytes: Uint8Array, start: number, end: number): number {
-    const member = this.members.addNew(this.tableOf(set), hashOf(bytes, start, end), bytes, start, end, 0);
-    this.setUnorderedScore(member, score);
-    return member;
-  }
-  setUnorderedScore(member: number, score: number): void {
-    this.#target.setScore(score);
-    this.#arena.set(member, Member.ScoreHigh, this.#target.high);
-    this.#arena.set(member, Member.ScoreLow, this.#target.low);
-  }
-  /** Sorts the members of a set that were all added with `addUnordered`. With `hasSign`, -0 stays what it is. */
-  sort(set: number, hasSign: boolean): void {
-    const members = this.members.all(this.tableOf(set));
-    // Here -0 is equal to 0, unlike in a search.
-    members.sort((a, b) => {
-      const [score, other] = [this.scoreOf(a), this.scoreOf(b)];
-      if (score !== other) return score < other ? -1 : 1;
-      return this.members.compareNames(a, b);
-    });
-    this.#order.seekRank(this.#arena.get(set, Set.Index), 0);
-    for (const member of members) {
-      if (!hasSign) this.setUnorderedScore(member, this.scoreOf(member) + 0);
-      this.#order.insert(member);
+  add(set: number, score: number, bytes: Uint8Array, start = 0, end: number = bytes.length): number {
+    if (this.isPacked(set)) {
+      if (this.packs.size(set) < MEMBERS_MAX && end - start <= NAME_BYTES_MAX) {
+        const entry = this.#seek(set, score, false, bytes, start, end);
+        return this.packs.insert(set, entry, this.packer.set(bytes, start, end), this.#score.setNumber(score));
+      }
+      set = this.unpack(set);
     }
+    this.large.add(set, score, bytes, start, end);
+    return set;
   }
-  /** Adds a copy of another set's member. */
-  addCopy(set: number, member: number): void {
-    const { members } = this;
-    this.add(set, this.scoreOf(member), members.bytesOf(member), members.nameStart(member), members.nameEnd(member));
+  setScore(set: number, member: number, score: number): number {
+    if (this.isPacked(set)) {
+      const { bytes, start, end } = this.name(set, member, this.#other);
+      const length = copyBytes(bytes, start, end, this.#movedName, 0);
+      return this.add(this.packs.remove(set, member), score, this.#movedName, 0, length);
+    }
+    this.large.setScore(set, member, score);
+    return set;
   }
-  setScore(set: number, member: number, score: number): void {
-    this.#seek(set, member);
-    this.#order.remove();
-    this.setUnorderedScore(member, score);
-    this.#seek(set, member);
-    this.#order.insert(member);
+  remove(set: number, member: number): number {
+    if (this.isPacked(set)) return this.packs.remove(set, member);
+    this.large.remove(set, member);
+    return this.#afterRemoval(set, 1);
   }
-  remove(set: number, member: number): void {
-    this.#seek(set, member);
-    this.#order.remove();
-    this.members.remove(this.tableOf(set), member);
-    this.#arena.free(member);
+  /** Removes the `count` members from `rank` on. */
+  removeRange(set: number, rank: number, count: number): number {
+    if (this.isPacked(set)) return this.packs.remove(set, this.at(set, rank), count);
+    this.large.removeRange(set, rank, count);
+    return this.#afterRemoval(set, count);
   }
 
   // ---- Order
   /** The number of members before this one. */
   rankOf(set: number, member: number): number {
-    this.#seek(set, member);
-    return this.#order.rank;
+    if (!this.isPacked(set)) return this.large.rankOf(set, member);
+    let rank = 0;
+    for (let entry = this.packs.start; entry < member; entry = this.packs.skip(set, entry)) rank++;
+    return rank;
   }
   /** The number of members with a lower score, or also those with the same one if `isAfter`. */
   rankOfScore(set: number, score: number, isAfter: boolean): number {
-    this.#target.setScore(score);
-    this.#target.hasName = false;
-    this.#target.isAfter = isAfter;
-    this.#order.seek(this.#arena.get(set, Set.Index), this.#target);
-    return this.#order.rank;
+    if (!this.isPacked(set)) return this.large.rankOfScore(set, score, isAfter);
+    this.#seek(set, score, isAfter, undefined, 0, 0);
+    return this.#rank;
   }
   /** Returns the rank of a name in a set whose members all have the same score. */
   rankOfName(set: number, name: Uint8Array, isAfter: boolean): number {
-    const first = this.at(set, 0);
-    this.#target.high = this.#arena.get(first, Member.ScoreHigh);
-    this.#target.low = this.#arena.get(first, Member.ScoreLow);
-    this.#target.setName(name, 0, name.length);
-    this.#target.isAfter = isAfter;
-    this.#order.seek(this.#arena.get(set, Set.Index), this.#target);
-    return this.#order.rank;
+    if (!this.isPacked(set)) return this.large.rankOfName(set, name, isAfter);
+    this.#seek(set, this.scoreAt(set, 0), isAfter, name, 0, name.length);
+    return this.#rank;
   }
   /** The member with this rank, which exists. */
   at(set: number, rank: number): number {
-    this.#order.seekRank(this.#arena.get(set, Set.Index), rank);
-    return this.#order.next();
+    return this.isPacked(set) ? this.packs.skip(set, this.packs.start, rank) : this.large.at(set, rank);
+  }
+  scoreAt(set: number, rank: number): number {
+    return this.scoreOf(set, this.at(set, rank));
   }
 
   /**
-   * `next` and `previous` then return the members from this rank on, or before it. Another set may change meanwhile.
+   * `next` and `previous` then return the members from this rank on, or before it, and 0 at the end. Another set may
+   * get members meanwhile.
    */
   read(set: number, rank: number): void {
-    this.#reader.seekRank(this.#arena.get(set, Set.Index), rank);
+    this.#readPack = this.isPacked(set) ? set : 0;
+    if (this.#readPack === 0) return this.large.read(set, rank);
+    this.#readEntries[this.#readRank = 0] = this.packs.start;
+    for (let i = 0; i < rank; i++) this.next();
   }
   next(): number {
-    return this.#reader.next();
+    const pack = this.#readPack;
+    if (pack === 0) return this.large.next();
+    const entry = this.#readEntries[this.#readRank]!;
+    if (entry === this.packs.end(pack)) return 0;
+    this.#readEntries[++this.#readRank] = this.packs.skip(pack, entry);
+    return entry;
   }
   previous(): number {
-    return this.#reader.previous();
+    if (this.#readPack === 0) return this.large.previous();
+    return this.#readRank === 0 ? 0 : this.#readEntries[--this.#readRank]!;
+  }
+  visit(set: number, visit: (member: number) => boolean | void): void {
+    if (this.isPacked(set)) return this.visitPacked(set, visit);
+    this.large.read(set, 0);
+    for (let member = this.large.next(); member !== 0 && !visit(member);) member = this.large.next();
   }
 
-  /** Removes the `count` members from `rank` on. */
-  removeRange(set: number, rank: number, count: number): void {
-    const table = this.tableOf(set);
-    this.read(set, rank);
-    for (let i = 0; i < count; i++) {
-      const member = this.#reader.next();
-      this.members.remove(table, member);
-      this.#arena.free(member);
-    }
-    this.#order.seekRank(this.#arena.get(set, Set.Index), rank);
-    this.#order.remove(count);
-  }
-
+  // ---- Whole sets
   copy(set: number): number {
-    const copy = this.create();
-    this.read(set, 0);
-    for (let member = this.next(); member !== 0; member = this.next()) this.addCopy(copy, member);
-    return copy;
+    return this.isPacked(set) ? this.packs.from(this.packs.contentOf(set)) : this.large.copy(set);
   }
-  /**
-   * Frees up to `count` members of a set that isn't used any more, and the set with the last one. Returns how many are
-   * left.
-   */
-  free(set: number, count = Infinity): number {
-    const index = this.#arena.get(set, Set.Index);
-    const length = this.#order.length(index);
-    const left = Math.max(0, length - count);
-    this.#order.freeRecords(index, left, length - left);
-    if (left > 0) return left;
-    this.members.free(this.tableOf(set));
-    this.#order.free(index);
-    this.#arena.free(set);
+  free(set: number, _cursor = 0, count = Infinity): number {
+    if (!this.isPacked(set)) return this.large.free(set, count);
+    this.arena.free(set);
     return 0;
   }
+  /** Packs a set if it fits. */
+  tidy(set: number): number {
+    const { packs, tables } = this;
+    if (this.isPacked(set) || this.size(set) > MEMBERS_MAX) return set;
+    const members = this.all(set);
+    if (members.some((member) => tables.nameEnd(member) - tables.nameStart(member) > NAME_BYTES_MAX)) return set;
+    let pack = packs.create();
+    for (const member of members) {
+      const name = this.packer.set(tables.bytesOf(member), tables.nameStart(member), tables.nameEnd(member));
+      pack = packs.insert(pack, packs.end(pack), name, this.#score.setNumber(this.large.scoreOf(member)));
+    }
+    this.large.free(set);
+    return pack;
+  }
+  unpack(pack: number): number {
+    const set = this.large.create();
+    this.visitPacked(pack, (entry) => {
+      const { bytes, start, end } = this.name(pack, entry, this.#other);
+      this.large.append(set, this.scoreOf(pack, entry), bytes, start, end);
+    });
+    this.arena.free(pack);
+    return set;
+  }
+  #afterRemoval(set: number, removed: number): number {
+    const size = this.large.size(set);
+    return size <= MEMBERS_MAX / 2 && size + removed > MEMBERS_MAX / 2 ? this.tidy(set) : set;
+  }
+  protected tableOf(set: number): number {
+    return this.large.tableOf(set);
+  }
 
-  /** Goes to the place of the member in the order. */
-  #seek(set: number, member: number): void {
-    this.#target.high = this.#arena.get(member, Member.ScoreHigh);
-    this.#target.low = this.#arena.get(member, Member.ScoreLow);
-    const { members } = this;
-    this.#target.setName(members.bytesOf(member), members.nameStart(member), members.nameEnd(member));
-    this.#target.isAfter = false;
-    this.#order.seek(this.#arena.get(set, Set.Index), this.#target);
+  /** The offset before or after the members of a pack with this score, or with this score and `name[start, end)`. */
+  #seek(pack: number, score: number, isAfter: boolean, name: Uint8Array | undefined, start: number, end: number) {
+    const bytes = this.arena.bytesOf(pack);
+    const base = this.arena.startOf(pack);
+    const other = this.#other;
+    let offset = base + this.packs.start;
+    let rank = 0;
+    for (const size = this.packs.size(pack); rank < size; rank++) {
+      const valueAt = skipPacked(bytes, offset);
+      const found = readNumber(bytes, valueAt);
+      if (found > score) break;
+      if (found === score) {
+        if (name !== undefined) other.read(bytes, offset);
+        const order = name === undefined ? 0 : compareBytes(other.bytes, name, other.start, other.end, start, end);
+        if (order > 0 || (order === 0 && !isAfter)) break;
+      }
+      offset = skipPacked(bytes, valueAt);
+    }
+    this.#rank = rank;
+    return offset - base;
   }
 }

@@ -18,11 +18,11 @@ export class TimedNames {
   /** Wall ms; 0 if the set doesn't have the name. */
   timeOf(set: number, name: Uint8Array): number {
     const member = set === 0 ? 0 : this.#sets.find(set, name);
-    return member === 0 ? 0 : this.#sets.scoreOf(member);
+    return member === 0 ? 0 : this.#sets.scoreOf(set, member);
   }
   /** The earliest time; 0 if the set is empty. */
   firstTime(set: number): number {
-    return set === 0 ? 0 : this.#sets.scoreOf(this.#sets.at(set, 0));
+    return set === 0 ? 0 : this.#sets.scoreAt(set, 0);
   }
   countBefore(set: number, time: number): number {
     return set === 0 ? 0 : this.#sets.rankOfScore(set, time, false);
@@ -33,31 +33,30 @@ export class TimedNames {
     if (length <= 0) return [];
     const sets = this.#sets;
     sets.read(set, 0);
-    return Array.from({ length }, () => sets.members.nameOf(sets.next()).slice());
+    return Array.from({ length }, () => sets.name(set, sets.next()).view().slice());
   }
 
   /** Adds a name or changes its time. The time 0 removes it. */
   set(set: number, name: Uint8Array, time: number): number {
     const sets = this.#sets;
     const member = set === 0 ? 0 : sets.find(set, name);
-    if (member === 0) {
-      if (time !== 0) sets.add(set ||= sets.create(), time, name);
-    } else if (time !== 0) sets.setScore(set, member, time);
-    else if (sets.size(set) > 1) sets.remove(set, member);
-    else return sets.free(set);
-    return set;
+    if (member === 0) return time === 0 ? set : sets.add(set || sets.create(), time, name);
+    if (time !== 0) return sets.setScore(set, member, time);
+    return sets.size(set) > 1 ? sets.remove(set, member) : sets.free(set);
   }
   /** Removes the `count` names that expire next. */
   removeFirst(set: number, count: number): number {
     if (count === this.#sets.size(set)) return this.#sets.free(set);
-    this.#sets.removeRange(set, 0, count);
-    return set;
+    return this.#sets.removeRange(set, 0, count);
+  }
+  bytesOf(set: number, samples: number): number {
+    return set === 0 ? 0 : this.#sets.bytesOf(set, samples);
   }
   copy(set: number): number {
     return set === 0 ? 0 : this.#sets.copy(set);
   }
   /** Frees up to `count` names, like `ValueType.free`. Returns 0 when the whole set is freed. */
   free(set: number, _cursor = 0, count = Infinity): number {
-    return set === 0 ? 0 : this.#sets.free(set, count);
+    return set === 0 ? 0 : this.#sets.free(set, 0, count);
   }
 }

@@ -219,7 +219,6 @@ interface Found {
 }
 
 function find({ dataset: { sortedSets } }: Call, id: number, search: Search): Found[] {
-  const { sets } = sortedSets;
   const { area, count, isAny, order } = search;
   if (id === 0 || area === undefined) return [];
   const found: Found[] = [];
@@ -228,10 +227,10 @@ function find({ dataset: { sortedSets } }: Call, id: number, search: Search): Fo
     sortedSets.selectScores(id, { min, max, minExcluded: false, maxExcluded: true });
     sortedSets.read(id);
     for (let member = sortedSets.next(); member !== 0 && found.length < limit; member = sortedSets.next()) {
-      const score = sets.scoreOf(member);
+      const score = sortedSets.scoreOf(id, member);
       const point = pointOf(score);
       const distance = distanceWithin(area, point);
-      if (distance !== undefined) found.push({ member: sets.members.nameOf(member).slice(), score, point, distance });
+      if (distance !== undefined) found.push({ member: sortedSets.nameOf(id, member).slice(), score, point, distance });
     }
   }
   const sorted = order !== "" ? order : count > 0 && !isAny ? "asc" : "";
@@ -252,9 +251,9 @@ export function countCandidates(call: Call, id: number, source: number, center: 
 }
 
 function store({ dataset: { sortedSets }, out }: Call, found: readonly Found[], search: Search): void {
-  const set = sortedSets.sets.create();
+  let set = sortedSets.create();
   for (const { member, score, distance } of found) {
-    sortedSets.sets.add(set, search.storesDistances ? distance / search.unit : score, member);
+    set = sortedSets.elements.add(set, search.storesDistances ? distance / search.unit : score, member);
   }
   out.integer(sortedSets.store(search.target!, set));
 }

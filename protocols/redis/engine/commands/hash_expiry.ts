@@ -182,10 +182,10 @@ function writeValues(call: Call, id: number, { first, end }: Fields, visit: (fie
   const { dataset: { hashes }, out } = call;
   out.array(end - first);
   for (let arg = first; arg < end; arg++) {
-    const record = hashes.find(id, call.arg(arg));
-    if (record === 0) out.nil();
+    const element = hashes.find(id, call.arg(arg));
+    if (element === 0) out.nil();
     else {
-      hashes.writeValue(record, out);
+      hashes.writeValue(id, element, out);
       visit(call.arg(arg));
     }
   }

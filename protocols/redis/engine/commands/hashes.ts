@@ -7,7 +7,7 @@ import {
   wouldOverflow,
   wrongArgumentCount,
 } from "../../../../core/storage/embedded/command_error.ts";
-import { pickFrom, pickRecords } from "../../../../core/storage/embedded/data_types/random_picks.ts";
+import { pickElements, pickFrom } from "../../../../core/storage/embedded/data_types/random_picks.ts";
 import { INT64_MAX, INT64_MIN, parseInteger } from "../../../../core/storage/embedded/numbers.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { findKey, findOrCreateKey, readRandomOptions } from "../arguments.ts";
@@ -68,9 +68,9 @@ function findField(call: Call, id: number, index: number): number {
 
 function writeValue(call: Call, id: number, index: number): void {
   const { hashes } = call.dataset;
-  const record = findField(call, id, index);
-  if (record === 0) call.out.nil();
-  else hashes.writeValue(record, call.out);
+  const element = findField(call, id, index);
+  if (element === 0) call.out.nil();
+  else hashes.writeValue(id, element, call.out);
 }
 
 export function hget(call: Call): void {
@@ -91,11 +91,7 @@ function writeAll(names: boolean, values: boolean): Handler {
     const id = findKey(call, 1, KeyType.Hash);
     if (names && values) out.map(keyspace.count);
     else out.array(keyspace.count);
-    for (let record = id === 0 ? 0 : hashes.first(id); record !== 0; record = hashes.next(record)) {
-      if (hashes.isHidden(id, record)) continue;
-      if (names) hashes.table.writeName(record, out);
-      if (values) hashes.writeValue(record, out);
-    }
+    if (id !== 0) hashes.writeAll(id, names, values, out);
   };
 }
 
@@ -115,8 +111,9 @@ export function hexists(call: Call): void {
 
 export function hstrlen(call: Call): void {
   const { hashes } = call.dataset;
-  const record = findField(call, findKey(call, 1, KeyType.Hash), 2);
-  call.out.integer(record === 0 ? 0 : hashes.lengthOf(record));
+  const id = findKey(call, 1, KeyType.Hash);
+  const element = findField(call, id, 2);
+  call.out.integer(element === 0 ? 0 : hashes.lengthOf(id, element));
 }
 
 /**
@@ -134,8 +131,9 @@ const digits = new ByteWriter();
 export function hincrby(call: Call): void {
   const { hashes } = call.dataset;
   const increment = call.integer(3);
-  const record = hashes.find(findKey(call, 1, KeyType.Hash), call.arg(2));
-  const value = record === 0 ? 0 : parseInteger(hashes.valueOf(record));
+  const id = findKey(call, 1, KeyType.Hash);
+  const element = findField(call, id, 2);
+  const value = element === 0 ? 0 : parseInteger(hashes.valueAt(id, element));
   if (value === undefined) throw new CommandError("ERR hash value is not an integer");
   const sum = BigInt(value) + increment;
   if (sum > INT64_MAX || sum < INT64_MIN) throw new CommandError(wouldOverflow);
@@ -160,7 +158,7 @@ export function hincrbyfloat(call: Call): void {
 /** Picks from the hash that was found last. Its table can have more fields than are visible. */
 function pickFields({ dataset: { hashes, keyspace, random } }: Call, id: number, count: number): number[] {
   const hidesFields = keyspace.count < keyspace.records.sizeOf(id);
-  return hidesFields ? pickFrom(hashes.records(id), count, random) : pickRecords(hashes, id, count, random);
+  return hidesFields ? pickFrom(hashes.elementsOf(id), count, random) : pickElements(hashes, id, count, random);
 }
 
 export function hrandfield(call: Call): void {
@@ -169,27 +167,27 @@ export function hrandfield(call: Call): void {
   if (call.argCount === 2) {
     const id = findKey(call, 1, KeyType.Hash);
     if (id === 0) out.nil();
-    else hashes.table.writeName(pickFields(call, id, -1)[0]!, out);
+    else hashes.writeName(id, pickFields(call, id, -1)[0]!, out);
     return;
   }
   const { count, paired: withValues } = readRandomOptions(call, "withvalues");
   const id = findKey(call, 1, KeyType.Hash);
   if (id === 0 || count === 0) return out.array(0);
-  const records = pickFields(call, id, count);
+  const elements = pickFields(call, id, count);
   const nested = withValues && out.replyFormat === 1;
-  out.array(withValues && !nested ? records.length * 2 : records.length);
-  for (const record of records) {
+  out.array(withValues && !nested ? elements.length * 2 : elements.length);
+  for (const element of elements) {
     if (nested) out.array(2);
-    hashes.table.writeName(record, out);
-    if (withValues) hashes.writeValue(record, out);
+    hashes.writeName(id, element, out);
+    if (withValues) hashes.writeValue(id, element, out);
   }
 }
 
 export function hscan(call: Call): void {
   const { hashes } = call.dataset;
-  scanElements(call, KeyType.Hash, hashes, 2, (record) => {
-    hashes.table.writeName(record, call.out);
-    hashes.writeValue(record, call.out);
+  scanElements(call, KeyType.Hash, hashes, 2, (id, element) => {
+    hashes.writeName(id, element, call.out);
+    hashes.writeValue(id, element, call.out);
   });
 }
 

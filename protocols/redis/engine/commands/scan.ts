@@ -102,7 +102,7 @@ export function scanElements(
   type: KeyType,
   source: Collection,
   width: number,
-  write: (record: number) => void,
+  write: (id: number, element: number) => void,
 ): void {
   const { keyspace } = call.dataset;
   const { out } = call;
@@ -117,14 +117,15 @@ export function scanElements(
   const { glob, count, isNamesOnly } = readOptions(call, 3, type);
   let found: number[] = [];
   let next = 0;
-  if (keyspace.count <= SMALL_MAX) found = source.records(id);
-  else next = source.table.scan(source.tableOf(id), cursor, count, (record) => void found.push(record), ELEMENTS_STEP);
-  if (type === KeyType.Hash) found = found.filter((record) => !call.dataset.hashes.isHidden(id, record));
-  if (glob !== undefined) found = found.filter((record) => glob.matches(source.table.nameOf(record)));
+  if (keyspace.count <= SMALL_MAX) found = source.elementsOf(id);
+  else {next = source.elements.scan(keyspace.valueOf(id), cursor, count, (element) =>
+      void found.push(element), ELEMENTS_STEP);}
+  if (type === KeyType.Hash) found = found.filter((element) => !call.dataset.hashes.isHidden(id, element));
+  if (glob !== undefined) found = found.filter((element) => glob.matches(source.nameOf(id, element)));
   out.bulkText(String(next));
   out.array(isNamesOnly ? found.length : found.length * width);
-  for (const record of found) {
-    if (isNamesOnly) out.bulk(source.table.nameOf(record));
-    else write(record);
+  for (const element of found) {
+    if (isNamesOnly) source.writeName(id, element, out);
+    else write(id, element);
   }
 }

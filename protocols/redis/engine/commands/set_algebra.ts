@@ -3,18 +3,18 @@ import { CommandError, syntaxError } from "../../../../core/storage/embedded/com
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { findKey, readCount, readKeyCount } from "../arguments.ts";
 import type { Call, Handler } from "../call.ts";
-import { writeMembers } from "./sets.ts";
+import { writeSet } from "./sets.ts";
 
 /** Methods of `SetAlgebra`. */
 type Operation = "intersection" | "union" | "difference";
 
-/** The tables of the sets named by the arguments [first, end). Throws WRONGTYPE if any key has another type. */
+/** The values of the sets named by the arguments [first, end). Throws WRONGTYPE if any key has another type. */
 function readOperands(call: Call, first: number, end: number): number[] {
-  const { sets } = call.dataset;
+  const { keyspace } = call.dataset;
   const operands: number[] = [];
   for (let i = first; i < end; i++) {
     const id = findKey(call, i, KeyType.Set);
-    operands.push(id === 0 ? 0 : sets.tableOf(id));
+    operands.push(id === 0 ? 0 : keyspace.valueOf(id));
   }
   return operands;
 }
@@ -24,9 +24,7 @@ function reply(operation: Operation): Handler {
     const { sets, setAlgebra } = call.dataset;
     const result = setAlgebra[operation](readOperands(call, 1, call.argCount));
     try {
-      const records = sets.ordered(result);
-      call.out.set(records.length);
-      writeMembers(call, records);
+      writeSet(call, result);
     } finally {
       sets.free(result);
     }
@@ -37,7 +35,7 @@ function store(operation: Operation): Handler {
   return (call) => {
     const { sets, setAlgebra, keyspace } = call.dataset;
     const result = setAlgebra[operation](readOperands(call, 2, call.argCount));
-    const count = sets.table.size(result);
+    const count = sets.elements.size(result);
     keyspace.replace(call.arg(1), KeyType.Set, result, count);
     call.out.integer(count);
   };
@@ -53,7 +51,7 @@ export function sintercard(call: Call): void {
   }
   const { sets, setAlgebra } = call.dataset;
   const result = setAlgebra.intersection(readOperands(call, 2, 2 + keys), limit === 0 ? Infinity : limit);
-  call.out.integer(sets.table.size(result));
+  call.out.integer(sets.elements.size(result));
   sets.free(result);
 }
 

@@ -1,6 +1,6 @@
 /** Commands on a single set. Those that combine several sets are in set_algebra.ts. */
 import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
-import { pickRecords } from "../../../../core/storage/embedded/data_types/random_picks.ts";
+import { pickElements } from "../../../../core/storage/embedded/data_types/random_picks.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { findKey, findOrCreateKey, readCount, readSignedCount } from "../arguments.ts";
 import type { Call } from "../call.ts";
@@ -40,15 +40,19 @@ function hasMember(call: Call, id: number, index: number): boolean {
 }
 
 export function smembers(call: Call): void {
-  const { sets } = call.dataset;
+  const { keyspace } = call.dataset;
   const id = findKey(call, 1, KeyType.Set);
-  const records = id === 0 ? [] : sets.records(id);
-  call.out.set(records.length);
-  writeMembers(call, records);
+  if (id === 0) call.out.set(0);
+  else writeSet(call, keyspace.valueOf(id));
 }
 
-export function writeMembers(call: Call, records: readonly number[]): void {
-  for (const record of records) call.dataset.sets.table.writeName(record, call.out);
+/** Replies with all members of a value. */
+export function writeSet({ dataset: { sets: { elements } }, out }: Call, set: number): void {
+  out.set(elements.size(set));
+  elements.visit(set, (member) => {
+    const { bytes, start, end } = elements.name(set, member);
+    out.bulk(bytes, start, end);
+  });
 }
 
 export function smove(call: Call): void {
@@ -71,42 +75,40 @@ export function smove(call: Call): void {
 export function spop(call: Call): void {
   const { sets, keyspace, random } = call.dataset;
   if (call.argCount > 3) throw new CommandError(syntaxError);
-  if (call.argCount === 3) return popMany(call);
-  const id = findKey(call, 1, KeyType.Set);
-  if (id === 0) return call.out.nil();
-  const record = sets.table.random(sets.tableOf(id), random);
-  sets.table.writeName(record, call.out);
-  sets.remove(id, record);
-  keyspace.setCount(id, keyspace.count - 1);
-}
-
-function popMany(call: Call): void {
-  const { sets, keyspace, random } = call.dataset;
-  const count = readCount(call, 2, 0);
+  const hasCount = call.argCount === 3;
+  const wanted = hasCount ? readCount(call, 2, 0) : 1;
   const id = findKey(call, 1, KeyType.Set);
   const size = keyspace.count;
-  const records = id === 0 || count === 0 ? [] : pickRecords(sets, id, count, random);
-  call.out.set(records.length);
-  writeMembers(call, records);
-  if (records.length < size) { for (const record of records) sets.remove(id, record); }
-  if (records.length > 0) keyspace.setCount(id, size - records.length);
+  const count = Math.min(wanted, size);
+  if (count === 0) return hasCount ? call.out.set(0) : call.out.nil();
+  keyspace.load(id);
+  if (hasCount && count === size) writeSet(call, keyspace.valueOf(id));
+  else {
+    if (hasCount) call.out.set(count);
+    for (let i = 0; i < count; i++) {
+      const member = sets.elements.random(keyspace.valueOf(id), random);
+      sets.writeName(id, member, call.out);
+      sets.remove(id, member);
+    }
+  }
+  keyspace.setCount(id, size - count);
 }
 
 export function srandmember(call: Call): void {
-  const { sets, random } = call.dataset;
+  const { sets, keyspace, random } = call.dataset;
   if (call.argCount > 3) throw new CommandError(syntaxError);
   const hasCount = call.argCount === 3;
   const count = hasCount ? readSignedCount(call, 2) : 1;
   const id = findKey(call, 1, KeyType.Set);
   if (hasCount) {
-    const records = id === 0 || count === 0 ? [] : pickRecords(sets, id, count, random);
-    call.out.array(records.length);
-    writeMembers(call, records);
+    const elements = id === 0 || count === 0 ? [] : pickElements(sets, id, count, random);
+    call.out.array(elements.length);
+    for (const element of elements) sets.writeName(id, element, call.out);
   } else if (id === 0) call.out.nil();
-  else sets.table.writeName(sets.table.random(sets.tableOf(id), random), call.out);
+  else sets.writeName(id, sets.elements.random(keyspace.valueOf(id), random), call.out);
 }
 
 export function sscan(call: Call): void {
   const { sets } = call.dataset;
-  scanElements(call, KeyType.Set, sets, 1, (record) => sets.table.writeName(record, call.out));
+  scanElements(call, KeyType.Set, sets, 1, (id, element) => sets.writeName(id, element, call.out));
 }

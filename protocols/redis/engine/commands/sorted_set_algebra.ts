@@ -4,7 +4,7 @@ import type { Aggregate, Source } from "../../../../core/storage/embedded/data_t
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { readCount } from "../arguments.ts";
 import type { Call, Handler } from "../call.ts";
-import { usualForm, writeHead, writeMember } from "../member_replies.ts";
+import { usualForm, writeHead, writeMemberOf } from "../member_replies.ts";
 
 type Operation = "union" | "intersection" | "difference";
 /** What the command does with the result. */
@@ -79,14 +79,14 @@ function combine(call: Call, operation: Operation, { sources, aggregate }: Combi
 
 function reply(command: string, operation: Operation): Handler {
   return (call) => {
-    const { sets } = call.dataset.sortedSets;
+    const sets = call.dataset.sortedSets.elements.large;
     const combination = read(call, command, operation, "reply", 1);
     const result = combine(call, operation, combination);
     sets.sort(result, true);
     const form = usualForm(call.out, combination.withScores);
     writeHead(call.out, sets.size(result), form);
     sets.read(result, 0);
-    for (let member = sets.next(); member !== 0; member = sets.next()) writeMember(call, member, form);
+    for (let member = sets.next(); member !== 0; member = sets.next()) writeMemberOf(call, result, member, form);
     sets.free(result, Infinity);
   };
 }
@@ -95,7 +95,7 @@ function store(command: string, operation: Operation): Handler {
   return (call) => {
     const { sortedSets } = call.dataset;
     const result = combine(call, operation, read(call, command, operation, "store", 2));
-    sortedSets.sets.sort(result, false);
+    sortedSets.elements.large.sort(result, false);
     call.out.integer(sortedSets.store(call.arg(1), result));
   };
 }

@@ -49,7 +49,7 @@ function blockingPop(max: boolean): Handler {
     checkTimeout(call, timeoutArg);
     if (!beginPop(call, 1, timeoutArg, KeyType.SortedSet, 3)) return;
     sortedSets.select(keyspace.id, 0, 1, max);
-    writeMember(call, sortedSets.at(keyspace.id, sortedSets.from), MemberForm.Flat);
+    writeMember(call, keyspace.id, sortedSets.at(keyspace.id, sortedSets.from), MemberForm.Flat);
     removeSelected(call, keyspace.id);
   };
 }

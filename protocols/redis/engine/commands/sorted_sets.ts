@@ -1,7 +1,7 @@
 /** Commands on single members of a sorted set. */
 import { formatDouble } from "../../../../core/lib/format_double.ts";
 import { CommandError, syntaxError, wrongArgumentCount } from "../../../../core/storage/embedded/command_error.ts";
-import { pickRecords } from "../../../../core/storage/embedded/data_types/random_picks.ts";
+import { pickElements } from "../../../../core/storage/embedded/data_types/random_picks.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { findKey, readRandomOptions } from "../arguments.ts";
 import type { Call, Handler } from "../call.ts";
@@ -81,7 +81,7 @@ function addMembers(call: Call, options: Readonly<AddOptions>): void {
   let lastScore: number | undefined;
   for (let i = options.firstScore; i < call.argCount; i += 2) {
     const member = findMember(call, id, i + 1);
-    const old = member === 0 ? undefined : sortedSets.sets.scoreOf(member);
+    const old = member === 0 ? undefined : sortedSets.scoreOf(id, member);
     const score = newScore(options, old, call.float(i));
     if (score === undefined) continue;
     lastScore = score;
@@ -129,18 +129,19 @@ export function zrem(call: Call): void {
 }
 
 export function zscore(call: Call): void {
-  writeScore(call, findMember(call, findKey(call, 1, KeyType.SortedSet), 2));
+  writeScore(call, findKey(call, 1, KeyType.SortedSet), 2);
 }
 
 export function zmscore(call: Call): void {
   const id = findKey(call, 1, KeyType.SortedSet);
   call.out.array(call.argCount - 2);
-  for (let i = 2; i < call.argCount; i++) writeScore(call, findMember(call, id, i));
+  for (let i = 2; i < call.argCount; i++) writeScore(call, id, i);
 }
 
-function writeScore({ out, dataset }: Call, member: number): void {
-  if (member === 0) out.nil();
-  else out.double(dataset.sortedSets.sets.scoreOf(member));
+function writeScore(call: Call, id: number, index: number): void {
+  const member = findMember(call, id, index);
+  if (member === 0) call.out.nil();
+  else call.out.double(call.dataset.sortedSets.scoreOf(id, member));
 }
 
 function rank(command: string, fromEnd: boolean): Handler {
@@ -155,7 +156,7 @@ function rank(command: string, fromEnd: boolean): Handler {
     const before = sortedSets.rank(id, member);
     if (withScore) call.out.array(2);
     call.out.integer(fromEnd ? keyspace.count - 1 - before : before);
-    if (withScore) call.out.double(sortedSets.sets.scoreOf(member));
+    if (withScore) call.out.double(sortedSets.scoreOf(id, member));
   };
 }
 
@@ -164,25 +165,25 @@ export function zrandmember(call: Call): void {
   if (call.argCount === 2) {
     const id = findKey(call, 1, KeyType.SortedSet);
     if (id === 0) call.out.nil();
-    else writeMember(call, pickRecords(sortedSets, id, 1, random)[0]!, MemberForm.Names);
+    else writeMember(call, id, pickElements(sortedSets, id, 1, random)[0]!, MemberForm.Names);
     return;
   }
   const { count, paired: withScores } = readRandomOptions(call, "withscores");
   const id = findKey(call, 1, KeyType.SortedSet);
-  const members = id === 0 ? [] : pickRecords(sortedSets, id, count, random);
+  const members = id === 0 ? [] : pickElements(sortedSets, id, count, random);
   const form = usualForm(call.out, withScores);
   writeHead(call.out, members.length, form);
-  for (const member of members) writeMember(call, member, form);
+  for (const member of members) writeMember(call, id, member, form);
 }
 
 export function zscan(call: Call): void {
   const { sortedSets, encodings, keyspace } = call.dataset;
   let isListpack: boolean | undefined;
-  scanElements(call, KeyType.SortedSet, sortedSets, 2, (member) => {
-    writeMember(call, member, MemberForm.Names);
-    isListpack ??= encodings.nameOf(keyspace.id, KeyType.SortedSet, keyspace.count) === "listpack";
+  scanElements(call, KeyType.SortedSet, sortedSets, 2, (id, member) => {
+    writeMember(call, id, member, MemberForm.Names);
+    isListpack ??= encodings.nameOf(id, KeyType.SortedSet, keyspace.count) === "listpack";
     // A string, in RESP3 too.
-    call.out.bulkText(formatScanned(call, sortedSets.sets.scoreOf(member), isListpack));
+    call.out.bulkText(formatScanned(call, sortedSets.scoreOf(id, member), isListpack));
   });
 }
 

@@ -130,18 +130,15 @@ export function writeFound(dataset: Dataset, out: ByteWriter): number {
     lists.write(id, count, 0, count - 1, strings);
   } else if (type === KeyType.Set) {
     begin(Type.Set);
-    for (const member of sets.records(id)) sets.table.writeName(member, strings);
+    for (const member of sets.elementsOf(id)) sets.writeName(id, member, strings);
   } else if (type === KeyType.Hash && !records.hasExpiringFields(id)) {
     begin(Type.Hash);
-    for (let field = hashes.first(id); field !== 0; field = hashes.next(field)) {
-      hashes.table.writeName(field, strings);
-      hashes.writeValue(field, strings);
-    }
+    hashes.writeAll(id, true, true, strings);
   } else if (type === KeyType.SortedSet) {
     begin(Type.SortedSet);
-    for (const member of sortedSets.records(id)) {
-      sortedSets.table.writeName(member, strings);
-      appendView(out, 8).setFloat64(0, sortedSets.sets.scoreOf(member), true);
+    for (const member of sortedSets.elementsOf(id)) {
+      sortedSets.writeName(id, member, strings);
+      appendView(out, 8).setFloat64(0, sortedSets.scoreOf(id, member), true);
     }
   } else return writeTypeAndBody(readValue(dataset), out);
   return VERSION;

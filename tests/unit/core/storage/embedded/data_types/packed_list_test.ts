@@ -4,7 +4,7 @@ import { SeededRandom } from "../../../../../../core/system/random.ts";
 import { End, PackedList } from "../../../../../../core/storage/embedded/data_types/packed_list.ts";
 import { Arena } from "../../../../../../core/storage/embedded/memory/arena.ts";
 
-const read = (list: PackedList) => decodeLatin1(list.bytes, list.start, list.end);
+const read = (list: PackedList) => decodeLatin1(list.read().view());
 
 /** All elements, read from both ends. */
 function contentOf(list: PackedList, size: number): string[] {
@@ -86,7 +86,7 @@ Deno.test("PackedList does the same as an array, and returns all memory", () => 
     // Some need the long form of a length, or a chunk of their own.
     const newValue = () => {
       const digit = String(random.below(10));
-      return digit.repeat([0, 1, 5, 254, 255, 2000, 5000, 40_000][random.below(seed % 8 + 1)]!);
+      return digit.repeat([0, 1, 5, 126, 127, 2000, 5000, 40_000][random.below(seed % 8 + 1)]!);
     };
     for (let step = 0; step < 600; step++) {
       const value = newValue();
@@ -119,7 +119,6 @@ Deno.test("PackedList does the same as an array, and returns all memory", () => 
           list.seek(index, model.length);
           list.next();
           assertEquals(read(list), model[index]);
-          assert(list.matches(encodeLatin1(model[index]!)));
           list.remove();
           model.splice(index, 1);
           break;
@@ -129,6 +128,12 @@ Deno.test("PackedList does the same as an array, and returns all memory", () => 
           list.previous();
           list.replace(bytes);
           model[index] = value;
+      }
+      if (model.length > 0) {
+        const found = (end === End.Left ? model : model.toReversed()).slice(0, index).indexOf(value);
+        const count = Math.min(index, model.length);
+        list.seek(0, model.length);
+        assertEquals(list.search(bytes, count, end), found < 0 ? count : found);
       }
       if (step % 50 === 0) assertEquals(contentOf(list, model.length), model, `seed ${seed}, step ${step}`);
     }

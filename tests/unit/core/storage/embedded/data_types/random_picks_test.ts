@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { decode, encode } from "../../../../../../core/lib/bytes.ts";
 import { SeededRandom } from "../../../../../../core/system/random.ts";
-import { pickIndexes, pickRecords } from "../../../../../../core/storage/embedded/data_types/random_picks.ts";
+import { pickElements, pickIndexes } from "../../../../../../core/storage/embedded/data_types/random_picks.ts";
 import { KeyType } from "../../../../../../core/storage/embedded/schema.ts";
 import { EmbeddedRedis } from "../../../../../support/embedded_redis.ts";
 
@@ -11,10 +11,10 @@ function picker(redis: EmbeddedRedis, size: number): (count: number) => string[]
   const id = keyspace.create(encode(`set ${size}`), KeyType.Set);
   for (let i = 0; i < size; i++) sets.add(id, encode(`member:${i}`));
   const random = new SeededRandom(size);
-  return (count) => pickRecords(sets, id, count, random).map((record) => decode(sets.table.nameOf(record)));
+  return (count) => pickElements(sets, id, count, random).map((record) => decode(sets.nameOf(id, record)));
 }
 
-Deno.test("pickRecords() picks distinct elements, or all if there are fewer", () => {
+Deno.test("pickElements() picks distinct elements, or all if there are fewer", () => {
   using redis = new EmbeddedRedis();
   for (const size of [5, 100, 3000]) {
     const pick = picker(redis, size);
@@ -26,14 +26,14 @@ Deno.test("pickRecords() picks distinct elements, or all if there are fewer", ()
   }
 });
 
-Deno.test("pickRecords() allows repetition for a negative count, up to a limit", () => {
+Deno.test("pickElements() allows repetition for a negative count, up to a limit", () => {
   using redis = new EmbeddedRedis();
   const pick = picker(redis, 3);
   for (const count of [-1, -10, -1000]) assertEquals(pick(count).length, -count);
   assertThrows(() => pick(-(2 ** 40)), Error, "value is out of range");
 });
 
-Deno.test("pickRecords() picks all elements with similar frequency", () => {
+Deno.test("pickElements() picks all elements with similar frequency", () => {
   using redis = new EmbeddedRedis();
   for (const size of [10, 400]) {
     const pick = picker(redis, size);

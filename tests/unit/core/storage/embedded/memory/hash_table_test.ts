@@ -124,12 +124,11 @@ Deno.test("HashTable.random() returns every record about as often", () => {
   assertEquals(new Names().tables.random(new Names().table, random), 0);
 });
 
-Deno.test("HashTable.replace() follows a record that has moved", () => {
+Deno.test("HashTable.resize() follows a record that has moved", () => {
   const names = new Names();
   for (let i = 0; i < 100; i++) names.add(`${i}`);
   const record = names.find("7");
-  const moved = names.arena.resize(record, 1000);
-  names.tables.replace(names.table, record, moved);
+  const moved = names.tables.resize(names.table, record, 1000);
   assertEquals(names.find("7"), moved);
   assertEquals(names.all().length, 100);
 });

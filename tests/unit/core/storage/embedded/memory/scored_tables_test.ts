@@ -2,18 +2,18 @@ import { assertEquals } from "@std/assert";
 import { compareBytes, decode, encode } from "../../../../../../core/lib/bytes.ts";
 import { SeededRandom } from "../../../../../../core/system/random.ts";
 import { Arena } from "../../../../../../core/storage/embedded/memory/arena.ts";
-import { ScoredSets } from "../../../../../../core/storage/embedded/memory/scored_sets.ts";
+import { ScoredTables } from "../../../../../../core/storage/embedded/memory/scored_tables.ts";
 
 type Pair = readonly [name: string, score: number];
 
 function setUp(pairs: readonly Pair[] = []) {
   const arena = new Arena();
-  const sets = new ScoredSets(arena);
+  const sets = new ScoredTables(arena);
   const set = sets.create();
   for (const [name, score] of pairs) sets.add(set, score, encode(name));
   return { arena, sets, set };
 }
-function contentOf(sets: ScoredSets, set: number): Pair[] {
+function contentOf(sets: ScoredTables, set: number): Pair[] {
   sets.read(set, 0);
   return Array.from({ length: sets.size(set) }, () => {
     const member = sets.next();
@@ -25,7 +25,7 @@ const inOrder = ([name, score]: Pair, [otherName, otherScore]: Pair) =>
 
 const scores = [-Infinity, -1e300, -2, -1.5, -1, -5e-324, 0, 5e-324, 0.1, 1, 1 + 2 ** -52, 2, 4096, 1e300, Infinity];
 
-Deno.test("ScoredSets keeps members in the order of their scores and names", () => {
+Deno.test("ScoredTables keeps members in the order of their scores and names", () => {
   const random = new SeededRandom(1);
   const { arena, sets, set } = setUp();
   const expected = new Map<string, number>();
@@ -55,7 +55,7 @@ Deno.test("ScoredSets keeps members in the order of their scores and names", () 
   assertEquals(arena.usedBytes, 0);
 });
 
-Deno.test("ScoredSets.rankOfScore() and rankOfName() count the members before a bound", () => {
+Deno.test("ScoredTables.rankOfScore() and rankOfName() count the members before a bound", () => {
   const { sets, set } = setUp(
     scores.flatMap((score) => [["a", score], ["b", score]] as Pair[]).map((
       [name, score],
@@ -73,10 +73,10 @@ Deno.test("ScoredSets.rankOfScore() and rankOfName() count the members before a 
   assertEquals(ranks, [[0, 0], [0, 1], [1, 2], [2, 2], [2, 3], [4, 4]]);
 });
 
-Deno.test("ScoredSets.sort() orders members that were added without an order", () => {
+Deno.test("ScoredTables.sort() orders members that were added without an order", () => {
   const { sets, set } = setUp();
   const pairs: Pair[] = [["c", 0], ["b", -0], ["a", 0], ["z", -1], ["y", Infinity]];
-  for (const [name, score] of pairs) sets.addUnordered(set, score, encode(name), 0, name.length);
+  for (const [name, score] of pairs) sets.append(set, score, encode(name), 0, name.length);
   sets.sort(set, true);
   assertEquals(contentOf(sets, set), [["z", -1], ["a", 0], ["b", -0], ["c", 0], ["y", Infinity]]);
 });
