@@ -26,6 +26,8 @@ export const Feature = {
   Redis8Results: 6,
   /** Messages travel in numbered streams (replication/streams). Until then, each peer's release decides. */
   MessageStreams: 6,
+  /** Effects use commands of Redis 8.8 in place of whole values (protocols/redis/effects/later_streams.ts). */
+  LaterEffects: 6,
 } as const satisfies Record<string, Version>;
 
 export interface VersionGate {

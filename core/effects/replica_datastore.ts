@@ -231,6 +231,10 @@ export interface LogDatastore extends DatastoreStatus {
   inspect(replicaSet: number): Promise<DatastoreContent | undefined>;
   /** Starts or stops refusing clients' writes that the embedded engine of `ProtocolLevel.First` couldn't apply. */
   refuseLaterWrites?(isRefusing: boolean): void;
+  /** True if the datastore is known to be too old for the commands of `Feature.LaterEffects`. */
+  readonly lacksLaterCommands?: boolean;
+  /** Says whether the other nodes can apply effects with those commands. */
+  allowLaterCommands?(isAllowed: boolean): void;
   /** An operator may have replaced the data. To be called before the replicas are used again. */
   recheck?(): void;
   /** Set by the node. Called when `findExpired` has new keys whose deletion should be logged soon. */

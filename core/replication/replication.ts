@@ -43,6 +43,7 @@ import { RingControl } from "./ring_control.ts";
 import { RoutingState } from "./routing_state.ts";
 import { MessageStreams } from "./streams/message_streams.ts";
 import { processOf, ReplicatedCluster } from "./streams/stream_cluster.ts";
+import { Feature } from "../contracts/cluster_version.ts";
 
 /** The interval between updates during startup. */
 const UPDATE_MS = 50;
@@ -355,6 +356,12 @@ export class Replication {
     datastore?.refuseLaterWrites?.(
       this.#peers.numbers.some((peer) => this.#peers.levelOf(peer) === ProtocolLevel.First),
     );
+    datastore?.allowLaterCommands?.(
+      this.version.allows(Feature.LaterEffects) &&
+        !this.routing.topology.nodes.some((node) =>
+          node.index !== 0 && this.#peers.lastAnnouncementOf(node)?.lacksLaterCommands
+        ),
+    );
     const { running } = this.#logs;
     if (running !== undefined) {
       this.#reports.share(running, this.routing.ids, this.#peers.numbers);
@@ -399,6 +406,7 @@ export class Replication {
       hasVotes: this.status.replicas.every(({ isLearner, log }) => isLearner || log.canVote),
       canLock: this.routing.canLock,
       hasRollback: this.#parts.datastore?.hasRollback === true,
+      lacksLaterCommands: datastore?.lacksLaterCommands === true,
       isSpanning: this.routing.isSpanning,
       readsAtPrimaries: this.routing.readsAtPrimaries !== undefined,
     };

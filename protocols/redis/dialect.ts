@@ -45,6 +45,8 @@ const changes = {
   hasShortCoordinates: ["8.8", undefined],
   /** XINFO STREAM describes idempotent producers and released entries. */
   describesProducers: ["8.8", undefined],
+  /** It has XNACK and XIDMPRECORD, and hashes the fields of IDMPAUTO as engine/field_tags.ts expects. */
+  hasLaterEffects: ["8.8", undefined],
   /** A few more errors are reworded, such as the one for an unknown command without arguments. */
   hasLatestErrors: ["8.8", undefined],
   /** BITCOUNT accepts a start without an end. */

@@ -221,6 +221,43 @@ testWith(
     }, "redis-server"),
 );
 
+testWith(["redis-server-8.8"], "later writes to streams reach a follower with Redis 8.8 as changes", async () => {
+  await using stack = new AsyncDisposableStack();
+  const start = async () => {
+    const server = stack.use(await startRedis({ program: "redis-server-8.8" }));
+    return [stack.use(await TestRedisReplica.open(server)), stack.use(await RespClient.connect(server.port))] as const;
+  };
+  const [[primary, first], [follower, second]] = [await start(), await start()];
+  primary.engine.allowLaterCommands(true);
+  const run = async (command: Args) => {
+    const { reply, effects } = await primary.execute(command);
+    assertEquals(/^-|\n-[A-Z]/.test(reply!), false, reply);
+    assertEquals(effects.filter(({ bytes }) => /RESTORE|EVAL/.test(new TextDecoder().decode(bytes))), []);
+    if (effects.length > 0) assertEquals(await follower.apply(effects), false);
+    return effects.length;
+  };
+  const inTransaction = (command: string[]) => ["MULTI", 2, command.length, ...command, 2, "GET", "k"];
+  for (const [i, form] of [(command: string[]) => command, inScript, inTransaction].entries()) {
+    for (const [line] of streamWrites) {
+      for (const command of commandsFor(`${i} ${line}`, STREAM)) await run(command);
+      for (const command of commandsFor(`${i} ${line}`, line)) await run(form(command));
+    }
+    for (const trim of [[], ["MAXLEN", "1"], ["MAXLEN", "0"]]) {
+      const add = (tag: string) => run(form(["XADD", `${i} ${trim}`, "IDMP", "p", tag, ...trim, "*", "f", "v"]));
+      const counts = await Array.fromAsync("abab", add);
+      assertEquals(counts.map(Boolean), [true, true, false, false], "only a duplicate has no effect");
+    }
+  }
+  // The hash function of IDMPAUTO has a case for each of these ranges of lengths.
+  for (const length of [0, 1, 8, 9, 24, 25, 60, 120, 121, 160, 232, 233, 3000]) {
+    const value = "0123456789abc".repeat(300).slice(0, length);
+    const command = ["XADD", "auto", "IDMPAUTO", "p", "*", "", value, "name", "v", "other", "v"];
+    await run(command);
+    await second.call(...command);
+  }
+  assertEquals(await contentOf(second), await contentOf(first));
+});
+
 for (const second of ["redis-server-8.8", "redis-server"]) {
   testWith(
     ["redis-server-8.8", second],

@@ -19,6 +19,7 @@ import { ReplyFormat } from "../../protocols/redis/wire/encode.ts";
 import { RedisProtocol } from "../../protocols/redis/mod.ts";
 import { type Args, encodeCommand, joined } from "./resp_client.ts";
 import { SimClock } from "./sim_clock.ts";
+import { LoggedEffects } from "../../protocols/redis/effects/logged_effects.ts";
 
 const protocol = new RedisProtocol();
 
@@ -83,6 +84,7 @@ export class TestReplica implements Disposable {
   readonly engine: Engine;
   readonly replica: ReplicaDatastore;
   readonly failures: unknown[] = [];
+  readonly effects = new LoggedEffects(protocol.table);
   /** Called before a script that can take long, which runs in `run`. */
   onPause = (run: () => void): void => run();
 
@@ -95,7 +97,7 @@ export class TestReplica implements Disposable {
       engine: this.engine,
       executor: new RedisExecutor(this.engine, protocol),
       protocol,
-      effects: protocol.effects,
+      effects: this.effects,
       stats: new DatastoreStats(protocol.commands.length),
       budget: { spend() {}, watch() {}, isOverdue: false },
       inNextTurn: (run) => run(),

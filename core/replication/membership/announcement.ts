@@ -169,6 +169,8 @@ export interface Announcement {
   readonly canLock?: boolean | undefined;
   /** The node's datastore undoes tries by itself (`LogDatastore.hasRollback`). */
   readonly hasRollback?: boolean | undefined;
+  /** See `LogDatastore.lacksLaterCommands`. */
+  readonly lacksLaterCommands?: boolean | undefined;
   /** The node has had cross-shard requests recently, for which even a single rack needs replication logs. */
   readonly isSpanning?: boolean | undefined;
   /** The node sends all reads to the primaries, because its datacenter has cross-shard requests. */
@@ -319,6 +321,7 @@ const written = struct<WrittenAnnouncement>({
   hasRollback: added(flag),
   version: added(struct<AnnouncedVersion>({ program: integer, isHeld: flag, accepted: integer, agreed: integer })),
   addressee: added(latin1),
+  lacksLaterCommands: added(flag),
 });
 
 export const announcement: Codec<Announcement> = converted<Announcement, WrittenAnnouncement>(
@@ -342,6 +345,7 @@ export const announcement: Codec<Announcement> = converted<Announcement, Written
       groups,
       groupRequests,
       hasRollback,
+      lacksLaterCommands,
       hasGroupCursors,
       admission,
       rosters,
@@ -361,6 +365,7 @@ export const announcement: Codec<Announcement> = converted<Announcement, Written
       ...changing && { canAbstain: true },
       ...groupRequests && { groupRequests },
       ...hasRollback && { hasRollback },
+      ...lacksLaterCommands && { lacksLaterCommands },
       ...hasGroupCursors && { hasGroupCursors },
       config: { attempt: 0, origin: 0, excluded: undefined, kept: undefined, ...config, ...later, next },
       // The two versions that don't send their level differ in the length of their announcements.

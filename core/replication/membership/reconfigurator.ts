@@ -104,7 +104,15 @@ export interface ReconfiguratorOptions {
 export type DataStatus =
   & Pick<
     Announcement,
-    "offersLog" | "hasMerged" | "isFresh" | "hasAllKeys" | "canLock" | "hasRollback" | "isSpanning" | "readsAtPrimaries"
+    | "offersLog"
+    | "hasMerged"
+    | "isFresh"
+    | "hasAllKeys"
+    | "canLock"
+    | "hasRollback"
+    | "lacksLaterCommands"
+    | "isSpanning"
+    | "readsAtPrimaries"
   >
   & { readonly isComplete: boolean; readonly hasVotes: boolean };
 

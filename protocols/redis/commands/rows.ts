@@ -542,6 +542,7 @@ export const rows: Readonly<Record<string, Row>> = {
   xcfgset: { run: streamProducers.xcfgset, log: "values" },
   xdelex: { run: streamDeletions.xdelex, log: "deletion of messages", options: options(2, "keepref acked ids:1"),
     event: "t xdel" },
+  xidmprecord: { run: streamProducers.xidmprecord, log: "values" },
   xnack: { run: groups.xnack, log: "values", isUnchanged: isZero },
 };
 

@@ -10,7 +10,18 @@ import { flag, integer } from "../../../core/lib/binary_codec.ts";
 import { type ByteWriter, decodeLatin1, digitsOf, encode } from "../../../core/lib/bytes.ts";
 import { EffectKind } from "../../../core/effects/effect.ts";
 import { type EffectList, writeEffect } from "../../../core/effects/effect_list.ts";
-import { inScripts, isLaterStreamWrite, isLocalCopy, writeLocalCopy, writeStreamChange } from "./later_streams.ts";
+import {
+  fitsScript,
+  inScripts,
+  isDuplicate,
+  isIdempotent,
+  isLaterStreamWrite,
+  isLocalCopy,
+  isScriptedStreamWrite,
+  writeLaterCommands,
+  writeLocalCopy,
+  writeStreamChange,
+} from "./later_streams.ts";
 import { Needs } from "./needs.ts";
 import { Access, KeyList, Request, Routing } from "../../../core/pipeline/request.ts";
 import type { Reply } from "../../../core/pipeline/reply.ts";
@@ -27,6 +38,7 @@ import { TRY_CHANNEL } from "../try_codec.ts";
 import { isPoll } from "./streams.ts";
 import { isCarrier } from "../message_codec.ts";
 import { messageEffect } from "../../../core/effects/message_effect.ts";
+import { serverTagOf, tagOfFields } from "../engine/field_tags.ts";
 
 /** `SET k v KEEPTTL`; with another expiry time it has 5 arguments. */
 const KEEPTTL_ARGS = 4;
@@ -59,7 +71,11 @@ firstArg.add(1);
 
 export class LoggedEffects extends RedisEffects {
   /** The instance that the node's replication logs use. A script that runs on scratch copies has a separate one. */
-  logged: Pick<RedisEffects, "logsAbsent"> = this;
+  logged: Pick<LoggedEffects, "logsAbsent" | "usesLaterCommands"> = this;
+  /** Set if the datastores of all nodes have the commands of Redis 8.8, so that effects may use them. */
+  usesLaterCommands = false;
+  /** Set if a server runs the writes, instead of the embedded engine. */
+  isOfServer = false;
   readonly #table: CommandTable;
   readonly #out: CommandWriter;
   readonly #streams: CommandWriter;
@@ -86,20 +102,32 @@ export class LoggedEffects extends RedisEffects {
     this.#part = new Request(table.unknown);
   }
 
+  get lacksLaterCommands(): boolean {
+    const { generation, dialect, byName } = this.#table;
+    return generation > 0 && !(dialect.hasLaterEffects && byName.has("xidmprecord"));
+  }
+
   override needsOf(write: Request): Needs {
     const needs = super.needsOf(write);
     this.#checkFields();
     return needs === Needs.Nothing && this.logsAbsent && increments.has(write.command.name) ? Needs.Reply : needs;
   }
   override queryFor(write: Request): Request {
-    if (!this.logged.logsAbsent || !isLaterStreamWrite(write)) return super.queryFor(write);
+    if (!isLaterStreamWrite(write)) return super.queryFor(write);
+    const isChange = this.logged.usesLaterCommands && !(this.isOfServer && isIdempotent(write));
+    if (!isChange && !this.logged.logsAbsent) return super.queryFor(write);
     const out = this.#streams.clear();
-    for (const name of ["DUMP", "PEXPIRETIME", "XLEN"]) out.beginWith(name, write, 1);
+    for (const name of isChange ? ["XLEN"] : ["DUMP", "PEXPIRETIME", "XLEN"]) out.beginWith(name, write, 1);
     return out.finish(write);
   }
-  /** Wraps newer stream writes in scripts for a server (later_streams.ts). Returns undefined if that isn't needed. */
-  scriptedForm(write: Request): Request | undefined {
-    if (!this.logsAbsent || !hasCommand(this.#table, write, this.#part, isLaterStreamWrite)) return undefined;
+  /**
+   * Wraps newer stream writes in scripts for a server (later_streams.ts). Returns undefined if that isn't needed.
+   * Without `allowsScripts`, it does so only if whole values would erase the entries of other datacenters.
+   */
+  scriptedForm(write: Request, allowsScripts: boolean): Request | undefined {
+    if (!this.logsAbsent && !(this.usesLaterCommands && allowsScripts)) return undefined;
+    if (!hasCommand(this.#table, write, this.#part, isScriptedStreamWrite)) return undefined;
+    if (this.usesLaterCommands && write.command !== this.#table.transaction && !isIdempotent(write)) return undefined;
     return inScripts(write, this.#table, this.#part, this.#streams.clear()).copy();
   }
   override learnKeyspace(reply: Reply): void {
@@ -149,8 +177,11 @@ export class LoggedEffects extends RedisEffects {
     return hasCommand(this.#table, write, this.#part, isCarrier);
   }
   #addChanges(write: Request, nowMs: number, reply: Reply, state: Reply | undefined, out: EffectList): void {
-    if (state !== undefined && this.logged.logsAbsent && isLaterStreamWrite(write)) {
-      return this.#addStreamChange(write, nowMs, reply, state, out);
+    if (state !== undefined && isLaterStreamWrite(write)) {
+      // The state shows which form was chosen when the write began.
+      const { count } = this.#replies.begin(state);
+      if (count < 0) return this.#addLaterCommands(write, reply, this.#replies.integer, out);
+      if (this.logged.logsAbsent && fitsScript(write)) return this.#addStreamChange(write, nowMs, reply, state, out);
     }
     // Log the form that other datacenters need: a pop removes the elements that it returned, and a float is added.
     const command = write.command as RedisCommand;
@@ -185,6 +216,14 @@ export class LoggedEffects extends RedisEffects {
     if (exact !== undefined) this.#addExact(exact, out);
   }
 
+  #addLaterCommands(write: Request, reply: Reply, length: number, out: EffectList): void {
+    const change = this.#streams.clear();
+    const cursor = this.#reply.begin(reply);
+    // The effects of scratch copies run again as requests, and other datacenters count only their own duplicates.
+    if (isDuplicate(write, cursor) && (this.logged !== this || this.logsAbsent)) return;
+    writeLaterCommands(write, cursor, length, this.isOfServer ? serverTagOf : tagOfFields, change);
+    if (change.count > 0) this.#addParts(change.finish(write, true), out);
+  }
   #addStreamChange(write: Request, nowMs: number, reply: Reply, state: Reply, out: EffectList): void {
     const change = this.#streams.clear();
     const length = this.#replies.begin(state).next().next().next().integer;

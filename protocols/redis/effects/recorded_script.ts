@@ -8,8 +8,8 @@
  * Where the effect depends on more than the reply, additional commands follow: `PEXPIREAT` with the time at which a key
  * expires, `XTRIM` with the length of a stream, and `RESTORE` with the value of a key that an unknown command or option
  * may have changed. `HINCRBY` and similar commands are followed by the values and the expiry times of its fields
- * (fields.ts). `XNACK` and similar commands are followed by the value, the expiry time and the length of the stream
- * (later_streams.ts).
+ * (fields.ts). `XNACK` and similar commands are followed by the length of the stream, or by its value, its expiry time
+ * and its length (later_streams.ts).
  *
  * The messages go to a shard channel, because clients can't match those with a pattern. Where the node can't subscribe
  * to one, the script returns them instead: `[[message, ...], its own reply or error]`.
@@ -22,6 +22,8 @@ import { Access } from "../../../core/pipeline/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { rows } from "../commands/rows.ts";
 import { laterStreamWrites } from "./later_streams.ts";
+import type { LoggedEffects } from "./logged_effects.ts";
+import type { KnownOptions } from "./options.ts";
 import { type Script, startOfCode } from "./scripts.ts";
 import { MARK_CHANNEL } from "../message_codec.ts";
 import { TRY_CHANNEL } from "../try_codec.ts";
@@ -34,8 +36,8 @@ export interface RecordedScript {
   readonly hash: string;
   /** The last line of the client's code. Errors raised by redis.call have a higher line number. */
   readonly lastLine: number;
-  /** The size of the command table when the script was instrumented. If it changes, that must be redone. */
-  readonly commandCount: number;
+  /** If the writer's runtime changes, the script must be instrumented again. */
+  readonly runtime: Uint8Array;
 }
 
 export const UNRECORDED = "DYNOMITE_UNRECORDED";
@@ -72,7 +74,8 @@ return lost or {told,result}`,
 /**
  * Kinds of commands: 0 reads, 1 has an effect that follows from its reply. Versions differ in how they write a number
  * that isn't a small integer, so `digits` asks the server. After `redis.setresp(3)` a missing value is nil, which would
- * shorten a list, and false otherwise.
+ * shorten a list, and false otherwise. `addedTo` returns something that XADD changes unless it finds a duplicate. It
+ * asks XINFO last, which takes time for each producer.
  */
 const RUNTIME = `
 local redis,run,kinds,known=redis,ARGV[#ARGV],{},{}
@@ -134,8 +137,20 @@ local function copy(key)
   if value and time~=-2 then publish({ok='OK'},'RESTORE',key,time<0 and 0 or time,value,'REPLACE','ABSTTL')
   else publish(1,'DEL',key) end
 end
-local function addedTo(key)
+local function laterOptionsOf(name)
+  LATER_STREAMS
+end
+local function addedTo(args)
+  local key,trims=args[2],false
+  for i=3,#args do
+    local word=type(args[i])=='string' and #args[i]<7 and upper(args[i])
+    trims=trims or word=='MAXLEN' or word=='MINID'
+  end
+  if not trims then return call('XLEN',key) end
+  local top=call('XREVRANGE',key,'+','-','COUNT',1)[1]
+  if top then return top[1] end
   local facts=call('XINFO','STREAM',key)
+  if facts.err=='ERR no such key' then return 0 end
   if facts.map then return facts.map['entries-added'] end
   for i=1,#facts,2 do if facts[i]=='entries-added' then return facts[i+1] end end
 end
@@ -158,7 +173,7 @@ local function wrap(raises)
         if text then args[i]=text converted=true end
       end
     end
-    local added=kind==4 and upper(name)=='XADD' and select(2,pcall(hasUnknown,args,known[name]))==true and addedTo(args[2])
+    local added=kind==4 and upper(name)=='XADD' and select(2,pcall(hasUnknown,args,known[name]))==true and addedTo(args)
     local denial=kind==6 and call('COMMAND','GETKEYS','GET','k').err
     local marks=kind==8 and args[2]~='${TRY_CHANNEL}' and call('PUBLISH','${MARK_CHANNEL}','logged')
     if denial then value={err='ERR Dynomite: '..name..' needs COMMAND GETKEYS to be replicated: '..denial}
@@ -189,11 +204,13 @@ local function wrap(raises)
         if isList then reply[i]=value[i] or false end
       end
       publish(reply,args,{values,times})
-    elseif kind==6 and find(' ${
-  [...laterStreamWrites.keys()].join(" ").toUpperCase()
-} ',' '..upper(name)..' ',1,true) then
-      local isDuplicate=added and added==addedTo(key)
-      publish(not isDuplicate and value or false,args,{must('DUMP',key) or false,must('PEXPIRETIME',key),must('XLEN',key)})
+    elseif kind==6 and laterOptionsOf(upper(name)) then
+      local isDuplicate=added and added==addedTo(args)
+      local state=must('XLEN',key)
+      if not USES_LATER or added==nil or hasUnknown(args,laterOptionsOf(upper(name))) then
+        state={must('DUMP',key) or false,must('PEXPIRETIME',key),state}
+      end
+      publish(not isDuplicate and value or false,args,state)
     elseif kind==6 then
       if kinds[name]~=6 then must('COMMAND','GETKEYS','GET','k') end
       local keys=call('COMMAND','GETKEYS',unpack(args))
@@ -220,24 +237,31 @@ local library=setmetatable({call=wrap(true),pcall=wrap(false)},{__index=redis})
 if lists then for name in pairs(redis) do library[name]=library[name] end end
 RUN`;
 
-/** Returns the options of a command: `{4,NX=0,EX=1}`. An index is one higher in Lua. */
-const OPTIONS = Object.entries(rows).flatMap(([name, { options }]) => {
-  if (options === undefined) return [];
-  const { from, keyCountArg, words, endAtValue } = options;
-  const fields = words.map(([word, values]) => `${word.toUpperCase()}=${values}`);
+const OPTIONS = Object.entries(rows).flatMap(([name, { options }]) => options ? returning(name, options) : []).join(
+  " ",
+);
+const LATER_STREAMS = [...laterStreamWrites].map(([name, options]) => returning(name, options)).join(" ");
+
+/** Lua that returns the options of a command: `{4,['NX']=0,['EX']=1}`. An index is one higher in Lua. */
+function returning(name: string, { from, keyCountArg, words, endAtValue }: KnownOptions): string {
+  const fields = words.map(([word, values]) => `['${word.toUpperCase()}']=${values}`);
   if (endAtValue) fields.push("ends=true");
   if (keyCountArg > 0) fields.push(`keys=${keyCountArg + 1}`);
   return `if name=='${name.toUpperCase()}' then return {${[from + 1, ...fields].join(",")}} end`;
-}).join(" ");
+}
 
 export class ScriptWriter {
   readonly #table: CommandTable;
   /** The channel of the messages; undefined if scripts return them. */
   readonly #channel: string | undefined;
+  readonly #effects: Pick<LoggedEffects, "usesLaterCommands">;
+  /** What `#runtime` was built for. */
   #rowCount = 0;
+  #usesLaterCommands = false;
   #runtime: Uint8Array = new Uint8Array(0);
 
-  constructor(table: CommandTable, channel: string | undefined) {
+  constructor(table: CommandTable, effects: Pick<LoggedEffects, "usesLaterCommands">, channel: string | undefined) {
+    this.#effects = effects;
     this.#table = table;
     this.#channel = channel;
   }
@@ -249,17 +273,18 @@ export class ScriptWriter {
     const loadedText = concatBytes(...code, encode(" "));
     const lastLine = text.reduce((count, byte) => byte === LF ? count + 1 : count, 1);
     const hash = createHash("sha1").update(loadedText).digest("hex");
-    return { text: loadedText.subarray(0, -1), loadedText, hash, lastLine, commandCount: this.#rowCount };
+    return { text: loadedText.subarray(0, -1), loadedText, hash, lastLine, runtime: this.#runtime };
   }
-  /** False if the table has learned commands since the script was instrumented. */
-  isCurrent({ commandCount }: RecordedScript): boolean {
-    return commandCount === this.#table.byName.size;
+  isCurrent({ runtime }: RecordedScript): boolean {
+    return runtime === this.#findRuntime();
   }
 
-  /** Returns the Lua runtime. It is rebuilt after the table has learned the commands of a connected server. */
+  /** Returns the Lua runtime. It is rebuilt when the known commands of this server or the others change. */
   #findRuntime(): Uint8Array {
     const { byName } = this.#table;
-    if (this.#rowCount === byName.size) return this.#runtime;
+    const { usesLaterCommands } = this.#effects;
+    if (this.#rowCount === byName.size && this.#usesLaterCommands === usesLaterCommands) return this.#runtime;
+    this.#usesLaterCommands = usesLaterCommands;
     this.#rowCount = byName.size;
     const reads: string[] = [];
     const writes = ["SELECT", "PUBLISH", "SPUBLISH"];
@@ -275,11 +300,13 @@ export class ScriptWriter {
       READS: `' ${reads.filter((name) => !writes.includes(name)).join(" ")} '`,
       WRITES: `' ${writes.join(" ")} '`,
       OPTIONS,
+      LATER_STREAMS,
+      USES_LATER: String(usesLaterCommands),
       FIELD_WRITES: `' ${fields.join(" ")} '`,
     };
     const form = this.#channel === undefined ? RETURNING : PUBLISHING;
     const code = RUNTIME.replace(/\b(?:TELL|RUN)\b/g, (name) => form[name as keyof typeof form]).replace(
-      /CHANNEL|READS|WRITES|OPTIONS|FIELD_WRITES/g,
+      /CHANNEL|READS|WRITES|OPTIONS|FIELD_WRITES|LATER_STREAMS|USES_LATER/g,
       (name) => names[name as keyof typeof names],
     );
     // The runtime is a single line that follows the script.

@@ -355,10 +355,10 @@ export class RedisExecutor implements Executor {
       if (write !== undefined) recorder!.ran(write, this.resultOf(write, this.#replyAt(out, start), call), this.#query);
     }
   }
-  /** The reply from which the effect of the last write is derived: null if XADD has added nothing. */
+  /** The reply from which the effect of the last write is derived: 0 if XADD has found a duplicate. */
   resultOf(write: Request, reply: Reply, call: Call = this.#call): Reply {
     const isDuplicate = call.isDuplicate && write.command.name === "xadd" && reply.kind !== ReplyKind.Error;
-    return isDuplicate ? Reply.of(encode("$-1\r\n")) : reply;
+    return isDuplicate ? Reply.of(encode(":0\r\n")) : reply;
   }
   #replyAt({ bytes, length }: ByteWriter, start: number): Reply {
     const kind = this.#protocol.isError(bytes, start, length) ? ReplyKind.Error : ReplyKind.Value;

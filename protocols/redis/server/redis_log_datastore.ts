@@ -237,6 +237,12 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   get canLock(): boolean {
     return !this.#options.credentials.database && !this.journal.isRefused;
   }
+  get lacksLaterCommands(): boolean {
+    return this.#options.effects.lacksLaterCommands;
+  }
+  allowLaterCommands(isAllowed: boolean): void {
+    this.#options.effects.usesLaterCommands = isAllowed && !this.lacksLaterCommands;
+  }
   get restarts(): number {
     return this.journal.restarts;
   }
@@ -246,6 +252,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
 
   openReplica(range: KeyRange): ReplicaDatastore {
     void this.start();
+    this.#options.effects.isOfServer = true;
     if (range.isShared !== undefined) this.#options.effects.logsAbsent = range.isShared;
     const { journal } = this;
     const own = {

@@ -178,7 +178,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     const { flush = request, record } = findRecordedFlush(request, codec.transactions) ?? NO_RECORD;
     const databases = flushedBy(flush, this.parts.databases);
     if (databases !== undefined) return this.#executeFlush(flush.copy(), databases, record, task);
-    const scripted = effects.scriptedForm(request);
+    const scripted = effects.scriptedForm(request, rights.allowsAll && !journal.isRefused);
     if (scripted !== undefined && this.#executeScript(command, scripted, task)) return;
     if (effects.runsScript(request) && this.#executeScript(command, request, task)) return;
     const now = Math.floor(clock.wall());

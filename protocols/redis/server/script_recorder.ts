@@ -111,7 +111,7 @@ export class RedisScriptRecorder {
     this.#channel = channel;
     this.publishCommand = commandOf("SPUBLISH", channel, "");
     this.subscribeCommand = commandOf("SSUBSCRIBE", channel);
-    this.#writer = new ScriptWriter(table, channel);
+    this.#writer = new ScriptWriter(table, effects, channel);
     this.#out = new CommandWriter(table);
     this.#command = new CommandWriter(table);
     this.#part = new Request(table.unknown);
@@ -123,7 +123,7 @@ export class RedisScriptRecorder {
   /** Resets the recorder for a new connection. Unless `canPublish`, scripts return their messages in the reply. */
   connected(canPublish: boolean): void {
     this.#canPublish = canPublish;
-    this.#writer = new ScriptWriter(this.#table, canPublish ? this.#channel : undefined);
+    this.#writer = new ScriptWriter(this.#table, this.#effects, canPublish ? this.#channel : undefined);
     this.#recorded = new WeakMap();
     this.#functions = new WeakMap();
     this.#originals.clear();

@@ -62,6 +62,14 @@ export class Producers {
     const record = found === 0 ? 0 : this.#tags.findNamed(this.#arena.get(found, Producer.Tags), tag);
     return record === 0 ? undefined : this.#ids.read(record, Tag.Id);
   }
+  /** The number of tags of each producer that has any at `now`. It doesn't depend on how far the sweep has come. */
+  countTags(id: number, now: number): number[] {
+    const arena = this.#arena;
+    const all = this.#allOf(id);
+    return (all === 0 ? [] : this.#list(all))
+      .filter((producer) => !this.#isOld(all, arena.get(producer, Producer.Newest), now))
+      .map((producer) => this.#sizeOf(producer) - this.#countOld(all, producer, now));
+  }
   /** Removes the tags of this producer that are too old at `now` (wall ms), and those of some others. */
   sweep(id: number, producer: Uint8Array, now: number): void {
     const arena = this.#arena;
@@ -73,20 +81,18 @@ export class Producers {
     arena.set(all, All.Cursor, this.#producers.scan(table, arena.get(all, All.Cursor), SWEPT_PRODUCERS, visit));
     for (const name of names) {
       const record = this.#producers.findNamed(table, name);
-      let count = 0;
-      let tag = record === 0 ? 0 : arena.get(record, Producer.Oldest);
-      for (; tag !== 0 && this.#isOld(all, tag, now); tag = arena.get(tag, Tag.Newer)) count++;
+      const count = record === 0 ? 0 : this.#countOld(all, record, now);
       if (count > 0) this.removeOldest(id, name, count);
     }
   }
   /** Adds a tag that the producer doesn't have. Beyond the limit, it replaces the oldest one. */
   add(id: number, producer: Uint8Array, tag: Uint8Array, entry: StreamId): void {
-    if (this.#keyspace.undo.covers(id)) this.#saveProducer(id, producer.slice());
+    if (this.#keyspace.undo.covers(id)) this.#saveProducer(id, producer.slice(), 1, 1);
     this.#add(this.#open(this.#keyspace.valueOf(id)), producer, tag, entry);
     this.#keyspace.changes.tag(id, producer, tag, entry);
   }
   removeOldest(id: number, producer: Uint8Array, count: number): void {
-    if (this.#keyspace.undo.covers(id)) this.#saveProducer(id, producer.slice());
+    if (this.#keyspace.undo.covers(id)) this.#saveProducer(id, producer.slice(), count, 0);
     const all = this.#allOf(id);
     this.#removeOldest(all, this.#producers.findNamed(this.#arena.get(all, All.Table), producer), count);
     this.#keyspace.changes.removeTags(id, producer, count);
@@ -155,6 +161,15 @@ export class Producers {
   #isOld(all: number, tag: number, now: number): boolean {
     return millisecondsOf(this.#ids.read(tag, Tag.Id)) <= now - 1000 * this.#arena.get(all, All.Seconds);
   }
+  #countOld(all: number, producer: number, now: number): number {
+    let count = 0;
+    let tag = this.#arena.get(producer, Producer.Oldest);
+    for (; tag !== 0 && this.#isOld(all, tag, now); tag = this.#arena.get(tag, Tag.Newer)) count++;
+    return count;
+  }
+  #sizeOf(producer: number): number {
+    return producer === 0 ? 0 : this.#tags.size(this.#arena.get(producer, Producer.Tags));
+  }
   #list(all: number): number[] {
     return this.#producers.all(this.#arena.get(all, All.Table));
   }
@@ -165,9 +180,10 @@ export class Producers {
     return { ...this.#metadataOf(all), producers };
   }
 
-  #tagsOf(producer: number): [Uint8Array, StreamId][] {
+  #tagsOf(producer: number, limit = Infinity): [Uint8Array, StreamId][] {
     const tags: [Uint8Array, StreamId][] = [];
-    for (let tag = this.#arena.get(producer, Producer.Oldest); tag !== 0; tag = this.#arena.get(tag, Tag.Newer)) {
+    let tag = producer === 0 ? 0 : this.#arena.get(producer, Producer.Oldest);
+    for (; tag !== 0 && tags.length < limit; tag = this.#arena.get(tag, Tag.Newer)) {
       tags.push([this.#tags.nameOf(tag).slice(), this.#ids.read(tag, Tag.Id)]);
     }
     return tags;
@@ -210,21 +226,21 @@ export class Producers {
     if (this.#allOf(id) === 0) return this.#saveAbsence(id);
     const old = this.metadata(id);
     if (old.seconds !== seconds || old.tagsMax !== tagsMax) {
-      for (const { name } of this.read(id)!.producers) this.#saveProducer(id, name);
+      for (const { name } of this.read(id)!.producers) this.#saveProducer(id, name, Infinity, 0);
     }
     this.#keyspace.undo.add(id, () => this.setMetadata(id, old));
   }
-  #saveProducer(id: number, name: Uint8Array): void {
+  /** A change is about to remove at most the `removed` oldest tags, and to add `added` ones. */
+  #saveProducer(id: number, name: Uint8Array, removed: number, added: number): void {
     if (this.#allOf(id) === 0) return this.#saveAbsence(id);
-    const readTags = () => {
-      const producer = this.#producers.findNamed(this.#arena.get(this.#allOf(id), All.Table), name);
-      return producer === 0 ? [] : this.#tagsOf(producer);
-    };
-    const old = readTags();
+    const find = () => this.#producers.findNamed(this.#arena.get(this.#allOf(id), All.Table), name);
+    const oldest = this.#tagsOf(find(), removed);
+    const kept = this.#sizeOf(find()) - oldest.length;
     this.#keyspace.undo.add(id, () => {
-      const { length } = readTags();
-      if (length > 0) this.removeOldest(id, name, length);
-      for (const [tag, entry] of old) this.add(id, name, tag, entry);
+      const tags = this.#tagsOf(find());
+      const end = tags.length - added;
+      if (tags.length > 0) this.removeOldest(id, name, tags.length);
+      for (const [tag, entry] of [...oldest, ...tags.slice(end - kept, end)]) this.add(id, name, tag, entry);
     });
   }
   #saveAbsence(id: number): void {

@@ -8,7 +8,6 @@ import {
   formatId,
   LAST_ID,
   NEVER_ACTIVE,
-  type StreamProducers,
 } from "../../../../core/storage/embedded/data_types/stream_id.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { findExistingKey } from "../arguments.ts";
@@ -17,7 +16,6 @@ import { failWithoutGroup, writeEntries } from "../stream_arguments.ts";
 import { lagOf, type StreamState } from "../stream_lag.ts";
 import { stateOf } from "./stream_reads.ts";
 import { writeData } from "../reply_data.ts";
-import { defaultMetadata } from "../../../../core/storage/embedded/data_types/producers.ts";
 
 const COUNT = 10;
 
@@ -82,20 +80,20 @@ export function stream(call: Call): void {
     "max-deleted-entry-id": formatId(state.deletedId),
     "entries-added": state.added,
     "recorded-first-entry-id": formatId(state.firstId),
-    ...call.dialect.describesProducers && describeProducers(streams.producers.read(id)),
+    ...call.dialect.describesProducers && describeProducers(call, id),
     ...content,
   });
 }
 
 /** The XINFO fields about idempotent producers. */
-function describeProducers(
-  found: StreamProducers = { ...defaultMetadata, producers: [] },
-): Readonly<Record<string, number>> {
+function describeProducers({ dataset: { streams, clock } }: Call, id: number): Readonly<Record<string, number>> {
+  const found = streams.producers.metadata(id);
+  const counts = streams.producers.countTags(id, Math.floor(clock.wall()));
   return {
     "idmp-duration": found.seconds,
     "idmp-maxsize": found.tagsMax,
-    "pids-tracked": found.producers.length,
-    "iids-tracked": found.producers.reduce((sum, { tags }) => sum + tags.length, 0),
+    "pids-tracked": counts.length,
+    "iids-tracked": counts.reduce((sum, count) => sum + count, 0),
     "iids-added": found.added,
     "iids-duplicates": found.duplicates,
   };

@@ -1,12 +1,11 @@
-/** Idempotent producers of streams: the options IDMP and IDMPAUTO of XADD, and XCFGSET. */
-import { createHash } from "node:crypto";
+/** Idempotent producers of streams: the options IDMP and IDMPAUTO of XADD, XIDMPRECORD and XCFGSET. */
 import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
-import type { StreamId } from "../../../../core/storage/embedded/data_types/stream_id.ts";
+import { millisecondsOf, type StreamId } from "../../../../core/storage/embedded/data_types/stream_id.ts";
+import { ExpiryMode } from "../../../../core/storage/embedded/expiry.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { findExistingKey } from "../arguments.ts";
 import type { Call } from "../call.ts";
-
-const TAG_BYTES = 16;
+import { readId } from "../stream_arguments.ts";
 
 export interface Tagged {
   readonly producer: Uint8Array;
@@ -22,29 +21,49 @@ export function readProducer(call: Call, arg: number): Partial<Tagged> & Pick<Ta
   return { producer, tag };
 }
 
-/** An order-independent hash of the fields from `firstArg` on. Redis uses a different hash function. */
-export function tagOfFields(call: Call, firstArg: number): Uint8Array {
-  const pairs = Array.from({ length: (call.argCount - firstArg) / 2 }, (_, i) => {
-    const [name, value] = [call.arg(firstArg + 2 * i), call.arg(firstArg + 2 * i + 1)];
-    return createHash("sha256").update(`${name.length} `).update(name).update(value).digest("hex");
-  });
-  return createHash("sha256").update(pairs.sort().join("")).digest().subarray(0, TAG_BYTES);
-}
-
 /** Returns the id of the message if the stream has received it before, and counts the duplicate. */
-export function findDuplicate({ dataset }: Call, stream: number, { producer, tag }: Tagged): StreamId | undefined {
-  const { producers } = dataset.streams;
-  producers.sweep(stream, producer, Math.floor(dataset.clock.wall()));
+export function findDuplicate(call: Call, stream: number, { producer, tag }: Tagged): StreamId | undefined {
+  const { streams: { producers }, clock } = call.dataset;
+  producers.sweep(stream, producer, Math.floor(clock.wall()));
   const id = producers.find(stream, producer, tag);
-  const metadata = producers.metadata(stream);
-  if (id !== undefined) producers.setMetadata(stream, { ...metadata, duplicates: metadata.duplicates + 1 });
+  if (id !== undefined) countDuplicate(call, stream);
   return id;
+}
+function countDuplicate({ dataset: { streams: { producers } } }: Call, stream: number): void {
+  const metadata = producers.metadata(stream);
+  producers.setMetadata(stream, { ...metadata, duplicates: metadata.duplicates + 1 });
 }
 export function remember({ dataset }: Call, stream: number, { producer, tag }: Tagged, id: StreamId): void {
   const { producers } = dataset.streams;
   const metadata = producers.metadata(stream);
   producers.setMetadata(stream, { ...metadata, added: metadata.added + 1 });
   producers.add(stream, producer, tag, id);
+}
+
+/** XIDMPRECORD key producer tag id. It is also a part of the effect of XADD (effects/later_streams.ts). */
+export function xidmprecord(call: Call): void {
+  const { dataset: { streams, streams: { producers }, expiry, clock }, out } = call;
+  const [producer, tag, id] = [call.arg(2), call.arg(3), readId(call.arg(4))];
+  if (producer.length === 0) throw new CommandError("ERR producer ID must be non-empty");
+  if (tag.length === 0) throw new CommandError("ERR idempotent ID must be non-empty");
+  const stream = findExistingKey(call, 1, KeyType.Stream);
+  const isEffect = expiry.mode === ExpiryMode.Ignore;
+  if (isEffect && id === 0n) {
+    countDuplicate(call, stream);
+    return out.status("OK");
+  }
+  if (!streams.has(stream, id)) throw new CommandError("ERR No such message in stream");
+  // A replica that catches up must not forget tags sooner than its primary did.
+  producers.sweep(stream, producer, Math.min(Math.floor(clock.wall()), Number(millisecondsOf(id))));
+  const earlier = producers.find(stream, producer, tag);
+  if (earlier === id) return out.status("OK");
+  if (earlier !== undefined && !isEffect) {
+    throw new CommandError("ERR IID already exists for this producer with a different stream ID");
+  }
+  // By the primary's clock the tag had expired, and so had the older ones.
+  while (producers.find(stream, producer, tag) !== undefined) producers.removeOldest(stream, producer, 1);
+  remember(call, stream, { producer, tag }, id);
+  out.status("OK");
 }
 
 const limits = {

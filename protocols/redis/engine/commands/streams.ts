@@ -10,9 +10,10 @@ import {
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { findExistingKey, findKey } from "../arguments.ts";
 import type { Call, Handler } from "../call.ts";
+import { tagOfFields } from "../field_tags.ts";
 import { readFirst, readId, readLast, writeEntries, writeId } from "../stream_arguments.ts";
 import { isPolicy, type Policy, References } from "./stream_deletions.ts";
-import { findDuplicate, readProducer, remember, tagOfFields } from "./stream_producers.ts";
+import { findDuplicate, readProducer, remember } from "./stream_producers.ts";
 
 /** With `~`, Redis trims at most this many nodes. */
 const TRIMMED_NODES_MAX = 100;
@@ -173,7 +174,8 @@ export function xadd(call: Call): void {
   let stream = findKey(call, 1, KeyType.Stream);
   if (stream === 0 && !createsStream) return out.nil();
   if (stream === 0) stream = keyspace.create(call.arg(1), KeyType.Stream);
-  const tagged = idempotent && { producer: idempotent.producer, tag: idempotent.tag ?? tagOfFields(call, idArg + 1) };
+  const tagged = idempotent &&
+    { producer: idempotent.producer, tag: idempotent.tag ?? tagOfFields(call.request, idArg + 1) };
   const earlier = tagged && findDuplicate(call, stream, tagged);
   // An explicit ID comes from replaying Redis' log, so Redis didn't treat the entry as a duplicate.
   if (earlier !== undefined && newId === undefined) {

@@ -34,6 +34,9 @@ export class EmbeddedLogDatastore extends EngineLogs {
   refuseLaterWrites(isRefusing: boolean): void {
     this.#parts.executor.refusesLaterWrites = isRefusing;
   }
+  allowLaterCommands(isAllowed: boolean): void {
+    this.#parts.effects.usesLaterCommands = isAllowed;
+  }
   readonly existsCommand = existsCommand;
   createCommand(name: KeyName): ClientCommand | undefined {
     const dataset = this.#parts.engine.dataset(name.database);

@@ -138,6 +138,7 @@ const streams = anyOf(
 /** The stream's last ID is in the future, so that `*` gives the same IDs everywhere. */
 const producers = anyOf(
   () => ["XADD", "p", "99999999999999-*", "f", "v"],
+  (choose) => ["XIDMPRECORD", "p", choose.of(["a", "b", ""]), choose.below(5), `99999999999999-${choose.below(30)}`],
   (choose) => ["XADD", "p", "NOMKSTREAM", "IDMP", choose.of(["a", "b", ""]), choose.below(5), "*", "f", "v"],
   (choose) => [
     ...["XADD", "p", "NOMKSTREAM", ...choose.maybe(3, "MAXLEN", 2), "IDMPAUTO", choose.of(["a", "b"]), "*"],

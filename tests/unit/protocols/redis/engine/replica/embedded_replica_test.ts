@@ -45,6 +45,42 @@ Deno.test("execute() returns the effects that give another replica the same data
   }
 });
 
+Deno.test("execute() logs later writes to streams as their changes if all nodes have those commands", () => {
+  const clock = new SimClock();
+  using primary = new TestReplica(clock);
+  using follower = new TestReplica(clock);
+  primary.effects.usesLaterCommands = true;
+  const choose = new Choose(new SeededRandom(7));
+  for (let i = 0; i < 2000; i++) {
+    const args = i % 3 === 0
+      ? ["XADD", "t", "IDMP", choose.below(9), choose.below(9), "ACKED", "MAXLEN", "~", 5, "*", "f", "v"]
+      : laterGenerators[i % 3 === 1 ? "later streams" : "producers"]!(choose);
+    const { effects } = primary.execute(args);
+    assertEquals(effects.map(textOf).filter((text) => /^(RESTORE|EVAL)/.test(text)), []);
+    clock.advance(choose.below(1000));
+    follower.apply(effects);
+    if (i % 10 !== 0) continue;
+    for (const key of ["t", "x", "p"]) {
+      const [expected, actual] = [primary, follower].map((replica) =>
+        replica.read("XINFO", "STREAM", key, "FULL", "COUNT", 0).replaceAll(/-time\r\n:-?\d+/g, "")
+      );
+      assertEquals(actual, expected, `${i}: ${args}`);
+    }
+  }
+});
+
+Deno.test("apply() replaces a producer's tag that has expired only by the primary's clock", () => {
+  using primary = new TestReplica();
+  using follower = new TestReplica();
+  primary.effects.usesLaterCommands = true;
+  const add = ["XADD", "s", "IDMP", "p", "tag", "*", "f", "v"];
+  follower.apply(primary.execute(add).effects);
+  primary.clock.advance(100_000);
+  const { reply, effects } = primary.execute(add);
+  follower.apply(effects);
+  assertEquals(follower.execute(add).reply, reply);
+});
+
 Deno.test("with keyspace events, a key that is written with a past expiry time is removed on all replicas", () => {
   const clock = new SimClock();
   using primary = new TestReplica(clock);
