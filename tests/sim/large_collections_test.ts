@@ -17,21 +17,27 @@ const ELEMENTS = 60;
 const SEEDS = 12;
 const LATER = "4000000000000";
 
-/** `%` is the key, `#` a random element or index, `~` a small count, and `^` the next stream id. The first write adds. */
+/**
+ * `%` is the key, `#` a random element or index, `~` a small count, and `^` the next stream id. `&` is too
+ * long for a pack. The first write adds.
+ */
 const TYPES = {
   hash: {
     writes: [
       "HSET % # v#",
       "HSET % # a-much-longer-value-#",
+      "HSET % # &&&&&&&&",
       "HDEL % # #",
       `HPEXPIREAT % ${LATER}~ FIELDS 1 #`,
       "HPERSIST % FIELDS 1 #",
     ],
     reads: ["HGETALL %", `HPEXPIRETIME % FIELDS ${ELEMENTS} ${[...Array(ELEMENTS).keys()].join(" ")}`],
   },
-  set: { writes: ["SADD % m# m#", "SREM % m#", "SPOP %"], reads: ["SORT_RO % ALPHA"] },
+  set: { writes: ["SADD % m#& m#", "SREM % m#&", "SPOP %"], reads: ["SMEMBERS %"] },
+  // It gains and loses an order of its own.
+  small: { writes: ["SADD % m# # n#", "SREM % m# #", "SADD % &", "SREM % &"], reads: ["SMEMBERS %"] },
   sorted: {
-    writes: ["ZADD % # m#", "ZINCRBY % ~ m#", "ZREM % m#", "ZREMRANGEBYRANK % 0 ~"],
+    writes: ["ZADD % # m#&", "ZINCRBY % ~ m#&", "ZREM % m#&", "ZREMRANGEBYRANK % 0 ~"],
     reads: ["ZRANGE % 0 -1 WITHSCORES"],
   },
   list: {
@@ -86,7 +92,7 @@ class Writes {
     return values[this.random.below(values.length)]!;
   }
   #fill(line: string, key: string): string {
-    return line.replaceAll("%", key).replace("^", () => `${++this.#lastId}-0`)
+    return line.replaceAll("%", key).replaceAll("&", "x".repeat(130)).replace("^", () => `${++this.#lastId}-0`)
       .replace(/[#~]/g, (sign) => String(this.random.below(sign === "#" ? ELEMENTS : 3)));
   }
 }
@@ -156,10 +162,10 @@ Deno.test("writes to a single collection don't begin a segment each", async () =
 });
 
 Deno.test("a snapshot has large collections as they were at its start", () => {
-  // A snapshot doesn't keep the order of fields.
+  // A snapshot doesn't keep the order of fields and members.
   const unordered = (
     redis: EmbeddedRedis,
-  ) => [redis.run("DEBUG DIGEST"), ...contentOf(redis).filter((line) => !line.startsWith("HGETALL"))];
+  ) => [redis.run("DEBUG DIGEST"), ...contentOf(redis).filter((line) => !/^(HGETALL|SMEMBERS)/.test(line))];
   for (let seed = 1; seed <= 3 * SEEDS; seed++) {
     const { redis, redis: { engine, executor }, write } = start(seed, ":memory:");
     for (let i = 0; i < 20; i++) write();

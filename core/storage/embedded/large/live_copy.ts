@@ -41,8 +41,12 @@ export abstract class LiveCopy extends SteppedReader {
     super(dataset, id);
     this.#name = dataset.keyspace.records.nameOf(id);
     this.#buffer.isRecording = true;
+    this.restart();
+  }
+  /** Makes the next part begin with an empty collection, which replaces the earlier parts. */
+  protected restart(): void {
     this.take();
-    this.changes.create(id, dataset.keyspace.records.typeOf(id), 0);
+    this.changes.create(this.id, this.dataset.keyspace.records.typeOf(this.id), 0);
   }
 
   /** True if the copy can't continue, for example because its key was removed, replaced or renamed. */
@@ -108,7 +112,7 @@ class MemberCopy extends LiveCopy {
     const record = (member: number) => type.recordElement(id, member, changes);
     if (type === sets && sets.elements.hasOwnOrder(set)) {
       // The set is small now, and only a new copy has its order.
-      changes.create(id, KeyType.Set, 0);
+      this.restart();
       sets.elements.visit(set, record);
       this.#changed.clear();
       this.#cursor = undefined;

@@ -123,8 +123,7 @@ export class MemberSets extends NamedElements {
     for (; left > 0 && name.isAbove(bytes, offset); left--) {
       const width = skipPacked(bytes, offset) - offset;
       if (offset + left * width === end && !isNegativeTag(bytes[offset]!)) {
-        for (let half; left > 1; left -= half) {
-          half = left >> 1;
+        for (let half = left >> 1; half > 0; left -= half, half = left >> 1) {
           if (name.isAbove(bytes, offset + half * width)) offset += half * width;
         }
       }
