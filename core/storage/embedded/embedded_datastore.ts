@@ -137,6 +137,8 @@ const BRIEF_BYTES_MAX = 16 * 1024;
 const LOG_PERIOD_MS = 1000;
 /** FLUSHALL and FLUSHDB arrive range by range. The sweep waits this long for the remaining ranges. */
 const FREEING_DELAY_MS = 1000;
+/** The pause between two slices, which leaves clients at least two thirds of the time. */
+const DEFRAGMENTATION_PAUSE_MS = 10;
 
 const discarded = new Failure(FailureKind.Unavailable, "Storage", "the replica was discarded while the read waited");
 
@@ -177,6 +179,7 @@ export class EmbeddedDataStore implements DataStore {
   #stopSweep: (() => void) | undefined;
   /** Set from when removed keys are noticed until they are freed. */
   #stopFreeing: (() => void) | undefined;
+  #stopDefragmentation: (() => void) | undefined;
   /** Requests that failed since the last log line. */
   #failedCount = 0;
   #loggedAt = -Infinity;
@@ -274,6 +277,7 @@ export class EmbeddedDataStore implements DataStore {
     this.#stopSweep?.();
     this.#slowReads.close();
     this.#stopFreeing?.();
+    this.#stopDefragmentation?.();
     this.#stopCompaction?.();
     this.snapshots?.close();
     // If a sink called this during a delivery, the requests sent since then still get their replies.
@@ -525,6 +529,7 @@ export class EmbeddedDataStore implements DataStore {
     const { engine } = this.#parts;
     this.#scheduleCompaction();
     this.#scheduleFreeing();
+    this.#scheduleDefragmentation();
     if (this.#batch.count > 0) return;
     engine.usage.setTime(this.#parts.clock.wall());
     try {
@@ -546,6 +551,19 @@ export class EmbeddedDataStore implements DataStore {
         this.#reportFailure(0, error)
       );
       this.#stopFreeing = undefined;
+    });
+  }
+  #scheduleDefragmentation(): void {
+    const { engine: { defragmentation }, clock } = this.#parts;
+    if (this.#stopDefragmentation !== undefined || !defragmentation.isDue) return;
+    this.#stopDefragmentation = clock.after(DEFRAGMENTATION_PAUSE_MS, () => {
+      this.#stopDefragmentation = undefined;
+      try {
+        runSlice(() => defragmentation.step(), clock);
+        this.#scheduleDefragmentation();
+      } catch (error) {
+        this.#reportFailure(0, error);
+      }
     });
   }
   /** Compaction may need more time than the usual period gives it. */

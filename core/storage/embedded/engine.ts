@@ -9,6 +9,7 @@ import type { Random } from "../../system/random.ts";
 import { Items } from "./data_types/items.ts";
 import { Libraries } from "./libraries.ts";
 import { Dataset } from "./dataset.ts";
+import { Defragmentation } from "./defragmentation.ts";
 import { Eviction } from "./eviction.ts";
 import { Expiry } from "./expiry.ts";
 import { ChangeBuffer } from "./file/change_buffer.ts";
@@ -69,6 +70,7 @@ export class Engine {
   /** The memory of all keys and their values. */
   readonly arena = new Arena();
   readonly lazyRemoval: LazyRemoval;
+  readonly defragmentation: Defragmentation = new Defragmentation(this);
   readonly usage: Usage;
   readonly eviction: Eviction;
   readonly parts: KeyspaceParts;

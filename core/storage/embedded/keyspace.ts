@@ -544,6 +544,27 @@ export class Keyspace {
     return this.#tombstones === undefined ? visit : (id) => void (this.#discardIfDead(id) || visit(id));
   }
 
+  // ---- Defragmentation
+  /** Like `scanIds`, and relocates the table and the records. `visit` gets each key's old and new id. */
+  relocateKeys(cursor: number, count: number, visit: (id: number, moved: number) => void): number {
+    this.#clearResult();
+    this.#parts.buffer.deselect();
+    this.table = this.records.arena.relocate(this.table);
+    return this.tables.relocate(this.table, cursor, count, (id) => {
+      const moved = this.readers.of(id) === undefined ? this.tables.relocateRecord(this.table, id) : id;
+      if (moved !== id) {
+        this.#queue.onMoved(moved);
+        this.#tombstones?.onMoved(id, moved);
+      }
+      visit(id, moved);
+    });
+  }
+  /** Like `ValueType.relocate`, for the list of hashes with fields that expire. */
+  relocateExpiringHashes(cursor: number, count: number): number {
+    this.#expiringHashes = this.records.arena.relocate(this.#expiringHashes);
+    return this.#timedNames.relocate(this.#expiringHashes, cursor, count);
+  }
+
   // ---- Names and databases
   /** Renames the key `id` and removes the key that had the new name. The key's id changes. */
   rename(id: number, newName: Uint8Array): void {

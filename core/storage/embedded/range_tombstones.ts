@@ -69,6 +69,9 @@ export class RangeTombstones {
   onRemoved(id: number): void {
     for (const { newer } of this.#all) newer.delete(id);
   }
+  onMoved(id: number, moved: number): void {
+    for (const { newer } of this.#all) newer.replace(id, moved);
+  }
   /** After all ranges of the node were deleted: the keys that were created since. */
   get survivors(): IdSet | undefined {
     return this.#all.findLast(({ isTotal }) => isTotal)?.newer;

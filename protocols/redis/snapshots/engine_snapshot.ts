@@ -53,6 +53,7 @@ export class EngineSnapshot implements Snapshot, WriteObserver {
     this.#executor = executor;
     this.#savedBytesMax = savedBytesMax;
     this.#unscanned = [...engine.datasets];
+    engine.defragmentation.idSets.add(this.#marks);
     executor.observers = [...executor.observers ?? [], this];
   }
 
@@ -64,6 +65,7 @@ export class EngineSnapshot implements Snapshot, WriteObserver {
     return this.#saved.shift();
   }
   close(): void {
+    this.#engine.defragmentation.idSets.delete(this.#marks);
     for (const { reader } of this.#large.splice(0)) reader.close();
     const others = this.#executor.observers?.filter((observer) => observer !== this);
     this.#executor.observers = others?.length ? others : undefined;

@@ -146,6 +146,10 @@ export class Arrays implements ValueType, Target {
     for (const element of elements) order.insert(this.#createElement(this.positionOf(element), this.bytesAt(element)));
     return copy;
   }
+  relocate(id: number, cursor: number, count: number): number {
+    const index = this.#arena.relocateAt(this.#keyspace.records.relocateValue(id), ArrayWord.Index);
+    return this.#order.relocate(index, cursor, count, (element) => this.#arena.relocate(element));
+  }
   free(value: number, _cursor = 0, count = Infinity): number {
     const order = this.#order;
     const index = this.#arena.get(value, ArrayWord.Index);

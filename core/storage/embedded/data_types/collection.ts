@@ -56,6 +56,9 @@ export abstract class Collection<Elements extends NamedElements = NamedElements>
   free(value: number, cursor?: number, count?: number): number {
     return this.elements.free(value, cursor, count);
   }
+  relocate(id: number, cursor: number, count: number): number {
+    return this.elements.relocate(this.keyspace.records.relocateValue(id), cursor, count);
+  }
   record(id: number): void {
     const { keyspace } = this;
     this.elements.visit(keyspace.valueOf(id), (element) => this.recordElement(id, element, keyspace.changes));

@@ -185,6 +185,11 @@ export class Lists implements ValueType {
     this.#list.clear(count);
     return this.#list.first === 0 ? 0 : 1;
   }
+  relocate(id: number, cursor: number, count: number): number {
+    const next = this.#open(id).relocate(cursor, count);
+    this.#keyspace.setValue(id, this.#list.first);
+    return next;
+  }
 
   #open(id: number): PackedList {
     this.#list.first = this.#keyspace.valueOf(id);

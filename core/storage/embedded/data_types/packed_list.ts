@@ -273,6 +273,20 @@ export class PackedList {
     while (this.first !== 0 && count-- > 0) this.#release(this.#arena.get(this.first, Field.Previous));
   }
 
+  /** Relocates `count` chunks from the index `cursor` on. Returns the next index; 0 at the end. */
+  relocate(cursor: number, count: number): number {
+    const arena = this.#arena;
+    // The walk to the cursor takes time too, so later steps are larger.
+    const end = cursor + Math.max(count, Math.floor(cursor / 64));
+    for (let index = 0, chunk = this.first; chunk !== 0; index++) {
+      if (index === end) return end;
+      if (index >= cursor && arena.mustMove(chunk)) chunk = this.#relink(chunk, arena.relocate(chunk));
+      chunk = arena.get(chunk, Field.Next);
+      if (chunk === this.first) break;
+    }
+    return 0;
+  }
+
   /** Estimates the memory of a list of `size` elements from its first `samples` chunks (0 for all). */
   estimateBytes(size: number, samples: number): number {
     const arena = this.#arena;
@@ -393,9 +407,11 @@ export class PackedList {
 
   /** Returns the new handle of the chunk. */
   #resize(chunk: number, size: number): number {
+    return this.#relink(chunk, this.#arena.resize(chunk, size));
+  }
+  #relink(chunk: number, moved: number): number {
     const arena = this.#arena;
-    const isAlone = arena.get(chunk, Field.Next) === chunk;
-    const moved = arena.resize(chunk, size);
+    const isAlone = arena.get(moved, Field.Next) === chunk;
     this.#link(isAlone ? moved : arena.get(moved, Field.Previous), moved);
     this.#link(moved, isAlone ? moved : arena.get(moved, Field.Next));
     if (this.first === chunk) this.first = moved;

@@ -244,6 +244,10 @@ export class Streams implements ValueType {
     this.producers.copy(value, copy);
     return copy;
   }
+  relocate(id: number): number {
+    this.#keyspace.records.relocateValue(id);
+    return 0;
+  }
   free(value: number, _cursor = 0, count = Infinity): number {
     const entries = this.#entries.open(value);
     entries.remove(0, Math.min(count, entries.length));

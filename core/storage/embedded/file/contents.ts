@@ -1,5 +1,6 @@
 import type { Items } from "../data_types/items.ts";
 import type { Dataset, DatasetParts } from "../dataset.ts";
+import type { Defragmentation } from "../defragmentation.ts";
 import type { Eviction } from "../eviction.ts";
 import type { Libraries } from "../libraries.ts";
 import type { Usage } from "../memory/usage.ts";
@@ -10,6 +11,7 @@ export interface Contents extends DatasetParts {
   readonly changes: ChangeBuffer;
   readonly usage: Usage;
   readonly eviction: Eviction;
+  readonly defragmentation: Defragmentation;
   readonly items: Items;
   readonly libraries: Libraries;
   readonly storedDatasets: readonly Dataset[];

@@ -194,6 +194,7 @@ export class EngineFile {
     const cut = this.#engine.expiry.ignoreDuring(() =>
       this.#data.load((batch, start, end, place) => {
         reader.read(batch, start, end, place);
+        while (this.#engine.defragmentation.step());
         report(done += end - start, fileBytes);
       })
     );

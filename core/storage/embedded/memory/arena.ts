@@ -10,6 +10,9 @@
  * A page whose blocks are all free can be used for another size, and a segment whose pages are all unused is returned
  * to the system. (Leijen, Zorn and de Moura: Mimalloc, 2019.) A block above 32 kB has a buffer of its own.
  *
+ * Segments that are mostly free can be evacuated: they give out no blocks, and the owners of their blocks move them with
+ * `relocate` (defragmentation.ts).
+ *
  * A block is named by a handle, an int32:
  *
  *     0      none
@@ -65,6 +68,10 @@ function findClasses(): Uint8Array {
   return classes;
 }
 
+function* pagesOf(segment: number): Generator<number> {
+  for (let i = 0; i < PAGES_PER_SEGMENT; i++) yield segment * PAGES_PER_SEGMENT + i;
+}
+
 const NO_WORDS = new Int32Array(0);
 /** A number, and the same as words. */
 const double = new Float64Array(1);
@@ -91,15 +98,26 @@ export class Arena {
   readonly #pages: number[] = classUnits.map(() => 0);
   /** Number of unused pages, by segment. */
   readonly #unusedPages: number[] = [0];
+  /** 1 for a segment that is being evacuated. Its pages are in no list. */
+  readonly #isEvacuated = new Uint8Array(SEGMENTS_MAX);
+  /** The buffers of released segments, until the garbage collector has freed them. */
+  readonly #releasedBuffers: WeakRef<ArrayBuffer>[] = [];
   #unusedSegments = 0;
   #usedUnits = 0;
   #reservedUnits = 0;
   /** The highest `reservedBytes` that `returnMemory` has seen since it last did something. */
   #peakBytes = 0;
 
-  /** Bytes of all blocks, with the part that rounding adds. */
+  /** Memory that keys take outside of blocks. Its owners count it here. */
+  outsideBytes = 0;
+
+  /** Bytes of all blocks, with the part that rounding adds, and `outsideBytes`. */
   get usedBytes(): number {
-    return this.#usedUnits * 8;
+    return this.#usedUnits * 8 + this.outsideBytes;
+  }
+  /** The part of `reservedBytes` that no block uses. */
+  get freeBytes(): number {
+    return (this.#reservedUnits - this.#usedUnits) * 8;
   }
   /** Bytes taken from the system. */
   get reservedBytes(): number {
@@ -226,6 +244,7 @@ export class Arena {
     for (const list of [this.#bytes, this.#words, this.#unusedPages]) list.length = 1;
     for (const list of [this.#releasedSegments, this.#largeBytes, this.#largeWords, this.#freeLarge]) list.length = 0;
     this.#pages.fill(0);
+    this.#isEvacuated.fill(0);
     this.#unusedSegments = 0;
     this.#usedUnits = 0;
     this.#reservedUnits = 0;
@@ -245,6 +264,47 @@ export class Arena {
     } catch {
       // V8 also collects garbage before an allocation fails.
     }
+  }
+
+  /** Begins to evacuate the emptiest segments, up to this total size. */
+  beginEvacuation(bytes: number): void {
+    const candidates = this.#bytes.flatMap(({ length }, segment) => {
+      let units = 0;
+      for (const page of pagesOf(segment)) units += this.#used[page]! * classUnits[this.#class[page]!]!;
+      return length === 0 || units === 0 ? [] : { segment, units };
+    });
+    for (const { segment } of candidates.sort((a, b) => a.units - b.units).slice(0, bytes / (1 << SEGMENT_BITS))) {
+      for (const page of pagesOf(segment)) if (this.#hasRoom(page)) this.#unlink(page, this.#class[page]!);
+      this.#isEvacuated[segment] = 1;
+    }
+  }
+  /** Puts the segments that still have blocks to use again. Returns their size. */
+  endEvacuation(): number {
+    let bytes = 0;
+    for (let segment = 0; (segment = this.#isEvacuated.indexOf(1, segment)) >= 0; bytes += 1 << SEGMENT_BITS) {
+      this.#isEvacuated[segment] = 0;
+      for (const page of pagesOf(segment)) if (this.#hasRoom(page)) this.#link(page, this.#class[page]!);
+    }
+    return bytes;
+  }
+  mustMove(block: number): boolean {
+    return block > 0 && this.#isEvacuated[block >>> TO_SEGMENT] === 1;
+  }
+  /** Moves a block if its segment is being evacuated. Returns its handle. `block` may be 0. */
+  relocate(block: number): number {
+    if (!this.mustMove(block)) return block;
+    const moved = this.duplicate(block);
+    this.free(block);
+    return moved;
+  }
+  /** Relocates the block whose only handle is in this word of `owner`. Returns its handle. */
+  relocateAt(owner: number, word: number): number {
+    const block = this.relocate(this.get(owner, word));
+    this.set(owner, word, block);
+    return block;
+  }
+  #hasRoom(page: number): boolean {
+    return this.#class[page] === UNUSED || this.#firstFree[page] !== 0;
   }
 
   #allocateLarge(bytes: number): number {
@@ -308,10 +368,17 @@ export class Arena {
     const segment = page >>> (SEGMENT_BITS - PAGE_BITS);
     if (++this.#unusedPages[segment]! < PAGES_PER_SEGMENT) return;
     // One unused segment is kept, so that a block that is allocated and freed in turn doesn't cost a segment each time.
-    if (this.#unusedSegments++ > 0) this.#releaseSegment(segment);
+    if (this.#unusedSegments++ > 0 || this.#isEvacuated[segment] === 1) this.#releaseSegment(segment);
   }
 
-  #addSegment(buffer = new ArrayBuffer(1 << SEGMENT_BITS)): void {
+  #takeBuffer(): ArrayBuffer {
+    while (this.#releasedBuffers.length > 0) {
+      const buffer = this.#releasedBuffers.pop()!.deref();
+      if (buffer !== undefined) return buffer;
+    }
+    return new ArrayBuffer(1 << SEGMENT_BITS);
+  }
+  #addSegment(buffer = this.#takeBuffer()): void {
     const segment = this.#releasedSegments.pop() ?? this.#bytes.length;
     if (segment === SEGMENTS_MAX) throw new Error("the memory of the embedded engine is full: the limit is 16 GB");
     this.#bytes[segment] = new Uint8Array(buffer);
@@ -319,8 +386,7 @@ export class Arena {
     this.#unusedPages[segment] = PAGES_PER_SEGMENT;
     this.#unusedSegments++;
     this.#reservedUnits += 1 << TO_SEGMENT;
-    const first = segment * PAGES_PER_SEGMENT;
-    for (let page = first; page < first + PAGES_PER_SEGMENT; page++) {
+    for (const page of pagesOf(segment)) {
       this.#firstFree[page] = 0;
       this.#used[page] = 0;
       this.#class[page] = UNUSED;
@@ -328,8 +394,9 @@ export class Arena {
     }
   }
   #releaseSegment(segment: number): void {
-    const first = segment * PAGES_PER_SEGMENT;
-    for (let page = first; page < first + PAGES_PER_SEGMENT; page++) this.#unlink(page, UNUSED);
+    for (const page of pagesOf(segment)) this.#unlink(page, UNUSED);
+    this.#isEvacuated[segment] = 0;
+    this.#releasedBuffers.push(new WeakRef(this.#bytes[segment]!.buffer));
     this.#bytes[segment] = NO_BYTES;
     this.#words[segment] = NO_WORDS;
     this.#unusedSegments--;
@@ -338,6 +405,7 @@ export class Arena {
   }
 
   #link(page: number, list: number): void {
+    if (this.mustMove(page << TO_PAGE)) return;
     const next = this.#pages[list]!;
     this.#next[page] = next;
     this.#previous[page] = 0;
@@ -345,6 +413,7 @@ export class Arena {
     this.#pages[list] = page;
   }
   #unlink(page: number, list: number): void {
+    if (this.mustMove(page << TO_PAGE)) return;
     const next = this.#next[page]!;
     const previous = this.#previous[page]!;
     if (next !== 0) this.#previous[next] = previous;

@@ -8,6 +8,7 @@ import { KeyWord } from "./key_records.ts";
 /** The heap grows in chunks of `2 ** CHUNK_BITS` entries, so growing copies nothing. */
 const CHUNK_BITS = 12;
 const CHUNK_MASK = (1 << CHUNK_BITS) - 1;
+const ENTRY_BYTES = 12;
 
 export class ExpiryQueue {
   /** Number of keys. Their indexes are 1 to `size`. */
@@ -67,6 +68,7 @@ export class ExpiryQueue {
     }
     if (index !== 0) return this.#place(index, key, time);
     this.size++;
+    this.#arena.outsideBytes += ENTRY_BYTES;
     if (this.size >>> CHUNK_BITS === this.#times.length) {
       this.#times.push(new Float64Array(CHUNK_MASK + 1));
       this.#keys.push(new Int32Array(CHUNK_MASK + 1));
@@ -74,8 +76,15 @@ export class ExpiryQueue {
     this.#place(this.size, key, time);
   }
 
+  /** To be called with the new id of a key whose record has moved. */
+  onMoved(key: number): void {
+    const index = this.#arena.get(key, KeyWord.Expiry);
+    if (index !== 0) this.#write(index, key, this.timeAt(index));
+  }
+
   /** Forgets all keys. Doesn't touch their records. */
   clear(): void {
+    this.#arena.outsideBytes -= ENTRY_BYTES * this.size;
     this.size = 0;
     this.#times.length = 0;
     this.#keys.length = 0;
@@ -83,6 +92,7 @@ export class ExpiryQueue {
 
   #remove(key: number, index: number): void {
     const last = this.size--;
+    this.#arena.outsideBytes -= ENTRY_BYTES;
     if (index !== last) this.#place(index, this.keyAt(last), this.timeAt(last));
     this.#arena.set(key, KeyWord.Expiry, 0);
     // One empty chunk is kept.

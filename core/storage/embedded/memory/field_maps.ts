@@ -14,6 +14,7 @@ import { NamedElements } from "./named_elements.ts";
 import { Packer, Unpacker } from "./packed.ts";
 import { PACK_BYTES_MAX, Packs } from "./packs.ts";
 import { TimedNames } from "./timed_names.ts";
+import { relocateBoth } from "./value_type.ts";
 
 /** The words of a hash. A pack has only `Times`. */
 const Word = { Table: 0, Times: 1, First: 2, Last: 3 } as const;
@@ -159,6 +160,16 @@ export class FieldMaps extends NamedElements {
     const left = this.times.free(this.timesOf(hash), 0, count);
     if (left === 0) this.arena.free(hash);
     return left;
+  }
+  relocate(hash: number, cursor: number, count: number): number {
+    const { arena, tables } = this;
+    const table = this.isPacked(hash) ? 0 : arena.relocateAt(hash, Word.Table);
+    const move = (record: number) => this.#relink(hash, record, tables.relocateRecord(table, record));
+    return relocateBoth(
+      cursor,
+      (cursor) => table === 0 ? 0 : tables.relocate(table, cursor, count, move),
+      (cursor) => this.times.relocate(arena.relocateAt(hash, Word.Times), cursor, count),
+    );
   }
   override bytesOf(hash: number, samples: number): number {
     return super.bytesOf(hash, samples) + this.times.bytesOf(this.timesOf(hash), samples);

@@ -207,7 +207,24 @@ export class HashTable {
 
   /** Changes the size of a record. Returns its new handle. */
   resize(table: number, record: number, bytes: number): number {
-    const moved = this.#arena.resize(record, bytes);
+    return this.#replace(table, record, this.#arena.resize(record, bytes));
+  }
+  /** Like `Arena.relocate`, for a record. */
+  relocateRecord(table: number, record: number): number {
+    return this.#replace(table, record, this.#arena.relocate(record));
+  }
+  /** Like `scan`, and relocates the buckets on the way. `visit` may call `relocateRecord`. */
+  relocate(table: number, cursor: number, count: number, visit: (record: number) => void): number {
+    const arena = this.#arena;
+    const directory = arena.relocateAt(table, Table.Directory);
+    arena.relocateAt(table, Table.FirstChunk);
+    const next = this.scan(table, cursor, count, visit);
+    // Each part of the scan takes its share of the chunks.
+    const chunkAt = (position: number) => Math.ceil(this.#chunkCount(table) * position / POSITIONS);
+    for (let i = Math.max(1, chunkAt(cursor)); i < chunkAt(next || POSITIONS); i++) arena.relocateAt(directory, i);
+    return next;
+  }
+  #replace(table: number, record: number, moved: number): number {
     if (moved !== record) this.#relink(table, this.#arena.get(moved, Link.Hash), record, moved);
     return moved;
   }

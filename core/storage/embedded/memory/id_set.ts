@@ -23,6 +23,12 @@ export class IdSet {
     this.#toggle(id);
     this.size--;
   }
+  /** Gives `moved` the membership that `id` had. */
+  replace(id: number, moved: number): void {
+    if (this.has(id)) this.add(moved);
+    else this.delete(moved);
+    this.delete(id);
+  }
   #toggle(id: number): void {
     let page = this.#pages.get(id >> PAGE_BITS);
     if (page === undefined) this.#pages.set(id >> PAGE_BITS, page = new Int32Array(1 << PAGE_BITS - 5));

@@ -4,7 +4,8 @@
  *     next, hash, length of the name | usage | kind | value | size | expiry | name | short string
  *
  * A short string is stored inline after the name, so that GET reads one place in memory. If it grows, it moves to a
- * block of its own, whose handle `value` has. The record itself never moves, so its handle is the key's id.
+ * block of its own, whose handle `value` has. The record's handle is the key's id, which only a rename or
+ * defragmentation changes.
  */
 import { copyBytes } from "../../../lib/bytes.ts";
 import type { ChangeBuffer } from "../file/change_buffer.ts";
@@ -178,6 +179,11 @@ export class KeyRecords implements RecordedKeys {
     const bytes = this.arena.sizeOf(id);
     if (this.isCold(id)) return bytes + this.#coldBytesOf(id);
     return this.isString(id) && value !== 0 ? bytes + this.arena.sizeOf(value) : bytes;
+  }
+
+  /** Relocates the block that `KeyWord.Value` names, and returns its handle. */
+  relocateValue(id: number): number {
+    return this.arena.relocateAt(id, KeyWord.Value);
   }
 
   // ---- The name is `arena.bytesOf(id)[nameStart, nameEnd)`.

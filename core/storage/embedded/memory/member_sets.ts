@@ -101,6 +101,10 @@ export class MemberSets extends NamedElements {
     this.arena.free(set);
     return 0;
   }
+  relocate(set: number, cursor: number, count: number): number {
+    const { tables } = this;
+    return this.isPacked(set) ? 0 : tables.relocate(set, cursor, count, (record) => tables.relocateRecord(set, record));
+  }
 
   protected tableOf(set: number): number {
     return set;

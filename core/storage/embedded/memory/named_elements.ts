@@ -31,6 +31,8 @@ export abstract class NamedElements {
   abstract copy(value: number): number;
   /** See `ValueType.free`. */
   abstract free(value: number, cursor?: number, count?: number): number;
+  /** Like `ValueType.relocate`, for a value whose own block has been relocated. */
+  abstract relocate(value: number, cursor: number, count: number): number;
   /** The hash table of a value that isn't packed. */
   protected abstract tableOf(value: number): number;
 

@@ -7,8 +7,8 @@
  *                             [ a b c . . ]    [ d e f g h ]    [ i j . . . ]
  *
  * A search takes two binary searches: over the first records of the chunks, then within one chunk. A rank is the sum of
- * the lengths before, which are next to each other in the directory. All of it is in the arena, and one `OrderIndex`
- * serves all indexes.
+ * the lengths before, for which the directory is a Fenwick tree (Fenwick, 1994). After a chunk was added or removed, the
+ * later sums are computed on demand. All of it is in the arena, and one `OrderIndex` serves all indexes.
  *
  * It has one position, which `seek` sets and the other methods use, so no call allocates objects. The position is lost
  * when another index is searched.
@@ -24,15 +24,15 @@ export interface Target {
   compare(record: number): number;
 }
 
-/** Words of an index. */
-const Index = { Length: 0, Chunks: 1, Directory: 2 } as const;
-const INDEX_BYTES = 12;
+/** Words of an index. `Summed` is the number of leading chunks whose sums are up to date. */
+const Index = { Length: 0, Chunks: 1, Directory: 2, Summed: 3 } as const;
+const INDEX_BYTES = 16;
 /** Words of a chunk in the directory. */
-const Entry = { Chunk: 0, Length: 1 } as const;
-const ENTRY_WORDS = 2;
+const Entry = { Chunk: 0, Length: 1, Sum: 2 } as const;
+const ENTRY_WORDS = 3;
 const ENTRY_BYTES = 4 * ENTRY_WORDS;
 
-/** Records in a chunk. More make inserts slower, fewer make ranks slower. */
+/** Records in a chunk. More make inserts slower, fewer make the directory larger. */
 export const CHUNK_MAX = 512;
 /** Initial size of the first chunk, which doubles when it is full. */
 const FIRST_BYTES = 16;
@@ -63,6 +63,7 @@ export class OrderIndex {
     arena.set(directory, Entry.Length, 0);
     arena.set(index, Index.Length, 0);
     arena.set(index, Index.Chunks, 1);
+    arena.set(index, Index.Summed, 0);
     arena.set(index, Index.Directory, directory);
     return index;
   }
@@ -140,13 +141,18 @@ export class OrderIndex {
     const length = this.length(index);
     assert(rank >= 0 && rank <= length, "a rank is at most the number of records");
     let chunk = 0;
-    if (rank <= length / 2) {
-      while (rank > this.#get(chunk, Entry.Length)) rank -= this.#get(chunk++, Entry.Length);
-    } else {
-      chunk = this.#chunks - 1;
-      let before = length - this.#get(chunk, Entry.Length);
-      while (before > rank) before -= this.#get(--chunk, Entry.Length);
-      rank -= before;
+    const last = this.#chunks - 1;
+    const beforeLast = length - this.#get(last, Entry.Length);
+    if (rank >= beforeLast) {
+      chunk = last;
+      rank -= beforeLast;
+    } else if (rank > this.#get(0, Entry.Length)) {
+      this.#sum(last);
+      for (let step = 1 << 31 - Math.clz32(last); step > 0; step >>= 1) {
+        if (chunk + step > last || this.#get(chunk + step - 1, Entry.Sum) > rank) continue;
+        chunk += step;
+        rank -= this.#get(chunk - 1, Entry.Sum);
+      }
     }
     this.#chunk = chunk;
     this.#offset = rank;
@@ -155,7 +161,10 @@ export class OrderIndex {
   /** The number of records before the position. */
   get rank(): number {
     let rank = this.#offset;
-    for (let chunk = 0; chunk < this.#chunk; chunk++) rank += this.#get(chunk, Entry.Length);
+    const chunk = this.#chunk;
+    if (chunk === this.#chunks - 1) return rank + this.length(this.#index) - this.#get(chunk, Entry.Length);
+    this.#sum(chunk);
+    for (let end = chunk; end > 0; end &= end - 1) rank += this.#get(end - 1, Entry.Sum);
     return rank;
   }
 
@@ -231,6 +240,36 @@ export class OrderIndex {
     this.remove(count);
   }
 
+  /**
+   * Like `ValueType.relocate`, with a rank as the cursor. `move` returns the new handle of a record, and must not use
+   * this object.
+   */
+  relocate(index: number, rank: number, count: number, move: (record: number) => number): number {
+    const directory = this.#arena.relocateAt(index, Index.Directory);
+    const end = Math.min(rank + count, this.length(index));
+    this.seekRank(index, Math.min(rank, end));
+    const first = this.#chunk;
+    for (; rank < end; rank++) {
+      const record = move(this.next());
+      this.#arena.set(this.#get(this.#chunk, Entry.Chunk), this.#offset - 1, record);
+    }
+    for (let i = first; i <= this.#chunk; i++) this.#arena.relocateAt(directory, ENTRY_WORDS * i + Entry.Chunk);
+    return end < this.length(index) ? end : 0;
+  }
+
+  /** Brings the sums of the first `count` chunks up to date. */
+  #sum(count: number): void {
+    for (let chunk = this.#arena.get(this.#index, Index.Summed); chunk < count; chunk++) {
+      let sum = this.#get(chunk, Entry.Length);
+      for (let bit = 1; (chunk & bit) !== 0; bit *= 2) sum += this.#get(chunk - bit, Entry.Sum);
+      this.#directory[this.#first + ENTRY_WORDS * chunk + Entry.Sum] = sum;
+      this.#arena.set(this.#index, Index.Summed, chunk + 1);
+    }
+  }
+  #forgetSumsFrom(chunk: number): void {
+    this.#arena.set(this.#index, Index.Summed, Math.min(chunk, this.#arena.get(this.#index, Index.Summed)));
+  }
+
   #open(index: number): void {
     const directory = this.#arena.get(index, Index.Directory);
     this.#index = index;
@@ -242,6 +281,10 @@ export class OrderIndex {
     return this.#directory[this.#first + ENTRY_WORDS * chunk + word]!;
   }
   #setLength(chunk: number, length: number): void {
+    const added = length - this.#get(chunk, Entry.Length);
+    for (let i = chunk, summed = this.#arena.get(this.#index, Index.Summed); i < summed; i |= i + 1) {
+      this.#directory[this.#first + ENTRY_WORDS * i + Entry.Sum]! += added;
+    }
     this.#directory[this.#first + ENTRY_WORDS * chunk + Entry.Length] = length;
   }
 
@@ -271,6 +314,7 @@ export class OrderIndex {
 
   #addChunk(at: number, chunk: number, length: number): void {
     const arena = this.#arena;
+    this.#forgetSumsFrom(at);
     const directory = arena.get(this.#index, Index.Directory);
     const bytes = ENTRY_BYTES * (this.#chunks + 1);
     if (bytes > arena.sizeOf(directory)) arena.set(this.#index, Index.Directory, arena.resize(directory, 2 * bytes));
@@ -284,6 +328,7 @@ export class OrderIndex {
 
   /** Removes a chunk, and keeps the position valid. */
   #removeChunk(at: number): void {
+    this.#forgetSumsFrom(at);
     this.#arena.free(this.#get(at, Entry.Chunk));
     const entry = this.#first + ENTRY_WORDS * at;
     this.#directory.copyWithin(entry, entry + ENTRY_WORDS, this.#first + ENTRY_WORDS * this.#chunks);

@@ -44,7 +44,7 @@ export class ScoredSets extends NamedElements {
         const entry = this.#seek(set, score, false, bytes, start, end);
         return this.packs.insert(set, entry, this.packer.set(bytes, start, end), this.#score.setNumber(score));
       }
-      set = this.unpack(set);
+      set = this.#unpack(set);
     }
     this.large.add(set, score, bytes, start, end);
     return set;
@@ -135,6 +135,9 @@ export class ScoredSets extends NamedElements {
     this.arena.free(set);
     return 0;
   }
+  relocate(set: number, cursor: number, count: number): number {
+    return this.isPacked(set) ? 0 : this.large.relocate(set, cursor, count);
+  }
   /** Packs a set if it fits. */
   tidy(set: number): number {
     const { packs, tables } = this;
@@ -149,7 +152,7 @@ export class ScoredSets extends NamedElements {
     this.large.free(set);
     return pack;
   }
-  unpack(pack: number): number {
+  #unpack(pack: number): number {
     const set = this.large.create();
     this.visitPacked(pack, (entry) => {
       const { bytes, start, end } = this.name(pack, entry, this.#other);

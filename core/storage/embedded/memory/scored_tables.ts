@@ -11,6 +11,7 @@ import type { Arena } from "./arena.ts";
 import { hashOf } from "./hash.ts";
 import { HashTable, Link } from "./hash_table.ts";
 import { OrderIndex, type Target } from "./order_index.ts";
+import { relocateBoth } from "./value_type.ts";
 
 /** Words of a set. */
 const Set = { Table: 0, Index: 1 } as const;
@@ -254,6 +255,17 @@ export class ScoredTables {
     this.#order.free(index);
     this.#arena.free(set);
     return 0;
+  }
+
+  /** See `NamedElements.relocate`. */
+  relocate(set: number, cursor: number, count: number): number {
+    const table = this.#arena.relocateAt(set, Set.Table);
+    const index = this.#arena.relocateAt(set, Set.Index);
+    return relocateBoth(
+      cursor,
+      (rank) => this.#order.relocate(index, rank, count, (member) => this.members.relocateRecord(table, member)),
+      (position) => this.members.relocate(table, position, count, () => {}),
+    );
   }
 
   /** Goes to the place of the member in the order. */

@@ -55,6 +55,10 @@ export class TimedNames {
   copy(set: number): number {
     return set === 0 ? 0 : this.#sets.copy(set);
   }
+  /** See `NamedElements.relocate`. */
+  relocate(set: number, cursor: number, count: number): number {
+    return set === 0 ? 0 : this.#sets.relocate(set, cursor, count);
+  }
   /** Frees up to `count` names, like `ValueType.free`. Returns 0 when the whole set is freed. */
   free(set: number, _cursor = 0, count = Infinity): number {
     return set === 0 ? 0 : this.#sets.free(set, 0, count);

@@ -4,10 +4,12 @@ import type { Call } from "../call.ts";
 
 const sections: Readonly<Record<string, (engine: Engine, call: Call) => readonly string[]>> = {
   Server: (_, { dialects }) => dialects.announced.version.entries.map((entry) => entry.join(":")),
-  Memory: ({ arena, lazyRemoval, unfreedCount, cachedScripts, libraries, settings }) => [
+  Memory: ({ arena, defragmentation, lazyRemoval, unfreedCount, cachedScripts, libraries, settings }) => [
     `used_memory:${arena.usedBytes}`,
     `maxmemory:${settings.values.maxmemory}`,
     `maxmemory_policy:${settings.policy}`,
+    `allocator_frag_bytes:${arena.freeBytes}`,
+    `active_defrag_running:${defragmentation.isRunning ? 1 : 0}`,
     `lazyfree_pending_objects:${unfreedCount}`,
     `lazyfreed_objects:${lazyRemoval.freed}`,
     `number_of_cached_scripts:${cachedScripts}`,
