@@ -27,7 +27,7 @@ Deno.test("Each node that runs a slow command announces a pause first", async ()
   const { cluster: started, primary, node } = await start(false);
   await using cluster = started;
   const client = await cluster.connect(node);
-  await client.pipeline([["SETRANGE", "big", 3_000_000, "a"], ["SETRANGE", "medium", 500_000, "a"]]);
+  await client.pipeline([["SETRANGE", "big", 17_000_000, "a"], ["SETRANGE", "medium", 4_000_000, "a"]]);
   const announced: number[] = [];
   storesOf(cluster).forEach(({ logDatastore }, i) => {
     const pause = logDatastore!.onPause!;
@@ -45,7 +45,7 @@ Deno.test("Each node that runs a slow command announces a pause first", async ()
   await check([primary], ["MULTI"], ...Array(5).fill(["BITCOUNT", "medium"]), ["EXEC"]);
   await check([primary], ["EVAL_RO", "return redis.call('bitcount', KEYS[1])", 1, "big"]);
   await check([0, 1, 2], ["BITOP", "OR", "copy", "big", "medium"], ["SETBIT", "copy", 0, 1]);
-  assertEquals(await cluster.engines("BITCOUNT", "copy", "0", "600000"), ["4", "4", "4"]);
+  assertEquals(await cluster.engines("BITCOUNT", "copy", "0", "4100000"), ["4", "4", "4"]);
   await client.call("dyno_config:conn_consistency", "dc_one");
   assertEquals(await check([node], ["BITCOUNT", "big"], ["DEL", "big"], ["BITCOUNT", "big"]), ["3", "1", "0"]);
 });
@@ -56,7 +56,7 @@ for (const at of ["primary", "node"] as const) {
     await using cluster = roles.cluster;
     const { clock } = cluster;
     const [client, other] = [await cluster.connect(roles[at]), await cluster.connect(roles.followers[1]!)];
-    await client.call("SETRANGE", "k", 30_000, "a");
+    await client.call("SETRANGE", "k", 240_000, "a");
     let runs = 0;
     for (const { stats } of storesOf(cluster)) {
       stats.countRequest = ({ command }) => void (command.name === "bitcount" && (runs++, clock.spend(30)));

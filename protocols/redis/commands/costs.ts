@@ -3,7 +3,7 @@
  * is the time to visit one element, about a microsecond or less. An estimate that is too high delays the command by a
  * turn of the event loop; one that is far too low can cause a failover. Estimates change no data.
  */
-import { decodeLatin1 } from "../../../core/lib/bytes.ts";
+import { decodeLatin1, STAR } from "../../../core/lib/bytes.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import type { Dataset } from "../../../core/storage/embedded/dataset.ts";
 import { KeyType } from "../../../core/storage/embedded/schema.ts";
@@ -33,8 +33,9 @@ export type Cost = (request: Request, keys: KeySizes) => number;
 /** A key up to this size isn't worth a closer estimate. */
 const SMALL = 256;
 const AREA_MEMBERS_MIN = 30_000;
-/** Bytes that take one unit to compute with, and to copy. */
+/** Bytes that take one unit to compute with, to scan word by word, and to copy. */
 export const COMPUTED_BYTES = 20;
+const SCANNED_BYTES = 160;
 export const COPIED_BYTES = 500;
 /** The cost per element of building a collection, and of sorting. */
 const BUILDING = 3;
@@ -62,7 +63,14 @@ export const whole: Cost = (_, keys) => sum(keys.weights(0));
 export const building: Cost = (request, keys) => BUILDING * whole(request, keys);
 export const sorting: Cost = (request, keys) => SORTING * whole(request, keys);
 /** Each pattern of SORT adds a lookup per element. */
-export const sort: Cost = (request, keys) => (SORTING + request.argCount) * whole(request, keys);
+export const sort: Cost = (request, keys) => {
+  const by = indexOf(request, "by", 2, request.argCount - 1);
+  // Without sorting, only the selected range of a list or sorted set is read.
+  const isRange = by > 0 && !request.arg(by + 1).includes(STAR) &&
+    (keys.idOf(1, KeyType.List) || keys.idOf(1, KeyType.SortedSet)) !== 0;
+  return (SORTING + request.argCount) *
+    Math.min(whole(request, keys), isRange ? limitOf(request, "limit", 2) : Infinity);
+};
 /** Looks up the members of the smallest key in the others. The keys before `first` are destinations. */
 export const intersection = (first: number): Cost => (_, keys) => {
   const weights = keys.weights(first);
@@ -149,7 +157,7 @@ export const bitRange = (before: number): Cost => (request, keys) => {
   const size = keys.countOf(1);
   const perByte = indexOf(request, "bit", before + 3) ? 8 : 1;
   return (request.argCount > before + 2 ? countIndexes(request, before, size * perByte) / perByte : size) /
-    COMPUTED_BYTES;
+    SCANNED_BYTES;
 };
 /** Arguments 2 and 3 are indexes of an array. */
 export const arrayRange: Cost = (request) => Math.abs(numberAt(request, 3) - numberAt(request, 2));

@@ -20,6 +20,8 @@ const BITS = 26;
 /** A score has more bits than JavaScript's bit operations take: it is split into two parts. */
 const HALF_BITS = 13;
 const HALF = 2 ** (2 * HALF_BITS);
+/** A point at the upper edge of the map has one more bit in each coordinate. */
+const SCORES_END = 2 ** (2 * BITS + 2);
 const EARTH_RADIUS = 6372797.560856;
 const MERCATOR_MAX = 20037726.37;
 const ALPHABET = "0123456789bcdefghjkmnpqrstuvwxyz";
@@ -40,7 +42,7 @@ function gather(value: number): number {
   return (value | (value >> 8)) & 0x0000ffff;
 }
 function interleave(x: number, y: number): number {
-  const mask = 2 ** HALF_BITS - 1;
+  const mask = (1 << HALF_BITS) - 1;
   const high = spread(y >> HALF_BITS) | (spread(x >> HALF_BITS) << 1);
   const low = spread(y & mask) | (spread(x & mask) << 1);
   return high * HALF + low;
@@ -48,10 +50,14 @@ function interleave(x: number, y: number): number {
 
 /** The number of the cell that contains `value`, if the range has 2^bits cells. */
 function cellOf(value: number, { min, max }: Range, bits: number): number {
-  return Math.floor((value - min) / (max - min) * 2 ** bits);
+  return Math.floor((value - min) / (max - min) * (1 << bits));
 }
 function startOf(cell: number, { min, max }: Range, bits: number): number {
-  return min + cell / 2 ** bits * (max - min);
+  return min + cell / (1 << bits) * (max - min);
+}
+function middle(cell: number, range: Range): number {
+  const value = (startOf(cell, range, BITS) + startOf(cell + 1, range, BITS)) / 2;
+  return Math.min(range.max, Math.max(range.min, value));
 }
 
 export function scoreOf({ longitude, latitude }: Point): number {
@@ -59,13 +65,9 @@ export function scoreOf({ longitude, latitude }: Point): number {
 }
 /** The middle of the cell that has this score. */
 export function pointOf(score: number): Point {
-  // A point at the upper edge of the map has one more bit.
-  const bits = Math.floor(score) % 2 ** (2 * BITS + 2);
-  const [high, low] = [Math.floor(bits / HALF), bits % HALF];
-  const middle = (cell: number, range: Range) => {
-    const value = (startOf(cell, range, BITS) + startOf(cell + 1, range, BITS)) / 2;
-    return Math.min(range.max, Math.max(range.min, value));
-  };
+  const bits = score >= 0 && score < SCORES_END ? Math.floor(score) : Math.floor(score) % SCORES_END;
+  const high = Math.floor(bits / HALF);
+  const low = bits - Math.trunc(bits / HALF) * HALF;
   return {
     longitude: middle((gather(high >> 1) << HALF_BITS) | gather(low >> 1), LONGITUDES),
     latitude: middle((gather(high) << HALF_BITS) | gather(low), LATITUDES),
@@ -90,7 +92,8 @@ function latitudeDistance(a: number, b: number): number {
 export function distanceBetween(a: Point, b: Point): number {
   const v = Math.sin((radians(b.longitude) - radians(a.longitude)) / 2);
   if (v === 0) return latitudeDistance(a.latitude, b.latitude);
-  const [from, to] = [radians(a.latitude), radians(b.latitude)];
+  const from = radians(a.latitude);
+  const to = radians(b.latitude);
   const u = Math.sin((to - from) / 2);
   return 2 * EARTH_RADIUS * Math.asin(Math.sqrt(u * u + Math.cos(from) * Math.cos(to) * v * v));
 }
@@ -128,6 +131,8 @@ function encloses(corners: readonly Point[], { longitude: x, latitude: y }: Poin
 export function distanceWithin(area: Area, point: Point): number | undefined {
   const { center } = area;
   if ("radius" in area) {
+    // This needs no trigonometry. The extra meter covers rounding.
+    if (latitudeDistance(center.latitude, point.latitude) > area.radius + 1) return undefined;
     const distance = distanceBetween(center, point);
     return distance <= area.radius ? distance : undefined;
   }
@@ -174,8 +179,8 @@ export function rangesOf(area: Area): Range[] {
   const { center: { longitude, latitude } } = area;
   const { minX, maxX, minY, maxY, radius } = boundsOf(area);
   let bits = bitsFor(radius, latitude);
-  const wrap = (cell: number) => (cell + 2 ** bits) % 2 ** bits;
-  const cellOfCenter = (value: number, range: Range) => Math.min(2 ** bits - 1, cellOf(value, range, bits));
+  const wrap = (cell: number) => cell & (1 << bits) - 1;
+  const cellOfCenter = (value: number, range: Range) => Math.min((1 << bits) - 1, cellOf(value, range, bits));
   const cellAt = (dx: number, dy: number): Cell => ({
     x: wrap(cellOfCenter(longitude, LONGITUDES) + dx),
     y: wrap(cellOfCenter(latitude, LATITUDES) + dy),
@@ -191,14 +196,17 @@ export function rangesOf(area: Area): Range[] {
 
   const center = cellAt(0, 0);
   const canSkip = bits >= 2;
-  const isNeeded = ([dx, dy]: readonly [number, number]) =>
+  const isNeeded = (dx: number, dy: number) =>
     !canSkip || !((dy < 0 && south(center) < minY) || (dy > 0 && north(center) > maxY) ||
       (dx < 0 && west(center) < minX) || (dx > 0 && east(center) > maxX));
   const size = 2 ** (2 * (BITS - bits));
-  const starts = new Set(
-    neighbors.filter(isNeeded).map(([dx, dy]) => cellAt(dx, dy)).map(({ x, y }) => interleave(x, y) * size),
-  );
-  return [...starts].map((min) => ({ min, max: min + size }));
+  const ranges: Range[] = [];
+  for (const { 0: dx, 1: dy } of neighbors) {
+    if (!isNeeded(dx, dy)) continue;
+    const min = interleave(wrap(center.x + dx), wrap(center.y + dy)) * size;
+    if (!ranges.some((range) => range.min === min)) ranges.push({ min, max: min + size });
+  }
+  return ranges;
 }
 
 const neighbors: readonly (readonly [dx: number, dy: number])[] = [

@@ -1,5 +1,5 @@
 /** Geo commands: locations are members of a sorted set, whose scores are geohashes. */
-import { decodeToZero, encode } from "../../../../core/lib/bytes.ts";
+import { decodeToZero } from "../../../../core/lib/bytes.ts";
 import { CommandError, fail, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
 import {
   type Area,
@@ -16,7 +16,7 @@ import {
   type Shape,
 } from "../../../../core/storage/embedded/data_types/geohash.ts";
 import type { Call, Handler } from "../call.ts";
-import { zadd } from "./sorted_sets.ts";
+import { addMembers, noOptions } from "./sorted_sets.ts";
 import { ownValue } from "../../../../core/lib/own_value.ts";
 
 /** Meters per unit. */
@@ -36,18 +36,18 @@ function readPoint(call: Call, index: number): Point {
 
 /** Converts the coordinates to scores, and adds them as ZADD does. */
 export function geoadd(call: Call): void {
-  let first = 2;
-  while (first < call.argCount && ["nx", "xx", "ch"].includes(call.word(first))) first++;
-  const options = Array.from({ length: first - 2 }, (_, i) => call.word(i + 2));
-  if ((call.argCount - first) % 3 !== 0 || (options.includes("nx") && options.includes("xx"))) {
-    throw new CommandError(syntaxError);
+  const options = { ...noOptions };
+  for (; options.firstScore < call.argCount; options.firstScore++) {
+    if (call.request.isWord(options.firstScore, "nx")) options.onlyNew = true;
+    else if (call.request.isWord(options.firstScore, "xx")) options.onlyExisting = true;
+    else if (call.request.isWord(options.firstScore, "ch")) options.countChanged = true;
+    else break;
   }
-  const args = Array.from({ length: first }, (_, i) => call.arg(i));
-  for (let i = first; i < call.argCount; i += 3) {
-    args.push(encode(String(scoreOf(readPoint(call, i)))), call.arg(i + 2));
-  }
-  zadd(call.withArgs(args));
+  const left = call.argCount - options.firstScore;
+  if (left === 0 || left % 3 !== 0 || (options.onlyNew && options.onlyExisting)) throw new CommandError(syntaxError);
+  addMembers(call, options, 2, readScore);
 }
+const readScore = (call: Call, index: number): number => scoreOf(readPoint(call, index));
 
 function pointOfMember({ dataset: { sortedSets } }: Call, id: number, member: Uint8Array): Point | undefined {
   const score = id === 0 ? undefined : sortedSets.score(id, member);
@@ -194,16 +194,16 @@ function readSearch(call: Call, { source, center: from, canStore }: SearchKind, 
       i += 1 + 2 * shape.corners.length;
     } else throw new CommandError(syntaxError);
   }
-  const name = decodeToZero(call.arg(0));
+  const name = () => decodeToZero(call.arg(0));
   if (search.target !== undefined && (search.hasDistance || search.hasHash || search.hasPoint)) {
     const option = isOption ? "GEOSEARCHSTORE" : "STORE option in GEORADIUS";
     throw new CommandError(`ERR ${option} is not compatible with WITHDIST, WITHHASH and WITHCOORD options`);
   }
   if (!hasCenter) {
-    throw new CommandError(`ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for ${name}`);
+    throw new CommandError(`ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for ${name()}`);
   }
   if (isOption && shape === undefined) {
-    throw new CommandError(`ERR exactly one of BYRADIUS and BYBOX can be specified for ${name}`);
+    throw new CommandError(`ERR exactly one of BYRADIUS and BYBOX can be specified for ${name()}`);
   }
   if (search.isAny && search.count === 0) throw new CommandError("ERR the ANY argument requires COUNT argument");
   if (center !== undefined && shape !== undefined) search.area = { center, ...shape };
@@ -211,7 +211,8 @@ function readSearch(call: Call, { source, center: from, canStore }: SearchKind, 
 }
 
 interface Found {
-  readonly member: Uint8Array;
+  /** Valid until the sorted set changes. */
+  readonly member: number;
   readonly score: number;
   readonly point: Point;
   /** Distance from the center, in meters. */
@@ -230,7 +231,7 @@ function find({ dataset: { sortedSets } }: Call, id: number, search: Search): Fo
       const score = sortedSets.scoreOf(id, member);
       const point = pointOf(score);
       const distance = distanceWithin(area, point);
-      if (distance !== undefined) found.push({ member: sortedSets.nameOf(id, member).slice(), score, point, distance });
+      if (distance !== undefined) found.push({ member, score, point, distance });
     }
   }
   const sorted = order !== "" ? order : count > 0 && !isAny ? "asc" : "";
@@ -250,10 +251,11 @@ export function countCandidates(call: Call, id: number, source: number, center: 
   return count;
 }
 
-function store({ dataset: { sortedSets }, out }: Call, found: readonly Found[], search: Search): void {
+function store({ dataset: { sortedSets }, out }: Call, id: number, found: readonly Found[], search: Search): void {
   let set = sortedSets.create();
   for (const { member, score, distance } of found) {
-    set = sortedSets.elements.add(set, search.storesDistances ? distance / search.unit : score, member);
+    const name = sortedSets.nameOf(id, member).slice();
+    set = sortedSets.elements.add(set, search.storesDistances ? distance / search.unit : score, name);
   }
   out.integer(sortedSets.store(search.target!, set));
 }
@@ -264,13 +266,13 @@ function searchCommand(kind: SearchKind): Handler {
     const id = call.dataset.sortedSets.find(call.arg(kind.source));
     const search = readSearch(call, kind, id);
     const found = find(call, id, search);
-    if (search.target !== undefined) return store(call, found, search);
+    if (search.target !== undefined) return store(call, id, found, search);
     const { hasDistance, hasHash, hasPoint, unit } = search;
     const options = [hasDistance, hasHash, hasPoint].filter((isWanted) => isWanted).length;
     out.array(found.length);
     for (const { member, score, point, distance } of found) {
       if (options > 0) out.array(options + 1);
-      out.bulk(member);
+      call.dataset.sortedSets.writeName(id, member, out);
       if (hasDistance) writeDistance(call, distance / unit);
       if (hasHash) out.integer(score);
       if (hasPoint) writePoint(call, point);

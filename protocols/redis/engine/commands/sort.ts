@@ -4,14 +4,17 @@
  * Elements that compare equal are ordered by their bytes, so that all replicas return and store the same order. (Redis
  * does so only when it sorts by number.)
  */
-import { compareBytes, concatBytes, decodeLatin1, equalBytes, NO_BYTES, STAR } from "../../../../core/lib/bytes.ts";
+import { ByteList } from "../../../../core/lib/byte_list.ts";
+import { ByteWriter, concatBytes, decodeLatin1, equalBytes, NO_BYTES, STAR } from "../../../../core/lib/bytes.ts";
 import { CommandError, fail, syntaxError, wrongType } from "../../../../core/storage/embedded/command_error.ts";
+import { End } from "../../../../core/storage/embedded/data_types/lists.ts";
 import type { Dataset } from "../../../../core/storage/embedded/dataset.ts";
 import { parseDouble } from "../../../../core/storage/embedded/numbers.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import type { Call, Handler } from "../call.ts";
-import { readValue, writeValue } from "../../../../core/storage/embedded/values.ts";
 import type { Dialect } from "../../dialect.ts";
+
+type BulkWriter = Pick<ByteList, "bulk">;
 
 class SortOptions {
   /** Undefined: sort by the elements themselves. A pattern without a star disables sorting. */
@@ -61,6 +64,7 @@ export class KeyPattern {
   readonly #prefix: Uint8Array;
   readonly #suffix: Uint8Array;
   readonly #field: Uint8Array | undefined;
+  readonly #key = new ByteWriter();
 
   /** Keeps views of `pattern`, without copying it. */
   constructor(pattern: Uint8Array) {
@@ -76,16 +80,25 @@ export class KeyPattern {
   keyFor(element: Uint8Array): Uint8Array {
     return concatBytes(this.#prefix, element, this.#suffix);
   }
-  /** Returns undefined if the key or field doesn't exist or has another type. */
-  valueFor(element: Uint8Array, { keyspace, strings, hashes }: Dataset): Uint8Array | undefined {
-    if (this.#isElement) return element;
-    if (!this.hasStar) return undefined;
-    const key = this.keyFor(element);
-    const id = keyspace.find(key);
+  /** Writes the value for an element. Returns false if the key or field doesn't exist or has another type. */
+  write(elements: ByteList, index: number, { keyspace, strings, hashes }: Dataset, out: BulkWriter): boolean {
+    if (this.#isElement) elements.write(index, out);
+    if (!this.hasStar) return this.#isElement;
+    const key = this.#key;
+    key.clear();
+    key.copy(this.#prefix);
+    key.copy(elements.bytes, elements.startOf(index), elements.startOf(index + 1));
+    key.copy(this.#suffix);
+    const id = keyspace.findRange(key.bytes, 0, key.length);
     if (this.#field !== undefined) {
-      return keyspace.type === KeyType.Hash ? hashes.get(id, this.#field) : undefined;
+      const field = keyspace.type === KeyType.Hash ? hashes.find(id, this.#field) : 0;
+      if (field !== 0) hashes.writeValue(id, field, out);
+      return field !== 0;
     }
-    return keyspace.type === KeyType.String ? strings.get(key) : undefined;
+    if (keyspace.type !== KeyType.String) return false;
+    if (keyspace.records.isCold(id)) out.bulk(strings.copy(id));
+    else out.bulk(strings.bytesOf(id), strings.startOf(id), strings.startOf(id) + keyspace.count);
+    return true;
   }
 }
 
@@ -102,48 +115,106 @@ function run(call: Call, allowStore: boolean): void {
   const { keyspace } = dataset;
   const options = readOptions(call, allowStore);
   const id = keyspace.find(call.arg(1));
-  const { type } = keyspace;
+  const { type, count } = keyspace;
   if (type !== 0 && type !== KeyType.List && type !== KeyType.Set && type !== KeyType.SortedSet) {
     throw new CommandError(wrongType);
   }
-  // The elements are in list order, or ordered by score.
-  const elements = id === 0 ? [] : readValue(dataset).elements;
-  const sorted = sortElements(elements, type, options, call);
-  const end = options.limit < 0 ? sorted.length : options.offset + options.limit;
-  const page = sorted.slice(options.offset, end);
-  if (options.storeArg !== 0) store(call, page, options);
-  else write(call, page, options);
+  const from = Math.min(count, options.offset);
+  const end = options.limit < 0 ? count : Math.min(count, from + options.limit);
+  const elements = new ByteList();
+  const isSorted = options.by?.hasStar !== false;
+  let page: number[];
+  if (isSorted || type === KeyType.Set) {
+    readElements(dataset, id, 0, count, elements);
+    // A set has no order. Sort it anyway, so that the stored list and scripts are the same on all replicas.
+    const compare = comparisonOf(elements, isSorted ? options : { ...options, alpha: true, by: undefined }, call);
+    page = lowestIndexes(count, end, compare).slice(from);
+  } else {
+    const length = end - from;
+    readElements(dataset, id, options.descending ? count - end : from, length, elements);
+    page = Array.from({ length }, (_, i) => options.descending ? length - 1 - i : i);
+  }
+  if (options.storeArg !== 0) store(call, elements, page, options);
+  else write(call, elements, page, options);
 }
 
-function sortElements(elements: readonly Uint8Array[], type: KeyType | 0, options: SortOptions, call: Call) {
-  if (options.by?.hasStar !== false) return sortedBy(elements, options, call);
-  // A set has no order. Sort it anyway, so that the stored list and scripts are the same on all replicas.
-  if (type === KeyType.Set) return sortedBy(elements, { ...options, alpha: true, by: undefined }, call);
-  return options.descending ? elements.toReversed() : elements;
+/** Reads a range of the list or sorted set that was found last, or a whole set. */
+function readElements(dataset: Dataset, id: number, from: number, count: number, out: ByteList): void {
+  const { keyspace, lists, sets, sortedSets } = dataset;
+  if (count === 0) return;
+  if (keyspace.type === KeyType.List) return lists.write(id, keyspace.count, from, from + count - 1, out);
+  if (keyspace.type === KeyType.Set) return sets.elementsOf(id).forEach((member) => sets.writeName(id, member, out));
+  sortedSets.select(id, from, count);
+  sortedSets.read(id);
+  for (let member = sortedSets.next(); member !== 0; member = sortedSets.next()) sortedSets.writeName(id, member, out);
 }
 
-function sortedBy(elements: readonly Uint8Array[], options: SortOptions, { dataset, dialect }: Call): Uint8Array[] {
-  const { by, alpha, descending } = options;
+/** Compares two elements, given their indexes. */
+type Comparison = (a: number, b: number) => number;
+
+function comparisonOf(
+  elements: ByteList,
+  { by, alpha, descending }: SortOptions,
+  { dataset, dialect }: Call,
+): Comparison {
+  const weights = by === undefined ? elements : new ByteList();
+  // A missing weight is 0. With ALPHA it comes first.
+  const numbers = new Float64Array(elements.length);
+  for (let i = 0; i < numbers.length; i++) {
+    if (by?.write(elements, i, dataset, weights) === false) weights.bulk(NO_BYTES);
+    else numbers[i] = alpha ? 1 + prefixOf(weights, i) : parseWeight(weights, i, dialect);
+  }
   const sign = descending ? -1 : 1;
-  const weights = elements.map((element) => by === undefined ? element : by.valueFor(element, dataset));
-  const items = elements.map((element, i) => ({
-    element,
-    weight: weights[i],
-    number: alpha ? 0 : parseWeight(weights[i], dialect),
-  }));
-  items.sort((a, b) =>
-    sign *
-    (a.number - b.number || (alpha ? compareWeights(a.weight, b.weight) : 0) || compareBytes(a.element, b.element))
-  );
-  return items.map(({ element }) => element);
+  return (a, b) => {
+    if (numbers[a] !== numbers[b]) return numbers[a]! < numbers[b]! ? -sign : sign;
+    return Math.imul(sign, (alpha ? weights.compare(a, b) : 0) || elements.compare(a, b));
+  };
+}
+/** The first six bytes as a number, which decides most comparisons. */
+function prefixOf(list: ByteList, index: number): number {
+  const start = list.startOf(index);
+  let prefix = 0;
+  for (let i = start; i < start + 6; i++) prefix = 256 * prefix + (i < list.startOf(index + 1) ? list.bytes[i]! : 0);
+  return prefix;
+}
+
+/** Returns the first `wanted` of `count` indexes in sorted order, in O(count log wanted). */
+function lowestIndexes(count: number, wanted: number, compare: Comparison): number[] {
+  let kept: number[] = [];
+  let highest = -1;
+  for (let index = 0; index < count && wanted > 0; index++) {
+    if (highest >= 0 && compare(index, highest) >= 0) continue;
+    if (kept.push(index) < 2 * wanted + 64) continue;
+    kept = mergeSort(kept, compare).slice(0, wanted);
+    highest = kept.at(-1)!;
+  }
+  return mergeSort(kept, compare).slice(0, wanted);
+}
+/** Faster than `Array.sort`, which can't inline the comparison. Overwrites `source`. */
+function mergeSort(source: number[], compare: Comparison): number[] {
+  const { length } = source;
+  let target = source.slice();
+  for (let width = 1; width < length; width *= 2) {
+    for (let i = 0; i < length;) {
+      const middle = Math.min(i + width, length);
+      const end = Math.min(middle + width, length);
+      for (let left = i, right = middle; i < end; i++) {
+        const takesLeft = right === end || (left < middle && compare(source[left]!, source[right]!) <= 0);
+        target[i] = source[takesLeft ? left++ : right++]!;
+      }
+    }
+    [source, target] = [target, source];
+  }
+  return source;
 }
 
 const notDouble = "ERR One or more scores can't be converted into double";
 
-/** A missing weight is 0. In older versions, so is an empty one, spaces are skipped, and a zero byte ends the number. */
-function parseWeight(weight: Uint8Array | undefined, dialect: Dialect): number {
-  if (weight === undefined) return 0;
-  if (dialect.checksWeights) return parseDouble(weight, 0, weight.length, dialect.needsDecimals) ?? fail(notDouble);
+/** In older versions, an empty weight is 0, spaces are skipped, and a zero byte ends the number. */
+function parseWeight(weights: ByteList, index: number, dialect: Dialect): number {
+  const number = parseDouble(weights.bytes, weights.startOf(index), weights.startOf(index + 1), dialect.needsDecimals);
+  if (number !== undefined || dialect.checksWeights) return number ?? fail(notDouble);
+  const weight = weights.view(index);
   const end = weight.indexOf(0);
   const text = end < 0 ? weight : weight.subarray(0, end);
   if (text.length === 0) return 0;
@@ -151,30 +222,28 @@ function parseWeight(weight: Uint8Array | undefined, dialect: Dialect): number {
   return parseDouble(text.subarray(spaces)) ?? fail(notDouble);
 }
 
-/** A missing weight comes first. */
-function compareWeights(a: Uint8Array | undefined, b: Uint8Array | undefined): number {
-  if (a === undefined || b === undefined) return a === b ? 0 : a === undefined ? -1 : 1;
-  return compareBytes(a, b);
-}
-
-function write(call: Call, elements: readonly Uint8Array[], { get }: SortOptions): void {
-  const { out, dataset } = call;
-  out.array(elements.length * Math.max(1, get.length));
-  for (const element of elements) {
-    if (get.length === 0) out.bulk(element);
-    for (const pattern of get) call.bulkOrNil(pattern.valueFor(element, dataset));
+function write({ out, dataset }: Call, elements: ByteList, page: readonly number[], { get }: SortOptions): void {
+  out.array(page.length * Math.max(1, get.length));
+  for (const index of page) {
+    if (get.length === 0) elements.write(index, out);
+    for (const pattern of get) if (!pattern.write(elements, index, dataset, out)) out.nil();
   }
 }
 
 /** Stores the result as a list; a missing value as the empty string. Removes the destination if the result is empty. */
-function store(call: Call, elements: readonly Uint8Array[], { get, storeArg }: SortOptions): void {
-  const { dataset } = call;
-  const values = get.length === 0
-    ? elements
-    : elements.flatMap((element) => get.map((pattern) => pattern.valueFor(element, dataset) ?? NO_BYTES));
-  const destination = call.arg(storeArg);
-  dataset.keyspace.delete(destination);
-  if (values.length > 0) writeValue(dataset, destination, { type: KeyType.List, elements: values, scores: [] }, 0);
+function store(call: Call, elements: ByteList, page: readonly number[], { get, storeArg }: SortOptions): void {
+  const { dataset, dataset: { keyspace, lists } } = call;
+  const values = new ByteList();
+  for (const index of page) {
+    if (get.length === 0) elements.write(index, values);
+    for (const pattern of get) if (!pattern.write(elements, index, dataset, values)) values.bulk(NO_BYTES);
+  }
+  keyspace.delete(call.arg(storeArg));
+  if (values.length > 0) {
+    const id = keyspace.create(call.arg(storeArg), KeyType.List);
+    for (let i = 0; i < values.length; i++) lists.push(id, End.Right, values.view(i));
+    keyspace.setCount(id, values.length);
+  }
   call.out.integer(values.length);
 }
 

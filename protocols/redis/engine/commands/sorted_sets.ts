@@ -9,7 +9,7 @@ import { MemberForm, usualForm, writeHead, writeMember } from "../member_replies
 import { scanElements } from "./scan.ts";
 
 /** Options of ZADD. */
-const noOptions = {
+export const noOptions = {
   onlyNew: false,
   onlyExisting: false,
   onlyGreater: false,
@@ -19,7 +19,7 @@ const noOptions = {
   /** Argument with the first score. */
   firstScore: 2,
 };
-type AddOptions = typeof noOptions;
+export type AddOptions = typeof noOptions;
 const incrementOnly: AddOptions = { ...noOptions, increment: true };
 const LETTER_A = 65;
 
@@ -64,10 +64,18 @@ export function zincrby(call: Call): void {
   addMembers(call, readAddOptions(call, incrementOnly));
 }
 
-function addMembers(call: Call, options: Readonly<AddOptions>): void {
+const readFloat = (call: Call, index: number): number => call.float(index);
+
+/** Each member follows its score, which takes `width` arguments. */
+export function addMembers(
+  call: Call,
+  options: Readonly<AddOptions>,
+  width = 1,
+  readScore: (call: Call, index: number) => number = readFloat,
+): void {
   const { sortedSets, keyspace } = call.dataset;
   // Throws for an invalid score before anything is changed.
-  for (let i = options.firstScore; i < call.argCount; i += 2) call.float(i);
+  for (let i = options.firstScore; i < call.argCount; i += width + 1) readScore(call, i);
   const found = findKey(call, 1, KeyType.SortedSet);
   if (found === 0 && options.onlyExisting) {
     if (options.increment) call.out.nil();
@@ -79,14 +87,14 @@ function addMembers(call: Call, options: Readonly<AddOptions>): void {
   let changed = 0;
   /** Undefined if the options excluded every member. */
   let lastScore: number | undefined;
-  for (let i = options.firstScore; i < call.argCount; i += 2) {
-    const member = findMember(call, id, i + 1);
+  for (let i = options.firstScore; i < call.argCount; i += width + 1) {
+    const member = findMember(call, id, i + width);
     const old = member === 0 ? undefined : sortedSets.scoreOf(id, member);
-    const score = newScore(options, old, call.float(i));
+    const score = newScore(options, old, readScore(call, i));
     if (score === undefined) continue;
     lastScore = score;
     if (member === 0) {
-      sortedSets.add(id, score, call.bytes, call.startOf(i + 1), call.endOf(i + 1));
+      sortedSets.add(id, score, call.bytes, call.startOf(i + width), call.endOf(i + width));
       added++;
     } else if (score !== old) {
       sortedSets.setScore(id, member, score);

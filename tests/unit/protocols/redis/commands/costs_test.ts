@@ -27,7 +27,7 @@ Deno.test("CostEstimator", async (test) => {
     run(`ZADD zset ${numbers.map((n) => `${n} ${n}`).join(" ")}`);
   }
   for (let i = 1; i <= 35_000; i++) run(`XADD stream ${i} a b`);
-  ["SADD few 1", "SETRANGE text 3000000 a", "XGROUP CREATE stream old 0", "XGROUP CREATE stream new $"].forEach(run);
+  ["SADD few 1", "SETRANGE text 20000000 a", "XGROUP CREATE stream old 0", "XGROUP CREATE stream new $"].forEach(run);
 
   await test.step("tells slow uses of a large key from quick ones", () => {
     for (
@@ -49,6 +49,7 @@ Deno.test("CostEstimator", async (test) => {
         ["XREADGROUP GROUP old c STREAMS stream >", "XREADGROUP GROUP new c STREAMS stream >"],
         [`KEYS *${"a".repeat(20_000)}`, "KEYS *"],
         ["BITCOUNT text", "BITCOUNT text 0 99"],
+        ["SORT list BY w* LIMIT 0 3", "SORT list BY nosort LIMIT 0 3"],
         ["LCS text text", "LCS text missing"],
       ]
     ) assertEquals(pair.map((text) => executor.costOf(parse(text)) > SLOW_COST), [true, false], pair.join(", "));

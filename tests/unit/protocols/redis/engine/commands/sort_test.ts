@@ -67,3 +67,22 @@ Deno.test("SORT replaces the destination by a list", () => {
     ["LRANGE d 0 -1", "[a b c]"],
   ]);
 });
+
+Deno.test("SORT with LIMIT returns a part of the whole result", () => {
+  using redis = new EmbeddedRedis();
+  for (let i = 0; i < 600; i++) {
+    const n = 1_000_000 + i * 7919 % 500;
+    for (const line of [`RPUSH l ${n}`, `SADD s ${n}`, `ZADD z ${i} ${n}`, `SET w${n + 9} ${i % 40}`]) redis.run(line);
+  }
+  for (const key of "lsz") {
+    for (const options of ["ASC", "DESC", "ALPHA", "BY w*", "BY w* ALPHA DESC", "BY nosort", "BY nosort DESC"]) {
+      const all = redis.run(`SORT ${key} ${options}`).slice(1, -1).split(" ");
+      for (const [from, count] of [[0, 0], [0, 1], [7, 30], [490, 200], [700, 1]] as const) {
+        redis.check([[
+          `SORT ${key} ${options} LIMIT ${from} ${count}`,
+          `[${all.slice(from, from + count).join(" ")}]`,
+        ]]);
+      }
+    }
+  }
+});
