@@ -22,7 +22,7 @@
  * ```
  */
 import { BinaryReader, flag, integer, latin1 } from "../lib/binary_codec.ts";
-import { ByteWriter, decodeLatin1, NO_BYTES } from "../lib/bytes.ts";
+import { type ByteRange, ByteWriter, decodeLatin1, NO_BYTES } from "../lib/bytes.ts";
 import { type Effect, EffectKind } from "./effect.ts";
 import { effect } from "./log_codec.ts";
 import type { KeyList, Request } from "../pipeline/request.ts";
@@ -168,6 +168,17 @@ export class EffectList {
     this.#skipTexts();
     this.readsOtherKeys = this.bytes[this.#offset++] === 1;
     return true;
+  }
+  /** The command of the next effect, if that is `Exact` and in the same part. The cursor stays. */
+  peekExact(): ByteRange & { readonly database: number } | undefined {
+    const offset = this.#offset;
+    if (offset === this.#partEnd || this.bytes[offset] !== EffectKind.Exact) return undefined;
+    this.#offset++;
+    const length = this.#integer();
+    const end = this.#offset += length;
+    const database = this.#integer();
+    this.#offset = offset;
+    return length === 0 ? undefined : { bytes: this.bytes, start: end - length, end, database };
   }
   /** Reads what `integer` has written. The bytes were checked when they arrived. */
   #integer(): number {

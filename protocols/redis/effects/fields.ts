@@ -60,8 +60,9 @@ export function writeFieldsQuery(write: Request, out: CommandWriter): void {
 export function writeFields(write: Request, cursor: ReplyCursor, out: CommandWriter): void {
   const fields = fieldsOf(write);
   const { isError } = cursor.next();
-  const values = fields.args.subarray(0, fields.count);
-  const contents = Array.from(isError ? [] : values, () => cursor.next().value);
+  const values = fields.args;
+  const contents: Uint8Array[] = [];
+  while (!isError && contents.length < fields.count) contents.push(cursor.next().value);
   const hasTimes = cursor.next().count > 0;
   /** The fields with each expiry time. */
   const found = new Map<number, KeyList>();

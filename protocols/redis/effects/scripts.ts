@@ -7,6 +7,7 @@
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { decode, equalBytes, LF } from "../../../core/lib/bytes.ts";
+import { WordCache } from "../../../core/lib/word_cache.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { numberAt } from "../transaction_codec.ts";
@@ -51,6 +52,7 @@ const LIBRARIES_MAX = 256;
 export class Scripts {
   readonly #table: CommandTable;
   readonly #byHash = new Map<string, Script>();
+  readonly #hashes = new WordCache();
   readonly #functions = new Map<string, Script>();
   /** The libraries that were parsed last. */
   readonly #libraries: Script[] = [];
@@ -104,7 +106,7 @@ export class Scripts {
   }
   /** The script of EVALSHA, if it is known. */
   find(request: Request): Script | undefined {
-    return this.#byHash.get(decode(request.arg(1)).toLowerCase());
+    return this.#byHash.get(this.#hashes.decode(request.bytes, request.argStart(1), request.argEnd(1)));
   }
 
   /** Updates the known functions for FUNCTION LOAD, and for commands that remove functions. */

@@ -6,7 +6,7 @@
  *     INCRBY k 5      and  INCRBY k 4       near the limit of 64 bits, the second one overflows
  *     ZINCRBY k 0.1 a and  ZINCRBY k 0.7 a  each step is rounded
  */
-import { decode, MINUS, ZERO } from "../../../core/lib/bytes.ts";
+import { decode, equalBytes, MINUS, ZERO } from "../../../core/lib/bytes.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import type { ReplyCursor } from "../wire/reply_cursor.ts";
 
@@ -73,4 +73,21 @@ export function asFloatIncrement(write: Request): readonly (string | Uint8Array)
     case "hincrby":
       return ["HINCRBYFLOAT", write.arg(1), write.arg(2), write.arg(3)];
   }
+}
+
+/** True if `effect` adds to a float, and the effect `next` overwrites that float. */
+export function setsResultOf(effect: Request, next: Request): boolean {
+  const isSame = (arg: number) =>
+    equalBytes(
+      effect.bytes,
+      effect.argStart(arg),
+      effect.argEnd(arg),
+      next.bytes,
+      next.argStart(arg),
+      next.argEnd(arg),
+    );
+  if (effect.database !== next.database || next.argCount !== 4) return false;
+  return effect.command.name === "incrbyfloat"
+    ? next.command.name === "set" && next.isWord(3, "keepttl") && isSame(1)
+    : effect.command.name === "hincrbyfloat" && next.command.name === "hset" && isSame(1) && isSame(2);
 }

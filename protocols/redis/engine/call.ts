@@ -1,13 +1,12 @@
-import { ByteWriter, decodeLatin1 } from "../../../core/lib/bytes.ts";
+import { WordCache } from "../../../core/lib/word_cache.ts";
 import type { ReusableValueWriter } from "../../../core/pipeline/reply_writer.ts";
-import { Request } from "../../../core/pipeline/request.ts";
+import type { Request } from "../../../core/pipeline/request.ts";
 import { fail, notFloat, notInteger } from "../../../core/storage/embedded/command_error.ts";
 import { BitBlocks } from "../../../core/storage/embedded/data_types/bit_blocks.ts";
 import { HyperLogLog } from "../../../core/storage/embedded/data_types/hyperloglog.ts";
 import type { Dataset } from "../../../core/storage/embedded/dataset.ts";
 import type { Engine } from "../../../core/storage/embedded/engine.ts";
 import { clampToSafe, parseDouble, parseInteger } from "../../../core/storage/embedded/numbers.ts";
-import { writeRequest } from "../wire/build_request.ts";
 import { baseDialect, type Dialect } from "../dialect.ts";
 import { Dialects } from "./dialects.ts";
 
@@ -28,6 +27,7 @@ export class Call {
   isDuplicate = false;
   onEvent: ((kind: string, event: string, database: number, key: Uint8Array) => void) | undefined;
   #request!: Request;
+  readonly #words = new WordCache();
   #bitBlocks: BitBlocks | undefined;
   #hyperLogLog: HyperLogLog | undefined;
 
@@ -51,12 +51,6 @@ export class Call {
   }
   get request(): Request {
     return this.#request;
-  }
-  /** Returns a call for another handler, whose reply is the reply to this one. */
-  withArgs(args: readonly Uint8Array[]): Call {
-    const call = new Call(this.engine, this.out, this.dialects);
-    call.begin(writeRequest(args, new Request(this.#request.command), new ByteWriter()), this.dataset);
-    return call;
   }
 
   get bitBlocks(): BitBlocks {
@@ -89,7 +83,7 @@ export class Call {
   }
   /** Argument `index` as lower-case text, to compare with option names. */
   word(index: number): string {
-    return decodeLatin1(this.arg(index)).toLowerCase();
+    return this.#words.decode(this.bytes, this.startOf(index), this.endOf(index));
   }
   /** Throws `ERR value is not an integer or out of range`. */
   integer(index: number): bigint {

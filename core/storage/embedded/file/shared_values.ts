@@ -109,9 +109,10 @@ export class SharedValues {
     const start = this.#values[index]!;
     const length = this.#lengthAt(index);
     const first = batch[start];
+    const final = batch[start + length - 1];
     const last = Math.min(end - length, from + this.#comparisonsLeft);
     for (let offset = from; offset <= last; offset++) {
-      if (bytes[offset] !== first) continue;
+      if (bytes[offset] !== first || bytes[offset + length - 1] !== final) continue;
       if (this.#isEqual(bytes, offset, batch, start, length)) return offset;
       if (this.#comparisonsLeft < 0) return -1;
     }

@@ -30,6 +30,7 @@ import { EngineReplica } from "../../../../core/storage/embedded/replica/engine_
 import { ReplyFormat, RespWriter } from "../../wire/encode.ts";
 import { asWrite, deletionOf, overwrite } from "../../effects/key_commands.ts";
 import { databasesRefusal, findRecordedFlush, flushedBy, parseLogged } from "../../effects/replica_requests.ts";
+import { setsResultOf } from "../../effects/sums.ts";
 import { isTry } from "../../try_codec.ts";
 import { pauseMsOf, UNANNOUNCED_MS } from "../scripts/attempt.ts";
 import { isOfConsumer } from "../../effects/streams.ts";
@@ -63,6 +64,7 @@ export class EmbeddedReplica extends EngineReplica {
   readonly #parts: ReplicaParts;
   readonly #range: KeyRange;
   readonly #parser: RequestParser;
+  readonly #nextParser: RequestParser;
   readonly #out = new ByteWriter(1024);
   readonly #writer = new RespWriter(this.#out, ReplyFormat.Resp2);
   readonly #reply = new Reply();
@@ -84,6 +86,7 @@ export class EmbeddedReplica extends EngineReplica {
     this.#parts = parts;
     this.#range = range;
     this.#parser = parts.protocol.createRequestParser({ maxRequestBytes: Infinity });
+    this.#nextParser = parts.protocol.createRequestParser({ maxRequestBytes: Infinity });
   }
 
   // ---- Slow calls
@@ -411,7 +414,10 @@ export class EmbeddedReplica extends EngineReplica {
       if (engine.lacksMargin(effects.byteCount, this.followerRoom) && this.#refuses(effects)) return task.applied(true);
       effects.rewind();
       for (let count; (count = this.#prefetch(effects)) > 0;) {
-        while (count-- > 0 && effects.next()) this.#apply(parseLogged(this.#parser, effects, 0));
+        while (count-- > 0 && effects.next()) {
+          const request = parseLogged(this.#parser, effects, 0);
+          if (effects.kind === EffectKind.Overwrite || !this.#isOverwritten(request, effects)) this.#apply(request);
+        }
       }
     } finally {
       expiry.mode = ExpiryMode.Hide;
@@ -426,6 +432,12 @@ export class EmbeddedReplica extends EngineReplica {
     const count = effects.peekKeys(PREFETCHED_EFFECTS, addUpcomingKey);
     upcomingKeys.prefetch(engine.dataset(effects.database < engine.databases ? effects.database : 0));
     return count;
+  }
+  /** True for the increment of a float whose result the next effect sets. Only its keyspace event would remain. */
+  #isOverwritten(request: Request, effects: EffectList): boolean {
+    const next = effects.peekExact();
+    return next !== undefined && this.#parts.engine.settings.notifiedEvents === "" &&
+      setsResultOf(request, parseLogged(this.#nextParser, next, 0));
   }
   #apply(request: Request): void {
     if (request.command.publishesTo !== undefined || this.#flush(request)) return;

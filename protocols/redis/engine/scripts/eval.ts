@@ -1,6 +1,6 @@
 /** EVAL, EVALSHA, their read-only forms, and SCRIPT. Scripts are kept in memory only, as in Redis. */
 import { createHash } from "node:crypto";
-import { equalsIgnoreCase } from "../../../../core/lib/bytes.ts";
+import { equalBytes } from "../../../../core/lib/bytes.ts";
 import { CommandError, fail } from "../../../../core/storage/embedded/command_error.ts";
 import type { Engine } from "../../../../core/storage/embedded/engine.ts";
 import type { Call, Handler } from "../call.ts";
@@ -18,6 +18,8 @@ interface Script {
 /** Size limit of the script cache. Above it, the oldest scripts are evicted, and clients send them again. */
 const BYTES_MAX = 32 * 1024 * 1024;
 const HASH_LENGTH = 40;
+/** Up to this length, comparing a script is faster than hashing it. */
+const COMPARED_BYTES_MAX = 2048;
 const noScript = "NOSCRIPT No matching script. Please use EVAL.";
 
 export class Scripts {
@@ -28,8 +30,8 @@ export class Scripts {
   /** The sandbox for which the cached scripts were compiled. */
   #sandbox: unknown;
   #bytes = 0;
-  /** Recent hashes, by their first digits. Comparing with one is much faster than decoding it again. */
-  readonly #hashes: string[] = new Array(256).fill("");
+  /** The hash that was computed last. */
+  #lastHash = "";
 
   constructor(host: ScriptHost, engine: Engine) {
     this.#engine = engine;
@@ -74,16 +76,15 @@ export class Scripts {
     return this.#scripts.get(hash);
   }
   #evalHash(call: Call, isReadOnly: boolean): void {
-    const [{ bytes }, start, end] = [call, call.startOf(1), call.endOf(1)];
-    if (end - start !== HASH_LENGTH) throw new CommandError(noScript);
-    const slot = (16 * bytes[start]! + bytes[start + 1]!) % this.#hashes.length;
-    if (!equalsIgnoreCase(bytes, start, end, this.#hashes[slot]!)) this.#hashes[slot] = call.word(1);
-    const hash = this.#hashes[slot]!;
+    if (call.endOf(1) - call.startOf(1) !== HASH_LENGTH) throw new CommandError(noScript);
+    const hash = call.word(1);
     this.#eval(call, () => this.#find(hash) === undefined ? fail(noScript) : hash, isReadOnly);
   }
   /** Compiles a script unless it is known. Returns its SHA-1. */
   #load(text: Uint8Array): string {
-    const hash = createHash("sha1").update(text).digest("hex");
+    const last = text.length <= COMPARED_BYTES_MAX ? this.#find(this.#lastHash) : undefined;
+    if (last !== undefined && equalBytes(text, 0, text.length, last.text)) return this.#lastHash;
+    const hash = this.#lastHash = createHash("sha1").update(text).digest("hex");
     if (this.#find(hash) !== undefined) return hash;
     const header = readHeader(text);
     const code = text.subarray(header.codeStart);

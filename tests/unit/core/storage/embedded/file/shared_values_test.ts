@@ -37,7 +37,7 @@ Deno.test("SharedValues.writeEntry() gives each entry the next values, also behi
 });
 
 Deno.test("SharedValues.writeEntry() stops comparing values that are nearly everywhere in an entry", () => {
-  const value = `${"a".repeat(500)}b`;
+  const value = `${"a".repeat(499)}ba`;
   assertEquals(sizesOf([value], [`${"c".repeat(1_000)}${value}`]), [1_007]);
   assertEquals(sizesOf([value], [`${"a".repeat(1_000)}${value}`]), [1_501]);
 });

@@ -93,6 +93,24 @@ Deno.test("with keyspace events, a key that is written with a past expiry time i
   assertEquals(follower.contents(), primary.contents());
 });
 
+Deno.test("apply() skips the increment of a float only if the next effect sets the same float", () => {
+  using primary = new TestReplica();
+  const writes = [["INCRBYFLOAT a 1", 0], ["INCRBYFLOAT b 2", 0], ["INCRBYFLOAT b 2", 1], ["HINCRBYFLOAT h a 3", 0], [
+    "HINCRBYFLOAT h b 4",
+    0,
+  ], ["HINCRBYFLOAT g b 5", 0]] as const;
+  const pairs = writes.map(([line, database]) => primary.execute(line.split(" "), CommandKind.Write, database).effects);
+  for (const [increment] of pairs) {
+    for (const [, result] of pairs) {
+      using together = new TestReplica();
+      using apart = new TestReplica();
+      together.apply([increment!, result!]);
+      for (const effect of [increment!, result!]) apart.apply([effect]);
+      assertEquals(together.contents(), apart.contents());
+    }
+  }
+});
+
 Deno.test("apply() deletes a key whose new value has an unknown type", () => {
   using replica = new TestReplica();
   replica.execute(["SET", "a", "old"]);
