@@ -82,6 +82,15 @@ SET a 3 IFEQ wrong
 SET a 4 IFEQ wrong GET
 SET a 5 IFNE 1 EX 100 GET
 SET a 6 EX 200 IFEQ 5
+SET g ifne IFNE 1 GET
+SET g 2 GET IFEQ ifne
+SET g 3 IFEQ 2 IFEQ wrong GET
+SET g 4 IFEQ wrong IFEQ 2 GET
+SET g 5 IFDEQ 0123456789abcdef GET
+SET g "" IFDNE 0123456789abcdef GET
+SET g 6 IFDEQ 2D06800538D394C2 GET
+SET absent 1 IFEQ "" GET
+MULTI 4 8 HSETEX o EX 100 FIELDS 1 f v 3 EXPIRE o 500 3 COPY o p 5 HGETDEL o FIELDS 1 f
 DELEX a IFEQ 7
 SET n 5
 INCREX n BYINT 3 EX 100
@@ -207,6 +216,16 @@ for (
       }),
   );
 }
+
+testWith(
+  ["redis-server-8.8"],
+  "an invalid command whose effect needs a query doesn't discard its transaction",
+  () =>
+    withReplicas("redis-server-8.8", async ({ run, clients }) => {
+      await run(["MULTI", 2, 6, "HEXPIRE", "h", 100, "FIELDS", 0, "f", 3, "SET", "k", "v"]);
+      assertEquals((await clients[1]!.call("GET", "k")).text, "v");
+    }),
+);
 
 testWith(
   ["redis-server", "redis-server-8.8"],

@@ -91,6 +91,19 @@ export class EffectPair {
     const nowMs = Date.now();
     const write = effects.withAbsoluteTimes(request, nowMs).copy();
     const needs = effects.needsOf(write);
+    const queried = needs === Needs.State ? effects.withQueries(write) : undefined;
+    if (queried !== undefined) {
+      const found: Request[] = [];
+      const bytes = queried.read(write, replyOf(await this.#primary.run(queried.sent)), (command, reply, state) => {
+        const effect = effects.effectOf(command, nowMs, reply, state);
+        // A command of a transaction has no array header.
+        const words = Array.from({ length: command.argCount }, (_, arg) => command.arg(arg));
+        if (effect !== undefined) found.push(effect === command ? requestOf(words) : parsedAgain(effect));
+      }).copyBytes();
+      this.lastEffect = found.map(textOf).join("; ");
+      for (const effect of found) await this.#replica.run(effect);
+      return parseReply(bytes, 0, bytes.length)!;
+    }
     const reply = await this.#primary.run(write);
     const state = needs === Needs.State ? await this.#primary.run(effects.queryFor(write)) : undefined;
     this.lastEffect = "";

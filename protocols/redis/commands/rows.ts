@@ -125,7 +125,7 @@ export const rows: Readonly<Record<string, Row>> = {
   msetnx: { run: strings.msetnx, log: "msetnx", event: "$ set" },
   psetex: { run: strings.psetex, log: "set", expiresFrom: 4, event: "$ set", groups: ["set"] },
   set: { run: strings.set, isBrief: true, log: "set", kind: Overwrite,
-    options: options(3, `nx xx get keepttl ${TIMES}`), expiresFrom: 5, event: "$ set", groups: ["set"] },
+    options: options(3, `nx xx get keepttl ifeq:1 ifne:1 ifdeq:1 ifdne:1 ${TIMES}`), expiresFrom: 5, event: "$ set", groups: ["set"] },
   setex: { run: strings.setex, log: "set", expiresFrom: 4, event: "$ set", groups: ["set"] },
   setnx: { run: strings.setnx, log: "setnx", event: "$ set", groups: ["set"] },
   setrange: { run: strings.setrange, log: "as is", event: "$ setrange", groups: ["set"], cost: costs.padding(1) },

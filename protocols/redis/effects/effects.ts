@@ -20,6 +20,8 @@
  *     if needs is State: run effects.queryFor(write) directly after it, before any other write -> state
  *     effect = effects.effectOf(write, now, reply, state)
  *
+ * If a transaction needs state, each of its commands takes these steps by itself (queried_transaction.ts).
+ *
  * With `Needs.Nothing` the last call can be left out: the effect is the write itself, unless the reply is an error.
  *
  * The same effects, applied in the same order, lead to equal data. Applying one twice may not: INCR counts twice.
@@ -31,23 +33,23 @@
 import { decode } from "../../../core/lib/bytes.ts";
 import { Needs } from "./needs.ts";
 import type { Reply } from "../../../core/pipeline/reply.ts";
-import { Access, Request, Routing } from "../../../core/pipeline/request.ts";
+import { Request } from "../../../core/pipeline/request.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
 import type { WrittenRule } from "../commands/row.ts";
 import { CommandWriter } from "../wire/command_writer.ts";
-import { otherDatabaseOf } from "../databases.ts";
 import { hasExpiringFields } from "../engine/dump/conversion.ts";
 import { RedisExpiry } from "./expiry.ts";
-import { fieldIncrements, writeFields, writeFieldsQuery } from "./fields.ts";
+import { fieldIncrements, writeFields } from "./fields.ts";
 import { hasUnknownOption } from "./options.ts";
 import { Outcome } from "./outcome.ts";
+import { QueriedTransaction } from "./queried_transaction.ts";
 import { remoteWriters, writeIncrement } from "./remote.ts";
 import { type Script, Scripts } from "./scripts.ts";
 import { hasUndefinedOrder, State, writeQuery, writeState, writtenKeys } from "./state.ts";
 import { trimsApproximately, writeCappedXadd } from "./streams.ts";
 import { needsOfSet, writers } from "./writers.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
-import { FIRST_COMMAND, hasCommand, numberAt, readCommand } from "../transaction_codec.ts";
+import { FIRST_COMMAND, hasCommand, readCommand } from "../transaction_codec.ts";
 
 /** After this many quick runs, a script isn't expected to take long. */
 const QUICK_RUNS = 20;
@@ -76,6 +78,7 @@ export class RedisEffects {
   readonly #remoteEffect: CommandWriter;
   readonly #query: CommandWriter;
   readonly #transaction: CommandWriter;
+  readonly #queried: CommandWriter;
   readonly #reply = new ReplyCursor();
   /** The replies to the commands of a transaction. */
   readonly #replies = new ReplyCursor();
@@ -92,6 +95,7 @@ export class RedisEffects {
     this.#remoteEffect = new CommandWriter(table);
     this.#query = new CommandWriter(table);
     this.#transaction = new CommandWriter(table);
+    this.#queried = new CommandWriter(table);
     this.#part = new Request(table.unknown);
   }
 
@@ -218,9 +222,7 @@ export class RedisEffects {
         let state: State = State.None;
         for (let arg = FIRST_COMMAND; arg < write.argCount;) {
           arg = readCommand(this.#table, write, arg, this.#part);
-          const own = this.#stateOf(this.#part);
-          // Other commands can change the same fields.
-          if (own > state) state = own === State.Fields ? State.Values : own;
+          state = Math.max(state, this.#stateOf(this.#part)) as State;
         }
         return state;
       }
@@ -229,78 +231,22 @@ export class RedisEffects {
     }
   }
 
-  /** Returns the reads that fetch the state for `Needs.State`, as one transaction. */
+  /** Returns the reads that fetch the state of a single command for `Needs.State`, as one request. */
   queryFor(write: Request): Request {
     const out = this.#query.clear();
-    if (isFieldIncrement(write)) {
-      writeFieldsQuery(write, out);
-      return out.finish(write);
-    }
-    const state = this.#stateOf(write);
-    if (write.command !== this.#table.transaction) {
-      writeQuery(write, state, out);
-      return out.finish(write);
-    }
-    if (state !== State.None) this.#writeQueries(write, state, out);
-    if (state !== State.Values && this.#needsFields(write)) {
-      out.select(write.database);
-      this.#forEachIncrement(write, (part, isSelect) => {
-        if (isSelect) out.copy(part);
-        else writeFieldsQuery(part, out);
-      });
-    }
+    writeQuery(write, isFieldIncrement(write) ? State.Fields : this.#stateOf(write), out);
     return out.finish(write);
   }
-  #writeQueries(write: Request, state: State, out: CommandWriter): void {
-    let { database } = write;
-    for (let arg = FIRST_COMMAND; arg < write.argCount;) {
-      const part = this.#part;
-      arg = readCommand(this.#table, write, arg, part);
-      if (part.command.name === "select") {
-        database = databaseAfter(part, database);
-        out.copy(part);
-        continue;
-      }
-      const own = this.#stateOfPart(state);
-      writeQuery(part, own, out);
-      const other = own === State.Values ? otherDatabaseOf(part) : undefined;
-      if (other === undefined) continue;
-      out.select(other);
-      writeQuery(part, own, out);
-      out.select(database);
-    }
+  /** Adds the queries to a transaction that needs state. Returns undefined for a single command. */
+  withQueries(write: Request): QueriedTransaction | undefined {
+    if (write.command !== this.#table.transaction) return undefined;
+    const queryFor = (part: Request) => this.needsOf(part) === Needs.State ? this.queryFor(part) : undefined;
+    return new QueriedTransaction(write, this.#table, queryFor, this.#queried.clear());
   }
-  /** Visits the increments of fields in a transaction, and the commands that select databases. */
-  #forEachIncrement(transaction: Request, visit: (part: Request, isSelect: boolean) => void): void {
-    for (let arg = FIRST_COMMAND; arg < transaction.argCount;) {
-      const part = this.#part;
-      arg = readCommand(this.#table, transaction, arg, part);
-      const isSelect = part.command.name === "select";
-      if (isSelect || isFieldIncrement(part)) visit(part, isSelect);
-    }
-  }
-  /**
-   * Returns the effect that sets the fields which a transaction has incremented, if the state has their values. Call it
-   * directly after `effectOf` or `remoteEffectOf`.
-   */
-  fieldsOf(transaction: Request, { end }: Reply): Request | undefined {
-    const cursor = this.#state;
-    if (cursor.offset === end) return undefined;
-    const out = this.#effect.clear();
-    cursor.next();
-    out.select(transaction.database);
-    this.#forEachIncrement(transaction, (part, isSelect) => {
-      if (isSelect) {
-        cursor.next();
-        out.copy(part);
-      } else writeFields(part, cursor, out);
-    });
-    return out.finish(transaction);
-  }
-  /** If one command of a transaction is logged by value, all its writes are, because they may use the same keys. */
-  #stateOfPart(state: State): State {
-    if (state !== State.Values) return state === State.None ? state : this.#stateOf(this.#part);
-    return this.#part.command.access === Access.Write ? state : State.None;
+  /** True if the reply to a single command shows that it has no effect, so that its query can be skipped. */
+  isUnchanged(write: Request, reply: Reply): boolean {
+    const cursor = this.#reply.begin(reply);
+    return cursor.isError || (write.command as RedisCommand).row.isUnchanged?.(cursor, write) === true;
   }
 
   /**
@@ -329,7 +275,7 @@ export class RedisEffects {
     const cursor = this.#reply.begin(reply);
     if (state !== undefined) this.#state.begin(state);
     if (write.command === this.#table.transaction) {
-      return this.#writeAll(write, nowMs, state !== undefined, isRemote, out) ? out.finish(write) : undefined;
+      return this.#writeAll(write, nowMs, isRemote, out) ? out.finish(write) : undefined;
     }
     if (cursor.isError) return undefined;
     const fixed = this.#effectTimes.withAbsoluteTimes(write, nowMs);
@@ -367,13 +313,12 @@ export class RedisEffects {
   }
 
   /** Writes the effects of all commands in a transaction. Returns false if there are none. */
-  #writeAll(transaction: Request, nowMs: number, hasState: boolean, isRemote: boolean, out: CommandWriter): boolean {
+  #writeAll(transaction: Request, nowMs: number, isRemote: boolean, out: CommandWriter): boolean {
     const replies = this.#replies;
     const cursor = this.#reply;
     // An error, or null because a watched key has changed.
     if (cursor.count < 0) return false;
     const part = this.#part;
-    const state = hasState ? this.#stateOf(transaction) : State.None;
     let selectCount = 0;
     replies.goTo(cursor.offset);
     replies.bytes = cursor.bytes;
@@ -384,47 +329,12 @@ export class RedisEffects {
       if (part.command.name === "select") {
         selectCount++;
         out.copy(part);
-      } else if (state !== State.Values || part.command.routing === Routing.AllNodes) {
-        if (cursor.next().isError) continue;
+      } else if (!cursor.next().isError) {
         const fixed = this.#effectTimes.withAbsoluteTimes(part, nowMs);
         if (this.#writeOne(fixed, cursor, nowMs, isRemote, out) === Outcome.AsIs) out.copy(fixed);
       }
     }
-    if (state !== State.None) selectCount += this.#writeStates(transaction, state, selectCount > 0, out);
     return out.count > selectCount;
-  }
-
-  /** Writes the state-dependent effects of a transaction. Returns the number of SELECT commands written. */
-  #writeStates(transaction: Request, state: State, selects: boolean, out: CommandWriter): number {
-    const part = this.#part;
-    let selectCount = 0;
-    let { database } = transaction;
-    if (selects) {
-      selectCount++;
-      out.select(database);
-    }
-    const isArray = this.#state.count >= 0;
-    for (let arg = FIRST_COMMAND; arg < transaction.argCount;) {
-      arg = readCommand(this.#table, transaction, arg, part);
-      if (part.command.name === "select") {
-        selectCount++;
-        if (isArray) this.#state.next();
-        database = databaseAfter(part, database);
-        out.copy(part);
-        continue;
-      }
-      const own = this.#stateOfPart(state);
-      writeState(part, own, this.#state, isArray, out);
-      const other = own === State.Values ? otherDatabaseOf(part) : undefined;
-      if (other === undefined) continue;
-      selectCount += 2;
-      out.select(other);
-      this.#state.next();
-      writeState(part, own, this.#state, isArray, out);
-      out.select(database);
-      this.#state.next();
-    }
-    return selectCount;
   }
 
   /** Writes the effect of one command, without what depends on the state. */
@@ -453,10 +363,4 @@ export function isScript({ command }: Request): boolean {
 }
 function isFieldIncrement({ command }: Request): boolean {
   return fieldIncrements.has(command.name);
-}
-
-/** A SELECT that names no database fails, and changes nothing. */
-function databaseAfter(select: Request, before: number): number {
-  const selected = numberAt(select, 1);
-  return selected < 0 ? before : selected;
 }

@@ -197,9 +197,7 @@ export class LoggedEffects extends RedisEffects {
     if (effect.command !== this.#table.transaction) {
       if (floats.has(name) || (name === HINCRBY && state !== undefined)) {
         this.#describe(effect, effect.database, out);
-        // The effect of a transaction has the increment of a field, not its result.
-        const isPart = command === this.#table.transaction && state !== undefined && name !== "incrbyfloat";
-        const exact = (isPart ? this.fieldsOf(write, state) : undefined) ?? this.effectOf(write, nowMs, reply, state)!;
+        const exact = this.effectOf(write, nowMs, reply, state)!;
         if (exact.command.name !== HINCRBY) this.#addExact(exact, out);
       } else if (!severalEffects.has(name)) this.#describe(effect, effect.database, out);
       // `#addMove` can't use a transaction's reply, which also covers the other commands.
@@ -207,12 +205,8 @@ export class LoggedEffects extends RedisEffects {
       else this.#add(effect, effect.database, out);
     } else this.#addParts(effect, out);
     if (this.logsAbsent) this.#markInexact(write, reply, out);
-    if (state === undefined) return;
-    const exact = command.row.remote === "increment"
-      ? this.effectOf(write, nowMs, reply, state)
-      : effect.command === this.#table.transaction
-      ? this.fieldsOf(write, state)
-      : undefined;
+    if (state === undefined || command.row.remote !== "increment") return;
+    const exact = this.effectOf(write, nowMs, reply, state);
     if (exact !== undefined) this.#addExact(exact, out);
   }
 

@@ -185,7 +185,7 @@ local function wrap(raises)
       tellPlace(place)
       error(value)
     end
-    if kind==0 then return value end
+    if kind==0 or (kind==6 and value==0 and upper(name)=='MSETEX') then return value end
     local key=args[2]
     if known[name] and kind~=2 and hasUnknown(args,known[name]) then kind=6 end
     if kind==2 then

@@ -14,7 +14,7 @@ import { findWrittenKeys } from "../commands/multi_key.ts";
 import { integerAt, type ReplyCursor } from "../wire/reply_cursor.ts";
 import { writeFieldsQuery } from "./fields.ts";
 
-/** The state that an effect needs. A transaction needs the highest value among its commands. */
+/** The state that an effect needs. */
 export const State = { None: 0, Length: 1, Fields: 2, Values: 3 } as const;
 export type State = typeof State[keyof typeof State];
 

@@ -1,5 +1,5 @@
 /** The functions that implement the rules of `Row.log` that depend on the reply. Streams have a file of their own. */
-import { MINUS } from "../../../core/lib/bytes.ts";
+import { decodeLatin1, equalBytes, MINUS } from "../../../core/lib/bytes.ts";
 import { Needs } from "./needs.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import type { WrittenRule } from "../commands/row.ts";
@@ -9,6 +9,7 @@ import { integerArg, optionsOf, SetOption, timeArgOf, timeAt } from "./expiry.ts
 import { type EffectWriter, isZero, Outcome } from "./outcome.ts";
 import { deletedMessages, xadd, xautoclaim, xclaim, xreadgroup, xtrim } from "./streams.ts";
 import { findWord } from "../wire/build_request.ts";
+import { xxh3 } from "../engine/xxh3.ts";
 import { writtenKeys } from "./state.ts";
 
 /** Options of SET with which the reply shows whether it has set the key. */
@@ -20,10 +21,21 @@ export function needsOfSet(write: Request): Needs {
   // SETEX or PSETEX wasn't rewritten as SET, because its time is invalid or too large.
   if (write.command.name !== "set") return Needs.State;
   const options = optionsOf(write, 3);
-  // The reply is the old value, and doesn't show the result of the comparison.
-  const isUnclear = (options & SetOption.Compares) !== 0 && (options & SetOption.Get) !== 0;
-  if (isUnclear || (options & SetOption.Unknown) !== 0) return Needs.State;
+  if ((options & SetOption.Unknown) !== 0) return Needs.State;
   return (options & CONDITIONS) === 0 ? Needs.Nothing : Needs.Reply;
+}
+
+/** Repeats the comparison of a valid SET with IFEQ, IFNE, IFDEQ or IFDNE, given the old value. */
+function comparisonHolds(write: Request, old: ReplyCursor): boolean {
+  const wordAt = (arg: number) => decodeLatin1(write.arg(arg)).toLowerCase();
+  // If the option is repeated, the last one counts.
+  let found = 0;
+  for (let arg = 3; arg < write.argCount; arg++) if (wordAt(arg).startsWith("if")) found = arg++;
+  const isEqual = !old.isNull &&
+    (wordAt(found).startsWith("ifd")
+      ? xxh3(old.value) === wordAt(found + 1)
+      : equalBytes(old.bytes, old.start, old.end, write.arg(found + 1)));
+  return isEqual === wordAt(found).endsWith("eq");
 }
 
 /** SET key value [NX | XX | IFEQ value ...] [GET] [EXAT s | PXAT ms | KEEPTTL] */
@@ -33,6 +45,8 @@ const set: EffectWriter = (write, reply, _nowMs, out) => {
   // With GET the reply is the old value: null if there was none.
   const isRefused = (options & SetOption.Get) === 0
     ? reply.isNull
+    : (options & SetOption.Compares) !== 0
+    ? !comparisonHolds(write, reply)
     : (options & SetOption.Nx) !== 0
     ? !reply.isNull
     : (options & SetOption.Xx) !== 0 && reply.isNull;

@@ -3,6 +3,7 @@ import type { CommandKind } from "../../../core/effects/effect.ts";
 import type { ApplyTask, ExecuteTask } from "../../../core/effects/replica_datastore.ts";
 import { type Failure, Reply, ReplyKind, type ReplySink } from "../../../core/pipeline/reply.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
+import type { QueriedTransaction } from "../effects/queried_transaction.ts";
 
 /** A sink for a call with one reply, which is borrowed. */
 export function sinkOf(onReply: (reply: Reply) => void, onFailure: (failure: Failure) => void): ReplySink {
@@ -44,13 +45,14 @@ export class Execution implements ReplySink {
     readonly write: Request,
     readonly now: number,
     readonly kind: CommandKind,
-    readonly needsState: boolean,
+    /** A single command is followed by its query, and a transaction contains its queries. */
+    readonly query: "follows" | QueriedTransaction | undefined,
     readonly task: ExecuteTask,
   ) {}
 
   onReply(_target: number, reply: Reply): boolean {
-    if (this.needsState && this.#reply === undefined) this.#reply = copyReply(reply);
-    else if (this.needsState) this.owner.executed(this, this.#reply!, reply);
+    if (this.query === "follows" && this.#reply === undefined) this.#reply = copyReply(reply);
+    else if (this.query === "follows") this.owner.executed(this, this.#reply!, reply);
     else this.owner.executed(this, reply, undefined);
     return true;
   }

@@ -192,14 +192,14 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
       this.#batched.pushKnown(write, changes, task);
       return link.send(write, this, 0);
     }
-    const needsState = needs === Needs.State;
-    if (needsState && !rights.allowsAll) {
-      const refusal = rights.queryRefusal(effects.queryFor(write));
+    const query = needs === Needs.State ? effects.withQueries(write) ?? "follows" : undefined;
+    if (query !== undefined && !rights.allowsAll) {
+      const refusal = rights.queryRefusal(query === "follows" ? effects.queryFor(write) : query.sent);
       if (refusal !== undefined) return this.refuse(refusal, task);
     }
     journal.willChange(this.#range.replicaSet, write);
-    if (needsState || write.command.byPrimary !== undefined) {
-      return this.#executeSpecial(write, now, command, needsState, task);
+    if (query !== undefined || write.command.byPrimary !== undefined) {
+      return this.#executeSpecial(write, now, command, query, task);
     }
     this.#batched.push(BatchedKind.Write, write, now, task);
     this.#send(write, this);
@@ -261,16 +261,16 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     write: Request,
     now: number,
     { kind, deadline }: ClientCommand,
-    needsState: boolean,
+    query: Execution["query"],
     task: ExecuteTask,
   ): void {
     const { link, effects, protocol, transactions } = this.parts;
     if (write.end - write.start > LARGE_BYTES) task = new SlowCall(link, task);
-    const execution = new Execution(this, write.copy(), now, kind, needsState, task);
+    const execution = new Execution(this, write.copy(), now, kind, query, task);
     // The server must not block: the primary tracks blocked requests itself.
     const sent = write.command.byPrimary === "block" ? protocol.blocking!.copy(write) : write;
-    this.sendBefore(deadline, () => this.#send(sent, execution));
-    if (needsState) link.send(transactions.formOf(effects.queryFor(write)), execution, 0);
+    this.sendBefore(deadline, () => this.#send(typeof query === "object" ? query.sent : sent, execution));
+    if (query === "follows") link.send(transactions.formOf(effects.queryFor(write)), execution, 0);
   }
   protected readNow(command: ClientCommand, task: ExecuteTask): void {
     if (!this.parts.link.isOpen) return task.failed();
@@ -334,7 +334,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
   }
 
   /** Handles the replies to an unbatched write and to its state query. */
-  executed({ write, now, kind, task }: Execution, reply: Reply, state: Reply | undefined): void {
+  executed({ write, now, kind, query, task }: Execution, reply: Reply, state: Reply | undefined): void {
     const { effects, protocol } = this.parts;
     if (this.refuses(reply)) return this.failed(task);
     if (state !== undefined && this.#isUnanswered(state)) {
@@ -356,7 +356,12 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
       if (isBlocked && !hasPolled) return this.#done(() => task.executed(undefined, this.#noEffects()));
     }
     const changes = this.takeUnlogged();
-    effects.addEffects(write, now, value, state, changes);
+    if (typeof query === "object") {
+      value = query.read(write, reply, (command, own, state) => {
+        // A transaction's messages are logged only if it carries them.
+        if (command.command.publishesTo === undefined) effects.addEffects(command, now, own, state, changes);
+      });
+    } else effects.addEffects(write, now, value, state, changes);
     this.#noteEffects(changes);
     this.#done(() => task.executed(isBlocked ? undefined : this.toClientReply(write, value), changes));
   }

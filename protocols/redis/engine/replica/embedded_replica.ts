@@ -218,6 +218,7 @@ export class EmbeddedReplica extends EngineReplica {
       const { effects } = this.#parts;
       let state: Reply | undefined;
       if (this.#runningNeeds === Needs.State) {
+        if (effects.isUnchanged(write, reply)) return;
         const out = new ByteWriter();
         query(effects.queryFor(write), out);
         state = Reply.of(out.bytes.subarray(0, out.length));
@@ -298,6 +299,7 @@ export class EmbeddedReplica extends EngineReplica {
     }
     // Most polls of a consumer change nothing (`ConsumerGroups.touchConsumer`).
     if (engine.changeCount === changeCount && isOfConsumer(write.command)) return;
+    if (needs === Needs.State && effects.isUnchanged(write, this.#reply)) return;
     const state = needs === Needs.State ? this.#query(effects.queryFor(write)) : undefined;
     const result = (state && this.#parts.executor.resultOf?.(write, this.#reply)) ?? this.#reply;
     effects.addEffects(write, now, result, state, this.#effects);

@@ -224,7 +224,6 @@ Deno.test("needsOf() says what the effect depends on", () => {
 Deno.test("queryFor() asks for the values of keys if it doesn't know an option", () => {
   const effects = new RedisEffects(table);
   const cases: readonly (readonly [write: string, key: string])[] = [
-    ["SET k v IFEQ old GET", "k"],
     ["SET k v NEW", "k"],
     ["SET k v NX NEW 5 EX 10", "k"],
     ["GETEX k NEW", "k"],
@@ -279,17 +278,22 @@ Deno.test("HINCRBY is logged with the result and its expiry time where fields ex
   const queued = new QueuedTransaction(own).begin(Infinity, 16);
   for (const line of ["SELECT 2", "HINCRBY h f 1", "SET k v", "XTRIM s MAXLEN ~ 5"]) queued.add(parsed(line));
   assertEquals(effects.needsOf(queued.request), Needs.State);
-  const query = "SELECT 2; XLEN s; SELECT 0; SELECT 2; HMGET h f; HPEXPIRETIME h FIELDS 1 f";
-  assertEquals(show(effects.queryFor(queued.request)), query);
+  const queried = effects.withQueries(queued.request)!;
+  const sent = "SELECT 2; HINCRBY h f 1; HMGET h f; HPEXPIRETIME h FIELDS 1 f; SET k v; XTRIM s MAXLEN ~ 5; XLEN s";
+  assertEquals(show(queried.sent), sent);
   const list = new EffectList();
-  const state = "*[+OK :7 +OK +OK *[$6] *[:1766000010000]]";
-  effects.addEffects(queued.request, NOW, reply("*[+OK :6 +OK :1]"), reply(state), list);
+  const answer = queried.read(
+    queued.request,
+    reply("*[+OK :6 *[$6] *[:1766000010000] +OK :1 :7]"),
+    (command, own, state) => effects.addEffects(command, NOW, own, state, list),
+  );
+  assertEquals(answer.copyBytes(), reply("*[+OK :6 +OK :1]").copyBytes());
   assertEquals(shown(list), [
     [EffectKind.Commutative, 2, "HINCRBY h f 1"],
-    [EffectKind.Overwrite, 2, "SET k v"],
-    [EffectKind.Other, 2, "XTRIM s MAXLEN 7"],
     [EffectKind.Exact, 2, "HSET h f 6"],
     [EffectKind.Exact, 2, "HPEXPIREAT h 1766000010000 FIELDS 1 f"],
+    [EffectKind.Overwrite, 2, "SET k v"],
+    [EffectKind.Other, 2, "XTRIM s MAXLEN 7"],
   ]);
 });
 
@@ -397,32 +401,15 @@ Deno.test("each write has a rule for its effect", () => {
   assertEquals(writes.filter(({ effect }) => effect === undefined).map(({ name }) => name), []);
 });
 
-Deno.test("effectOf() returns the values of all keys if a command of a transaction isn't repeatable", () => {
-  const effects = new RedisEffects(table);
-  const time = "SORT s BY none ALPHA STORE t";
-  const cases: readonly (readonly [commands: string, query: string, state: string, effect: string])[] = [
-    ["XREADGROUP GROUP g c STREAMS s >", "DUMP s; PEXPIRETIME s", "$data :-1", "RESTORE s 0 data REPLACE ABSTTL"],
-    [
-      "MOVE k 3",
-      "DUMP k; PEXPIRETIME k; SELECT 3; DUMP k; PEXPIRETIME k; SELECT 0",
-      "_ :-2 +OK $data :-1 +OK",
-      "DEL k; SELECT 3; RESTORE k 0 data REPLACE ABSTTL; SELECT 0",
-    ],
-    [
-      "COPY a b REPLACE DB 3",
-      "DUMP b; PEXPIRETIME b; SELECT 3; DUMP b; PEXPIRETIME b; SELECT 0",
-      "$old :5 +OK $data :-1 +OK",
-      "RESTORE b 5 old REPLACE ABSTTL; SELECT 3; RESTORE b 0 data REPLACE ABSTTL; SELECT 0",
-    ],
-  ];
-  for (const [command, query, state, effect] of cases) {
-    const queued = new QueuedTransaction(table).begin(Infinity, 16);
-    for (const line of [time, command]) queued.add(request(line));
-    const write = queued.request;
-    assertEquals(effects.needsOf(write), Needs.State, command);
-    assertEquals(show(effects.queryFor(write)), `DUMP t; PEXPIRETIME t; ${query}`);
-    const shown = show(effects.effectOf(write, NOW, reply("*[+OK :1]"), reply(`*[$data :-1 ${state}]`)));
-    assertEquals(shown, `RESTORE t 0 data REPLACE ABSTTL; ${effect}`);
+Deno.test("withQueries() copies only the key of a transaction's command that isn't repeatable", () => {
+  const queued = new QueuedTransaction(table).begin(Infinity, 16);
+  for (const line of ["SORT s BY none ALPHA STORE t", "MOVE t 3"]) queued.add(request(line));
+  const queried = new RedisEffects(table).withQueries(queued.request)!;
+  assertEquals(show(queried.sent), "SORT s BY none ALPHA STORE t; DUMP t; PEXPIRETIME t; MOVE t 3");
+  for (const [sent, answer, visits] of [["_", "_", 0], ["*[-ERR _ :-2 :0]", "*[-ERR :0]", 1]] as const) {
+    let count = 0;
+    assertEquals(queried.read(queued.request, reply(sent), () => count++).copyBytes(), reply(answer).copyBytes());
+    assertEquals(count, visits);
   }
 });
 
