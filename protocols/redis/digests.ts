@@ -17,7 +17,22 @@ const POSITION_MAX = 2n ** 64n - 2n;
 /** Where the first part begins. */
 export const FIRST = "0";
 
-/** The commands that read the part from `from` on. `%` stands for the key. Types of modules are read with DUMP. */
+const PART_VECTORS = 100;
+/**
+ * Reads a vector set without its graph, which differs between replicas. It replies like SSCAN, and its cursor is `x` and
+ * the last element in hex. Redis before 8.4 lacks VRANGE, so it reads all at once. Line breaks keep the code one word.
+ */
+const VECTORS = `local key,from,cursor,found=KEYS[1],'-','${FIRST}',{}
+if ARGV[1]~=cursor then from='('..ARGV[1]:sub(2):gsub('..',function(hex) return string.char(tonumber(hex,16)) end) end
+local names=redis.pcall('VRANGE',key,from,'+',${PART_VECTORS})
+if names.err then names=redis.call('VRANDMEMBER',key,redis.call('VCARD',key))
+elseif #names==${PART_VECTORS} then
+cursor='x'..names[#names]:gsub('.',function(char) return string.format('%02x',char:byte()) end) end
+for i,name in ipairs(names) do
+found[i]={name,redis.call('VEMB',key,name,'RAW'),redis.call('VGETATTR',key,name) or ''} end
+return {cursor,found}`.replaceAll(" ", "\n");
+
+/** The commands that read the part from `from` on. `%` stands for the key. Unknown types are read with DUMP. */
 export function readsOf(type: string, from: string): readonly string[] {
   const last = Number(from) + PART_ELEMENTS - 1;
   switch (type) {
@@ -36,6 +51,8 @@ export function readsOf(type: string, from: string): readonly string[] {
       return [`XRANGE % (${from} + COUNT ${PART_ELEMENTS}`];
     case "array":
       return [`ARSCAN % ${from} ${POSITION_MAX} LIMIT ${PART_ELEMENTS}`, "ARNEXT %"];
+    case "vectorset":
+      return [`EVAL_RO ${VECTORS} 1 % ${from}`];
     default:
       return ["DUMP %"];
   }
@@ -69,10 +86,11 @@ export function digestPart(type: string, from: string, replies: readonly Reply[]
       return whole(nextIndex(elements.length / 2, PART_ELEMENTS), ...elements);
     }
     case "set":
+    case "vectorset":
     case "hash": {
       const [cursor, array] = elementsIn(reply, 1) as [Uint8Array, Uint8Array];
       const next = decode(bytesOf({ bytes: cursor, start: 0 }));
-      const elements = elementsIn({ bytes: array, start: 0 }, type === "set" ? 1 : 2);
+      const elements = elementsIn({ bytes: array, start: 0 }, type === "hash" ? 2 : 1);
       const value = elements.reduce((sum, element) => addDigests(sum, digestOf(type, [element])), 0n);
       return { value, next: next === FIRST ? undefined : next };
     }

@@ -123,7 +123,10 @@ export class RedisProtocol implements Protocol {
   spanning: SpanningCodec | undefined;
   feeds: Feeds | undefined;
   host: EngineHost | undefined;
-  readonly useHost = (host: EngineHost): void => void (this.host = host);
+  readonly useHost = (host: EngineHost): void => {
+    this.host = host;
+    this.effects.repeatsModules = () => host.isUpgraded();
+  };
   readonly close = (): void => this.feeds?.close();
   readonly copiesWait: CopiesWaitCodec = {
     read: readWait,

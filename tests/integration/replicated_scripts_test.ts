@@ -133,7 +133,7 @@ testWith(["redis-server"], "a script is logged as what each of its commands did"
     const [job, k] = [await expireTime("job:7"), await expireTime("k")];
     const entry = (await client.call("XINFO", "STREAM", "x")).items!;
     const id = entry[entry.findIndex(({ text }) => text === "last-generated-id") + 1]!.text;
-    const shown = effects.map((effect) => effect.replace(/^(SREM pool) [\d ]+$/, "$1").replace(/(copy 0) .*/s, "$1"));
+    const shown = effects.map((effect) => effect.replace(/^(SREM pool) [\d ]+$/, "$1"));
     const approximate = shown.findIndex((effect) => effect.startsWith("SET k v PXAT"));
     assert(Math.abs(Number(shown[approximate]!.split(" ").at(-1)) - k) < 1000);
     shown.splice(approximate, 1);
@@ -146,7 +146,7 @@ testWith(["redis-server"], "a script is logged as what each of its commands did"
       "XTRIM x MAXLEN 1",
       "PUBLISH c m",
       "RPUSH sorted 3 1 2",
-      "RESTORE copy 0",
+      "SORT sorted BY nosort STORE copy",
       "ZADD z 1.5 m 2 n",
       "ZREM z m",
       "SREM pool",

@@ -40,6 +40,7 @@ const sections: readonly Section[] = [
   },
   { name: "Replication", read: (_, caller) => replicationInfo(caller) },
   { name: "CPU", read: cpu },
+  { name: "Modules", read: () => [], stored: /^module$/ },
   { name: "Dynomite", read: dynomite },
   { name: "Cluster", read: (_, caller) => [["cluster_enabled", isClusterClient(caller) ? 1 : 0]] },
   { name: "Keyspace", read: keyspace },

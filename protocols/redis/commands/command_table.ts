@@ -6,6 +6,7 @@ import { Access, type Command, Merge, type Request, Routing, type StatsGroup } f
 import { buildRequest } from "../wire/build_request.ts";
 import { type CommandMetadata, commandMetadata, noKeys } from "./command_metadata.ts";
 import type { DatastoreVersion } from "../datastore_version.ts";
+import { moduleWriters } from "../effects/modules.ts";
 import type { KnownOptions } from "../effects/options.ts";
 import { endOfName, hasCaller } from "../caller_codec.ts";
 import { NameTable } from "./name_table.ts";
@@ -77,6 +78,8 @@ export class CommandTable {
   readonly #top = new Map<string, RedisCommand>();
   /** Id of the first row that `learn` can use. */
   #spareId: number;
+  /** The names of the commands that the datastore has reported last. */
+  #reported: ReadonlySet<string> | undefined;
   readonly #multi: RedisCommand;
   /** The datastore has modules. */
   hasModules = false;
@@ -195,7 +198,7 @@ export class CommandTable {
         isLearned: true,
         routing: row.routing === Routing.Local ? Routing.SameOwner : row.routing,
         access: isWrite ? Access.Write : Access.Read,
-        effect: isWrite ? row.effect ?? "values" : undefined,
+        effect: isWrite ? row.effect ?? (row.isOfModule && moduleWriters.has(name) ? "module" : "values") : undefined,
         groups: [],
       };
       this.#rows[this.#spareId++] = learned;
@@ -204,7 +207,12 @@ export class CommandTable {
     }
     this.#names = new NameTable(this.#top);
     this.#findCategories();
+    this.#reported = new Set(commands.keys());
     this.generation++;
+  }
+  /** True if the datastore is known to lack a module's command. The table keeps the rows of its predecessors. */
+  isMissing(name: string): boolean {
+    return this.#reported?.has(name) === false;
   }
 
   /**

@@ -6,7 +6,7 @@
  */
 import { type ByteWriter, decode, decodeLatin1, MINUS, STAR, ZERO } from "../../../core/lib/bytes.ts";
 import { type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
-import { KeyList, Merge, Request, Routing } from "../../../core/pipeline/request.ts";
+import { Access, KeyList, Merge, Request, Routing } from "../../../core/pipeline/request.ts";
 import { writeBulk, writeLine } from "../wire/build_request.ts";
 import { elementsOf, integerAt, integerOf, ReplyCursor } from "../wire/reply_cursor.ts";
 import type { KeySpec } from "./command_metadata.ts";
@@ -34,7 +34,8 @@ export function findKeys(request: Request, keys: KeyList): void {
 
 /** Adds the keys that a request may change. */
 export function findWrittenKeys(request: Request, keys: KeyList): void {
-  const { name, metadata } = request.command as RedisCommand;
+  const { name, metadata, isOfModule, access } = request.command as RedisCommand;
+  if (isOfModule && metadata.key_specs === undefined && access === Access.Write) return keys.add(metadata.keys.first);
   for (const spec of metadata.key_specs ?? []) {
     // Redis calls the keys of XREADGROUP read-only, although it changes their consumer groups.
     if (!spec.flags.includes("RO") || name === "xreadgroup") findKeysOf(spec, request, keys);

@@ -70,6 +70,8 @@ export interface Row extends Partial<CommandFields> {
   readonly removes?: true;
   /** The command's options, if its effect depends on them. */
   readonly options?: KnownOptions;
+  /** Replaces `options` if all datastores have the commands of Redis 8.8. */
+  readonly laterOptions?: KnownOptions;
 
   /**
    * The keyspace event on the embedded engine: its class, then the name for each written key. The last name applies to
@@ -115,8 +117,9 @@ export type WrittenRule =
  * How a write is turned into effects for the replication log.
  * - `values`: the effect isn't known, so replicas receive the values of the write's keys.
  * - `fields`: replicas receive the hash fields that the write names (effects/fields.ts).
+ * - `module`: replicas repeat a module's write (effects/modules.ts).
  */
-export type EffectRule = AsIsRule | WrittenRule | "script" | "transaction" | "values" | "fields";
+export type EffectRule = AsIsRule | WrittenRule | "script" | "transaction" | "values" | "fields" | "module";
 
 /**
  * How a command's RESP2 reply differs from the usual conversion of RESP3.

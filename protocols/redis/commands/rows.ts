@@ -64,7 +64,12 @@ const TIMES = "ex:1 px:1 exat:1 pxat:1";
 /** KEEPREF (Redis 8.2) is the default behaviour. DELREF removes messages from groups that aren't named. */
 const TRIM = "maxlen:1 minid:1 limit:1 keepref";
 const expireOptions = options(3, "nx xx gt lt");
-const algebraOptions = options(3, "weights aggregate sum min max", { keyCountArg: 2 });
+const ALGEBRA = "weights aggregate sum min max";
+const algebraOptions: Row = {
+  options: options(3, ALGEBRA, { keyCountArg: 2 }),
+  laterOptions: options(3, `${ALGEBRA} count`, { keyCountArg: 2 }),
+};
+const bitOperations = (names: string) => options(1, names.replace(/\w+/g, `$&:${REST}`));
 
 const ofConnection = (arity: number): CommandMetadata => ({ ...noKeys, arity, categories: ["slow", "connection"] });
 const ofOperator = (arity: number, ...flags: string[]): CommandMetadata => ({
@@ -136,8 +141,8 @@ export const rows: Readonly<Record<string, Row>> = {
   bitcount: { run: bits.bitcount, cost: costs.bitRange(1) },
   bitfield: { run: bitfield.bitfield, log: "bitfield", event: "$ setbit" },
   bitfield_ro: { run: bitfield.bitfieldReadOnly },
-  bitop: { run: bits.bitop, log: "as is", options: options(1, `and:${REST} or:${REST} xor:${REST} not:${REST}`),
-    event: "$ set", cost: costs.whole },
+  bitop: { run: bits.bitop, log: "as is", options: bitOperations("and or xor not"),
+    laterOptions: bitOperations("and or xor not diff diff1 andor one"), event: "$ set", cost: costs.whole },
   bitpos: { run: bits.bitpos, cost: costs.bitRange(2) },
   getbit: { run: bits.getbit },
   pfadd: { run: hyperLogLog.pfadd, log: "as is, unless 0", kind: Commutative, event: "$ pfadd" },
@@ -275,7 +280,7 @@ export const rows: Readonly<Record<string, Row>> = {
   zincrby: { run: zsets.zincrby, log: "as is", kind: Commutative, event: "z zincr" },
   zinter: { run: zsetAlgebra.zinter, resp2: "pairs", cost: costs.intersection(0), mayTakeLong: true },
   zintercard: { run: zsetAlgebra.zintercard, cost: costs.intersection(0) },
-  zinterstore: { run: zsetAlgebra.zinterstore, mayTakeLong: true, log: "as is", options: algebraOptions,
+  zinterstore: { run: zsetAlgebra.zinterstore, mayTakeLong: true, log: "as is", ...algebraOptions,
     event: "z zinterstore", cost: costs.intersection(1) },
   zlexcount: { run: zsetRanges.zlexcount },
   zmpop: { run: zsetPops.zmpop, log: "as is, unless empty", remote: "pop of several", event: "z zpopmin|zpopmax",
@@ -305,7 +310,7 @@ export const rows: Readonly<Record<string, Row>> = {
   zscan: { run: zsets.zscan, cursorArg: 2, cost: costs.countOption },
   zscore: { run: zsets.zscore },
   zunion: { run: zsetAlgebra.zunion, resp2: "pairs", cost: costs.sorting, mayTakeLong: true },
-  zunionstore: { run: zsetAlgebra.zunionstore, mayTakeLong: true, log: "as is", options: algebraOptions,
+  zunionstore: { run: zsetAlgebra.zunionstore, mayTakeLong: true, log: "as is", ...algebraOptions,
     event: "z zunionstore", cost: costs.sorting },
 
   // ---- Geo
@@ -397,7 +402,8 @@ export const rows: Readonly<Record<string, Row>> = {
   unsubscribe: { local: true },
 
   // ---- Commands of modules that C Dynomite supports
-  "json.set": { ...json("write", -4), log: "as is, unless empty" },
+  // Its reply is also null if it has set only some of the paths.
+  "json.set": { ...json("write", -4), log: "as is" },
   "json.get": json("readonly", -2),
   "json.del": { ...json("write", -2), log: "as is, unless 0" },
   "json.type": json("readonly", -2),

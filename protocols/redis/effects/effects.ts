@@ -40,6 +40,7 @@ import { CommandWriter } from "../wire/command_writer.ts";
 import { hasExpiringFields } from "../engine/dump/conversion.ts";
 import { RedisExpiry } from "./expiry.ts";
 import { fieldIncrements, writeFields } from "./fields.ts";
+import { moduleWriters } from "./modules.ts";
 import { hasUnknownOption } from "./options.ts";
 import { Outcome } from "./outcome.ts";
 import { QueriedTransaction } from "./queried_transaction.ts";
@@ -66,6 +67,10 @@ export class RedisEffects {
    * created it may not have arrived here yet.
    */
   logsAbsent = false;
+  /** Set if the datastores of all nodes have the commands of Redis 8.8, so that effects may use them. */
+  usesLaterCommands = false;
+  /** False while a replica may run a release that stalls at a command which its server lacks (modules.ts). */
+  repeatsModules = (): boolean => false;
   readonly #table: CommandTable;
   readonly #times: RedisExpiry;
   /** A second codec for effects, so that a request of `withAbsoluteTimes` stays valid. */
@@ -198,9 +203,13 @@ export class RedisEffects {
   /** What the effect needs to know about the keys, besides the reply. */
   #stateOf(write: Request): State {
     const { command } = write;
-    const { effect, options, name } = command as RedisCommand;
-    if (options !== undefined && hasUnknownOption(write, options)) return State.Values;
+    const { effect, options, name, row } = command as RedisCommand;
+    if (options !== undefined && hasUnknownOption(write, (this.usesLaterCommands && row.laterOptions) || options)) {
+      return State.Values;
+    }
     switch (effect) {
+      case "module":
+        return this.repeatsModules() ? State.None : State.Values;
       case "set":
         return needsOfSet(write) === Needs.State ? State.Values : State.None;
       case "xadd":
@@ -352,6 +361,8 @@ export class RedisEffects {
         return reply.integer > 0 || (this.logsAbsent && row.removes) ? Outcome.AsIs : Outcome.Unchanged;
       case "as is, unless empty":
         return reply.isEmpty ? Outcome.Unchanged : Outcome.AsIs;
+      case "module":
+        return moduleWriters.get(write.command.name)!(write, reply, nowMs, out);
       default:
         return writers[effect as WrittenRule](write, reply, nowMs, out);
     }

@@ -72,8 +72,6 @@ firstArg.add(1);
 export class LoggedEffects extends RedisEffects {
   /** The instance that the node's replication logs use. A script that runs on scratch copies has a separate one. */
   logged: Pick<LoggedEffects, "logsAbsent" | "usesLaterCommands"> = this;
-  /** Set if the datastores of all nodes have the commands of Redis 8.8, so that effects may use them. */
-  usesLaterCommands = false;
   /** Set if a server runs the writes, instead of the embedded engine. */
   isOfServer = false;
   readonly #table: CommandTable;

@@ -96,8 +96,8 @@ export class PackedReader {
   }
 
   /**
-   * Writes the next value, which is the Lua form of a reply, in RESP3. A status, a double, a set and a map are tables
-   * with one field.
+   * Writes the next value, which is the Lua form of a reply, in RESP3. A status, an error, a double, a set and a map
+   * are tables with one field.
    */
   copyReply(out: ByteWriter): void {
     const kind = this.next();
@@ -110,6 +110,7 @@ export class PackedReader {
     const { offset } = this;
     const name = pairs === 1 && this.next() === Packed.Text ? this.text : "";
     if (name === "ok" && this.next() === Packed.Text) return out.ascii("+OK\r\n");
+    if (name === "err" && this.next() === Packed.Text) return out.ascii("-ERR\r\n");
     if (name === "double" && this.next() === Packed.Number) return out.ascii(`,${this.digits}\r\n`);
     if (name === "map") {
       this.next();

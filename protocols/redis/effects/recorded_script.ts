@@ -193,7 +193,11 @@ local function wrap(raises)
       local time=must('PEXPIRETIME',key)
       if time>0 then publish(1,'PEXPIREAT',key,time) else publish(1,'DEL',key) end
     elseif kind==5 then
-      for i=3,#args-1 do if upper(args[i])=='STORE' then copy(args[i+1]) end end
+      local has={}
+      for i=3,#args do has[upper(args[i])]=true end
+      if has.BY and has.ALPHA then
+        for i=3,#args-1 do if upper(args[i])=='STORE' then copy(args[i+1]) end end
+      elseif has.STORE then publish(value,args) end
     elseif kind==7 then
       local fields=fieldsOf(args)
       local values,times=must('HMGET',key,unpack(fields)),must('HPEXPIRETIME',key,'FIELDS',#fields,unpack(fields))
@@ -237,9 +241,11 @@ local library=setmetatable({call=wrap(true),pcall=wrap(false)},{__index=redis})
 if lists then for name in pairs(redis) do library[name]=library[name] end end
 RUN`;
 
-const OPTIONS = Object.entries(rows).flatMap(([name, { options }]) => options ? returning(name, options) : []).join(
-  " ",
-);
+function optionsOf(usesLaterCommands: boolean): string {
+  return Object.entries(rows).flatMap(([name, { options, laterOptions }]) =>
+    options ? returning(name, (usesLaterCommands && laterOptions) || options) : []
+  ).join(" ");
+}
 const LATER_STREAMS = [...laterStreamWrites].map(([name, options]) => returning(name, options)).join(" ");
 
 /** Lua that returns the options of a command: `{4,['NX']=0,['EX']=1}`. An index is one higher in Lua. */
@@ -250,17 +256,20 @@ function returning(name: string, { from, keyCountArg, words, endAtValue }: Known
   return `if name=='${name.toUpperCase()}' then return {${[from + 1, ...fields].join(",")}} end`;
 }
 
+type EffectForms = Pick<LoggedEffects, "usesLaterCommands" | "repeatsModules">;
+
 export class ScriptWriter {
   readonly #table: CommandTable;
   /** The channel of the messages; undefined if scripts return them. */
   readonly #channel: string | undefined;
-  readonly #effects: Pick<LoggedEffects, "usesLaterCommands">;
+  readonly #effects: EffectForms;
   /** What `#runtime` was built for. */
   #rowCount = 0;
   #usesLaterCommands = false;
+  #repeatsModules = false;
   #runtime: Uint8Array = new Uint8Array(0);
 
-  constructor(table: CommandTable, effects: Pick<LoggedEffects, "usesLaterCommands">, channel: string | undefined) {
+  constructor(table: CommandTable, effects: EffectForms, channel: string | undefined) {
     this.#effects = effects;
     this.#table = table;
     this.#channel = channel;
@@ -283,7 +292,10 @@ export class ScriptWriter {
   #findRuntime(): Uint8Array {
     const { byName } = this.#table;
     const { usesLaterCommands } = this.#effects;
-    if (this.#rowCount === byName.size && this.#usesLaterCommands === usesLaterCommands) return this.#runtime;
+    const repeatsModules = this.#effects.repeatsModules();
+    const hasSameForms = this.#usesLaterCommands === usesLaterCommands && this.#repeatsModules === repeatsModules;
+    if (this.#rowCount === byName.size && hasSameForms) return this.#runtime;
+    this.#repeatsModules = repeatsModules;
     this.#usesLaterCommands = usesLaterCommands;
     this.#rowCount = byName.size;
     const reads: string[] = [];
@@ -292,14 +304,15 @@ export class ScriptWriter {
     for (const { name, access, effect } of byName.values()) {
       const word = name.split("|")[0]!.toUpperCase();
       if (effect === "fields") fields.push(word);
-      if (access === Access.Write) { if (effect !== "values" && !writes.includes(word)) writes.push(word); }
+      const isCopied = effect === "values" || (effect === "module" && !repeatsModules);
+      if (access === Access.Write) { if (!isCopied && !writes.includes(word)) writes.push(word); }
       else if (!writes.includes(word) && !reads.includes(word)) reads.push(word);
     }
     const names = {
       CHANNEL: `'${this.#channel}'`,
       READS: `' ${reads.filter((name) => !writes.includes(name)).join(" ")} '`,
       WRITES: `' ${writes.join(" ")} '`,
-      OPTIONS,
+      OPTIONS: optionsOf(usesLaterCommands),
       LATER_STREAMS,
       USES_LATER: String(usesLaterCommands),
       FIELD_WRITES: `' ${fields.join(" ")} '`,

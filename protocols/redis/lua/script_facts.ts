@@ -143,7 +143,7 @@ function hasDeclaredKeys({ arguments: args }: Node, command: RedisCommand, tree:
 }
 
 function queriesOf({ name, expiresFrom, effect }: RedisCommand, table: CommandTable): string[] {
-  if (effect === "values") return ["DUMP", "PEXPIRETIME"];
+  if (effect === "values" || effect === "module") return ["DUMP", "PEXPIRETIME"];
   if (expiresFrom !== undefined) return ["PEXPIRETIME"];
   if (name === "xadd" || name === "xtrim") return ["XLEN"];
   return name.startsWith("hincr") && table.find("hpexpiretime") !== undefined ? ["HMGET"] : [];

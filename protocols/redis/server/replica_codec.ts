@@ -24,6 +24,7 @@ import { type Command, Request } from "../../../core/pipeline/request.ts";
 import { buildRequest, commandOf, writeWords } from "../wire/build_request.ts";
 import { CommandWriter } from "../wire/command_writer.ts";
 import { Deletions, isDeletion, KEYS_MAX } from "../effects/deletions.ts";
+import { moduleCommandAt } from "../effects/modules.ts";
 import { isResp3, ReplyFormat } from "../wire/encode.ts";
 import { readKeyspace } from "../keyspace.ts";
 import type { RedisProtocol } from "../mod.ts";
@@ -157,6 +158,11 @@ export class RedisReplicaCodec {
     return this.#payloadVersion > 0 &&
       (this.#payloadVersion < LATEST_VERSION || this.#payloadVersion >= VALKEY_VERSION);
   }
+  #lacksCommandOf({ bytes, start, kind }: EffectList): boolean {
+    if (kind !== EffectKind.Other) return false;
+    const name = moduleCommandAt(bytes, start);
+    return name === undefined ? this.#lacksArrays && isOfArray(bytes, start) : this.#protocol.table.isMissing(name);
+  }
   #skipUnstorable(out: ByteWriter): void {
     this.#unstorableKeys++;
     out.copy(PING);
@@ -268,7 +274,7 @@ export class RedisReplicaCodec {
       else if (this.#lacksFieldExpiry && isFieldExpiry(effects.bytes, effects.start)) out.copy(PING);
       // Subscribers get a message from the log.
       else if (isMessage(effects.bytes, effects.start)) out.copy(PING);
-      else if (this.#lacksArrays && isOfArray(effects.bytes, effects.start)) this.#skipUnstorable(out);
+      else if (this.#lacksCommandOf(effects)) this.#skipUnstorable(out);
       else out.copy(effects.bytes, effects.start, effects.end);
       count++;
     }
@@ -329,9 +335,13 @@ export class RedisReplicaCodec {
     name += 5;
     return equalsIgnoreCase(bytes, name, name + 4, "eval") || equalsIgnoreCase(bytes, name, name + 5, "fcall");
   }
+  /** True if the effect can fail on a follower, whose server may lack a function, or have an older module. */
+  mayFail(effect: ByteRange): boolean {
+    return this.runsScript(effect) || moduleCommandAt(effect.bytes, effect.start) !== undefined;
+  }
   /**
-   * The keys that these effects should have changed, but haven't: an expiry time found no key, or a script failed, as
-   * it does if the server lacks its function. `reply` is the last one to what `writeEffects` has written. Keys that a
+   * The keys that these effects should have changed, but haven't: an expiry time found no key, or an effect for which
+   * `mayFail` is true has an error. `reply` is the last one to what `writeEffects` has written. Keys that a
    * later effect replaces are left out. An expiry time before `nowMs` counts, too: it has deleted its key without an
    * event, although later effects may need the key.
    */
@@ -356,7 +366,7 @@ export class RedisReplicaCodec {
       if (isModuleRestore(effects.bytes, effects.start)) cursor.next();
       selected = database;
       const isMissing = cursor.isError
-        ? this.runsScript(effects)
+        ? this.mayFail(effects)
         : kind === EffectKind.Expiry && (cursor.bytes[cursor.start] === ZERO || timeOfExpiry(effects) <= nowMs);
       const mayReplace = found.size > 0 && (kind === EffectKind.Overwrite || kind === EffectKind.Exact);
       if (isMissing || mayReplace) {

@@ -34,8 +34,8 @@ export interface ReportedKeysParts {
   expiryOf(effect: ByteRange): number;
   /** All keys that an effect reads or changes. */
   keysOf(effect: Effect): readonly KeyName[];
-  /** True if the effect is EVAL or FCALL. */
-  runsScript?(effect: ByteRange): boolean;
+  /** True if the effect can fail here although it has succeeded on the primary. */
+  mayFail?(effect: ByteRange): boolean;
   /** Returns the keys that the effects should have changed but didn't, according to the server's reply. */
   findMissed(effects: EffectList, reply: Reply): readonly KeyName[];
   /** Called when there are changes to log, and possibly no client command to log them with. */
@@ -74,7 +74,7 @@ export class ReportedKeys {
   /** On a follower: the keys that are missing or wrong. */
   readonly #deleted: DeletedKeys;
   #evicted: KeyName[] = [];
-  /** The last effects that were sent, if they change expiry times or run scripts. */
+  /** The last effects that were sent, if they change expiry times or may fail. */
   readonly #sent = new EffectList();
   /** The expiry time of the keys that the current effect overwrites. */
   #expiresAt = 0;
@@ -248,7 +248,7 @@ export class ReportedKeys {
     this.#expiring.length = 0;
     effects.rewind();
     while (effects.next()) {
-      if (effects.kind === EffectKind.Other && this.#parts.runsScript?.(effects)) mayMiss ||= !this.#isPrimary;
+      if (effects.kind === EffectKind.Other && this.#parts.mayFail?.(effects)) mayMiss ||= !this.#isPrimary;
       if (effects.readsOtherKeys) derivesKeys = true;
       else if (effects.kind === EffectKind.Overwrite || effects.kind === EffectKind.Exact) {
         this.#expiresAt = this.#parts.expiryOf(effects);

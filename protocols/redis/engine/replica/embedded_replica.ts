@@ -25,6 +25,7 @@ import { ExpiryMode } from "../../../../core/storage/embedded/expiry.ts";
 import { pauseMsFor, SLOW_COST } from "../../../../core/storage/embedded/slow_reads.ts";
 import { CHECK_UNITS } from "../../../../core/system/time_budget.ts";
 import { ARGUMENT_COST, isBriefEffect } from "../../commands/cost_estimator.ts";
+import { OF_MODULES } from "../../commands/modules.ts";
 import { copyOf } from "./key_copies.ts";
 import { EngineReplica } from "../../../../core/storage/embedded/replica/engine_replica.ts";
 import { ReplyFormat, RespWriter } from "../../wire/encode.ts";
@@ -449,7 +450,11 @@ export class EmbeddedReplica extends EngineReplica {
     } catch (error) {
       return this.#parts.onFailure(error);
     }
-    if (this.#reply.kind === ReplyKind.Error && request.command.name === "restore") this.#deleteUnreadable(request);
+    if (this.#reply.kind !== ReplyKind.Error) return;
+    if (request.command.name === "restore") this.#deleteUnreadable(request);
+    else if (OF_MODULES.test(decodeLatin1(request.arg(0)))) {
+      this.#parts.onFailure(new Error("can't apply the write of a module, so the key is missing on this replica"));
+    }
   }
   /** Deletes a key whose RESTORE failed, because its value has a type from a newer server. */
   #deleteUnreadable(restore: Request): void {

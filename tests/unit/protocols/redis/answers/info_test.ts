@@ -11,7 +11,7 @@ function sectionsOf(reply: string): string[] {
 Deno.test("INFO shows the default sections, the requested ones, or all", () => {
   const client = new RedisAnswers();
   const usual = [
-    ...["Server", "Clients", "Memory", "Persistence", "Stats", "Replication", "CPU", "Dynomite", "Cluster"],
+    ...["Server", "Clients", "Memory", "Persistence", "Stats", "Replication", "CPU", "Modules", "Dynomite", "Cluster"],
   ];
   const all = [...usual, "Commandstats", "Errorstats", "Latencystats"];
   assertEquals(sectionsOf(client.line("INFO")), usual);

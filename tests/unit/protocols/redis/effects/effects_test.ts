@@ -9,6 +9,8 @@ import { commandMetadata } from "../../../../../protocols/redis/commands/command
 import { CommandTable } from "../../../../../protocols/redis/commands/command_table.ts";
 import { RedisEffects } from "../../../../../protocols/redis/effects/effects.ts";
 import { LoggedEffects } from "../../../../../protocols/redis/effects/logged_effects.ts";
+import { PackedReader } from "../../../../../protocols/redis/effects/message_pack.ts";
+import { ByteWriter } from "../../../../../core/lib/bytes.ts";
 import { RedisScriptRecorder } from "../../../../../protocols/redis/server/script_recorder.ts";
 import { QueuedTransaction } from "../../../../../protocols/redis/transaction.ts";
 import { countCommands } from "../../../../../protocols/redis/transaction_codec.ts";
@@ -411,6 +413,44 @@ Deno.test("withQueries() copies only the key of a transaction's command that isn
     assertEquals(queried.read(queued.request, reply(sent), () => count++).copyBytes(), reply(answer).copyBytes());
     assertEquals(count, visits);
   }
+});
+
+Deno.test("addEffects() logs the known writes of modules as commands, with the primary's timestamps", () => {
+  const cases: readonly (readonly [write: string, reply: string, effects: string])[] = [
+    ["BF.MADD k a b", "*[:1 -FULL]", "BF.MADD k a b"],
+    ["CF.ADD k a", "-FULL", ""],
+    ["JSON.SET k $..a 1", "_", "JSON.SET k $..a 1"],
+    ["TS.ADD k * 1.5 LABELS a *", ":77", "TS.ADD k 77 1.5 LABELS a *"],
+    ["TS.ADD k 78 1.5", ":77", "TS.ADD k 78 1.5"],
+    ["TS.MADD k * 1 other 5 2 k 99 3", "*[:77 -ERR :99]", "TS.MADD k 77 1; TS.MADD k 99 3"],
+    ["TS.MADD k * 1", "*[-ERR]", ""],
+    ["TS.INCRBY k 1 LABELS a b", ":77", "TS.INCRBY k 1 TIMESTAMP 77 LABELS a b"],
+    ["TS.DECRBY k 1 RETENTION 5 timestamp * LABELS a b", ":77", "TS.DECRBY k 1 RETENTION 5 timestamp 77 LABELS a b"],
+    ["TS.INCRBY k 1 TIMESTAMP 5", ":5", "TS.INCRBY k 1 TIMESTAMP 5"],
+    ["TOPK.ADD k a", "*[_]", "RESTORE k 0 data REPLACE ABSTTL"],
+    ["TDIGEST.ADD k 1", "+OK", "RESTORE k 0 data REPLACE ABSTTL"],
+  ];
+  const own = new CommandTable();
+  const metadata = { ...commandMetadata["append"]!, arity: -2, flags: ["write", "module"] };
+  own.learn(new Map(cases.map(([line]) => [line.split(" ")[0]!.toLowerCase(), metadata])));
+  const effects = new LoggedEffects(own);
+  effects.repeatsModules = () => true;
+  for (const [line, answer, expected] of cases) {
+    const write = request(line);
+    own.resolve(write);
+    const list = new EffectList();
+    const state = effects.needsOf(write) === Needs.State ? reply("*[$data :-1]") : undefined;
+    effects.addEffects(write, NOW, reply(answer), state, list);
+    assertEquals(shown(list).map(([, , command]) => command).join("; "), expected);
+    for (const { keys } of list.decode()) assertEquals(keys, ["k"], line);
+  }
+});
+
+Deno.test("copyReply() keeps an error among the replies that a script reports", () => {
+  const packed = fromLatin1("\x93\x07\x81\xa3err\xa1x\x08");
+  const out = new ByteWriter();
+  new PackedReader().begin(packed, 0, packed.length).copyReply(out);
+  assertEquals(latin1(out.take()), "*3\r\n:7\r\n-ERR\r\n:8\r\n");
 });
 
 Deno.test("effectOf() has the command of a module itself if what it names isn't a key", () => {
