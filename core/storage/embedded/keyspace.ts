@@ -588,7 +588,7 @@ export class Keyspace {
     const value = this.records.isString(id) ? 0 : this.valueOf(id);
     source.#unlink(id);
     source.#setListed(id, false);
-    const renamed = this.records.copy(id, hashOf(newName), newName);
+    const renamed = this.records.rename(id, hashOf(newName), newName);
     this.#link(renamed);
     const { arena } = this.records;
     arena.set(renamed, KeyWord.Usage, arena.get(id, KeyWord.Usage));
@@ -669,6 +669,7 @@ export class Keyspace {
       this.#takeBack(renamed);
       // The handle of a list changes with its elements.
       if (!this.records.isString(id)) this.setValue(id, this.valueOf(renamed));
+      else this.records.moveString(renamed, id);
       this.readers.renamed(renamed, id);
       this.#freeRecord(renamed);
     });

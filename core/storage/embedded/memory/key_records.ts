@@ -124,6 +124,26 @@ export class KeyRecords implements RecordedKeys {
     this.arena.set(copy, KeyWord.Kind, this.arena.get(id, KeyWord.Kind));
     return copy;
   }
+  /** Like `copy`, but takes a long string away from the old record. */
+  rename(id: number, hash: number, name: Uint8Array): number {
+    if (!this.isString(id) || this.sizeOf(id) <= SHORT_BYTES_MAX) return this.copy(id, hash, name);
+    const renamed = this.create(hash, name, 0, name.length, this.typeOf(id), 0, 0);
+    this.moveString(id, renamed);
+    return renamed;
+  }
+  /** Replaces the string of `to`. If that of `from` has a block of its own, it isn't copied, and `from` is left empty. */
+  moveString(from: number, to: number): void {
+    const { arena } = this;
+    if (arena.get(from, KeyWord.Value) === 0) {
+      const start = this.stringStart(from);
+      return this.writeString(to, this.stringBytes(from), start, start + this.sizeOf(from), this.formOf(from));
+    }
+    this.freeString(to);
+    for (const word of [KeyWord.Kind, KeyWord.Value, KeyWord.Size]) arena.set(to, word, arena.get(from, word));
+    arena.set(from, KeyWord.Kind, this.typeOf(from));
+    arena.set(from, KeyWord.Value, 0);
+    arena.set(from, KeyWord.Size, 0);
+  }
 
   typeOf(id: number): KeyType {
     return (this.arena.get(id, KeyWord.Kind) & TYPE_MASK) as KeyType;

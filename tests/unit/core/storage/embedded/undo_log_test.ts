@@ -9,6 +9,7 @@ import { RedisExecutor } from "../../../../../protocols/redis/engine/executor.ts
 import { protocol, redisRequest } from "../../../../support/redis_request.ts";
 import type { Args } from "../../../../support/resp_client.ts";
 import { filling, ScriptLoops } from "../../../../support/script_loops.ts";
+import { EmbeddedRedis } from "../../../../support/embedded_redis.ts";
 import { SimClock } from "../../../../support/sim_clock.ts";
 import { SimDisk } from "../../../../support/sim_disk.ts";
 
@@ -67,3 +68,21 @@ for (const seed of [1, 2, 3]) {
     }
   });
 }
+
+Deno.test("UndoLog.rollBack() gives a renamed string back to its old name", () => {
+  using redis = new EmbeddedRedis();
+  const { undo, arena } = redis.engine;
+  const { usedBytes } = arena;
+  for (const value of [5, 500, 100_000].map((length) => "x".repeat(length))) {
+    for (const change of ["STRLEN b", "APPEND b more", "SET b short", "RENAME b c", "DEL b"]) {
+      redis.args("SET", "a", value);
+      const savepoint = undo.open();
+      redis.check([["RENAME a b", "OK"], ["GET b", value]]);
+      redis.run(change);
+      undo.rollBack(savepoint);
+      undo.close();
+      redis.check([["GETDEL a", value], ["DBSIZE", "0"]]);
+      assertEquals(arena.usedBytes, usedBytes, change);
+    }
+  }
+});
