@@ -2,7 +2,8 @@
  * Returns a hash of `bytes[start, end)` from 0 to 2^31 - 1: MurmurHash3 (Appleby, 2011) without its seed.
  *
  * The order of the elements in replies and the cursors of SCAN follow from it, so it must be the same on all replicas.
- * Therefore it has no secret seed: a client can choose names with equal hashes, and make lookups slow.
+ * That includes replicas of other releases, so it has no secret seed. Tables withstand equal hashes instead
+ * (record_order.ts).
  */
 export function hashOf(bytes: Uint8Array, start = 0, end: number = bytes.length): number {
   let hash = 0;

@@ -2,7 +2,7 @@
  * Hash tables in the arena: from names to records. One `HashTable` object serves all tables whose records have the same
  * form; a table itself is a block.
  *
- *     table     size, buckets, mask, first chunk, directory
+ *     table     size, buckets, mask, first chunk, directory, shortcuts (record_order.ts)
  *     chunk     1024 buckets: each the first record of a chain. The first chunk is smaller in a small table.
  *     record    next record, hash, length of the name; what the owner adds; from byte `nameAt` on, the name
  *
@@ -19,13 +19,13 @@ import { compareBytes, equalBytes } from "../../../lib/bytes.ts";
 import type { Random } from "../../../system/random.ts";
 import type { Arena } from "./arena.ts";
 import { hashOf } from "./hash.ts";
+import { comesBefore, Link, LONG_CHAIN, LongChains, SHORTCUTS } from "./record_order.ts";
 
-/** The words at the start of each record. */
-export const Link = { Next: 0, Hash: 1, NameLength: 2 } as const;
+export { Link };
 
 /** The words of a table. */
 export const Table = { Size: 0, Buckets: 1, Mask: 2, FirstChunk: 3, Directory: 4 } as const;
-const TABLE_BYTES = 20;
+const TABLE_BYTES = 4 * (SHORTCUTS + 1);
 
 export const CHUNK_BITS = 10;
 export const CHUNK_BUCKETS = 1 << CHUNK_BITS;
@@ -41,12 +41,14 @@ const SCANNED_BUCKETS = 256;
 
 export class HashTable {
   readonly #arena: Arena;
+  readonly #longChains: LongChains;
   /** Byte offset of the name in a record. */
   readonly nameAt: number;
 
   constructor(arena: Arena, nameAt: number) {
     this.#arena = arena;
     this.nameAt = nameAt;
+    this.#longChains = new LongChains(arena, nameAt);
   }
 
   /** Returns a new, empty table. */
@@ -60,6 +62,7 @@ export class HashTable {
     arena.set(chunk, 0, 0);
     arena.set(table, Table.FirstChunk, chunk);
     arena.set(table, Table.Directory, 0);
+    arena.set(table, SHORTCUTS, 0);
     return table;
   }
 
@@ -71,6 +74,7 @@ export class HashTable {
     for (let i = 1; i < chunks; i++) arena.free(arena.get(directory, i));
     if (directory !== 0) arena.free(directory);
     arena.free(arena.get(table, Table.FirstChunk));
+    this.#longChains.forgetAll(table);
     arena.free(table);
   }
 
@@ -119,7 +123,8 @@ export class HashTable {
     const arena = this.#arena;
     const nameAt = this.nameAt;
     let record = this.#headOf(table, hash);
-    while (record !== 0) {
+    for (let steps = 0; record !== 0; steps++) {
+      if (steps === LONG_CHAIN) return this.#findInLongChain(table, hash, bytes.subarray(start, end));
       const words = arena.wordsOf(record);
       const first = arena.firstWordOf(record);
       if (words[first + Link.Hash] === hash && words[first + Link.NameLength] === end - start) {
@@ -164,9 +169,8 @@ export class HashTable {
     const head = arena.firstWordOf(chunk) + (bucket & (CHUNK_BUCKETS - 1));
     let previous = 0;
     let next = heads[head]!;
-    while (next !== 0 && this.#comesBefore(next, record)) {
-      previous = next;
-      next = arena.get(next, Link.Next);
+    for (let steps = 0; next !== 0 && this.#comesBefore(next, record); next = arena.get(previous, Link.Next)) {
+      previous = ++steps === LONG_CHAIN ? this.#previousInLongChain(table, record) : next;
     }
     arena.set(record, Link.Next, next);
     if (previous === 0) heads[head] = record;
@@ -199,7 +203,8 @@ export class HashTable {
   /** Removes a record from the table, but doesn't free it. */
   remove(table: number, record: number): void {
     const arena = this.#arena;
-    this.#relink(table, arena.get(record, Link.Hash), record, arena.get(record, Link.Next));
+    const bucket = this.#bucketOf(table, arena.get(record, Link.Hash));
+    this.#setNext(table, bucket, this.#release(table, bucket, record), arena.get(record, Link.Next));
     const size = arena.get(table, Table.Size) - 1;
     arena.set(table, Table.Size, size);
     while (arena.get(table, Table.Buckets) > Math.max(1, SPARSE * size)) this.#removeBucket(table);
@@ -207,25 +212,30 @@ export class HashTable {
 
   /** Changes the size of a record. Returns its new handle. */
   resize(table: number, record: number, bytes: number): number {
-    return this.#replace(table, record, this.#arena.resize(record, bytes));
+    return this.#move(table, record, bytes);
   }
   /** Like `Arena.relocate`, for a record. */
   relocateRecord(table: number, record: number): number {
-    return this.#replace(table, record, this.#arena.relocate(record));
+    return this.#arena.mustMove(record) ? this.#move(table, record, 0) : record;
   }
   /** Like `scan`, and relocates the buckets on the way. `visit` may call `relocateRecord`. */
   relocate(table: number, cursor: number, count: number, visit: (record: number) => void): number {
     const arena = this.#arena;
     const directory = arena.relocateAt(table, Table.Directory);
     arena.relocateAt(table, Table.FirstChunk);
+    if (cursor === 0) this.#longChains.forgetAll(table);
     const next = this.scan(table, cursor, count, visit);
     // Each part of the scan takes its share of the chunks.
     const chunkAt = (position: number) => Math.ceil(this.#chunkCount(table) * position / POSITIONS);
     for (let i = Math.max(1, chunkAt(cursor)); i < chunkAt(next || POSITIONS); i++) arena.relocateAt(directory, i);
     return next;
   }
-  #replace(table: number, record: number, moved: number): number {
-    if (moved !== record) this.#relink(table, this.#arena.get(moved, Link.Hash), record, moved);
+  /** Resizes a record, or relocates it if `bytes` is 0. */
+  #move(table: number, record: number, bytes: number): number {
+    const bucket = this.#bucketOf(table, this.#arena.get(record, Link.Hash));
+    const previous = this.#release(table, bucket, record);
+    const moved = bytes === 0 ? this.#arena.relocate(record) : this.#arena.resize(record, bytes);
+    this.#setNext(table, bucket, previous, moved);
     return moved;
   }
 
@@ -356,21 +366,33 @@ export class HashTable {
     else this.#arena.set(previous, Link.Next, record);
   }
 
-  /** Puts `other` in the place of `record`, which itself may be freed already. */
-  #relink(table: number, hash: number, record: number, other: number): void {
+  /** Prepares a record for its removal or move. Returns the one before it in its chain; 0 if it is the first. */
+  #release(table: number, bucket: number, record: number): number {
     const arena = this.#arena;
-    const bucket = this.#bucketOf(table, hash);
     let previous = 0;
-    for (let next = this.#head(table, bucket); next !== record; next = arena.get(next, Link.Next)) previous = next;
-    this.#setNext(table, bucket, previous, other);
+    for (let next = this.#head(table, bucket), steps = 0; next !== record; next = arena.get(previous, Link.Next)) {
+      previous = ++steps === LONG_CHAIN ? this.#previousInLongChain(table, record) : next;
+    }
+    if (arena.get(table, SHORTCUTS) !== 0) {
+      this.#longChains.forget(table, arena.get(record, Link.Hash), this.nameOf(record));
+    }
+    return previous;
+  }
+  #previousInLongChain(table: number, record: number): number {
+    const hash = this.#arena.get(record, Link.Hash);
+    return this.#longChains.findPrevious(table, this.#headOf(table, hash), hash, this.nameOf(record));
+  }
+  #findInLongChain(table: number, hash: number, name: Uint8Array): number {
+    const head = this.#headOf(table, hash);
+    const previous = this.#longChains.findPrevious(table, head, hash, name);
+    const record = previous === 0 ? head : this.#arena.get(previous, Link.Next);
+    return record !== 0 && this.#longChains.compare(record) === 0 ? record : 0;
   }
 
   #comesBefore(record: number, other: number): boolean {
     const hash = this.#arena.get(record, Link.Hash);
-    const difference = hash ^ this.#arena.get(other, Link.Hash);
-    if (difference === 0) return this.compareNames(record, other) < 0;
-    // The lowest bit that differs is the highest one of the reversed hashes.
-    return (hash & difference & -difference) === 0;
+    const otherHash = this.#arena.get(other, Link.Hash);
+    return hash === otherHash ? this.compareNames(record, other) < 0 : comesBefore(hash, otherHash);
   }
 
   /** Splits the bucket whose turn it is. */
@@ -379,6 +401,8 @@ export class HashTable {
     const bucket = arena.get(table, Table.Buckets);
     let mask = arena.get(table, Table.Mask);
     if (bucket > mask) {
+      // A table that is filled in its own order, as by a resync, has long chains only at first.
+      this.#longChains.forgetAll(table);
       mask = 2 * mask + 1;
       arena.set(table, Table.Mask, mask);
       if (bucket < CHUNK_BUCKETS) this.#resizeFirstChunk(table, 2 * bucket);

@@ -158,3 +158,32 @@ Deno.test("HashTable.scan() takes several calls for a long run of empty buckets"
   while (cursor !== 0) cursor = names.tables.scan(names.table, cursor, 1, () => visited++);
   assertEquals(visited, 4096);
 });
+
+Deno.test("HashTable takes few steps for names that were chosen to collide", () => {
+  const hashes = [() => 7, (i: number) => i << 16, (i: number) => i % 3, (i: number) => i % 2 === 0 ? i : i % 5 << 20];
+  for (const hashOf of hashes) {
+    const names = new Names();
+    const { arena, tables, table } = names;
+    const random = new SeededRandom(1);
+    const expected = new Map<number, number>();
+    let reads = 0;
+    arena.get = (block, word) => (reads++, Arena.prototype.get.call(arena, block, word));
+    arena.wordsOf = (block) => (reads++, Arena.prototype.wordsOf.call(arena, block));
+    const steps = 20_000;
+    for (let step = 0; step < steps; step++) {
+      const i = random.below(12_000);
+      const record = names.find(`${i}`, hashOf(i));
+      assert(record === (expected.get(i) ?? 0));
+      if (record === 0) expected.set(i, names.add(`${i}`, hashOf(i)));
+      else if (step % 2 === 0) expected.set(i, tables.resize(table, record, 32 + random.below(100)));
+      else {
+        tables.remove(table, record);
+        arena.free(record);
+        expected.delete(i);
+      }
+    }
+    assert(reads < 600 * steps, `${reads / steps} reads for a change among ${expected.size} names`);
+    tables.freeAll(table, 0, Infinity);
+    assertEquals(arena.usedBytes, 0);
+  }
+});
