@@ -161,6 +161,25 @@ Deno.test("writes to a single collection don't begin a segment each", async () =
   assertLess(disk.files.list("/").length, 100);
 });
 
+Deno.test("compaction allows for data that is larger in the file than in memory", async () => {
+  const disk = new SimDisk(new SeededRandom(1));
+  using redis = new EmbeddedRedis(DATA_FILE, 1, disk.files);
+  const file = redis.engine.file!;
+  const maintain = async () => {
+    for (let i = 0; i < 50; i++, await settled()) file.maintain();
+  };
+  for (let i = 0; i < 4000; i++) redis.run(`XADD x${Math.floor(i / 100)} * temperature ${i % 9} humidity 1 pressure 2`);
+  const { bytes } = file;
+  assertGreater(bytes, 4 * redis.engine.dataBytes);
+  await maintain();
+  const segments = completeSegments(disk.files, DATA_FILE);
+  await maintain();
+  assertEquals(completeSegments(disk.files, DATA_FILE), segments, "nothing is left to gain");
+  for (let i = 0; i < 40; i++) if (i % 10 !== 0) redis.run(`DEL x${i}`);
+  await maintain();
+  assertLess(file.bytes, bytes / 3);
+});
+
 Deno.test("a snapshot has large collections as they were at its start", () => {
   // A snapshot doesn't keep the order of fields and members.
   const unordered = (

@@ -17,7 +17,7 @@ import type { Arena } from "./memory/arena.ts";
 import type { IdSet } from "./memory/id_set.ts";
 
 /** A pass begins when the free space exceeds both this fraction of the data and this size. */
-const FREE_PART = 1 / 8;
+const FREE_PART = 1 / 16;
 const FREE_BYTES_MIN = 8 << 20;
 const STEP_KEYS = 16;
 const STEP_ELEMENTS = 256;

@@ -20,6 +20,9 @@ const EMBEDDED_STRING_BYTES_MAX = 41;
 const [LISTPACK_BYTES_MIN, COUNTED_LISTPACK_BYTES] = [4096, 8192];
 const INTEGER_BYTES_MAX = 20;
 
+/** What packing typically saves of a name or value, and of the id of a stream's entry. */
+const [SAVED_BYTES, SAVED_ID_BYTES] = [4, 16];
+
 /** The data types of a database. */
 interface Types {
   readonly strings: Strings;
@@ -85,6 +88,22 @@ export class Encodings {
     if (type === KeyType.SortedSet) return bytes + sortedSets.bytesOf(id, samples);
     if (type === KeyType.Hash) return bytes + hashes.bytesOf(id, samples);
     return type === KeyType.Stream ? bytes + streams.bytesOf(id, samples) : bytes;
+  }
+
+  /** Estimates how much smaller packing makes a key in memory than in the file, where numbers are text. */
+  savedBytesOf(id: number): number {
+    const records = this.#records;
+    if (records.isString(id) || records.isCold(id)) return 0;
+    const { sets, streams } = this.#types;
+    const [type, count] = [records.typeOf(id), records.sizeOf(id)];
+    if (type === KeyType.Stream) {
+      const last = count === 0 ? [] : streams.read(streams.slice(id, count - 1, 1))[0]!.fields;
+      const names = last.filter((_, i) => i % 2 === 0);
+      return count * names.reduce((sum, { length }) => sum + length + SAVED_BYTES, SAVED_ID_BYTES);
+    }
+    if (type === KeyType.List) return count * SAVED_BYTES;
+    if (type === KeyType.Array || !sets.elements.isPacked(sets.keyspace.valueOf(id))) return 0;
+    return count * SAVED_BYTES * (type === KeyType.Set ? 1 : 2);
   }
 
   #stringEncoding(id: number): string {

@@ -15,6 +15,7 @@ import { runSlice, SLICE_MS } from "../../../system/slices.ts";
 import type { Dataset } from "../dataset.ts";
 import { type LiveCopy, startLiveCopy } from "../large/live_copy.ts";
 import { isLarge } from "../large/stepped_reader.ts";
+import { KeyType } from "../schema.ts";
 import type { Contents } from "./contents.ts";
 import type { StoredLogs } from "./stored_logs.ts";
 import { type DataFile, slotOfSegment } from "./data_file.ts";
@@ -84,6 +85,8 @@ export class Compaction {
   #writtenBytes = 0;
   /** Bytes that the last complete compaction wrote besides keys, such as replication logs and functions. */
   #otherBytes = 0;
+  /** The bytes by which the keys were larger in the file than in memory at the last pass, and the data size then. */
+  #packing = { savedBytes: 0, dataBytes: 1 };
   /** The space that compaction needed when it last gave up; 0 if it didn't. */
   #requiredBytes = 0;
   /** No round begins before this time, in monotonic ms. */
@@ -172,7 +175,9 @@ export class Compaction {
   /** The estimated file size after compaction. */
   get #neededBytes(): number {
     const logBytes = this.#file.space.isAmple ? this.#logs.bytes : 0;
-    return this.#engine.dataBytes + Math.max(this.#otherBytes, logBytes);
+    const { dataBytes } = this.#engine;
+    const savedBytes = this.#packing.savedBytes * Math.min(1, dataBytes / this.#packing.dataBytes);
+    return dataBytes + savedBytes + Math.max(this.#otherBytes, logBytes);
   }
 
   /** The time until the next slice; undefined if no work is left. */
@@ -235,7 +240,7 @@ export class Compaction {
     this.#dataBytesMax = Math.max(this.#dataBytesMax, dataBytes);
     if (this.#hasFreedEnough) this.#end = 0;
     if (file.firstNumber >= this.#end) {
-      this.#otherBytes = Math.max(0, this.#writtenBytes - this.#dataBytesMax);
+      this.#otherBytes = Math.max(0, this.#writtenBytes - this.#dataBytesMax - this.#packing.savedBytes);
       if (file.isBusy || !this.#isWorthIt) return false;
       this.start(false);
       // Let the replication logs be trimmed first, so that their entries needn't be copied.
@@ -270,10 +275,12 @@ export class Compaction {
     for (let number = this.#file.firstNumber; number < end; number++) isCompacted[slotOfSegment(number)] = 1;
     const { space, unitBytes } = this.#file;
     // A collection can be far larger than the segment in which it began.
-    if (space.freeBytes < this.#engine.dataBytes) {
+    if (space.freeBytes < this.#file.bytes) {
       let bytes = unitBytes;
       yield* this.#visit(isCompacted, ({ encodings, keyspace }, id) => {
-        bytes += encodings.bytesOf(id, keyspace.records.typeOf(id), SAMPLES);
+        const type = keyspace.records.typeOf(id);
+        // The head of a list says little about the rest, and its chunks are few.
+        bytes += encodings.bytesOf(id, type, type === KeyType.List ? 0 : SAMPLES) + encodings.savedBytesOf(id);
       });
       if (bytes > space.availableBytes) return this.#giveUp(bytes);
     }
@@ -335,15 +342,18 @@ export class Compaction {
   }
   /** Calls `visit` for each key that has its full state in these segments, some at a time. */
   *#visit(isCompacted: Uint8Array, visit: (dataset: Dataset, id: number) => void): Generator<void> {
+    let savedBytes = 0;
     for (const dataset of this.#engine.storedDatasets) {
       const { keyspace } = dataset;
       let cursor = 0;
       do {
         cursor = keyspace.scanIds(cursor, KEYS_PER_STEP, (id) => {
+          savedBytes += dataset.encodings.savedBytesOf(id);
           if (isCompacted[keyspace.records.segmentOf(id)] === 1) visit(dataset, id);
         });
         yield;
       } while (cursor !== 0);
     }
+    this.#packing = { savedBytes, dataBytes: this.#engine.dataBytes };
   }
 }
