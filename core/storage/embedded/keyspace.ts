@@ -16,6 +16,8 @@
  */
 import { LOCKS_DATABASE } from "../../effects/locks.ts";
 import { assert } from "../../lib/assert.ts";
+import { ByteList } from "../../lib/byte_list.ts";
+import type { Glob } from "../../lib/glob.ts";
 import type { KeySelection } from "../../ring/key_selection.ts";
 import type { Random } from "../../system/random.ts";
 import { CommandError, wrongType } from "./command_error.ts";
@@ -296,6 +298,20 @@ export class Keyspace {
     for (let id = this.tables.first(this.table); id !== 0; id = this.tables.next(this.table, id)) {
       if (!this.#isHidden(id)) yield this.records.nameOf(id);
     }
+  }
+
+  /** Those of `keys` that match a pattern. */
+  matching(glob: Glob): ByteList {
+    const { records } = this;
+    const names = new ByteList();
+    const visit = (id: number) => {
+      const bytes = records.arena.bytesOf(id), start = records.nameStart(id), end = records.nameEnd(id);
+      if (glob.matches(bytes, start, end) && !this.#isHidden(id)) names.bulk(bytes, start, end);
+    };
+    const survivors = this.#tombstones?.survivors;
+    if (survivors === undefined) this.tables.forEach(this.table, visit);
+    else survivors.values().forEach(visit);
+    return names;
   }
 
   /**

@@ -38,6 +38,8 @@ const SPARSE = 4;
 const USUAL_CHAIN_MAX = 8;
 /** A scan ends early after this many buckets for each record that is asked for. */
 const SCANNED_BUCKETS = 256;
+/** `forEach` reads this many buckets at a time. */
+const BATCH_BUCKETS = 64;
 
 export class HashTable {
   readonly #arena: Arena;
@@ -300,6 +302,34 @@ export class HashTable {
       position = end;
     }
     return position < POSITIONS ? position : 0;
+  }
+
+  /**
+   * Visits all records in order. The table must not change. This is faster than `scan` for a large table, because the
+   * cache misses of many chains overlap.
+   */
+  forEach(table: number, visit: (record: number) => void): void {
+    const arena = this.#arena;
+    const heads: number[] = [];
+    const ahead: number[] = [];
+    for (let position = 0; position < POSITIONS;) {
+      let buckets = 0, count = 0;
+      while (buckets < BATCH_BUCKETS && position < POSITIONS) {
+        const hash = reverse(position);
+        heads[buckets++] = this.#bucketOf(table, hash);
+        position = this.#endOfBucket(table, hash);
+      }
+      for (let i = 0; i < buckets; i++) heads[i] = this.#head(table, heads[i]!);
+      for (let i = 0; i < buckets; i++) if (heads[i] !== 0) heads[count] = ahead[count++] = heads[i]!;
+      // Follow all chains in step, only to load their records.
+      for (let left = count, next; left > 0; left = next) {
+        for (let i = 0; i < left; i++) ahead[i] = arena.get(ahead[i]!, Link.Next);
+        for (let i = next = 0; i < left; i++) if (ahead[i] !== 0) ahead[next++] = ahead[i]!;
+      }
+      for (let i = 0; i < count; i++) {
+        for (let record = heads[i]!; record !== 0; record = arena.get(record, Link.Next)) visit(record);
+      }
+    }
   }
 
   /** A cursor from which `scan` visits this record first, or after others with the same hash. */

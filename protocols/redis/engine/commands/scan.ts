@@ -69,11 +69,9 @@ export function keys(call: Call): void {
   const glob = new Glob(call.arg(1));
   const { keyspace } = call.dataset;
   if (glob.literal) return writeData(call.out, findKey(call, 1) === 0 ? [] : [call.arg(1)]);
-  const found: Uint8Array[] = [];
-  for (const key of keyspace.keys()) {
-    if (glob.matchesAll || glob.matches(key)) found.push(key);
-  }
-  writeData(call.out, found);
+  const names = keyspace.matching(glob);
+  call.out.array(names.length);
+  for (let i = 0; i < names.length; i++) names.write(i, call.out);
 }
 
 export function scan(call: Call): void {

@@ -1,5 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import { decode, encode } from "../../../../../core/lib/bytes.ts";
+import { Glob } from "../../../../../core/lib/glob.ts";
 import { SeededRandom } from "../../../../../core/system/random.ts";
 import { EmbeddedRedis } from "../../../../support/embedded_redis.ts";
 
@@ -49,6 +50,11 @@ Deno.test("Keyspace returns the memory of all keys, however they were changed", 
     }
   }
   const { keyspace, strings } = redis.engine.dataset(0);
+  const names = keyspace.matching(new Glob(encode("*")));
+  assertEquals(
+    Array.from({ length: names.length }, (_, i) => decode(names.view(i))),
+    [...keyspace.keys()].map((key) => decode(key)),
+  );
   assertEquals([...keyspace.keys()].map((key) => decode(key)).sort(), [...expected.keys()].sort());
   for (const [key, value] of expected) assertEquals(decode(strings.get(encode(key))!), value);
   for (const key of expected.keys()) redis.args("DEL", key);
