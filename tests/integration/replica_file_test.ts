@@ -60,6 +60,20 @@ for (const [count, length, batch] of [[2_000, 1_000, 1], [2_000, 1_000, 100], [1
     }));
 }
 
+Deno.test("the file of a replica has the values of a stream's entries once", () =>
+  inFolder(async (path) => {
+    let entries: Uint8Array[];
+    {
+      await using test = new TestReplica(new SimClock(), path);
+      const values = Array.from({ length: 100 }, (_, i) => `${i}:`.padEnd(2000, "x"));
+      entries = logWrites(test, 0, values.map((value) => ["XADD", "x", "*", "a", value, "b", "1", "c", `c${value}`]));
+      test.engine.commit();
+      assertLess(Deno.statSync(path).size, 1.2 * 100 * 4000);
+    }
+    await using test = new TestReplica(new SimClock(), path);
+    assertEquals(entriesOf(test), entries);
+  }));
+
 Deno.test("a replica continues in a file of version 1, which commit c16e47e7 wrote", () =>
   inFolder(async (path) => {
     const fixture = await Deno.open(new URL("../fixtures/version1_node.db.gz", import.meta.url));

@@ -6,7 +6,7 @@
  * Lengths and counts have 7 bits per byte (binary_codec.ts). `Database` and `Key` select the key that the following
  * changes are for; they are written only when the selection changes.
  */
-import { integer, writeFixed } from "../../../lib/binary_codec.ts";
+import { BinaryReader, integer, writeFixed } from "../../../lib/binary_codec.ts";
 import { ByteWriter } from "../../../lib/bytes.ts";
 import { BATCH_HEAD_BYTES } from "./segment_format.ts";
 import { SHARED_BYTES_MIN, SharedValues } from "./shared_values.ts";
@@ -146,6 +146,15 @@ export class ChangeBuffer {
   bytes(bytes: Uint8Array, start = 0, end: number = bytes.length): void {
     this.unsharedBytes(bytes, start, end);
     if (end - start >= SHARED_BYTES_MIN) this.values.add(this.out.length - (end - start), this.out.length);
+  }
+  /** Like `bytes`, for values that each have a length prefix. A replication log entry has them one by one. */
+  fields(bytes: Uint8Array, start: number, end: number): void {
+    this.unsharedBytes(bytes, start, end);
+    const input = new BinaryReader(this.out.bytes, this.out.length - (end - start), this.out.length);
+    while (input.end - input.offset > SHARED_BYTES_MIN) {
+      const first = input.take(input.count());
+      if (input.offset - first >= SHARED_BYTES_MIN) this.values.add(first, input.offset);
+    }
   }
   /** Like `bytes`, for data that no replication log entry will refer to. */
   unsharedBytes(bytes: Uint8Array, start = 0, end: number = bytes.length): void {

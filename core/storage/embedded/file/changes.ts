@@ -285,7 +285,7 @@ export class Changes {
   entry(id: number, entry: Int32Array, bytes: Uint8Array, start = 0, end: number = bytes.length): void {
     if (!this.#begin(id, ChangeKind.Entry)) return;
     this.#idWords(entry);
-    this.#buffer.bytes(bytes, start, end);
+    this.#buffer.fields(bytes, start, end);
   }
   removeEntry(id: number, entry: StreamId): void {
     if (this.#begin(id, ChangeKind.RemoveEntry)) this.#streamId(entry);
