@@ -13,7 +13,7 @@ export const BACKSLASH = 92;
 
 /** Up to this length a loop is faster than `TypedArray.set`, which needs a view of its source. */
 const LOOP_LIMIT = 64;
-/** Up to this length it is faster to decode one character after the other. */
+/** Up to this length it is faster to decode a few characters at a time. */
 const SHORT_TEXT = 32;
 /** The maximum number of arguments of one `String.fromCharCode` call. */
 const CHARACTERS_MAX = 4096;
@@ -51,6 +51,9 @@ export function decodeLatin1(bytes: Uint8Array, start = 0, end: number = bytes.l
       const part: ArrayLike<number> = bytes.subarray(start, Math.min(end, start + CHARACTERS_MAX));
       text += String.fromCharCode.apply(null, part as number[]);
     }
+  }
+  for (; start + 4 <= end; start += 4) {
+    text += String.fromCharCode(bytes[start]!, bytes[start + 1]!, bytes[start + 2]!, bytes[start + 3]!);
   }
   for (let i = start; i < end; i++) text += String.fromCharCode(bytes[i]!);
   return text;

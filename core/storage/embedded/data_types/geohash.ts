@@ -127,12 +127,23 @@ function encloses(corners: readonly Point[], { longitude: x, latitude: y }: Poin
   return isInside;
 }
 
+/** Upper bounds of the degrees by which a point in the area differs from its center, to rule out others cheaply. */
+export function reachOf(area: Area): Point {
+  // The extra meter covers rounding.
+  const angle = "radius" in area ? (area.radius + 1) / EARTH_RADIUS : Infinity;
+  const farthest = radians(Math.abs(area.center.latitude)) + angle;
+  const longitude = farthest < Math.PI / 2 ? degrees(angle / Math.cos(farthest)) : Infinity;
+  return { longitude, latitude: degrees(angle) };
+}
+export function isInReach(center: Point, reach: Point, { longitude, latitude }: Point): boolean {
+  const across = Math.abs(longitude - center.longitude);
+  return Math.abs(latitude - center.latitude) <= reach.latitude && Math.min(across, 360 - across) <= reach.longitude;
+}
+
 /** The distance of a point from the center, in meters. Undefined if it is outside. */
 export function distanceWithin(area: Area, point: Point): number | undefined {
   const { center } = area;
   if ("radius" in area) {
-    // This needs no trigonometry. The extra meter covers rounding.
-    if (latitudeDistance(center.latitude, point.latitude) > area.radius + 1) return undefined;
     const distance = distanceBetween(center, point);
     return distance <= area.radius ? distance : undefined;
   }

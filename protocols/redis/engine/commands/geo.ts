@@ -7,11 +7,13 @@ import {
   distanceBetween,
   distanceWithin,
   geohashOf,
+  isInReach,
   LATITUDES,
   LONGITUDES,
   type Point,
   pointOf,
   rangesOf,
+  reachOf,
   scoreOf,
   type Shape,
 } from "../../../../core/storage/embedded/data_types/geohash.ts";
@@ -223,6 +225,7 @@ function find({ dataset: { sortedSets } }: Call, id: number, search: Search): Fo
   const { area, count, isAny, order } = search;
   if (id === 0 || area === undefined) return [];
   const found: Found[] = [];
+  const reach = reachOf(area);
   const limit = isAny ? count : Infinity;
   for (const { min, max } of rangesOf(area)) {
     sortedSets.selectScores(id, { min, max, minExcluded: false, maxExcluded: true });
@@ -230,7 +233,7 @@ function find({ dataset: { sortedSets } }: Call, id: number, search: Search): Fo
     for (let member = sortedSets.next(); member !== 0 && found.length < limit; member = sortedSets.next()) {
       const score = sortedSets.scoreOf(id, member);
       const point = pointOf(score);
-      const distance = distanceWithin(area, point);
+      const distance = isInReach(area.center, reach, point) ? distanceWithin(area, point) : undefined;
       if (distance !== undefined) found.push({ member, score, point, distance });
     }
   }

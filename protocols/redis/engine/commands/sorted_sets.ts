@@ -75,7 +75,8 @@ export function addMembers(
 ): void {
   const { sortedSets, keyspace } = call.dataset;
   // Throws for an invalid score before anything is changed.
-  for (let i = options.firstScore; i < call.argCount; i += width + 1) readScore(call, i);
+  const first = readScore(call, options.firstScore);
+  for (let i = options.firstScore + width + 1; i < call.argCount; i += width + 1) readScore(call, i);
   const found = findKey(call, 1, KeyType.SortedSet);
   if (found === 0 && options.onlyExisting) {
     if (options.increment) call.out.nil();
@@ -90,7 +91,7 @@ export function addMembers(
   for (let i = options.firstScore; i < call.argCount; i += width + 1) {
     const member = findMember(call, id, i + width);
     const old = member === 0 ? undefined : sortedSets.scoreOf(id, member);
-    const score = newScore(options, old, readScore(call, i));
+    const score = newScore(options, old, i === options.firstScore ? first : readScore(call, i));
     if (score === undefined) continue;
     lastScore = score;
     if (member === 0) {
