@@ -4,8 +4,10 @@
  *
  *     collect    starts a garbage collection, which frees unused buffers
  *     trim       shrinks the heap, and returns what the C library has kept; the process pauses meanwhile
+ *
+ * Close to the limit of its container, a busy process trims too, because a pause is better than being killed.
  */
-import { denoProcess } from "../../../core/system/deno_process.ts";
+import { denoProcess, memoryLimit } from "../../../core/system/deno_process.ts";
 import type { ProcessInfo } from "../../../core/system/process_info.ts";
 import type { AddSignalListener } from "./signals.ts";
 
@@ -21,12 +23,18 @@ const GROWTH_BYTES_MIN = 64 * MB;
 const GROWTH_PART_MIN = 1 / 8;
 /** The pause grows with the heap. V8 collects the garbage in a larger one by itself. */
 const HEAP_BYTES_MAX = 96 * MB;
+/** Above this part of its limit, the process trims whenever it has used up another part of its room. */
+const [PRESSURE_PART, PRESSURE_GROWTH_PART] = [3 / 4, 1 / 4];
+/** The young generation of the heap takes back about this much after each trim. */
+const PRESSURE_GROWTH_BYTES_MIN = 48 * MB;
 /** Earlier versions may ask for the permission to run programs when a process signals itself. */
 const SELF_SIGNAL_DENO = "2.9.6";
 
 export interface ReleasingProcess extends Pick<ProcessInfo, "memory" | "cpu"> {
   /** A number that changes whenever the node works for a client, its own or a peer's. */
   clientWork(): number;
+  /** This process's share of the container's memory. */
+  limitBytes(): number;
   collect(): void;
   /** Frees what `collect` has allocated. */
   endCollection(): void;
@@ -65,12 +73,23 @@ export class MemoryRelease {
       this.#trimmedAt = now;
       return this.#process.trim();
     }
-    if (!this.#hasGrown() || now - this.#busyAt < this.#idleMs || now - this.#trimmedAt < INTERVAL_MS_MIN) return;
+    const memory = this.#process.memory();
+    const hasGrown = this.#hasGrown(memory);
+    if (this.#isUnderPressure(memory.rssBytes)) {
+      this.#base = undefined;
+      return this.#process.trim();
+    }
+    if (!hasGrown || now - this.#busyAt < this.#idleMs || now - this.#trimmedAt < INTERVAL_MS_MIN) return;
     this.#hasCollected = true;
     this.#process.collect();
   }
-  #hasGrown(): boolean {
-    const { rssBytes, heapBytes, externalBytes } = this.#process.memory();
+  #isUnderPressure(rssBytes: number): boolean {
+    const limitBytes = this.#process.limitBytes();
+    const before = this.#base!.rssBytes;
+    const growthMin = Math.max(PRESSURE_GROWTH_BYTES_MIN, (limitBytes - before) * PRESSURE_GROWTH_PART);
+    return rssBytes > Math.max(limitBytes * PRESSURE_PART, before + growthMin);
+  }
+  #hasGrown({ rssBytes, heapBytes, externalBytes }: ReturnType<ProcessInfo["memory"]>): boolean {
     const unused = Math.max(0, rssBytes - heapBytes - externalBytes);
     const base = this.#base ??= { rssBytes, unused };
     const growth = Math.max(rssBytes - base.rssBytes, unused - base.unused);
@@ -80,14 +99,20 @@ export class MemoryRelease {
 
 /**
  * Watches this process for the rest of its life. The runtime trims on SIGUSR2, if DENO_USR2_MEMORY_TRIM is set.
- * Returns `addListener` for handlers that must not see the signals that the process sends itself.
+ * Returns `addListener` for handlers that must not see the signals that the process sends itself. To be called
+ * after `readKernelSettings`.
  */
-export function releaseMemoryWhenIdle(addListener: AddSignalListener, clientWork: () => number): AddSignalListener {
+export function releaseMemoryWhenIdle(
+  addListener: AddSignalListener,
+  clientWork: () => number,
+  processCount = () => 1,
+): AddSignalListener {
   const { memory, cpu } = denoProcess();
   const sortable = (version: string) => version.replace(/\d+/g, (digits) => digits.padStart(4, "0"));
   const canTrim = Deno.build.os === "linux" &&
     sortable(Deno.version.deno) >= sortable(SELF_SIGNAL_DENO);
   let ballast: ArrayBuffer | undefined;
+  const limitBytes = memoryLimit();
   let isOwnSignal = false;
   let onSignal = () => {};
   addListener("SIGUSR2", () => isOwnSignal ? void (isOwnSignal = false) : onSignal());
@@ -95,6 +120,7 @@ export function releaseMemoryWhenIdle(addListener: AddSignalListener, clientWork
     memory,
     cpu,
     clientWork,
+    limitBytes: () => limitBytes / processCount(),
     collect() {
       try {
         // V8 collects when buffers are allocated. The pages of this one are never touched.

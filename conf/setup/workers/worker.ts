@@ -42,6 +42,7 @@ export class Worker implements WorkerCalls {
   #joined: JoinedNode | undefined;
   readonly #firstAssignment = Promise.withResolvers<Assignment>();
   #responder: Responder | undefined;
+  #workerCount = 1;
 
   constructor() {
     // Synchronous, so that the last lines before an exit aren't lost.
@@ -61,9 +62,13 @@ export class Worker implements WorkerCalls {
       Deno.addSignalListener(signal, () => {});
     }
     refuseDebugger();
-    releaseMemoryWhenIdle(Deno.addSignalListener, () => this.#running?.node.insight.countClientWork() ?? 0);
     readPageCaches();
     readKernelSettings();
+    releaseMemoryWhenIdle(
+      Deno.addSignalListener,
+      () => this.#running?.node.insight.countClientWork() ?? 0,
+      () => this.#workerCount,
+    );
     await Deno.permissions.revoke({ name: "run" });
     await this.#supervisor.serve<WorkerCalls>(Deno.stdin.readable, this);
     if (this.#folder !== undefined) await Deno.remove(this.#folder, { recursive: true }).catch(() => {});
@@ -78,6 +83,7 @@ export class Worker implements WorkerCalls {
     const { conf, joining } = start;
     this.#logLevel = start.logLevel;
     this.#folder = start.folder;
+    this.#workerCount = conf.workers;
     const supervisor = this.#supervisor;
     const joined = this.#joined = joining && await this.#join(start, joining);
     this.#running = joined ?? await startNode(conf, this.#prepare(start, conf, ownWorkers(conf, gossipHost(conf))));

@@ -11,14 +11,17 @@
  */
 import { assert } from "../../lib/assert.ts";
 import type { Clock } from "../../system/clock.ts";
+import { SLICE_MS } from "../../system/slices.ts";
 import type { Dataset } from "./dataset.ts";
 import type { Keyspace } from "./keyspace.ts";
 import type { Arena } from "./memory/arena.ts";
 import type { IdSet } from "./memory/id_set.ts";
+import type { EngineSettings } from "./settings.ts";
 
 /** A pass begins when the free space exceeds both this fraction of the data and this size. */
 const FREE_PART = 1 / 16;
 const FREE_BYTES_MIN = 8 << 20;
+const SLICE_MS_MAX = 40;
 const STEP_KEYS = 16;
 const STEP_ELEMENTS = 256;
 /** The pause after a pass that has emptied less than half of its segments. */
@@ -27,6 +30,7 @@ const FUTILE_PAUSE_MS = 10_000;
 interface Parts {
   readonly arena: Arena;
   readonly clock: Clock;
+  readonly settings: EngineSettings;
   readonly storedDatasets: readonly Dataset[];
 }
 
@@ -48,7 +52,18 @@ export class Defragmentation {
   get isDue(): boolean {
     const { arena, clock } = this.#parts;
     if (this.isRunning) return true;
-    return arena.freeBytes > Math.max(FREE_BYTES_MIN, FREE_PART * arena.usedBytes) && clock.now() >= this.#notBefore;
+    return arena.freeBytes > this.#toleratedBytes && clock.now() >= this.#notBefore;
+  }
+  /** The length of the next slice. It grows with the memory beyond `maxmemory`, so that writers can't outrun a pass. */
+  get sliceMs(): number {
+    const { arena, settings: { values: { maxmemory } } } = this.#parts;
+    const excess = maxmemory === 0
+      ? 0
+      : Math.min(arena.freeBytes, arena.reservedBytes - maxmemory) / this.#toleratedBytes;
+    return Math.min(SLICE_MS_MAX, SLICE_MS * Math.max(1, excess) ** 3);
+  }
+  get #toleratedBytes(): number {
+    return Math.max(FREE_BYTES_MIN, FREE_PART * this.#parts.arena.usedBytes);
   }
   /** Begins a pass that empties segments of this total size. */
   start(bytes: number): void {

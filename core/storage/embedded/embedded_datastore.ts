@@ -137,7 +137,7 @@ const BRIEF_BYTES_MAX = 16 * 1024;
 const LOG_PERIOD_MS = 1000;
 /** FLUSHALL and FLUSHDB arrive range by range. The sweep waits this long for the remaining ranges. */
 const FREEING_DELAY_MS = 1000;
-/** The pause between two slices, which leaves clients at least two thirds of the time. */
+/** The pause between two slices of defragmentation. */
 const DEFRAGMENTATION_PAUSE_MS = 10;
 
 const discarded = new Failure(FailureKind.Unavailable, "Storage", "the replica was discarded while the read waited");
@@ -559,7 +559,7 @@ export class EmbeddedDataStore implements DataStore {
     this.#stopDefragmentation = clock.after(DEFRAGMENTATION_PAUSE_MS, () => {
       this.#stopDefragmentation = undefined;
       try {
-        runSlice(() => defragmentation.step(), clock);
+        runSlice(() => defragmentation.step(), clock, defragmentation.sliceMs);
         this.#scheduleDefragmentation();
       } catch (error) {
         this.#reportFailure(0, error);

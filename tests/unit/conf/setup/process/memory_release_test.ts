@@ -4,7 +4,7 @@ import { MemoryRelease } from "../../../../../conf/setup/process/memory_release.
 const MB = 2 ** 20;
 
 /** Returns a function that lets seconds pass with these sizes in MB, and returns the steps that were taken. */
-function start() {
+function start(limit = Infinity) {
   const state = { rss: 100, heap: 20, external: 10, cpu: 0, requests: 0 };
   const steps: string[] = [];
   let [now, userSeconds, work] = [0, 0, 0];
@@ -18,6 +18,7 @@ function start() {
     cpu: () => ({ userSeconds, systemSeconds: 0 }),
     collect: () => void steps.push("collect"),
     clientWork: () => work,
+    limitBytes: () => limit * MB,
     endCollection() {},
     trim: () => void steps.push("trim"),
   }, 0);
@@ -61,4 +62,12 @@ Deno.test("MemoryRelease doesn't pause a process with a large heap", () => {
   const run = start();
   assertEquals(run(60, { rss: 900, heap: 500 }), "");
   assertEquals(run(2, { heap: 30 }), "collect,trim");
+});
+
+Deno.test("MemoryRelease trims a busy process only while it grows close to its container's limit", () => {
+  const run = start(1000);
+  assertEquals(run(60, { rss: 740, requests: 1 }), "");
+  assertEquals(run(60, { rss: 800 }), "trim");
+  assertEquals(run(60, { rss: 850 }), "");
+  assertEquals(run(60, { rss: 870 }), "trim");
 });
