@@ -27,6 +27,12 @@ export interface CopyDigest {
   readonly cursor: string | undefined;
 }
 
+/**
+ * Whether a node's replica can fetch a key from its primary again (verify/refetch.ts). It is `busy` while it or another
+ * replica is catching up.
+ */
+export type RefetchState = "primary" | "ready" | "busy" | "unable";
+
 export interface CopyCodec {
   /** Returns a request for the number of keys in a database. */
   countKeys(): Request;
@@ -66,6 +72,9 @@ export interface CopyCodec {
   create(key: Uint8Array, dump: Reply, timeToLive: Reply, nowMs: number): Request | undefined;
   /** A write that changes nothing, but whose effect is the key's current value (effects/effect.ts). */
   logAgain(key: Uint8Array): Request;
+  /** Asks a peer for its `RefetchState`. With `starts`, a peer that is ready also begins to fetch the key. */
+  refetch(key: Uint8Array, starts: boolean): Request;
+  readRefetchState(reply: Reply): RefetchState;
 
   /** Returns a request for the approximate memory of a key. */
   askSize(key: Uint8Array): Request;

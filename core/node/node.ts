@@ -78,7 +78,8 @@ import { DeferringDataStore } from "../storage/deferring_datastore.ts";
 import type { UserDirectory } from "../contracts/users.ts";
 import { Workers } from "./workers.ts";
 import { AutoRepair } from "../verify/auto_repair.ts";
-import { Verifier } from "../verify/verifier.ts";
+import { Refetch } from "../verify/refetch.ts";
+import { replicaSetOf, Verifier } from "../verify/verifier.ts";
 import { type Address, addressError, addressOf, formatAddress, type Listener } from "../system/transport.ts";
 import type { Ends } from "../reports/client_view.ts";
 import { deniesAnonymous } from "./protected_mode.ts";
@@ -167,6 +168,7 @@ export class Node implements NodeView {
   /** The latest ring. With ordered replication, requests may still use the previous one. */
   latestTopology: Topology;
   readonly verifier: Verifier;
+  readonly refetch: Refetch;
   readonly autoRepair: AutoRepair;
   /** The local datastore, restricted by the node's state. */
   readonly localStore: DeferringDataStore;
@@ -277,7 +279,12 @@ export class Node implements NodeView {
       times: { tick, clock, limitMs },
       onMissedWrite: (replica, failure) => missedWrites.add(replica, failure),
     });
+    this.refetch = new Refetch((name) => {
+      const log = this.coordinator.cluster.logs[replicaSetOf(name, verifierParts).id];
+      return this.logs.status.replicas.find(({ replicaSet }) => replicaSet.id === log);
+    });
     const verifierParts = {
+      refetch: this.refetch,
       protocol,
       clock,
       logger,

@@ -30,6 +30,8 @@ import type { Address } from "../system/transport.ts";
 import type { SettingSharing } from "../contracts/setting.ts";
 import type { AclFile, UserDirectory, UserSharing } from "../contracts/users.ts";
 import type { CredentialSharing } from "../contracts/credential.ts";
+import type { RefetchState } from "../contracts/copy_codec.ts";
+import type { KeyName } from "../effects/effect.ts";
 
 /** An option by its name in the configuration. */
 export interface Setting {
@@ -208,6 +210,7 @@ interface StorageView {
   /** The error for a command that adds data, if it is known in advance. */
   readonly memoryRefusal?: string | undefined;
   readonly rackData?: RackData;
+  readonly refetch?: { answer(name: KeyName, starts: boolean): RefetchState };
   /** True if the datastores of all nodes can check the permissions of a script's user. */
   readonly enginesCheckUsers?: boolean;
 }

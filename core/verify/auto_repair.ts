@@ -21,6 +21,7 @@ import type { Random } from "../system/random.ts";
 import { addressOf } from "../system/transport.ts";
 import type { RepairStatus, VerifyReport } from "../reports/verify_report.ts";
 import { areEqual, ClusterCopies, type Copy, CopyError } from "./cluster_copies.ts";
+import type { Pause } from "./refetch.ts";
 import { Verification } from "./verification.ts";
 import { replicaSetOf, type VerifierParts } from "./verifier.ts";
 
@@ -39,7 +40,7 @@ const KEYS_PER_SECOND = 1_000;
 /** The time before a pass. It doubles after each pass that fails. */
 const PAUSE_MS = 10_000;
 const PAUSE_MS_MAX = 600_000;
-/** A larger value would block its primary for too long, or can't be copied at all. */
+/** In one piece, a larger value would block its primary for too long, or can't be copied at all. */
 const VALUE_MB_MAX = 64;
 const NOT_PRIMARY = "its primary hasn't repaired it yet";
 
@@ -135,7 +136,7 @@ export class AutoRepair implements RepairStatus {
       topology: () => cluster().topology,
       ownersOf: (name) => ownersIfOwn(replicaSetOf(name, this.#parts)),
       learnersOf: () => [],
-      repair: { isSafe: () => true, run: (name, found) => this.#repair(name, found, copies) },
+      repair: { isSafe: () => true, run: (name, found, pause) => this.#repair(name, found, copies, pause) },
     });
     this.runs++;
     pass.finished.then(() => {
@@ -176,7 +177,12 @@ export class AutoRepair implements RepairStatus {
   }
 
   /** Returns why this node doesn't repair the key, or undefined. */
-  async #repair(name: KeyName, found: readonly Copy[], copies: ClusterCopies): Promise<string | undefined> {
+  async #repair(
+    name: KeyName,
+    found: readonly Copy[],
+    copies: ClusterCopies,
+    pause: Pause,
+  ): Promise<string | undefined> {
     const { cluster, logs, reportOf } = this.#parts;
     const { id, local, remote } = replicaSetOf(name, this.#parts);
     const replica = logs.status.replicas.find(({ replicaSet }) => replicaSet.id === cluster().logs[id]);
@@ -194,10 +200,15 @@ export class AutoRepair implements RepairStatus {
     try {
       const reason = await findReasonToSkip(name, own, found, local, copies);
       if (reason !== undefined) return reason;
+      const near = found.filter(({ node }) => node === 0 || local.includes(node));
+      if (!targets.datacenters && hasAllKeys(replica) && await this.#parts.refetch.run(name, near, copies, pause)) {
+        return undefined;
+      }
     } catch (error) {
       if (error instanceof CopyError) return error.message;
       throw error;
     }
+    if (found.some(({ bytes = 0 }) => bytes > VALUE_MB_MAX * 2 ** 20)) return `it has over ${VALUE_MB_MAX} MB`;
     return hasAllKeys(replica) && conflicts.repair(name, targets) ? undefined : NOT_PRIMARY;
   }
 }
@@ -214,7 +225,7 @@ function problemOf({ problem, differentKeys, repairedKeys, examples }: VerifyRep
 
 /**
  * The primary's value wins, because clients have seen it. Returns a reason not to repair if the primary's datastore may
- * have lost data instead, or if the value is too large.
+ * have lost data instead.
  */
 async function findReasonToSkip(
   { database, key }: KeyName,
@@ -225,7 +236,6 @@ async function findReasonToSkip(
 ): Promise<string | undefined> {
   const { codec } = copies;
   const holders = found.filter(({ digest }) => digest !== undefined);
-  if (holders.some(({ bytes = 0 }) => bytes > VALUE_MB_MAX * 2 ** 20)) return `it has over ${VALUE_MB_MAX} MB`;
   const others = holders.filter((copy) => !areEqual(copy, own));
   if (2 * others.length >= holders.length) {
     const types = await Promise.all(

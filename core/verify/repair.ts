@@ -2,8 +2,10 @@
  * Makes the replicas of a key equal.
  *
  * With `replication: ordered`, the value of the primary wins. It logs that value again, so all replicas receive it in
- * log order, and no client's write is lost. Otherwise, the value that most replicas have is written to the others. If
- * several are equally frequent, the one in the first rack wins, and a value wins over a missing key.
+ * log order, and no client's write is lost. Followers fetch a large value instead (refetch.ts).
+ *
+ * Without a log, the value that most replicas have is written to the others. If several are
+ * equally frequent, the one in the first rack wins, and a value wins over a missing key.
  */
 import { encodeLatin1 } from "../lib/bytes.ts";
 import { Consistency } from "../pipeline/consistency.ts";
@@ -12,6 +14,7 @@ import type { LogParts } from "../coordinator/log_router.ts";
 import type { KeyName } from "../effects/effect.ts";
 import type { Request } from "../pipeline/request.ts";
 import { areEqual, type ClusterCopies, type Copy, CopyError } from "./cluster_copies.ts";
+import type { Pause, Refetch } from "./refetch.ts";
 
 export class Repair {
   readonly #copies: ClusterCopies;
@@ -26,6 +29,7 @@ export class Repair {
     copies: ClusterCopies,
     logs: LogParts,
     logOf: (name: KeyName) => number | undefined,
+    readonly refetch: Refetch,
     readonly keepsKeys = false,
   ) {
     this.#copies = copies;
@@ -39,11 +43,11 @@ export class Repair {
   }
 
   /** Repairs a key. Returns the reason if that isn't possible. */
-  async run(name: KeyName, copies: readonly Copy[]): Promise<string | undefined> {
+  async run(name: KeyName, copies: readonly Copy[], pause: Pause): Promise<string | undefined> {
     const log = this.#logOf(name);
     try {
       if (log === undefined) await this.#copyMajority(name, copies);
-      else await this.#logAgain(name, log);
+      else if (!await this.refetch.run(name, copies, this.#copies, pause)) await this.#logAgain(name, log);
     } catch (error) {
       if (!(error instanceof CopyError)) throw error;
       return error.message;

@@ -151,6 +151,11 @@ export class Verification {
       this.#pauses.add(end);
     });
   }
+  readonly #pause = async (ms: number): Promise<void> => {
+    this.#check();
+    await this.#sleep(ms);
+    this.#check();
+  };
   /** Charges `keys` to the rate limit, and sleeps if necessary. */
   async #pay(keys: number): Promise<void> {
     const now = this.#parts.copies.clock.now();
@@ -287,7 +292,9 @@ export class Verification {
     if (!isUnchanged) {
       if (suspect.comparisons < COMPARISONS_MAX) return this.#compareLater(suspect, copies);
       this.#counts.changingKeys++;
-      if (this.#options.repairs && this.#parts.repair.isSafe(name)) await this.#parts.repair.run(name, copies);
+      if (this.#options.repairs && this.#parts.repair.isSafe(name)) {
+        await this.#parts.repair.run(name, copies, this.#pause);
+      }
       return;
     }
     if (suspect.repairs === 0) this.#counts.differentKeys++;
@@ -296,7 +303,7 @@ export class Verification {
       ? undefined
       : isLast
       ? "still different after the repair"
-      : await this.#parts.repair.run(name, copies);
+      : await this.#parts.repair.run(name, copies, this.#pause);
     if (suspect.repairs === 0 || problem !== undefined) this.#addExample(name, copies, problem);
     if (!this.#options.repairs || problem !== undefined) return;
     suspect.repairs++;

@@ -17,6 +17,7 @@ import { ClusterCopies, CopyError } from "./cluster_copies.ts";
 import { addressOf } from "../system/transport.ts";
 import { type DataSize, estimateSize } from "./data_size.ts";
 import { movePrivateCopies } from "./private_copies.ts";
+import type { Refetch } from "./refetch.ts";
 import { Repair } from "./repair.ts";
 import { Verification } from "./verification.ts";
 
@@ -27,6 +28,7 @@ export interface VerifierParts {
   readonly partitioner: Partitioner;
   readonly databases: number;
   readonly logs: LogRouter;
+  readonly refetch: Refetch;
   cluster(): ClusterView;
 }
 
@@ -59,6 +61,7 @@ export class Verifier {
       copies,
       requests,
       (name) => cluster().logs[replicaSetOf(name, this.#parts).id],
+      this.#parts.refetch,
       options.keepsKeys,
     );
     this.#current = new Verification(options, {

@@ -1,9 +1,10 @@
 /** The `CopyCodec` for Redis: the requests that compare and repair a key across replicas. */
-import { decode } from "../../core/lib/bytes.ts";
-import type { CopyCodec, CopyDigest } from "../../core/contracts/copy_codec.ts";
+import { decode, decodeLatin1 } from "../../core/lib/bytes.ts";
+import type { CopyCodec, CopyDigest, RefetchState } from "../../core/contracts/copy_codec.ts";
 import type { Query, QueryPart } from "../../core/pipeline/query.ts";
 import type { Reply } from "../../core/pipeline/reply.ts";
 import { Request } from "../../core/pipeline/request.ts";
+import type { NodeView } from "../../core/reports/node_view.ts";
 import type { CommandTable } from "./commands/command_table.ts";
 import { resolvedRequest } from "./wire/build_request.ts";
 import { addDigests, digestPart, FIRST, readsOf } from "./digests.ts";
@@ -116,6 +117,9 @@ export function copyCodec(table: CommandTable, toPortable: (payload: Uint8Array)
       return resolvedRequest(table, ["EVAL", CREATE, "1", key, restore.arg(2), restore.arg(3)]);
     },
     logAgain: (key) => resolvedRequest(table, ["EVAL", REPLACE, "1", key]),
+    refetch: (key, starts) =>
+      Object.assign(build(`${table.refetch.name} ${starts ? "start" : "ask"}`, key), { command: table.refetch }),
+    readRefetchState: (reply) => new ReplyCursor().begin(reply).text as RefetchState,
 
     askSize: (key) => build("MEMORY USAGE", key),
     readSize: (reply) => new ReplyCursor().begin(reply).isNull ? 0 : integerOf(reply),
@@ -137,6 +141,13 @@ export function copyCodec(table: CommandTable, toPortable: (payload: Uint8Array)
       return resolvedRequest(table, ["FUNCTION", "RESTORE", bytes.slice(start, end), "REPLACE"]);
     },
   };
+}
+
+/** Answers `CopyCodec.refetch`. */
+export function answerRefetch(request: Request, { refetch }: Pick<NodeView, "refetch">): Query {
+  const name = { database: request.database, key: decodeLatin1(request.arg(2)) };
+  const state = refetch?.answer(name, request.isWord(1, "start")) ?? "unable";
+  return { parts: [], answer: (_, out) => out.ascii(`+${state}\r\n`) };
 }
 
 const CREATE = "if redis.call('EXISTS',KEYS[1])==1 then return 0 end " +

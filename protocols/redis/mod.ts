@@ -39,7 +39,7 @@ import { blockingCodec } from "./blocking.ts";
 import { buildRequest, commandOf } from "./wire/build_request.ts";
 import { isLegacy, legacyForm } from "./commands/legacy_commands.ts";
 import { CommandTable, type RedisCommand } from "./commands/command_table.ts";
-import { copyCodec } from "./copies.ts";
+import { answerRefetch, copyCodec } from "./copies.ts";
 import { RedisExpiry } from "./effects/expiry.ts";
 import { LateEffects } from "./effects/late.ts";
 import { ReplyFormat, RespWriter } from "./wire/encode.ts";
@@ -230,6 +230,7 @@ export class RedisProtocol implements Protocol {
     const ofAll = request.scope === Scope.Ring ? askOthers(request, client, node, this.table) : undefined;
     if (ofAll !== undefined) return ofAll;
     if (request.command === this.table.digest) return this.copies.queryFor(request, node.clock.wall());
+    if (request.command === this.table.refetch) return answerRefetch(request, node);
     const { name, row } = request.command as RedisCommand;
     // Only the embedded engine has `keyCount`. The node answers these reports for it.
     if (row.isReport) return node.dataStore.keyCount ? undefined : passOn(request, this.table.passedOn);

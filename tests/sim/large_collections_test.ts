@@ -11,6 +11,8 @@ import { DATA_FILE, racks, SimCluster } from "../support/sim_cluster.ts";
 import { completeSegments } from "../../core/storage/embedded/file/segment_names.ts";
 import { settled } from "../support/settled.ts";
 import { SimDisk } from "../support/sim_disk.ts";
+import { encode } from "../../core/lib/bytes.ts";
+import type { EmbeddedDataStore } from "../../core/storage/embedded/embedded_datastore.ts";
 
 /** On a simulated disk, this is large. */
 const ELEMENTS = 60;
@@ -260,5 +262,38 @@ for (let seed = 1; seed <= 4; seed++) {
         assertEquals(copy, first, read);
       }
     }
+  });
+}
+
+for (const kind of ["verification", "automatic repair"]) {
+  Deno.test(`the ${kind} sends followers a large collection in parts, and keeps the quorum`, async () => {
+    await using cluster = await SimCluster.start(racks(3), { delayMs: 1, conf: { replication: "ordered" } });
+    await cluster.ready();
+    const client = await cluster.connect(0);
+    await client.call("SELECT", 1);
+    await client.call("HSET", "h", ...Array.from({ length: 300 }, (_, i) => [i, "x".repeat(4000)]).flat());
+    await cluster.clock.run(500);
+    const nodes = cluster.nodes.map(({ running }) => running.node);
+    const replicas = nodes.map(({ logs }) => logs.status.replicas[0]!);
+    const followers = [0, 1, 2].filter((i) => !replicas[i]!.isPrimary);
+    for (const i of followers) {
+      const { keyspace, hashes } = (nodes[i]!.dataStore as EmbeddedDataStore).engine.dataset(1);
+      hashes.set(keyspace.find(encode("h")), encode("7"), encode(`wrong ${i}`));
+    }
+    using parts = recordParts();
+    const { verifier, autoRepair } = nodes[followers[0]!]!;
+    if (kind === "verification") verifier.start({ repairs: true, keysPerSecond: 100_000 });
+    else autoRepair.request("a test");
+    const { end } = replicas[0]!.log;
+    await cluster.clock.until(() => {
+      assertGreater(replicas.filter(({ log }) => log.canVote).length, 1);
+      return verifier.report?.state !== "running" && !nodes.some(({ autoRepair }) => autoRepair.isPending);
+    }, 120_000);
+    assertEquals(parts.all.filter(({ isLast }) => isLast).length, 2);
+    assertEquals(replicas[0]!.log.end, end, "the value isn't logged");
+    assertEquals(
+      nodes.reduce((sum, { autoRepair }) => sum + autoRepair.repairedKeys, verifier.report?.repairedKeys ?? 0),
+      1,
+    );
   });
 }

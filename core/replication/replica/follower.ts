@@ -18,6 +18,7 @@ import { DatastoreCall } from "./datastore_link.ts";
 import type { SharedReplica } from "./shared.ts";
 import { RoleKind } from "./role.ts";
 import type { Message } from "../messages/messages.ts";
+import type { KeyName } from "../../effects/effect.ts";
 
 interface FollowingReplica extends SharedReplica {
   readonly catchUp: { onAppended(): void };
@@ -261,14 +262,18 @@ export class Follower {
   /** Called every heartbeat interval, while this replica follows a primary. */
   tick(): void {
     const replica = this.#replica;
-    const { log, datastore, coordinator, known, node: { counters } } = replica;
+    const { log, datastore, node: { counters } } = replica;
     if (this.#hasUnacknowledged || !log.canVote) this.acknowledge();
     const wrong = log.isCopying ? [] : datastore.takeWrongKeys(REPLACE_AFTER);
     if (wrong.length === 0) return;
-    // Rejoining the primary fetches the values of these keys.
     counters.repliesDiffered += wrong.length;
-    log.addUncertainKeys(wrong);
-    replica.leaveEpoch();
+    this.refetch(wrong);
+  }
+  /** Joins the primary again, which then sends the values of these keys. */
+  refetch(keys: readonly KeyName[]): void {
+    const { log, coordinator, known } = this.#replica;
+    log.addUncertainKeys(keys);
+    this.#replica.leaveEpoch();
     coordinator.statuses.consider(known.peer!);
   }
   /** Schedules one acknowledgement, at the end of the tick, for everything that has arrived. */

@@ -60,6 +60,8 @@ export class CommandTable {
   readonly transaction: RedisCommand;
   /** Returns digests of keys, to compare replicas (copies.ts). Only other nodes can send it. */
   readonly digest: RedisCommand;
+  /** Repairs a large key on a follower (copies.ts). Only other nodes can send it. */
+  readonly refetch: RedisCommand;
   /** Reports which keys have changed (ChangeKind). Only other nodes and the datastore can send it. */
   readonly changes: RedisCommand;
   /** A query between nodes about scripts, subscribers or feeds (spanning/queries.ts). Clients can't send it. */
@@ -118,6 +120,7 @@ export class CommandTable {
       hasCost: true,
     });
     this.digest = placeholder("dynomite.digest", { asksDatastores: true });
+    this.refetch = placeholder("dynomite.refetch", { asksDatastores: true });
     this.changes = placeholder("dynomite.changes", { routing: Routing.Subscribers });
     this.ask = placeholder("dynomite.ask", { routing: Routing.Subscribers });
     top.set("post", this.http);
@@ -283,6 +286,7 @@ export class CommandTable {
     if (command === this.unknown) {
       if (request.isWord(0, this.changes.name)) request.command = this.changes;
       if (request.argCount === 3 && request.isWord(0, this.ask.name)) request.command = this.ask;
+      if (request.argCount === 3 && request.isWord(0, this.refetch.name)) request.command = this.refetch;
       const isDigest = request.argCount > 2 && request.isWord(0, this.digest.name);
       if (isDigest) request.command = this.digest;
       return;
