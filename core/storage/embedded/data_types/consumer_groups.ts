@@ -30,6 +30,8 @@ const ConsumerWord = { SeenAt: 3, ActiveAt: 5, Pending: 7, Name: 8 } as const;
 const Pending = { DeliveredAt: ID_WORDS, Deliveries: 2 + ID_WORDS, Consumer: 4 + ID_WORDS } as const;
 const PENDING_BYTES = 4 * (5 + ID_WORDS);
 const POLL_PERIOD_MS = 1000;
+/** A cursor of `relocate` has a position in the table of groups, and below this the step within that group. */
+const STEPS_MAX = 2 ** 20;
 
 /** The order in which pending entries can be claimed: released ones first, then by time of delivery, then by id. */
 class TimeOrder implements Target {
@@ -277,6 +279,58 @@ export class ConsumerGroups {
     if (table === 0) return;
     for (const group of sorted(this.#groups, table)) this.#freeGroup(group);
     this.#groups.free(table);
+  }
+  /** Like `ValueType.relocate`. */
+  relocate(stream: number, cursor: number, count: number): number {
+    const table = this.#arena.relocateAt(stream, GROUPS);
+    if (table === 0) return 0;
+    const step = cursor % STEPS_MAX;
+    let hasMore = false;
+    const next = this.#groups.relocate(table, Math.floor(cursor / STEPS_MAX), 1, (record) => {
+      const group = this.#groups.relocateRecord(table, record);
+      if (step === 0) this.#relocateConsumers(group);
+      this.#relocateIndex(group, Group.ByTime);
+      const length = this.#ids.order.length(this.#relocateIndex(group, Group.Pending));
+      const end = Math.min(length, (step + 1) * count);
+      for (let rank = step * count; rank < end; rank++) this.#relocatePending(group, rank);
+      hasMore ||= end < length;
+    });
+    return hasMore && step + 1 < STEPS_MAX ? cursor + 1 : next * STEPS_MAX;
+  }
+  #relocateConsumers(group: number): void {
+    const { order } = this.#ids;
+    const table = this.#arena.relocateAt(group, Group.Consumers);
+    this.#consumers.relocate(table, 0, Infinity, (record) => {
+      const consumer = this.#consumers.relocateRecord(table, record);
+      const index = this.#relocateIndex(consumer, ConsumerWord.Pending);
+      if (consumer === record) return;
+      order.seekRank(index, 0);
+      for (let pending; (pending = order.next()) !== 0;) this.#arena.set(pending, Pending.Consumer, consumer);
+    });
+  }
+  /** Relocates what even an empty index has. Its other chunks follow their records. */
+  #relocateIndex(owner: number, word: number): number {
+    const index = this.#arena.relocateAt(owner, word);
+    this.#ids.order.relocate(index, 0, 0, (record) => record);
+    return index;
+  }
+  #relocatePending(group: number, rank: number): void {
+    const arena = this.#arena;
+    const { order } = this.#ids;
+    order.seekRank(arena.get(group, Group.Pending), rank);
+    const pending = order.next();
+    // The searches still read the old block.
+    const moved = arena.mustMove(pending) ? arena.duplicate(pending) : pending;
+    const replace = (index: number, rank: number) => order.relocate(index, rank, 1, () => moved);
+    replace(arena.get(group, Group.Pending), rank);
+    this.#seekByTime(group, moved);
+    replace(arena.get(group, Group.ByTime), order.rank);
+    const consumer = arena.get(moved, Pending.Consumer);
+    if (consumer !== 0) {
+      this.#ids.seek(arena.get(consumer, ConsumerWord.Pending), moved);
+      replace(arena.get(consumer, ConsumerWord.Pending), order.rank);
+    }
+    if (moved !== pending) arena.free(pending);
   }
 
   #tableOf(id: number): number {

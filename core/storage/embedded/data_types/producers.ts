@@ -25,6 +25,7 @@ const Producer = { Tags: 3, Oldest: 4, Newest: 5, Name: 6 } as const;
 const Tag = { Newer: 3, Id: 4, Name: 4 + ID_WORDS } as const;
 /** With each message, the old tags of this many producers are removed, so that inactive producers take no memory. */
 const SWEPT_PRODUCERS = 2;
+const RELOCATED_PRODUCERS = 4;
 
 /** `id` is that of the stream's key. */
 export class Producers {
@@ -116,6 +117,25 @@ export class Producers {
     const all = this.#open(target);
     this.#setMetadata(all, found);
     for (const { name, tags } of found.producers) for (const [tag, entry] of tags) this.#add(all, name, tag, entry);
+  }
+  /** Like `ValueType.relocate`, for a few producers. */
+  relocate(stream: number, cursor: number): number {
+    const arena = this.#arena;
+    const all = arena.relocateAt(stream, PRODUCERS);
+    if (all === 0) return 0;
+    const table = arena.relocateAt(all, All.Table);
+    return this.#producers.relocate(table, cursor, RELOCATED_PRODUCERS, (record) => {
+      const producer = this.#producers.relocateRecord(table, record);
+      const tags = arena.relocateAt(producer, Producer.Tags);
+      this.#tags.relocate(tags, 0, Infinity, () => {});
+      let last = producer;
+      for (let word: number = Producer.Oldest; arena.get(last, word) !== 0; word = Tag.Newer) {
+        const tag = this.#tags.relocateRecord(tags, arena.get(last, word));
+        arena.set(last, word, tag);
+        last = tag;
+      }
+      arena.set(producer, Producer.Newest, last);
+    });
   }
   free(stream: number): void {
     const arena = this.#arena;

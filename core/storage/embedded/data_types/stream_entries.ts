@@ -159,11 +159,19 @@ export class StreamEntries {
 
   /** Replaces the index and the blocks by copies, for a stream that is a copy itself. */
   unshare(): void {
-    const index = this.#index.open(duplicate(this.#arena, this.#index.handle));
+    const index = this.#index.open(this.#arena.duplicate(this.#index.handle));
     this.#arena.set(this.#stream, ENTRIES, index.handle);
     for (let slot = 0; slot < index.slots; slot++) {
-      if (index.blockOf(slot) !== 0) index.setBlock(slot, duplicate(this.#arena, index.blockOf(slot)));
+      if (index.blockOf(slot) !== 0) index.setBlock(slot, this.#arena.duplicate(index.blockOf(slot)));
     }
+  }
+  /** Like `ValueType.relocate`, with a slot as the cursor. */
+  relocate(slot: number, count: number): number {
+    const index = this.#index.open(this.#arena.relocateAt(this.#stream, ENTRIES));
+    for (; slot < index.slots && count > 0; slot++, count--) {
+      index.setBlock(slot, this.#arena.relocate(index.blockOf(slot)));
+    }
+    return slot < index.slots ? slot : 0;
   }
 
   /** Returns the number of entries in the slot. If it is vacant or -1, no block is open. */
@@ -175,11 +183,4 @@ export class StreamEntries {
     this.#index.readBase(slot, this.#block.base);
     return this.#index.countOf(slot);
   }
-}
-
-export function duplicate(arena: Arena, block: number): number {
-  const size = arena.sizeOf(block);
-  const copy = arena.allocate(size);
-  arena.write(copy, 0, arena.bytesOf(block), arena.startOf(block), arena.startOf(block) + size);
-  return copy;
 }

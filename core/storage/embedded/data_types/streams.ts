@@ -10,7 +10,7 @@ import type { ValueWriter } from "../../../pipeline/reply_writer.ts";
 import type { Changes } from "../file/changes.ts";
 import type { Keyspace } from "../keyspace.ts";
 import type { Arena } from "../memory/arena.ts";
-import type { ValueType } from "../memory/value_type.ts";
+import { relocateBoth, type ValueType } from "../memory/value_type.ts";
 import { ConsumerGroups, GROUPS } from "./consumer_groups.ts";
 import {
   advanceId,
@@ -25,7 +25,7 @@ import {
 } from "./id_order.ts";
 import { End } from "./packed_list.ts";
 import { PRODUCERS, Producers } from "./producers.ts";
-import { duplicate, ENTRIES, type EntryReader, StreamEntries } from "./stream_entries.ts";
+import { ENTRIES, type EntryReader, StreamEntries } from "./stream_entries.ts";
 import { LAST_ID, type StreamId, type StreamMetadata } from "./stream_id.ts";
 
 export interface StreamEntry {
@@ -236,7 +236,7 @@ export class Streams implements ValueType {
     this.producers.record(id, changes);
   }
   copy(value: number): number {
-    const copy = duplicate(this.#arena, value);
+    const copy = this.#arena.duplicate(value);
     this.#entries.open(copy).unshare();
     this.#arena.set(copy, GROUPS, 0);
     this.#arena.set(copy, PRODUCERS, 0);
@@ -244,9 +244,16 @@ export class Streams implements ValueType {
     this.producers.copy(value, copy);
     return copy;
   }
-  relocate(id: number): number {
+  relocate(id: number, cursor: number, count: number): number {
     this.#keyspace.records.relocateValue(id);
-    return 0;
+    const stream = this.#keyspace.valueOf(id);
+    const others = (cursor: number) =>
+      relocateBoth(
+        cursor,
+        (slot) => this.#entries.open(stream).relocate(slot, count),
+        (position) => this.producers.relocate(stream, position),
+      );
+    return relocateBoth(cursor, others, (cursor) => this.groups.relocate(stream, cursor, count));
   }
   free(value: number, _cursor = 0, count = Infinity): number {
     const entries = this.#entries.open(value);

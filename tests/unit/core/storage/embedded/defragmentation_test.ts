@@ -17,6 +17,14 @@ const FILLS: Record<string, readonly string[]> = {
   sorted: ["ZADD % # m#"],
   list: [`RPUSH % #${"x".repeat(600)}`],
   array: ["ARSET % # v#"],
+  stream: [
+    "XADD % #-1 f v#",
+    "XGROUP CREATE % g 0",
+    "XGROUP CREATE % unused 0",
+    "XREADGROUP GROUP g c STREAMS % >",
+    "XNACK % g FAIL IDS 1 7-1",
+    "XIDMPRECORD % p t# #-1",
+  ],
 };
 const REMOVALS = ["DEL %#", "HDEL % #", "SREM % m#", "ZREM % m#", "LPOP %", "ARDEL % #", "XDEL % #-1", "XACK % g #-1"];
 const SIZES = [1, 40, 2100];
@@ -33,13 +41,14 @@ Deno.test("a pass of Defragmentation moves every block of every type, in steps",
     using redis = new EmbeddedRedis();
     const { arena, defragmentation } = redis.engine;
     fill(redis, type);
-    const before = [redis.run("DEBUG DIGEST"), arena.usedBytes];
+    const state = () => [redis.run("DEBUG DIGEST"), redis.run("DUMP stream2100:"), arena.usedBytes];
+    const before = state();
     const endEvacuation = arena.endEvacuation.bind(arena);
     let [pinnedBytes, steps] = [-1, 0];
     arena.endEvacuation = () => pinnedBytes = endEvacuation();
     for (defragmentation.start(Infinity); defragmentation.step();) steps++;
     assertEquals(pinnedBytes, 0, type);
-    assertEquals([redis.run("DEBUG DIGEST"), arena.usedBytes], before, type);
+    assertEquals(state(), before, type);
     if (type !== "string" && type !== "list") assertGreater(steps, 5, type);
   }
 });
@@ -72,6 +81,7 @@ Deno.test("Defragmentation is invisible to clients, snapshots and expiry", async
   }
   assertEquals(restored.run("DEBUG DIGEST"), digest);
   both("DEBUG DIGEST");
+  for (const size of SIZES) both(`XREADGROUP GROUP g c STREAMS stream${size}: 0`);
   redis.clock.now = now;
   for (const { clock, engine } of [redis, twin]) {
     await clock.run(LATER);
