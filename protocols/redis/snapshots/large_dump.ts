@@ -6,7 +6,7 @@ import { FrozenElements, FrozenSequence } from "../../../core/storage/embedded/l
 import type { SteppedReader } from "../../../core/storage/embedded/large/stepped_reader.ts";
 import { KeyType } from "../../../core/storage/embedded/schema.ts";
 import { readStreamState } from "../../../core/storage/embedded/values.ts";
-import { appendView, stringWriter, writeLength, writeTime } from "../engine/dump/encoding.ts";
+import { stringWriter, writeLength, writeScore, writeTime } from "../engine/dump/encoding.ts";
 import { Type } from "../engine/dump/payload.ts";
 import type { Entry } from "../engine/dump/rdb_file.ts";
 import { needsLatestForm, writeNodes, writeStreamState } from "../engine/dump/stream.ts";
@@ -64,7 +64,7 @@ export class LargeDump {
         this.#type = Type.SortedSet;
         return new FrozenElements(dataset, id, sortedSets, (member) => {
           sortedSets.writeName(this.reader.id, member, strings);
-          appendView(this.#out, 8).setFloat64(0, sortedSets.scoreOf(this.reader.id, member), true);
+          writeScore(sortedSets.scoreOf(this.reader.id, member), this.#out);
         });
       case KeyType.Hash:
         return this.#openHash(dataset, id);
@@ -100,7 +100,7 @@ export class LargeDump {
     this.#back.push(end.take());
     this.#count = 0;
     return this.#openSequence(dataset, id, (index, count, out) => {
-      this.#count += writeNodes(streams.read(streams.slice(this.reader.id, index, count)), out);
+      this.#count += writeNodes((visit) => streams.forEach(streams.slice(this.reader.id, index, count), visit), out);
     });
   }
   #openSequence(dataset: Dataset, id: number, write: (index: number, count: number, out: ByteWriter) => void) {

@@ -220,8 +220,9 @@ export class ConsumerGroups {
   ): PendingEntry[] {
     const index = this.#pendingOf(id, group, consumer);
     if (index === 0) return [];
-    return this.#ids.range(index, first, last, limit, (pending) => this.#isIdle(pending, deliveredUntil))
-      .map((pending) => this.#read(pending));
+    return this.#readAll(
+      this.#ids.range(index, first, last, limit, (pending) => this.#isIdle(pending, deliveredUntil)),
+    );
   }
   /** Like `pendingRange`, for the entries that `accepts` selects: released ones, then those that have waited longest. */
   longestPending(
@@ -397,13 +398,25 @@ export class ConsumerGroups {
   }
 
   #allPending(group: number): PendingEntry[] {
-    return this.#ids.all(this.#arena.get(group, Group.Pending)).map((pending) => this.#read(pending));
+    return this.#readAll(this.#ids.all(this.#arena.get(group, Group.Pending)));
   }
-  #read(pending: number): PendingEntry {
+  /** The entries of a consumer share one copy of its name. */
+  #readAll(all: readonly number[]): PendingEntry[] {
+    const names = new Map<number, Uint8Array | undefined>();
+    return all.map((pending) => {
+      const consumer = this.#arena.get(pending, Pending.Consumer);
+      if (!names.has(consumer)) names.set(consumer, this.#ownerOf(pending));
+      return this.#read(pending, names.get(consumer));
+    });
+  }
+  #ownerOf(pending: number): Uint8Array | undefined {
     const consumer = this.#arena.get(pending, Pending.Consumer);
+    return consumer === 0 ? undefined : this.#consumers.nameOf(consumer).slice();
+  }
+  #read(pending: number, consumer = this.#ownerOf(pending)): PendingEntry {
     return {
       id: this.#ids.read(pending),
-      consumer: consumer === 0 ? undefined : this.#consumers.nameOf(consumer).slice(),
+      consumer,
       deliveredAt: this.#arena.getDouble(pending, Pending.DeliveredAt),
       deliveries: this.#arena.getDouble(pending, Pending.Deliveries),
     };

@@ -2,7 +2,7 @@
  * Stream ids as 4 words, the highest first, which need no bigint. `IdOrder` keeps records in the order of their ids: a
  * record is a block of the arena that begins with one.
  */
-import type { ByteWriter } from "../../../lib/bytes.ts";
+import { ByteWriter } from "../../../lib/bytes.ts";
 import type { Arena } from "../memory/arena.ts";
 import { OrderIndex, type Target } from "../memory/order_index.ts";
 import { LAST_ID, type StreamId, streamId } from "./stream_id.ts";
@@ -54,16 +54,36 @@ export function advanceId(id: Int32Array, milliseconds: number): boolean {
   return true;
 }
 
-/** Writes an id as `milliseconds-sequence`. */
-export function writeIdText(id: Int32Array, out: ByteWriter): void {
-  writePart(id[0]!, id[1]!, out);
-  out.byte(DASH);
-  writePart(id[2]!, id[3]!, out);
+/** Formats ids as `milliseconds-sequence`. Those of a busy stream often share the first part. */
+export class IdFormatter {
+  readonly #text = new ByteWriter();
+  readonly #last = new Int32Array(ID_WORDS);
+  #sequenceAt = 0;
+
+  /** The result is borrowed until the next call. */
+  format(id: Int32Array): ByteWriter {
+    const text = this.#text;
+    if (id[1] !== this.#last[1] || id[0] !== this.#last[0] || this.#sequenceAt === 0) {
+      copyId(id, 0, this.#last, 0);
+      text.clear();
+      writePart(id[0]!, id[1]!, text);
+      text.byte(DASH);
+      this.#sequenceAt = text.length;
+    }
+    text.length = this.#sequenceAt;
+    writePart(id[2]!, id[3]!, text);
+    return text;
+  }
 }
-/** Writes an id like `bytesOfId`. Returns the offset after it. */
+
+/** Writes an id as 16 big-endian bytes. Returns the offset after it. */
 export function writeIdBytes(id: Int32Array, bytes: Uint8Array, offset: number): number {
   for (let i = 0; i < 4 * ID_WORDS; i++) bytes[offset++] = id[i >> 2]! >> 24 - 8 * (i & 3);
   return offset;
+}
+export function appendIdBytes(id: Int32Array, out: ByteWriter): void {
+  out.reserve(4 * ID_WORDS);
+  out.length = writeIdBytes(id, out.bytes, out.length);
 }
 /** The reverse of `writeIdBytes`. Returns `id`. */
 export function readIdBytes(bytes: Uint8Array, offset: number, id: Int32Array): Int32Array {
@@ -78,6 +98,7 @@ function toNumber(high: number, low: number): number {
   return (high >>> 0) * 2 ** 32 + (low >>> 0);
 }
 function writePart(high: number, low: number, out: ByteWriter): void {
+  if (high === 0 && low >= 0) return out.decimal(low);
   const part = toNumber(high, low);
   out.decimal(part < Number.MAX_SAFE_INTEGER ? part : BigInt(high >>> 0) << 32n | BigInt(low >>> 0));
 }

@@ -33,7 +33,7 @@ export class StreamBlock {
   /** The caller sets the block's base id. */
   readonly base = new Int32Array(ID_WORDS);
   /** The id of the entry that was read last, and the number of its names and values. */
-  readonly id = new Int32Array(ID_WORDS);
+  readonly id: Int32Array = new Int32Array(ID_WORDS);
   fieldCount = 0;
 
   readonly #arena: Arena;
@@ -139,7 +139,10 @@ export class StreamBlock {
     return this.#readNumber();
   }
   #readNumber(): number {
-    let byte = this.#bytes[this.#cursor++]!;
+    const byte = this.#bytes[this.#cursor++]!;
+    return byte < 128 ? byte : this.#readLongNumber(byte);
+  }
+  #readLongNumber(byte: number): number {
     let value = byte & 127;
     for (let factor = 128; byte > 127; factor *= 128) {
       byte = this.#bytes[this.#cursor++]!;

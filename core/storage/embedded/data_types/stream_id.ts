@@ -64,15 +64,7 @@ function parsePart(text: string): bigint | undefined {
   return sign === "-" ? BigInt.asUintN(Number(BITS), -value) : value;
 }
 
-const idBytes = new Uint8Array(16);
-const idView = new DataView(idBytes.buffer);
-
-/** Encodes an id as 16 big-endian bytes, which sort like the ids. */
-export function bytesOfId(id: StreamId): Uint8Array {
-  idView.setBigUint64(0, millisecondsOf(id));
-  idView.setBigUint64(8, sequenceOf(id));
-  return idBytes.slice();
-}
+/** Reads an id from 16 big-endian bytes. */
 export function idOfBytes(bytes: Uint8Array): StreamId {
   const view = new DataView(bytes.buffer, bytes.byteOffset);
   return streamId(view.getBigUint64(0), view.getBigUint64(8));

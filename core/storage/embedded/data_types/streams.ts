@@ -14,14 +14,14 @@ import { relocateBoth, type ValueType } from "../memory/value_type.ts";
 import { ConsumerGroups, GROUPS } from "./consumer_groups.ts";
 import {
   advanceId,
+  appendIdBytes,
   copyId,
   ID_WORDS,
+  IdFormatter,
   idOfWords,
   IdOrder,
   readIdBytes,
   setId,
-  writeIdBytes,
-  writeIdText,
 } from "./id_order.ts";
 import { End } from "./packed_list.ts";
 import { PRODUCERS, Producers } from "./producers.ts";
@@ -57,6 +57,7 @@ export class Streams implements ValueType {
   readonly #id = new Int32Array(ID_WORDS);
   /** The fields of the entry that is inserted next. */
   readonly #fields = new ByteWriter();
+  readonly #formatter = new IdFormatter();
   readonly #scratch = new ByteWriter();
 
   constructor(arena: Arena, keyspace: Keyspace) {
@@ -288,9 +289,7 @@ export class Streams implements ValueType {
     return this.#id;
   }
   #writeId(entryId: Int32Array, out: ValueWriter): void {
-    const text = this.#scratch;
-    text.reset();
-    writeIdText(entryId, text);
+    const text = this.#formatter.format(entryId);
     out.bulk(text.bytes, 0, text.length);
   }
 
@@ -316,8 +315,7 @@ export class Streams implements ValueType {
     const saved = this.#scratch;
     this.forEach(this.slice(id, index, count), (entry) => {
       saved.reset();
-      saved.reserve(4 * ID_WORDS);
-      saved.length = writeIdBytes(entry.id, saved.bytes, 0);
+      appendIdBytes(entry.id, saved);
       entry.copyFields(saved);
       undo.save(saved.bytes, 0, saved.length);
     });

@@ -12,7 +12,7 @@
  *
  * Invariant: a key's full state begins with `string`, `item` or `create`, which replace what the key was before.
  */
-import { ID_WORDS, setId, writeIdBytes } from "../data_types/id_order.ts";
+import { appendIdBytes, ID_WORDS, setId } from "../data_types/id_order.ts";
 import type {
   Consumer,
   ConsumerGroup,
@@ -284,7 +284,7 @@ export class Changes {
   /** A new stream entry. `bytes[start, end)` holds its fields, each with its length. */
   entry(id: number, entry: Int32Array, bytes: Uint8Array, start = 0, end: number = bytes.length): void {
     if (!this.#begin(id, ChangeKind.Entry)) return;
-    this.#idWords(entry);
+    appendIdBytes(entry, this.#buffer.out);
     this.#buffer.fields(bytes, start, end);
   }
   removeEntry(id: number, entry: StreamId): void {
@@ -357,12 +357,7 @@ export class Changes {
     this.#buffer.number(count);
   }
   #streamId(entry: StreamId): void {
-    this.#idWords(setId(entry, this.#entryId));
-  }
-  #idWords(entry: Int32Array): void {
-    const { out } = this.#buffer;
-    out.reserve(4 * ID_WORDS);
-    out.length = writeIdBytes(entry, out.bytes, out.length);
+    appendIdBytes(setId(entry, this.#entryId), this.#buffer.out);
   }
 
   /** Begins a change of a key. Returns false if nothing is recorded. */

@@ -6,8 +6,9 @@ import { readLength, writeLength } from "../../../../core/lib/binary_codec.ts";
 const POLYNOMIAL_HIGH = 0x95ac9329;
 const POLYNOMIAL_LOW = 0xac4bc9b5;
 
-const tableHigh = new Int32Array(256);
-const tableLow = new Int32Array(256);
+/** Entry `256 * n + byte` is the checksum of that byte followed by `n` zeros, so that a step can take 8 bytes. */
+const tableHigh = new Int32Array(8 * 256);
+const tableLow = new Int32Array(8 * 256);
 /** Maps the highest byte of a table entry, which is unique, to the entry's index. */
 const indexOfHigh = new Uint8Array(256);
 for (let byte = 0; byte < 256; byte++) {
@@ -26,6 +27,17 @@ for (let byte = 0; byte < 256; byte++) {
   tableLow[byte] = low;
   indexOfHigh[high >>> 24] = byte;
 }
+for (let i = 256; i < tableLow.length; i++) {
+  const [low, high] = [tableLow[i - 256]!, tableHigh[i - 256]!];
+  tableLow[i] = ((low >>> 8) | (high << 24)) ^ tableLow[low & 255]!;
+  tableHigh[i] = (high >>> 8) ^ tableHigh[low & 255]!;
+}
+
+function lookUp(table: Int32Array, low: number, high: number): number {
+  return table[0x700 | low & 255]! ^ table[0x600 | low >> 8 & 255]! ^ table[0x500 | low >> 16 & 255]! ^
+    table[0x400 | low >>> 24]! ^ table[0x300 | high & 255]! ^ table[0x200 | high >> 8 & 255]! ^
+    table[0x100 | high >> 16 & 255]! ^ table[high >>> 24]!;
+}
 
 /**
  * Returns the checksum of `bytes`: 8 bytes, little-endian. If `checksum` is that of the bytes before them, it is
@@ -34,7 +46,15 @@ for (let byte = 0; byte < 256; byte++) {
 export function crc64(bytes: Uint8Array, checksum: Uint8Array = new Uint8Array(8)): Uint8Array {
   let low = readLength(checksum, 0) | 0;
   let high = readLength(checksum, 4) | 0;
-  for (let i = 0; i < bytes.length; i++) {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  let i = 0;
+  for (const last = bytes.length - 8; i <= last; i += 8) {
+    const first = low ^ view.getInt32(i, true);
+    const second = high ^ view.getInt32(i + 4, true);
+    low = lookUp(tableLow, first, second);
+    high = lookUp(tableHigh, first, second);
+  }
+  for (; i < bytes.length; i++) {
     const index = (low ^ bytes[i]!) & 255;
     low = ((low >>> 8) | (high << 24)) ^ tableLow[index]!;
     high = (high >>> 8) ^ tableHigh[index]!;

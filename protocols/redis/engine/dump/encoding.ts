@@ -1,10 +1,11 @@
 /** Lengths, strings and times in the payload of DUMP (payload.ts). */
-import { ByteWriter, encode } from "../../../../core/lib/bytes.ts";
+import { ByteWriter, copyBytes, encode } from "../../../../core/lib/bytes.ts";
 import type { ValueWriter } from "../../../../core/pipeline/reply_writer.ts";
 import { decompress } from "./lzf.ts";
 
 /** Encodings of a string, in place of its length. */
 const Encoding = { Int8: 0, Int16: 1, Int32: 2, Lzf: 3 } as const;
+const LENGTH_BYTES_MAX = 9;
 
 /** Thrown for a payload that is damaged, or has a type that this engine doesn't store. */
 export class BadPayload extends Error {}
@@ -132,8 +133,18 @@ export function writeLength(length: number | bigint, out: ByteWriter): void {
   for (let shift = 24; shift >= 0; shift -= 8) out.byte(length >>> shift);
 }
 
+/** Creating a view for each number would take longer than writing it. */
+const number = new DataView(new ArrayBuffer(8));
+const numberBytes = new Uint8Array(number.buffer);
+
 export function writeTime(ms: number, out: ByteWriter): void {
-  appendView(out, 8).setBigInt64(0, BigInt(ms), true);
+  number.setInt32(0, ms, true);
+  number.setInt32(4, Math.floor(ms / 2 ** 32), true);
+  out.copy(numberBytes);
+}
+export function writeScore(score: number, out: ByteWriter): void {
+  number.setFloat64(0, score, true);
+  out.copy(numberBytes);
 }
 
 export function writeString(bytes: Uint8Array, out: ByteWriter): void {
@@ -144,8 +155,10 @@ export function writeString(bytes: Uint8Array, out: ByteWriter): void {
 export function stringWriter(out: ByteWriter): Pick<ValueWriter, "bulk"> {
   return {
     bulk(bytes: Uint8Array, start = 0, end = bytes.length) {
-      writeLength(end - start, out);
-      out.copy(bytes, start, end);
+      out.reserve(end - start + LENGTH_BYTES_MAX);
+      if (end - start < 0x40) out.bytes[out.length++] = end - start;
+      else writeLength(end - start, out);
+      out.length = copyBytes(bytes, start, end, out.bytes, out.length);
     },
   };
 }

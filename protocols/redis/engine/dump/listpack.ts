@@ -41,29 +41,44 @@ function backLengthBytes(length: number): number {
   return length < 268435455 ? 4 : 5;
 }
 
-/** Writes a listpack. */
+/** Writes listpacks, one after the other. */
 export class ListpackWriter {
   readonly #out = new ByteWriter(256);
   #count = 0;
 
-  constructor() {
+  get byteCount(): number {
+    return this.#out.length;
+  }
+  begin(): void {
     this.#out.length = LISTPACK_HEADER_BYTES;
+    this.#count = 0;
   }
-
-  integer(value: number | bigint): void {
+  /** Writes a signed 32-bit integer. */
+  integer(value: number): void {
     const out = this.#out;
-    const start = out.length;
-    if (value >= 0 && value < 0x80) out.byte(Number(value));
+    out.reserve(6);
+    const { bytes, length: start } = out;
+    let end = start;
+    if ((value & 0x7f) === value) bytes[end++] = value;
     else {
-      out.byte(0xf4);
-      appendView(out, 8).setBigInt64(0, BigInt(value), true);
+      const isShort = value << 16 >> 16 === value;
+      bytes[end++] = isShort ? 0xf1 : 0xf3;
+      for (let shift = 0; shift < (isShort ? 16 : 32); shift += 8) bytes[end++] = value >> shift;
     }
-    this.#end(start);
+    bytes[end] = end - start;
+    out.length = end + 1;
+    this.#count++;
   }
-  string(bytes: Uint8Array): void {
+  /** Writes the low 64 bits of an integer. */
+  bigInteger(value: bigint): void {
+    this.#out.byte(0xf4);
+    appendView(this.#out, 8).setBigInt64(0, value, true);
+    this.#end(this.#out.length - 9);
+  }
+  string(bytes: Uint8Array, from: number, to: number): void {
     const out = this.#out;
     const start = out.length;
-    const { length } = bytes;
+    const length = to - from;
     if (length < 64) out.byte(0x80 | length);
     else if (length < 4096) {
       out.byte(0xe0 | (length >> 8));
@@ -72,27 +87,29 @@ export class ListpackWriter {
       out.byte(0xf0);
       for (let shift = 0; shift < 32; shift += 8) out.byte(length >>> shift);
     }
-    out.copy(bytes);
+    out.copy(bytes, from, to);
     this.#end(start);
   }
   /** Writes the length of the element, the lowest 7 bits last. */
   #end(start: number): void {
     const length = this.#out.length - start;
-    const bytes = backLengthBytes(length);
-    for (let i = bytes - 1; i >= 0; i--) {
-      this.#out.byte((Math.floor(length / 2 ** (7 * i)) & 0x7f) | (i === bytes - 1 ? 0 : 0x80));
-    }
+    const last = backLengthBytes(length) - 1;
+    for (let i = last; i >= 0; i--) this.#out.byte(length >>> 7 * i & 0x7f | (i === last ? 0 : 0x80));
     this.#count++;
   }
+  /** Replaces the first element. Both are integers from 0 to 127. */
+  replaceFirst(value: number): void {
+    this.#out.bytes[LISTPACK_HEADER_BYTES] = value;
+  }
+  /** The result is borrowed until `begin`. */
   finish(): Uint8Array {
     const out = this.#out;
     out.byte(LISTPACK_END);
-    const bytes = out.take();
-    const view = new DataView(bytes.buffer);
-    view.setUint32(0, bytes.length, true);
+    const view = new DataView(out.bytes.buffer);
+    view.setUint32(0, out.length, true);
     // The element count saturates at 65535.
     view.setUint16(4, Math.min(this.#count, 0xffff), true);
-    return bytes;
+    return out.bytes.subarray(0, out.length);
   }
 }
 

@@ -9,22 +9,36 @@
  * are read, but never written. The format is defined by `rdb.c` of Redis and of Valkey. Valkey numbers its versions
  * from 80 on.
  */
-import { ByteWriter, decode, equalBytes } from "../../../../core/lib/bytes.ts";
+import { type ByteRange, ByteWriter, decode, equalBytes } from "../../../../core/lib/bytes.ts";
+import type { StreamId } from "../../../../core/storage/embedded/data_types/stream_id.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { readArray, writeArray } from "./array.ts";
 import { crc64 } from "./crc64.ts";
 import {
-  appendView,
   BadPayload,
   PayloadReader,
   stringWriter,
   writeLength,
+  writeScore,
   writeString,
   writeTime,
 } from "./encoding.ts";
 import { readIntegerSet, readListpack } from "./listpack.ts";
-import { type DumpedValue, readValue } from "../../../../core/storage/embedded/values.ts";
-import { needsLatestForm, readStream, StreamForm, writeStream } from "./stream.ts";
+import {
+  type DumpedValue,
+  readStreamState,
+  readValue,
+  type StreamState,
+} from "../../../../core/storage/embedded/values.ts";
+import {
+  type Entries,
+  entriesOf,
+  needsLatestForm,
+  readStream,
+  StreamForm,
+  writeNodes,
+  writeStreamState,
+} from "./stream.ts";
 import { readZiplist, readZipmap } from "./ziplist.ts";
 import type { Dataset } from "../../../../core/storage/embedded/dataset.ts";
 
@@ -80,6 +94,7 @@ export const LATEST_VERSION = 14;
 /** The first RDB version that is specific to Valkey. */
 export const VALKEY_VERSION = 80;
 export const FOOTER_BYTES = 10;
+const USUAL_ELEMENT_BYTES = 24;
 /** A node of a quicklist that is one large element instead of a listpack. */
 const PLAIN_NODE = 1;
 
@@ -106,7 +121,9 @@ export function versionOf(payload: Uint8Array): number {
 
 /** Returns the payload of the key that `dataset.keyspace` has found last. */
 export function dumpFound(dataset: Dataset): Uint8Array {
-  const out = new ByteWriter();
+  const { keyspace: { type, count } } = dataset;
+  // A buffer that grows is copied.
+  const out = new ByteWriter(2 * FOOTER_BYTES + (type === KeyType.String ? count : USUAL_ELEMENT_BYTES * count));
   writeFooter(0, out, writeFound(dataset, out));
   return out.bytes.subarray(0, out.length);
 }
@@ -116,8 +133,9 @@ export function dumpFound(dataset: Dataset): Uint8Array {
  * types are written without a copy of each element.
  */
 export function writeFound(dataset: Dataset, out: ByteWriter): number {
-  const { keyspace: { id, type, count, records }, lists, sets, hashes, sortedSets } = dataset;
+  const { keyspace, keyspace: { id, type, count, records }, lists, sets, hashes, sortedSets, streams } = dataset;
   const strings = stringWriter(out);
+  const writeRange = ({ bytes, start, end }: ByteRange) => strings.bulk(bytes, start, end);
   const begin = (type: number) => {
     out.byte(type);
     writeLength(count, out);
@@ -130,16 +148,21 @@ export function writeFound(dataset: Dataset, out: ByteWriter): number {
     lists.write(id, count, 0, count - 1, strings);
   } else if (type === KeyType.Set) {
     begin(Type.Set);
-    for (const member of sets.elementsOf(id)) sets.writeName(id, member, strings);
+    const value = keyspace.valueOf(id);
+    sets.elements.visit(value, (member) => writeRange(sets.elements.name(value, member)));
   } else if (type === KeyType.Hash && !records.hasExpiringFields(id)) {
     begin(Type.Hash);
     hashes.writeAll(id, true, true, strings);
   } else if (type === KeyType.SortedSet) {
     begin(Type.SortedSet);
-    for (const member of sortedSets.elementsOf(id)) {
-      sortedSets.writeName(id, member, strings);
-      appendView(out, 8).setFloat64(0, sortedSets.scoreOf(id, member), true);
-    }
+    const [value, { elements }] = [keyspace.valueOf(id), sortedSets];
+    elements.visit(value, (member) => {
+      writeRange(elements.name(value, member));
+      writeScore(elements.scoreOf(value, member), out);
+    });
+  } else if (type === KeyType.Stream) {
+    const entries: Entries = (visit) => streams.forEach(streams.slice(id, 0, count), visit);
+    return writeStream(readStreamState(dataset, id), entries, count, streams.firstId(id), out);
   } else return writeTypeAndBody(readValue(dataset), out);
   return VERSION;
 }
@@ -176,14 +199,12 @@ export function writeTypeAndBody(value: DumpedValue, out: ByteWriter, isForValke
       writeLength(elements.length, out);
       for (const [i, member] of elements.entries()) {
         writeString(member, out);
-        appendView(out, 8).setFloat64(0, scores[i]!, true);
+        writeScore(scores[i]!, out);
       }
       break;
     case KeyType.Stream: {
-      const isLatestForm = needsLatestForm(stream!);
-      out.byte(isLatestForm ? Type.StreamOfReleased : Type.Stream);
-      writeStream(stream!, out, isLatestForm);
-      return isLatestForm ? LATEST_VERSION : VERSION;
+      const { entries } = stream!;
+      return writeStream(stream!, entriesOf(entries), entries.length, entries[0]?.id ?? 0n, out);
     }
     case KeyType.Array:
       out.byte(Type.Array);
@@ -193,6 +214,16 @@ export function writeTypeAndBody(value: DumpedValue, out: ByteWriter, isForValke
       throw new BadPayload("a Memcached item has no payload");
   }
   return VERSION;
+}
+
+function writeStream(state: StreamState, entries: Entries, length: number, firstId: StreamId, out: ByteWriter): number {
+  const isLatestForm = needsLatestForm(state);
+  out.byte(isLatestForm ? Type.StreamOfReleased : Type.Stream);
+  const nodes = new ByteWriter();
+  writeLength(writeNodes(entries, nodes), out);
+  out.copy(nodes.bytes, 0, nodes.length);
+  writeStreamState(state, length, firstId, out, isLatestForm);
+  return isLatestForm ? LATEST_VERSION : VERSION;
 }
 
 function writeExpiringHash(

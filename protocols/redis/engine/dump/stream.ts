@@ -4,9 +4,10 @@
  * versions are read, ignoring the active time of consumers.
  */
 import { ByteWriter, decode, decodeLatin1, encode, equalBytes } from "../../../../core/lib/bytes.ts";
+import { appendIdBytes, ID_WORDS, setId } from "../../../../core/storage/embedded/data_types/id_order.ts";
 import { defaultMetadata } from "../../../../core/storage/embedded/data_types/producers.ts";
+import type { EntryReader } from "../../../../core/storage/embedded/data_types/stream_entries.ts";
 import {
-  bytesOfId,
   DELIVERIES_MAX,
   deliveriesOf,
   idOfBytes,
@@ -48,23 +49,29 @@ export function needsLatestForm({ groups, producers }: StreamState): boolean {
     groups.some(({ pending }) => pending.some(({ consumer }) => consumer === undefined));
 }
 
-/** With `isLatestForm`, writes the form of Redis 8.8. */
-export function writeStream(stream: DumpedStream, out: ByteWriter, isLatestForm: boolean): void {
-  const nodes = new ByteWriter();
-  writeLength(writeNodes(stream.entries, nodes), out);
-  out.copy(nodes.bytes, 0, nodes.length);
-  writeStreamState(stream, stream.entries.length, stream.entries[0]?.id ?? 0n, out, isLatestForm);
+type Entry = Omit<EntryReader, "copyFields">;
+/** Visits the entries of a stream in their order. */
+export type Entries = (visit: (entry: Entry) => void) => void;
+
+export function entriesOf(entries: readonly StreamEntry[]): Entries {
+  const words = new Int32Array(ID_WORDS);
+  return (visit) => {
+    for (const { id, fields } of entries) {
+      let next = 0;
+      const nextField = () => ({ bytes: fields[next]!, start: 0, end: fields[next++]!.length });
+      visit({ id: setId(id, words), fieldCount: fields.length, nextField });
+    }
+  };
 }
+
 /** Writes entries as listpacks, and returns the number of those. */
-export function writeNodes(entries: readonly StreamEntry[], out: ByteWriter): number {
-  const nodes = nodesOf(entries);
-  for (const node of nodes) {
-    writeString(bytesOfId(node[0]!.id), out);
-    writeString(writeNode(node), out);
-  }
-  return nodes.length;
+export function writeNodes(entries: Entries, out: ByteWriter): number {
+  const writer = new NodeWriter(out);
+  entries((entry) => writer.add(entry));
+  writer.endNode();
+  return writer.nodes;
 }
-/** Writes what follows the entries. */
+/** Writes what follows the entries. With `isLatestForm`, in the form of Redis 8.8. */
 export function writeStreamState(
   stream: StreamState,
   length: number,
@@ -72,6 +79,11 @@ export function writeStreamState(
   out: ByteWriter,
   isLatestForm: boolean,
 ): void {
+  const words = new Int32Array(ID_WORDS);
+  const writeIds = (entries: readonly PendingEntry[] = []) => {
+    writeLength(entries.length, out);
+    for (const { id } of entries) appendIdBytes(setId(id, words), out);
+  };
   writeLength(length, out);
   writeId(stream.lastId, out);
   writeId(firstId, out);
@@ -84,19 +96,20 @@ export function writeStreamState(
     writeLength(readCount ?? UNKNOWN, out);
     writeLength(pending.length, out);
     for (const entry of pending) {
-      out.copy(bytesOfId(entry.id));
+      appendIdBytes(setId(entry.id, words), out);
       writeTime(entry.consumer === undefined ? 0 : entry.deliveredAt, out);
       writeLength(deliveriesOf(entry), out);
     }
+    const owned = Map.groupBy(pending, ({ consumer }) => consumer && decodeLatin1(consumer));
     writeLength(consumers.length, out);
     for (const { name, seenAt, activeAt } of consumers) {
       writeString(name, out);
       writeTime(seenAt, out);
       if (isLatestForm) writeTime(activeAt, out);
-      writeIds(pending.filter(({ consumer }) => consumer && equalBytes(consumer, 0, consumer.length, name)), out);
+      writeIds(owned.get(decodeLatin1(name)));
     }
     if (!isLatestForm) continue;
-    writeIds(pending.filter(({ consumer }) => !consumer).sort((a, b) => a.deliveredAt - b.deliveredAt), out);
+    writeIds(owned.get(undefined)?.sort((a, b) => a.deliveredAt - b.deliveredAt));
   }
   if (isLatestForm) writeProducers(stream.producers ?? { ...defaultMetadata, producers: [] }, out);
 }
@@ -113,67 +126,111 @@ function writeProducers({ seconds, tagsMax, producers, added, duplicates }: Stre
   writeLength(added, out);
   writeLength(duplicates, out);
 }
-function writeIds(entries: readonly PendingEntry[], out: ByteWriter): void {
-  writeLength(entries.length, out);
-  for (const { id } of entries) out.copy(bytesOfId(id));
-}
 function writeId(id: StreamId, out: ByteWriter): void {
   writeLength(millisecondsOf(id), out);
   writeLength(sequenceOf(id), out);
 }
 
-function nodesOf(entries: readonly StreamEntry[]): StreamEntry[][] {
-  const nodes: StreamEntry[][] = [];
-  let bytes = Infinity;
-  for (const entry of entries) {
-    if (bytes >= NODE_BYTES || nodes.at(-1)!.length >= NODE_ENTRIES) {
-      nodes.push([]);
-      bytes = 0;
-    }
-    nodes.at(-1)!.push(entry);
-    bytes += entry.fields.reduce((sum, { length }) => sum + length, 0);
-  }
-  return nodes;
-}
-const namesOf = ({ fields }: StreamEntry) => fields.filter((_, i) => i % 2 === 0);
-const valuesOf = ({ fields }: StreamEntry) => fields.filter((_, i) => i % 2 === 1);
+/** Entries with the same field names as the first entry of their node omit the names. */
+class NodeWriter {
+  nodes = 0;
+  readonly #out: ByteWriter;
+  readonly #pack = new ListpackWriter();
+  #count = 0;
+  readonly #firstId = new Int32Array(ID_WORDS);
+  #names: Uint8Array[] = [];
+  /** The names and values of an entry. Field `i` is `[#offsets[i], #offsets[i + 1])`. */
+  readonly #fields = new ByteWriter();
+  readonly #offsets = [0];
 
-/** Encodes entries as a listpack. Entries with the same field names as the first entry omit the names. */
-function writeNode(entries: readonly StreamEntry[]): Uint8Array {
-  const pack = new ListpackWriter();
-  const first = entries[0]!;
-  const names = namesOf(first);
-  pack.integer(entries.length);
-  pack.integer(0);
-  pack.integer(names.length);
-  for (const name of names) pack.string(name);
-  pack.integer(0);
-  for (const entry of entries) {
-    const own = namesOf(entry);
-    const isSame = own.length === names.length && own.every((name, i) => equalBytes(name, 0, name.length, names[i]!));
-    pack.integer(isSame ? SAME_FIELDS : 0);
-    pack.integer(BigInt.asIntN(64, millisecondsOf(entry.id) - millisecondsOf(first.id)));
-    pack.integer(BigInt.asIntN(64, sequenceOf(entry.id) - sequenceOf(first.id)));
-    if (!isSame) pack.integer(own.length);
-    for (const field of isSame ? valuesOf(entry) : entry.fields) pack.string(field);
-    pack.integer(isSame ? own.length + 3 : 2 * own.length + 4);
+  constructor(out: ByteWriter) {
+    this.#out = out;
   }
-  return pack.finish();
+
+  add(entry: Entry): void {
+    const { id, fieldCount } = entry;
+    const pack = this.#pack;
+    const fields = this.#fields;
+    const offsets = this.#offsets;
+    const pairs = fieldCount >> 1;
+    let isSame = pairs === this.#names.length;
+    fields.clear();
+    for (let i = 0; i < fieldCount; i++) {
+      const { bytes, start, end } = entry.nextField();
+      isSame &&= (i & 1) === 1 || equalBytes(bytes, start, end, this.#names[i >> 1]!);
+      fields.copy(bytes, start, end);
+      offsets[i + 1] = fields.length;
+    }
+    if (this.#count === 0) {
+      if (!isSame) this.#keepNames(pairs);
+      isSame = true;
+      this.#beginNode(id);
+    }
+    pack.integer(isSame ? SAME_FIELDS : 0);
+    this.#writeDifference(id, 0);
+    this.#writeDifference(id, 2);
+    if (!isSame) pack.integer(pairs);
+    for (let i = isSame ? 1 : 0; i < fieldCount; i += isSame ? 2 : 1) {
+      pack.string(fields.bytes, offsets[i]!, offsets[i + 1]!);
+    }
+    pack.integer(isSame ? pairs + 3 : fieldCount + 4);
+    if (++this.#count === NODE_ENTRIES || pack.byteCount >= NODE_BYTES) this.endNode();
+  }
+  endNode(): void {
+    if (this.#count === 0) return;
+    this.#pack.replaceFirst(this.#count);
+    writeLength(4 * ID_WORDS, this.#out);
+    appendIdBytes(this.#firstId, this.#out);
+    writeString(this.#pack.finish(), this.#out);
+    this.#count = 0;
+    this.nodes++;
+  }
+
+  #keepNames(length: number): void {
+    const offsets = this.#offsets;
+    this.#names = Array.from({ length }, (_, i) => this.#fields.bytes.slice(offsets[2 * i], offsets[2 * i + 1]));
+  }
+  #beginNode(id: Int32Array): void {
+    const pack = this.#pack;
+    this.#firstId.set(id);
+    pack.begin();
+    // The numbers of entries, of deleted ones, and of names.
+    for (const count of [0, 0, this.#names.length]) pack.integer(count);
+    for (const name of this.#names) pack.string(name, 0, name.length);
+    pack.integer(0);
+  }
+  /** Writes the half of an id that begins at `word`, relative to the first id. */
+  #writeDifference(id: Int32Array, word: number): void {
+    const high = id[word]! - this.#firstId[word]!;
+    const low = (id[word + 1]! >>> 0) - (this.#firstId[word + 1]! >>> 0);
+    if (high === 0 && (low | 0) === low) this.#pack.integer(low | 0);
+    else this.#pack.bigInteger((BigInt(high) << 32n) + BigInt(low));
+  }
 }
 
 export function readStream(reader: PayloadReader, form: StreamForm): DumpedStream {
-  const entries: StreamEntry[] = [];
-  for (let nodes = reader.length(); nodes > 0; nodes--) readNode(idIn(reader.string()), reader.string(), entries);
+  const entries = [...readEntries(reader)];
   const storedLength = reader.length();
   if (storedLength === entries.length) return readAfterEntries(reader, form, entries);
   // Files of version 9 exist whose lengths are off after trimming, and Redis loads them.
   if (form !== StreamForm.Plain) throw new BadPayload("a stream with a wrong length");
   return { ...readAfterEntries(reader, form, entries), storedLength };
 }
-export function skipStream(reader: PayloadReader, form: StreamForm): void {
+export function* readEntries(reader: PayloadReader): Generator<StreamEntry> {
+  let lastId = 0n;
+  for (let nodes = reader.length(); nodes > 0; nodes--) {
+    for (const entry of readNode(idIn(reader.string()), reader.string())) {
+      if (entry.id <= lastId) throw new BadPayload("entries in the wrong order");
+      lastId = entry.id;
+      yield entry;
+    }
+  }
+}
+/** Returns the rest of the stream. For `StreamForm.Plain`, its counters are wrong. */
+export function skipStream(reader: PayloadReader, form: StreamForm): StreamState {
   for (let strings = 2 * reader.length(); strings > 0; strings--) reader.skipString();
   reader.length();
-  readAfterEntries(reader, form, []);
+  return readAfterEntries(reader, form, []);
 }
 function readAfterEntries(reader: PayloadReader, form: StreamForm, entries: StreamEntry[]): DumpedStream {
   const hasCounters = form >= StreamForm.Counted;
@@ -265,7 +322,8 @@ export function inOlderForm(stream: DumpedStream): DumpedStream {
   return { ...stream, groups, producers: undefined };
 }
 
-function readNode(first: StreamId, bytes: Uint8Array, entries: StreamEntry[]): void {
+function readNode(first: StreamId, bytes: Uint8Array): StreamEntry[] {
+  const entries: StreamEntry[] = [];
   const elements = readListpack(bytes);
   let index = 0;
   const next = () => elements[index++] ?? fail();
@@ -284,8 +342,7 @@ function readNode(first: StreamId, bytes: Uint8Array, entries: StreamEntry[]): v
       ? names.flatMap((name) => [name, next()])
       : Array.from({ length: 2 * Number(integer()) }, next);
     next();
-    if ((flags & DELETED) !== 0) continue;
-    if (id <= (entries.at(-1)?.id ?? 0n)) throw new BadPayload("entries in the wrong order");
-    entries.push({ id, fields });
+    if ((flags & DELETED) === 0) entries.push({ id, fields });
   }
+  return entries;
 }
