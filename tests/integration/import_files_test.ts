@@ -114,6 +114,43 @@ testWith(["redis-server"], "dynomite import resumes a file after it was killed",
   assertEquals(stdout.replaceAll(",", ""), `imported ${keys - done} keys\ncompared ${keys} keys: no difference\n`);
 });
 
+testWith(["redis-server"], "dynomite import writes large collections in parts", async () => {
+  await using folder = new Folder();
+  await using redis = await startRedis({ folder: folder.path, args: ["--rdbcompression", "no"] });
+  using source = await RespClient.connect(redis.port);
+  const values = Array.from({ length: 600 }, (_, i) => String(i).padEnd(1000, "x"));
+  await fill(source, [
+    ["SELECT", 3],
+    ["RPUSH", "list", ...values, 7],
+    ["PEXPIREAT", "list", LATE],
+    ["SELECT", 0],
+    ["SADD", "{tagged}set", ...values],
+    ["SADD", "odd}set", ...values],
+    ["HSET", "hash", ...values],
+    ["ZADD", "scores", "-inf", "a", 1e21, "b", ...values.flatMap((value, i) => [i / 7, value])],
+    ...values.map((value, i) => ["XADD", "stream", `${i}-1`, "f", value]),
+    ["XGROUP", "CREATE", "stream", "group", 0],
+    ["XREADGROUP", "GROUP", "group", "worker", "COUNT", 3, "STREAMS", "stream", ">"],
+    ["XDEL", "stream", "1-1", "599-1"],
+    ["SAVE"],
+  ]);
+  await using stack = new AsyncDisposableStack();
+  const nodes = await startCluster(
+    [2 ** 30, 3 * 2 ** 30].map((token) => ({ rack: "r1", tokens: [token], settings: { hashTag: "{}" } })),
+  );
+  for (const node of nodes) stack.use(node);
+  using client = await RespClient.connect(nodes[0]!.port);
+  await client.call("SET", "hash", "mine");
+  const run = (...flags: string[]) => folder.run("import", "dump.rdb", ...statsOf(nodes[0]!), ...flags);
+  assertStringIncludes((await run("--on-conflict=keep")).stdout, "imported 5 keys\nkept 1 key");
+  assertEquals((await client.call("GET", "hash")).text, "mine");
+  const { code, stderr } = await run();
+  assertEquals([code, stderr.match(/\S+(?= in one piece)/g)], [0, ['"odd}set"']], stderr);
+  await assertData(client, await dataOf(source));
+  const [ours, theirs] = await Array.fromAsync([client, source], (each) => each.call("XINFO", "STREAM", "stream"));
+  assertEquals(ours!.items!.slice(6, 14), theirs!.items!.slice(6, 14));
+});
+
 testWith(["redis-server"], "dynomite import reads append-only files and commands", async (test) => {
   await using folder = new Folder();
   await using stack = new AsyncDisposableStack();

@@ -256,7 +256,7 @@ function cpu({ processInfo }: NodeView): Entries {
   ];
 }
 
-function dynomite({ dataStore, options, levels, processInfo, workers }: NodeView): Entries {
+function dynomite({ dataStore, options, levels, processInfo, workers, isPartitioned }: NodeView): Entries {
   const keys = dataStore.keyCount?.();
   const { heapBytes, externalBytes, rssBytes } = processInfo.memory();
   return [
@@ -267,6 +267,7 @@ function dynomite({ dataStore, options, levels, processInfo, workers }: NodeView
     ["process_memory_rss", rssBytes],
     ["rack", options.rack],
     ["datacenter", options.datacenter],
+    ["partitioned", isPartitioned ? 1 : 0],
     ["read_consistency", consistencyNames[levels.read]],
     ["write_consistency", consistencyNames[levels.write]],
     ...(workers === undefined ? [] : [["workers", workers.count], ["worker", workers.number]] as const),

@@ -87,8 +87,8 @@ export class Client {
     return reply!;
   }
   /** Like `run` for one command that the server may not support or allow. Returns undefined on an error. */
-  async probe(command: Command): Promise<Reply | undefined> {
-    const [reply] = await this.#retries.run(() => this.trySend(0, [command]));
+  async probe(command: Command, database = 0): Promise<Reply | undefined> {
+    const [reply] = await this.#retries.run(() => this.trySend(database, [command]));
     return reply instanceof ErrorReply ? undefined : reply;
   }
 

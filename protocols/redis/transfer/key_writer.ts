@@ -1,4 +1,4 @@
-/** Writes keys to the cluster, each with one idempotent command. */
+/** Writes keys to the cluster, each with one idempotent command unless it is large (large_keys.ts). */
 import { randomUUID } from "node:crypto";
 import { amount, formatBytes, parseBytes } from "../../../core/lib/amounts.ts";
 import { ByteWriter } from "../../../core/lib/bytes.ts";
@@ -10,6 +10,7 @@ import type { Client } from "../client/client.ts";
 import { type Command, elementsOf, ErrorReply, textOf } from "../client/resp.ts";
 import { describeKey, TransferError } from "../client/errors.ts";
 import { KeyReader, type ReadKey, sum } from "./keys.ts";
+import { isLargeCollection, NeedsOnePiece, writeInParts } from "./large_keys.ts";
 import type { Progress } from "./progress.ts";
 import { liveValueOf } from "./values.ts";
 
@@ -162,6 +163,7 @@ export class KeyWriter {
     for (const entry of batch) {
       const command = this.#commandFor(entry, now);
       if (command === undefined) continue;
+      if (isLargeCollection(entry) && !this.#options.isDryRun && await this.#writeLarge(entry, counter)) continue;
       entries.push(entry);
       commands.push(command);
     }
@@ -177,6 +179,20 @@ export class KeyWriter {
       if (reply === "OK") counts[counter]++;
       else if (reply === null || textOf(reply).startsWith("BUSYKEY")) counts.kept++;
       else this.fail(describeKey(database, entry.key), explain(entry, textOf(reply)));
+    }
+  }
+
+  /** Returns false if the key still has to be written. */
+  async #writeLarge(entry: Entry, counter: "written" | "changes"): Promise<boolean> {
+    const { keepsExisting, progress } = this.#options;
+    try {
+      const isWritten = await writeInParts(this.client, entry, keepsExisting);
+      this.counts[isWritten ? counter : "kept"]++;
+      return true;
+    } catch (error) {
+      if (!(error instanceof NeedsOnePiece)) throw error;
+      progress.notice(`writing ${describeKey(entry.database, entry.key)} in one piece: ${error.message}`);
+      return false;
     }
   }
 

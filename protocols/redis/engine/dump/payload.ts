@@ -308,8 +308,10 @@ function decodeValue(reader: PayloadReader, isOfValkey: boolean): DumpedValue {
 }
 
 function readQuicklist(reader: PayloadReader): Uint8Array[] {
-  const readNode = () => reader.length() === PLAIN_NODE ? [reader.string()] : readListpack(reader.string());
-  return Array.from({ length: reader.count() }, readNode).flat();
+  return Array.from({ length: reader.count() }, () => readQuicklistNode(reader)).flat();
+}
+export function readQuicklistNode(reader: PayloadReader): Uint8Array[] {
+  return reader.length() === PLAIN_NODE ? [reader.string()] : readListpack(reader.string());
 }
 function readTextScore(reader: PayloadReader): number {
   const length = reader.byte();
