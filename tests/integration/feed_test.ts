@@ -76,6 +76,12 @@ for (const hasServers of [false, true]) {
       for (let i = 0; i < 150; i++) await client.pipeline(randomRequest(choose));
       await assertFollows();
     }
+    if (!hasServers) {
+      await replica.client.call("CONFIG", "RESETSTAT");
+      await fill(client, [..."abbc"].map((tag) => ["XADD", "tagged", "IDMP", "p", tag, "MAXLEN", 2, "*", "f", tag]));
+      await assertFollows();
+      assert(!(await replica.client.call("INFO", "commandstats")).text.includes("restore"));
+    }
     assertEquals((await replica.client.call("FUNCTION", "LIST")).items!.length, 1);
     assertEquals(replica.loads(), 1, replica.server.output());
     assert(!replica.server.output().includes("CRITICAL"), replica.server.output());

@@ -51,6 +51,12 @@ export function isScriptedStreamWrite(write: Request): boolean {
 export function isIdempotent(write: Request): boolean {
   return write.command.name === "xadd" && readOptions(write).producer > 0;
 }
+/** True if idempotent producers are all that Redis 7.0 lacks for this write. */
+export function needsOnlyProducers(write: Request): boolean {
+  const { name } = write.command;
+  return name === "xcfgset" || name === "xidmprecord" ||
+    (isIdempotent(write) && readOptions(write).policy === undefined);
+}
 /** True if the engine has reported that XADD added nothing. */
 export function isDuplicate({ command }: Request, { bytes, start }: ReplyCursor): boolean {
   return command.name === "xadd" && bytes[start - 1] === INTEGER;

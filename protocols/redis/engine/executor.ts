@@ -411,7 +411,7 @@ export class RedisExecutor implements Executor {
     this.#engine.expiry.stopDuring(() => {
       const write = feeds.prepare(request)!;
       this.#execute(call, write, true);
-      feeds.ran(write, this.#replyAt(out, start), this.#query);
+      feeds.ran(write, this.resultOf(write, this.#replyAt(out, start), call), this.#query);
     });
   }
 

@@ -1,7 +1,7 @@
 /**
  * Gives feeds the effects of all writes to the embedded engine, whether they come from a client or a replication log.
  */
-import { ReplyCursor } from "../wire/reply_cursor.ts";
+import { integerOf, ReplyCursor } from "../wire/reply_cursor.ts";
 import { findWrittenKeys } from "../commands/multi_key.ts";
 import { ByteWriter } from "../../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
@@ -10,11 +10,13 @@ import type { WriteRecorder } from "../../../core/storage/embedded/embedded_data
 import type { Engine } from "../../../core/storage/embedded/engine.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
 import { RedisEffects } from "../effects/effects.ts";
+import { needsOnlyProducers, writeStreamChange } from "../effects/later_streams.ts";
 import { Needs } from "../effects/needs.ts";
 import type { RedisExecutor } from "../engine/executor.ts";
 import { EngineSnapshot } from "../snapshots/engine_snapshot.ts";
 import { commandsOf } from "../spanning/commands.ts";
 import { resolvedRequest } from "../wire/build_request.ts";
+import { CommandWriter } from "../wire/command_writer.ts";
 import { CHANGED_ALL, type ChangeQueue } from "./change_queue.ts";
 import type { Tap } from "./sources.ts";
 
@@ -60,6 +62,8 @@ export class EngineChanges implements WriteRecorder {
     if (reply.kind === ReplyKind.Error) return;
     if (ignoresDatabase) return name.startsWith("function|") ? this.#add(0, write) : undefined;
     if (name === "sort") return this.#addValues(write, query);
+    // A feed leaves out the producers of streams.
+    if (needsOnlyProducers(write)) return name === "xadd" ? this.#addEntry(write, reply, query) : undefined;
     const state = effects.needsOf(write) === Needs.State ? new ByteWriter() : undefined;
     if (state !== undefined) query(effects.queryFor(write), state);
     const effect = effects.effectOf(write, Math.floor(this.#engine.expiry.wall()), reply, state && Reply.of(state));
@@ -71,6 +75,13 @@ export class EngineChanges implements WriteRecorder {
     for (const queue of this.#queues) queue.fail(CHANGED_ALL);
   }
 
+  #addEntry(write: Request, reply: Reply, query: (request: Request, out: ByteWriter) => void): void {
+    const [length, change, { database }] = [new ByteWriter(), new CommandWriter(this.#table), write];
+    query(Object.assign(resolvedRequest(this.#table, ["XLEN", write.arg(1)]), { database }), length);
+    writeStreamChange(write, new ReplyCursor().begin(reply), integerOf(Reply.of(length)), change.clear());
+    if (change.count === 0) return;
+    for (const command of commandsOf(change.finish(write), this.#table)) this.#add(database, command);
+  }
   /** Sends the resulting values of a command that reads undeclared keys, which a snapshot may not contain. */
   #addValues(write: Request, query: (request: Request, out: ByteWriter) => void): void {
     const [keys, { database }] = [new KeyList(), write];
