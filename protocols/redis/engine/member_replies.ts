@@ -30,8 +30,10 @@ export function writeMemberOf({ out, dataset }: Call, set: number, member: numbe
 
 /** Writes the members that are selected. */
 export function writeSelected(call: Call, id: number, form: MemberForm): void {
-  const { sortedSets } = call.dataset;
+  const { sortedSets, keyspace } = call.dataset;
   writeHead(call.out, sortedSets.count, form);
+  if (sortedSets.count === 0) return;
+  const set = keyspace.valueOf(id);
   sortedSets.read(id);
-  for (let member = sortedSets.next(); member !== 0; member = sortedSets.next()) writeMember(call, id, member, form);
+  for (let member = sortedSets.next(); member !== 0; member = sortedSets.next()) writeMemberOf(call, set, member, form);
 }

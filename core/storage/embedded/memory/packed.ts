@@ -17,12 +17,16 @@
 import { readLength, writeLength } from "../../../lib/binary_codec.ts";
 import { type ByteRange, copyBytes, MINUS, NO_BYTES, ZERO } from "../../../lib/bytes.ts";
 
-export const LONG_TAG = 127;
+/** V8 doesn't fold an exported constant, so this file uses its own. */
+const LONG = 127;
+export const LONG_TAG = LONG;
 /** The tag and the length of a long string. */
 export const LONG_HEAD_BYTES = 5;
 const ZERO_TAG = 136;
 const TINY_MAX = 110;
 const TINY_TAG_MAX = ZERO_TAG + TINY_MAX;
+/** Positive integers up to this tag have at most three bytes, which are simply their value. */
+const SHORT_TAG_MAX = TINY_TAG_MAX + 3;
 const DOUBLE_TAG = 255;
 
 const LOW_DIGITS = 9;
@@ -32,9 +36,9 @@ const LOW_MASK = (1 << LOW_BITS) - 1;
 /** The two parts of 2^63 - 1, and the number of its digits. */
 const [HIGH_MAX, LOW_MAX, DIGITS_MAX] = [9_223_372_036, 854_775_807, 19];
 
-/** The size of an element by its tag, except for `LONG_TAG`. */
+/** The size of an element by its tag, except for `LONG`. */
 const sizes = Uint8Array.from({ length: 256 }, (_, tag) => {
-  if (tag <= LONG_TAG) return 1 + tag;
+  if (tag <= LONG) return 1 + tag;
   return tag === DOUBLE_TAG ? 9 : 1 + Math.max(ZERO_TAG - tag, tag - TINY_TAG_MAX, 0);
 });
 const double = new Float64Array(1);
@@ -43,25 +47,26 @@ const doubleBytes = new Uint8Array(double.buffer);
 /** Returns the offset after the element at `offset`. */
 export function skipPacked(bytes: Uint8Array, offset: number): number {
   const tag = bytes[offset]!;
-  if (tag < LONG_TAG) return offset + 1 + tag;
-  return offset + (tag === LONG_TAG ? LONG_HEAD_BYTES + readLength(bytes, offset + 1) : sizes[tag]!);
+  if (tag < LONG) return offset + 1 + tag;
+  return offset + (tag === LONG ? LONG_HEAD_BYTES + readLength(bytes, offset + 1) : sizes[tag]!);
 }
 
 export function isNumberTag(tag: number): boolean {
-  return tag > LONG_TAG;
+  return tag > LONG;
 }
 
 export function isNegativeTag(tag: number): boolean {
-  return tag > LONG_TAG && tag < ZERO_TAG;
+  return tag > LONG && tag < ZERO_TAG;
 }
 
 /** Reads an element that was written after `Packer.setNumber`. */
 export function readNumber(bytes: Uint8Array, offset: number): number {
   const tag = bytes[offset]!;
   if (tag === DOUBLE_TAG) {
-    copyBytes(bytes, offset + 1, offset + 9, doubleBytes, 0);
+    for (let i = 0; i < 8; i++) doubleBytes[i] = bytes[offset + 1 + i]!;
     return double[0]!;
   }
+  if (tag >= ZERO_TAG && tag <= SHORT_TAG_MAX) return lowWordOf(bytes, offset);
   const word = lowWordOf(bytes, offset);
   const magnitude = highPartOf(bytes, offset, word) * LOW_LIMIT + (word & LOW_MASK);
   return tag < ZERO_TAG ? -magnitude : magnitude;
@@ -76,6 +81,7 @@ function lowWordOf(bytes: Uint8Array, offset: number): number {
 /** The digits of an integer before its last nine. */
 function highPartOf(bytes: Uint8Array, offset: number, lowWord: number): number {
   const tag = bytes[offset]!;
+  if (sizes[tag]! <= 5) return lowWord >>> LOW_BITS;
   return 4 * (readWord(bytes, offset + 1, offset + sizes[tag]! - 4, tag < ZERO_TAG) >>> 0) + (lowWord >>> LOW_BITS);
 }
 function readWord(bytes: Uint8Array, start: number, end: number, isInverted: boolean): number {
@@ -101,7 +107,7 @@ export class Packer {
     if (length > 0 && length <= DIGITS_MAX + 1 && bytes[start]! <= ZERO + 9 && this.#parse(bytes, start, end)) {
       return this;
     }
-    return this.#hold(Math.min(length, LONG_TAG), bytes, start, end);
+    return this.#hold(Math.min(length, LONG), bytes, start, end);
   }
   /** Sets a number for `readNumber`. -0 becomes 0. */
   setNumber(value: number): this {
@@ -118,20 +124,40 @@ export class Packer {
   /** Returns the offset after the element. */
   write(target: Uint8Array, offset: number): number {
     target[offset] = this.tag;
-    if (this.tag !== LONG_TAG) return copyBytes(this.#bytes, this.#start, this.#end, target, offset + 1);
+    if (this.tag !== LONG) return copyBytes(this.#bytes, this.#start, this.#end, target, offset + 1);
     writeLength(this.#end - this.#start, target, offset + 1);
     return copyBytes(this.#bytes, this.#start, this.#end, target, offset + LONG_HEAD_BYTES);
   }
   /** True if the element at `offset` is equal to this one. */
   isAt(bytes: Uint8Array, offset: number): boolean {
     if (bytes[offset] !== this.tag) return false;
-    if (this.tag === LONG_TAG && skipPacked(bytes, offset) !== offset + this.size) return false;
+    if (this.tag === LONG && skipPacked(bytes, offset) !== offset + this.size) return false;
     // Similar names mostly differ at the end.
     const own = this.#bytes;
     for (let i = this.#end - 1, j = offset + this.size - 1; i >= this.#start; i--, j--) {
       if (own[i] !== bytes[j]) return false;
     }
     return true;
+  }
+  /** The offset of this element in `bytes[offset, end)`; -1 if it is absent. `inPairs` skips every second element. */
+  indexIn(bytes: Uint8Array, offset: number, end: number, inPairs: boolean): number {
+    const { tag, size } = this;
+    const last = size === 1 ? tag : this.#bytes[this.#end - 1]!;
+    // Neighbors mostly have equal tags. A predicted branch then spares the processor its wait for each size.
+    const sizedTag = tag === LONG ? -1 : tag;
+    let valueTag = 0;
+    let valueSize = 1;
+    while (offset < end) {
+      const found = bytes[offset]!;
+      const next = (found === sizedTag ? offset + size : skipPacked(bytes, offset)) | 0;
+      if (bytes[next - 1] === last && found === tag && this.isAt(bytes, offset)) return offset;
+      if (inPairs && (bytes[next] !== valueTag || valueTag === LONG)) {
+        valueTag = bytes[next]!;
+        valueSize = skipPacked(bytes, next) - next | 0;
+      }
+      offset = inPairs ? next + valueSize | 0 : next;
+    }
+    return -1;
   }
   /** True if this integer is greater than the one at `offset`. */
   isAbove(bytes: Uint8Array, offset: number): boolean {
@@ -168,7 +194,7 @@ export class Packer {
   }
   #hold(tag: number, bytes: Uint8Array, start: number, end: number): this {
     this.tag = tag;
-    this.size = (tag === LONG_TAG ? LONG_HEAD_BYTES : 1) + end - start;
+    this.size = (tag === LONG ? LONG_HEAD_BYTES : 1) + end - start;
     this.#bytes = bytes;
     this.#start = start;
     this.#end = end;
@@ -188,7 +214,7 @@ export class Unpacker implements ByteRange {
     const tag = bytes[offset]!;
     const end = skipPacked(bytes, offset);
     if (isNumberTag(tag)) this.#print(bytes, offset);
-    else this.set(bytes, offset + (tag === LONG_TAG ? LONG_HEAD_BYTES : 1), end);
+    else this.set(bytes, offset + (tag === LONG ? LONG_HEAD_BYTES : 1), end);
     return end;
   }
   /** Refers to a string that isn't packed. */
@@ -219,9 +245,9 @@ export class Unpacker implements ByteRange {
 
 /** Writes at least `width` digits that end at `end`. Returns their start. */
 function printBefore(value: number, width: number, target: Uint8Array, end: number): number {
-  for (const start = end - width; value > 0 || end > start;) {
-    const rest = value / 10 | 0;
-    target[--end] = ZERO + value - 10 * rest;
+  for (const start = end - width, zero = ZERO; value > 0 || end > start;) {
+    const rest = (value >>> 0) / 10 | 0;
+    target[--end] = zero + value - 10 * rest;
     value = rest;
   }
   return end;

@@ -66,13 +66,8 @@ export class Packs {
   find(pack: number, name: Packer): number {
     const bytes = this.#arena.bytesOf(pack);
     const base = this.#arena.startOf(pack);
-    const hasValues = this.#hasValues;
-    for (let offset = base + this.start, end = base + this.end(pack); offset < end;) {
-      if (name.isAt(bytes, offset)) return offset - base;
-      offset = skipPacked(bytes, offset);
-      if (hasValues) offset = skipPacked(bytes, offset);
-    }
-    return 0;
+    const offset = name.indexIn(bytes, base + this.start, base + this.end(pack), this.#hasValues);
+    return offset < 0 ? 0 : offset - base;
   }
   /** The offset after the `count` entries from `entry` on. */
   skip(pack: number, entry: number, count = 1): number {
