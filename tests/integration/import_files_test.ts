@@ -151,6 +151,36 @@ testWith(["redis-server"], "dynomite import writes large collections in parts", 
   assertEquals(ours!.items!.slice(6, 14), theirs!.items!.slice(6, 14));
 });
 
+testWith(["redis-server-8.8"], "dynomite import writes large arrays and expiring hashes in parts", async () => {
+  await using folder = new Folder();
+  const args = ["--rdbcompression", "no"];
+  await using redis = await startRedis({ program: "redis-server-8.8", folder: folder.path, args });
+  using source = await RespClient.connect(redis.port);
+  const pairs = Array.from({ length: 600 }, (_, i) => [3 * i, String(i).padEnd(1000, "x")] as const);
+  const fields = pairs.map(([field]) => field);
+  await fill(source, [
+    ["ARMSET", "array", ...pairs.flat()],
+    ["ARSEEK", "array", 77],
+    ["HSET", "hash", ...pairs.flat()],
+    ...fields.slice(100).map((field) => ["HPEXPIREAT", "hash", LATE + field, "FIELDS", 1, field]),
+    ["SAVE"],
+  ]);
+  await using node = await startEmbeddedNode();
+  using client = await RespClient.connect(node.port);
+  const { code, stderr } = await folder.run("import", "dump.rdb", ...statsOf(node));
+  assertEquals([code, stderr.includes("in one piece")], [0, false], stderr);
+  assertMatch((await client.call("INFO", "commandstats")).text, /cmdstat_rename:calls=2,/);
+  const reads = [
+    ["DBSIZE"],
+    ["ARSCAN", "array", 0, 9999],
+    ["ARNEXT", "array"],
+    ["HMGET", "hash", ...fields],
+    ["HPEXPIRETIME", "hash", "FIELDS", fields.length, ...fields],
+    ["TTL", "hash"],
+  ];
+  assertEquals(await client.pipeline(reads), await source.pipeline(reads));
+});
+
 testWith(["redis-server"], "dynomite import reads append-only files and commands", async (test) => {
   await using folder = new Folder();
   await using stack = new AsyncDisposableStack();

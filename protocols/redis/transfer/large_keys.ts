@@ -11,9 +11,10 @@ import { KeyType } from "../../../core/storage/embedded/schema.ts";
 import type { Client } from "../client/client.ts";
 import { Unavailable } from "../client/errors.ts";
 import { type Command, elementsOf, ErrorReply, type Reply, textOf } from "../client/resp.ts";
+import { readArray } from "../engine/dump/array.ts";
 import { BadPayload, PayloadReader } from "../engine/dump/encoding.ts";
-import { readQuicklistNode, streamForms, Type, writePayload } from "../engine/dump/payload.ts";
-import type { Entry } from "../engine/dump/rdb_file.ts";
+import { readPayload, readQuicklistNode, streamForms, Type, writePayload } from "../engine/dump/payload.ts";
+import { type Entry, payloadOf } from "../engine/dump/rdb_file.ts";
 import { inOlderForm, readEntries, skipStream, StreamForm } from "../engine/dump/stream.ts";
 import { readZiplist } from "../engine/dump/ziplist.ts";
 
@@ -28,8 +29,8 @@ const ATTEMPTS = 3;
 interface Builder {
   /** The command that counts the elements. */
   readonly counter: string;
-  /** Yields the commands of each part, and the number of elements that they add. */
-  parts(entry: Entry, key: Uint8Array): Iterable<[commands: readonly Command[], count: number]>;
+  /** Yields the commands of each part, and the number of elements that they add, if that is known. */
+  parts(entry: Entry, key: Uint8Array): Iterable<[commands: readonly Command[], count?: number]>;
 }
 
 /** `read` returns the arguments for each element of the next item of the body. */
@@ -67,6 +68,29 @@ const stream: Builder = {
   },
 };
 
+const array: Builder = {
+  counter: "ARCOUNT",
+  *parts({ body }, key) {
+    const { elements, array } = readArray(new PayloadReader(body));
+    const pairs = elements.values().map((element, i) => [String(array!.positions[i]), element]);
+    for (const part of inParts(pairs)) yield [[["ARMSET", key, ...part.flat()]], part.length];
+    yield [[["ARSEEK", key, String(array!.next)]], 0];
+  },
+};
+
+/** The times come last, because the fields can't be counted once they may expire. */
+const expiringHash: Builder = {
+  counter: "HLEN",
+  *parts(entry, key) {
+    const { elements, fieldExpiries } = readPayload(payloadOf(entry));
+    const pairs = fieldExpiries!.keys().map((i) => elements.slice(2 * i, 2 * i + 2));
+    for (const part of inParts(pairs)) yield [[["HSET", key, ...part.flat()]], part.length];
+    const times = fieldExpiries!.entries().filter(([, time]) => time !== 0)
+      .map(([i, time]) => ["HPEXPIREAT", key, String(time), "FIELDS", "1", elements[2 * i]!]);
+    for (const part of inParts(times)) yield [part];
+  },
+};
+
 /** By default, Redis uses its other encodings of these types only for small values. */
 const builders: Readonly<Record<number, Builder>> = {
   [Type.List]: list((reader) => [reader.string()]),
@@ -78,6 +102,9 @@ const builders: Readonly<Record<number, Builder>> = {
     const [member, score] = [reader.string(), reader.view(8).getFloat64(0, true)];
     return [[Object.is(score, -0) ? "-0" : String(score).replace("Infinity", "inf"), member]];
   }),
+  [Type.Array]: array,
+  [Type.ExpiringHash]: expiringHash,
+  [Type.ValkeyHash]: expiringHash,
   ...Object.fromEntries(
     Object.entries(streamForms).flatMap(([type, form]) => form === StreamForm.Plain ? [] : [[type, stream]]),
   ),
@@ -136,22 +163,26 @@ export async function writeInParts(client: Client, entry: Entry, keepsExisting: 
 
 async function assemble(client: Client, entry: Entry, temporary: Uint8Array, keepsExisting: boolean): Promise<boolean> {
   const { database, key, type, expiresAt } = entry;
-  const run = async (...commands: readonly Command[]): Promise<Reply | undefined> => {
-    const replies = (await client.trySend(database, commands)).flat();
+  const { counter, parts } = builders[type]!;
+  /** Runs a transaction, and returns its replies, the last one first. */
+  const run = async (...commands: readonly Command[]): Promise<Reply[]> => {
+    const replies = (await client.trySend(database, [["MULTI"], ...commands, ["EXEC"]])).flat();
     const error = replies.find((reply) => reply instanceof ErrorReply);
     if (error !== undefined) throw new NeedsOnePiece(error.text);
-    return replies.at(-1);
+    return replies.reverse();
   };
-  const { counter, parts } = builders[type]!;
-  let total = 0;
+  let total: number | undefined = 0;
+  // A failover or an eviction may have taken earlier parts.
+  const isWhole = (found: Reply | undefined) => total === undefined || found === total;
   for (const [commands, count] of parts(entry, temporary)) {
-    total += count;
-    // A failover or an eviction may have taken earlier parts.
-    const found = await run(["MULTI"], ...commands, ["PEXPIRE", temporary, TEMPORARY_MS], [counter, temporary], [
-      "EXEC",
-    ]);
-    if (found !== total) throw new Unavailable(`its temporary key has ${found} elements instead of ${total}`);
+    total = count === undefined ? undefined : total! + count;
+    const [found] = await run(...commands, ["PEXPIRE", temporary, TEMPORARY_MS], [counter, temporary]);
+    if (!isWhole(found)) throw new Unavailable(`its temporary key has ${found} elements instead of ${total}`);
   }
   const expiry = expiresAt === 0 ? ["PERSIST", temporary] : ["PEXPIREAT", temporary, String(expiresAt)];
-  return await run(["MULTI"], expiry, [keepsExisting ? "RENAMENX" : "RENAME", temporary, key], ["EXEC"]) !== 0;
+  const rename = [keepsExisting ? "RENAMENX" : "RENAME", temporary, key];
+  const [renamed, , found] = await run([counter, temporary], expiry, rename);
+  if (renamed === 0 || isWhole(found)) return renamed !== 0;
+  await client.probe(["UNLINK", key], database);
+  throw new Unavailable("its temporary key has lost its last parts");
 }
