@@ -28,10 +28,10 @@ export interface Deployment {
 
 type Start = (folder: string, stack: AsyncDisposableStack) => Promise<Deployment>;
 
-const AOF = ["--appendonly", "yes"];
+export const AOF = ["--appendonly", "yes"];
 
 /** `usesTls`: between the servers. */
-function replicatedRedis(options: readonly string[] = [], usesTls = false): Start {
+export function replicatedRedis(options: readonly string[] = [], usesTls = false, program?: string): Start {
   return async (folder, stack) => {
     const args = ["--repl-diskless-sync-delay", "0", "--client-output-buffer-limit", "replica 0 0 0", ...options];
     if (usesTls) {
@@ -40,7 +40,9 @@ function replicatedRedis(options: readonly string[] = [], usesTls = false): Star
       args.push("--tls-ca-cert-file", files.authorities, "--tls-replication", "yes");
     }
     const start = async (...more: string[]) =>
-      stack.use(await startRedis({ folder: await Deno.makeTempDir({ dir: folder }), args: [...args, ...more] }));
+      stack.use(
+        await startRedis({ program, folder: await Deno.makeTempDir({ dir: folder }), args: [...args, ...more] }),
+      );
     const tlsPort = freePort();
     const master = await start(...usesTls ? ["--tls-port", String(tlsPort)] : []);
     const follow = ["--replicaof", "127.0.0.1", String(usesTls ? tlsPort : master.port)];
@@ -89,11 +91,13 @@ ${seeds.map((seed) => `  - ${seed}\n`).join("")}  data_store: 0
 }
 
 /** The README's cluster: three nodes with data files, quorum reads and writes, and TLS between them. */
-function joined({ program, args, env = {} }: Launcher): Start {
+export function joined({ program, args, env = {} }: Launcher, ...more: string[]): Start {
   return async (_folder, stack) => {
     const machines = stack.use(new LocalMachines());
     const nodes = [..."abc"].map((letter) => Object.assign(machines.get(letter), { env }));
-    const flags = `--data node.db --join a.example,b.example,c.example --secret ${crypto.randomUUID()}`;
+    const flags = ["--data node.db --join a.example,b.example,c.example --secret", crypto.randomUUID(), ...more].join(
+      " ",
+    );
     await Promise.all(nodes.map((node) => node.start(`--host ${node.name} ${flags}`, [program, ...args]).ready()));
     await nodes[0]!.reports("healthy: dc1 has 3 nodes and 3 copies of each key");
     return { ports: [nodes[0]!.site.port], pids: nodes.map(({ pid }) => pid!), runsJobs: true };

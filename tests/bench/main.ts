@@ -18,6 +18,7 @@ import { benchOrdered } from "./ordered.ts";
 import { busyProcessors } from "./process_usage.ts";
 import { benchRacks } from "./racks.ts";
 import { benchReplicas } from "./replicas.ts";
+import { benchShapes, shapeGroups } from "./shapes/mod.ts";
 import { benchSingle } from "./single.ts";
 import { benchSpanning } from "./spanning.ts";
 import { benchAtomic } from "./atomic.ts";
@@ -46,6 +47,8 @@ export interface BenchFlags {
   /** For `faults`: the rows and the columns; all if empty. */
   readonly faults: readonly string[];
   readonly systems: readonly string[];
+  /** For `shapes`: its parts; all if empty. */
+  readonly groups: readonly string[];
 }
 
 /** Returns a report as Markdown. When `stop` is aborted, the report covers what was measured until then. */
@@ -53,6 +56,7 @@ type Benchmark = (flags: BenchFlags, stop: AbortSignal) => Promise<string>;
 
 const benchmarks: Readonly<Record<string, Benchmark>> = {
   replicas: benchReplicas,
+  shapes: benchShapes,
   single: benchSingle,
   embedded: benchEmbedded,
   two_racks: benchRacks(2, "dc_one", "dc_one"),
@@ -94,6 +98,7 @@ const usage = `deno task bench NAME... [options]
   --nodes 3,4            growth: these sizes of the cluster
   --faults a,b           faults: some of ${Object.keys(faults).join(", ")}
   --systems a,b          faults: some of ${Object.keys(systems).join(", ")}
+  --groups a,b           shapes: some of ${Object.keys(shapeGroups).join(", ")}
   --output FILE          write the report to FILE; refused on a busy machine
   --quick                a few requests only, to see that everything runs
 DYNOMITE_C=/path/to/dynomite adds C Dynomite. twemproxy is added if nutcracker is in PATH or NUTCRACKER names it.
@@ -161,6 +166,7 @@ if (import.meta.main) {
       "nodes",
       "faults",
       "systems",
+      "groups",
       "output",
     ],
     unknown: (arg) => !arg.startsWith("-") || fail(`unknown option ${arg}`),
@@ -184,6 +190,7 @@ if (import.meta.main) {
     nodes: list(args.nodes).map(Number),
     faults: list(args.faults),
     systems: list(args.systems),
+    groups: list(args.groups),
   };
   const names = args._.map(String).flatMap((name) => groups[name] ?? name);
   if (names.length === 0) fail("expected the name of a benchmark");
@@ -196,8 +203,13 @@ if (import.meta.main) {
   if (!flags.nodes.every((count, i) => Number.isInteger(count) && count > (flags.nodes[i - 1] ?? 2) && count <= 24)) {
     fail(`--nodes: expected ascending integers from 3 to 24, got "${args.nodes}"`);
   }
-  const choices = { steps: lifeSteps, faults: Object.keys(faults), systems: Object.keys(systems) };
-  for (const flag of ["steps", "faults", "systems"] as const) {
+  const choices = {
+    steps: lifeSteps,
+    faults: Object.keys(faults),
+    systems: Object.keys(systems),
+    groups: Object.keys(shapeGroups),
+  };
+  for (const flag of ["steps", "faults", "systems", "groups"] as const) {
     const unknown = flags[flag].find((name) => !choices[flag].includes(name));
     if (unknown !== undefined) fail(`--${flag}: expected some of ${choices[flag].join(", ")}, got "${unknown}"`);
   }

@@ -15,6 +15,19 @@ export function cpuTimeUs(pid: number): number {
   }
 }
 
+/** Like `cpuTimeUs`, without steps, but only of the threads that are still running. */
+export function exactCpuTimeUs(pid: number): number {
+  let ns = 0;
+  for (const { name } of Deno.readDirSync(`/proc/${pid}/task`)) {
+    try {
+      ns += parseInt(Deno.readTextFileSync(`/proc/${pid}/task/${name}/schedstat`));
+    } catch {
+      // The thread has just ended.
+    }
+  }
+  return ns / 1000;
+}
+
 /**
  * CPU time in ms that the hypervisor took away from this virtual machine since boot, over all processors; 0 if unknown.
  */

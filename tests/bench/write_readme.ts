@@ -1,6 +1,6 @@
 /**
- * Copies results to the documents: the summary tables of results.md and the table of faults_results.md to the manual,
- * and the main rows of replicas_results.md to the README.
+ * Copies results to the documents: the summary tables of results.md and the tables of faults_results.md and
+ * shapes_results.md to the manual, and the main rows of replicas_results.md to the README.
  *
  *     deno run --allow-read --allow-write tests/bench/write_readme.ts
  */
@@ -70,21 +70,32 @@ export function headlinesOf(results: string): string {
   ].join("\n") + "\n";
 }
 
+function circumstancesOf(results: string): string {
+  const [, date, machine] = /on ([\d-]+), [^:]+: (Deno .*? before the run)/.exec(results.replaceAll(/\s+/g, " "))!;
+  return `Measured on ${date} with ${machine}.\n`;
+}
+
 /** For docs/concepts/availability.md: the table, and how busy the machine was. `results`: those of `bench faults`. */
 export function faultsOf(results: string): string {
-  const [, date, machine] = /on ([\d-]+), [^:]+: (Deno .*? before the run)/.exec(results.replaceAll(/\s+/g, " "))!;
-  return `${results.split("## faults\n")[1]!.trim()}\n\nMeasured on ${date} with ${machine}.\n`;
+  return `${results.split("## faults\n")[1]!.trim()}\n\n${circumstancesOf(results)}`;
+}
+
+/** For docs/reference/benchmarks.md: the targets and the tables of memory. `results`: those of `bench shapes`. */
+export function shapesOf(results: string): string {
+  const tables = results.split("\n\n").filter((part) => /^\| (target|bytes per key|resident MB)/.test(part));
+  return [...tables.map((table) => table.trim()), circumstancesOf(results)].join("\n\n");
 }
 
 if (import.meta.main) {
   const read = (name: string) => Deno.readTextFile(new URL(name, import.meta.url));
-  const contents = {
-    "../../docs/reference/benchmarks.md": summaryOf(await read("results.md")),
-    "../../docs/concepts/availability.md": faultsOf(await read("faults_results.md")),
-    "../../README.md": headlinesOf(await read("replicas_results.md")),
-  };
-  for (const [path, content] of Object.entries(contents)) {
+  const contents = [
+    ["../../docs/reference/benchmarks.md", "benchmarks", summaryOf(await read("results.md"))],
+    ["../../docs/reference/benchmarks.md", "shapes", shapesOf(await read("shapes_results.md"))],
+    ["../../docs/concepts/availability.md", "benchmarks", faultsOf(await read("faults_results.md"))],
+    ["../../README.md", "benchmarks", headlinesOf(await read("replicas_results.md"))],
+  ] as const;
+  for (const [path, marker, content] of contents) {
     const readme = new URL(path, import.meta.url);
-    await Deno.writeTextFile(readme, replaceMarked(await Deno.readTextFile(readme), "benchmarks", content));
+    await Deno.writeTextFile(readme, replaceMarked(await Deno.readTextFile(readme), marker, content));
   }
 }

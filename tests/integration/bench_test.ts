@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { lifeSteps } from "../bench/life.ts";
 import { until } from "../support/program.ts";
-import { LOOPBACK_ADDRESSES, NAMESPACES, testWith } from "../support/real_servers.ts";
+import { LOOPBACK_ADDRESSES, NAMESPACES, REFERENCE, testWith } from "../support/real_servers.ts";
 
 const main = new URL("../bench/main.ts", import.meta.url).pathname;
 
@@ -104,6 +104,12 @@ if (Deno.build.os === "linux") {
   testWith(programs, "bench life takes a cluster through all its steps", async () => {
     const { rows } = await bench("life");
     assertEquals(rows.filter((row) => Number(row[6]) > 0).map((row) => row[2]), [...lifeSteps]);
+  });
+
+  testWith([REFERENCE], "bench shapes says whether each target holds", async () => {
+    const { rows } = await bench("shapes", "--groups", "memory,large", "--commands", "200 ids,`KEYS,`LLEN");
+    const targets = rows.filter((row) => /^(yes|\*\*no\*\*)$/.test(row[4] ?? ""));
+    assertEquals(targets.map((row) => row[3]), ["1.25", "1", "3", "3"]);
   });
 
   Deno.test("bench beyond_memory reads all values back after each step", async () => {
