@@ -21,6 +21,10 @@ export const ARGUMENT_COST = 5;
 /** From this many elements on, the bytes of a collection are estimated from a few of them. */
 const SAMPLED_FROM = 256;
 const SAMPLES = 3;
+/** The cost of a stream's pending entry or consumer. */
+const PENDING_COST = 5;
+/** With more groups, every entry is assumed to be pending in each. */
+const EXAMINED_GROUPS_MAX = 16;
 const BRIEF_EFFECT_BYTES = 16 * 1024;
 
 /** True if the current effect is certainly brief, so that it needn't be parsed for an estimate. */
@@ -120,8 +124,16 @@ export class CostEstimator implements KeySizes {
     const { keyspace: { records }, encodings } = this.dataset!;
     const type = records.typeOf(id);
     if (type === KeyType.String) return size / COMPUTED_BYTES;
+    const parts = size + (type === KeyType.Stream && !records.isCold(id) ? this.#weightOfGroups(id, size) : 0);
     return size < SAMPLED_FROM || type === KeyType.Array
-      ? size
-      : size + encodings.bytesOf(id, type, SAMPLES) / COPIED_BYTES;
+      ? parts
+      : parts + encodings.bytesOf(id, type, SAMPLES) / COPIED_BYTES;
+  }
+  #weightOfGroups(id: number, size: number): number {
+    const { groups } = this.dataset!;
+    const count = groups.countGroups(id);
+    if (count > EXAMINED_GROUPS_MAX) return PENDING_COST * count * (1 + size);
+    const counts = groups.groups(id).map(({ name }) => groups.countPending(id, name) + groups.countConsumers(id, name));
+    return PENDING_COST * counts.reduce((sum, count) => sum + count, 0);
   }
 }

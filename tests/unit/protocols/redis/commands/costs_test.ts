@@ -28,6 +28,7 @@ Deno.test("CostEstimator", async (test) => {
   }
   for (let i = 1; i <= 35_000; i++) run(`XADD stream ${i} a b`);
   ["SADD few 1", "SETRANGE text 20000000 a", "XGROUP CREATE stream old 0", "XGROUP CREATE stream new $"].forEach(run);
+  ["COPY stream pending", "XREADGROUP GROUP old c STREAMS pending >"].forEach(run);
 
   await test.step("tells slow uses of a large key from quick ones", () => {
     for (
@@ -45,6 +46,7 @@ Deno.test("CostEstimator", async (test) => {
         ["ZREMRANGEBYSCORE zset -inf +inf", "ZREMRANGEBYSCORE zset -inf (50"],
         ["GEORADIUS zset -180 -85 100 km", "GEORADIUS zset 10 50 100 km"],
         ["XRANGE stream - +", "XREVRANGE stream + 34000"],
+        ["DUMP pending", "DUMP stream"],
         ["XREAD STREAMS stream 0", "XREAD STREAMS stream $"],
         ["XREADGROUP GROUP old c STREAMS stream >", "XREADGROUP GROUP new c STREAMS stream >"],
         [`KEYS *${"a".repeat(20_000)}`, "KEYS *"],
