@@ -341,7 +341,8 @@ export class RedisReplicaCodec {
   }
   /**
    * The keys that these effects should have changed, but haven't: an expiry time found no key, or an effect for which
-   * `mayFail` is true has an error. `reply` is the last one to what `writeEffects` has written. Keys that a
+   * `mayFail` is true has an error, or was skipped because the server's module is too old.
+   * `reply` is the last one to what `writeEffects` has written. Keys that a
    * later effect replaces are left out. An expiry time before `nowMs` counts, too: it has deleted its key without an
    * event, although later effects may need the key.
    */
@@ -367,6 +368,8 @@ export class RedisReplicaCodec {
       selected = database;
       const isMissing = cursor.isError
         ? this.mayFail(effects)
+        : kind === EffectKind.Other
+        ? this.#protocol.table.hasOlderModule(moduleCommandAt(effects.bytes, effects.start) ?? "")
         : kind === EffectKind.Expiry && (cursor.bytes[cursor.start] === ZERO || timeOfExpiry(effects) <= nowMs);
       const mayReplace = found.size > 0 && (kind === EffectKind.Overwrite || kind === EffectKind.Exact);
       if (isMissing || mayReplace) {

@@ -11,6 +11,9 @@ import { RedisEffects } from "../../../../../protocols/redis/effects/effects.ts"
 import { LoggedEffects } from "../../../../../protocols/redis/effects/logged_effects.ts";
 import { PackedReader } from "../../../../../protocols/redis/effects/message_pack.ts";
 import { ByteWriter } from "../../../../../core/lib/bytes.ts";
+import { overwrite } from "../../../../../protocols/redis/effects/key_commands.ts";
+import { RedisProtocol } from "../../../../../protocols/redis/mod.ts";
+import { RedisReplicaCodec } from "../../../../../protocols/redis/server/replica_codec.ts";
 import { RedisScriptRecorder } from "../../../../../protocols/redis/server/script_recorder.ts";
 import { QueuedTransaction } from "../../../../../protocols/redis/transaction.ts";
 import { countCommands } from "../../../../../protocols/redis/transaction_codec.ts";
@@ -443,6 +446,16 @@ Deno.test("addEffects() logs the known writes of modules as commands, with the p
     effects.addEffects(write, NOW, reply(answer), state, list);
     assertEquals(shown(list).map(([, , command]) => command).join("; "), expected);
     for (const { keys } of list.decode()) assertEquals(keys, ["k"], line);
+  }
+});
+
+Deno.test("findMissed() returns the key of a command that the server's older module lacks", () => {
+  const protocol = new RedisProtocol();
+  protocol.table.learn(new Map([["json.toggle", commandMetadata["append"]!]]));
+  const codec = new RedisReplicaCodec(protocol);
+  for (const [name, count] of [["JSON.MERGE", 1], ["JSON.TOGGLE", 0], ["BF.ADD", 0]] as const) {
+    const effect = { ...overwrite({ database: 0, key: "k" }, name, "$"), kind: EffectKind.Other };
+    assertEquals(codec.findMissed(EffectList.of([effect]), reply("+PONG")).length, count, name);
   }
 });
 
