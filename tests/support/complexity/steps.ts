@@ -43,6 +43,11 @@ const ofSequences: Readonly<Record<string, Cost>> = {
   toReversed: stepsOf,
   toSorted: stepsOf,
 };
+/** V8 hashes only the low 64 bits of a bigint, so longer ones can all collide. */
+const ofInsertion: Cost = (_, __, key: unknown) => {
+  if (typeof key === "bigint" && key >> 64n > 0n) throw new Error("a key of over 64 bits makes a Map or a Set linear");
+  return 1;
+};
 const TypedArray = Object.getPrototypeOf(Uint8Array);
 const builtIns: readonly (readonly [owner: object, Readonly<Record<string, Cost>>])[] = [
   [TypedArray.prototype, { ...ofSequences, set: ofArgument }],
@@ -50,6 +55,8 @@ const builtIns: readonly (readonly [owner: object, Readonly<Record<string, Cost>
   [Array.prototype, { ...ofSequences, concat: ofResult, flat: ofResult, shift: stepsOf, unshift: stepsOf }],
   [Array.prototype, { splice: (self, removed, start = 0) => stepsFor(self, self.length - start) + stepsOf(removed) }],
   [Array, { from: ofResult }],
+  [Map.prototype, { set: ofInsertion }],
+  [Set.prototype, { add: ofInsertion }],
   [Iterator.prototype, { toArray: ofResult }],
   [Buffer.prototype, { indexOf: ofSearch, toString: ofResult }],
   [TextDecoder.prototype, { decode: ofResult }],

@@ -22,6 +22,11 @@ export function sequenceOf(id: StreamId): bigint {
   return id & PART_MAX;
 }
 
+/** An id as the key of a Map or a Set. V8 would hash only its low 64 bits: the sequence number, which is usually 0. */
+export function keyOfId(id: StreamId): string {
+  return id.toString(32);
+}
+
 export function formatId(id: StreamId): string {
   return `${millisecondsOf(id)}-${sequenceOf(id)}`;
 }

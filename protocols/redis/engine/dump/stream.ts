@@ -11,6 +11,7 @@ import {
   DELIVERIES_MAX,
   deliveriesOf,
   idOfBytes,
+  keyOfId,
   millisecondsOf,
   type PendingEntry,
   sequenceOf,
@@ -280,13 +281,17 @@ function readGroup(reader: PayloadReader, form: StreamForm): DumpedGroup {
   const name = reader.string();
   const lastId = readId(reader);
   const count = form >= StreamForm.Counted ? reader.integer() : UNKNOWN;
-  const deliveries = new Map<StreamId, Omit<PendingEntry, "consumer">>();
+  const deliveries = new Map<string, Omit<PendingEntry, "consumer">>();
   for (let left = reader.count(); left > 0; left--) {
     const id = idIn(reader.take(16));
-    deliveries.set(id, { id, deliveredAt: reader.time(), deliveries: Math.min(reader.length(), DELIVERIES_MAX) });
+    deliveries.set(keyOfId(id), {
+      id,
+      deliveredAt: reader.time(),
+      deliveries: Math.min(reader.length(), DELIVERIES_MAX),
+    });
   }
   const readDelivery = () => {
-    const delivery = deliveries.get(idIn(reader.take(16)));
+    const delivery = deliveries.get(keyOfId(idIn(reader.take(16))));
     if (delivery === undefined) throw new BadPayload("an entry that isn't pending");
     return delivery;
   };

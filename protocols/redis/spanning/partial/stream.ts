@@ -1,7 +1,13 @@
 /** The partial copy of a stream: what is left of the owner's entries, followed by the new ones, which are aside. */
 import { encodeLatin1 } from "../../../../core/lib/bytes.ts";
 import { type Reply, ReplyKind } from "../../../../core/pipeline/reply.ts";
-import { formatId, LAST_ID, parseId, type StreamId } from "../../../../core/storage/embedded/data_types/stream_id.ts";
+import {
+  formatId,
+  keyOfId,
+  LAST_ID,
+  parseId,
+  type StreamId,
+} from "../../../../core/storage/embedded/data_types/stream_id.ts";
 import { readFirst, readLast } from "../../engine/stream_arguments.ts";
 import { elementsOf, integerOf, ReplyCursor } from "../../wire/reply_cursor.ts";
 import { dataOf, joined, replyOf } from "../commands.ts";
@@ -17,7 +23,7 @@ export class StreamCopy extends PartialCopy {
   /** The owner's entries below this ID are gone, and so are the next `#trimmed`, which are read only when needed. */
   #firstId = 0n;
   #trimmed = 0;
-  readonly #deleted = new Set<StreamId>();
+  readonly #deleted = new Set<string>();
   /** IDs, each with its group. */
   readonly #acknowledged = new Set<string>();
 
@@ -69,9 +75,9 @@ export class StreamCopy extends PartialCopy {
     return reply;
   }
   #delete(texts: readonly string[]): number {
-    const ids = [...new Set(texts.map((text) => parseId(text, 0n)!))];
+    const ids = [...new Map(texts.map((text) => parseId(text, 0n)!).map((id) => [keyOfId(id), id])).values()];
     const found = together(ids, (id) => this.#range(id, id, 1)).flat();
-    for (const { id } of found) this.#deleted.add(id);
+    for (const { id } of found) this.#deleted.add(keyOfId(id));
     this.hidden -= found.length;
     return found.length;
   }
@@ -99,7 +105,7 @@ export class StreamCopy extends PartialCopy {
     const bounds = (isReverse ? [last, first] : [first, last]).map(formatId);
     const limit = first === last ? 1 : count + this.#deleted.size;
     const reply = this.access.atOwner([isReverse ? "xrevrange" : "xrange", this.key, ...bounds, "count", limit]);
-    return entriesOf(reply).filter(({ id }) => !this.#deleted.has(id)).slice(0, count);
+    return entriesOf(reply).filter(({ id }) => !this.#deleted.has(keyOfId(id))).slice(0, count);
   }
 }
 
