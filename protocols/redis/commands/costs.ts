@@ -77,10 +77,11 @@ export const intersection = (first: number): Cost => (_, keys) => {
   return (BUILDING + weights.length) * weights.reduce((a, b) => Math.min(a, b), weights[0] ?? 0);
 };
 /** Looks up the members of the key `first` in the others. */
-export const difference = (first: number): Cost => (_, keys) => {
+export const difference = (first: number, perMember = BUILDING): Cost => (_, keys) => {
   const weights = keys.weights(first);
-  return (BUILDING + weights.length) * (weights[0] ?? 0);
+  return (perMember + weights.length) * (weights[0] ?? 0);
 };
+export const sortedDifference = (first: number): Cost => difference(first, SORTING);
 /** The embedded engine frees large values in the background. */
 export const freeing: Cost = (_, keys) => keys.dataset === undefined ? keys.countOf(1) : 0;
 export const lcs: Cost = (_, keys) => keys.countOf(1) * keys.countOf(2) / COMPUTED_BYTES;
@@ -215,3 +216,14 @@ export const streamTrim: Cost = (request, keys) => {
 /** XPENDING with a range. With IDLE, it may have to skip all entries. */
 export const pending: Cost = (request, keys) =>
   request.argCount < 6 ? 0 : Math.min(keys.countOf(1), request.isWord(3, "idle") ? Infinity : numberAt(request, 5));
+/** XGROUP DESTROY key group, and XGROUP DELCONSUMER key group consumer */
+export const groupRemoval: Cost = (request, keys) => {
+  const id = keys.idOf(2, KeyType.Stream);
+  if (id === 0 || keys.dataset!.keyspace.records.isCold(id)) return keys.countOf(2);
+  const { groups } = keys.dataset!;
+  const group = request.arg(3);
+  if (groups.group(id, group) === undefined) return 0;
+  if (request.argCount === 4) return BUILDING * (groups.countPending(id, group) + groups.countConsumers(id, group));
+  const consumer = request.arg(4);
+  return groups.hasConsumer(id, group, consumer) ? BUILDING * groups.countPending(id, group, consumer) : 0;
+};
