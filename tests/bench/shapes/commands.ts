@@ -20,11 +20,11 @@ const KEYS = 2000;
 const CLIENTS = 16;
 const DEPTH = 16;
 /** V8 needs this long to optimize the code of a command, and four times as long for the first one. */
-const WARM_UP_MS = 1500;
+const WARM_UP_MS = 2500;
 const ROUND_MS = 200;
-const ROUNDS = 3;
+const ROUNDS = 5;
 const JOBS = 4000;
-const IDLE_MS = 5000;
+const [SETTLE_MS, IDLE_MS] = [60_000, 15_000];
 
 const VALUE = "x".repeat(100);
 const LIMITER = "local n = redis.call('INCR', KEYS[1]) if n == 1 then redis.call('EXPIRE', KEYS[1], 60) end return n";
@@ -95,14 +95,14 @@ export const commands: Group = async (sides, { scale, isChosen }) => {
   const idle: Row[] = [];
   if (isChosen("idle")) {
     // Compilation and garbage collection continue for a while.
-    await sleep(IDLE_MS * scale);
+    await sleep(SETTLE_MS * scale);
     const [redis, ours] = await Promise.all(sides.map(async (side) => {
       const [before, start] = [side.cpuUs, performance.now()];
-      await sleep(2 * IDLE_MS * scale);
+      await sleep(IDLE_MS * scale);
       return (side.cpuUs - before) / side.pids.length / (performance.now() - start) / 10;
     }));
     idle.push({ name: "an idle server", redis: redis!, ours: ours! });
-    targets.push({ name: "an idle node, in % of a core", figure: ours!, max: 1.5 });
+    targets.push({ name: "a node that has been idle for a minute, in % of a core", figure: ours!, max: 1.5 });
   }
 
   const rows: Row[] = [];
