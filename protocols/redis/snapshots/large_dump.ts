@@ -7,7 +7,7 @@ import type { SteppedReader } from "../../../core/storage/embedded/large/stepped
 import { KeyType } from "../../../core/storage/embedded/schema.ts";
 import { readStreamState } from "../../../core/storage/embedded/values.ts";
 import { stringWriter, writeLength, writeScore, writeTime } from "../engine/dump/encoding.ts";
-import { Type } from "../engine/dump/payload.ts";
+import { Type, writeFieldTime } from "../engine/dump/payload.ts";
 import type { Entry } from "../engine/dump/rdb_file.ts";
 import { needsLatestForm, writeNodes, writeStreamState } from "../engine/dump/stream.ts";
 
@@ -85,7 +85,7 @@ export class LargeDump {
     return new FrozenElements(dataset, id, hashes, (field) => {
       if (first !== 0) {
         const time = hashes.expiryOf(this.reader.id, hashes.nameOf(this.reader.id, field));
-        writeLength(time === 0 ? 0 : time - first + 1, this.#out);
+        writeFieldTime(time, first, this.#out);
       }
       hashes.writeName(this.reader.id, field, strings);
       hashes.writeValue(this.reader.id, field, strings);

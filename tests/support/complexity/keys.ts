@@ -38,7 +38,7 @@ const entries: Filler = (key, size) => times(size, (i) => ["XADD", key, i + 1, "
 const fillers: Readonly<Record<string, Filler>> = {
   /** Not one key, but as many as the others have elements. */
   keys: (key, size) => inBatches(size, () => ["MSET"], (i) => [`${key}:${i}`, i]),
-  /** The first APPEND reserves room for more. */
+  /** As in Redis, the first APPEND copies the string, and reserves room for more. */
   string: (key, size) => [["SET", key, "x".repeat(size * BYTES_PER_ELEMENT)], ["APPEND", key, "x"]],
   text: (key, size) => [["SET", key, "ab".repeat(size / 2)]],
   zeros: (key, size) => [["SETRANGE", key, size * BYTES_PER_ELEMENT, "x"]],

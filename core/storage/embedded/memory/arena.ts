@@ -40,6 +40,11 @@ const SMALL_BYTES_MAX = PAGE_BYTES / 2;
 const FINE_BYTES_MAX = 128;
 /** Minimum released memory that justifies triggering a garbage collection. */
 const RETURNED_BYTES_MIN = 64 << 20;
+/**
+ * A larger block is resized by a transfer, which frees the old buffer at once. Others are copied, because the first
+ * transfer makes V8 discard all optimized code that uses typed arrays.
+ */
+const TRANSFERRED_BYTES_MIN = 64 << 20;
 /** The pseudo size class of unused pages. */
 const UNUSED = 0;
 /** A free-list marker for the rest of the page, which has never been used. */
@@ -155,7 +160,8 @@ export class Arena {
 
   /** Changes the size of a block and keeps its content. Returns its new handle. */
   resize(block: number, bytes: number): number {
-    if (block < 0 && bytes > SMALL_BYTES_MAX) return this.#resizeLarge(~block, bytes);
+    if (block < 0 && this.sizeOf(block) === (bytes + 7 & ~7)) return block;
+    if (block < 0 && bytes > TRANSFERRED_BYTES_MIN) return this.#resizeLarge(~block, bytes);
     if (block > 0 && bytes <= SMALL_BYTES_MAX) {
       if (classOf[(bytes + 7) >>> UNIT_BITS] === this.#class[block >>> TO_PAGE]) return block;
     }
@@ -332,11 +338,8 @@ export class Arena {
   }
   #resizeLarge(index: number, bytes: number): number {
     const { buffer } = this.#largeBytes[index]!;
-    const size = (bytes + 7) & ~7;
-    if (size !== buffer.byteLength) {
-      this.#clearLarge(index);
-      this.#setLarge(index, buffer.transfer(size));
-    }
+    this.#clearLarge(index);
+    this.#setLarge(index, buffer.transfer((bytes + 7) & ~7));
     return ~index;
   }
 

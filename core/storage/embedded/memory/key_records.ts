@@ -45,7 +45,7 @@ const ADDRESS_BYTES = 8;
 const STATE_BYTES = 16;
 /** Larger collections stay in the memory, because the next command would have to wait for them. */
 const COLD_ELEMENTS_MAX = 100_000;
-/** A growing string doubles its capacity, with at most this much spare room. */
+/** A growing string doubles its capacity, with at most this much spare room, or a sixteenth if that is more. */
 const SPARE_BYTES_MAX = 1 << 20;
 /**
  * The bit of `KeyWord.Kind` that marks a cold value: it is only in the file, and `KeyWord.Value` is a block with its
@@ -350,7 +350,7 @@ export class KeyRecords implements RecordedKeys {
     const { arena } = this;
     const value = this.#stringBlock(id);
     if (length > (value === 0 ? this.#roomAfterName(id) : arena.sizeOf(value))) {
-      const bytes = length + Math.min(length, SPARE_BYTES_MAX);
+      const bytes = length + Math.min(length, Math.max(SPARE_BYTES_MAX, length >>> 4));
       if (value === 0) {
         const start = this.nameEnd(id);
         const block = arena.allocate(bytes);

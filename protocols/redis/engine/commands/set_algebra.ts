@@ -49,10 +49,7 @@ export function sintercard(call: Call): void {
     if (call.word(i) !== "limit" || i + 1 >= call.argCount) throw new CommandError(syntaxError);
     limit = readCount(call, i + 1, 0, "ERR LIMIT can't be negative");
   }
-  const { sets, setAlgebra } = call.dataset;
-  const result = setAlgebra.intersection(readOperands(call, 2, 2 + keys), limit === 0 ? Infinity : limit);
-  call.out.integer(sets.elements.size(result));
-  sets.free(result);
+  call.out.integer(call.dataset.setAlgebra.countCommon(readOperands(call, 2, 2 + keys), limit || Infinity));
 }
 
 export const sinter = reply("intersection");

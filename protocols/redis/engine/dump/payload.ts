@@ -153,6 +153,17 @@ export function writeFound(dataset: Dataset, out: ByteWriter): number {
   } else if (type === KeyType.Hash && !records.hasExpiringFields(id)) {
     begin(Type.Hash);
     hashes.writeAll(id, true, true, strings);
+  } else if (type === KeyType.Hash && count === records.sizeOf(id)) {
+    const first = hashes.nextExpiry(id);
+    out.byte(Type.ExpiringHash);
+    writeTime(first, out);
+    writeLength(count, out);
+    hashes.elements.visit(keyspace.valueOf(id), (field) => {
+      writeFieldTime(hashes.expiryOf(id, hashes.nameOf(id, field)), first, out);
+      hashes.writeName(id, field, strings);
+      hashes.writeValue(id, field, strings);
+    });
+    return FIELD_EXPIRY_VERSION;
   } else if (type === KeyType.SortedSet) {
     begin(Type.SortedSet);
     const [value, { elements }] = [keyspace.valueOf(id), sortedSets];
@@ -237,12 +248,17 @@ function writeExpiringHash(
   if (!isForValkey) writeTime(first, out);
   writeLength(times.length, out);
   for (const [i, time] of times.entries()) {
-    if (!isForValkey) writeLength(time === 0 ? 0 : time - first + 1, out);
+    if (!isForValkey) writeFieldTime(time, first, out);
     writeString(elements[2 * i]!, out);
     writeString(elements[2 * i + 1]!, out);
     if (isForValkey) writeTime(time === 0 ? -1 : time, out);
   }
   return isForValkey ? VALKEY_VERSION : FIELD_EXPIRY_VERSION;
+}
+
+/** Writes when a field expires (0 for never), given the earliest time of its hash. */
+export function writeFieldTime(time: number, first: number, out: ByteWriter): void {
+  writeLength(time === 0 ? 0 : time - first + 1, out);
 }
 
 /** Ends the payload that begins at `start`. */
