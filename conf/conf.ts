@@ -1,7 +1,7 @@
 /**
- * The options, as programs see them. A comment that begins with the name of an option is also its description in `--help`,
- * the manual and all_options.yml: it says in whole sentences what the option does, and the effect of raising and
- * lowering it. schema.ts has the defaults and the valid values.
+ * The options, as programs see them. A comment that begins with the name of an option is also its description in
+ * `--help`, the manual and all_options.yml: it says in whole sentences what the option does, and the effect of raising
+ * and lowering it. schema.ts has the defaults and the valid values.
  */
 import type { Consistency } from "../core/pipeline/consistency.ts";
 import type { OutputLimits } from "../core/pipeline/output_limits.ts";
@@ -252,9 +252,10 @@ export type Conf = {
    */
   readonly autoKeepTogether: boolean;
   /**
-   * `atomic_commands`: If true, MGET, MSET, DEL, UNLINK, EXISTS and TOUCH are atomic at quorum levels even if their keys
-   * are on different nodes, and a pipeline adds to a list, sorted set or stream only after it has stored its earlier
-   * values. False makes such an MSET or DEL faster. Give all nodes the same value. With host, the default is true.
+   * `atomic_commands`: If true, MGET, MSET, DEL, UNLINK, EXISTS and TOUCH are atomic at quorum levels even if their
+   * keys are on different nodes, and a pipeline adds to a list, sorted set or stream only after it has stored its
+   * earlier values. False makes such an MSET or DEL faster. Give all nodes the same value. With host, the default is
+   * true.
    */
   readonly atomicCommands: boolean;
   /**

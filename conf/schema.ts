@@ -1,6 +1,6 @@
 /**
- * How each configuration option is parsed: its name in files, its type and its default. The parser, `--help`, the tables
- * of docs/reference/options.md, the annotated sample file and CONFIG GET are derived from this table.
+ * How each configuration option is parsed: its name in files, its type and its default. The parser, `--help`, the
+ * tables of docs/reference/options.md, the annotated sample file and CONFIG GET are derived from this table.
  *
  * To add an option, add its row here and its field with the description to conf.ts, run `deno task docs`, and pass its
  * value to the node in conf/setup.

@@ -1,6 +1,7 @@
 /**
  * The cluster version: the latest release whose formats a node may write and send. It follows the program's version
- * only once all members run that program (replication/membership/upgrade.ts), so that each can be downgraded until then.
+ * only once all members run that program (replication/membership/upgrade.ts), so that each can be downgraded until
+ * then.
  *
  * Anything that the previous release would refuse or misread, in a file or a message, gets a row in `Feature`, and its
  * writer asks `VersionGate`. Readers never ask, because a peer may learn of the new version first.
@@ -22,7 +23,9 @@ export const Feature = {
   ShortCursors: 6,
   /** A batched read has a condition (replication/transactions/read_validation.ts). */
   ValidatedReads: 6,
-  /** Results that each replica computes for itself follow Redis 8.8 instead of 7.0 (protocols/redis/engine/dialects.ts). */
+  /**
+   * Results that each replica computes for itself follow Redis 8.8 instead of 7.0 (protocols/redis/engine/dialects.ts).
+   */
   Redis8Results: 6,
   /** Messages travel in numbered streams (replication/streams). Until then, each peer's release decides. */
   MessageStreams: 6,

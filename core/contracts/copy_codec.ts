@@ -68,7 +68,9 @@ export interface CopyCodec {
    * `dump` and `timeToLive` are that replica's replies.
    */
   restore(key: Uint8Array, dump: Reply, timeToLive: Reply, nowMs: number): Request;
-  /** Like `restore`, but only if the key doesn't exist. The reply counts the keys created. Undefined without a value. */
+  /**
+   * Like `restore`, but only if the key doesn't exist. The reply counts the keys created. Undefined without a value.
+   */
   create(key: Uint8Array, dump: Reply, timeToLive: Reply, nowMs: number): Request | undefined;
   /** A write that changes nothing, but whose effect is the key's current value (effects/effect.ts). */
   logAgain(key: Uint8Array): Request;

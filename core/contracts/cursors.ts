@@ -6,7 +6,9 @@ import { Request } from "../pipeline/request.ts";
 
 /** Clients' cursors are below this number where possible, because programs parse them as 32-bit integers. */
 export const CURSOR_LIMIT = 2 ** 31;
-/** A datastore's SCAN cursor should be a multiple of this, so that the coordinator can name the node in the low bits. */
+/**
+ * A datastore's SCAN cursor should be a multiple of this, so that the coordinator can name the node in the low bits.
+ */
 export const CURSOR_STEP = 2 ** 13;
 
 /** Returns a copy of the request with a cursor for a datastore. */

@@ -106,7 +106,9 @@ export interface ServerLinks {
 export interface EngineMetrics {
   /** The number of keys. */
   keyCount?(): number;
-  /** Fsyncs the embedded engine's earlier writes in the background. False if that fails, or if there is no data file. */
+  /**
+   * Fsyncs the embedded engine's earlier writes in the background. False if that fails, or if there is no data file.
+   */
   sync?(isSave: boolean): Promise<boolean>;
   /** The number of keys that were removed because they had expired. */
   readonly expiredKeys?: number;

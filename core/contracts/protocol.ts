@@ -222,7 +222,9 @@ export interface CopiesWaitCodec {
   /** `timeoutMs` is 0 for no timeout. Undefined if the request is invalid: then `Protocol.answer` replies. */
   read(request: Request): { readonly copies: number; readonly timeoutMs: number } | undefined;
   writeReply(copies: number, out: ByteWriter): void;
-  /** Reads a request that waits for fsyncs. Undefined for other requests, and if `Protocol.answer` has an error for it. */
+  /**
+   * Reads a request that waits for fsyncs. Undefined for other requests, and if `Protocol.answer` has an error for it.
+   */
   readSync(request: Request, node: NodeView): SyncRequest | undefined;
 }
 

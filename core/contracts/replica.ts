@@ -40,7 +40,9 @@ export interface Replica {
   readonly avoid?: Kinds;
   /** For a peer: true if its clients may be subscribed to what the request (Routing.Subscribers) is about. */
   concerns?(request: Request): boolean;
-  /** For a peer: true if its clients may be subscribed to the channel `name`, or without one, to anything of this kind. */
+  /**
+   * For a peer: true if its clients may be subscribed to the channel `name`, or without one, to anything of this kind.
+   */
   hasSubscribers?(kind: ChannelKind, name?: Uint8Array): boolean;
   /** Like `concerns`, but also true if a message is kept for a peer whose subscriptions are unknown. */
   wants?(request: Request): boolean;

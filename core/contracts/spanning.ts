@@ -160,7 +160,9 @@ export interface SpanningCodec {
   forAnyOwner(request: Request, session: Session, context: ScriptContext): Request;
   /** The part of `forAnyOwner` that a cluster with a single range needs. */
   forAnyPrimary(request: Request, session: Session): Request;
-  /** For a client's request with `Command.scripts`: asks for the scripts that it names, and that this node doesn't know. */
+  /**
+   * For a client's request with `Command.scripts`: asks for the scripts that it names, and that this node doesn't know.
+   */
   askForScripts(request: Request): readonly PeerQuery[];
   askForReceivers(message: Request, add: (count: number) => void): PeerQuery;
   /** Inspects an error for a client, and returns it as if `forAnyOwner` hadn't changed the request. */

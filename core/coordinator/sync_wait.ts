@@ -1,7 +1,7 @@
 /**
  * Implements WAITAOF and SAVE. Each node of the datacenter first catches up with the writes that this node has
- * acknowledged, and then gets the request, which makes it fsync its data file. A rack counts as one copy when all of its
- * nodes have done so, because the client may have written to any of them.
+ * acknowledged, and then gets the request, which makes it fsync its data file. A rack counts as one copy when all of
+ * its nodes have done so, because the client may have written to any of them.
  */
 import type { SyncRequest } from "../contracts/protocol.ts";
 import { SendFlags } from "../contracts/replica.ts";
@@ -69,7 +69,9 @@ export function waitForSync(request: Request, wanted: SyncRequest, { replies }: 
   void tryAll();
 }
 
-/** The nodes of each copy. Without logs, it isn't known which rack has a write, so all of them together count as one. */
+/**
+ * The nodes of each copy. Without logs, it isn't known which rack has a write, so all of them together count as one.
+ */
 function copiesOf({ everywhere, rackNodes, logs }: ClusterView): readonly (readonly number[])[] {
   const racks = everywhere.local.map((rack) => rackNodes[rack]!);
   return logs.length > 0 || racks.length === 0 ? racks : [racks.flat()];

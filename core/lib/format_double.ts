@@ -50,7 +50,9 @@ export function formatDigits(digits: string, exponent: number, precision: number
   return `${digits.slice(0, exponent + 1)}.${digits.slice(exponent + 1)}`;
 }
 
-/** Formats a double with the fewest digits that identify it, and with an exponent where Redis 7.2 and later write one. */
+/**
+ * Formats a double with the fewest digits that identify it, and with an exponent where Redis 7.2 and later write one.
+ */
 export function formatShortest(value: number): string {
   if (!Number.isFinite(value) || value === 0) return formatDouble(value);
   const size = Math.abs(value);

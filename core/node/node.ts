@@ -497,9 +497,9 @@ export class Node implements NodeView {
   }
 
   /**
-   * Puts this node in a state (core/reports/node_state.ts). It becomes NORMAL when the deferred writes are done. LEAVING removes
-   * it from the ring, when others have its keys; it continues to serve until it is stopped. Returns why that isn't possible, or
-   * undefined.
+   * Puts this node in a state (core/reports/node_state.ts). It becomes NORMAL when the deferred writes are done.
+   * LEAVING removes it from the ring, when others have its keys; it continues to serve until it is stopped. Returns why
+   * that isn't possible, or undefined.
    */
   setState(state: NodeState): string | undefined {
     if (state === "JOINING" || state === "DOWN") return `the state ${state} can't be set by an operator`;

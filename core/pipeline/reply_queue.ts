@@ -3,8 +3,8 @@
  *
  *     requests ->  [ 6: waits | 5: early reply | 4: waits | 3: waits ]  -> output
  *
- * `push` gives a request its number, and `onReply(number, reply)` takes its reply. The reply to the oldest request is written to
- * the client's output at once; an early one is copied and waits until it is the oldest.
+ * `push` gives a request its number, and `onReply(number, reply)` takes its reply. The reply to the oldest request is
+ * written to the client's output at once; an early one is copied and waits until it is the oldest.
  *
  * Invariant: every number gets exactly one reply or failure.
  *

@@ -55,7 +55,9 @@ export interface ReplicationOptions {
 
 /** Translates scan cursors, so that a server never receives a cursor that another process issued. */
 export interface CursorTags extends CursorPeers {
-  /** Takes a request with `Command.cursorArg`. Returns it for the server, and a sink that adapts the reply for `sink`. */
+  /**
+   * Takes a request with `Command.cursorArg`. Returns it for the server, and a sink that adapts the reply for `sink`.
+   */
   adapt(request: Request, sink: ReplySink): readonly [Request, ReplySink];
   /** Invalidates earlier cursors, because the server may have restarted. */
   renew(): void;

@@ -8,8 +8,8 @@ export const legacyPeersError =
   "ERR SELECT: only database 0 can be used, because the ring has a node of C Dynomite; the connection is closed";
 
 /**
- * True if a command with `Row.namesDatabases` names a database that clients can't use: the last one of the server is reserved.
- * With a single database only SELECT can name it, because the server may know it by another number
+ * True if a command with `Row.namesDatabases` names a database that clients can't use: the last one of the server is
+ * reserved. With a single database only SELECT can name it, because the server may know it by another number
  * (`datastore_database`).
  */
 export function namesMissingDatabase(request: Request, databases: number): boolean {

@@ -1,6 +1,6 @@
 /**
- * How the versions of Redis and Valkey differ in commands that all of them have. A node replies like the version that it
- * announces: the embedded engine's, or its server's, which the engine imitates when it runs a request on copies.
+ * How the versions of Redis and Valkey differ in commands that all of them have. A node replies like the version that
+ * it announces: the embedded engine's, or its server's, which the engine imitates when it runs a request on copies.
  */
 import { formatDouble, formatShortest } from "../../core/lib/format_double.ts";
 import { baseVersion, type DatastoreVersion } from "./datastore_version.ts";
@@ -83,7 +83,10 @@ export function dialectOf(datastore: DatastoreVersion): Dialect {
   };
 }
 
-/** The dialect of Redis 7.0, and of the embedded engine before 0.6. Logged effects keep the meaning that they have in it. */
+/**
+ * The dialect of Redis 7.0, and of the embedded engine before 0.6. Logged effects keep the meaning that they have in
+ * it.
+ */
 export const baseDialect: Dialect = dialectOf(baseVersion);
 
 function numberOf(version: string): number {

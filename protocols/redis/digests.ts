@@ -19,8 +19,9 @@ export const FIRST = "0";
 
 const PART_VECTORS = 100;
 /**
- * Reads a vector set without its graph, which differs between replicas. It replies like SSCAN, and its cursor is `x` and
- * the last element in hex. Redis before 8.4 lacks VRANGE, so it reads all at once. Line breaks keep the code one word.
+ * Reads a vector set without its graph, which differs between replicas. It replies like SSCAN, and its cursor is `x`
+ * and the last element in hex. Redis before 8.4 lacks VRANGE, so it reads all at once. Line breaks keep the code one
+ * word.
  */
 const VECTORS = `local key,from,cursor,found=KEYS[1],'-','${FIRST}',{}
 if ARGV[1]~=cursor then from='('..ARGV[1]:sub(2):gsub('..',function(hex) return string.char(tonumber(hex,16)) end) end

@@ -1,6 +1,7 @@
 /**
- * Client libraries in Java, Go and Python. Each uses its features, and then writes while its node is killed. Requests may
- * fail meanwhile, but the same client must recover, and find every acknowledged write. Redis must pass the same test.
+ * Client libraries in Java, Go and Python. Each uses its features, and then writes while its node is killed. Requests
+ * may fail meanwhile, but the same client must recover, and find every acknowledged write. Redis must pass the same
+ * test.
  */
 import { assert, assertEquals } from "@std/assert";
 import { setTimeout as sleep } from "node:timers/promises";

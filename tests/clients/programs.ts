@@ -1,6 +1,6 @@
 /**
- * The test programs that use libraries from Maven Central, PyPI and Go's modules. `deno task test:install` downloads the
- * pinned versions and builds the programs, because tests run without a network.
+ * The test programs that use libraries from Maven Central, PyPI and Go's modules. `deno task test:install` downloads
+ * the pinned versions and builds the programs, because tests run without a network.
  */
 import { createHash } from "node:crypto";
 import { existsSync, readdirSync } from "node:fs";

@@ -92,7 +92,8 @@ testWith([REFERENCE], "DUMP and RESTORE copy streams with their consumer groups"
     for (const step of steps) await from.call(...step);
     const payload = fromLatin1((await from.call("DUMP", "s")).text);
     assertEquals((await to.call("RESTORE", "s", 0, payload)).text, "OK");
-    // The node counts the inner nodes of Redis' tree by a simple rule. Its payloads, which Redis 7.0 can read, lack active times.
+    // The node counts the inner nodes of Redis' tree by a simple rule. Its payloads, which Redis 7.0 can read, lack
+    // active times.
     const describe = async (client: RespClient) =>
       new TextDecoder("latin1").decode((await client.call("XINFO", "STREAM", "s", "FULL", "COUNT", 0)).raw)
         .replaceAll(from === node ? /(radix-tree-\w+|active-time)\r\n:-?\d+/g : /(radix-tree-\w+)\r\n:\d+/g, "$1");

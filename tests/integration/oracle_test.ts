@@ -1,4 +1,6 @@
-/** The sessions of conf/cli/torture/oracle/ against real processes. torture_test.ts runs them on the README's cluster. */
+/**
+ * The sessions of conf/cli/torture/oracle/ against real processes. torture_test.ts runs them on the README's cluster.
+ */
 import { assert, assertEquals, assertGreater } from "@std/assert";
 import { SystemClock } from "../../core/system/clock.ts";
 import { SeededRandom } from "../../core/system/random.ts";

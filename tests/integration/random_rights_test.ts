@@ -33,7 +33,9 @@ function rightsOf({ items = [] }: RespValue): string {
   ).join(" ");
 }
 
-/** Scripts of a user may do the same as the user. They can't subscribe, and SORT is refused by DRYRUN only when it runs. */
+/**
+ * Scripts of a user may do the same as the user. They can't subscribe, and SORT is refused by DRYRUN only when it runs.
+ */
 async function checkScripts(
   title: string,
   name: string,

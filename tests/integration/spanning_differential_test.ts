@@ -1,6 +1,7 @@
 /**
- * Three racks of two nodes must reply like one Redis server, to random commands, transactions and scripts whose keys have
- * any owners. tests/support/seed.ts says how to change the seed; `DIFFERENTIAL_SEQUENCES=<count>` makes a run longer.
+ * Three racks of two nodes must reply like one Redis server, to random commands, transactions and scripts whose keys
+ * have any owners. tests/support/seed.ts says how to change the seed; `DIFFERENTIAL_SEQUENCES=<count>` makes a run
+ * longer.
  */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { SeededRandom } from "../../core/system/random.ts";

@@ -11,7 +11,9 @@ export interface Suite {
   readonly paths: readonly string[];
   /** Arguments of `deno test`. */
   readonly args: readonly string[];
-  /** `real`: it starts servers and mostly waits for them. `virtual`: it only computes, so it can run at low priority. */
+  /**
+   * `real`: it starts servers and mostly waits for them. `virtual`: it only computes, so it can run at low priority.
+   */
   readonly time: "real" | "virtual";
   /** True if it can't run in a network namespace, for example because it needs the npm registry. */
   readonly needsHost?: boolean;

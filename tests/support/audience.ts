@@ -1,6 +1,7 @@
 /**
  * Publishers and subscribers for simulated clusters, and the check of what they have seen: a subscriber gets every
- * acknowledged message once, in each publisher's order and in the order of the writes to a key, until it is disconnected.
+ * acknowledged message once, in each publisher's order and in the order of the writes to a key, until it is
+ * disconnected.
  */
 import { type Reply, textsOf } from "../../conf/cli/torture/client.ts";
 import type { Random } from "../../core/system/random.ts";

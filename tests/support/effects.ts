@@ -1,5 +1,6 @@
 /**
- * Runs writes on one engine and their effects on another, and compares the data of both: see protocols/redis/effects/effects.ts.
+ * Runs writes on one engine and their effects on another, and compares the data of both: see
+ * protocols/redis/effects/effects.ts.
  *
  *     const pair = new EffectPair(await RespClient.connect(a), new RedisReplica(await RespClient.connect(b)));
  *     await pair.write("SPOP", "set", 2);      // runs SREM set ... on the other engine
@@ -206,8 +207,8 @@ const ignoredFields = new Set(["radix-tree-keys", "radix-tree-nodes", "seen-time
 const CLOSE_MS = 5000;
 
 /**
- * True for a consumer that has never got a message. Since Redis 7.2, XREADGROUP and XAUTOCLAIM create it where they run,
- * even if they find none. `effects` has the dialect of Redis 7.0, so it doesn't log that.
+ * True for a consumer that has never got a message. Since Redis 7.2, XREADGROUP and XAUTOCLAIM create it where they
+ * run, even if they find none. `effects` has the dialect of Redis 7.0, so it doesn't log that.
  */
 function isIdleConsumer({ items = [] }: RespValue): boolean {
   const index = items.findIndex(({ text }) => text === "active-time");

@@ -1,6 +1,6 @@
 /**
- * Keeps a pipeline's push to a queue behind its earlier writes at other owners, so that no consumer gets the ID of a job
- * that isn't stored yet.
+ * Keeps a pipeline's push to a queue behind its earlier writes at other owners, so that no consumer gets the ID of a
+ * job that isn't stored yet.
  *
  *     HSET job:1 (owner B)   RPUSH queue 1 (A)   HSET job:2 (A)   RPUSH queue 2 (A)   HSET job:3 (B)   RPUSH queue 3 (A)
  *     sent                   deferred            deferred         deferred            sent             deferred

@@ -55,7 +55,9 @@ export class Backlog {
     return this.#unknown.ids.map(({ epoch, position }) => ({ epoch, position: Math.min(position, log.lastOf(epoch)) }))
       .filter(({ position }) => position > 0);
   }
-  /** True if the backlog has all messages of the log that the cursor lacks, or without one, all since the given time. */
+  /**
+   * True if the backlog has all messages of the log that the cursor lacks, or without one, all since the given time.
+   */
   reaches(log: VersionVector, cursor: VersionVector | undefined, since: number): boolean {
     return cursor === undefined ? this.#unknownAt < since : this.unknownOf(log).every((id) => cursor.has(id));
   }

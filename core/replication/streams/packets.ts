@@ -38,8 +38,8 @@ export type StreamRecord =
     readonly isDegraded: boolean;
   }
   /**
-   * Accepts an offer, and asks for the messages that `cursor` lacks. Without a cursor, it asks for those since this time
-   * of the primary, and after the entry `known`.
+   * Accepts an offer, and asks for the messages that `cursor` lacks. Without a cursor, it asks for those since this
+   * time of the primary, and after the entry `known`.
    */
   | Session & {
     readonly type: "follow";

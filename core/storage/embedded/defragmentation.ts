@@ -6,8 +6,8 @@
  *     after               [b c a d]           [f e g h]
  *
  * It moves the records of keys too, so their ids change. An id or a handle is therefore valid only until the end of a
- * command, unless its key has a reader (large/value_readers.ts) or it is in one of `idSets`. A block that a pass misses,
- * for example because its key was renamed, stays valid.
+ * command, unless its key has a reader (large/value_readers.ts) or it is in one of `idSets`. A block that a pass
+ * misses, for example because its key was renamed, stays valid.
  */
 import { assert } from "../../lib/assert.ts";
 import type { Clock } from "../../system/clock.ts";

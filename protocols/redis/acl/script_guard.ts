@@ -1,8 +1,8 @@
 /**
- * Scripts and functions run with their caller's permissions. The embedded engine checks those itself, and gets them with
- * the request (caller_codec.ts). A server knows only the node's user, so it gets the script with a prelude, the guard,
- * that checks each command (guard_runtime.ts). There, EVALSHA and FCALL become EVAL: the node remembers the source code
- * from SCRIPT LOAD and FUNCTION LOAD.
+ * Scripts and functions run with their caller's permissions. The embedded engine checks those itself, and gets them
+ * with the request (caller_codec.ts). A server knows only the node's user, so it gets the script with a prelude, the
+ * guard, that checks each command (guard_runtime.ts). There, EVALSHA and FCALL become EVAL: the node remembers the
+ * source code from SCRIPT LOAD and FUNCTION LOAD.
  */
 import { ByteWriter, concatBytes, encode, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import { type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
@@ -71,7 +71,9 @@ export class ScriptGuard {
     }
   }
 
-  /** Logs a denial that a script has caught, so that no error takes it to the client's node. `at` is in monotonic ms. */
+  /**
+   * Logs a denial that a script has caught, so that no error takes it to the client's node. `at` is in monotonic ms.
+   */
   noteCaught(denial: ScriptDenial, at: number): void {
     this.log.note({ ...denial, context: "lua", client: unknownClient(denial.username), at });
   }

@@ -217,7 +217,9 @@ export class CommandTable {
   isMissing(name: string): boolean {
     return this.#reported?.has(name) === false;
   }
-  /** True if the datastore lacks a command such as JSON.MERGE, but has others of its module, and so can have its keys. */
+  /**
+   * True if the datastore lacks a command such as JSON.MERGE, but has others of its module, and so can have its keys.
+   */
   hasOlderModule(name: string): boolean {
     const prefix = name.slice(0, name.indexOf(".") + 1);
     return prefix !== "" && this.isMissing(name) && this.#reported!.values().some((other) => other.startsWith(prefix));

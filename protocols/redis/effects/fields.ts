@@ -20,7 +20,9 @@ export const fieldIncrements: ReadonlySet<string> = new Set(["hincrby", "hincrby
 /** The reply to HPEXPIRETIME for a field that doesn't exist. */
 const MISSING = -2;
 
-/** The arguments that are fields: `HINCRBY key field increment`, or others with `... FIELDS count field [field ...]`. */
+/**
+ * The arguments that are fields: `HINCRBY key field increment`, or others with `... FIELDS count field [field ...]`.
+ */
 function fieldsOf(write: Request): KeyList {
   const { argCount, command: { name } } = write;
   const fields = new KeyList();

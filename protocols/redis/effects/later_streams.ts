@@ -11,8 +11,8 @@
  *     XNACK s g FAIL IDS 1 1-0        the same in a script, which does nothing on an older server
  *     XDELEX s DELREF IDS 1 1-0       the same in a script, then XDEL s 1-0
  *
- * The reply to XADD doesn't show whether the message was a duplicate. In its place, the engine reports 0, and a recorded
- * script null. So a server runs such a write as a script.
+ * The reply to XADD doesn't show whether the message was a duplicate. In its place, the engine reports 0, and a
+ * recorded script null. So a server runs such a write as a script.
  */
 import type { Request } from "../../../core/pipeline/request.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";

@@ -1,6 +1,7 @@
 /**
- * Reads the values that a script has packed with `cmsgpack.pack` (https://github.com/msgpack/msgpack/blob/master/spec.md),
- * and writes them as a reply of the command that the script has called.
+ * Reads the values that a script has packed with `cmsgpack.pack`
+ * (https://github.com/msgpack/msgpack/blob/master/spec.md), and writes them as a reply of the command that the script
+ * has called.
  */
 import { type ByteWriter, decodeLatin1 } from "../../../core/lib/bytes.ts";
 import { formatDouble } from "../../../core/lib/format_double.ts";

@@ -1,6 +1,6 @@
 /**
- * The writes of Redis 8's modules that replicas repeat, as Redis' own replicas do. Any other write of a module is logged
- * as the values of its keys. That includes these, whose result would differ between replicas:
+ * The writes of Redis 8's modules that replicas repeat, as Redis' own replicas do. Any other write of a module is
+ * logged as the values of its keys. That includes these, whose result would differ between replicas:
  *
  *     TOPK.ADD, TOPK.INCRBY   decay counters at random
  *     TDIGEST.*               reads and DUMP merge the buffered values, which changes the result of later writes

@@ -46,7 +46,9 @@ export class QueriedTransaction {
     this.sent = out.finish(transaction, true);
   }
 
-  /** Takes the reply to `sent`, visits each command of `transaction` that has succeeded, and returns the client's reply. */
+  /**
+   * Takes the reply to `sent`, visits each command of `transaction` that has succeeded, and returns the client's reply.
+   */
   read(transaction: Request, reply: Reply, visit: (command: Request, reply: Reply, state?: Reply) => void): Reply {
     // An error, or null because a watched key has changed.
     if (new ReplyCursor().begin(reply).count < 0) return reply;

@@ -289,8 +289,8 @@ export const xclaim: EffectWriter = (write, reply, nowMs, out) => {
 };
 
 /**
- * XACKDEL key group [KEEPREF | ACKED] IDS count id [id ...], XDELEX without a group. The reply has a number for each: 1 if
- * the message was deleted, 2 if it was only acknowledged.
+ * XACKDEL key group [KEEPREF | ACKED] IDS count id [id ...], XDELEX without a group. The reply has a number for each: 1
+ * if the message was deleted, 2 if it was only acknowledged.
  */
 export const deletedMessages: EffectWriter = (write, reply, _nowMs, out) => {
   const { offset, count } = reply;

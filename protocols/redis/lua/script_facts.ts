@@ -1,4 +1,6 @@
-/** What the text of a script or a library shows, from one parse. Where it shows too little, the safe answer is given. */
+/**
+ * What the text of a script or a library shows, from one parse. Where it shows too little, the safe answer is given.
+ */
 import type { Node } from "luaparse";
 import { ByteWriter, decodeLatin1 } from "../../../core/lib/bytes.ts";
 import { Access, Request, Routing } from "../../../core/pipeline/request.ts";

@@ -46,7 +46,9 @@ import { readOutage } from "../failures.ts";
 const RETRY_MS = 100;
 /** How often the node checks that the server sends events, and if its memory is limited. */
 const CHECK_MS = 5_000;
-/** How long unlogged deletions wait for a client's command, with which they are logged. Then the node runs one itself. */
+/**
+ * How long unlogged deletions wait for a client's command, with which they are logged. Then the node runs one itself.
+ */
 const UNLOGGED_MS = 5;
 /** The server counts as alive this long after a reply on another connection. Those probe it every second. */
 const HEARD_MS = 3_000;

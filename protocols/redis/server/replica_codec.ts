@@ -204,7 +204,9 @@ export class RedisReplicaCodec {
     this.#unstorableKeys = 0;
     return count;
   }
-  /** Takes the reply to `eventsQuery`. Returns the command that adds the events which replicas need, if any is missing. */
+  /**
+   * Takes the reply to `eventsQuery`. Returns the command that adds the events which replicas need, if any is missing.
+   */
   eventsCommand(reply: Reply): Uint8Array | undefined {
     const current = settingOf(reply);
     if (current === undefined) return undefined;
@@ -483,7 +485,9 @@ export class RedisReplicaCodec {
     if (isNull || expiresAt === "-2") return undefined;
     return overwrite(key, "RESTORE", expiresAt === "-1" ? "0" : expiresAt, value, ...options, "ABSTTL");
   }
-  /** Takes the reply to `copyRequest([key])`. Returns a write that creates the key with this value, unless it exists. */
+  /**
+   * Takes the reply to `copyRequest([key])`. Returns a write that creates the key with this value, unless it exists.
+   */
   readCreation(key: KeyName, reply: Reply): ClientCommand | undefined {
     const cursor = this.#cursor.begin(reply).next();
     if (key.database !== 0) cursor.next();

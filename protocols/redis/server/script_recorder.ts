@@ -264,8 +264,8 @@ export class RedisScriptRecorder {
     return out.finish(write, true);
   }
   /**
-   * Redis 7.4 and Valkey evict the scripts of EVAL, but not those of SCRIPT LOAD. So a script is loaded when it runs for
-   * the second time, and only then named by its hash.
+   * Redis 7.4 and Valkey evict the scripts of EVAL, but not those of SCRIPT LOAD. So a script is loaded when it runs
+   * for the second time, and only then named by its hash.
    */
   #isLoaded(recorded: RecordedScript, ask: Ask): boolean {
     const { hash, loadedText } = recorded;

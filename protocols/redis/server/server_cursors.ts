@@ -65,9 +65,9 @@ const SPREAD = 2 ** 22;
 const ATTEMPTS_MAX = 64;
 
 /**
- * Returns a random alias with which a script or a transaction can continue the scan, although they pass it to the server
- * unchanged. Redis ignores the high bits of a cursor, and visits buckets in the order of their reversed bits. So an alias
- * that is slightly earlier in that order only repeats some elements.
+ * Returns a random alias with which a script or a transaction can continue the scan, although they pass it to the
+ * server unchanged. Redis ignores the high bits of a cursor, and visits buckets in the order of their reversed bits. So
+ * an alias that is slightly earlier in that order only repeats some elements.
  */
 function aliasBefore(cursor: bigint, attempt: number, random: Random): number {
   // Only a server with another kind of cursor, such as one in cluster mode, leaves no such alias.

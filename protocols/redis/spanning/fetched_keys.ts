@@ -217,7 +217,9 @@ export class FetchedKeys {
       this.#uncounted.delete(id);
     }));
   }
-  /** Adds the reads for all that is missing. `take` is to be called when they have their replies; it throws `ReadError`. */
+  /**
+   * Adds the reads for all that is missing. `take` is to be called when they have their replies; it throws `ReadError`.
+   */
   request(reads: Batch): { readonly keys: readonly KeyName[]; take(): void } {
     const [probed, asked] = [[...this.#probed.values()], [...this.#asked.values()]];
     this.#probed.clear();

@@ -2,8 +2,8 @@
  * The scripts that a coordinator knows, and the form in which it sends them.
  *
  * Redis knows a script after one EVAL, but here that has reached only one owner. So the node loads a script everywhere
- * when clients call it by its hash, and sends its text until that is done. For a hash that it doesn't know, it first asks
- * the other nodes of its datacenter.
+ * when clients call it by its hash, and sends its text until that is done. For a hash that it doesn't know, it first
+ * asks the other nodes of its datacenter.
  */
 import { decode, decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../../core/pipeline/reply.ts";

@@ -1,6 +1,6 @@
 /**
- * FUNCTION LOAD and its siblings in a cross-shard transaction. They run on a copy of the libraries, and every range then
- * gets the difference.
+ * FUNCTION LOAD and its siblings in a cross-shard transaction. They run on a copy of the libraries, and every range
+ * then gets the difference.
  */
 import { decodeLatin1 } from "../../../core/lib/bytes.ts";
 import { type Command, Routing } from "../../../core/pipeline/request.ts";

@@ -6,8 +6,8 @@
  *     SCRIPT LOAD and the like              it runs in every range
  *     any other command, and a script       runs on copies of its keys (scratch.ts)
  *
- * A command that may share a key with one of the last kind runs on the copies, too. So both groups have keys of their own,
- * and their order doesn't matter.
+ * A command that may share a key with one of the last kind runs on the copies, too. So both groups have keys of their
+ * own, and their order doesn't matter.
  */
 import type { KeyName } from "../../../core/effects/effect.ts";
 import { ANY_KEY } from "../../../core/effects/replica_datastore.ts";

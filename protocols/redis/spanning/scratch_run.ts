@@ -58,7 +58,9 @@ const GUESSES_MAX = 10_000;
 const GUESSED_BYTES_MAX = 16 * 1024;
 /** The commands that see no more of a large key than its placeholder has. */
 const FOR_PLACEHOLDER = /^(del|unlink|exists|type|touch|persist|p?expire(at|time)?|p?ttl|mget|mset(nx)?)$/;
-/** These reads depend on how the datastore stores a key, or on its version. It answers them until the key is written. */
+/**
+ * These reads depend on how the datastore stores a key, or on its version. It answers them until the key is written.
+ */
 const OF_DATASTORE = /^(memory\||object\||xinfo\||geosearch$)/;
 /** Ends a command of a partial copy that lacks a reply, or has got an error. */
 const [MISSING, UNREADABLE] = [Symbol("missing"), Symbol("unreadable")];
@@ -427,8 +429,8 @@ export class ScratchRun implements AllKeys, WriteRecorder {
     return keyspace.peek(encodeLatin1(key)) === 0 ? 0 : keyspace.expiresAt;
   }
   /**
-   * A time that the run has set can pass before the writes reach their owner, and would then delete its key in the middle
-   * of them. So such a key gets its time last, or its whole value if the run has replaced that anyway.
+   * A time that the run has set can pass before the writes reach their owner, and would then delete its key in the
+   * middle of them. So such a key gets its time last, or its whole value if the run has replaced that anyway.
    */
   get writes(): readonly ScratchWrite[] {
     if (this.#timed.size === 0 && this.#loadedTimes.size === 0) return this.#writes;

@@ -1,6 +1,6 @@
 /**
- * Imports a large collection in parts, because one RESTORE would block every replica for seconds. The parts are ordinary
- * commands for a temporary key, which then replaces the real one, so a client never finds half of a value.
+ * Imports a large collection in parts, because one RESTORE would block every replica for seconds. The parts are
+ * ordinary commands for a temporary key, which then replaces the real one, so a client never finds half of a value.
  *
  * Parts can't be retried, so each attempt has a key of its own. That key expires if the import is interrupted.
  */

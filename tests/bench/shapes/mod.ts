@@ -1,6 +1,6 @@
 /**
- * `deno task bench shapes`: the README's cluster beside Redis 8.8 with two replicas and append-only files, with the data
- * and the commands that applications have. Each group gets new servers.
+ * `deno task bench shapes`: the README's cluster beside Redis 8.8 with two replicas and append-only files, with the
+ * data and the commands that applications have. Each group gets new servers.
  */
 import type { BenchFlags } from "../main.ts";
 import { commands } from "./commands.ts";

@@ -17,7 +17,8 @@ export type Comparison =
   | "pairs"
   /**
    * -0 equals 0: Redis keeps the sign only in a sorted set that isn't, or wasn't always, a listpack. Where Redis needs 16
-   * or more digits, the node may spell the same double differently, but not longer: Redis' digits aren't always minimal.
+   * or more digits, the node may spell the same double differently, but not longer: Redis' digits aren't always
+   * minimal.
    */
   | "scores"
   /** Times that are no further apart than the executions on the two servers. Absolute times must be equal. */
@@ -98,8 +99,8 @@ export function comparisonOf(args: Args): Comparison {
 }
 
 /**
- * Compares the replies to a single call. Not for "scan" and "random". `skewMs`: how much the times of execution can differ
- * between the servers, in total for this command and the one that has set the expiry time.
+ * Compares the replies to a single call. Not for "scan" and "random". `skewMs`: how much the times of execution can
+ * differ between the servers, in total for this command and the one that has set the expiry time.
  */
 export function agree(
   comparison: Comparison,

@@ -110,7 +110,9 @@ export class Requests {
     const declared = this.#choose.onceIn(3) ? [this.#key("count")] : keys;
     return [...this.#choose.of(this.#mix.commands.scriptCalls(isRead)), declared.length, ...declared, ...args];
   }
-  /** A script that writes its declared key, and then undeclared ones. At a key of another owner, it has to be undone. */
+  /**
+   * A script that writes its declared key, and then undeclared ones. At a key of another owner, it has to be undone.
+   */
   #loop(): Unit {
     const count = ["INCR", this.#key("count")];
     const commands = this.#choose.some(1, 5, () => this.#command().args).filter((args) =>

@@ -224,7 +224,9 @@ export class ConsumerGroups {
       this.#ids.range(index, first, last, limit, (pending) => this.#isIdle(pending, deliveredUntil)),
     );
   }
-  /** Like `pendingRange`, for the entries that `accepts` selects: released ones, then those that have waited longest. */
+  /**
+   * Like `pendingRange`, for the entries that `accepts` selects: released ones, then those that have waited longest.
+   */
   longestPending(
     id: number,
     group: Uint8Array,

@@ -179,12 +179,12 @@ export class ChangeBuffer {
 }
 
 /**
- * `ChangeKind.Consumer` has the time of the consumer's last command. If its last delivery has another time, a change with
- * that time plus this offset comes first. Releases before 0.6 read both, and keep the second.
+ * `ChangeKind.Consumer` has the time of the consumer's last command. If its last delivery has another time, a change
+ * with that time plus this offset comes first. Releases before 0.6 read both, and keep the second.
  */
 export const ACTIVE_TIME_OFFSET = 2 ** 52;
 /**
- * `ChangeKind.FieldExpiry` with this time moves the last field before the named one. A change with the field's real time
- * follows, so releases before 0.6 miss only the move.
+ * `ChangeKind.FieldExpiry` with this time moves the last field before the named one. A change with the field's real
+ * time follows, so releases before 0.6 miss only the move.
  */
 export const FIELD_PLACE_TIME = 2 ** 52 + 1;

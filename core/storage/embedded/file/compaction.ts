@@ -27,7 +27,9 @@ const MB = 1 << 20;
 /** Length of a slice once half of the disk's margin is used, so that deletions don't outrun compaction. */
 const URGENT_MS_MAX = 100;
 const KEYS_PER_STEP = 50;
-/** Deleting a file can block for 5 ms per MB, so a slice stops deleting segments at this size, unless space is short. */
+/**
+ * Deleting a file can block for 5 ms per MB, so a slice stops deleting segments at this size, unless space is short.
+ */
 const DELETED_BYTES_MAX = 4 * MB;
 const URGENT_DELETED_BYTES_MAX = 64 * MB;
 const DELETION_PAUSE_MS = 50;

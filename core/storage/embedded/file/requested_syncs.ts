@@ -1,4 +1,6 @@
-/** The fsyncs that clients ask for. They run in the background, one at a time, and those that wait share the next one. */
+/**
+ * The fsyncs that clients ask for. They run in the background, one at a time, and those that wait share the next one.
+ */
 import type { Clock } from "../../../system/clock.ts";
 import type { DataFile } from "./data_file.ts";
 

@@ -10,8 +10,8 @@
  * A page whose blocks are all free can be used for another size, and a segment whose pages are all unused is returned
  * to the system. (Leijen, Zorn and de Moura: Mimalloc, 2019.) A block above 32 kB has a buffer of its own.
  *
- * Segments that are mostly free can be evacuated: they give out no blocks, and the owners of their blocks move them with
- * `relocate` (defragmentation.ts).
+ * Segments that are mostly free can be evacuated: they give out no blocks, and the owners of their blocks move them
+ * with `relocate` (defragmentation.ts).
  *
  * A block is named by a handle, an int32:
  *

@@ -278,8 +278,8 @@ export class HashTable {
    * Calls `visit` for at least `count` records from the position `cursor` on. Returns the next cursor; 0 at the end. A
    * record that exists from the first call to the last is visited once. `visit` may remove the record.
    *
-   * It visits fewer in a long run of empty buckets, which is left where records are removed in their order. It visits more
-   * if that makes the next cursor a multiple of `step`, a power of two.
+   * It visits fewer in a long run of empty buckets, which is left where records are removed in their order. It visits
+   * more if that makes the next cursor a multiple of `step`, a power of two.
    */
   scan(table: number, cursor: number, count: number, visit: (record: number) => void, step = 1): number {
     const arena = this.#arena;

@@ -131,7 +131,9 @@ export class KeyRecords implements RecordedKeys {
     this.moveString(id, renamed);
     return renamed;
   }
-  /** Replaces the string of `to`. If that of `from` has a block of its own, it isn't copied, and `from` is left empty. */
+  /**
+   * Replaces the string of `to`. If that of `from` has a block of its own, it isn't copied, and `from` is left empty.
+   */
   moveString(from: number, to: number): void {
     const { arena } = this;
     if (arena.get(from, KeyWord.Value) === 0) {

@@ -7,8 +7,8 @@
  *                             [ a b c . . ]    [ d e f g h ]    [ i j . . . ]
  *
  * A search takes two binary searches: over the first records of the chunks, then within one chunk. A rank is the sum of
- * the lengths before, for which the directory is a Fenwick tree (Fenwick, 1994). After a chunk was added or removed, the
- * later sums are computed on demand. All of it is in the arena, and one `OrderIndex` serves all indexes.
+ * the lengths before, for which the directory is a Fenwick tree (Fenwick, 1994). After a chunk was added or removed,
+ * the later sums are computed on demand. All of it is in the arena, and one `OrderIndex` serves all indexes.
  *
  * It has one position, which `seek` sets and the other methods use, so no call allocates objects. The position is lost
  * when another index is searched.

@@ -13,8 +13,8 @@ export interface ValueType {
   /** Returns a copy of a value. */
   copy(value: number): number;
   /**
-   * Calls `Arena.relocate` for the blocks of the key `id`: those of about `count` elements from `cursor` on. Returns the
-   * next cursor; 0 at the end. The key may change in any way between calls, so every cursor must be accepted.
+   * Calls `Arena.relocate` for the blocks of the key `id`: those of about `count` elements from `cursor` on. Returns
+   * the next cursor; 0 at the end. The key may change in any way between calls, so every cursor must be accepted.
    */
   relocate(id: number, cursor: number, count: number): number;
   /** Writes the elements of the key `id`, which has `size`, as changes. */

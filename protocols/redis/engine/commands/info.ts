@@ -1,4 +1,6 @@
-/** The INFO fields that the engine knows, which are all that scripts get. For clients, the coordinator adds the rest. */
+/**
+ * The INFO fields that the engine knows, which are all that scripts get. For clients, the coordinator adds the rest.
+ */
 import type { Engine } from "../../../../core/storage/embedded/engine.ts";
 import type { Call } from "../call.ts";
 

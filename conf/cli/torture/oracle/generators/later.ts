@@ -1,5 +1,6 @@
 /**
- * Commands and options that came after Redis 7.0, mixed with older ones to which Redis 8.8 still gives the same replies.
+ * Commands and options that came after Redis 7.0, mixed with older ones to which Redis 8.8 still gives the same
+ * replies.
  */
 import type { Arg, Args } from "../resp_client.ts";
 import type { Choose } from "./choose.ts";
