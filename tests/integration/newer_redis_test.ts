@@ -277,6 +277,34 @@ testWith(["redis-server-8.8"], "later writes to streams reach a follower with Re
   assertEquals(await contentOf(second), await contentOf(first));
 });
 
+testWith(["redis-server-8.8", "redis-server"], "an older follower asks for the keys of later effects", async () => {
+  await using stack = new AsyncDisposableStack();
+  const [newer, older] = await Array.fromAsync(
+    ["redis-server-8.8", "redis-server"],
+    async (program) => stack.use(await startRedis({ program })),
+  );
+  const [primary, follower] = [
+    stack.use(await TestRedisReplica.open(newer!)),
+    stack.use(await TestRedisReplica.open(older!)),
+  ];
+  primary.engine.allowLaterCommands(true);
+  const lines = [
+    "SET source 1",
+    "XADD a IDMP p 1 * f v",
+    "BITOP ONE b source",
+    "XADD c 1-1 f v",
+    "XTRIM c MAXLEN 0 DELREF",
+    "XADD known 1-1 f v",
+    "XTRIM known MAXLEN 0",
+    "BITOP OR result source",
+  ];
+  const effects = await Array.fromAsync(lines, async (line) => (await primary.execute(line.split(" "))).effects);
+  assertEquals(await follower.apply(effects.flat()), false);
+  assertEquals(follower.replica.takeWrongKeys!(0).map(({ key }) => key).sort(), ["a", "b", "c"]);
+  using client = await RespClient.connect(older!.port);
+  assertEquals((await client.call("GET", "result")).text, "1");
+});
+
 for (const second of ["redis-server-8.8", "redis-server"]) {
   testWith(
     ["redis-server-8.8", second],

@@ -11,7 +11,8 @@
  *       ReplySink.onReply()                    gets each reply, in the order of the requests
  *
  * - **Memory.** Keys and values are blocks in large buffers (memory/arena.ts), found by hash tables
- *   (memory/hash_table.ts).
+ *   (memory/hash_table.ts). Small collections are packed (memory/named_elements.ts), and blocks move between commands
+ *   (defragmentation.ts).
  * - **Memory limit.** At `maxmemory`, keys are removed, or writes refused (eviction.ts).
  * - **Databases.** Each one that clients can select is a `Dataset`, with a hash table of its own.
  * - **Expiry.** A lookup removes the key if it has expired (keyspace.ts). Expired keys that aren't looked up are

@@ -213,6 +213,10 @@ export class CommandTable {
     this.#reported = new Set(commands.keys());
     this.generation++;
   }
+  /** True if the datastore is known to be too old for `Feature.LaterEffects`. */
+  get lacksLaterCommands(): boolean {
+    return this.generation > 0 && (!this.dialect.hasLaterEffects || this.isMissing("xidmprecord"));
+  }
   /** True if the datastore is known to lack a module's command. The table keeps the rows of its predecessors. */
   isMissing(name: string): boolean {
     return this.#reported?.has(name) === false;

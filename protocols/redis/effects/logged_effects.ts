@@ -100,11 +100,6 @@ export class LoggedEffects extends RedisEffects {
     this.#part = new Request(table.unknown);
   }
 
-  get lacksLaterCommands(): boolean {
-    const { generation, dialect, byName } = this.#table;
-    return generation > 0 && !(dialect.hasLaterEffects && byName.has("xidmprecord"));
-  }
-
   override needsOf(write: Request): Needs {
     const needs = super.needsOf(write);
     this.#checkFields();

@@ -240,7 +240,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     return !this.#options.credentials.database && !this.journal.isRefused;
   }
   get lacksLaterCommands(): boolean {
-    return this.#options.effects.lacksLaterCommands;
+    return this.#options.protocol.table.lacksLaterCommands;
   }
   allowLaterCommands(isAllowed: boolean): void {
     this.#options.effects.usesLaterCommands = isAllowed && !this.lacksLaterCommands;

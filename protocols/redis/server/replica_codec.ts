@@ -42,6 +42,8 @@ import { SLOW_COST } from "../../../core/storage/embedded/slow_reads.ts";
 import { CostEstimator } from "../commands/cost_estimator.ts";
 import { FIRST_COMMAND, hasCommand, readCommand, writeTransaction } from "../transaction_codec.ts";
 import { isMessage } from "../message_codec.ts";
+import type { RequestParser } from "../../../core/contracts/protocol.ts";
+import { isLaterEffect } from "./later_effects.ts";
 
 /** Events are published in the database's own channel: `__keyevent@0__:expired`. The message is the key. */
 const CHANNEL = /^__keyevent@(\d+)__:(expired|evicted)$/;
@@ -89,6 +91,7 @@ export class RedisReplicaCodec {
   readonly locksDatabase: number;
   #costs: CostEstimator | undefined;
   readonly #protocol: RedisProtocol;
+  readonly #parser: RequestParser;
   readonly #out: CommandWriter;
   readonly #resp2: Resp2Replies;
   readonly #moduleCalls: ModuleCalls;
@@ -117,6 +120,7 @@ export class RedisReplicaCodec {
       write: (request, linkDatabase, out) => writeTransaction(request, linkDatabase, out, locksDatabase),
     };
     this.#protocol = protocol;
+    this.#parser = protocol.createRequestParser({ maxRequestBytes: Infinity });
     this.#out = new CommandWriter(table);
     this.#resp2 = new Resp2Replies(table);
     this.#moduleCalls = new ModuleCalls(table);
@@ -162,6 +166,10 @@ export class RedisReplicaCodec {
     if (kind !== EffectKind.Other) return false;
     const name = moduleCommandAt(bytes, start);
     return name === undefined ? this.#lacksArrays && isOfArray(bytes, start) : this.#protocol.table.isMissing(name);
+  }
+  /** True if the server is too old for an effect, but can store its result. */
+  #isTooNew(effect: ByteRange): boolean {
+    return this.#protocol.table.lacksLaterCommands && isLaterEffect(effect, this.#parser);
   }
   #skipUnstorable(out: ByteWriter): void {
     this.#unstorableKeys++;
@@ -277,6 +285,7 @@ export class RedisReplicaCodec {
       // Subscribers get a message from the log.
       else if (isMessage(effects.bytes, effects.start)) out.copy(PING);
       else if (this.#lacksCommandOf(effects)) this.#skipUnstorable(out);
+      else if (effects.kind === EffectKind.Other && this.#isTooNew(effects)) out.copy(PING);
       else out.copy(effects.bytes, effects.start, effects.end);
       count++;
     }
@@ -337,16 +346,16 @@ export class RedisReplicaCodec {
     name += 5;
     return equalsIgnoreCase(bytes, name, name + 4, "eval") || equalsIgnoreCase(bytes, name, name + 5, "fcall");
   }
-  /** True if the effect can fail on a follower, whose server may lack a function, or have an older module. */
+  /** True if the effect can fail on a follower, whose server may lack a function, or be too old. */
   mayFail(effect: ByteRange): boolean {
-    return this.runsScript(effect) || moduleCommandAt(effect.bytes, effect.start) !== undefined;
+    return this.runsScript(effect) || moduleCommandAt(effect.bytes, effect.start) !== undefined ||
+      this.#isTooNew(effect);
   }
   /**
    * The keys that these effects should have changed, but haven't: an expiry time found no key, or an effect for which
-   * `mayFail` is true has an error, or was skipped because the server's module is too old.
-   * `reply` is the last one to what `writeEffects` has written. Keys that a
-   * later effect replaces are left out. An expiry time before `nowMs` counts, too: it has deleted its key without an
-   * event, although later effects may need the key.
+   * `mayFail` is true has an error, or was skipped because the server or its module is too old. `reply` is the last one
+   * to what `writeEffects` has written. Keys that a later effect replaces are left out. An expiry time before `nowMs`
+   * counts, too: it has deleted its key without an event, although later effects may need the key.
    */
   findMissed(effects: EffectList, reply: Reply, nowMs = 0): readonly KeyName[] {
     const found = new Map<string, KeyName>();
@@ -368,10 +377,9 @@ export class RedisReplicaCodec {
       if (database !== selected) cursor.next();
       if (isModuleRestore(effects.bytes, effects.start)) cursor.next();
       selected = database;
-      const isMissing = cursor.isError
-        ? this.mayFail(effects)
-        : kind === EffectKind.Other
-        ? this.#protocol.table.hasOlderModule(moduleCommandAt(effects.bytes, effects.start) ?? "")
+      const isMissing = cursor.isError ? this.mayFail(effects) : kind === EffectKind.Other
+        ? this.#isTooNew(effects) ||
+          this.#protocol.table.hasOlderModule(moduleCommandAt(effects.bytes, effects.start) ?? "")
         : kind === EffectKind.Expiry && (cursor.bytes[cursor.start] === ZERO || timeOfExpiry(effects) <= nowMs);
       const mayReplace = found.size > 0 && (kind === EffectKind.Overwrite || kind === EffectKind.Exact);
       if (isMissing || mayReplace) {
