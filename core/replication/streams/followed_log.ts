@@ -3,7 +3,10 @@
  * presents its cursor. So any later primary continues exactly where the last one stopped (log_source.ts).
  */
 import type { EntryId } from "../../effects/effect.ts";
+import { Deque } from "../../lib/deque.ts";
+import { datacenterOf } from "../epochs.ts";
 import { VersionVector } from "../log/version_vector.ts";
+import { isAfter } from "./causes.ts";
 import { Lane, type Lanes } from "./lanes.ts";
 import { bytesOf, Loss, OVERHEAD_BYTES, type RecordOf } from "./packets.ts";
 import { type StreamNode, TICK_MS } from "./stream_node.ts";
@@ -48,6 +51,9 @@ export class FollowedLog extends Lane {
   readonly #delivered = new VersionVector();
   /** The entries of earlier epochs have been delivered, or were discarded. */
   #settledEpoch = 0;
+  /** What `#settledEpoch` will be when the waiting steps have run, and the entries among those steps. */
+  #arrivedEpoch = 0;
+  readonly #waiting = new Deque<EntryId>();
   /** The last epoch without a majority whose own messages have arrived; 0 once a later feed has caught up. */
   #minorityEpoch = 0;
 
@@ -67,7 +73,16 @@ export class FollowedLog extends Lane {
     return this.#feeder !== undefined && this.#node.cluster.isPaused(this.#feeder.peer);
   }
   hasDelivered(id: EntryId): boolean {
-    return id.epoch < this.#settledEpoch || this.#delivered.has(id);
+    return id.epoch < this.#settledEpoch || this.#delivered.has(id) || this.#hasPassedDiscarded(id);
+  }
+  /**
+   * True if a failover has discarded the entry, and all before it have been delivered. Waiting for the next primary's
+   * entries too could close a circle: their causes may be the messages that wait for the discarded one.
+   */
+  #hasPassedDiscarded(id: EntryId): boolean {
+    const next = this.#waiting.at(0);
+    if (id.epoch >= this.#arrivedEpoch || next === undefined || this.#cursor!.has(id)) return false;
+    return datacenterOf(next.epoch) === datacenterOf(id.epoch) && isAfter(next, id);
   }
 
   tick(): void {
@@ -142,7 +157,9 @@ export class FollowedLog extends Lane {
       if (isDegraded && id.epoch === epoch) this.#minorityEpoch = epoch;
     }
     (this.#cursor ??= new VersionVector()).add(id);
+    this.#waiting.push(id);
     const run = () => {
+      this.#waiting.shift();
       this.#delivered.add(id);
       if (frames.length > 0) cluster.readAfter(this.#id, id);
       for (const frame of frames) {
@@ -161,9 +178,14 @@ export class FollowedLog extends Lane {
     if (isCaughtUp && feeder.epoch !== this.#minorityEpoch) this.#minorityEpoch = 0;
     // A primary without a majority may lack committed entries.
     const settles = isCaughtUp && !(feeder.isDegraded && this.#node.cluster.needsQuorum);
+    const epoch = this.#arrivedEpoch = isFinal
+      ? Infinity
+      : settles
+      ? feeder.epoch
+      : Math.min(this.#arrivedEpoch, feeder.epoch);
     const run = () => {
       this.#delivered.addAll(version);
-      this.#settledEpoch = isFinal ? Infinity : settles ? feeder.epoch : Math.min(this.#settledEpoch, feeder.epoch);
+      this.#settledEpoch = epoch;
     };
     this.#node.lanes.add(this, { causes: [], bytes: OVERHEAD_BYTES, run });
   }
