@@ -30,6 +30,7 @@ import type { EngineSettings } from "./settings.ts";
 const CANDIDATES_MAX = 16;
 /** Times that keys are sampled in search of one that may be evicted. */
 const ATTEMPTS_MAX = 100;
+const SAMPLE_GROWTH = 2;
 /** Keys that one request removes at most, and bytes that it may write to the file. The next request continues. */
 const EVICTED_AT_ONCE_MAX = 1000;
 const WRITTEN_AT_ONCE_MAX = 4 << 20;
@@ -153,7 +154,8 @@ export class Eviction {
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       for (const { keyspace } of this.#parts.datasets()) {
         let [oldest, idleSeconds] = [0, -1];
-        keyspace.sample(values["maxmemory-samples"], false, (id) => {
+        // Later samples are larger: a few long values among many short ones can hold much of the memory.
+        keyspace.sample(values["maxmemory-samples"] + SAMPLE_GROWTH * attempt, false, (id) => {
           const idle = usage.idleSecondsOf(keyspace.records.usageOf(id));
           if (idle <= idleSeconds || keyspace.readers.of(id) !== undefined) return;
           if (keyspace.records.canBecomeCold(id)) [oldest, idleSeconds] = [id, idle];
