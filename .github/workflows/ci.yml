@@ -74,7 +74,7 @@ jobs:
           sudo RUNLEVEL=1 apt-get install -qy --no-install-recommends redis-server redis-tools memcached libmemcached-tools \
             python3-redis python3-rq python3-celery ruby-sidekiq ruby-redis-namespace \
             python3-django-redis php-redis php-symfony-cache \
-            ruby-dalli php-cli php-memcached haproxy golang-go golang-gopkg-redis.v5-dev
+            ruby-dalli php-cli php-memcached haproxy prometheus golang-go golang-gopkg-redis.v5-dev
           # For the tests of commands of a module, which are skipped without it.
           sudo apt-get install -qy --no-install-recommends redis-redisearch || true
       - name: Install client libraries

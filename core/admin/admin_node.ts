@@ -18,7 +18,7 @@ import type { Replica } from "../contracts/replica.ts";
 import type { Failure } from "../pipeline/reply.ts";
 import type { Access } from "../pipeline/request.ts";
 import type { ClientUsageJson } from "../stats/client_usage.ts";
-import type { Memory } from "../reports/capacity.ts";
+import type { Capacity, Memory } from "../reports/capacity.ts";
 import type { AutomaticBody, ClusterEvent, GroupStatus } from "../reports/admin_bodies.ts";
 import type { AutomaticGroup } from "../contracts/automatic_groups.ts";
 import type { KeyGroups } from "../contracts/key_groups.ts";
@@ -112,7 +112,11 @@ export interface AdminNode extends NodeView {
     readonly hash: string;
     readonly hashTag: string | undefined;
   };
-  readonly parts: { readonly protocol: Protocol; readonly gossip?: GossipPort | undefined };
+  readonly parts: {
+    readonly protocol: Protocol;
+    readonly gossip?: GossipPort | undefined;
+    readonly readCapacity?: (() => Capacity) | undefined;
+  };
   readonly state: NodeState;
   /** The client port is open, and the node isn't stopping. */
   readonly serving: boolean;

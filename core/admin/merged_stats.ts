@@ -113,7 +113,8 @@ const combines = new Map<string, Combine>([
       .concat("ring_nodes", "ring_ownership_ratio", "requests_failing").map((name) => `dynomite_${name}`),
     "process_start_time_seconds",
   ].map((name) => [name, Math.max] as const),
-  ...["datastore_up", "peer_up", "datacenter_up"].map((name) => [`dynomite_${name}`, Math.min] as const),
+  ...["datastore_up", "peer_up", "datacenter_up", "disk_size_bytes", "disk_free_bytes"]
+    .concat("certificate_expiry_timestamp_seconds").map((name) => [`dynomite_${name}`, Math.min] as const),
 ]);
 
 /** The value of each series, by its name with the labels. */

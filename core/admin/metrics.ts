@@ -8,9 +8,11 @@
 import { formatVersion } from "../contracts/cluster_version.ts";
 import { FailureKind } from "../pipeline/reply.ts";
 import { Access } from "../pipeline/request.ts";
+import type { DataUsage } from "../reports/capacity.ts";
 import { usageFields } from "../stats/client_usage.ts";
 import { addressOf } from "../system/transport.ts";
 import type { AdminNode } from "./admin_node.ts";
+import { findUsage, writeCapacity } from "./capacity_metrics.ts";
 import { ringOf } from "./cluster.ts";
 import { METRICS_CONTENT_TYPE, MetricsText } from "./metrics_text.ts";
 import { type StatsSnapshot, takeSnapshot } from "./stats_snapshot.ts";
@@ -26,11 +28,12 @@ const LAG_SECONDS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1,
 const SIZE_BYTES = [64, 256, 1024, 4096, 16384, 65536, 262144, 1048576, 4194304, 16777216];
 const MICROS = 1_000_000;
 
-export function metricsResponse(node: AdminNode, showsClients = false): Response {
-  return new Response(renderMetrics(node, showsClients), { headers: { "content-type": METRICS_CONTENT_TYPE } });
+export async function metricsResponse(node: AdminNode, showsClients = false): Promise<Response> {
+  const text = renderMetrics(node, showsClients, await findUsage(node));
+  return new Response(text, { headers: { "content-type": METRICS_CONTENT_TYPE } });
 }
 
-export function renderMetrics(node: AdminNode, showsClients = false): string {
+export function renderMetrics(node: AdminNode, showsClients = false, usage?: DataUsage): string {
   const from = takeSnapshot(node);
   const out = new MetricsText();
   writeProcess(node, from, out);
@@ -38,6 +41,7 @@ export function renderMetrics(node: AdminNode, showsClients = false): string {
     const value = field.get(from);
     if (typeof value === "number") out.family(name, type, help).add(value * baseUnits[field.unit].factor);
   }
+  writeCapacity(node, usage, out);
   writeRequests(node, out);
   writeLatencies(from, out);
   writeCluster(node, out);

@@ -7,6 +7,8 @@ import type { LogDatastore } from "../effects/replica_datastore.ts";
 import type { Reply } from "../pipeline/reply.ts";
 import type { Command, Request } from "../pipeline/request.ts";
 import type { DatastoreStats, QueueGauges } from "../stats/upstream_stats.ts";
+import type { DataUsage } from "../reports/capacity.ts";
+import type { Histogram } from "../stats/histogram.ts";
 
 /** The kind of a message of `PubSubCodec.datastoreChanges`. */
 export const ChangeKind = {
@@ -114,6 +116,10 @@ export interface EngineMetrics {
   readonly expiredKeys?: number;
   /** The memory of the embedded engine, and its hits, misses and evictions. */
   cacheFigures?(): CacheStats;
+  /** Like `cacheFigures`, with figures that take a sample of the keys. */
+  usage?(): DataUsage;
+  /** The durations of the data file's fsyncs. */
+  readonly fsyncUs?: Histogram | undefined;
   /** Resets the embedded engine's keyspace counters. */
   resetStats?(): void;
   /** The slow commands of the embedded engine, for LATENCY. */

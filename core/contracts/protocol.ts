@@ -28,6 +28,7 @@ import type { Connection } from "../system/transport.ts";
 import type { UserDirectory } from "./users.ts";
 import type { EngineHost } from "./engine_host.ts";
 import type { MessageCodec } from "./message_streams.ts";
+import type { DataUsage } from "../reports/capacity.ts";
 
 /** The frame isn't complete: call again with more bytes. */
 export const INCOMPLETE = -1;
@@ -299,6 +300,8 @@ export interface ServerCodec {
   readonly queries: readonly DatastoreQuery[];
   /** The command with which a node forwards a client's change of settings. */
   readonly settingsCommand?: Command;
+  /** Asks how full the server is. */
+  readonly usage?: { query(): Request; read(reply: Reply): DataUsage };
   /** Asks whether the server runs in cluster mode. `read` returns why a node can't use it, or undefined. */
   readonly clusterMode?: { readonly query: Request; read(reply: Reply): string | undefined };
 }

@@ -23,6 +23,22 @@ export interface Capacity {
   readonly expiresAt?: number | undefined;
 }
 
+/** What a datastore holds, and how it is used. A figure that a server doesn't report is NaN. */
+export interface DataUsage {
+  readonly keys: number;
+  readonly usedBytes: number;
+  /** 0 for no limit. */
+  readonly limitBytes: number;
+  /** An estimate of the memory that can't be freed at the limit. Writes fail when this reaches it. */
+  readonly unevictableBytes: number;
+  /** The size of the cold values and of the data file, if the embedded engine has one. */
+  readonly coldBytes?: number;
+  readonly fileBytes?: number;
+  readonly hits: number;
+  readonly misses: number;
+  readonly evicted: number;
+}
+
 const NEARLY_FULL = 0.9;
 const RENEWAL_DAYS = 14;
 

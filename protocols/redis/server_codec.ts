@@ -10,6 +10,7 @@ import { baseVersion, readVersion } from "./datastore_version.ts";
 import { readClusterMode } from "./failures.ts";
 import { buildRequest, commandOf } from "./wire/build_request.ts";
 import { isResp3, ReplyFormat } from "./wire/encode.ts";
+import type { DataUsage } from "../../core/reports/capacity.ts";
 
 export function serverCodec(table: CommandTable, guard: ScriptGuard): ServerCodec {
   const query = (...words: string[]) => buildRequest(table.passedOn, ...words);
@@ -26,7 +27,28 @@ export function serverCodec(table: CommandTable, guard: ScriptGuard): ServerCode
       { request: query("FUNCTION", "LIST", "WITHCODE"), learn: (reply) => guard.learnLibraries(reply) },
     ],
     settingsCommand: table.configSet,
+    usage: { query: () => query("INFO"), read: readUsage },
     clusterMode: { query: query("CLUSTER", "NODES"), read: readClusterMode },
+  };
+}
+
+function readUsage({ bytes, start, end }: Reply): DataUsage {
+  const text = decode(bytes, start, end);
+  const field = (name: string) => Number(new RegExp(`^${name}:(\\d+)`, "m").exec(text)?.[1]);
+  const databases = [...text.matchAll(/^db\d+:keys=(\d+),expires=(\d+)/gm)];
+  const total = (group: number) => databases.reduce((sum, match) => sum + Number(match[group]), 0);
+  const [keys, expiring] = [total(1), total(2)];
+  const usedBytes = field("used_memory") - (field("mem_not_counted_for_evict") || 0);
+  const policy = /^maxmemory_policy:([a-z]+)/m.exec(text)?.[1];
+  const evictablePart = policy === "allkeys" ? 1 : policy === "volatile" ? expiring / (keys || 1) : 0;
+  return {
+    keys,
+    usedBytes,
+    limitBytes: field("maxmemory"),
+    unevictableBytes: Math.round(usedBytes * (1 - evictablePart)),
+    hits: field("keyspace_hits"),
+    misses: field("keyspace_misses"),
+    evicted: field("evicted_keys"),
   };
 }
 

@@ -4,6 +4,7 @@
  */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { parse } from "@std/yaml";
+import { CertificateFolder, TestAuthority } from "../support/certificates.ts";
 import { freePort } from "../support/program.ts";
 import { type Family, parseMetrics } from "../support/prometheus_text.ts";
 import { type Expression, parsePromql } from "../support/promql.ts";
@@ -59,7 +60,13 @@ async function liveFamilies(): Promise<Map<string, Family>> {
     ...{ host: "127.0.0.1", port: freePort(), rack, datacenter, tokens: [0] },
     name: rack,
   });
+  await using folder = new CertificateFolder();
+  const { tlsCertFile, tlsKeyFile } = folder.write("node", await (await TestAuthority.create()).issue());
   await using node = await startEmbeddedNode({
+    server: { kind: "embedded", path: `${folder.path}/node.db`, name: "embedded" },
+    listenTls: { kind: "tcp", host: "127.0.0.1", port: 0 },
+    tlsCertFile,
+    tlsKeyFile,
     dynSeeds: [seed("rack2", "localdc"), seed("rack1", "otherdc")],
     tokens: [0],
   });

@@ -38,6 +38,7 @@ export const packages: Readonly<Record<string, string>> = {
   "memccapable": "libmemcached-tools",
   "chromium": "chromium",
   "haproxy": "haproxy",
+  "promtool": "prometheus",
   "go": "golang-go",
   ...Object.fromEntries(Object.keys(libraries).map((library) => [library, library])),
 };

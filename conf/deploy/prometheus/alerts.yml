@@ -39,6 +39,46 @@ groups:
           summary: "The disk of {{ $labels.instance }} is full"
           description: The node refuses commands that add data. Delete keys or other files on the disk.
 
+  - name: dynomite-capacity
+    rules:
+      - alert: DynomiteMemoryAlmostFull
+        expr: dynomite_data_unevictable_bytes / (dynomite_maxmemory_bytes > 0) > 0.8
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Data that can't be evicted takes {{ $value | humanizePercentage }} of maxmemory on {{ $labels.instance }}"
+          description: At the limit, writes fail. Raise maxmemory, add nodes, or delete keys.
+      - alert: DynomiteDiskAlmostFull
+        expr: dynomite_disk_free_bytes / dynomite_disk_size_bytes < 0.1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} left"
+          description: When none is left, writes fail. Enlarge the disk, add nodes, or delete keys or other files.
+      - alert: DynomiteDiskFillingUp
+        # A data file also grows between compactions, so the trend counts only on a disk that is half full.
+        expr: >-
+          predict_linear(dynomite_disk_free_bytes[1h], 4 * 3600) < 0
+          and dynomite_disk_free_bytes / dynomite_disk_size_bytes < 0.5
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "At this rate, the disk of {{ $labels.instance }} will be full within 4 hours"
+          description: Then writes fail. Enlarge the disk, add nodes, or delete keys or other files.
+      - alert: DynomiteSlowFsync
+        expr: rate(dynomite_fsync_seconds_sum[5m]) / rate(dynomite_fsync_seconds_count[5m]) > 0.25
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "An fsync on {{ $labels.instance }} takes {{ $value | humanizeDuration }} on average"
+          description: The disk is overloaded or failing.
+      - alert: DynomiteCertificateExpires
+        expr: dynomite_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: "A certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: After that, clients and peers can't connect. Renew the certificate.
+
   - name: dynomite-requests
     rules:
       - alert: DynomiteErrorRate

@@ -34,6 +34,8 @@ import { ReplyBatch, ReplyTooLarge } from "./reply_batch.ts";
 import { SLOW_COST, SlowReads } from "./slow_reads.ts";
 import { CHECK_UNITS, type TimeBudget } from "../../system/time_budget.ts";
 import type { Watch } from "./watches.ts";
+import type { DataUsage } from "../../reports/capacity.ts";
+import { usageOf } from "./data_usage.ts";
 
 /** Records the effects of each write inside a transaction or a script. */
 export interface WriteRecorder {
@@ -310,6 +312,12 @@ export class EmbeddedDataStore implements DataStore {
   cacheFigures(): CacheStats {
     const { arena: { usedBytes }, usage: { hits, misses }, eviction: { evicted }, settings } = this.#parts.engine;
     return { usedBytes, limitBytes: settings.values.maxmemory, hits, misses, evicted };
+  }
+  usage(): DataUsage {
+    return usageOf(this.#parts.engine);
+  }
+  get fsyncUs(): DataStore["fsyncUs"] {
+    return this.#parts.engine.file?.fsyncUs;
   }
 
   resetStats(): void {

@@ -105,7 +105,13 @@ export class DataFile {
   #abandonedFor: FileDamage | undefined;
 
   /** Throws if another process uses the files, or if one of them is missing. */
-  constructor(files: FileSystem, path: string, synchronous: Synchronous, buffer: ChangeBuffer) {
+  constructor(
+    files: FileSystem,
+    path: string,
+    synchronous: Synchronous,
+    buffer: ChangeBuffer,
+    readonly timeSync?: Segment["timeSync"],
+  ) {
     this.#files = files;
     this.path = path;
     this.synchronous = synchronous;
@@ -215,6 +221,7 @@ export class DataFile {
   }
   #useLast(): void {
     this.#buffer.segment = slotOfSegment(this.#last.number);
+    this.#last.timeSync = this.timeSync;
     this.#last.onLostWrites = () => this.#seal.distrustCache();
   }
   /** To be called once, after `load`. */

@@ -20,6 +20,7 @@ import { OldDatabase } from "./migration.ts";
 import type { NodeChanges } from "./node_changes.ts";
 import { Repair } from "./repair.ts";
 import { RequestedSyncs } from "./requested_syncs.ts";
+import { Histogram } from "../../../stats/histogram.ts";
 
 const MB = 1 << 20;
 /** Time between two log lines about a long start. */
@@ -41,6 +42,8 @@ export class EngineFile {
   readonly repair: Repair;
   readonly syncs: RequestedSyncs;
   readonly #data: DataFile;
+  /** The durations of the fsyncs of segments. */
+  readonly fsyncUs: Histogram = new Histogram();
   readonly #engine: Contents;
   readonly #changes: ChangeBuffer;
   readonly #compaction: Compaction;
@@ -57,7 +60,10 @@ export class EngineFile {
     this.#logger = options.logger;
     this.#changes = engine.changes;
     this.#changes.hasFile = true;
-    this.#data = new DataFile(options.files, options.path, options.synchronous, engine.changes);
+    this.#data = new DataFile(options.files, options.path, options.synchronous, engine.changes, () => {
+      const startedAt = engine.clock.now();
+      return () => this.fsyncUs.record(1000 * (engine.clock.now() - startedAt));
+    });
     const { records } = engine.parts;
     records.file = this.#data;
     records.addElements = (database, id, state) => this.#addElements(database, id, state);

@@ -60,6 +60,8 @@ export class Segment {
   synced = 0;
   /** Called when an fsync fails, or `read` finds an end that a killed process can't have left. */
   onLostWrites: (() => void) | undefined;
+  /** Called before each fsync. Its result is called when that has succeeded. */
+  timeSync: (() => () => void) | undefined;
   #pages: PageChecksums;
   /** Identifies the sequence of its batches. */
   #digest = 0;
@@ -291,7 +293,9 @@ export class Segment {
   #flush(): void {
     if (this.#isRewriteDue) this.#rewrite();
     try {
+      const stop = this.timeSync?.();
       this.#file.flush();
+      stop?.();
     } catch (error) {
       this.#onFailedFlush();
       throw error;
@@ -345,7 +349,9 @@ export class Segment {
     // Windows can fsync only through a writable handle.
     this.#syncedFile ??= this.#files.open(this.path, "write");
     try {
+      const stop = this.timeSync?.();
       await this.#syncedFile.flushInBackground();
+      stop?.();
     } catch (error) {
       this.#onFailedFlush();
       throw error;

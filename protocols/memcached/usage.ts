@@ -1,0 +1,27 @@
+/** Asks a Memcached server how full it is. */
+import type { ServerCodec } from "../../core/contracts/protocol.ts";
+import { decode, encode } from "../../core/lib/bytes.ts";
+import { MemcachedRequestParser } from "./request_parser.ts";
+
+export const usage: NonNullable<ServerCodec["usage"]> = {
+  query() {
+    const bytes = encode("stats\r\n");
+    const parser = new MemcachedRequestParser({ maxRequestBytes: Infinity });
+    parser.parse(bytes, 0, bytes.length);
+    return parser.request;
+  },
+  read({ bytes, start, end }) {
+    const text = decode(bytes, start, end);
+    const field = (name: string) => Number(new RegExp(`^STAT ${name} (\\d+)`, "m").exec(text)?.[1]);
+    return {
+      keys: field("curr_items"),
+      usedBytes: field("bytes"),
+      limitBytes: field("limit_maxbytes"),
+      // `stats` doesn't say whether eviction is turned off.
+      unevictableBytes: NaN,
+      hits: field("get_hits"),
+      misses: field("get_misses"),
+      evicted: field("evictions"),
+    };
+  },
+};
