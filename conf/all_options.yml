@@ -493,7 +493,7 @@ dyn_o_mite:
 
   # ---- Monitoring ----
 
-  # Requests that take longer than this are added to the slow log (SLOWLOG GET, or /slowlog on the
+  # Commands that run longer than this are added to the slow log (SLOWLOG GET, or /slowlog on the
   # stats port). 0: all requests, -1: none. CONFIG SET slowlog-log-slower-than changes it while the
   # node runs.
   #slowlog_log_slower_than: 10000 # µs

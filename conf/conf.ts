@@ -569,7 +569,7 @@ export type Conf = {
    */
   readonly env: string;
   /**
-   * `slowlog_log_slower_than`: Requests that take longer than this are added to the slow log (SLOWLOG GET, or /slowlog
+   * `slowlog_log_slower_than`: Commands that run longer than this are added to the slow log (SLOWLOG GET, or /slowlog
    * on the stats port). 0: all requests, -1: none. CONFIG SET slowlog-log-slower-than changes it while the node runs.
    */
   readonly slowlogSlowerThanUs: number;

@@ -3,7 +3,9 @@
  * of this; nothing in this folder imports it.
  */
 import type { Fault } from "../reports/health.ts";
-import type { Notice } from "../reports/admin_bodies.ts";
+import type { BigKeysBody, DatacenterInsight } from "../reports/insight.ts";
+import type { StatusBody } from "../reports/status.ts";
+import type { CapacityBody, Notice, TopologyBody } from "../reports/admin_bodies.ts";
 import type { ClientAddress } from "../reports/client_view.ts";
 import type { UpgradeStatus, Version } from "../contracts/cluster_version.ts";
 import type { DataStore } from "../contracts/datastore.ts";
@@ -171,7 +173,9 @@ export interface AdminNode extends NodeView {
     finish(): string | undefined;
   };
   readonly map: { readonly cluster: string | undefined; readonly dataId: string | undefined };
-  readonly eventLog: { readonly events: readonly ClusterEvent[] };
+  readonly eventLog: NodeView["eventLog"] & { readonly events: readonly ClusterEvent[] };
+  readonly datacenterView: DatacenterInsight;
+  readonly bigKeys: { readonly report: BigKeysBody; start(): string | undefined; stop(): void };
   readonly ringChanges: {
     /** Why keys can't move in this cluster; undefined if they can. */
     readonly problem: string | undefined;
@@ -202,6 +206,7 @@ export interface AdminNode extends NodeView {
     /** Returns why the node isn't ready; undefined if it is (node/readiness.ts). */
     whyNotReady(): string | undefined;
     whyNotSafeToStop(): string | undefined;
+    judge(topology: TopologyBody, capacity: CapacityBody): StatusBody;
     /** The latest report of a peer or of this node, by the `host:port` of its peer port. */
     reportOf(address: string): NodeReport | undefined;
   };

@@ -4,8 +4,6 @@
  */
 import { type ClientUsageJson, usageFields } from "../stats/client_usage.ts";
 import type { Sample } from "../stats/history.ts";
-import type { HotKey, HotKeysJson } from "../stats/hot_keys.ts";
-import type { SlowEntryJson } from "../stats/slow_log.ts";
 import { CLIENT_USAGE, tableMetrics } from "./metrics.ts";
 import { MetricsText } from "./metrics_text.ts";
 import type { StatField } from "./stat_field.ts";
@@ -59,38 +57,6 @@ export function mergeHistories([first = [], ...others]: readonly (readonly Sampl
     }
     return merged as Sample;
   });
-}
-
-/** Merges the bodies of `/slowlog`, newest entry first. */
-export function mergeSlowLogs(logs: readonly (readonly SlowEntryJson[])[]): SlowEntryJson[] {
-  return logs.flat().sort((a, b) => b.timestamp - a.timestamp || b.id - a.id);
-}
-
-/** Merges the bodies of `/hotkeys`, weighted by each worker's number of samples. */
-export function mergeHotKeys(lists: readonly HotKeysJson[]): HotKeysJson {
-  const sampled = lists.reduce((sum, list) => sum + list.sampled_requests, 0);
-  const weighted = lists.flatMap(({ keys, sampled_requests }) =>
-    keys.map((key) => ({ key, share: key.share_percent * sampled_requests / Math.max(sampled, 1) }))
-  );
-  const round = (value: number) => Math.round(value * 10) / 10;
-  const keys = [...Map.groupBy(weighted, ({ key }) => `${key.encoding} ${key.key}`).values()].map((parts): HotKey => {
-    const sum = (of: (part: typeof parts[number]) => number) => parts.reduce((total, part) => total + of(part), 0);
-    const share = sum(({ share }) => share);
-    return {
-      ...parts[0]!.key,
-      share_percent: round(share),
-      per_second: round(sum(({ key }) => key.per_second)),
-      read_percent: round(sum(({ key, share }) => key.read_percent * share) / (share || 1)),
-    };
-  });
-  return {
-    sampled_requests: sampled,
-    window_seconds: Math.max(...lists.map((list) => list.window_seconds)),
-    keys: keys.sort((a, b) => b.share_percent - a.share_percent).slice(
-      0,
-      Math.max(...lists.map(({ keys }) => keys.length)),
-    ),
-  };
 }
 
 /** Merges the bodies of `/clients`, adding up the usage of each client. */

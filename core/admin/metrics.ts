@@ -12,7 +12,7 @@ import type { DataUsage } from "../reports/capacity.ts";
 import { usageFields } from "../stats/client_usage.ts";
 import { addressOf } from "../system/transport.ts";
 import type { AdminNode } from "./admin_node.ts";
-import { findUsage, writeCapacity } from "./capacity_metrics.ts";
+import { findUsage, isFull, writeCapacity } from "./capacity_metrics.ts";
 import { ringOf } from "./cluster.ts";
 import { METRICS_CONTENT_TYPE, MetricsText } from "./metrics_text.ts";
 import { type StatsSnapshot, takeSnapshot } from "./stats_snapshot.ts";
@@ -44,7 +44,7 @@ export function renderMetrics(node: AdminNode, showsClients = false, usage?: Dat
   writeCapacity(node, usage, out);
   writeRequests(node, out);
   writeLatencies(from, out);
-  writeCluster(node, out);
+  writeCluster(node, usage, out);
   writeRepairs(node, out);
   writeUpgrade(node, out);
   if (showsClients) writeClients(node, out);
@@ -202,11 +202,12 @@ function writeRepairs({ autoRepair: { isPending, runs, repairedKeys } }: AdminNo
   );
 }
 
-function writeCluster(node: AdminNode, out: MetricsText): void {
+function writeCluster(node: AdminNode, usage: DataUsage | undefined, out: MetricsText): void {
   const { topology, stateOf, faultOf, datacenters = [], clientProblems = [] } = ringOf(node);
   out.family("dynomite_requests_failing", "gauge", "1 while requests of this class fail for some keys here, else 0.");
   for (const name of ["read", "write"]) {
-    out.add(clientProblems.some(({ what }) => what === `${name}s`) ? 1 : 0, { class: name });
+    const fails = clientProblems.some(({ what }) => what === `${name}s`) || (name === "write" && isFull(node, usage));
+    out.add(fails ? 1 : 0, { class: name });
   }
   out.family("dynomite_node_state", "gauge", "Always 1; the label is the state of this node.")
     .add(1, { state: node.state });

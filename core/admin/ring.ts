@@ -25,11 +25,15 @@ export async function showRing({ options, parts, topology, ringChanges, verifier
 }
 
 /** `/capacity`. Nodes don't report the memory of their servers, so the servers are queried now. */
-export async function showCapacity({ topology, insight, verifier, clock, stateOf }: AdminNode): Promise<Response> {
+export async function showCapacity(node: AdminNode): Promise<Response> {
+  return json(await findCapacity(node));
+}
+
+export async function findCapacity({ topology, insight, verifier, clock, stateOf }: AdminNode): Promise<CapacityBody> {
   const nodes = topology.nodes.map(addressOf).filter((node) => stateOf(node) !== "DOWN");
   const reported = new Map(nodes.map((node) => [node, insight.reportOf(node)?.capacity]));
   const asked = await verifier.findMemory((node) => reported.get(node)?.memory === undefined, ASK_MS);
-  const body: CapacityBody = nodes.map((node) => {
+  return nodes.map((node) => {
     const { memory = asked.get(node), disk, damage, expiresAt } = reported.get(node) ?? {};
     return {
       node,
@@ -41,7 +45,6 @@ export async function showCapacity({ topology, insight, verifier, clock, stateOf
       problems: findLimits({ memory, disk, damage, expiresAt }, clock.wall()),
     };
   });
-  return json(body);
 }
 
 async function findRoom(verifier: AdminNode["verifier"]): Promise<Record<string, number>> {

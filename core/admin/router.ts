@@ -47,6 +47,8 @@ export interface Route {
   readonly access?: Access;
   /** Changes the node. GET is accepted besides POST, because scripts written for C Dynomite use it. */
   readonly changes?: true;
+  /** A successful request is recorded as a change of settings in the events. */
+  readonly isSetting?: true;
   /** One sentence, for the table in docs/reference/http.md. */
   readonly doc: string;
   readonly handle: (call: AdminCall) => Response | Promise<Response>;
@@ -110,7 +112,7 @@ export async function respond(request: AdminRequest, parts: RouterParts): Promis
   return response;
 }
 
-function dispatch(request: AdminRequest, { table, rules, ...target }: RouterParts): Response | Promise<Response> {
+async function dispatch(request: AdminRequest, { table, rules, ...target }: RouterParts): Promise<Response> {
   const { method, headers, callerAddress } = request;
   if (!URL.canParse(request.url)) return text("invalid URL\n", 400);
   const url = new URL(request.url);
@@ -138,5 +140,10 @@ function dispatch(request: AdminRequest, { table, rules, ...target }: RouterPart
     target.node.logger.notice("stats port: {method} {path} from {client}", fields);
   }
   const isOperator = refusalOf({ access: "operator" }, { address: callerAddress, headers }, rules) === undefined;
-  return route.handle({ ...target, isOperator, args, query: url.searchParams, headers });
+  const response = await route.handle({ ...target, isOperator, args, query: url.searchParams, headers });
+  // Each worker gets the request.
+  if (route.isSetting && response.ok && (target.node.workers?.number ?? 1) === 1) {
+    target.node.eventLog.record("settings", `applied ${url.pathname}`, callerAddress);
+  }
+  return response;
 }

@@ -1,12 +1,12 @@
 /** The table of paths of the stats port. `/help`, the 404 response and the table in docs/reference/http.md are generated from it. */
-import { formatVersion } from "../contracts/cluster_version.ts";
 import type { RingNode } from "./admin_node.ts";
-import { describeCluster, describeTopology, dynoTokenMap, ringOf, showSeeds } from "./cluster.ts";
+import { describeCluster, dynoTokenMap, ringOf, showSeeds } from "./cluster.ts";
+import { showHotKeys, showSlowLog, showStatus, topologyOf } from "./insight.ts";
 import { metricsResponse } from "./metrics.ts";
 import { changeGroup, showGroups } from "./key_groups.ts";
 import { showOwners } from "./owner.ts";
 import { controlPeer, describePeers } from "./peers.ts";
-import { json, OK, okUnless, text } from "./responses.ts";
+import { badValue, json, OK, okUnless, text } from "./responses.ts";
 import { showCapacity, showRing } from "./ring.ts";
 import type { Route } from "./router.ts";
 import {
@@ -109,13 +109,12 @@ export const routes: readonly Route[] = [
       "lists unreachable datacenters, unavailable datastores, ring changes, mismatched options and keys to keep " +
       "together. `client_problems` says which requests fail and why, and `other_datacenters` has the state and " +
       "backlog of each.",
-    handle: ({ node, joined }) =>
-      json({
-        protocol: node.parts.protocol.name,
-        copies: joined?.copies,
-        cluster_version: formatVersion(node.clusterVersion.current),
-        ...describeTopology(ringOf(node, joined?.notices()), node.options.hash, node.options.hashTag),
-      }),
+    handle: (call) => json(topologyOf(call)),
+  },
+  {
+    path: "/status",
+    doc: "Whether the cluster is healthy, what is wrong and what to do, as in `dynomite status --json`.",
+    handle: showStatus,
   },
   {
     path: "/capacity",
@@ -125,7 +124,7 @@ export const routes: readonly Route[] = [
   {
     path: "/events",
     doc:
-      "The last 200 events that this node has seen, newest first: nodes that joined, left, failed or became primary.",
+      "200 recent events of the cluster, newest first: changes of members and settings, elections, stalls and flushes.",
     handle: ({ node }) => json(node.eventLog.events),
   },
   {
@@ -169,6 +168,7 @@ export const routes: readonly Route[] = [
   {
     path: "/keep_together/<add|remove>",
     changes: true,
+    isSetting: true,
     doc: "Starts moving the keys of `?prefix=TEXT` or `?db=NUMBER` to one owner, or spreading them again.",
     handle: changeGroup,
   },
@@ -191,13 +191,29 @@ export const routes: readonly Route[] = [
   },
   {
     path: "/slowlog",
-    doc: "The slow log, newest first, as in `SLOWLOG GET`.",
-    handle: ({ node }) => json(node.slowLog.list()),
+    doc: "The slow log of the datacenter, newest first, as in `SLOWLOG GET`. `?local=true` covers only this machine.",
+    handle: showSlowLog,
   },
   {
     path: "/hotkeys",
-    doc: "The most requested keys, estimated from a sample of the last minute.",
-    handle: ({ node }) => json(node.hotKeys.list()),
+    doc: "The datacenter's most requested keys, estimated from a sample of the last minute. `?local=true` covers " +
+      "only this machine.",
+    handle: showHotKeys,
+  },
+  {
+    path: "/bigkeys",
+    doc: "The largest keys that this node's current or last search has found.",
+    handle: ({ node }) => json(node.bigKeys.report),
+  },
+  {
+    path: "/bigkeys/<start|stop>",
+    changes: true,
+    doc: "Starts or stops a search for the largest keys of the datacenter.",
+    handle({ node: { bigKeys }, args: [action] }) {
+      if (action !== "start" && action !== "stop") return badValue("action", action!, "start or stop");
+      const problem = action === "start" ? bigKeys.start() : void bigKeys.stop();
+      return problem === undefined ? json(bigKeys.report) : okUnless(problem, 409);
+    },
   },
   {
     path: "/clients",
@@ -254,6 +270,7 @@ export const routes: readonly Route[] = [
   {
     path: "/set_consistency/<read|write>/<dc_one|dc_quorum|dc_safe_quorum|dc_each_safe_quorum>",
     changes: true,
+    isSetting: true,
     doc: "Sets a consistency level, even for open connections, except those that set their own with `DYNO_CONFIG`.",
     handle: ({ node, args: [side, level] }) => setLevel(node.levels, side!, level!),
   },
@@ -265,6 +282,7 @@ export const routes: readonly Route[] = [
   {
     path: "/set_timeout_factor/<1-10>",
     changes: true,
+    isSetting: true,
     doc: "Multiplies `timeout` for replies of the datastore and of peers, even for requests in flight.",
     handle: ({ node, args: [factor] }) => setTimeoutFactor(node, factor!),
   },
@@ -285,6 +303,7 @@ export const routes: readonly Route[] = [
   {
     path: "/state/<standby|writes_only|resuming|normal|leaving>",
     changes: true,
+    isSetting: true,
     doc: "Sets the state of this node and announces it by gossip. `leaving` removes the node from the ring once " +
       "other nodes have its keys.",
     handle: ({ node, args: [name] }) => setState(node, name!),
@@ -292,6 +311,7 @@ export const routes: readonly Route[] = [
   {
     path: "/peer/<up|down|reset>/<name|all>",
     changes: true,
+    isSetting: true,
     doc: "`down` stops this node from sending requests to a peer; ordered replication continues. `up` reverses " +
       "that, and `reset` also reconnects. Specify the peer by name, host or `host:port`.",
     handle: ({ node, args: [action, name] }) => controlPeer(node, action!, name!),
@@ -299,18 +319,21 @@ export const routes: readonly Route[] = [
   {
     path: "/setloglevel/<0-11>",
     changes: true,
+    isSetting: true,
     doc: "Sets the log level, as `-v` does.",
     handle: ({ logLevel, args: [level] }) => setLogLevel(logLevel, level!),
   },
   {
     path: "/loglevelup",
     changes: true,
+    isSetting: true,
     doc: "Raises the log level by one, as SIGTTIN does.",
     handle: ({ logLevel }) => moveLogLevel(logLevel, 1),
   },
   {
     path: "/logleveldown",
     changes: true,
+    isSetting: true,
     doc: "Lowers the log level by one, as SIGTTOU does.",
     handle: ({ logLevel }) => moveLogLevel(logLevel, -1),
   },

@@ -10,14 +10,7 @@
  */
 import type { Clock } from "../system/clock.ts";
 import type { Responder } from "./admin_server.ts";
-import {
-  mergeClients,
-  MergedMetrics,
-  mergeHistories,
-  mergeHotKeys,
-  mergeInfos,
-  mergeSlowLogs,
-} from "./merged_stats.ts";
+import { mergeClients, MergedMetrics, mergeHistories, mergeInfos } from "./merged_stats.ts";
 import { OK, parseInteger, text } from "./responses.ts";
 import { type AdminRequest, findRoute, type FoundRoute } from "./router.ts";
 import { routes } from "./routes.ts";
@@ -55,7 +48,8 @@ export interface WorkersPortParts {
 /** A worker that takes longer is left out. */
 const ANSWER_MS = 5_000;
 /** Changes that one worker carries out for the machine. */
-const forOneWorker = /^\/(verify|keep_together|reload|setloglevel|loglevel|rotate|upgrade|ring\/(remove|replace))/;
+const forOneWorker =
+  /^\/(verify|bigkeys|keep_together|reload|setloglevel|loglevel|rotate|upgrade|ring\/(remove|replace))/;
 
 const checks = ["/readyz", "/safe_to_stop"];
 
@@ -65,8 +59,6 @@ const jsonMerges: Readonly<Record<string, (bodies: never[]) => unknown>> = {
   "/": mergeInfos,
   "/info": mergeInfos,
   "/history": mergeHistories,
-  "/slowlog": mergeSlowLogs,
-  "/hotkeys": mergeHotKeys,
   "/clients": mergeClients,
 };
 

@@ -1,7 +1,13 @@
 /** What the commands of the embedded engine need to know about their node. */
-import type { ChannelKind } from "../pipeline/request.ts";
+import type { ChannelKind, Request } from "../pipeline/request.ts";
+
+export interface ExecutionTimer {
+  /** Called after each request that may be slow, which is borrowed. */
+  executed(request: Request, durationUs: number): void;
+}
 
 export interface EngineHost {
+  readonly timer?: ExecutionTimer | undefined;
   /** False while other replicas may run a release before 0.6, whose engine follows Redis 7.0. */
   isUpgraded(): boolean;
   /** True if each replica runs the clients' requests itself, so that all must come to the same results. */

@@ -25,6 +25,8 @@ export const PeerMessage = {
   Log: 7,
   /** What a node reports about itself (node_report.ts). */
   Report: 8,
+  /** Slow logs, hot keys, monitored requests and events (node/insight/messages.ts). */
+  Insight: 9,
 } as const;
 export type PeerMessage = typeof PeerMessage[keyof typeof PeerMessage];
 
@@ -33,9 +35,12 @@ export type Notice =
   | typeof PeerMessage.Gossip
   | typeof PeerMessage.Interest
   | typeof PeerMessage.Log
+  | typeof PeerMessage.Insight
   | typeof PeerMessage.Report;
 /** The maximum size of a notice. */
 export const NOTICE_BYTES_MAX = 64 * 1024;
+/** Limit of a notice with `PeerMessage.Insight`. */
+export const INSIGHT_BYTES_MAX = 4 * 1024 * 1024;
 /** Limit of a notice with `PeerMessage.Log`, which carries the values of keys. */
 export const LOG_NOTICE_BYTES_MAX: number = 2 ** 31 - 1;
 /** Receives the notices of one connection: `bytes[start, end)`, borrowed for the call. Must not block or throw. */

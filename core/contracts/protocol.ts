@@ -306,6 +306,30 @@ export interface ServerCodec {
   readonly clusterMode?: { readonly query: Request; read(reply: Reply): string | undefined };
 }
 
+/** @internal */
+export interface ServerSlowEntry {
+  readonly id: number;
+  /** Wall-clock ms. */
+  readonly time: number;
+  readonly durationUs: number;
+  readonly args: readonly Uint8Array[];
+}
+
+/** Lets the slow log time executions. The arguments that it returns are shortened, and have no secrets. */
+export interface SlowLogCodec {
+  /** The arguments of a request that the embedded engine has executed. */
+  argsOf(request: Request): readonly Uint8Array[];
+  /** Texts of which a client's request and its execution share one, the most exact first. */
+  signaturesOf(args: readonly Uint8Array[], isOfServer: boolean): readonly string[];
+  /** The command with its key or script, but without values, for the node log. */
+  summarize(args: readonly Uint8Array[]): string;
+  askServer(): Request;
+  /** Reads the reply to `askServer`, newest entry first. Undefined for any other reply. */
+  readServer(reply: Reply): ServerSlowEntry[] | undefined;
+  /** True if the server may answer later. */
+  isTemporary(error: Reply): boolean;
+}
+
 /** The protocol's special cases for requests to peers. */
 export interface NodeRequests {
   /** A health check that a node answers itself. A peer receives an error if the node can't serve from its datastore. */
@@ -431,4 +455,5 @@ export interface Protocol extends ErrorCodec {
   /** Called once, by the node that uses this protocol. */
   useHost?(host: EngineHost): void;
   readonly gate?: GateCodec;
+  readonly slowLog?: SlowLogCodec;
 }

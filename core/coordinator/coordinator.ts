@@ -24,6 +24,7 @@ import { assert } from "../lib/assert.ts";
 import { ByteWriter } from "../lib/bytes.ts";
 import type { Clock } from "../system/clock.ts";
 import { Consistency } from "../pipeline/consistency.ts";
+import { describeClient, describeFlush, isFlush } from "../pipeline/flushes.ts";
 import type { NodeView } from "../reports/node_view.ts";
 import { Pool } from "../lib/pool.ts";
 import { After, type Protocol } from "../contracts/protocol.ts";
@@ -208,6 +209,7 @@ export class Coordinator implements RequestSink {
       return replies.order.tries.add(request, replies, replies.push(request.quiet));
     }
     this.#planner.plan(request, client.session, cluster, plan);
+    if (isFlush(request.command)) this.#recordFlush(request, client, plan);
     switch (plan.action) {
       case Action.Answer:
         if (request.command.publishesTo !== undefined && this.#mayHearItself(client)) {
@@ -253,6 +255,12 @@ export class Coordinator implements RequestSink {
         return;
       }
     }
+  }
+
+  #recordFlush({ command, database, scope }: Request, { remote, session }: Client, { action }: Plan): void {
+    if (scope !== Scope.Ring || action === Action.Answer || action === Action.Refuse) return;
+    const text = `received ${describeFlush(command, database)}`;
+    this.#parts.node.eventLog.record("flush", text, describeClient(remote, session));
   }
 
   /** Returns the form in which a script request is sent, adapted to the client's user and to a sharded keyspace. */

@@ -51,3 +51,8 @@ export function parseBytes(text: string): number {
   const factor = unit === "" ? 1 : byteUnits.find(([name]) => name === unit)?.[1];
   return Number(digits) * (factor ?? NaN);
 }
+
+/** `0.50%`; a small value never looks like 0. */
+export function percent(value: number): string {
+  return value > 0 && value < 0.01 ? "<0.01%" : `${value.toFixed(2)}%`;
+}

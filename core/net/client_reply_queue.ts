@@ -108,7 +108,9 @@ export class ClientReplyQueue extends ReplyQueue {
       this.#error = protocol.errorName(out.bytes, from, out.length);
     }
     const wasCalled = this.#record(this.#rowOf(request), durationUs);
-    if (wasCalled && durationUs >= slowLog.thresholdUs) this.#log(request.command.id, textOf(request), durationUs);
+    if (!wasCalled || durationUs < slowLog.thresholdUs) return;
+    this.slowCount++;
+    slowLog.add(durationUs, request.command.id, textOf(request), this.#client.remote, this.#session.name ?? "");
   }
 
   override replyAtOnce(reply: Reply): void {
@@ -183,7 +185,7 @@ export class ClientReplyQueue extends ReplyQueue {
 
   #log(row: number, text: RequestText, durationUs: number): void {
     this.slowCount++;
-    this.#requestStats.slowLog.add(durationUs, row, text, this.#client.remote, this.#session.name ?? "");
+    this.#requestStats.slowLog.addReply(durationUs, row, text, this.#client.remote, this.#session.name ?? "");
   }
 
   /** The row of a request that this node answers itself. An invalid one has the row of the command it names. */

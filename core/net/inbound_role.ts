@@ -21,6 +21,14 @@ import type { RequestCoalescer } from "./request_coalescer.ts";
 /** Unsent bytes above which a peer is too slow to be told what clients subscribe to. */
 const WATCHER_BYTES_MAX = 4 * 1024 * 1024;
 
+/** Unsent bytes above which a peer gets no diagnostics. It is lower, so that they can't cost the peer its link. */
+const INSIGHT_BACKLOG_MAX = 2 * 1024 * 1024;
+
+/** Receives the notices with `PeerMessage.Insight`. `send` responds, at any time; it returns false if the peer is slow. */
+export interface InsightInput {
+  receive(bytes: Uint8Array, start: number, end: number, send: (payload: Uint8Array) => boolean): void;
+}
+
 /** The connection, as its role sees it. */
 export interface RoleOwner extends ClientQueueOwner {
   /** Bytes that the other side hasn't read. */
@@ -117,6 +125,7 @@ export function peerRole(
   openLogInput?: () => LogInput,
   receiveReport?: (bytes: Uint8Array, start: number, end: number) => Uint8Array | undefined,
   movesKeys = false,
+  insight?: InsightInput,
 ): InboundRole {
   let out: Output | undefined;
   let owner: RoleOwner | undefined;
@@ -128,6 +137,11 @@ export function peerRole(
     out.scheduleFlush();
   };
   const answer = (payload: Uint8Array) => send(PeerMessage.Gossip, payload);
+  const sendInsight = (payload: Uint8Array) => {
+    if (owner!.outputBytes > INSIGHT_BACKLOG_MAX) return false;
+    send(PeerMessage.Insight, payload);
+    return true;
+  };
   const watcher: Watcher = {
     announce(message) {
       if (owner!.outputBytes <= WATCHER_BYTES_MAX) send(PeerMessage.Interest, message);
@@ -143,6 +157,7 @@ export function peerRole(
       send(PeerMessage.Report, own);
     } else if (!session.authenticated) return;
     else if (kind === PeerMessage.Interest) announcer.receive(watcher, bytes, start, end);
+    else if (kind === PeerMessage.Insight) insight?.receive(bytes, start, end, sendInsight);
     else if (kind === PeerMessage.Gossip) gossip?.receive(bytes, start, end, answer);
     else {
       const problem = (logInput ??= openLogInput?.())?.receive(bytes, start, end);
@@ -177,6 +192,7 @@ export function peerRole(
     pause: () => logInput?.pause(),
     readBytesMax: () => logInput!.readBytesMax,
     close: () => {
+      out = undefined;
       announcer.forget(watcher);
       logInput?.close();
     },

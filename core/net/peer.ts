@@ -35,6 +35,8 @@ export interface PeerOptions extends Omit<UpstreamPoolOptions, "kind" | "address
   readonly onConnected?: () => void;
   /** Called when the subscriptions of the peer's clients may have changed. */
   readonly onInterest?: () => void;
+  /** Receives the peer's responses to `sendInsight`, borrowed. */
+  readonly onInsight?: (bytes: Uint8Array, start: number, end: number) => void;
   readonly shardListener?: ShardListener | undefined;
   readonly sameRack?: boolean;
   /** Called when the peer reports that it belongs to another cluster. */
@@ -94,6 +96,7 @@ export class Peer implements Replica {
     const answer = (payload: Uint8Array) => void this.sendGossip(payload);
     const onNotice: NoticeHandler = (kind, bytes, start, end) => {
       if (kind === PeerMessage.Interest) this.#readInterest(bytes, start, end);
+      else if (kind === PeerMessage.Insight) options.onInsight?.(bytes, start, end);
       else if (kind === PeerMessage.Gossip) gossip?.receive(bytes, start, end, answer);
       else if (kind === PeerMessage.Report && this.#foreignCluster === undefined) {
         const { cluster, rejection } = readReport(bytes, start, end) ?? {};
@@ -239,6 +242,12 @@ export class Peer implements Replica {
   sendReport(payload: Uint8Array): void {
     if (this.#identity.legacy) return;
     this.#firstLink.sendNotice((out) => writeNotice(this.#codec, PeerMessage.Report, payload, out));
+  }
+
+  /** Returns false if the message can't be sent soon, or the peer's release doesn't know it. */
+  sendInsight(payload: Uint8Array): boolean {
+    return this.report?.hasInsight === true && this.up && !this.#identity.legacy && this.#contact !== "lost" &&
+      this.#firstLink.sendNotice((out) => writeNotice(this.#codec, PeerMessage.Insight, payload, out));
   }
 
   concerns(request: Request): boolean {

@@ -21,6 +21,7 @@ import {
   type Envelope,
   type EnvelopeParser,
   HANDSHAKE_ID,
+  INSIGHT_BYTES_MAX,
   LOG_NOTICE_BYTES_MAX,
   MOVES_KEYS,
   type Notice,
@@ -115,7 +116,11 @@ abstract class PeerMessageParser<Payload extends Parser> implements Parser {
   /** An incomplete notice is parsed again from its envelope. */
   #parseNotice(kind: Notice, bytes: Uint8Array, frame: number, payload: number, end: number): number {
     const { payloadBytes } = this.envelope;
-    const bytesMax = kind === PeerMessage.Log ? LOG_NOTICE_BYTES_MAX : NOTICE_BYTES_MAX;
+    const bytesMax = kind === PeerMessage.Log
+      ? LOG_NOTICE_BYTES_MAX
+      : kind === PeerMessage.Insight
+      ? INSIGHT_BYTES_MAX
+      : NOTICE_BYTES_MAX;
     if (payloadBytes > bytesMax) {
       this.#problem = `a notice of ${payloadBytes} bytes; the maximum is ${bytesMax}`;
       return INVALID;
@@ -317,7 +322,7 @@ function readRefusal(text: string, source: FailureSource, node: string): Outage 
 
 function isNotice(kind: PeerMessage): kind is Notice {
   return kind === PeerMessage.Gossip || kind === PeerMessage.Interest || kind === PeerMessage.Log ||
-    kind === PeerMessage.Report;
+    kind === PeerMessage.Report || kind === PeerMessage.Insight;
 }
 function isRequest(kind: PeerMessage): boolean {
   return kind === PeerMessage.Request || kind === PeerMessage.Forward || kind === PeerMessage.Publish;

@@ -33,7 +33,7 @@ export function countClientWork({ parts, coordinator: { commandCounts }, logs }:
 export function readActivity(node: ActiveNode): Activity {
   const { stats, measures, processInfo, localStore, peers } = node;
   const countQueued = ({ in_queue, out_queue }: QueueGauges) => in_queue + out_queue;
-  const reports = [measures.history.latest, ...peers.list().filter(({ up }) => up).map(({ report }) => report)];
+  const reports = peers.list().filter(({ up }) => up).map(({ report }) => report);
   const sumOf = (name: "requests" | "errors") => reports.reduce((sum, report) => sum + (report?.[name] ?? 0), 0);
   return {
     counters: {
@@ -48,7 +48,7 @@ export function readActivity(node: ActiveNode): Activity {
     gauges: {
       cluster_requests: sumOf("requests"),
       cluster_errors: sumOf("errors"),
-      cluster_p99: Math.max(...reports.map((report) => report?.p99 ?? 0)),
+      cluster_p99: Math.max(0, ...reports.map((report) => report?.p99 ?? 0)),
       clients: stats.client_connections,
       resident_bytes: processInfo.memory().rssBytes,
       datastore_queue: countQueued(localStore.queues()),

@@ -1,6 +1,6 @@
 /** A node as the commands of its embedded engine see it. */
 import { Feature, type VersionGate } from "../contracts/cluster_version.ts";
-import type { EngineHost } from "../contracts/engine_host.ts";
+import type { EngineHost, ExecutionTimer } from "../contracts/engine_host.ts";
 import type { ClusterView } from "../coordinator/cluster_view.ts";
 import type { ChannelKind } from "../pipeline/request.ts";
 import type { PubSub } from "../pubsub/pubsub.ts";
@@ -8,6 +8,7 @@ import type { PubSub } from "../pubsub/pubsub.ts";
 interface HostNode {
   readonly clusterVersion: VersionGate;
   readonly pubsub: PubSub;
+  readonly datacenterView: { readonly slowCommands: ExecutionTimer | undefined };
   readonly coordinator: { readonly cluster: ClusterView };
 }
 
@@ -15,6 +16,7 @@ export function engineHostOf(node: HostNode): EngineHost {
   const countPeers = (kind: ChannelKind, name?: Uint8Array) =>
     node.coordinator.cluster.replicas.filter((replica) => replica.hasSubscribers?.(kind, name)).length;
   return {
+    timer: node.datacenterView.slowCommands,
     isUpgraded() {
       const { logs, hasPrimaries } = node.coordinator.cluster;
       const isOnlyReplica = logs.length === 0 && hasPrimaries;

@@ -62,6 +62,10 @@ import type { NodeDescription, Topology, TopologyNode } from "../ring/topology.t
 import type { RackData } from "../contracts/rack_data.ts";
 import { rackDataOf } from "./rack_data.ts";
 import { EventLog } from "./event_log.ts";
+import { BigKeys } from "./insight/big_keys.ts";
+import { DatacenterView } from "./insight/datacenter_view.ts";
+import { judge } from "./insight/verdict.ts";
+import { describeFlush, isFlush } from "../pipeline/flushes.ts";
 import { RingChanges } from "./ring_changes.ts";
 import { SharedCredentials } from "./shared_credentials.ts";
 import { SharedSettings } from "./shared_settings.ts";
@@ -130,6 +134,7 @@ export class Node implements NodeView {
     findClientProblems: (): readonly ClientProblem[] => findClientProblems(this),
     whyNotReady: (): string | undefined => whyNotReady(this),
     whyNotSafeToStop: (): string | undefined => whyNotSafeToStop(this),
+    judge,
     countClientWork: (): number => countClientWork(this),
     reportOf: (address: string): NodeReport | undefined =>
       this.peers.find(address)?.report ?? (this.#isOwn(address) ? createOwnReport(this) : undefined),
@@ -139,6 +144,8 @@ export class Node implements NodeView {
   readonly ringChanges: RingChanges = new RingChanges(this);
   readonly rackData: RackData = rackDataOf(this);
   readonly eventLog: EventLog = new EventLog(this);
+  readonly bigKeys: BigKeys = new BigKeys(this);
+  readonly datacenterView: DatacenterView;
   readonly groupedKeys: GroupedKeys;
   readonly autoGrouping: AutoGrouping;
   readonly peers: Peers;
@@ -213,6 +220,7 @@ export class Node implements NodeView {
     this.commandStats = new CommandStats(protocol.commands);
     this.slowLog = new SlowLog(protocol, clock, tick, options.slowLog);
     this.hotKeys = new HotKeys(protocol, clock, random, options.hotKeys);
+    this.datacenterView = new DatacenterView(this);
     this.clientUsage = new ClientUsage(clock);
     this.#events = new NodeEvents(logger);
     this.pubsub = new PubSub(protocol, tick, subscriptionsBudget(heapBudgetOf(parts.processInfo)));
@@ -309,6 +317,9 @@ export class Node implements NodeView {
       this.commandStats.inScripts[request.command.id]!++;
       sampler?.onScriptCommand(request, index);
       this.gate.monitor(request);
+      if (isFlush(request.command)) {
+        this.eventLog.record("flush", `ran ${describeFlush(request.command, request.database)} in a script`);
+      }
     };
     dataStore.onMessage = messageReceiver(this);
     dataStore.ownsKey = (key, database) => ownsKey(key, this, database);
@@ -401,6 +412,7 @@ export class Node implements NodeView {
     this.clientAddresses.reportChange();
     this.storedMap.close();
     this.verifier.stop();
+    this.bigKeys.stop();
     this.autoRepair.stop();
     this.parts.protocol.close?.();
     this.parts.gossip?.stop();
@@ -409,6 +421,7 @@ export class Node implements NodeView {
     await flushWrites(this, patienceMs);
     for (const cancel of this.#timers) cancel();
     this.ringChanges.stop();
+    this.datacenterView.close();
     await this.logs.close();
     await this.#inboundPeers?.close(patienceMs);
     await this.peers.close();
@@ -548,7 +561,6 @@ export class Node implements NodeView {
 
   #sweep(): void {
     this.refreshOutage();
-    this.workers?.update();
     this.clientAddresses.update();
     this.storedMap.update();
     this.logs.update();
@@ -570,6 +582,7 @@ export class Node implements NodeView {
     this.pubsub.announcer.sweep(now);
     this.keyChanges.sweep();
     this.missedWrites.report((name) => this.datacenters.isCutOff(name));
+    this.datacenterView.update(now);
     this.eventLog.update(now);
     this.#events.poll(() => takeSnapshot(this));
   }

@@ -7,6 +7,8 @@ import { Peer } from "../net/peer.ts";
 import type { PeerNode, Peers } from "../net/peers.ts";
 import type { GroupedKeys } from "./grouped_keys.ts";
 import type { AutoGrouping } from "./groups/auto_grouping.ts";
+import type { DatacenterView } from "./insight/datacenter_view.ts";
+import type { EventLog } from "./event_log.ts";
 import type { DatacenterWatches } from "./datacenters.ts";
 import { linkOptionsOf, type NodeOptions, type NodeParts } from "./options.ts";
 import {
@@ -42,6 +44,8 @@ export interface PeersNode
   readonly logs: Pick<Replication, "hasLogs" | "routing" | "ring" | "members" | "status" | "update">;
   readonly map: ClusterMapManager;
   readonly serving: boolean;
+  readonly datacenterView: DatacenterView;
+  readonly eventLog: EventLog;
   readonly keyChanges: { update(): void };
   readonly reachability: { readonly isCutOff: boolean; heard(): void };
   readonly autoRepair: { readonly requestId: number; hear(address: string, requestId: number | undefined): void };
@@ -58,7 +62,7 @@ const CHECK_MS = 10;
 export function createPeer(node: PeersNode, { host, port, rack, datacenter }: PeerNode): Peer {
   const { parts, options, measures } = node;
   const sameDatacenter = datacenter === options.datacenter;
-  const peer = new Peer(
+  const peer: Peer = new Peer(
     {
       host,
       port,
@@ -68,10 +72,12 @@ export function createPeer(node: PeersNode, { host, port, rack, datacenter }: Pe
       sameRack: sameDatacenter && rack === options.rack,
       onInterest: () => node.keyChanges.update(),
       report: () => writeReport(createOwnReport(node, true)),
+      onInsight: (bytes, start, end) => node.datacenterView.receiveResponse(bytes, start, end, peer.name),
       onForeign: () => onForeign(node, peer),
       onRejected: (rejection) => onRejected(node, peer, rejection),
       onConnected() {
         node.sharedUsers.compare(peer);
+        node.eventLog.onConnected(peer);
         parts.onPeerConnected?.(peer.name);
         // Quorum requests may be waiting only for this handshake, because a C Dynomite node announces nothing.
         if (node.logs.routing.awaited !== undefined && peer.legacy) queueMicrotask(() => node.logs.update());
@@ -109,6 +115,7 @@ export function createOwnReport(node: PeersNode, isFirst = false): NodeReport {
     handsOver: node.logs.routing.handsOver,
     advice: node.groupedKeys.own.latest.length > 0 ? node.groupedKeys.own.latest : undefined,
     grouping: node.autoGrouping.report,
+    hasInsight: true,
     isFirst,
     keys: dataStore.keyCount?.() ?? null,
     requests,

@@ -101,6 +101,7 @@ export function servePeers(node: PortsNode, listener: Listener): ClientListener 
       openLogInput,
       receive,
       node.logs.routing.handsOver,
+      node.datacenterView,
     );
   return serve(node, listener, limits, createRole, node.peerStats, node.measures.inboundPeers);
 }

@@ -16,6 +16,7 @@ import type { Tracking } from "../pubsub/tracking.ts";
 import { BlockedCount } from "./blocked_count.ts";
 import type { Request } from "./request.ts";
 import type { Session } from "./session.ts";
+import type { Extent } from "../reports/insight.ts";
 
 /** The protocol-specific part of the request gate. */
 export interface GateCodec {
@@ -23,7 +24,12 @@ export interface GateCodec {
   waitsForPause(request: Request, session: Session, writesOnly: boolean): boolean;
   /** Writes the MONITOR line for a request, unless the request must be hidden. `wallMs` is Unix time. */
   writeMonitored(request: Request, client: ClientView | undefined, wallMs: number, out: ByteWriter): void;
+  /** Returns a valid line of about `bytesMax` bytes in place of a longer one. */
+  shortenMonitored(line: Uint8Array, bytesMax: number): Uint8Array;
 }
+
+/** The limit of a line for the monitors of other nodes. */
+const FORWARDED_BYTES_MAX = 64 * 1024;
 
 interface Pause {
   readonly writesOnly: boolean;
@@ -36,7 +42,7 @@ export class RequestGate {
   isActive = false;
   /** The clients that have passed the gate with a blocking request. */
   readonly blocked: BlockedCount = new BlockedCount();
-  /** Receives each line for the monitors of other workers, borrowed. Call `update` after a change. */
+  /** Receives each line for the monitors of other nodes, borrowed. Call `update` after a change. */
   onMonitored: ((line: Uint8Array) => void) | undefined;
   /** Returns how many ms a client's next request has to wait. Call `update` after a change. */
   limiter: { waitMs(client: ClientView): number } | undefined;
@@ -47,7 +53,8 @@ export class RequestGate {
   readonly #codec: GateCodec | undefined;
   readonly #tracking: Tracking;
   readonly #clock: Clock;
-  readonly #monitors = new Set<ClientView>();
+  /** For each monitor: the nodes whose requests it gets. */
+  readonly #monitors = new Map<ClientView, Extent>();
   /** Clients that are delayed after a failed login or above their rate limit, and what cancels the timer of each. */
   readonly #delayed = new Map<ClientView, () => void>();
   #pause: Pause | undefined;
@@ -90,14 +97,17 @@ export class RequestGate {
     line.clear();
     this.#codec!.writeMonitored(request, client, this.#clock.wall(), line);
     if (line.length === 0) return;
-    this.show(line.bytes, line.length);
-    this.onMonitored?.(line.bytes.subarray(0, line.length));
+    const bytes = line.bytes.subarray(0, line.length);
+    this.show(bytes, false);
+    this.onMonitored?.(this.#codec!.shortenMonitored(bytes, FORWARDED_BYTES_MAX));
   }
-  /** Sends `lines[0, length)` to the monitors. */
-  show(lines: Uint8Array, length: number = lines.length): void {
-    for (const monitor of this.#monitors) monitor.push(lines, length);
+  /** Sends lines to the monitors. */
+  show(lines: Uint8Array, isOfOtherMachine: boolean): void {
+    for (const [monitor, extent] of this.#monitors) {
+      if (extent === "datacenter" || !isOfOtherMachine) monitor.push(lines, lines.length);
+    }
   }
-  /** True if a client of this node, or of another worker, has sent MONITOR. */
+  /** True if a client of this node, or of another node, has sent MONITOR. */
   get isMonitored(): boolean {
     return this.hasMonitors || this.onMonitored !== undefined;
   }
@@ -157,9 +167,15 @@ export class RequestGate {
   }
 
   /** The client gets a copy of all requests from now on. */
-  addMonitor(client: ClientView): void {
-    this.#monitors.add(client);
+  addMonitor(client: ClientView, extent: Extent = "datacenter"): void {
+    this.#monitors.set(client, extent);
     this.update();
+  }
+  get monitoredExtent(): Extent {
+    return this.#monitors.values().some((extent) => extent === "datacenter") ? "datacenter" : "machine";
+  }
+  closeMonitors(): void {
+    for (const monitor of [...this.#monitors.keys()]) monitor.close();
   }
   isMonitor(client: ClientView): boolean {
     return this.#monitors.has(client);

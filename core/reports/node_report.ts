@@ -47,6 +47,8 @@ export interface NodeReport {
   readonly workers?: string | undefined;
   /** True if the node takes part in ring changes (replication/membership/). */
   readonly handsOver?: boolean | undefined;
+  /** True if the node understands `PeerMessage.Insight`. */
+  readonly hasInsight?: boolean | undefined;
   /** True for the first report on a connection. */
   readonly isFirst: boolean;
   /** The number of keys in the node's datastore; null if unknown. */
@@ -180,6 +182,7 @@ const report = object({
   handsOver: orUndefined(boolean()),
   advice: orUndefined(array(object({ name: union([string(), number()]), rate: number() }))),
   grouping: orUndefined(groupingReportSchema),
+  hasInsight: orUndefined(boolean()),
   isFirst: fallback(boolean(), false),
   keys: orNull(number()),
   requests: orNull(number()),

@@ -8,6 +8,7 @@ import type { Clock } from "../system/clock.ts";
 import type { Levels } from "../pipeline/consistency.ts";
 import type { DataStore } from "../contracts/datastore.ts";
 import type { Logger } from "../system/logger.ts";
+import type { DatacenterInsight, EventRecorder } from "./insight.ts";
 import { Kinds } from "./node_state.ts";
 import type { Outage } from "./outage.ts";
 import type { OutputLimits } from "../pipeline/output_limits.ts";
@@ -168,8 +169,6 @@ export interface WorkersView {
    * applied them.
    */
   shareSettings(settings: readonly string[], isForAll: boolean): Promise<void>;
-  /** Settles once the other workers forward their clients' requests to this worker's monitors. */
-  startMonitoring(): Promise<void>;
 }
 
 /** A node as its protocols and the stats port see it, with one interface for each feature. */
@@ -297,6 +296,8 @@ interface StatsView {
   readonly clientUsage?: ClientUsage;
   readonly slowLog: SlowLog;
   readonly hotKeys: HotKeys;
+  readonly datacenterView?: DatacenterInsight;
+  readonly eventLog: EventRecorder;
   readonly buffers: BufferUsage;
   /** The memory of the replication logs. */
   readonly logBytes: number;

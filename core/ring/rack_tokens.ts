@@ -94,3 +94,11 @@ export function tokensAfter(rack: RackTokens, nodes: readonly (readonly number[]
     }).sort((a, b) => a - b)
   );
 }
+
+/** How far a node's share of the ring may deviate from an even share, as a fraction. */
+const SHARE_TOLERANCE = 0.1;
+
+/** True if `share` is close to 1, which stands for an even share of the ring. */
+export function isEven(share: number): boolean {
+  return Math.abs(share - 1) <= SHARE_TOLERANCE;
+}

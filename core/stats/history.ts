@@ -25,7 +25,7 @@ const counterNames = [
 const gaugeNames = [
   ...["clients", "resident_bytes"] as const,
   ...["datastore_queue", "local_peer_queue", "remote_peer_queue", "inbound_peer_queue"] as const,
-  // The sums of the rates that all nodes have reported last, and their highest latency.
+  // The sums of the rates that the peers have reported last, and their highest latency. A sample adds this node's.
   ...["cluster_requests", "cluster_errors", "cluster_p99"] as const,
 ];
 /** Microseconds; null without a request. */
@@ -69,7 +69,13 @@ export class History {
     });
     this.#last = { at, counters };
     if (this.#samples.length === SAMPLES_MAX) this.#samples.shift();
-    this.#samples.push({ time: clock.wall(), ...gauges, ...Object.fromEntries(rates), ...this.#latencies() } as Sample);
+    const own = { time: clock.wall(), ...gauges, ...Object.fromEntries(rates), ...this.#latencies() } as Sample;
+    this.#samples.push({
+      ...own,
+      cluster_requests: own.cluster_requests + own.requests,
+      cluster_errors: own.cluster_errors + own.errors,
+      cluster_p99: Math.max(own.cluster_p99, own.p99 ?? 0),
+    });
   }
 
   #latencies(): Readonly<Record<typeof latencyNames[number], number | null>> {

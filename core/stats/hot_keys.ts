@@ -34,7 +34,7 @@ const LENGTH_SEPARATOR = "\u0100";
 export interface HotKey {
   readonly key: string;
   /** Present if the key isn't UTF-8; `key` is then in base64. */
-  readonly encoding?: "base64";
+  readonly encoding?: "base64" | undefined;
   /** Share of the sampled requests that used the key. */
   readonly share_percent: number;
   /** Estimated requests per second. */
@@ -189,4 +189,27 @@ function keyOf(name: string): Pick<HotKey, "key" | "encoding"> {
 /** Rounds to two decimal places. */
 function round(value: number): number {
   return Math.round(value * 100) / 100;
+}
+
+/** Merges the bodies of `/hotkeys`, weighted by each node's number of samples. */
+export function mergeHotKeys(lists: readonly HotKeysJson[]): HotKeysJson {
+  const sampled = lists.reduce((sum, list) => sum + list.sampled_requests, 0);
+  const weighted = lists.flatMap(({ keys, sampled_requests }) =>
+    keys.map((key) => ({ key, share: key.share_percent * sampled_requests / Math.max(sampled, 1) }))
+  );
+  const keys = [...Map.groupBy(weighted, ({ key }) => `${key.encoding} ${key.key}`).values()].map((parts): HotKey => {
+    const sum = (of: (part: typeof parts[number]) => number) => parts.reduce((total, part) => total + of(part), 0);
+    const share = sum(({ share }) => share);
+    return {
+      ...parts[0]!.key,
+      share_percent: round(share),
+      per_second: round(sum(({ key }) => key.per_second)),
+      read_percent: round(sum(({ key, share }) => key.read_percent * share) / (share || 1)),
+    };
+  });
+  return {
+    sampled_requests: sampled,
+    window_seconds: Math.max(...lists.map((list) => list.window_seconds)),
+    keys: keys.sort((a, b) => b.share_percent - a.share_percent).slice(0, LISTED_MAX),
+  };
 }

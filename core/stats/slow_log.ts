@@ -1,10 +1,10 @@
 /**
  * The slow log, with the semantics of Redis' SLOWLOG (https://redis.io/docs/latest/commands/slowlog/): the newest
- * entries, in memory. It measures something else, though: not the time in the datastore, but the whole time of a
- * client's request, from read to reply written, which includes queues, other nodes and the datastore.
+ * entries of one node, in memory. They have the time of a command's execution (node/insight/slow_commands.ts).
  *
- * An overloaded node logs every request, so adding an entry must be cheap: it copies a few bytes into the entry that is
- * evicted. Arguments are decoded, and secrets removed, when the log is read.
+ * If executions can't be timed, and at a threshold of 0, they have the time from a request to its reply instead. Every
+ * request may be logged then, so `add` must be cheap: it copies a few bytes into the entry that is evicted. Arguments
+ * are decoded, and secrets removed, when the log is read.
  */
 import { copyBytes, decode, encode } from "../lib/bytes.ts";
 import type { Clock } from "../system/clock.ts";
@@ -14,12 +14,12 @@ import { Deque } from "../lib/deque.ts";
 export interface SlowEntry {
   /** Rises by one with each entry, for the life of the process. */
   readonly id: number;
-  /** Unix time in seconds at the end of the request. */
-  readonly timestamp: number;
+  /** The end of the request, in wall-clock ms. */
+  readonly time: number;
   readonly durationUs: number;
   /** The arguments, shortened and without secrets. */
   readonly args: readonly Uint8Array[];
-  /** The client's `host:port`. */
+  /** The client's `host:port`; empty if unknown. */
   readonly client: string;
   /** The name that the client gave itself. */
   readonly clientName: string;
@@ -33,12 +33,16 @@ export interface SlowEntryJson {
   readonly command: readonly string[];
   readonly client: string;
   readonly client_name: string;
+  /** The `host:port` of the node that has logged the entry. */
+  readonly node?: string;
 }
 
 class StoredEntry {
   id = 0;
-  timestamp = 0;
+  time = 0;
   durationUs = 0;
+  /** Set instead of the command and its text. */
+  args: readonly Uint8Array[] | undefined;
   commandId = 0;
   text = new Uint8Array(64);
   /** NO_TEXT if only the command is known. */
@@ -72,12 +76,16 @@ export class SlowLog {
   /** Bytes that clients use for the arguments of requests in flight, and their limit. */
   textBytes = 0;
   readonly textBytesMax: number = TEXT_BUDGET_BYTES;
+  /** Takes the requests of `addReply`, borrowed. Returns false if executions aren't timed. */
+  onSlowReply:
+    | ((durationUs: number, command: Command, text: RequestText, client: string, clientName: string) => boolean)
+    | undefined;
   readonly #protocol: LoggedCommands;
   readonly #clock: Clock;
   readonly #tick: { readonly now: number };
   #slowerThanUs = -1;
   #lengthMax = 0;
-  /** `SlowEntry.timestamp` for the tick that began at `#timestampTick`. */
+  /** `SlowEntry.time` for the tick that began at `#timestampTick`. */
   #timestamp = 0;
   #timestampTick = NaN;
   readonly #entries = new Deque<StoredEntry>();
@@ -118,18 +126,30 @@ export class SlowLog {
     return this.#entries.length;
   }
 
+  /** Takes a request whose reply was slow, which may only have waited for another one. */
+  addReply(durationUs: number, commandId: number, text: RequestText, client: string, clientName: string): void {
+    const command = this.#protocol.commands[commandId]!;
+    if (this.thresholdUs > 0 && this.onSlowReply?.(durationUs, command, text, client, clientName)) return;
+    this.add(durationUs, commandId, text, client, clientName);
+  }
+  /** Adds an entry without a client, and returns its id. `args` are shortened, and have no secrets. */
+  addExecution(durationUs: number, args: readonly Uint8Array[], time: number): number {
+    return Object.assign(this.#append(durationUs, time), { args, client: "", clientName: "" }).id;
+  }
+  /** Does nothing if the entry has been removed. */
+  setClient(id: number, client: string, clientName: string): void {
+    const index = id - this.#nextId + this.length;
+    if (index >= 0) Object.assign(this.#entries.at(index)!, { client, clientName });
+  }
+
   add(durationUs: number, commandId: number, text: RequestText, client: string, clientName: string): void {
     if (this.#lengthMax === 0) return;
     if (this.#tick.now !== this.#timestampTick) {
       this.#timestampTick = this.#tick.now;
-      this.#timestamp = Math.floor(this.#clock.wall() / 1000);
+      this.#timestamp = this.#clock.wall();
     }
-    const entries = this.#entries;
-    while (entries.length > this.#lengthMax) entries.shift();
-    const entry = entries.length === this.#lengthMax ? entries.shift()! : new StoredEntry();
-    entry.id = this.#nextId++;
-    entry.timestamp = this.#timestamp;
-    entry.durationUs = Math.round(durationUs);
+    const entry = this.#append(durationUs, this.#timestamp);
+    entry.args = undefined;
     entry.commandId = commandId;
     entry.client = client;
     entry.clientName = clientName;
@@ -139,7 +159,16 @@ export class SlowLog {
       if (end - start > entry.text.length) entry.text = new Uint8Array(end - start);
       copyBytes(bytes, start, end, entry.text, 0);
     }
+  }
+  #append(durationUs: number, time: number): StoredEntry {
+    const entries = this.#entries;
+    while (entries.length > this.#lengthMax) entries.shift();
+    const entry = entries.length === this.#lengthMax ? entries.shift()! : new StoredEntry();
+    entry.id = this.#nextId++;
+    entry.time = time;
+    entry.durationUs = Math.round(durationUs);
     entries.push(entry);
+    return entry;
   }
 
   /** The newest `count` entries, newest first. */
@@ -147,26 +176,21 @@ export class SlowLog {
     return this.#entries.slice(Math.max(0, this.length - count)).reverse().map((entry) => this.#read(entry));
   }
 
-  #read({ id, timestamp, durationUs, commandId, text, argCount, client, clientName }: StoredEntry): SlowEntry {
+  #read(entry: StoredEntry): SlowEntry {
+    const { id, time, durationUs, args = this.#argsOf(entry), client, clientName } = entry;
+    return { id, time, durationUs, args, client, clientName };
+  }
+  #argsOf({ commandId, text, argCount }: StoredEntry): Uint8Array[] {
     const command = this.#protocol.commands[commandId]!;
-    if (argCount === NO_TEXT) {
-      return { id, timestamp, durationUs, args: [encode(command.name), notRecorded], client, clientName };
-    }
+    if (argCount === NO_TEXT) return [encode(command.name), notRecorded];
     const args = readText(text, 0, argCount);
     for (const secret of this.#protocol.users?.secretArgs(command, args) ?? []) args[secret] = redacted;
-    return { id, timestamp, durationUs, args, client, clientName };
+    return args;
   }
 
-  /** The body of `/slowlog`, newest first. */
+  /** All entries as JSON, newest first. */
   list(): SlowEntryJson[] {
-    return this.newest(this.length).map(({ id, timestamp, durationUs, args, client, clientName }) => ({
-      id,
-      timestamp,
-      duration_us: durationUs,
-      command: args.map((arg) => decode(arg)),
-      client,
-      client_name: clientName,
-    }));
+    return this.newest(this.length).map(slowEntryJson);
   }
 
   /** Removes all entries. Ids continue. */
@@ -177,4 +201,9 @@ export class SlowLog {
   #updateThreshold(): void {
     this.thresholdUs = this.#slowerThanUs < 0 || this.#lengthMax === 0 ? Infinity : this.#slowerThanUs;
   }
+}
+
+export function slowEntryJson({ id, time, durationUs, args, client, clientName }: SlowEntry): SlowEntryJson {
+  const command = args.map((arg) => decode(arg));
+  return { id, timestamp: Math.floor(time / 1000), duration_us: durationUs, command, client, client_name: clientName };
 }

@@ -5,7 +5,7 @@
 import { amount } from "../../core/lib/amounts.ts";
 import { majority } from "../../core/pipeline/consistency.ts";
 import { addressOf } from "../../core/system/transport.ts";
-import { balance, type RackTokens, RING_SIZE, sizeOf, tokensAfter } from "../../core/ring/rack_tokens.ts";
+import { balance, isEven, type RackTokens, RING_SIZE, sizeOf, tokensAfter } from "../../core/ring/rack_tokens.ts";
 import type { NodeDescription } from "../../core/ring/topology.ts";
 import { machineOf } from "../../core/ring/worker_tokens.ts";
 import { type Answer, type Grant, JoinBlocked, type JoinRequest, type Member, type Place } from "./calls.ts";
@@ -23,9 +23,6 @@ export interface ClusterState {
   /** The member that an operator wants replaced, and whether the operator accepts a loss. */
   readonly replaced: { readonly node: string; readonly losesKeys: boolean } | undefined;
 }
-
-/** How far a node's share of the ring may deviate from an even share, as a fraction. */
-const TOLERANCE = 0.1;
 
 export function placeOf({ datacenter, rack, tokens }: Place): Place {
   return { datacenter, rack, tokens };
@@ -185,10 +182,6 @@ export function grownPlace(state: Omit<ClusterState, "lossOf">, address: string)
   if (state.activity !== undefined) return undefined;
   const tokens = [...balance(rack, [address]).get(address)!];
   return tokens.length > own.tokens.length ? { ...placeOf(own), tokens } : undefined;
-}
-/** True if `share` is close to 1, which stands for an even share of the ring. */
-export function isEven(share: number): boolean {
-  return Math.abs(share - 1) <= TOLERANCE;
 }
 
 /**

@@ -25,7 +25,7 @@ export const REPLY_FORMATS_MAX = 10;
  * The types on the wire. Append only. C Dynomite sends only 3, 4, 5 and 7 (its own gossip), and skips types that it
  * doesn't know.
  */
-const kindByType: readonly PeerMessage[] = Object.assign(new Array<PeerMessage>(19).fill(PeerMessage.Other), {
+const kindByType: readonly PeerMessage[] = Object.assign(new Array<PeerMessage>(20).fill(PeerMessage.Other), {
   3: PeerMessage.Request,
   4: PeerMessage.Forward,
   5: PeerMessage.Reply,
@@ -34,6 +34,7 @@ const kindByType: readonly PeerMessage[] = Object.assign(new Array<PeerMessage>(
   16: PeerMessage.Interest,
   17: PeerMessage.Publish,
   18: PeerMessage.Report,
+  19: PeerMessage.Insight,
 });
 export function typeOf(kind: PeerMessage): number {
   return kindByType.indexOf(kind);

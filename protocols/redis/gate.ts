@@ -1,6 +1,6 @@
 /** CLIENT PAUSE, MONITOR and log_admin_commands, as far as they depend on Redis' commands. See core/pipeline/request_gate.ts. */
 import type { Scripts } from "./effects/scripts.ts";
-import { BACKSLASH, ByteWriter, decode, encode, QUOTE } from "../../core/lib/bytes.ts";
+import { BACKSLASH, ByteWriter, concatBytes, decode, encode, QUOTE } from "../../core/lib/bytes.ts";
 import { Access, Request } from "../../core/pipeline/request.ts";
 import type { GateCodec } from "../../core/pipeline/request_gate.ts";
 import type { CommandTable, RedisCommand } from "./commands/command_table.ts";
@@ -66,6 +66,17 @@ export function gateCodec(
         out.ascii('"');
       }
       out.ascii("\r\n");
+    },
+
+    shortenMonitored(line, bytesMax) {
+      if (line.length <= bytesMax) return line;
+      // Keep the arguments that fit completely.
+      let end = 0;
+      for (let offset = 0, quotes = 0; offset < bytesMax; offset++) {
+        if (line[offset] === BACKSLASH) offset++;
+        else if (line[offset] === QUOTE && ++quotes % 2 === 0) end = offset + 1;
+      }
+      return concatBytes(line.subarray(0, end), encode(` "... (${line.length - end} more bytes)"\r\n`));
     },
   };
 }

@@ -9,6 +9,7 @@ import type {
   ParserLimits,
   Protocol,
   PubSubCodec,
+  SlowLogCodec,
   SplitCodec,
   TransactionCodec,
   UserCodec,
@@ -43,6 +44,7 @@ import { answerRefetch, copyCodec } from "./copies.ts";
 import { RedisExpiry } from "./effects/expiry.ts";
 import { LateEffects } from "./effects/late.ts";
 import { ReplyFormat, RespWriter } from "./wire/encode.ts";
+import { slowLogCodec } from "./slow_log_codec.ts";
 import { describeAdmin, gateCodec } from "./gate.ts";
 import {
   equalUnordered,
@@ -178,6 +180,7 @@ export class RedisProtocol implements Protocol {
     tracking: trackingCodec(this.table, this.effects.scripts),
   };
   readonly describeAdmin = (request: Request): string | undefined => describeAdmin(request, secretArgs);
+  readonly slowLog: SlowLogCodec = slowLogCodec(this.table, secretArgs);
   readonly isError = isError;
   readonly errorName = errorName;
   readonly readOutage = readOutage;
@@ -318,6 +321,10 @@ export function secretArgs({ name }: Command, args: readonly Uint8Array[]): read
     case "hello": {
       const auth = indexes.findIndex((index) => index > 1 && wordAt(index) === "auth");
       return auth < 0 ? [] : indexes.slice(auth + 1, auth + 3);
+    }
+    case "migrate": {
+      const auth = indexes.findIndex((index) => index > 5 && /^auth2?$/.test(wordAt(index)));
+      return auth < 0 ? [] : indexes.slice(auth + 1, auth + (wordAt(auth) === "auth" ? 2 : 3));
     }
     case "config|set":
       return indexes.filter((index) => index >= 3 && index % 2 === 1 && secretSettings.has(wordAt(index - 1)));

@@ -40,8 +40,15 @@ export function isTry(request: Request): boolean {
     request.isWord(FIRST_COMMAND + 1, TRY);
 }
 
+function hasFlag(request: Request, flag: string): boolean {
+  for (let offset = request.argStart(FLAGS_ARG); offset < request.argEnd(FLAGS_ARG); offset++) {
+    if (request.bytes[offset] === flag.charCodeAt(0)) return true;
+  }
+  return false;
+}
+
 export function countRequests(request: Request): number {
-  const isShared = isTry(request) && decodeLatin1(request.arg(FLAGS_ARG)).includes(TryFlag.Shared);
+  const isShared = isTry(request) && hasFlag(request, TryFlag.Shared);
   return isShared ? numberAt(request, 1) - 1 : 1;
 }
 

@@ -1,6 +1,7 @@
 /** Prometheus sees how full a node is, and alerts before its writes fail. */
 import { assert, assertAlmostEquals, assertEquals, assertGreater, assertLess, assertMatch } from "@std/assert";
 import { fileURLToPath } from "node:url";
+import { CertificateFolder, TestAuthority } from "../support/certificates.ts";
 import { parseMetrics } from "../support/prometheus_text.ts";
 import { startMemcached, startRedis, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
@@ -91,6 +92,18 @@ Deno.test("with cold values, the unevictable memory passes the alert's threshold
     for (const { text } of await client.pipeline(sets(200, `short${round}:`, "x".repeat(60)))) assertEquals(text, "OK");
     metrics = await scrape(node);
   }
+  // The last sample of the family is that of writes.
+  assertEquals(metrics.requests_failing, 0);
+  assertMatch((await client.pipeline(sets(10_000, "more", "x".repeat(60)))).at(-1)!.text, /^OOM/);
+  assertEquals((await scrape(node)).requests_failing, 1);
+});
+
+Deno.test("the metrics show when the certificate expires", async () => {
+  await using folder = new CertificateFolder();
+  const files = folder.write("node", await (await TestAuthority.create()).issue(undefined, 10));
+  await using node = await startEmbeddedNode({ ...files, listenTls: { kind: "tcp", host: "127.0.0.1", port: 0 } });
+  const { certificate_expiry_timestamp_seconds: expiry } = await scrape(node);
+  assertAlmostEquals((expiry! - Date.now() / 1000) / 86_400, 10, 0.1);
 });
 
 testWith(["promtool"], "the alerts on capacity fire in time, and only then", async () => {

@@ -99,6 +99,8 @@ Deno.test("two workers are one node", { ignore }, async (t) => {
     const entries = (await one.call("SLOWLOG", "GET", -1)).items!;
     assert(entries.some(({ items }) => items![3]!.items![1]?.text === "seen"));
     assertStringIncludes((await machine.get("/slowlog")).text, '"by all"');
+    await two.pipeline([["SELECT", 9], ["FLUSHDB"], ["SELECT", 0]]);
+    await until("the first worker has the event", async () => (await machine.get("/events")).text.includes("FLUSHDB"));
     assertEquals(await setting(two, "maxmemory"), String(64 * 2 ** 20));
     assertEquals(await figureOf(two, "maxmemory"), 64 * 2 ** 20);
   });

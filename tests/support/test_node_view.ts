@@ -70,6 +70,7 @@ export class TestNodeView implements NodeView {
   readonly commandStats: CommandStats;
   readonly slowLog: SlowLog;
   readonly hotKeys: HotKeys;
+  readonly eventLog = { record() {} };
   readonly pubsub: PubSub;
   readonly gate: RequestGate;
   readonly tracking: Tracking;

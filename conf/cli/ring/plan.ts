@@ -4,6 +4,9 @@ import { machineOf, peerPortOf } from "../../../core/ring/worker_tokens.ts";
 import { addressOf } from "../../../core/system/transport.ts";
 import { AdminError } from "../shared/admin_client.ts";
 import { balance, type RackTokens, tokensAfter } from "../../../core/ring/rack_tokens.ts";
+import { type Rack, racksOf } from "../../../core/ring/reported_racks.ts";
+
+export { type Rack, racksOf };
 
 /** A requested change. `rack` is `name` or `datacenter/name`. Machines are named by their `dyn_listen` address. */
 export type Change =
@@ -61,36 +64,9 @@ export function losesKeys({ loss }: Plan): boolean {
   return loss !== undefined;
 }
 
-export interface Rack {
-  readonly datacenter: string;
-  readonly name: string;
-  /** One entry for each machine. */
-  readonly nodes: readonly RingNode[];
-  readonly workers: readonly RingNode[];
-}
-
 /** With at least this many racks, a quorum remains while one node is stopped. */
 const RACKS_FOR_RESTART = 3;
 
-/** The racks of the cluster, with only the machines that own keys. */
-export function racksOf({ datacenters }: TopologyBody): Rack[] {
-  return datacenters.flatMap(({ name: datacenter, racks }) =>
-    racks.map(({ name, nodes }) => {
-      const workers = nodes.filter(({ tokens }) => tokens.length > 0);
-      return { datacenter, name, nodes: machinesOf(workers), workers };
-    })
-  ).filter(({ nodes }) => nodes.length > 0);
-}
-/** Merges each machine's workers into one entry: the first worker's address and tokens, and any worker's problems. */
-function machinesOf(nodes: readonly RingNode[]): RingNode[] {
-  return [...Map.groupBy(nodes, machineOf).values()].map((workers) => {
-    const first = workers.find(({ worker }) => worker === 1) ?? workers[0]!;
-    const { state } = workers.find(({ state }) => state !== "NORMAL") ?? first;
-    const { replicas } = workers.find(({ replicas }) => typeof replicas?.keys_copied === "number") ?? first;
-    const { loss } = workers.find(({ loss }) => loss !== undefined) ?? first;
-    return { ...first, state, replicas, loss };
-  });
-}
 export function tokensOf(nodes: readonly RingNode[]): RackTokens {
   return new Map(nodes.map((node) => [addressOf(node), node.tokens.map(Number).sort((a, b) => a - b)]));
 }

@@ -4,7 +4,8 @@ import type { NodeDescription } from "../../../core/ring/topology.ts";
 import { addressOf } from "../../../core/system/transport.ts";
 import { printable } from "./text_table.ts";
 
-export { amount, bytes, count, duration } from "../../../core/lib/amounts.ts";
+export { amount, bytes, count, duration, percent } from "../../../core/lib/amounts.ts";
+export { describeFailing } from "../../../core/reports/status.ts";
 
 /** A count per second, with a decimal below ten. */
 export function rate(value: number): string {
@@ -16,11 +17,6 @@ export function microseconds(value: number): string {
   if (value < 1000) return `${Math.round(value)} us`;
   if (value < 1_000_000) return `${threeDigits(value / 1000)} ms`;
   return `${threeDigits(value / 1_000_000)} s`;
-}
-
-/** `0.50%`; a small value never looks like 0. */
-export function percent(value: number): string {
-  return value > 0 && value < 0.01 ? "<0.01%" : `${value.toFixed(2)}%`;
 }
 
 /** Counts nodes by state: `5 NORMAL, 1 DOWN`. */
@@ -41,11 +37,4 @@ export function nodeName({ name, host, port }: Pick<NodeDescription, "name" | "h
   if (port === 0) return name;
   const address = addressOf({ host, port });
   return name === host || name === address ? address : `${name} ${address}`;
-}
-
-/** Describes an outage: `writes fail for some keys: write needs 2 of 3 racks`. */
-export function describeFailing(
-  { what, all_keys, reason }: { what: string; all_keys: boolean; reason: string },
-): string {
-  return `${what} fail${all_keys ? "" : " for some keys"}: ${reason}`;
 }

@@ -58,10 +58,6 @@ export interface WorkerCalls {
   reload(conf: Conf): Promise<Reloaded>;
   setLogLevel(level: number): void;
   applySettings(settings: readonly string[]): void;
-  /** Whether another worker has a client that has sent MONITOR. */
-  setMonitored(isMonitored: boolean): void;
-  /** Passes another worker's MONITOR lines, in Latin-1, to this worker's monitoring clients. */
-  showMonitored(lines: string): void;
 }
 
 export interface SupervisorCalls {
@@ -75,7 +71,4 @@ export interface SupervisorCalls {
   reload(): Promise<string>;
   /** Stores the settings. With `isForAll`, it returns when the other workers have applied them. */
   shareSettings(shared: { readonly settings: readonly string[]; readonly isForAll: boolean }): Promise<void>;
-  /** Reports whether this worker has MONITOR clients. Resolves when the other workers have been told. */
-  setMonitoring(hasMonitors: boolean): Promise<void>;
-  showMonitored(lines: string): void;
 }

@@ -247,7 +247,6 @@ export class Supervisor {
   }
   async #open(worker: WorkerProcess): Promise<void> {
     if (worker.state === "starting") worker.state = "running";
-    void this.#announceMonitors();
     const waitMs = this.#state === "starting" ? LINKS_WAIT_MS : RESTART_LINKS_WAIT_MS;
     await worker.channel.call("open", { settings: [...this.#settings].flat(), requests: this.#port.changes, waitMs });
     this.#log.notice("worker {worker} is ready: pid {pid}", { worker: worker.number, pid: worker.pid });
@@ -262,7 +261,6 @@ export class Supervisor {
       const severity = reason === "code 0" ? "notice" : "error";
       this.#log[severity]("worker {worker} ended with {reason}; starting it again", { worker: number, reason });
       this.#port.onRestart(number);
-      void this.#announceMonitors();
       if (!await this.#restart(number, restarts)) return;
       worker = this.#workers[number - 1]!;
     }
@@ -289,7 +287,6 @@ export class Supervisor {
   }
 
   #callsOf(worker: WorkerProcess): SupervisorCalls {
-    const others = () => this.#running.filter((other) => other !== worker);
     return {
       log: ({ severity, message, fields }) =>
         this.#log[severity](`worker {worker}: ${message}`, { ...fields, worker: worker.number }),
@@ -317,26 +314,11 @@ export class Supervisor {
           await Promise.allSettled(this.#running.map(({ channel }) => channel.call("applySettings", settings)));
         }
       },
-      setMonitoring: (hasMonitors) => {
-        worker.hasMonitors = hasMonitors;
-        return this.#announceMonitors();
-      },
-      showMonitored: (lines) => {
-        for (const { channel, hasMonitors } of others()) if (hasMonitors) channel.tell("showMonitored", lines);
-      },
     };
   }
   #refuse(reason: string): void {
     this.#refusal ??= reason;
     void this.stop();
-  }
-  async #announceMonitors(): Promise<void> {
-    const running = this.#running;
-    await Promise.allSettled(
-      running.map((worker) =>
-        worker.channel.call("setMonitored", running.some((other) => other !== worker && other.hasMonitors))
-      ),
-    );
   }
 }
 

@@ -13,7 +13,7 @@ import type { NodeDescription } from "../../../core/ring/topology.ts";
 import { joinedRoutes, startNode } from "../start_node.ts";
 import { type Responder, responderOf } from "../../../core/admin/admin_server.ts";
 import { respondPlainly } from "../../../core/admin/workers_port.ts";
-import { decode, encodeLatin1 } from "../../../core/lib/bytes.ts";
+import { decode } from "../../../core/lib/bytes.ts";
 import { gossipHost } from "../gossip.ts";
 import type { Node } from "../../../core/node/node.ts";
 import type { WorkerRole } from "../../../core/node/workers.ts";
@@ -152,8 +152,6 @@ export class Worker implements WorkerCalls {
       peerNetwork: (machines) =>
         new WorkerLinks(sockets, addresses[number - 1]!, areWorkersAlone(conf) ? undefined : machines),
       shareSettings: (settings, isForAll) => supervisor.call("shareSettings", { settings, isForAll }),
-      setMonitoring: (hasMonitors) => supervisor.call("setMonitoring", hasMonitors),
-      showMonitored: (lines) => supervisor.tell("showMonitored", lines),
     };
     const ports = [conf.listen, conf.listenTls].filter((address) => address !== undefined);
     const above = (offset: number) => ports.flatMap((address) => shifted(address, offset) ?? []);
@@ -200,11 +198,5 @@ export class Worker implements WorkerCalls {
   applySettings(settings: readonly string[]): void {
     const node = this.#node;
     node.parts.protocol.applySettings?.(settings, node, node.dataStore);
-  }
-  setMonitored(isMonitored: boolean): void {
-    this.#node.workers!.setMonitored(isMonitored);
-  }
-  showMonitored(lines: string): void {
-    this.#running?.node.gate.show(encodeLatin1(lines));
   }
 }

@@ -27,8 +27,6 @@ export class WorkerProcess {
   readonly ended: Promise<string>;
   /** `running` from the moment when it was told to open its ports. */
   state: "starting" | "running" | "ended" = "starting";
-  /** One of its clients has sent MONITOR. */
-  hasMonitors = false;
   readonly #child: Deno.ChildProcess;
 
   /** Throws if the process can't be created. */

@@ -24,6 +24,12 @@ interface Ballot {
   readonly refusals: Map<number, { readonly promised: number; readonly primary: number | undefined }>;
 }
 
+/** An election that a replica has won: as the primary, at the primary's request, or while it heard no primary. */
+export interface Victory {
+  readonly epoch: number;
+  readonly kind: "renewal" | "handover" | "vacancy";
+}
+
 /** How long an extended election timeout stays in effect, in units of `primaryTimeout`. */
 const BACKOFF_TIMEOUTS = 10;
 /**
@@ -37,6 +43,8 @@ const HANDOVER_TIMEOUTS = 1 / 2;
 const RESIGNED_TIMEOUTS = 2;
 
 export class Election {
+  /** The last election that this replica has won, for the event log. */
+  victory: Victory | undefined;
   readonly #replica: ElectingReplica;
   readonly #preVote: PreVote;
   #ballot: Ballot | undefined;
@@ -314,20 +322,22 @@ export class Election {
 
   onElected({ epoch, isDegraded, isPreferredPrimary = false }: Message & { type: "elected" }): void {
     const { node, log } = this.#replica;
+    const isHandover = this.#handover?.epoch === epoch;
     this.#handover = undefined;
     // If its datastore has restarted since its promise, it no longer has the log that it described.
     const isCandidate = epoch >= log.promised && log.candidateFor === epoch && !node.isDatastoreDown;
-    if (isCandidate) this.#lead(epoch, isDegraded, isPreferredPrimary);
+    if (isCandidate) this.#lead(epoch, isDegraded, isPreferredPrimary, isHandover);
   }
   /**
    * Becomes the primary. A partly resynced replica declines if it has no majority, because an unreachable replica may
    * have all keys.
    */
-  #lead(epoch: number, isDegraded: boolean, isPreferredPrimary: boolean): void {
-    const { log, primary } = this.#replica;
+  #lead(epoch: number, isDegraded: boolean, isPreferredPrimary: boolean, isHandover = false): void {
+    const { log, primary, isPrimary } = this.#replica;
     if (isDegraded && log.isCopying) return;
     // If another replica elected this one, its own election may still be open, with answers that name an old primary.
     this.#ballot = undefined;
+    this.victory = { epoch, kind: isPrimary ? "renewal" : isHandover ? "handover" : "vacancy" };
     primary.begin(epoch, isDegraded, isPreferredPrimary);
   }
 }

@@ -7,6 +7,7 @@ import type { Request } from "../../../core/pipeline/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import type { RedisSession } from "../session.ts";
 import { RespWriter } from "../wire/encode.ts";
+import type { Extent } from "../../../core/reports/insight.ts";
 
 /** A handler's context. `args[0]` is the name of the command, `args[1]` may be a subcommand. */
 export class Call {
@@ -35,3 +36,8 @@ export class Call {
 
 /** Writes the reply. Returns what happens to the connection if it doesn't stay open. */
 export type Handler = (call: Call) => After | void;
+
+/** The nodes that a command such as SLOWLOG covers. Cluster clients ask each machine themselves. */
+export function extentFor(client: ClientView, node: NodeView): Extent {
+  return node.clusterClients?.isOwnPort(client.local) ? "machine" : "datacenter";
+}

@@ -5,7 +5,7 @@ import type { Query } from "../../../core/pipeline/query.ts";
 import { ReplyKind } from "../../../core/pipeline/reply.ts";
 import { Scope } from "../../../core/pipeline/request.ts";
 import { Problem } from "../problem.ts";
-import type { Call, Handler } from "./call.ts";
+import { type Call, extentFor, type Handler } from "./call.ts";
 import { clientsOf, describeClient, readFilter, textOf } from "./client_list.ts";
 import { buildRequest } from "../wire/build_request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
@@ -128,7 +128,7 @@ export const clientHandlers: Readonly<Record<string, Handler>> = {
     out.status("OK");
   },
   monitor: ({ client, node, out }) => {
-    node.gate.addMonitor(client);
+    node.gate.addMonitor(client, extentFor(client, node));
     out.status("OK");
   },
   "client|unblock": ({ args, request, client, node, out }) => {

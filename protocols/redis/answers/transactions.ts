@@ -14,6 +14,7 @@ import { endTransaction } from "../session.ts";
 import type { QueuedTransaction } from "../transaction.ts";
 import { errorText } from "../failures.ts";
 import { FIRST_COMMAND, readCommand, standalone } from "../transaction_codec.ts";
+import { describeClient, describeFlush, isFlush } from "../../../core/pipeline/flushes.ts";
 
 /** The commands that run immediately inside MULTI instead of being queued. */
 export const unqueuedCommands: ReadonlySet<string> = new Set(["exec", "discard", "reset", "quit"]);
@@ -131,6 +132,15 @@ function exec(call: Call): After | void {
       }
     }
     if (transaction.selected.size > 0) session.database = UNKNOWN_DATABASE;
+    const flush = transaction.commands.find(isFlush);
+    if (flush !== undefined) {
+      const text = describeFlush(flush, transaction.selected.size > 0 ? undefined : client.session.database);
+      call.node.eventLog.record(
+        "flush",
+        `received ${text} in a transaction`,
+        describeClient(client.remote, client.session),
+      );
+    }
     return After.Execute;
   }
   endTransaction(client);

@@ -13,18 +13,18 @@ import type { Request } from "../../../core/pipeline/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { buildRequest } from "../wire/build_request.ts";
 import { ReplyFormat, RespWriter } from "../wire/encode.ts";
-import { elementsOf, integerOf, ReplyCursor } from "../wire/reply_cursor.ts";
+import { integerOf, ReplyCursor } from "../wire/reply_cursor.ts";
 import { isError } from "../wire/reply_parser.ts";
 import { aclHandlers } from "./acl.ts";
 import { readAclLog, writeAclLog } from "./acl_log.ts";
-import { Call, type Handler } from "./call.ts";
+import { Call, extentFor, type Handler } from "./call.ts";
 import { clientHandlers, FOR_CLIENT } from "./client.ts";
 import { NO_SUCH_CLIENT } from "./client_tracking.ts";
 import { askSettings, configHandlers, ownSettingsIn } from "./config.ts";
 import { askInfo, info } from "./info.ts";
 import { mergeInfoTexts } from "./merged_info.ts";
 import { buildRedirected } from "./redirects.ts";
-import { SLOW_ENTRIES_DEFAULT, slowLogHandlers } from "./slow_log.ts";
+import { askSlowLogs, slowLogHandlers } from "./slow_log.ts";
 
 /** Merges the workers' replies into one. The first reply is this worker's. `args` are the command's arguments. */
 type Merge = (replies: readonly Reply[], out: RespWriter, args: readonly string[]) => void;
@@ -42,21 +42,6 @@ const unlessInvalid = (merge: Merge): Merge => (replies, out, args) =>
   isGood(replies[0]!) ? merge(replies.filter(isGood), out, args) : anyGood([replies[0]!], out, args);
 const sum = unlessInvalid((replies, out) => out.integer(replies.reduce((total, reply) => total + integerOf(reply), 0)));
 
-const newestSlowEntries = unlessInvalid((replies, out, args) => {
-  const entries = replies.flatMap((reply) => {
-    const offsets = elementsOf(reply);
-    return offsets.slice(1).map((end, index) => {
-      const cursor = new ReplyCursor().beginAt(reply.bytes, offsets[index]!);
-      const [id, timestamp] = [Number(cursor.next().text), Number(cursor.next().text)];
-      return { id, timestamp, bytes: reply.bytes.subarray(offsets[index], end) };
-    });
-  }).sort((a, b) => b.timestamp - a.timestamp || b.id - a.id);
-  const count = Number(args[2] ?? SLOW_ENTRIES_DEFAULT);
-  const newest = count < 0 ? entries : entries.slice(0, count);
-  out.array(newest.length);
-  for (const { bytes } of newest) out.out.copy(bytes);
-});
-
 const newestRefusals = unlessInvalid((replies, out, args) => {
   if (args[2]?.toLowerCase() === "reset") return anyGood(replies, out, args);
   writeAclLog(replies.flatMap(readAclLog).sort((a, b) => b.at - a.at), 0, args[2], out);
@@ -69,9 +54,6 @@ const merges: Readonly<Record<string, Merge>> = {
   "client|unblock": sum,
   "client|pause": anyGood,
   "client|unpause": anyGood,
-  "slowlog|get": newestSlowEntries,
-  "slowlog|len": sum,
-  "slowlog|reset": anyGood,
   "config|resetstat": anyGood,
   info: unlessInvalid((replies, out) => out.verbatim(mergeInfoTexts(replies.map(textOf)))),
 };
@@ -83,13 +65,13 @@ const datacenterCommands = new Set(["client|list", "client|kill", "client|unbloc
  * allowed, and then cover only that worker.
  */
 export function needsAllWorkers(name: string): boolean {
-  return name in merges && name !== "info" && name !== "acl|log" || name === "config|set" || name === "monitor";
+  return name in merges && name !== "info" && name !== "acl|log" || name === "config|set" || name === "monitor" ||
+    name in slowLogHandlers;
 }
 
 const handlers: Readonly<Record<string, Handler>> = {
   ...aclHandlers,
   ...clientHandlers,
-  ...slowLogHandlers,
   ...configHandlers,
   info,
 };
@@ -119,6 +101,16 @@ function askForRedirect(
   };
 }
 
+/** The reply waits for the other nodes, so that the client misses no later request. */
+function askToMonitor(client: ClientView, node: NodeView, table: CommandTable): Query | undefined {
+  if (node.datacenterView === undefined) return undefined;
+  node.gate.addMonitor(client, extentFor(client, node));
+  return {
+    parts: [waitFor(node.datacenterView.startMonitoring(), buildRequest(table.unknown))],
+    answer: (_, out) => new RespWriter(out, ReplyFormat.Resp2).status("OK"),
+  };
+}
+
 /** Builds the query that runs a command in other processes too. Returns undefined if it concerns only this one. */
 export function askOthers(
   request: Request,
@@ -128,13 +120,14 @@ export function askOthers(
 ): Query | undefined {
   const { name } = request.command;
   const { workers } = node;
-  // Cluster clients ask each node themselves.
-  const isForDatacenter = datacenterCommands.has(name) && !node.clusterClients?.isOwnPort(client.local);
+  if (name === "monitor") return askToMonitor(client, node, table);
+  if (name in slowLogHandlers) return askSlowLogs(request, client, node, table);
+  const isForDatacenter = datacenterCommands.has(name) && extentFor(client, node) === "datacenter";
   const machines = isForDatacenter ? node.otherMachines?.() ?? [] : [];
   if (workers === undefined && machines.length === 0) return undefined;
   if (name === "client|tracking") return askForRedirect(request, client, node, workers!, table);
   const merge = merges[name];
-  if (merge === undefined && name !== "config|set" && name !== "monitor") return undefined;
+  if (merge === undefined && name !== "config|set") return undefined;
   const written = new ByteWriter();
   const call = new Call(request, client, node, table, new RespWriter(written, ReplyFormat.Resp2));
   const { args } = call;
@@ -155,9 +148,7 @@ export function askOthers(
         const reply = ownReply(replies);
         const answer = (_: unknown, out: ByteWriter) => out.copy(reply.bytes, 0, reply.end);
         if (!isGood(reply)) return answer(replies, out);
-        const done = name === "monitor"
-          ? workers!.startMonitoring()
-          : workers!.shareSettings(ownSettingsIn(args), true);
+        const done = workers!.shareSettings(ownSettingsIn(args), true);
         return { parts: [waitFor(done, buildRequest(table.unknown))], answer };
       },
     };

@@ -38,7 +38,7 @@ import { RecordedReply } from "./scripts/recorded_reply.ts";
 import type { ScriptHost } from "./scripts/redis_library.ts";
 import { ReplyFormat, RespWriter } from "../wire/encode.ts";
 import { Attempt } from "./scripts/attempt.ts";
-import { FLAGS_ARG, isTry, TryFlag, undoneError } from "../try_codec.ts";
+import { countRequests, FLAGS_ARG, isTry, TryFlag, undoneError } from "../try_codec.ts";
 import { readOutage } from "../failures.ts";
 import { type Dialect, dialectOf } from "../dialect.ts";
 import { Dialects } from "./dialects.ts";
@@ -54,6 +54,9 @@ const seesNamedFields = new Set([
   ...["hexpire", "hpexpire", "hexpireat", "hpexpireat", "hpersist"],
   ...["expire", "pexpire", "expireat", "pexpireat", "persist", "del", "unlink", "set"],
 ]);
+
+/** A brief command below this size isn't timed for the slow log, because reading the clock would slow it down. */
+const BRIEF_BYTES = 64 * 1024;
 
 const changesAll = new Set(["flushall", "flushdb", "swapdb"]);
 
@@ -212,7 +215,8 @@ export class RedisExecutor implements Executor {
 
   execute(request: Request, replyFormat: number, out: ByteWriter, watch?: Watch): void {
     const { settings, keyCosts } = this.#engine;
-    if ((settings.values["latency-monitor-threshold"] !== 0 || keyCosts?.isActive) && !this.#isTimed) {
+    const isBrief = request.command.isBrief === true && !request.mayBeSlow && request.end - request.start < BRIEF_BYTES;
+    if ((!isBrief || settings.values["latency-monitor-threshold"] !== 0 || keyCosts?.isActive) && !this.#isTimed) {
       return this.#time(request, replyFormat, out, watch);
     }
     const isMissing = request.database >= this.#engine.databases && request.database !== LOCKS_DATABASE;
@@ -285,11 +289,12 @@ export class RedisExecutor implements Executor {
     return savepoint;
   }
 
-  /** Executes a request, and records its time for LATENCY and HOTKEYS. */
+  /** Executes a request, and records its time for SLOWLOG, LATENCY and HOTKEYS. */
   #time(request: Request, replyFormat: number, out: ByteWriter, watch: Watch | undefined): void {
     const { clock, latencySpikes, keyCosts, settings, random } = this.#engine;
     const thresholdMs = settings.values["latency-monitor-threshold"];
-    const [startedAt, start] = [clock.now(), out.length];
+    const startedAt = clock.now();
+    const start = out.length;
     this.#isTimed = true;
     try {
       this.execute(request, replyFormat, out, watch);
@@ -297,6 +302,8 @@ export class RedisExecutor implements Executor {
       this.#isTimed = false;
     }
     const ms = clock.now() - startedAt;
+    // A script without a reply was postponed, and runs again.
+    if (out.length > start && countRequests(request) === 1) this.#protocol.host?.timer?.executed(request, 1000 * ms);
     if (thresholdMs !== 0 && ms >= thresholdMs) latencySpikes.add(clock.wall(), Math.floor(ms));
     if (!keyCosts?.isActive) return;
     const keys = this.#timedKeys;
@@ -341,6 +348,8 @@ export class RedisExecutor implements Executor {
     const part = (recorder ?? this.feeds) === undefined ? this.#part : new Request(this.#part.command);
     let { database } = transaction;
     const attempt = this.#attempt;
+    // The requests of a pipeline that share a try are timed separately.
+    const timer = countRequests(transaction) > 1 ? this.#protocol.host?.timer : undefined;
     let arg = isTry(transaction) ? FLAGS_ARG + 1 : firstCommand;
     for (let index = 0; arg < transaction.argCount && !attempt.isStopped; index++) {
       if (call === this.#call) attempt.index = index;
@@ -350,7 +359,9 @@ export class RedisExecutor implements Executor {
       const write = part.command.access === Access.Write || command !== part ? recorder?.prepare(command) : undefined;
       const { out } = call.out;
       const start = out.length;
+      const startedAt = timer === undefined ? 0 : this.#engine.clock.now();
       this.#execute(call, write ?? command);
+      if (!attempt.isStopped) timer?.executed(command, 1000 * (this.#engine.clock.now() - startedAt));
       if (command === part) database = call.dataset.number;
       if (write !== undefined) recorder!.ran(write, this.resultOf(write, this.#replyAt(out, start), call), this.#query);
     }

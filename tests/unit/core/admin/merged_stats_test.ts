@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { MergedMetrics, mergeHistories, mergeHotKeys, mergeInfos } from "../../../../core/admin/merged_stats.ts";
+import { MergedMetrics, mergeHistories, mergeInfos } from "../../../../core/admin/merged_stats.ts";
 import { MetricsText } from "../../../../core/admin/metrics_text.ts";
 import type { Sample } from "../../../../core/stats/history.ts";
 import { parseMetrics, valueOf } from "../../../support/prometheus_text.ts";
@@ -23,17 +23,6 @@ Deno.test("mergeHistories() adds the samples of about the same time", () => {
   const sample = (time: number, requests: number, p99: number | null) => ({ time, requests, p99 }) as Sample;
   const merged = mergeHistories([[sample(5000, 1, null), sample(30_000, 2, 9)], [sample(4000, 10, 7)]]);
   assertEquals(merged, [sample(5000, 11, 7), sample(30_000, 2, 9)]);
-});
-
-Deno.test("mergeHotKeys() weighs the shares by the requests of each worker", () => {
-  const list = (sampled_requests: number, share_percent: number, read_percent: number) => ({
-    sampled_requests,
-    window_seconds: 60,
-    keys: [{ key: "k", share_percent, per_second: 5, read_percent }],
-  });
-  assertEquals(mergeHotKeys([list(100, 60, 100), list(300, 20, 0)]).keys, [
-    { key: "k", share_percent: 30, per_second: 10, read_percent: 50 },
-  ]);
 });
 
 Deno.test("MergedMetrics keeps counters from falling while a worker is silent, and after its restart", () => {

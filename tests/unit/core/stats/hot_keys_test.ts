@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import { encode } from "../../../../core/lib/bytes.ts";
-import { HotKeys } from "../../../../core/stats/hot_keys.ts";
+import { HotKeys, mergeHotKeys } from "../../../../core/stats/hot_keys.ts";
 import { SeededRandom } from "../../../../core/system/random.ts";
 import type { Request } from "../../../../core/pipeline/request.ts";
 import { MemcachedProtocol } from "../../../../protocols/memcached/mod.ts";
@@ -139,5 +139,16 @@ Deno.test("HotKeys finds the keys of Memcached commands", () => {
   assertEquals([sampled_requests, keys.map(({ key, read_percent }) => [key, read_percent])], [
     3,
     [["a", 66.67], ["b", 100]],
+  ]);
+});
+
+Deno.test("mergeHotKeys() weighs the shares by the requests of each node", () => {
+  const list = (sampled_requests: number, share_percent: number, read_percent: number) => ({
+    sampled_requests,
+    window_seconds: 60,
+    keys: [{ key: "k", share_percent, per_second: 5, read_percent }],
+  });
+  assertEquals(mergeHotKeys([list(100, 60, 100), list(300, 20, 0)]).keys, [
+    { key: "k", share_percent: 30, per_second: 10, read_percent: 50 },
   ]);
 });

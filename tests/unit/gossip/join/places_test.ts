@@ -1,8 +1,8 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { JoinBlocked, type JoinRequest, type Member } from "../../../../gossip/join/calls.ts";
-import { choosePlace, type ClusterState, grownPlace, isEven } from "../../../../gossip/join/places.ts";
+import { choosePlace, type ClusterState, grownPlace } from "../../../../gossip/join/places.ts";
 import { workersAt } from "../../../../gossip/join/workers.ts";
-import { RING_SIZE, sizeOf } from "../../../../core/ring/rack_tokens.ts";
+import { isEven, RING_SIZE, sizeOf } from "../../../../core/ring/rack_tokens.ts";
 import { addressOf } from "../../../../core/system/transport.ts";
 
 const request: JoinRequest = { datacenter: "dc1", copies: 3 };

@@ -1,0 +1,38 @@
+/** The paths that describe the whole cluster or datacenter: `/status`, `/topology`, `/slowlog` and `/hotkeys`. */
+import { formatVersion } from "../contracts/cluster_version.ts";
+import type { TopologyBody } from "../reports/admin_bodies.ts";
+import type { Extent } from "../reports/insight.ts";
+import { slowEntryJson } from "../stats/slow_log.ts";
+import { describeTopology, ringOf } from "./cluster.ts";
+import { json } from "./responses.ts";
+import { findCapacity } from "./ring.ts";
+import type { AdminCall } from "./router.ts";
+
+export function topologyOf({ node, joined }: AdminCall): TopologyBody {
+  return {
+    protocol: node.parts.protocol.name,
+    copies: joined?.copies,
+    cluster_version: formatVersion(node.clusterVersion.current),
+    ...describeTopology(ringOf(node, joined?.notices()), node.options.hash, node.options.hashTag),
+  };
+}
+
+export async function showStatus(call: AdminCall): Promise<Response> {
+  const capacity = await findCapacity(call.node);
+  return json(call.node.insight.judge(topologyOf(call), capacity));
+}
+
+export async function showSlowLog({ node, query }: AdminCall): Promise<Response> {
+  const { entries, missing } = await node.datacenterView.readSlowLog(extentOf(query), Infinity);
+  const response = json(entries.map((entry) => ({ ...slowEntryJson(entry), node: entry.node })));
+  if (missing.length > 0) response.headers.set("dynomite-missing-nodes", missing.join(", "));
+  return response;
+}
+
+export async function showHotKeys({ node, query }: AdminCall): Promise<Response> {
+  return json(await node.datacenterView.readHotKeys(extentOf(query)));
+}
+
+function extentOf(query: URLSearchParams): Extent {
+  return query.has("worker") ? "node" : query.get("local") === "true" ? "machine" : "datacenter";
+}

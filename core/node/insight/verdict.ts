@@ -1,0 +1,95 @@
+/** Decides whether a cluster is healthy, what is wrong, and what to do, for `dynomite status` and the dashboard. */
+import { amount, percent } from "../../lib/amounts.ts";
+import type { CapacityBody, RingNode, TopologyBody } from "../../reports/admin_bodies.ts";
+import { describeFailing, describeLag, type Finding, type StatusBody, statusLevels } from "../../reports/status.ts";
+import { isEven } from "../../ring/rack_tokens.ts";
+import { type Rack, racksOf } from "../../ring/reported_racks.ts";
+import { machineOf } from "../../ring/worker_tokens.ts";
+import { addressOf } from "../../system/transport.ts";
+
+/** A replica that lags by less than this is considered busy, not degraded. */
+const LAG_MS = 5_000;
+
+/** `capacity` is an error if it couldn't be read. */
+export function judge(topology: TopologyBody, capacity: CapacityBody | Error): StatusBody {
+  const findings = examine(topology, capacity);
+  return { status: findings[0]?.level ?? "healthy", summary: summarize(topology), findings };
+}
+
+function copiesOf({ length }: readonly Rack[]): string {
+  return length === 1 ? "1 copy" : `${length} copies`;
+}
+
+function summarize(topology: TopologyBody): string {
+  return [...Map.groupBy(racksOf(topology), ({ datacenter }) => datacenter)].map(([name, racks]) =>
+    `${name} has ${amount(racks.flatMap(({ nodes }) => nodes).length, "node")} and ${copiesOf(racks)} of each key`
+  ).join("; ");
+}
+
+const remedies: Readonly<Record<string, string>> = {
+  memory: "Delete keys, raise maxmemory, or add a node to each rack.",
+  disk: "Delete keys, enlarge the disk, or add a node to each rack.",
+  file: "Check the disk of that node.",
+  certificate: "Renew it, and reload the node.",
+};
+
+/** What to do about a node that isn't NORMAL. */
+function remedyFor(node: RingNode, { copies }: TopologyBody): string | undefined {
+  if (node.state === "STANDBY") return "Request /state/normal at its stats port.";
+  if (node.state !== "DOWN") return undefined;
+  const ifLost = "Start it. If it is lost: dynomite";
+  if (!copies) return `${ifLost} ring plan replace --new ADDRESS --node ${machineOf(node)}`;
+  return `${ifLost} replace ${machineOf(node)}${node.loss ? " --lose-keys" : ""}`;
+}
+
+/** Returns the findings, worst first. Each remedy must work if it is followed literally. */
+export function examine(topology: TopologyBody, capacity: CapacityBody | Error): Finding[] {
+  const { client_problems: problems = [], notices, copies } = topology;
+  const racks = racksOf(topology);
+  const findings: Finding[] = [];
+  const add = (text: string, remedy?: string, level: Finding["level"] = "degraded") =>
+    findings.push({ level, text, ...remedy && { remedy } });
+  for (const { about, problem, text, remedy } of notices) {
+    add(text, remedy, problem || !["keys", "members", "settings"].includes(about) ? "degraded" : "healthy");
+  }
+  for (const { datacenter, name: rack, nodes, workers } of racks) {
+    // A machine whose workers are all down is one finding.
+    const named = [...Map.groupBy(workers, machineOf).values()].flatMap((all) =>
+      all.every(({ state }) => state === "DOWN") ? nodes.filter((node) => machineOf(node) === machineOf(all[0]!)) : all
+    );
+    for (const node of named) {
+      const { state, problem, replicas, missed_writes: missed } = node;
+      const name = `${addressOf(node)} (${datacenter}/${rack})`;
+      const remedy = remedyFor(node, topology);
+      // This node is running, so it mustn't be advised to start or replace it.
+      if (notices.some((notice) => notice.state === "broken-link" && notice.name === addressOf(node))) continue;
+      if (state !== "NORMAL") add(`${name} is ${state}${problem ? `: ${problem}` : ""}`, remedy);
+      else if (problem !== null) add(`${name}: ${problem}`);
+      else if (replicas === null) {
+        if (missed > 0) {
+          add(`${name} has missed ${amount(missed, "write")}`, "Run dynomite verify --repair.", "healthy");
+        }
+      } else if (replicas.complete === false || replicas.lag_ms > LAG_MS) {
+        add(`${name}: ${describeLag(replicas)}`, "Stop no other node until it has caught up.");
+      }
+    }
+    const shares = workers.map(({ ownership_percent }) => ownership_percent);
+    if (nodes.length === 1 || shares.every((share) => isEven(share * shares.length / 100))) continue;
+    const text = `the nodes of ${datacenter}/${rack} own ${shares.map(percent).join(", ")} of its keys`;
+    add(text, copies ? undefined : `Run dynomite ring plan rebalance --rack ${datacenter}/${rack}.`, "healthy");
+  }
+  for (const { state, lag_ms, text } of topology.other_datacenters ?? []) {
+    if (state === "connected") add(text, undefined, (lag_ms ?? 0) > LAG_MS ? "degraded" : "healthy");
+  }
+  for (const problem of problems) add(describeFailing(problem), problem.remedy, "failing");
+  const own = racks.find(({ workers }) => workers.some(({ self }) => self))?.datacenter;
+  const local = racks.filter(({ datacenter }) => datacenter === own);
+  if (own !== undefined && local.length < (copies ?? 0)) {
+    add(`${own} has ${local.length} of ${copies} copies`, `Add ${amount(copies! - local.length, "node")} with --join.`);
+  }
+  if (capacity instanceof Error) add(`the capacity isn't known: ${capacity.message}`);
+  for (const { node, problems } of capacity instanceof Error ? [] : capacity) {
+    for (const one of problems) add(`${node}: ${one.text}`, remedies[one.about], one.failing ? "failing" : "degraded");
+  }
+  return findings.sort((a, b) => statusLevels.indexOf(b.level) - statusLevels.indexOf(a.level));
+}
