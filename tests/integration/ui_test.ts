@@ -79,6 +79,13 @@ testWith(
     assertEquals(await accessibilityFindings(page), []);
     assertQuiet(watched);
 
+    using elsewhere = await cluster.connect(5);
+    await elsewhere.pipeline([["FLUSHALL"], ["SET", "report", new Uint8Array(50_000)]]);
+    await untilText(page, "#events-body", "received FLUSHALL (by 127.");
+    assertMatch((await page.locator("#cluster-latency .mark[data-type=flush]").getAttribute("title"))!, /FLUSHALL/);
+    await page.getByRole("button", { name: "Scan all keys" }).click();
+    await untilText(page, "#big-body", "report");
+
     const victim = cluster.nodes.findIndex(({ host }) => host === shown[1]);
     await cluster.crash(victim);
     const down = async () => {
@@ -88,6 +95,8 @@ testWith(
     await until("the page shows it down", down, LIMIT_MS);
     await untilText(page, "#health-value", "5 of 6 up");
     await untilText(page, "#health-note", "2 of 3 replicas");
+    await untilText(page, "#health-title", "degraded");
+    await untilText(page, "#slow-missing", cluster.nodes[victim]!.host);
     await untilText(page, "#announcer", `${cluster.nodes[victim]!.host} in rack2 is DOWN`);
     await untilText(page, ".ring .arc.bad .arc-text", "DOWN");
     // The result of the search is updated too.
@@ -119,17 +128,14 @@ testWith([BROWSER], "/ui says what fails for clients, and why, and has the histo
   await using browser = await Browser.start();
   const watched = await browser.open(server.address);
   const { page } = watched;
-  await untilText(page, "#outage-text", "Writes fail.");
-  assertEquals(
-    await text(page, "#outage-reason"),
-    "They need 2 of 3 racks, 1 can serve: rack2 (10.0.2.1:8101) is down. Start 10.0.2.1:8101. " +
-      "For details, run dynomite status.",
-  );
-  for (const line of ["A has left. Stop it.", "dc2 is connected."]) await untilText(page, "#notices", line);
-  await untilText(page, "#requests-value", "9,8");
+  await untilText(page, ".outage", `Writes fail: ${reason}. Start 10.0.2.1:8101.`);
+  await untilText(page, "#health-title", "failing");
+  for (const line of ["A has left. Stop it.", "dc2 is connected"]) await untilText(page, "#notices", line);
+  await untilText(page, "#requests-value", "4,321");
+  await untilText(page, "#requests-note", "9,8");
   assertEquals(await accessibilityFindings(page), []);
   server.fixture = fixture(racksOf("dc1:3x1"));
-  await page.locator("#outage").waitFor({ state: "hidden" });
+  await page.locator(".outage").waitFor({ state: "hidden" });
   assertQuiet(watched);
 });
 
@@ -179,6 +185,21 @@ testWith(
   },
 );
 
+testWith([BROWSER], "/ui counts machines, and has the verdict of dynomite status", async () => {
+  const made = fixture(racksOf("dc1:1x2"), { replicas: { "10.0.1.2": { lag_entries: 1, lag_ms: 300 } } });
+  const workers = made.topology.datacenters[0]!.racks[0]!.nodes;
+  workers.forEach((node, i) => Object.assign(node, { name: "a", host: "a", port: 8101 + i, worker: i + 1 }));
+  await using server = new UiServer(made);
+  await using browser = await Browser.start();
+  const { page } = await browser.open(server.address);
+  await page.locator("#health-tile[data-tone=good]").waitFor();
+  for (const place of ["#health-value", ".ring-status"]) await untilText(page, place, "1 of 1 up");
+  assertMatch(await text(page, "#nodes-body"), /a worker 2.*1 entry/);
+  made.topology = { ...made.topology, copies: 3 };
+  await page.locator("#health-tile[data-tone=busy]").waitFor();
+  await untilText(page, "#notices", "dc1 has 1 of 3 copies. Add 2 nodes with --join.");
+});
+
 testWith([BROWSER], "/ui has a banner for a datastore that can't serve", async () => {
   const made = fixture(racksOf("dc1:3x1"), { states: { "10.0.2.1": "UNAVAILABLE" } });
   const text = "the datastore of 10.0.2.1:8101 (dc1/rack2) can't serve reads and writes: Storage: LOADING";
@@ -187,7 +208,7 @@ testWith([BROWSER], "/ui has a banner for a datastore that can't serve", async (
   await using server = new UiServer(made);
   await using browser = await Browser.start();
   const { page } = await browser.open(server.address);
-  await untilText(page, "#notices .banner", `The ${text.slice(4)}.`);
+  await untilText(page, "#notices .banner", `The ${text.slice(4)}`);
   assertEquals(await accessibilityFindings(page), []);
   server.fixture = fixture(racksOf("dc1:3x1"));
   await page.locator("#notices").waitFor({ state: "hidden" });
@@ -411,7 +432,7 @@ testWith([BROWSER, LOOPBACK_ADDRESSES], "/ui shows moving keys, events and a ful
 
   await client.call("CONFIG", "SET", "maxmemory", "1mb");
   await fill(20);
-  await untilText(page, "#limits-text", `127.0.0.2:${peerPort}: its memory is full`);
+  await untilText(page, "#notices", `127.0.0.2:${peerPort}: its memory is full`);
   assertMatch(
     (await runProgram(["top", "--once", `127.0.0.1:${statsPort}`], ".")).stdout,
     /its memory is full[^]*% of 1.00 MB/,

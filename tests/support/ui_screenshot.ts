@@ -20,11 +20,11 @@ await using cluster = await ProcessCluster.start(
 );
 await using browser = await Browser.start();
 const { host, statsPort } = cluster.nodes[0]!;
-const { page } = await browser.open(`http://${host}:${statsPort}/ui`, { width: 1440, height: 1000, scale: 0.8 });
+const { page } = await browser.open(`http://${host}:${statsPort}/ui`, { width: 1440, height: 1040, scale: 0.8 });
 
 let stopped = false;
 const clients = await Promise.all(Array.from({ length: CLIENTS }, async (_, client) => {
-  const connection = await cluster.connect(0);
+  const connection = await cluster.connect(client % 3);
   await connection.call("CLIENT", "SETNAME", `shop-${client + 1}`);
   return connection;
 }));
@@ -40,10 +40,15 @@ const use = clients.map(async (client) => {
   }
   client.close();
 });
-await new Promise((resolve) => setTimeout(resolve, Number(seconds) * 600));
+await new Promise((resolve) => setTimeout(resolve, Number(seconds) * 300));
+using reports = await cluster.connect(4);
+await reports.pipeline([["CLIENT", "SETNAME", "reports"], ["EVAL", "for i = 1, 3e8 do end", 1, "orders"]]);
+await new Promise((resolve) => setTimeout(resolve, Number(seconds) * 300));
 await cluster.crash(3);
 await until("the page shows it as down", async () => await page.locator(".arc.bad").count() === 1, 60_000);
 await new Promise((resolve) => setTimeout(resolve, Number(seconds) * 400));
+await cluster.fetch(0, "/bigkeys/start");
+await page.locator("#big-body tr").first().waitFor();
 await page.getByLabel("Find a key’s owners").fill("product:1010");
 await page.keyboard.press("Enter");
 await page.locator(".owners li").first().waitFor();

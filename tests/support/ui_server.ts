@@ -1,5 +1,6 @@
 /** A simulated stats port: the real files of the dashboard, and responses that a test can change. */
 import { serveFile, servePage } from "../../core/admin/ui/mod.ts";
+import { judge } from "../../core/node/insight/verdict.ts";
 import type { UiFixture } from "./ui_fixtures.ts";
 
 export class UiServer implements AsyncDisposable {
@@ -45,6 +46,10 @@ export class UiServer implements AsyncDisposable {
     const after = Number(searchParams.get("after"));
     if (pathname === "/history") return Response.json(history.filter(({ time }) => time > after));
     if (pathname === "/capacity" || pathname === "/events") return Response.json([]);
+    if (pathname === "/status") return Response.json(judge(topology, []));
+    if (pathname === "/bigkeys") {
+      return Response.json({ state: "none", time: null, scanned_keys: 0, problem: null, keys: [] });
+    }
     if (pathname === "/clients") return Response.json(this.fixture.clients);
     if (pathname === "/hotkeys") return Response.json(hotkeys);
     if (pathname === "/owner" && key !== null) return Response.json(this.fixture.owner(key));

@@ -4,9 +4,10 @@
  * A line chart of the last minutes, drawn by uPlot. The legend is HTML, so that screen readers can read the values.
  * Lines differ by dashes as well as by color. The cursors of all charts are synchronized.
  */
-import { element, setText } from "./dom.js";
+import { element, setText, syncRows } from "./dom.js";
 import { count, NONE, timeOfDay } from "./format.js";
 
+/** @import { ClusterEvent } from "../../reports/admin_bodies.ts" */
 /** @typedef {import("uplot")} UPlotChart */
 
 /** A global, because uPlot is loaded as a classic script. */
@@ -22,6 +23,8 @@ const UPlot = /** @type {typeof import("uplot")} */ (Reflect.get(globalThis, "uP
 
 /** Minimum range of the time axis. */
 const SPAN_MIN_S = 300;
+/** Events that are closer than this share a tooltip. */
+const MARK_PX = 10;
 const FONT = "11px system-ui, sans-serif";
 
 export class Chart {
@@ -38,6 +41,9 @@ export class Chart {
   #chart;
   /** @type {[number[], ...(number | null)[][]]} */
   #columns = [[]];
+  /** @type {readonly ClusterEvent[]} */
+  #events = [];
+  #marks = element("div");
 
   /**
    * @param {HTMLElement} frame a figure with a heading
@@ -67,6 +73,34 @@ export class Chart {
     this.#columns = columns;
     this.#chart?.setData(/** @type {import("uplot").AlignedData} */ (columns));
     this.#updateLegend(this.#chart?.cursor.idx);
+  }
+
+  /** @param {readonly ClusterEvent[]} events to be marked, with their texts as tooltips */
+  mark(events) {
+    this.#events = events;
+    if (this.#chart !== undefined) this.#placeMarks(this.#chart);
+  }
+
+  /** @param {UPlotChart} chart */
+  #placeMarks({ over }) {
+    if (this.#marks.parentNode !== over) over.append(this.#marks);
+    const [from, to] = this.#range();
+    const width = over.clientWidth;
+    // An event can be newer than the last sample.
+    const marks = this.#events.filter(({ time }) => time / 1000 >= from)
+      .map((event) => ({ ...event, x: width * Math.min(1, (event.time / 1000 - from) / (to - from)) }));
+    syncRows(
+      this.#marks,
+      marks,
+      (mark) => String(marks.indexOf(mark)),
+      () => element("span", { class: "mark" }, "▼"),
+      (at, mark) => {
+        at.style.left = `${mark.x}px`;
+        at.dataset.type = mark.type;
+        at.title = marks.filter(({ x }) => Math.abs(x - mark.x) < MARK_PX)
+          .map(({ time, node, text }) => `${timeOfDay(time)} ${node} ${text}`).join("\n");
+      },
+    );
   }
 
   /** Recreates the chart, because uPlot gets its colors when it is created. */
@@ -136,7 +170,10 @@ export class Chart {
           points: { show: false },
         })),
       ],
-      hooks: { setCursor: [(chart) => this.#updateLegend(chart.cursor.idx)] },
+      hooks: {
+        draw: [(chart) => this.#placeMarks(chart)],
+        setCursor: [(chart) => this.#updateLegend(chart.cursor.idx)],
+      },
     };
     probe.remove();
     return new UPlot(options, /** @type {import("uplot").AlignedData} */ (this.#columns), this.#canvas);

@@ -60,17 +60,17 @@ export function span(seconds) {
 }
 
 /**
- * Bytes: `512 B`, `1.5 kB`, `95 MB`.
+ * Bytes in units of 1024, as in the options and in `top`: `512 B`, `1.5 KB`, `95 MB`.
  *
  * @param {number | null | undefined} value
  */
 export function bytes(value) {
   if (value === null || value === undefined || !Number.isFinite(value)) return NONE;
-  const units = ["B", "kB", "MB", "GB", "TB"];
+  const units = ["B", "KB", "MB", "GB"];
   let size = value;
   let unit = 0;
-  for (; size >= 1000 && unit < units.length - 1; unit++) size /= 1000;
-  return `${unit === 0 ? size : Number(size.toPrecision(3))} ${units[unit]}`;
+  for (; size >= 1000 && unit < units.length - 1; unit++) size /= 1024;
+  return `${unit === 0 || size >= 1000 ? Math.round(size) : Number(size.toPrecision(3))} ${units[unit]}`;
 }
 
 /**

@@ -1,16 +1,16 @@
 // @ts-check
 /// <reference lib="dom" />
-/** The tables of capacity, events, the slow log, the clients and the hot keys. */
+/** The tables of capacity, events, the slow log, the clients, and the hot and big keys. */
 import { byId, element, setText, syncRows } from "./dom.js";
 import { bytes, count, duration, NONE, percent, plural, rate, timeOfDay } from "./format.js";
 
 /** @import { CapacityBody, ClusterEvent } from "../../reports/admin_bodies.ts" */
+/** @import { BigKeysBody } from "../../reports/insight.ts" */
 /** @import { ClientUsageJson } from "../../stats/client_usage.ts" */
 /** @import { HotKeysJson } from "../../stats/hot_keys.ts" */
 /** @import { SlowEntryJson } from "../../stats/slow_log.ts" */
 
 const ROWS_MAX = 50;
-const LIMITS_MAX = 3;
 /** With fewer samples, the rank of a key is mostly noise. */
 const SAMPLES_MIN = 10;
 
@@ -61,10 +61,6 @@ export function showCapacity(nodes) {
   });
   byId("capacity-table").hidden = false;
   setText(byId("capacity-note"), "of the nodes that are up");
-  const limits = sorted.flatMap(({ node, problems }) => problems.map(({ text }) => `${node}: ${text}.`));
-  const more = limits.splice(LIMITS_MAX).length;
-  byId("limits").hidden = limits.length === 0;
-  setText(byId("limits-text"), `${limits.join(" ")}${more > 0 ? ` And ${more} more.` : ""}`);
 }
 
 /** @param {readonly ClusterEvent[]} events */
@@ -78,23 +74,24 @@ export function showEvents(events) {
     ]);
   });
   byId("events-table").hidden = events.length === 0;
-  setText(byId("events-note"), events.length === 0 ? "None since this node started." : "as seen from this node");
+  setText(byId("events-note"), events.length === 0 ? "None yet." : "whole cluster");
 }
 
 /** @param {readonly SlowEntryJson[]} commands */
 export function showSlowLog(commands) {
   const body = byId("slow-body");
   const shown = commands.slice(0, ROWS_MAX);
-  syncRows(body, shown, (item) => `${item.id} ${item.timestamp}`, () => row(4), (at, item) => {
+  syncRows(body, shown, (item) => `${item.node} ${item.id} ${item.timestamp}`, () => row(5), (at, item) => {
     fill(at, [
       timeOfDay(item.timestamp * 1000),
       duration(item.duration_us),
       item.command.join(" "),
-      item.client_name === "" ? item.client : `${item.client_name} (${item.client})`,
+      item.client_name === "" ? item.client || NONE : `${item.client_name} (${item.client})`,
+      item.node ?? NONE,
     ]);
   });
   byId("slow-table").hidden = shown.length === 0;
-  setText(byId("slow-note"), shown.length === 0 ? "No slow commands." : "");
+  setText(byId("slow-note"), shown.length === 0 ? "No slow commands." : "whole datacenter");
 }
 
 /** @param {readonly ClientUsageJson[]} clients */
@@ -114,8 +111,11 @@ export function showClients(clients) {
   setText(byId("usage-note"), clients.length === 0 ? "No clients." : "of this node, since its start");
 }
 
-/** @param {HotKeysJson} hot */
-export function showHotKeys({ sampled_requests, window_seconds, keys }) {
+/** @param {HotKeysJson & { missing_nodes?: readonly string[] }} hot */
+export function showHotKeys({ sampled_requests, window_seconds, keys, missing_nodes: missing = [] }) {
+  // The same nodes answer for the slow log.
+  const names = missing.length > 3 ? plural(missing.length, "node") : missing.join(", ");
+  for (const id of ["hot-missing", "slow-missing"]) setText(byId(id), names && `No answer from ${names}`);
   const body = byId("hot-body");
   const shown = keys.filter((key) => key.share_percent / 100 * sampled_requests >= SAMPLES_MIN).slice(0, ROWS_MAX);
   syncRows(body, shown, (item) => item.key, () => row(4), (at, item) => {
@@ -126,5 +126,17 @@ export function showHotKeys({ sampled_requests, window_seconds, keys }) {
   const window = window_seconds > 0 ? ` in the last ${count(window_seconds)} s` : "";
   const source = `${plural(sampled_requests, "sampled request")}${window}`;
   const none = sampled_requests === 0 ? "No requests sampled." : `No key stands out in ${source}.`;
-  setText(byId("hot-note"), shown.length === 0 ? none : `Estimated from ${source}`);
+  setText(byId("hot-note"), shown.length === 0 ? none : `whole datacenter, estimated from ${source}`);
+}
+
+/** @param {BigKeysBody} search */
+export function showBigKeys({ state, time, scanned_keys, problem, keys }) {
+  syncRows(byId("big-body"), keys, (item) => `${item.database} ${item.key}`, () => row(3), (at, item) => {
+    fill(at, [item.key, String(item.database), bytes(item.bytes)]);
+  });
+  byId("big-table").hidden = keys.length === 0;
+  const progress = time === null ? "whole datacenter" : `${timeOfDay(time)}, ${plural(scanned_keys, "key")}, ${state}`;
+  setText(byId("big-note"), problem === null ? progress : `${progress}; ${problem}`);
+  setText(byId("big-search"), state === "running" ? "Stop" : "Scan all keys");
+  byId("big-search").setAttribute("value", state === "running" ? "stop" : "start");
 }

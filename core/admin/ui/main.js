@@ -7,18 +7,20 @@ import { ConnectionView } from "./connection_view.js";
 import { byId, setText } from "./dom.js";
 import { count, duration, rate } from "./format.js";
 import { History } from "./history.js";
-import { showCapacity, showClients, showEvents, showHotKeys, showSlowLog } from "./lists_view.js";
+import { showBigKeys, showCapacity, showClients, showEvents, showHotKeys, showSlowLog } from "./lists_view.js";
 import { NodesView } from "./nodes_view.js";
 import { OwnerView } from "./owner_view.js";
 import { Poller } from "./poller.js";
 import { RingView } from "./ring_view.js";
-import { changesOf, showHealth, showIdentity, showMeasures } from "./summary_view.js";
+import { changesOf, showHealth, showIdentity, showMeasures, showStatus } from "./summary_view.js";
 import { startTheme } from "./theme.js";
 
 /** @import { ApiError } from "./api.js" */
 /** @import { ClientUsageJson } from "../../stats/client_usage.ts" */
 /** @import { HotKeysJson } from "../../stats/hot_keys.ts" */
 /** @import { CapacityBody, ClusterEvent, InfoBody, Peer, TopologyBody } from "../../reports/admin_bodies.ts" */
+/** @import { BigKeysBody } from "../../reports/insight.ts" */
+/** @import { StatusBody } from "../../reports/status.ts" */
 /** @import { Sample } from "../../stats/history.ts" */
 /** @import { SlowEntryJson } from "../../stats/slow_log.ts" */
 
@@ -200,7 +202,20 @@ function onBody(section, show) {
   };
 }
 
+const onBigKeys = onBody("big", (body) => showBigKeys(/** @type {BigKeysBody} */ (body)));
+byId("big-search").addEventListener("click", (event) => {
+  api.get(`bigkeys/${/** @type {HTMLButtonElement} */ (event.target).value}`).then(onBigKeys, onError("big"));
+});
+
 const pollers = [
+  new Poller(
+    api,
+    "status",
+    FAST_MS,
+    (body) => showStatus(/** @type {StatusBody} */ (body)),
+    () => showStatus(undefined),
+  ),
+  new Poller(api, "bigkeys", FAST_MS, onBigKeys, onError("big")),
   new Poller(api, "info", FAST_MS, showInfo, (error) => {
     if (error.problem === "token") connection.askToken(error);
     else connection.lost();
@@ -248,7 +263,11 @@ const pollers = [
     api,
     "events",
     FAST_MS,
-    onBody("events", (body) => showEvents(/** @type {ClusterEvent[]} */ (body))),
+    onBody("events", (body) => {
+      const events = /** @type {ClusterEvent[]} */ (body);
+      showEvents(events);
+      for (const { chart, names } of charts) if (names.some((name) => name.endsWith("p99"))) chart.mark(events);
+    }),
     onError("events"),
   ),
 ];

@@ -16,6 +16,7 @@ import history from "./history.js" with { type: "text" };
 import icon from "./icon.svg" with { type: "text" };
 import index from "./index.html" with { type: "text" };
 import listsView from "./lists_view.js" with { type: "text" };
+import machines from "./machines.js" with { type: "text" };
 import main from "./main.js" with { type: "text" };
 import nodeId from "./node_id.js" with { type: "text" };
 import nodeStates from "./node_states.js" with { type: "text" };
@@ -58,6 +59,7 @@ const files: Readonly<Record<string, readonly [type: string, text: string]>> = {
   "format.js": [JS, format],
   "history.js": [JS, history],
   "lists_view.js": [JS, listsView],
+  "machines.js": [JS, machines],
   "node_id.js": [JS, nodeId],
   "node_states.js": [JS, nodeStates],
   "nodes_view.js": [JS, nodesView],

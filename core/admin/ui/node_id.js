@@ -1,5 +1,6 @@
 // @ts-check
 /** Ids and display names of nodes. */
+import { machineOf } from "./machines.js";
 
 /** @import { TopologyBody } from "../../reports/admin_bodies.ts" */
 
@@ -16,26 +17,31 @@ export function nodeId(datacenter, rack, node) {
 
 /**
  * Returns a function that gives the name of a node. If several nodes have the same name, because they run on one host,
- * it gives the location in the cluster instead: `rack2`, `dc1 rack2 node1`.
+ * it gives the location in the cluster instead: `rack2`, `dc1 rack2 node1`. A worker also has its number.
  *
  * @param {TopologyBody} topology
  * @returns {(node: { readonly name: string, readonly host: string, readonly port: number }) => string}
  */
 export function namer({ datacenters }) {
   const racks = datacenters.flatMap((datacenter) => datacenter.racks.map((rack) => ({ datacenter, rack })));
-  const isLarge = racks.some(({ rack }) => rack.nodes.length > 1);
-  /** @type {Map<string, number>} */
-  const times = new Map();
-  /** @type {Map<string, string>} by address */
-  const places = new Map();
+  const isLarge = racks.some(({ rack }) => new Set(rack.nodes.map(machineOf)).size > 1);
+  /** @type {Map<string, Set<string>>} the machines with each name */
+  const named = new Map();
+  /** @type {Map<string, { place: string, suffix: string }>} by address */
+  const labels = new Map();
   for (const { datacenter, rack } of racks) {
-    [...rack.nodes].sort((a, b) => lowestToken(a) - lowestToken(b)).forEach(({ name, host, port }, i) => {
-      times.set(name, (times.get(name) ?? 0) + 1);
-      const place = [...datacenters.length > 1 ? [datacenter.name] : [], rack.name, ...isLarge ? [`node${i + 1}`] : []];
-      places.set(`${host}:${port}`, place.join(" "));
-    });
+    const machines = [...new Set([...rack.nodes].sort((a, b) => lowestToken(a) - lowestToken(b)).map(machineOf))];
+    for (const node of rack.nodes) {
+      named.set(node.name, (named.get(node.name) ?? new Set()).add(machineOf(node)));
+      const number = isLarge ? [`node${machines.indexOf(machineOf(node)) + 1}`] : [];
+      const place = [...datacenters.length > 1 ? [datacenter.name] : [], rack.name, ...number].join(" ");
+      labels.set(`${node.host}:${node.port}`, { place, suffix: node.worker ? ` worker ${node.worker}` : "" });
+    }
   }
-  return ({ name, host, port }) => (times.get(name) ?? 1) > 1 ? places.get(`${host}:${port}`) ?? name : name;
+  return ({ name, host, port }) => {
+    const { place = name, suffix = "" } = labels.get(`${host}:${port}`) ?? {};
+    return `${(named.get(name)?.size ?? 1) > 1 ? place : name}${suffix}`;
+  };
 }
 
 /** @param {{ readonly tokens: readonly string[] }} node */

@@ -3,6 +3,7 @@
 /** The table of nodes: the content of the ring, and this node's links to each peer. */
 import { byId, element, setText, syncRows } from "./dom.js";
 import { count, duration, NONE, percent, rate, span } from "./format.js";
+import { machineOf } from "./machines.js";
 import { namer, nodeId } from "./node_id.js";
 import { serves } from "./node_states.js";
 import { copiedShare, isBehind, lagText } from "./replicas.js";
@@ -99,7 +100,8 @@ export class NodesView {
       `${node.name} ${node.host} ${datacenter} ${rack} ${node.state}`.toLowerCase().includes(wanted)
     );
     syncRows(this.#body, rows, (row) => row.id, (row) => this.#createRow(row), (at, row) => this.#updateRow(at, row));
-    setText(byId("nodes-shown"), rows.length === all.length ? "" : `${rows.length} of ${all.length} nodes`);
+    const [shown, total] = [rows, all].map((some) => new Set(some.map(({ node }) => machineOf(node))).size);
+    setText(byId("nodes-shown"), rows.length === all.length ? "" : `${shown} of ${total} nodes`);
   }
 
   /** @param {Row} row */

@@ -1,12 +1,15 @@
 // @ts-check
 /** Describes the replicas of ordered replication (`replication: ordered`) as text. */
 import { count, plural, span } from "./format.js";
+import { machineOf } from "./machines.js";
 import { serves } from "./node_states.js";
 
 /** @import { NodeReplicas, RingNode, TopologyBody } from "../../reports/admin_bodies.ts" */
 
 /** A lag below this is normal: under load, some entries are always in flight. */
 const NORMAL_LAG_MS = 100;
+/** A lag above this is highlighted, as `dynomite status` reports it. */
+const BEHIND_MS = 5_000;
 
 /**
  * True if the node is up, and has all of its keys.
@@ -24,7 +27,7 @@ export function isCopy({ state, replicas }) {
  */
 export function isBehind({ replicas }) {
   return replicas !== null && replicas !== undefined &&
-    (replicas.complete === false || replicas.keys_copied !== null || replicas.lag_ms >= NORMAL_LAG_MS);
+    (replicas.complete === false || replicas.keys_copied !== null || replicas.lag_ms > BEHIND_MS);
 }
 
 /**
@@ -38,7 +41,8 @@ export function lagText({ lag_entries, lag_ms, keys_copied, keys_left, lag_known
   }
   if (complete === false) return "its keys";
   if (lag_ms < NORMAL_LAG_MS) return lag_known ? "nothing" : "unknown";
-  return `${count(lag_entries)} entries (${lag_ms < 1000 ? `${lag_ms} ms` : span(lag_ms / 1000)})`;
+  const entries = lag_entries === 1 ? "1 entry" : `${count(lag_entries)} entries`;
+  return `${entries} (${lag_ms < 1000 ? `${lag_ms} ms` : span(lag_ms / 1000)})`;
 }
 
 /**
@@ -59,7 +63,7 @@ export function copiedShare({ keys_copied, keys_left }) {
 export function logProblem({ placements, datacenters }) {
   const nodes = datacenters.flatMap(({ racks }) => racks).flatMap(({ nodes }) => nodes);
   const without = placements?.filter(({ primary, cut_off }) => primary === null && !cut_off).length ?? 0;
-  const behind = nodes.filter(isBehind).length;
+  const behind = new Set(nodes.filter(isBehind).map(machineOf)).size;
   if (without > 0) return `${plural(without, "replica set")} without a primary`;
   return behind > 0 ? `${plural(behind, "node")} ${behind === 1 ? "is" : "are"} missing writes` : "";
 }

@@ -8,6 +8,7 @@
  */
 import { byId, element, setText, svgElement } from "./dom.js";
 import { percent, plural } from "./format.js";
+import { machineStates } from "./machines.js";
 import { namer, nodeId } from "./node_id.js";
 import { lookOf, serves } from "./node_states.js";
 import { stateChip } from "./state_chip.js";
@@ -123,8 +124,8 @@ export class RingView {
    * @param {Set<string> | undefined} owners
    */
   #datacenter(datacenter, owners) {
-    const nodes = datacenter.racks.flatMap((rack) => rack.nodes);
-    const up = nodes.filter((node) => serves(node.state)).length;
+    const nodes = machineStates(datacenter.racks.flatMap((rack) => rack.nodes));
+    const up = nodes.filter(serves).length;
     const { total, min } = coverage(datacenter);
     const copies = `${min} of ${total} ${total === 1 ? "replica" : "replicas"} up`;
     const tone = up === nodes.length ? "" : min === 0 ? "bad" : "busy";

@@ -3,6 +3,7 @@
 /** The key metrics at the top of the page, and the health of the cluster. */
 import { byId, element, setText, syncRows } from "./dom.js";
 import { bytes, count, duration, plural, rate, span, timeOfDay } from "./format.js";
+import { machineStates } from "./machines.js";
 import { namer, nodeId } from "./node_id.js";
 import { serves } from "./node_states.js";
 import { isCopy, logProblem } from "./replicas.js";
@@ -11,6 +12,15 @@ import { stateChip } from "./state_chip.js";
 
 /** @import { InfoBody, TopologyBody } from "../../reports/admin_bodies.ts" */
 /** @import { History } from "./history.js" */
+/** @import { StatusBody } from "../../reports/status.ts" */
+
+const FINDINGS_MAX = 6;
+const looks = {
+  healthy: { tone: "good", banner: "plain" },
+  degraded: { tone: "busy", banner: "progress" },
+  failing: { tone: "bad", banner: "outage" },
+  unknown: { tone: "", banner: "plain" },
+};
 
 /**
  * @param {string} id
@@ -42,12 +52,13 @@ export function showIdentity(info, topology) {
 export function showMeasures(history) {
   const now = history.latest;
   if (now === undefined) return;
-  tile("requests", rate(now.requests), `${rate(now.reads)} reads, ${rate(now.writes)} writes`);
-  tile("latency", duration(now.p99), now.p99 === null ? "no requests" : `mean ${duration(now.mean)}, last 10 s`);
-  const last = history.lastWith("errors");
+  tile("requests", rate(now.cluster_requests), `${rate(now.requests)} at this node`);
+  tile("latency", duration(now.cluster_p99 || null), now.cluster_p99 ? "of all nodes, last 10 s" : "no requests");
+  const last = history.lastWith("cluster_errors");
   const isOver = last !== undefined && last !== now;
-  tile("errors", rate(now.errors), isOver ? `last at ${timeOfDay(last.time)}` : last ? "now" : "none in the last hour");
-  byId("errors-tile").dataset.tone = now.errors > 0 ? "bad" : "";
+  const when = isOver ? `last at ${timeOfDay(last.time)}` : last ? "now" : "none in the last hour";
+  tile("errors", rate(now.cluster_errors), when);
+  byId("errors-tile").dataset.tone = now.cluster_errors > 0 ? "bad" : "";
   tile(
     "queued",
     count(now.datastore_queue + now.local_peer_queue + now.remote_peer_queue),
@@ -57,49 +68,33 @@ export function showMeasures(history) {
 }
 
 /**
- * Shows in the header what fails for clients, and why.
+ * Shows the verdict and the findings of `dynomite status`.
  *
- * @param {TopologyBody} topology
- * @returns {boolean} true if something fails
+ * @param {StatusBody | undefined} verdict undefined if the node doesn't answer
  */
-function showOutage({ client_problems: problems = [] }) {
-  byId("outage").hidden = problems.length === 0;
-  const [first] = problems;
-  if (first === undefined) return false;
-  const what = problems.map(({ what }) => what).join(" and ");
-  const keys = problems.every(({ all_keys }) => all_keys) ? "" : " for some keys";
-  setText(byId("outage-text"), `${what[0]?.toUpperCase()}${what.slice(1)} fail${keys}.`);
-  // `read needs 2 of 3 racks, ...`
-  const reason = first.reason.replace(/^(read|write) needs/, "They need");
-  setText(
-    byId("outage-reason"),
-    `${reason}. ${first.remedy ? `${first.remedy} ` : ""}For details, run dynomite status.`,
-  );
-  return true;
-}
-
-/**
- * Shows what else operators should know: the notices, and the state of the other datacenters.
- *
- * @param {TopologyBody} topology
- */
-function showNotices({ notices: given = [], other_datacenters: others = [] }) {
-  const connected = others.filter(({ state }) => state === "connected");
-  const notices = [...given, ...connected.map((one) => ({ ...one, about: "datacenter", problem: false, remedy: "" }))];
-  byId("notices").hidden = notices.length === 0;
+export function showStatus(verdict) {
+  const status = verdict?.status ?? "unknown";
+  setText(byId("health-title"), `Cluster: ${status}`);
+  byId("health-tile").dataset.tone = looks[status].tone;
+  if (verdict === undefined) return;
+  const findings = verdict.findings.slice(0, FINDINGS_MAX);
+  const more = verdict.findings.length - findings.length;
+  if (more > 0) findings.push({ level: "healthy", text: `For ${more} more, run dynomite status` });
+  byId("notices").hidden = findings.length === 0;
   syncRows(
     byId("notices-list"),
-    notices,
-    (notice) => String(notices.indexOf(notice)),
-    () => element("li", {}),
-    (item, { about, state, problem, text, remedy }) => {
-      item.className = problem
-        ? "banner"
-        : state === "connected" || state === "together" || about === "members"
-        ? "banner plain"
-        : "banner progress";
-      // The name of a datacenter stays as it is, and so does a command at the end.
-      setText(item, `${text.replace(/^the /, "The ")}${about === "keys" ? "" : "."}${remedy ? ` ${remedy}` : ""}`);
+    findings,
+    (finding) => `${findings.indexOf(finding)} ${finding.level}`,
+    ({ level }) =>
+      element(
+        "li",
+        { class: `banner ${looks[level].banner}` },
+        element("span", level === "failing" ? { role: "alert" } : {}),
+      ),
+    (item, { text, remedy }) => {
+      // A name at the start stays as it is.
+      const sentence = text.replace(/^(the|reads|writes) /, (word) => word.charAt(0).toUpperCase() + word.slice(1));
+      setText(item.firstElementChild ?? item, remedy ? `${sentence}. ${remedy}` : sentence);
     },
   );
 }
@@ -111,13 +106,13 @@ function showNotices({ notices: given = [], other_datacenters: others = [] }) {
  * @param {string} datacenter
  * @param {{ min: number, total: number }} copies
  */
-function coverageText({ notices = [] }, datacenter, { min, total }) {
+function coverageText({ notices = [], copies: wanted = 0 }, datacenter, { min, total }) {
   if (notices.some(({ name, about, problem }) => about === "datacenter" && name === datacenter && problem)) {
     return `${datacenter} can’t be reached`;
   }
   return min === 0
     ? `Some keys have no replica up in ${datacenter}`
-    : `Each key has at least ${min} of ${total} replicas up in ${datacenter}`;
+    : `Each key has at least ${min} of ${Math.max(total, wanted)} replicas up in ${datacenter}`;
 }
 
 /**
@@ -126,24 +121,21 @@ function coverageText({ notices = [] }, datacenter, { min, total }) {
  */
 export function showHealth(topology) {
   const nodes = topology.datacenters.flatMap(({ racks }) => racks).flatMap(({ nodes }) => nodes);
-  const serving = nodes.filter((node) => serves(node.state)).length;
-  const isHealthy = serving === nodes.length;
-  const isOut = showOutage(topology);
-  showNotices(topology);
+  const states = machineStates(nodes);
+  const serving = states.filter(serves).length;
   const problem = logProblem(topology);
   const worst = topology.datacenters.map((datacenter) => ({ datacenter, ...coverage(datacenter) }))
     .reduce((a, b) => b.total - b.min > a.total - a.min ? b : a);
-  const sentence = nodes.every(isCopy)
+  const sentence = nodes.every(isCopy) && worst.total >= (topology.copies ?? 0)
     ? "All replicas of all keys are up"
     : coverageText(topology, worst.datacenter.name, worst);
-  tile("health", `${serving} of ${nodes.length} up`, problem === "" ? sentence : `${sentence}; ${problem}`);
-  byId("health-tile").dataset.tone = isOut || worst.min === 0 ? "bad" : isHealthy && problem === "" ? "good" : "busy";
-  showLegend(nodes.map((node) => node.state));
+  tile("health", `${serving} of ${states.length} up`, problem === "" ? sentence : `${sentence}; ${problem}`);
+  showLegend(states);
   setText(byId("ring-hash"), `Hash ${topology.hash}${topology.hash_tag ? `, tag ${topology.hash_tag}` : ""}`);
-  return isHealthy ? "" : `${plural(nodes.length - serving, "node")} not serving. ${sentence}.`;
+  return serving === states.length ? "" : `${plural(states.length - serving, "node")} not serving. ${sentence}.`;
 }
 
-/** @param {readonly string[]} states of all nodes */
+/** @param {readonly string[]} states of all machines */
 function showLegend(states) {
   const counts = new Map([["NORMAL", 0]]);
   for (const state of states) counts.set(state, (counts.get(state) ?? 0) + 1);

@@ -37,7 +37,7 @@ Deno.test("span() has the two largest units", () => {
 });
 
 Deno.test("bytes(), percent() and plural() have units", () => {
-  assertEquals([0, 512, 1500, 95_000_000].map(bytes), ["0 B", "512 B", "1.5 kB", "95 MB"]);
+  assertEquals([0, 512, 1536, 109e9].map(bytes), ["0 B", "512 B", "1.5 KB", "102 GB"]);
   assertEquals([0, 0.125, 33.3333, 100].map(percent), ["0 %", "0.13 %", "33.3 %", "100 %"]);
   assertEquals([plural(1, "node"), plural(0, "node"), plural(1200, "node")], ["1 node", "0 nodes", "1,200 nodes"]);
 });
