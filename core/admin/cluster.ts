@@ -10,7 +10,7 @@ import { Kinds, type NodeState } from "../reports/node_state.ts";
 import type { NodeReport } from "../reports/node_report.ts";
 import type { ClientProblem, LogReport } from "../reports/node_view.ts";
 import { describeOutage, type Outage } from "../reports/outage.ts";
-import { type Advice, describeAdvice } from "../stats/group_advice.ts";
+import { type Advice, describeAdvice } from "../contracts/key_groups.ts";
 import { addressOf, isWildcard } from "../system/transport.ts";
 import type { AdminNode, RingNode, RingNotice, Topology } from "./admin_node.ts";
 import { findDisagreements } from "./disagreements.ts";

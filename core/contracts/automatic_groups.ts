@@ -5,12 +5,12 @@
  * A group applies to the *hashed part* of a key: its hash tag, or else its whole name. So no group separates keys with
  * a common tag. Names are in latin-1, with one character for each byte.
  */
-import { array, type GenericSchema, length, number, object, pipe, string, union } from "valibot";
+import { array, type GenericSchema, length, number, object, optional as maybe, pipe, string, union } from "valibot";
 import { type Codec, converted, integer, latin1, list, optional, struct } from "../lib/binary_codec.ts";
 import { decode, encodeLatin1 } from "../lib/bytes.ts";
 import { memoized } from "../lib/memoized.ts";
 
-/** No name or prefix is in two groups. If several match a key, a name wins, and then the longest prefix. */
+/** No pattern is in two groups. If several match a key, a database wins, then a name, and then the longest prefix. */
 export interface AutomaticGroup {
   readonly names: readonly string[];
   readonly prefixes: readonly string[];
@@ -19,13 +19,20 @@ export interface AutomaticGroup {
    * the prefix and the next separator, such as `ann` in `limit:ann:minute`.
    */
   readonly place: number | string;
+  /** The group has all keys of this database. It then has a token, and no names or prefixes. */
+  readonly database?: number | undefined;
 }
 export type AutomaticGroups = readonly AutomaticGroup[];
 
 export const NO_GROUPS: AutomaticGroups = [];
 
 export const automaticGroupsSchema: GenericSchema<AutomaticGroups> = array(
-  object({ names: array(string()), prefixes: array(string()), place: union([number(), pipe(string(), length(1))]) }),
+  object({
+    names: array(string()),
+    prefixes: array(string()),
+    place: union([number(), pipe(string(), length(1))]),
+    database: maybe(number()),
+  }),
 );
 
 /** The groups that a cluster with a single range forms when it splits that range. The highest version wins. */
@@ -38,35 +45,45 @@ export const learnedGroupsSchema: GenericSchema<LearnedGroups> = object({
   groups: automaticGroupsSchema,
 });
 
+/** With a token, `text` is empty or a database (`Feature.DatabaseGroups`). Without one, it is the separator. */
+type EncodedGroup = Pick<AutomaticGroup, "names" | "prefixes"> & { token: number | undefined; text: string };
+
 /** This form is sent to peers, and stored in data files. */
-export const automaticGroupsCodec: Codec<AutomaticGroups> = list(struct<AutomaticGroup>({
-  names: list(latin1),
-  prefixes: list(latin1),
-  place: converted<AutomaticGroup["place"], { token: number | undefined; separator: string }>(
-    struct({ token: optional(integer), separator: latin1 }),
-    (place) => typeof place === "number" ? { token: place, separator: "" } : { token: undefined, separator: place },
-    ({ token, separator }) => token ?? separator,
-  ),
-}));
+export const automaticGroupsCodec: Codec<AutomaticGroups> = list(converted<AutomaticGroup, EncodedGroup>(
+  struct<EncodedGroup>({ names: list(latin1), prefixes: list(latin1), token: optional(integer), text: latin1 }),
+  ({ names, prefixes, place, database }) =>
+    typeof place === "number"
+      ? { names, prefixes, token: place, text: String(database ?? "") }
+      : { names, prefixes, token: undefined, text: place },
+  ({ names, prefixes, token, text }) =>
+    token === undefined || text === ""
+      ? { names, prefixes, place: token ?? text }
+      : { names, prefixes, place: token, database: Number(text) },
+));
 
 /** Returns a string for comparing lists of groups. */
 export const automaticText: (groups: AutomaticGroups) => string = memoized((groups: AutomaticGroups) =>
-  JSON.stringify(groups.map(({ names, prefixes, place }) => [names, prefixes, place]))
+  JSON.stringify(groups.map(({ names, prefixes, place, database }) => [database ?? names, prefixes, place]))
 );
 
-/** The places of those names and prefixes in `groups` that `others` doesn't have, or places differently. */
+/** The places of those patterns in `groups` that `others` doesn't have, or places differently. */
 export function changedPlaces(groups: AutomaticGroups, others: AutomaticGroups): AutomaticGroup["place"][] {
   const isUnchanged = (group: AutomaticGroup, field: "names" | "prefixes") =>
     group[field].every((text) => others.some((other) => other.place === group.place && other[field].includes(text)));
-  return groups.filter((group) => !isUnchanged(group, "names") || !isUnchanged(group, "prefixes"))
+  const hasDatabase = ({ database, place }: AutomaticGroup) =>
+    database === undefined || others.some((other) => other.database === database && other.place === place);
+  return groups.filter((group) =>
+    !hasDatabase(group) || !isUnchanged(group, "names") || !isUnchanged(group, "prefixes")
+  )
     .map(({ place }) => place);
 }
 
 const PATTERNS_SHOWN = 3;
 const PATTERN_LENGTH_SHOWN = 48;
 
-/** Names a group for operators: `"queues", "queue:*"`, or `"limit:ID:*"` for one with a separator. */
-export function describeAutomatic({ names, prefixes, place }: AutomaticGroup): string {
+/** Names a group, to follow "the keys": `"queues", "queue:*"`, `"limit:ID:*"` with a separator, or `of database 1`. */
+export function describeAutomatic({ names, prefixes, place, database }: AutomaticGroup): string {
+  if (database !== undefined) return `of database ${database}`;
   const shorten = (text: string) =>
     decode(encodeLatin1(text.slice(0, PATTERN_LENGTH_SHOWN))) + (text.length > PATTERN_LENGTH_SHOWN ? "..." : "");
   const rest = typeof place === "string" ? `ID${place}*` : "*";

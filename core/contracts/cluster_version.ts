@@ -27,6 +27,8 @@ export const Feature = {
    * Results that each replica computes for itself follow Redis 8.8 instead of 7.0 (protocols/redis/engine/dialects.ts).
    */
   Redis8Results: 6,
+  /** An automatic group can be a database (automatic_groups.ts). */
+  DatabaseGroups: 6,
   /** Messages travel in numbered streams (replication/streams). Until then, each peer's release decides. */
   MessageStreams: 6,
   /** Effects use commands of Redis 8.8 in place of whole values (protocols/redis/effects/later_streams.ts). */

@@ -41,6 +41,12 @@ export interface GroupRequest {
   readonly isTogether: boolean;
 }
 
+/** A group that would spare `rate` requests per second a cross-shard transaction. */
+export interface Advice {
+  readonly name: GroupName;
+  readonly rate: number;
+}
+
 export function isTogether(groups: KeyGroups | undefined, { name }: KeyGroup): boolean {
   return groups?.together.some((group) => group.name === name) === true;
 }
@@ -94,4 +100,11 @@ export function groupsText(groups: KeyGroups | undefined): string {
 }
 export function describeGroup(name: GroupName): string {
   return typeof name === "number" ? `the keys of database ${name}` : `the keys that begin with ${JSON.stringify(name)}`;
+}
+export function describeAdvice({ name, rate }: Advice): string {
+  const [which, argument] = typeof name === "number"
+    ? [`in database ${name}`, `--db ${name}`]
+    : [`that begin with "${name}"`, name];
+  return `${rate.toLocaleString("en-US")} requests per second use keys of several nodes ${which}. ` +
+    `To make them faster: dynomite keep-together ${argument}`;
 }

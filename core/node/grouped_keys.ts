@@ -1,16 +1,21 @@
 /** What a node does for `dynomite keep-together`, besides moving keys: it checks requests, and gives advice. */
 import type { Peers } from "../net/peers.ts";
 import type { Replication } from "../replication/replication.ts";
-import { allGroups, type GroupName, GROUPS_MAX, isTogether } from "../contracts/key_groups.ts";
+import {
+  type Advice,
+  allGroups,
+  describeAdvice,
+  type GroupName,
+  GROUPS_MAX,
+  isTogether,
+} from "../contracts/key_groups.ts";
 import type { Partitioner } from "../ring/partitioner.ts";
-import { type Advice, describeAdvice, GroupAdvice } from "../stats/group_advice.ts";
-import type { Clock } from "../system/clock.ts";
 import type { Logger } from "../system/logger.ts";
 import type { GroupStatus } from "../reports/admin_bodies.ts";
 import type { RingChanges } from "./ring_changes.ts";
 
 interface GroupingNode {
-  readonly clock: Clock;
+  readonly autoGrouping: { readonly advice: readonly Advice[] };
   readonly logger: Logger;
   readonly peers: Peers;
   readonly logs: Replication;
@@ -21,15 +26,12 @@ interface GroupingNode {
 const LOG_PERIOD_MS = 3_600_000;
 
 export class GroupedKeys {
-  /** Counts the requests of this node's clients. */
-  readonly own: GroupAdvice;
   readonly #node: GroupingNode;
   /** When the advice for each group was logged. */
   readonly #loggedAt = new Map<GroupName, number>();
 
   constructor(node: GroupingNode) {
     this.#node = node;
-    this.own = new GroupAdvice(node.clock.now());
   }
 
   /** The groups of the cluster, and those that this node has been asked to form or dissolve. */
@@ -65,7 +67,7 @@ export class GroupedKeys {
   /** The groups that would benefit from being kept together, based on the requests at all nodes. */
   get advice(): readonly Advice[] {
     const reported = this.#node.peers.list().flatMap(({ up, report }) => up && report?.advice || []);
-    return [...Map.groupBy([...this.own.latest, ...reported], ({ name }) => name)]
+    return [...Map.groupBy([...this.#node.autoGrouping.advice, ...reported], ({ name }) => name)]
       .map(([name, parts]) => ({ name, rate: parts.reduce((sum, { rate }) => sum + rate, 0) }))
       .filter(({ name }) => this.#isUseful(name));
   }
@@ -76,9 +78,8 @@ export class GroupedKeys {
   }
   /** To be called a few times per second. */
   update(now: number): void {
-    this.own.update(now);
     for (const [name, at] of this.#loggedAt) if (now - at > LOG_PERIOD_MS) this.#loggedAt.delete(name);
-    for (const advice of this.own.latest) {
+    for (const advice of this.#node.autoGrouping.advice) {
       if (this.#loggedAt.has(advice.name) || !this.#isUseful(advice.name)) continue;
       this.#loggedAt.set(advice.name, now);
       this.#node.logger.notice("{advice}", { advice: describeAdvice(advice) });

@@ -278,7 +278,7 @@ export class Node implements NodeView {
         router: this.logs.router,
         random,
         partitioner: this.partitioner,
-        advice: sampler ?? this.groupedKeys.own,
+        advice: this.autoGrouping.spanningSampler,
         limitMs: () => limitMs() || Infinity,
         stepBytesMax: stepBytesMaxOf(options.maxRequestBytes),
       },

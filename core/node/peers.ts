@@ -5,7 +5,6 @@ import type { Topology, TopologyNode } from "../ring/topology.ts";
 import { withFields } from "../system/logger.ts";
 import { Peer } from "../net/peer.ts";
 import type { PeerNode, Peers } from "../net/peers.ts";
-import type { GroupedKeys } from "./grouped_keys.ts";
 import type { AutoGrouping } from "./groups/auto_grouping.ts";
 import type { DatacenterView } from "./insight/datacenter_view.ts";
 import type { EventLog } from "./event_log.ts";
@@ -39,8 +38,7 @@ export interface PeersNode
   readonly peers: Peers;
   readonly workers: Workers | undefined;
   readonly timeoutMultiplier: number;
-  readonly groupedKeys: Pick<GroupedKeys, "own">;
-  readonly autoGrouping: Pick<AutoGrouping, "report" | "receive">;
+  readonly autoGrouping: Pick<AutoGrouping, "report" | "receive" | "advice">;
   readonly logs: Pick<Replication, "hasLogs" | "routing" | "ring" | "members" | "status" | "update">;
   readonly map: ClusterMapManager;
   readonly serving: boolean;
@@ -113,7 +111,7 @@ export function createOwnReport(node: PeersNode, isFirst = false): NodeReport {
     member: map && memberId !== undefined ? { id: memberId, address: map.node.address } : undefined,
     ...(options.workerLayout === undefined ? {} : { workers: options.workerLayout }),
     handsOver: node.logs.routing.handsOver,
-    advice: node.groupedKeys.own.latest.length > 0 ? node.groupedKeys.own.latest : undefined,
+    advice: node.autoGrouping.advice.length > 0 ? node.autoGrouping.advice : undefined,
     grouping: node.autoGrouping.report,
     hasInsight: true,
     isFirst,

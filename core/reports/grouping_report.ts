@@ -11,6 +11,8 @@ export interface UsageSample {
   readonly count: number;
   /** The keys are those of several pipelined requests, so they show load, but not what belongs together. */
   readonly isBatch?: boolean | undefined;
+  /** A script may have used more keys, which the sample couldn't see. */
+  readonly isPartial?: boolean | undefined;
   /**
    * The keys are the first ones of two consecutive writes in a pipeline: scripts that need tries, or other commands.
    * `isBatch` is set too, for planning nodes that don't know this field.
@@ -48,6 +50,7 @@ export const groupingReportSchema: GenericSchema<GroupingReport> = object({
         keys: array(string()),
         count: number(),
         isBatch: optional(boolean()),
+        isPartial: optional(boolean()),
         pair: optional(picklist(["scripts", "commands"])),
       }),
     ),

@@ -68,7 +68,7 @@ export interface NodeReport {
   /** The changes of the password and the admin token, with their values. Undefined if the node doesn't share them. */
   readonly credentials?: readonly Credential[] | undefined;
   /**
-   * Groups of keys that would benefit from being kept together (stats/group_advice.ts); undefined if there are none.
+   * Groups of keys that would benefit from being kept together (node/groups/advice.ts); undefined if there are none.
    */
   readonly advice?: readonly { readonly name: string | number; readonly rate: number }[] | undefined;
   /** Undefined without the option auto_keep_together. */

@@ -26,6 +26,8 @@ class TrieNode {
 /** The methods take the hashed part of a key as `bytes[start, end)`. */
 export class GroupIndex {
   readonly #root = new TrieNode();
+  /** The groups of whole databases, by number. Undefined if there are none. */
+  readonly #databases: Map<number, AutomaticGroup> | undefined;
   readonly #hash: KeyHash;
   /** The offset after the name or prefix that `find` has matched last. */
   #matchEnd = 0;
@@ -33,6 +35,7 @@ export class GroupIndex {
   constructor(groups: AutomaticGroups, hash: KeyHash) {
     this.#hash = hash;
     for (const group of groups) {
+      if (group.database !== undefined) (this.#databases ??= new Map()).set(group.database, group);
       for (const name of group.names) this.#insert(name).ofName = group;
       for (const prefix of group.prefixes) this.#insert(prefix).ofPrefix = group;
     }
@@ -43,8 +46,12 @@ export class GroupIndex {
     return node;
   }
 
-  find(bytes: Uint8Array, start: number, end: number): AutomaticGroup | undefined {
-    let found: AutomaticGroup | undefined;
+  ofDatabase(database: number): AutomaticGroup | undefined {
+    return this.#databases?.get(database);
+  }
+  find(bytes: Uint8Array, start: number, end: number, database: number): AutomaticGroup | undefined {
+    let found = this.ofDatabase(database);
+    if (found !== undefined) return found;
     let node: TrieNode | undefined = this.#root;
     for (let offset = start; offset < end;) {
       node = node.next(bytes[offset++]!);
@@ -56,8 +63,8 @@ export class GroupIndex {
     }
     return found;
   }
-  tokenOf(bytes: Uint8Array, start: number, end: number): number {
-    const place = this.find(bytes, start, end)?.place;
+  tokenOf(bytes: Uint8Array, start: number, end: number, database: number): number {
+    const place = this.find(bytes, start, end, database)?.place;
     if (place === undefined) return this.#hash(bytes, start, end);
     if (typeof place === "number") return place;
     const separator = place.charCodeAt(0);
@@ -67,16 +74,17 @@ export class GroupIndex {
   }
 
   /** The names and prefixes that the group of `part` places with it, unless a longer match takes them. */
-  matesOf(part: Uint8Array): Pick<AutomaticGroup, "names" | "prefixes"> | undefined {
-    const group = this.find(part, 0, part.length);
+  matesOf(part: Uint8Array, database: number): Pick<AutomaticGroup, "names" | "prefixes"> | undefined {
+    const group = this.find(part, 0, part.length, database);
     if (typeof group?.place !== "string") return group;
     const [id] = decodeLatin1(part, this.#matchEnd).split(group.place);
     const names = group.prefixes.map((prefix) => prefix + id);
     return { names, prefixes: names.map((name) => name + group.place) };
   }
   /** All parts that begin with `stem` have its token, except those that begin with one of the results. */
-  exceptionsOf(stem: string): string[] {
-    const own = this.find(encodeLatin1(stem), 0, stem.length);
+  exceptionsOf(stem: string, database: number): string[] {
+    if (this.ofDatabase(database) !== undefined) return [];
+    const own = this.find(encodeLatin1(stem), 0, stem.length, database);
     if (own === undefined || own.names.includes(stem)) return [stem];
     const { place } = own;
     if (typeof place === "string" && !stem.includes(place, this.#matchEnd)) return [stem];

@@ -1,5 +1,5 @@
 /** Turns keys into tokens. */
-import { encode, encodeLatin1, equalBytes } from "../lib/bytes.ts";
+import { encode, encodeLatin1, equalBytes, NO_BYTES } from "../lib/bytes.ts";
 import type { Neighbors } from "../contracts/spanning.ts";
 import { hashByName, type KeyHash } from "./hash/mod.ts";
 import type { AutomaticGroup, AutomaticGroups } from "../contracts/automatic_groups.ts";
@@ -45,7 +45,7 @@ export class Partitioner {
   /** The index of the next groups, during a regrouping. */
   #nextIndex: GroupIndex | undefined;
   /** Returns the token for the hashed part of a key. */
-  #place: KeyHash;
+  #place: (bytes: Uint8Array, start: number, end: number, database: number) => number;
   readonly #hash: KeyHash;
   readonly #tagOpen: number;
   readonly #tagClose: number;
@@ -75,7 +75,8 @@ export class Partitioner {
   useGroups(groups: KeyGroups | undefined, table?: Pick<ReplicaSetTable, "ends" | "turns">): void {
     const rules = allGroups(groups).map((group) => ruleOf(group, group.name === groups!.moving?.name));
     this.rules = [...rules, ...this.#configured];
-    this.hasDatabaseRule = rules.some(({ database }) => database !== undefined);
+    this.hasDatabaseRule = [...rules, ...automaticOf(groups), ...groups?.nextAutomatic ?? []]
+      .some(({ database }) => database !== undefined);
     const move = groups?.nextAutomatic && { groups: groups.nextAutomatic, ends: [...table!.ends], turns: table!.turns };
     this.useAutomatic(usesAutomatic(groups) ? { groups: automaticOf(groups), move } : undefined);
   }
@@ -88,33 +89,33 @@ export class Partitioner {
     const { groups, turns } = placement.move;
     const [next, ends] = [new GroupIndex(groups, this.#hash), Uint32Array.from(placement.move.ends)];
     this.#nextIndex = next;
-    this.#place = (bytes, start, end) => {
-      const from = index!.tokenOf(bytes, start, end);
-      const to = next.tokenOf(bytes, start, end);
+    this.#place = (bytes, start, end, database) => {
+      const from = index!.tokenOf(bytes, start, end, database);
+      const to = next.tokenOf(bytes, start, end, database);
       return from === to ? from : turns[rangeOf(ends, to)]! * MOVING + from;
     };
   }
 
   /** Returns the token of the key `bytes[start, end)`. A key whose hash tag is empty is hashed whole. */
   tokenOf(bytes: Uint8Array, start: number, end: number, database: number): number {
-    if (this.rules.length === 0) return this.#hashOf(bytes, start, end);
+    if (this.rules.length === 0) return this.#hashOf(bytes, start, end, database);
     let turn = 0;
     for (const rule of this.rules) {
       if (!fits(rule, bytes, start, end, database)) continue;
       if (!rule.isMoving) return turn + rule.token;
       turn = MOVING;
     }
-    return turn + this.#hashOf(bytes, start, end);
+    return turn + this.#hashOf(bytes, start, end, database);
   }
-  #hashOf(bytes: Uint8Array, start: number, end: number): number {
+  #hashOf(bytes: Uint8Array, start: number, end: number, database: number): number {
     if (this.#tagOpen >= 0) {
       let open = start;
       while (open < end && bytes[open] !== this.#tagOpen) open++;
       let close = open + 1;
       while (close < end && bytes[close] !== this.#tagClose) close++;
-      if (close < end && close > open + 1) return this.#place(bytes, open + 1, close);
+      if (close < end && close > open + 1) return this.#place(bytes, open + 1, close, database);
     }
-    return this.#place(bytes, start, end);
+    return this.#place(bytes, start, end, database);
   }
 
   /** The part of a key to which automatic groups apply; undefined if a rule places the key. */
@@ -124,7 +125,7 @@ export class Partitioner {
   }
   automaticGroupOf(key: Uint8Array, database: number): AutomaticGroup | undefined {
     const part = this.hashedPartOf(key, database);
-    return part && this.#index?.find(part, 0, part.length);
+    return part && this.#index?.find(part, 0, part.length, database);
   }
   /** The part of a key that gives it the owner of other keys; empty if its database does, undefined if nothing does. */
   tagOf(key: Uint8Array, database: number): Uint8Array | undefined {
@@ -148,20 +149,23 @@ export class Partitioner {
     }
     const isOverridden = ({ prefix }: PlacementRule) =>
       own.has(rules.find((rule) => fits(rule, prefix, 0, prefix.length, database))!);
+    // While a database is gathered or spread, its keys have no common token.
+    const isWhole = tags.length > 0 &&
+      [this.#index, this.#nextIndex ?? this.#index].every((index) => index?.ofDatabase(database) !== undefined);
     return {
       excluded: rules.filter((rule) => !isOverridden(rule)).map(({ prefix }) => prefix),
-      prefixes: [...own].map(({ prefix }) => prefix),
-      ...this.#withMates(tags),
+      prefixes: isWhole ? [NO_BYTES] : [...own].map(({ prefix }) => prefix),
+      ...this.#withMates(tags, database),
     };
   }
-  #withMates(parts: readonly Uint8Array[]): Pick<Neighbors, "tags" | "excludedStems" | "stems"> {
-    const tokenOf = (part: Uint8Array) => this.#place(part, 0, part.length);
+  #withMates(parts: readonly Uint8Array[], database: number): Pick<Neighbors, "tags" | "excludedStems" | "stems"> {
+    const tokenOf = (part: Uint8Array) => this.#place(part, 0, part.length, database);
     const tokens = new Set(parts.map(tokenOf));
-    const mates = [...new Set(parts.flatMap((part) => this.#index?.matesOf(part) ?? []))];
+    const mates = [...new Set(parts.flatMap((part) => this.#index?.matesOf(part, database) ?? []))];
     const near = (texts: string[]) => [...new Set(texts)].filter((text) => tokens.has(tokenOf(encodeLatin1(text))));
     const stems = near(mates.flatMap(({ prefixes }) => prefixes));
     const exceptions = [this.#index, this.#nextIndex].flatMap((index) =>
-      stems.flatMap((stem) => index?.exceptionsOf(stem) ?? [])
+      stems.flatMap((stem) => index?.exceptionsOf(stem, database) ?? [])
     );
     return {
       tags: parts.concat(near(mates.flatMap(({ names }) => names)).map(encodeLatin1)),

@@ -199,3 +199,25 @@ for (const hasRedis of [false, true]) {
     } while (!(await cluster.engines("DBSIZE")).slice(0, 2).includes("0"));
   });
 }
+
+Deno.test("a file system's database becomes a group, which survives a restart", async () => {
+  await using cluster = await start(FOUR_NODES, { hasDisks: true, conf: { databases: 2 } });
+  const client = await cluster.connect(1);
+  await client.call("SELECT", 1);
+  let files = 0;
+  for (; groupsIn(cluster, "together").length === 0; await cluster.clock.run(100)) {
+    assert(++files < 200, "no group has formed");
+    await exec(client, ["SET", `i${files}`, 1], ["HSET", `d${files % 8}`, files, 1], ["INCR", "totalInodes"]);
+  }
+  await untilGrouped(cluster);
+  await restartAll(cluster);
+  await cluster.ready();
+  assertEquals(groupsIn(cluster, "together"), ["of database 1"]);
+  const next = await cluster.connect(1);
+  await next.call("SELECT", 1);
+  const inodes = Array.from({ length: files }, (_, i) => `i${i + 1}`);
+  assertEquals(await exec(next, ["EXISTS", ...inodes]), `[${files}]`);
+  assertEquals(nodeOf(cluster, 1).stats.spanning_requests, 0);
+  for (const key of inodes) assertEquals(await next.call("MOVE", key, 0), "1");
+  assertEquals(await cluster.call(2, "EXISTS", ...inodes), `${files}`);
+});

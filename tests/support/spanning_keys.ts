@@ -1,6 +1,7 @@
 /** For tests of requests whose keys are on both nodes of a simulated rack. */
 import { assert } from "@std/assert";
-import { automaticText } from "../../core/contracts/automatic_groups.ts";
+import { type AutomaticGroup, automaticText } from "../../core/contracts/automatic_groups.ts";
+import { Feature } from "../../core/contracts/cluster_version.ts";
 import { automaticOf } from "../../core/contracts/key_groups.ts";
 import type { Node } from "../../core/node/node.ts";
 import type { Random } from "../../core/system/random.ts";
@@ -19,11 +20,14 @@ export function findMove({ ringChanges, logs }: Node): string | undefined {
 /** Asks for random automatic groups of all kinds. They can overlap, and replace any number of the current ones. */
 export function regroupAtRandom({ topology, logs, map }: Node, prefixes: readonly string[], random: Random): void {
   const current = automaticOf(topology.groups);
-  const groups = prefixes.flatMap((prefix) => {
+  const groups: AutomaticGroup[] = prefixes.flatMap((prefix) => {
     const place = [random.below(2 ** 32), random.below(2 ** 32), ":", undefined][random.below(4)];
     if (random.below(2) === 0) return current.filter(({ prefixes }) => prefixes.includes(prefix));
     return place === undefined ? [] : { names: [], prefixes: [prefix], place };
   });
+  if (random.below(3) === 0 && logs.version.allows(Feature.DatabaseGroups)) {
+    groups.push({ names: [], prefixes: [], place: random.below(2 ** 32), database: random.below(2) });
+  }
   if (topology.replicaSets.sole !== undefined) {
     map.useLearned({ version: (map.map?.learned?.version ?? 0) + 1, groups });
   } else if (automaticText(groups) !== automaticText(current)) logs.ring.requestRegrouping(groups);

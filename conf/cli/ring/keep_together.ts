@@ -1,8 +1,7 @@
 /** `dynomite keep-together`: moves a group of keys to one owner, undoes that, or lists the groups. */
 import { groupsBody } from "../../../core/reports/admin_bodies.ts";
-import { describeGroup, type GroupName } from "../../../core/contracts/key_groups.ts";
+import { describeAdvice, describeGroup, type GroupName } from "../../../core/contracts/key_groups.ts";
 import { describeGroupStatus } from "../../../core/reports/grouping_report.ts";
-import { describeAdvice } from "../../../core/stats/group_advice.ts";
 import { sleep } from "../../../core/system/clock.ts";
 import { integer } from "../../value_types.ts";
 import { type AdminClient, AdminError } from "../shared/admin_client.ts";

@@ -6,7 +6,6 @@ import { Failure, FailureKind } from "../../pipeline/reply.ts";
 import type { Request } from "../../pipeline/request.ts";
 import type { Partitioner } from "../../ring/partitioner.ts";
 import type { SpanContext } from "../../contracts/spanning.ts";
-import type { GroupAdvice } from "../../stats/group_advice.ts";
 import type { Stats } from "../../stats/stats.ts";
 import type { Clock } from "../../system/clock.ts";
 import type { Random } from "../../system/random.ts";
@@ -19,7 +18,8 @@ export interface SpanParts extends LogParts, Pick<SpanContext, "countReceivers" 
   readonly random: Random;
   readonly partitioner: Partitioner;
   readonly stats: Stats;
-  readonly advice: Pick<GroupAdvice, "add">;
+  /** Samples the keys of cross-shard requests. */
+  readonly advice: { add(keys: readonly KeyName[]): void };
   readonly databases: number;
   /** The most bytes that a transaction reads from one range, or writes there. */
   readonly stepBytesMax: number;

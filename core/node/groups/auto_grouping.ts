@@ -5,11 +5,14 @@
  *     Sampler --report--> GroupPlanner --> a single range: the learned groups, in the cluster map of each node
  *                                      --> several ranges: a request for a regrouping (membership/next_config.ts)
  *
+ * Without the option, a node samples only its cross-shard requests, and turns the proposals into advice.
+ *
  * Nothing here affects what requests see. A wrong or lost decision only costs speed.
  */
 import { type AutomaticGroups, automaticText, describeAutomatic, NO_GROUPS } from "../../contracts/automatic_groups.ts";
+import { Feature } from "../../contracts/cluster_version.ts";
 import type { DataStore } from "../../contracts/datastore.ts";
-import { automaticOf, usesAutomatic } from "../../contracts/key_groups.ts";
+import { type Advice, automaticOf, usesAutomatic } from "../../contracts/key_groups.ts";
 import type { ClusterView } from "../../coordinator/cluster_view.ts";
 import type { KeyName } from "../../effects/effect.ts";
 import { encode } from "../../lib/bytes.ts";
@@ -28,14 +31,16 @@ import { ClusterCopies, CopyError } from "../../verify/cluster_copies.ts";
 import type { Verifier } from "../../verify/verifier.ts";
 import type { NodeOptions, NodeParts } from "../options.ts";
 import { digestOf } from "../shared_settings.ts";
+import { adviceFor } from "./advice.ts";
 import { type Census, takeCensus } from "./census.ts";
-import { GroupPlanner, PERIOD_MS } from "./group_planner.ts";
+import { type Conditions, GroupPlanner } from "./group_planner.ts";
+import { PERIOD_MS, RecentUses } from "./recent_uses.ts";
 import { Sampler, thin } from "./sampler.ts";
 
 /** Limits the samples in one report, which can have 64 KB in all. */
 const REPORTED = { samples: 96, bytes: 24 * 1024, refusals: 3 };
-/** Each move pauses requests twice. After this many moves in `ms`, no group is formed, or none changes at all. */
-const MOVES = { forming: 6, any: 12, ms: 600_000 };
+/** A move is recent for `ms`. At most `any` are requested in that time, even if all of them are cancelled. */
+const MOVES = { any: 12, ms: 600_000 };
 /** A request for a regrouping that hasn't begun after this time is withdrawn, because its reasons are outdated. */
 const REQUEST_MS = 10_000;
 
@@ -61,6 +66,11 @@ type State =
 export class AutoGrouping {
   /** Undefined without the option `auto_keep_together`. */
   readonly sampler: Sampler | undefined;
+  /** Takes the cross-shard requests, with or without the option. */
+  readonly spanningSampler: Sampler;
+  /** Without the option: the rules that would speed up the requests of this node's clients. */
+  advice: readonly Advice[] = [];
+  readonly #unapplied = new RecentUses(({ key }) => key);
   readonly #node: GroupingNode;
   /** Only at the planning node. */
   #planner: GroupPlanner | undefined;
@@ -73,7 +83,8 @@ export class AutoGrouping {
 
   constructor(node: GroupingNode) {
     const { options, parts: { protocol } } = this.#node = node;
-    this.sampler = options.autoKeepTogether && protocol.spanning ? new Sampler(protocol, node.partitioner) : undefined;
+    this.spanningSampler = new Sampler(protocol, node.partitioner);
+    this.sampler = options.autoKeepTogether && protocol.spanning ? this.spanningSampler : undefined;
   }
 
   get #isSingleRange(): boolean {
@@ -154,6 +165,7 @@ export class AutoGrouping {
     if (now < this.#periodEnd) return;
     this.#periodEnd = now + PERIOD_MS;
     const { topology, logs, map, parts, options, partitioner } = this.#node;
+    if (this.sampler === undefined) this.#advise();
     const state = this.#state;
     if (state.name === "requesting" && (now >= state.until || topology !== state.topology)) {
       this.#state = { name: "watching" };
@@ -177,6 +189,12 @@ export class AutoGrouping {
     const canChange = logs.routing.keyspace === "whole" && logs.ring.canHandOver && logs.ring.change === undefined;
     if (canChange && this.#state.name === "watching") this.#decide(now);
   }
+  #advise(): void {
+    const samples = this.spanningSampler.take();
+    this.#unapplied.add(samples);
+    this.#unapplied.endPeriod();
+    if (samples.length > 0 || this.advice.length > 0) this.advice = adviceFor(this.#unapplied.uses);
+  }
   #decide(now: number): void {
     const { topology } = this.#node;
     const reports = topology.voters.flatMap((node) => this.#reportOf(node) ?? []);
@@ -187,9 +205,11 @@ export class AutoGrouping {
     if (reports.some(({ grouping }) => grouping === undefined)) {
       return void (this.#groups.length > 0 && this.#request(NO_GROUPS));
     }
-    const mayMove = moves < MOVES.forming &&
-      reports.every(({ grouping }) => !grouping!.isBusy);
-    void this.#plan(mayMove || this.#isSingleRange);
+    void this.#plan({
+      mayMove: this.#isSingleRange || reports.every(({ grouping }) => !grouping!.isBusy),
+      recentMoves: moves,
+      allowsDatabases: this.#node.logs.version.allows(Feature.DatabaseGroups),
+    });
   }
   /** A move to a full node would never end. */
   get #hasFullLearner(): boolean {
@@ -199,10 +219,10 @@ export class AutoGrouping {
       return memory?.isFull || disk?.isFull;
     });
   }
-  async #plan(mayForm: boolean): Promise<void> {
+  async #plan(conditions: Conditions): Promise<void> {
     const [{ topology, parts: { logger } }, groups] = [this.#node, this.#groups];
     this.#state = { name: "planning" };
-    const next = await this.#planner!.plan(groups, topology, mayForm).catch((error) => {
+    const next = await this.#planner!.plan(groups, topology, conditions).catch((error) => {
       if (!(error instanceof CopyError)) throw error;
       if (error.message !== this.#censusError && this.#node.serving && this.#node.topology === topology) {
         logger.notice("failed to measure the keys for automatic groups: {reason}; retrying", { reason: error.message });

@@ -1,41 +1,36 @@
 /**
- * Pure functions that decide which automatic groups a cluster should have, from samples of its requests and its keys.
- * The conditions for forming a group are several times stricter than those for keeping it, so that none flaps.
+ * Pure functions that choose the next automatic groups. A group forms if its estimate (estimate.ts) shows a gain, and
+ * ends if it shows a loss. Forming pays for both moves, and counts imbalance twice, so that noise reverses no decision.
  */
 import { type AutomaticGroup, type AutomaticGroups, describeAutomatic } from "../../contracts/automatic_groups.ts";
-import { encode, encodeLatin1 } from "../../lib/bytes.ts";
+import { encode } from "../../lib/bytes.ts";
 import type { GroupFigures } from "../../reports/grouping_report.ts";
-import { GroupIndex } from "../../ring/group_index.ts";
-import { hashByName, type KeyHash } from "../../ring/hash/mod.ts";
-import { proposeGroups, rateOf, type Shape, type Use } from "./proposals.ts";
+import { hashByName } from "../../ring/hash/mod.ts";
+import { CORE_US, costOf, type Estimate, estimate, KEPT_HALF, mayGain, PAYBACK_S, UPKEEP_US } from "./estimate.ts";
+import { Layout, type Observed, sumOf, type Traffic } from "./layout.ts";
+import { isNumbered, proposeGroups, rateOf, type Shape } from "./proposals.ts";
 
-/** The hashed part of a sampled key, and the number and the total size of the keys that it stands for. */
-export interface Stored {
-  readonly name: string;
-  readonly keys: number;
-  readonly bytes: number;
-}
-
-export interface Traffic {
-  readonly groups: AutomaticGroups;
-  readonly uses: readonly Use[];
-  readonly hash: KeyHash;
-  /** Returns the index of a token's range. Undefined for a single range, which is planned as if it were halved. */
-  readonly rangeOf: ((token: number) => number) | undefined;
-}
-export interface Situation extends Traffic {
-  readonly stored: readonly Stored[];
-  /** For each range, the bytes that its fullest node can still take. */
-  readonly free: readonly number[];
+export interface Situation extends Observed {
+  /** For each group, what it has saved lately (`rememberSaving`). */
+  readonly savings: readonly number[];
   /** The groups that were dissolved recently, and must not form again yet. */
   readonly banned: AutomaticGroups;
+  /** False if only a group that harms the cluster may move now. */
+  readonly mayMove: boolean;
+  /** False while a member's release doesn't know databases as groups. */
+  readonly allowsDatabases: boolean;
 }
 
+/** A group that isn't formed or is dissolved, although its keys are used together. */
+export interface Refusal {
+  readonly group: AutomaticGroup;
+  readonly reason: string;
+  readonly isDissolved: boolean;
+}
 export interface Decision {
   /** `Situation.groups` itself if nothing changes. */
   readonly groups: AutomaticGroups;
-  /** The groups that aren't formed or are dissolved, although their keys are used together. */
-  readonly refusals: readonly { readonly group: AutomaticGroup; readonly reason: string }[];
+  readonly refusals: readonly Refusal[];
 }
 
 export const AUTOMATIC_GROUPS_MAX = 64;
@@ -46,219 +41,169 @@ const PATTERNS_MAX = 48;
 const PROPOSALS_MAX = 8;
 /** Moving a group that is spread by id takes a log for each pair of ranges. */
 const BY_ID_RANGES_MAX = 16;
-/** The cross-shard requests per second that a group must save. In a single range, forming it moves nothing. */
-const RATE_MIN = { move: 5, learn: 1 };
-/** These requests must occur in this many periods, and in one of the last two, so that a burst moves no keys. */
-const PERIODS_MIN = 3;
-/** One saved request per second justifies a group of this size. */
-const BYTES_PER_RATE = 10 * 2 ** 20;
-/** A single range forgets a larger group if its requests no longer justify it. */
-const IDLE_BYTES_MAX = 256 * 2 ** 20;
-/** A group is too busy for one owner from this rate, if it has this many requests for each one that it speeds up. */
-const BUSY = { rate: 1_000, ratio: 50 };
-/** The half of a single range that its nodes keep when others join (gossip/join/places.ts). */
-const KEPT_HALF = 1;
-/** The factor between the limits for forming a group and for keeping it. */
-const MARGIN = 4;
-/** A group is blamed for a full range from this share of its bytes. The estimate for a group with ids is rougher. */
-const BLAMED_SHARE = { whole: 0.05, byId: 0.25 };
+/** How often imbalance and upkeep count against forming a group. */
+const MARGIN = 2;
+/** A later shape of a proposal wins only if its gain is higher by this factor. */
+const CLEARLY_BETTER = 1.02;
+const HALF_LIFE_MS = 300_000;
 
-const TOO_LARGE = "they would leave their node too little room";
-const TOO_BUSY = "they get too many other requests for one node";
-const TOO_RARE = "too few requests would benefit for their size";
+/** By the term of the estimate that costs most. */
+const REASONS = {
+  data: "one node would have too large a share of the data",
+  room: "they would leave their node too little room",
+  load: "they get too many other requests for one node",
+  move: "too few requests would benefit from moving them",
+} as const;
 const TOO_MANY = "the limit of automatic groups is reached";
 
-/** Where keys are with certain groups. */
-class Layout {
-  readonly #index: GroupIndex;
-  readonly #places = new Map<string, { readonly token: number; readonly group: AutomaticGroup | undefined }>();
-
-  constructor(readonly traffic: Traffic, readonly groups: AutomaticGroups = traffic.groups) {
-    this.#index = new GroupIndex(groups, traffic.hash);
-  }
-
-  placeOf(name: string) {
-    if (!this.#places.has(name)) {
-      const part = [encodeLatin1(name), 0, name.length] as const;
-      this.#places.set(name, { token: this.#index.tokenOf(...part), group: this.#index.find(...part) });
-    }
-    return this.#places.get(name)!;
-  }
-  rangeOf(token: number): number {
-    return this.traffic.rangeOf?.(token) ?? token >>> 31;
-  }
-  /** True for a cross-shard request, or for one that a split of the single range may turn into one. */
-  readonly isApart = ({ names, isBatch, pair }: Use): boolean => {
-    // Commands for two owners cost too little to justify a move.
-    if (pair === "commands" && this.traffic.rangeOf !== undefined) return false;
-    const ownerOf = (name: string) => this.traffic.rangeOf?.(this.placeOf(name).token) ?? this.placeOf(name).token;
-    return names.length > 1 && !isBatch && names.some((name) => ownerOf(name) !== ownerOf(names[0]!));
-  };
-  usesOf(group: AutomaticGroup): Use[] {
-    return this.traffic.uses.filter(({ names }) => this.placeOf(names[0]!).group === group);
-  }
-  /** The requests per second for the keys of a group. */
-  loadOf(group: AutomaticGroup): number {
-    return rateOf(this.usesOf(group).filter(({ pair }) => pair === undefined));
-  }
-  bytesByRange({ stored, free, rangeOf }: Situation): number[] {
-    const sums = rangeOf === undefined ? [0, 0] : free.map(() => 0);
-    for (const { name, bytes } of stored) sums[this.rangeOf(this.placeOf(name).token)]! += bytes;
-    return sums;
-  }
-  without(group: AutomaticGroup): Layout {
-    return new Layout(this.traffic, this.groups.filter((other) => other !== group));
-  }
-}
-
-function bytesOf(stored: readonly Stored[]): number {
-  return stored.reduce((sum, { bytes }) => sum + bytes, 0);
-}
-/** For each range, the most bytes that it can have. */
-function capacitiesOf(situation: Situation): number[] {
-  const { stored, free, rangeOf } = situation;
-  return new Layout(situation).bytesByRange(situation)
-    .map((bytes, range) => rangeOf === undefined ? bytesOf(stored) + free[0]! : bytes + free[range]!);
-}
-function isFrequent(uses: readonly Use[], { rangeOf }: Traffic): boolean {
-  const periods = new Set(uses.map(({ period }) => period));
-  const isLasting = periods.size >= PERIODS_MIN && (periods.has(0) || periods.has(1));
-  return isLasting && rateOf(uses) >= (rangeOf === undefined ? RATE_MIN.learn : RATE_MIN.move);
-}
-function isTooBusy(rate: number, savedRate: number): boolean {
-  return rate >= BUSY.rate && rate > BUSY.ratio * savedRate;
-}
-
-/** A quick test that needs no sizes. If it is false, `formGroups` changes nothing. */
+/** A quick test that needs no census. If it is false, no group forms. */
 export function hasScatteredKeys(traffic: Traffic): boolean {
-  return isFrequent(traffic.uses.filter(new Layout(traffic).isApart), traffic);
+  return mayGain(traffic.uses.filter(new Layout({ ...traffic, stored: [], free: [] }).isApart), traffic);
 }
 
-export function measureGroups(situation: Situation): GroupFigures[] {
-  const layout = new Layout(situation);
-  return situation.groups.map((group) => {
-    const own = situation.stored.filter(({ name }) => layout.placeOf(name).group === group);
-    // A pair repeats requests that may have been sampled by themselves.
-    const kinds = Map.groupBy(layout.usesOf(group).filter(({ names }) => names.length > 1), ({ pair }) => pair);
-    return {
-      keys: Math.round(own.reduce((sum, { keys }) => sum + keys, 0)),
-      bytes: Math.round(bytesOf(own)),
-      rate: Math.round(Math.max(0, ...kinds.values().map(rateOf))),
+/** The figures of each group, and the CPU time that it saves now. */
+export function measureGroups(observed: Observed): { readonly figures: GroupFigures; readonly saving: number }[] {
+  const layout = new Layout(observed);
+  const served = Map.groupBy(observed.uses, layout.groupServing);
+  return observed.groups.map((group) => {
+    const [own, uses] = [layout.itemsOf(group), served.get(group) ?? []];
+    const figures = {
+      keys: Math.round(sumOf(own, ({ keys }) => keys)),
+      bytes: Math.round(sumOf(own, ({ bytes }) => bytes)),
+      // A pair repeats requests that may have been sampled by themselves.
+      rate: Math.round(Math.max(0, ...Map.groupBy(uses, ({ pair }) => pair).values().map(rateOf))),
     };
+    return { figures, saving: costOf(uses) };
   });
 }
-
-/** Dissolves the largest group that has become harmful, if there is one. */
-export function dissolveGroup(situation: Situation): Decision {
-  const layout = new Layout(situation);
-  const capacities = capacitiesOf(situation);
-  const used = layout.bytesByRange(situation);
-  const findReason = (group: AutomaticGroup, { bytes, rate }: GroupFigures) => {
-    const isWhole = typeof group.place === "number";
-    if (isWhole && isTooBusy(layout.loadOf(group) / MARGIN, rate)) return TOO_BUSY;
-    const isIdle = bytes > Math.max(IDLE_BYTES_MAX, MARGIN * BYTES_PER_RATE * rate);
-    if (isWhole && isIdle && situation.rangeOf === undefined) return TOO_RARE;
-    if (used.every((own, range) => bytes <= capacities[range]! - own)) return undefined;
-    const spread = layout.without(group).bytesByRange(situation);
-    const isCrowded = used.some((own, range) => {
-      const free = capacities[range]! - own;
-      const helps = spread.every((next, other) => next <= used[other]! || capacities[other]! - next > free);
-      return helps && own - spread[range]! > Math.max(free, own * (isWhole ? BLAMED_SHARE.whole : BLAMED_SHARE.byId));
-    });
-    return isCrowded ? TOO_LARGE : undefined;
-  };
-  for (const [i, figures] of [...measureGroups(situation).entries()].sort(([, a], [, b]) => b.bytes - a.bytes)) {
-    const group = situation.groups[i]!;
-    const reason = findReason(group, figures);
-    if (reason !== undefined) return { groups: layout.without(group).groups, refusals: [{ group, reason }] };
-  }
-  return { groups: situation.groups, refusals: [] };
+/** A saving fades slowly, so that a group outlasts a lull. One with an unknown past is assumed to have saved a core. */
+export function rememberSaving(earlier: number | undefined, ageMs: number, current: number): number {
+  return Math.max(current, (earlier ?? CORE_US) / 2 ** (ageMs / HALF_LIFE_MS));
 }
 
-/** Forms or extends the groups that save enough cross-shard requests. */
-export function formGroups(situation: Situation): Decision {
-  let layout = new Layout(situation);
-  const refusals: Decision["refusals"][number][] = [];
-  const proposals = proposeGroups(situation.uses).map(({ shapes, uses }) => ({
-    shapes,
-    apart: uses.filter(layout.isApart),
-  }))
-    .filter(({ apart }) => isFrequent(apart, situation)).sort((a, b) => rateOf(b.apart) - rateOf(a.apart));
-  for (const { shapes } of proposals.slice(0, PROPOSALS_MAX)) {
+/** Returns the next groups. Without `searches`, groups only end. */
+export function decide(situation: Situation, searches = true): Decision {
+  const now = new Layout(situation);
+  const { kept, dissolved } = endGroups(situation, now);
+  if (dissolved.length > 0) return { groups: kept.groups, refusals: dissolved };
+  if (!situation.mayMove) return { groups: now.groups, refusals: [] };
+  const { groups, refusals } = searches ? formGroups(situation, now, kept) : { groups: kept.groups, refusals: [] };
+  // Unused groups can wait, so that several share a move.
+  return { groups: groups === kept.groups && situation.recentMoves > 0 ? now.groups : groups, refusals };
+}
+
+/** A group that happens to balance others earns nothing for that. */
+function gainOf({ saved, data, room, load, move }: Estimate, margin: number): number {
+  return saved - margin * (Math.max(0, data + room + load) + UPKEEP_US) - move;
+}
+function reasonOf(terms: Estimate): string {
+  if (terms.move === Infinity) return REASONS.room;
+  return REASONS[(["move", "data", "room", "load"] as const).reduce((a, b) => terms[b] > terms[a] ? b : a)];
+}
+
+function endGroups({ groups, savings, uses }: Situation, now: Layout): { kept: Layout; dissolved: Refusal[] } {
+  let kept = now;
+  const dissolved: Refusal[] = [];
+  const used = new Set(uses.map(now.groupServing));
+  const bytes = groups.map((group) => sumOf(now.itemsOf(group), ({ bytes }) => bytes));
+  const ofAll = estimate(now, new Layout(now.observed, []), now);
+  // The largest first, because the others may fit without it.
+  for (const [i, group] of [...groups.entries()].sort(([a], [b]) => bytes[b]! - bytes[a]!)) {
+    // A shortcut: this group would pay for the imbalance of all.
+    if (gainOf({ ...ofAll, saved: savings[i]!, move: 0 }, 1) >= 0) continue;
+    const without = kept.without(group);
+    const { data, room, load, move } = estimate(now, kept, without);
+    const terms = { saved: savings[i]!, data: -data, room: -room, load: -load, move: 0 };
+    const loss = -gainOf(terms, 1);
+    if (loss <= 0 || move === Infinity) continue;
+    kept = without;
+    const isHarmful = loss > CORE_US || (used.has(group) && loss > UPKEEP_US);
+    if (isHarmful) dissolved.push({ group, reason: reasonOf(terms), isDissolved: true });
+  }
+  return { kept, dissolved };
+}
+
+/** Forms or extends a group for each proposal with a gain. */
+function formGroups(situation: Situation, now: Layout, layout: Layout): Decision {
+  const refusals: Refusal[] = [];
+  const proposals = proposeGroups(situation.uses)
+    .map((proposal) => ({ ...proposal, apart: proposal.uses.filter(layout.isApart) }))
+    .filter(({ apart }) => mayGain(apart, situation))
+    .sort((a, b) => costOf(b.apart) - costOf(a.apart)).slice(0, PROPOSALS_MAX)
+    .sort((a, b) => Number(a.isFallback) - Number(b.isFallback));
+  for (const { shapes, apart } of proposals) {
+    if (!mayGain(apart.filter(layout.isApart), situation)) continue;
+    let best = { layout, gain: 0 };
+    let refusal: Refusal | undefined;
     for (const shape of shapes) {
-      const outcome = tryShape(shape, layout, situation);
-      if (typeof outcome === "string") refusals.push({ group: groupOf(shape, 0), reason: outcome });
-      if (!(outcome instanceof Layout)) continue;
-      layout = outcome;
-      break;
+      const outcome = tryShape(shape, situation, now, layout);
+      if (typeof outcome === "string") refusal ??= { group: groupOf(shape, 0), reason: outcome, isDissolved: false };
+      else if (outcome !== undefined && outcome.gain > CLEARLY_BETTER * best.gain) best = outcome;
     }
+    if (best.layout === layout && refusal !== undefined) refusals.push(refusal);
+    layout = best.layout;
   }
   return { groups: layout.groups, refusals };
 }
 
-/** Returns the layout with a group of this shape, or why there must be none. Undefined if the group is of no use. */
-function tryShape(shape: Shape, before: Layout, situation: Situation): Layout | string | undefined {
+/** Returns the best layout with a group of this shape, or why there is none. Undefined if the group is of no use. */
+function tryShape(
+  shape: Shape,
+  situation: Situation,
+  now: Layout,
+  before: Layout,
+): { layout: Layout; gain: number } | string | undefined {
   const isWhole = shape.separator === undefined;
   const isRelated = (group: AutomaticGroup) => (typeof group.place === "number") === isWhole && overlap(group, shape);
-  if (situation.banned.some(isRelated)) return undefined;
+  if (situation.banned.some(isRelated) || (shape.database !== undefined && !situation.allowsDatabases)) {
+    return undefined;
+  }
   if (!isWhole && situation.free.length > BY_ID_RANGES_MAX) return `the ring has more than ${BY_ID_RANGES_MAX} ranges`;
-  const absorbed = isWhole ? before.groups.filter(isRelated) : [];
-  const merged = merge(shape, absorbed);
+  const isInside = (group: AutomaticGroup) =>
+    before.itemsOf(group).length > 0 && before.itemsOf(group).every(({ database }) => database === shape.database);
+  const absorbed = isWhole ? before.groups.filter((group) => isRelated(group) || isInside(group)) : [];
+  const merged = shape.database === undefined ? merge(shape, absorbed) : shape;
   const others = before.groups.filter((group) => !absorbed.includes(group))
     .map((group) => withoutCovered(group, shape)).filter((group) => countPatterns(group) > 0);
-  const capacities = capacitiesOf(situation);
-  const spread = new Layout(situation, others).bytesByRange(situation);
   const kept = makeRoom(others, groupOf(merged, 2 ** 32), before);
   if (kept === undefined) return TOO_MANY;
-  // An extended group stays where it is, if it fits there.
-  const tokens = isWhole
-    ? [...absorbed.map(({ place }) => Number(place)), ...rankTokens(shape, before, capacities, spread)]
-    : [0];
-  const fits = (layout: Layout) =>
-    layout.bytesByRange(situation).every((bytes, range) =>
-      bytes <= spread[range]! || MARGIN * (bytes - spread[range]!) <= capacities[range]! - bytes
-    );
-  const after = tokens.values().map((token) => new Layout(situation, [...kept, groupOf(merged, token)])).find(fits);
-  if (after === undefined) return TOO_LARGE;
-
-  const { uses, stored } = situation;
-  const saved = uses.filter((use) => before.isApart(use) && !after.isApart(use));
-  const lost = uses.filter((use) => use.pair === undefined && !before.isApart(use) && after.isApart(use));
-  if (!isFrequent(saved, situation) || MARGIN * rateOf(lost) > rateOf(saved)) return undefined;
-  const moves = (name: string) => before.placeOf(name).token !== after.placeOf(name).token;
-  if (isWhole && isTooBusy(rateOf(uses.filter(({ names }) => moves(names[0]!))), rateOf(saved))) return TOO_BUSY;
-  const isFree = !isWhole && situation.rangeOf === undefined;
-  return isFree || bytesOf(stored.filter(({ name }) => moves(name))) <= BYTES_PER_RATE * rateOf(saved)
-    ? after
-    : TOO_RARE;
+  const paybackS = isNumbered(shape) ? PAYBACK_S.numbered : PAYBACK_S.lasting;
+  const { layout, terms } = (isWhole ? tokensFor(shape, absorbed, before) : [0]).map((token) => {
+    const layout = new Layout(situation, [...kept, groupOf(merged, token)]);
+    return { layout, terms: estimate(now, before, layout, paybackS) };
+  }).reduce((a, b) => gainOf(b.terms, MARGIN) > gainOf(a.terms, MARGIN) ? b : a);
+  const gain = gainOf(terms, MARGIN);
+  return gain > 0 ? { layout, gain } : terms.saved > MARGIN * UPKEEP_US ? reasonOf(terms) : undefined;
 }
 
-/**
- * A token in each range: first where groups get the fewest requests, and then where most room is left. The clients of a
- * single range are connected to its nodes, so groups stay there until these are busy.
- */
-function rankTokens(shape: Shape, layout: Layout, capacities: readonly number[], used: readonly number[]): number[] {
+/** The places worth an estimate: where the group already is, and the ranges with the least load or data, or most room. */
+function tokensFor(shape: Shape, absorbed: AutomaticGroups, layout: Layout): number[] {
+  const { ranges, excess, observed: { free } } = layout;
   const tokens = new Map<number, number>();
   // Scattered tokens let later splits separate the groups of a range.
-  for (let salt = 0; tokens.size < used.length && salt < 16 * used.length; salt++) {
+  for (let salt = 0; tokens.size < ranges.length && salt < 16 * ranges.length; salt++) {
     const seed = encode(`${salt} ${describeAutomatic(groupOf(shape, 0))}`);
     const token = hashByName.murmur(seed, 0, seed.length) >>> 0;
-    tokens.set(layout.rangeOf(token), token);
+    tokens.set(layout.rangeAt(token), token);
   }
-  const rates = used.map(() => 0);
-  for (const group of layout.groups) {
-    if (typeof group.place === "number") rates[layout.rangeOf(group.place)]! += 1 + layout.loadOf(group);
-  }
-  if (layout.traffic.rangeOf === undefined) rates[KEPT_HALF]! -= BUSY.rate;
-  const freeOf = (range: number) => capacities[range]! - used[range]!;
-  return [...tokens].sort(([a], [b]) => rates[a]! - rates[b]! || freeOf(b) - freeOf(a)).map(([, token]) => token);
+  const lowest = (valueOf: (range: number) => number) =>
+    tokens.keys().reduce((a, b) => valueOf(b) < valueOf(a) ? b : a);
+  const chosen = layout.isSingleRange ? [KEPT_HALF, 1 - KEPT_HALF] : [
+    lowest((range) => excess[range]!.divisibleRate),
+    lowest((range) => excess[range]!.bytes),
+    lowest((range) => -free[range]!),
+  ];
+  const current = absorbed.map(({ place }) => place).filter((place) => typeof place === "number").slice(0, 2);
+  return [...new Set([...current, ...chosen.flatMap((range) => tokens.get(range) ?? [])])];
 }
 
 /** Drops the oldest groups without requests until `added` is within the limits. Undefined if that isn't enough. */
 function makeRoom(groups: AutomaticGroups, added: AutomaticGroup, layout: Layout): AutomaticGroups | undefined {
   if (countPatterns(added) > PATTERNS_MAX) return undefined;
   while (groups.length >= AUTOMATIC_GROUPS_MAX || encode(JSON.stringify([...groups, added])).length > TEXT_BYTES_MAX) {
-    const idle = groups.findIndex((group) => layout.groups.includes(group) && layout.usesOf(group).length === 0);
+    const idle = groups.findIndex((group) =>
+      layout.groups.includes(group) && layout.itemsOf(group).every(({ rate }) => rate === 0)
+    );
     if (idle < 0) return undefined;
     groups = groups.toSpliced(idle, 1);
   }
@@ -266,11 +211,11 @@ function makeRoom(groups: AutomaticGroups, added: AutomaticGroup, layout: Layout
 }
 
 // ---- Patterns
-function groupOf({ names, prefixes, separator }: Shape, token: number): AutomaticGroup {
-  return { names, prefixes, place: separator ?? token };
+function groupOf({ names, prefixes, separator, database }: Shape, token: number): AutomaticGroup {
+  return { names, prefixes, place: separator ?? token, ...database !== undefined && { database } };
 }
-function countPatterns({ names, prefixes }: Shape): number {
-  return names.length + prefixes.length;
+function countPatterns({ names, prefixes, database }: Shape): number {
+  return database === undefined ? names.length + prefixes.length : 1;
 }
 /** Removes the names and prefixes whose keys all match `shape`. Returns `group` itself if there are none. */
 function withoutCovered<T extends Shape>(group: T, shape: Shape): T {
@@ -280,6 +225,7 @@ function withoutCovered<T extends Shape>(group: T, shape: Shape): T {
   return countPatterns(rest) < countPatterns(group) ? rest : group;
 }
 function overlap(a: Shape, b: Shape): boolean {
+  if (a.database !== undefined) return a.database === b.database;
   return withoutCovered(a, b) !== a || withoutCovered(b, a) !== b;
 }
 /** Adds the patterns of groups to a shape. If they are too many, the older ones are left out. */

@@ -4,6 +4,8 @@
  *     bull:mail:wait + bull:mail:17       the prefix bull:mail:
  *     limit:ann + limit:ann:minute        the prefix limit:, spread by the id that follows it
  *     queues + queue:default              these two names
+ *     day:0131:hits + day:0131:bytes      the prefix day:, spread by id; or these two names
+ *     i17 + d5 + usedSpace                their database; or the prefixes i and d, and that name
  *
  * Names are cut into parts at their separators. A prefix is *open* if the part after it looks like an id. Each name is
  * reduced to its shortest open prefix, or else stays whole. The patterns that requests connect then form a group.
@@ -17,6 +19,7 @@ import { KEY_BYTES_MAX } from "./sampler.ts";
 
 /** A sampled request. */
 export interface Use {
+  readonly database: number;
   /** The hashed parts of its keys (automatic_groups.ts), each once. */
   readonly names: readonly string[];
   /** The requests per second that it stands for. */
@@ -25,6 +28,7 @@ export interface Use {
   readonly period: number;
   /** See `UsageSample.isBatch`. */
   readonly isBatch?: boolean | undefined;
+  readonly isPartial?: UsageSample["isPartial"];
   readonly pair?: UsageSample["pair"];
 }
 
@@ -33,25 +37,28 @@ export interface Shape {
   readonly names: readonly string[];
   readonly prefixes: readonly string[];
   readonly separator?: string;
+  readonly database?: number | undefined;
 }
 export interface Proposal {
-  /** The alternatives, best first. */
+  /** The alternatives. Of two with the same gain, the first is better. */
   readonly shapes: readonly Shape[];
   readonly uses: readonly Use[];
+  /** True for a whole database, which serves the requests that narrower groups leave apart. */
+  readonly isFallback: boolean;
 }
 
 /** A word in front of a number, or the text up to and including a separator, or the rest. */
-const PART = /[A-Za-z]{3,}(?=\d)|[A-Za-z\d]*[^A-Za-z\d]|[A-Za-z\d]+/g;
+const PART = /[A-Za-z]{3,}(?=\d)|^[A-Za-z]+(?=\d+(?![A-Za-z\d]))|[A-Za-z\d]*[^A-Za-z\d]|[A-Za-z\d]+/g;
+/** The start of a part that may be a time. */
+const NUMBER = /(?<=^[A-Za-z]*|[^A-Za-z\d]|[A-Za-z]{3})\d\d/;
+/** Such a prefix also matches unrelated keys. */
+const SHORT_PREFIX = /^[A-Za-z]{1,2}$/;
 const SEPARATORS = [...":./|#_-"];
 /** A pattern or a part is rare if fewer samples have it. */
 const SAMPLES_MIN = 3;
 /** A prefix is open if it is followed by this many parts that are rare or have digits, or by that many of any kind. */
 const IDS_MIN = 6;
 const PARTS_MIN = 24;
-/** Spreading by id is preferred if it serves this share of the requests, and is a fallback from that share. */
-const BY_ID_SHARE = { preferred: 0.98, fallback: 0.5 };
-/** Spreading by id is only a fallback if the group has this many pairs of scripts for each request. */
-const PAIRS_SHARE = 0.5;
 /** A pair of commands counts if the same two names recur this often per second. */
 const PAIR_RATE_MIN = 20;
 
@@ -84,15 +91,30 @@ export function withoutChancePairs(all: readonly Use[]): Use[] {
   return [...all.filter(({ pair }) => pair !== "commands"), ...recurring.flat()];
 }
 
+export function isNumbered({ names, prefixes }: Shape): boolean {
+  return [...names, ...prefixes].some((text) => NUMBER.test(text));
+}
+
 export function proposeGroups(all: readonly Use[]): Proposal[] {
-  const patterns = [...findPatterns(all.filter(({ names, isBatch }) => names.length > 1 && !isBatch))]
+  const joint = all.filter(({ names, isBatch }) => names.length > 1 && !isBatch);
+  const databases = [
+    ...Map.groupBy(joint.filter(({ pair }) => pair === undefined), ({ database }) => database).values(),
+  ]
+    .map((uses) => ({ shapes: databaseShapesOf(uses), uses, isFallback: true }));
+  return [...proposePatterns(joint), ...databases.filter(({ shapes }) => shapes.length > 0)];
+}
+function proposePatterns(joint: readonly Use[]): Proposal[] {
+  const patterns = [...findPatterns(joint)]
     .filter(([{ pair }, own]) => pair !== "commands" || !own.some(({ isOpen }) => isOpen));
   const sets = connect(patterns.filter(([{ pair }]) => pair !== "scripts").map(([, own]) => own));
   const served = patterns.filter(([, own]) => own.every((pattern) => sets.get(own[0]!)?.has(pattern)));
   return [...Map.groupBy(served, ([, own]) => sets.get(own[0]!)!)].map(([set, members]) => {
     const texts = (isOpen: boolean) => [...set].filter((one) => one.isOpen === isOpen).map(({ text }) => text).sort();
     const uses = members.map(([use]) => use);
-    return { shapes: shapesOf({ names: texts(false), prefixes: texts(true) }, uses), uses };
+    const narrow: Shape = { names: texts(false), prefixes: texts(true) };
+    const shapes = [...withoutNumbers(narrow), narrow].flatMap((whole) => [...byIdShapesOf(whole, uses), whole]);
+    const isVague = shapes[0]!.separator === undefined && shapes[0]!.prefixes.some((text) => SHORT_PREFIX.test(text));
+    return { shapes: [...isVague ? databaseShapesOf(uses) : [], ...shapes], uses, isFallback: false };
   });
 }
 
@@ -139,10 +161,22 @@ function connect(combinations: readonly (readonly Prefix[])[]): Map<Prefix, Read
   return sets;
 }
 
-function shapesOf(whole: Shape, all: readonly Use[]): Shape[] {
+/** Database 0 is never a group, because applications that come later use it, too. */
+function databaseShapesOf(uses: readonly Use[]): Shape[] {
+  const { database } = uses[0]!;
+  return database > 0 && uses.every((use) => use.database === database) ? [{ names: [], prefixes: [], database }] : [];
+}
+/** Cuts the patterns at their first number. A sample shows only one value of a time, but the next one will differ. */
+function withoutNumbers({ names, prefixes }: Shape): Shape[] {
+  const stems = [...names, ...prefixes].filter((text) => NUMBER.test(text))
+    .map((text) => text.slice(0, text.search(NUMBER)));
+  if (stems.length === 0 || stems.includes("")) return [];
+  const isFixed = (text: string) => !NUMBER.test(text);
+  return [{ names: names.filter(isFixed), prefixes: [...new Set([...stems, ...prefixes.filter(isFixed)])].sort() }];
+}
+/** The group that is spread by the id which most requests share among their keys, if any do. */
+function byIdShapesOf({ prefixes }: Shape, all: readonly Use[]): Shape[] {
   const uses = all.filter(({ pair }) => pair !== "scripts");
-  const isPipelined = rateOf(all) >= (1 + PAIRS_SHARE) * rateOf(uses);
-  const { prefixes } = whole;
   const rests = uses.map(({ names }) =>
     names.map((name) => {
       const prefix = prefixes.findLast((prefix) => name.startsWith(prefix));
@@ -160,7 +194,5 @@ function shapesOf(whole: Shape, all: readonly Use[]): Shape[] {
       ids: new Set(ids).size,
     };
   }).sort((a, b) => b.share - a.share || b.ids - a.ids);
-  const byId = { names: [], prefixes, separator: best!.separator };
-  if (best!.share >= BY_ID_SHARE.preferred && !isPipelined) return [byId];
-  return best!.share >= BY_ID_SHARE.fallback ? [whole, byId] : [whole];
+  return best!.share > 0 ? [{ names: [], prefixes, separator: best!.separator }] : [];
 }

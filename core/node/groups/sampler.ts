@@ -23,6 +23,11 @@ export const KEY_BYTES_MAX = 200;
 /** Larger effects aren't decoded for a sample. */
 const EFFECT_BYTES_MAX = 64 * 1024;
 
+/** True for the names that nodes give to their own keys and effects, such as `dynomite:message`. */
+export function isInternal(key: string): boolean {
+  return key.startsWith("dynomite:");
+}
+
 /** Chooses the requests to sample. The gaps are random, because applications repeat their requests in cycles. */
 class Gaps {
   countdown = 1;
@@ -63,7 +68,7 @@ class Sample implements RunningSample {
   constructor(readonly database: number, readonly count: number, readonly protocol: Protocol) {}
 
   add(key: string): void {
-    if (this.keys.size < KEYS_MAX) this.keys.add(key.slice(0, KEY_BYTES_MAX));
+    if (this.keys.size < KEYS_MAX && !isInternal(key)) this.keys.add(key.slice(0, KEY_BYTES_MAX));
   }
   executed(effects: EffectList): void {
     this.isRunning = false;
@@ -125,7 +130,7 @@ export class Sampler implements KeySampler, PipelineSampler {
   add(keys: readonly KeyName[]): void {
     if (--this.#spanning.countdown > 0) return;
     const sample = this.#open(keys[0]!.database, this.#spanning.next());
-    for (const { key } of keys) sample.add(key);
+    for (const { database, key } of keys) if (database === sample.database) sample.add(key);
   }
   onWrite(request: Request, order: PendingOrder): void {
     if (this.#unpaired !== undefined) this.#endPair(request, order);
@@ -154,12 +159,13 @@ export class Sampler implements KeySampler, PipelineSampler {
     this.#spanning.endPeriod();
     this.#pipelined.endPeriod();
     this.#unpaired = undefined;
-    return this.#samples.splice(0).filter(({ keys }) => keys.size > 0)
-      .map(({ database, keys, count, isBatch, pair }) => ({
+    return this.#samples.splice(0).filter(({ database, keys }) => database >= 0 && keys.size > 0)
+      .map(({ database, keys, count, isBatch, pair, needsEffects, isShared }) => ({
         database,
         keys: [...keys],
         count,
         ...isBatch && { isBatch, pair },
+        ...(needsEffects || isShared) && { isPartial: true },
       }));
   }
 

@@ -13,6 +13,7 @@
  * - The *desired* ring is the one that the seeds or gossip describe. It replaces the current ring once the members
  *   agree.
  */
+import { Feature } from "../../contracts/cluster_version.ts";
 import type { Standing } from "../../contracts/gossip_port.ts";
 import { isGranted } from "../../contracts/key_groups.ts";
 import { describeRejection } from "../../reports/node_report.ts";
@@ -420,7 +421,8 @@ export class Reconfigurator {
     const { topology, desired, announcement: own } = this;
     const { hasGossip, startedAt } = this.#options;
     const self = { identity: identityOf(desired.self), startedAt, own, topology, desired: desired.ring, hasGossip };
-    const learned = this.#parts.map.map?.learned?.groups;
+    const learned = this.#parts.map.map?.learned?.groups
+      .filter(({ database }) => database === undefined || this.version.allows(Feature.DatabaseGroups));
     return createMembershipView({ ...self, learned, isCandidate: this.isCandidate }, this.#parts.peers);
   }
   #changeView(): ChangeView {

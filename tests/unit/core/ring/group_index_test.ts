@@ -1,7 +1,8 @@
 import { assert, assertEquals } from "@std/assert";
-import type { AutomaticGroups } from "../../../../core/contracts/automatic_groups.ts";
+import { type AutomaticGroups, automaticGroupsCodec } from "../../../../core/contracts/automatic_groups.ts";
 import { type KeyGroups, settled, withAutomatic } from "../../../../core/contracts/key_groups.ts";
-import { encode } from "../../../../core/lib/bytes.ts";
+import { BinaryReader } from "../../../../core/lib/binary_codec.ts";
+import { ByteWriter, encode } from "../../../../core/lib/bytes.ts";
 import { hashByName } from "../../../../core/ring/hash/mod.ts";
 import { KeySelection } from "../../../../core/ring/key_selection.ts";
 import { Partitioner } from "../../../../core/ring/partitioner.ts";
@@ -28,16 +29,39 @@ Deno.test("an automatic group yields to rules and to longer matches, and never s
   }
 });
 
+Deno.test("a database's group wins over other automatic groups, and yields to rules", () => {
+  const partitioner = new Partitioner(hashByName.murmur, "{}");
+  partitioner.useGroups({
+    together: [{ name: "own", token: 1 }],
+    automatic: [{ names: [], prefixes: ["a:"], place: 2 }, { names: [], prefixes: [], place: 3, database: 1 }],
+  });
+  assertEquals(["own1", "a:1", "{x}"].map((key) => partitioner.tokenOf(encode(key), 0, key.length, 1)), [1, 3, 3]);
+  assertEquals([tokenOf(partitioner, "a:1"), partitioner.hasDatabaseRule], [2, true]);
+  const { excluded, prefixes } = partitioner.neighborsOf([encode("x")], 1);
+  assertEquals([excluded, prefixes], [[encode("own")], [encode("")]]);
+  assertEquals(partitioner.neighborsOf([encode("x")], 0).prefixes, []);
+});
+
+Deno.test("automaticGroupsCodec keeps the form of release 0.5", () => {
+  const groups = [{ names: ["n"], prefixes: ["p"], place: 7 }, { names: [], prefixes: ["q"], place: ":" }];
+  const stored = Uint8Array.of(2, 1, 1, 110, 1, 1, 112, 1, 7, 0, 0, 1, 1, 113, 0, 1, 58);
+  const out = new ByteWriter();
+  automaticGroupsCodec.write(groups, out);
+  assertEquals([out.take(), automaticGroupsCodec.read(new BinaryReader(stored))], [stored, groups]);
+});
+
 Deno.test("during a regrouping, a key's voters are its old owners, and its learners the new ones", () => {
   const random = new SeededRandom(1);
   const token = () => random.below(2 ** 32);
   const prefixes = ["a", "ab", "b"];
-  const randomGroups = (): AutomaticGroups =>
-    prefixes.filter(() => random.below(2) === 0).map((prefix) => ({
+  const randomGroups = (): AutomaticGroups => [
+    ...random.below(5) === 0 ? [{ names: [], prefixes: [], place: token(), database: 0 }] : [],
+    ...prefixes.filter(() => random.below(2) === 0).map((prefix) => ({
       names: [],
       prefixes: [prefix],
       place: [7, token(), ":"][random.below(3)]!,
-    }));
+    })),
+  ];
   for (let round = 0; round < 100; round++) {
     const nodes = [..."112223"].map((rack, port) => ({
       name: "",
