@@ -14,7 +14,6 @@ export const QUEUED_BYTES_MAX = 128 * 1024 * 1024;
 const PART_BYTES = 256 * 1024;
 const MULTI = encode("*1\r\n$5\r\nMULTI\r\n");
 const changesAll: ReadonlySet<string> = new Set(["flushall", "flushdb", "swapdb"]);
-export const CHANGED_ALL = "a database was emptied or swapped";
 
 export interface QueueOptions {
   /** True if this node owns the key. A datastore also holds keys that are moving in, or have moved away. */
@@ -48,7 +47,7 @@ export class ChangeQueue {
     const { name, publishesTo } = command.command;
     if (this.problem !== undefined || publishesTo !== undefined) return;
     // On the replica, these commands would also affect the keys of the other nodes.
-    if (changesAll.has(name)) return this.fail(CHANGED_ALL);
+    if (changesAll.has(name)) return this.fail("a database was emptied or swapped");
     if (this.#bytes + this.#open.length > QUEUED_BYTES_MAX) return this.fail("keys change faster than they are read");
     let words = wordsOf(command);
     const keys = this.#keys;

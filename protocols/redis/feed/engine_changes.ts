@@ -17,8 +17,11 @@ import { EngineSnapshot } from "../snapshots/engine_snapshot.ts";
 import { commandsOf } from "../spanning/commands.ts";
 import { resolvedRequest } from "../wire/build_request.ts";
 import { CommandWriter } from "../wire/command_writer.ts";
-import { CHANGED_ALL, type ChangeQueue } from "./change_queue.ts";
+import type { ChangeQueue } from "./change_queue.ts";
 import type { Tap } from "./sources.ts";
+
+/** The engine reports all of these in the same way. */
+const CHANGED_ALL = "many keys have changed at once: by a move between nodes, a resync, a flush or SWAPDB";
 
 export class EngineChanges implements WriteRecorder {
   readonly #engine: Engine;
