@@ -29,6 +29,10 @@ export const Feature = {
   Redis8Results: 6,
   /** An automatic group can be a database (automatic_groups.ts). */
   DatabaseGroups: 6,
+  /** A transaction names the ended logs in which its keys were watched (replication/cluster/ended_logs.ts). */
+  CarriedWatches: 6,
+  /** A regrouping keeps the logs whose keys stay the same (replication/cluster/log_replica_sets.ts). */
+  PartialRegrouping: 6,
   /** Messages travel in numbered streams (replication/streams). Until then, each peer's release decides. */
   MessageStreams: 6,
   /** Effects use commands of Redis 8.8 in place of whole values (protocols/redis/effects/later_streams.ts). */

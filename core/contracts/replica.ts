@@ -1,3 +1,4 @@
+import type { KeyName } from "../effects/effect.ts";
 import type { BlockedRequest } from "../pipeline/blocked_request.ts";
 import type { Kinds } from "../reports/node_state.ts";
 import type { Outage } from "../reports/outage.ts";
@@ -82,6 +83,8 @@ export interface Replica {
 export interface DedicatedLink {
   /** True if the link routes each key to its primary. Otherwise all keys must belong to the primary that opened it. */
   readonly isForAnyKey?: boolean;
+  /** With `isForAnyKey`: the watched keys. */
+  readonly keys?: readonly KeyName[];
   /** Like `Replica.send`. Fails if the link was lost since it was opened, because the watched keys are lost with it. */
   send(request: Request, sink: ReplySink, target: number, flags?: number): void;
   /** With `isForAnyKey`: sends a transaction, and keeps the keys watched. False if `primary` doesn't have them all. */

@@ -70,8 +70,12 @@ export interface LogRouter {
    */
   noteSpanning(): void;
   readonly canHandOver: boolean;
+  /** True if all primaries can check keys that were watched in a log which has ended. */
+  readonly carriesWatches: boolean;
   /** True while clients are paused for a change of the replication logs. */
   readonly hasPausedClients: boolean;
+  /** True if a ring change pauses this log, but not all logs. It doesn't wait for requests that have yet to reach it. */
+  isPausedAlone(log: number): boolean;
   /** Why the next change of the cluster configuration is blocked. */
   readonly blockedReason: string | undefined;
   /** Why `ClusterView.keyspace` isn't "whole" yet. */

@@ -13,6 +13,7 @@ import { LogReply } from "../replication/requests/pending_request.ts";
 import { Failure, Reply, type ReplySink } from "../pipeline/reply.ts";
 import { KeyList, type Request } from "../pipeline/request.ts";
 import type { RangeWatch } from "./spanning/attempt.ts";
+import { carryWatches } from "./spanning/carried_watches.ts";
 import { Ranges, type SpanParts } from "./spanning/ranges.ts";
 import { pass, runSpanning } from "./spanning/spanning_request.ts";
 
@@ -30,6 +31,7 @@ interface WatchedRange {
 
 export class LogWatches implements DedicatedLink {
   readonly isForAnyKey = true;
+  keys: readonly KeyName[] = [];
   readonly #parts: SpanParts;
   readonly #level: Consistency;
   readonly #ranges = new Map<number, WatchedRange>();
@@ -51,6 +53,7 @@ export class LogWatches implements DedicatedLink {
     const { router, protocol } = this.#parts;
     const { watchReply, findWatched, readWatched } = protocol.transactions!;
     const ranges = new Ranges(this.#parts);
+    this.keys = this.keys.concat(keys);
     const byRange = Map.groupBy(keys, ranges.rangeOf);
     let left = byRange.size;
     let outcome: Reply | Failure = Reply.of(watchReply);
@@ -75,14 +78,14 @@ export class LogWatches implements DedicatedLink {
     }
   }
 
-  /** Returns undefined if the keys count as changed. */
-  #watchesOf({ replyFormat }: Request, ranges: Ranges): ReadonlyMap<number, RangeWatch> | undefined {
+  /** The watches by the log in which they began. Undefined if a key has expired. */
+  #watchesOf({ replyFormat }: Request): ReadonlyMap<number, RangeWatch> | undefined {
     const { protocol, clock } = this.#parts;
     const changedReply = protocol.transactions!.changedReply(replyFormat);
     const watches = new Map<number, RangeWatch>();
     for (const [range, { keys, since, areMissing, expiresAt }] of this.#ranges) {
-      // The next log of a range doesn't know what has changed since the WATCH. Earlier versions ignore the deadline.
-      if (!ranges.has(range) || clock.wall() > expiresAt) return undefined;
+      // Earlier versions ignore the deadline.
+      if (clock.wall() > expiresAt) return undefined;
       const deadline = expiresAt === Infinity ? undefined : expiresAt;
       watches.set(range, { watched: { keys, since, changedReply }, awaited: areMissing ? keys : [], deadline });
     }
@@ -91,7 +94,8 @@ export class LogWatches implements DedicatedLink {
 
   tryAt({ log }: Replica & { readonly log?: number }, transaction: Request, sink: ReplySink): boolean {
     const { router, protocol } = this.#parts;
-    const watches = this.#watchesOf(transaction, new Ranges(this.#parts));
+    const begun = this.#watchesOf(transaction);
+    const watches = begun && carryWatches(begun, new Ranges(this.#parts));
     if (log === undefined || watches?.size !== 1 || !watches.has(log)) return false;
     router.submit(
       log,
@@ -105,7 +109,8 @@ export class LogWatches implements DedicatedLink {
   #execute(request: Request, keys: readonly KeyName[], sink: ReplySink, target: number): void {
     const { router, protocol } = this.#parts;
     const ranges = new Ranges(this.#parts);
-    const watches = this.#watchesOf(request, ranges);
+    const begun = this.#watchesOf(request);
+    const watches = begun && carryWatches(begun, ranges);
     if (watches === undefined) {
       return void sink.onReply(target, Reply.of(protocol.transactions!.changedReply(request.replyFormat)));
     }
@@ -116,7 +121,7 @@ export class LogWatches implements DedicatedLink {
       const command = { ...commandOf(request), ...watches.get(range!) };
       router.submit(range!, command, this.#level, new LogReply(protocol, sink, target));
     } else {
-      runSpanning(this.#parts, request.copy(), this.#level, watches).then((outcome) => pass(outcome, sink, target));
+      runSpanning(this.#parts, request.copy(), this.#level, begun).then((outcome) => pass(outcome, sink, target));
     }
   }
 }

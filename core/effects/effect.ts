@@ -192,6 +192,12 @@ export interface WatchedKeys {
   readonly since: EntryId;
   /** The reply if a key has changed: null. */
   readonly changedReply: Uint8Array;
+  /** Replaces `since` if a ring change has ended a log in which keys were watched (`Feature.CarriedWatches`). */
+  readonly byLog?: readonly LogWatch[];
+}
+/** The keys that were watched in the log with the id `log`. */
+export interface LogWatch extends Pick<WatchedKeys, "keys" | "since"> {
+  readonly log: number;
 }
 
 /** What merging must know of an effect (log/merge.ts). */

@@ -21,6 +21,7 @@ import {
   EffectKind,
   type EntryId,
   type KeyName,
+  type LogWatch,
   type Step,
   StepKind,
   type WatchedKeys,
@@ -62,7 +63,24 @@ export const logBase: Codec<LogBase> = {
 const commandKind = choice<CommandKind>(CommandKind.Step);
 export const keyName: Codec<KeyName> = struct<KeyName>({ database: integer, key: latin1 });
 const keyNames = list(keyName);
-const watchedKeys = optional(struct<WatchedKeys>({ keys: keyNames, since: entryId, changedReply: byteString }));
+const plainWatch = struct<Omit<WatchedKeys, "byLog">>({ keys: keyNames, since: entryId, changedReply: byteString });
+const logWatches = list(struct<LogWatch>({ log: integer, keys: keyNames, since: entryId }));
+const WatchForm = { None: 0, Plain: 1, ByLog: 2 } as const;
+const watchForm = choice<number>(WatchForm.ByLog);
+const watchedKeys: Codec<WatchedKeys | undefined> = {
+  write(watched, out) {
+    if (watched === undefined) return watchForm.write(WatchForm.None, out);
+    watchForm.write(watched.byLog === undefined ? WatchForm.Plain : WatchForm.ByLog, out);
+    plainWatch.write(watched, out);
+    if (watched.byLog !== undefined) logWatches.write(watched.byLog, out);
+  },
+  read(input) {
+    const form = watchForm.read(input);
+    if (form === WatchForm.None) return undefined;
+    const watched = plainWatch.read(input);
+    return form === WatchForm.Plain ? watched : { ...watched, byLog: logWatches.read(input) };
+  },
+};
 
 const transactionStep = struct<Step>({
   kind: choice<StepKind>(StepKind.TryLock),

@@ -1,4 +1,6 @@
 /** Creates a node's `Replication` (replication/replication.ts), and connects it to the node's other parts. */
+import type { KeyName } from "../effects/effect.ts";
+import { encodeLatin1 } from "../lib/bytes.ts";
 import { memoized } from "../lib/memoized.ts";
 import { LogLink } from "../net/log_link.ts";
 import type { Peers } from "../net/peers.ts";
@@ -136,10 +138,11 @@ export function createReplication(
 /** Returns a predicate for the requests that may concern a range that is changing. */
 function holdsRequest({ spares }: RangeHold, protocol: Protocol, partitioner: Partitioner) {
   const keys = new KeyList();
+  const sparesKey = ({ key, database }: KeyName) =>
+    spares?.(partitioner.tokenOf(encodeLatin1(key), 0, key.length, database));
   return (sent: Request, { session, watchedKeys }: ClientView): boolean => {
     const request = protocol.transactions?.executedBy(sent, session) ?? sent;
-    // Only the dedicated links know which keys are watched.
-    if (request !== sent && watchedKeys !== undefined) return true;
+    if (request !== sent && watchedKeys !== undefined && !watchedKeys.keys?.every(sparesKey)) return true;
     const { routing, asksDatastores } = request.command;
     if (spares === undefined || routing === Routing.AllNodes) return true;
     if (routing === Routing.Local) return asksDatastores === true;

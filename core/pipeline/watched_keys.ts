@@ -43,6 +43,10 @@ export class WatchedKeys implements ReplySink {
   /** The client's replies. */
   #sink: ReplySink | undefined;
 
+  /** Undefined if only a datastore knows the keys. */
+  get keys(): DedicatedLink["keys"] {
+    return this.#link?.keys;
+  }
   /** Sends a WATCH. */
   add(request: Request, primary: Replica, sink: ReplySink, target: number): void {
     const hasFailed = this.#failure !== undefined && !this.#hasKeys;

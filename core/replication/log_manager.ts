@@ -10,8 +10,10 @@
 import type { Consistency } from "../pipeline/consistency.ts";
 import type { ClientCommand } from "../effects/effect.ts";
 import type { RequestId } from "../effects/log_entry.ts";
+import { KeySelection } from "../ring/key_selection.ts";
 import type { ReplicaSet } from "../ring/replica_set.ts";
 import { isSamePlace, type Topology } from "../ring/topology.ts";
+import { ENDED_LOGS_MS, EndedLogs } from "./cluster/ended_logs.ts";
 import { findInitialKeys, NO_KEYS } from "./cluster/initial_keys.ts";
 import { mergeKeys } from "./cluster/key_merge.ts";
 import type { LogPeers } from "./cluster/log_peers.ts";
@@ -83,6 +85,7 @@ export class LogManager {
   readonly #routing: RoutingState;
   readonly #ring: RingControl;
   readonly #owner: LogManagerOwner;
+  #ended: EndedLogs | undefined;
   /** The deadline for resubmitting the blocked requests that have no log. */
   #movesBy: number | undefined;
   /** The datastore's restart count when the logs were frozen. After another restart, its data must be verified. */
@@ -115,6 +118,10 @@ export class LogManager {
 
   get hasPausedClients(): boolean {
     return this.#exempt !== undefined;
+  }
+  /** True if a ring change pauses this log, but not all logs. */
+  isPausedAlone(id: number): boolean {
+    return this.#exempt !== undefined && this.#exempt.length > 0 && !this.#exempt.includes(id);
   }
   /**
    * True if the switch from leaderless to ordered replication can't lose a key of this node: its datastore is empty, or
@@ -188,6 +195,7 @@ export class LogManager {
     // This node may have frozen logs that the new configuration still uses, because it missed a ring change or its
     // cancellation. Those logs have dropped messages, so the links are reset below.
     const wasThawed = transition.complete?.some(({ id }) => ids.includes(id));
+    this.#keepLastEntries(transition, ids);
     this.moved.add(this.running?.keep(new Set(ids)) ?? []);
     this.#movesBy = undefined;
     this.running?.freeze([]);
@@ -244,6 +252,19 @@ export class LogManager {
       changedKeys: (set) => logs!.changedKeys(ids[set]!),
     });
   }
+  /** Keeps what WATCH needs of the logs that end, if this node has frozen them for this very change. */
+  #keepLastEntries({ last, before, isPrepared, complete = [] }: Transition, next: readonly number[]): void {
+    const [logs, { number }, { ids }] = [this.running, this.#reconfigurator.config, this.#routing];
+    // A forced change skips a number, and may lose writes.
+    if (logs === undefined || !isPrepared || number !== last.number + 1) return;
+    const ended = complete.filter((end) => !next.includes(end.id) && logs.endsAt(end)).map(({ id }) => ({
+      id,
+      log: logs.coordinatorOf(id)!.replica!.log,
+      keys: KeySelection.of(this.#parts.partitioner, before.replicaSets, (set) => ids[set.id] === id),
+    }));
+    this.#ended!.add(number, ended);
+    logs.after(ENDED_LOGS_MS, () => this.#ended!.forget(number));
+  }
   #startLogs(
     config: ClusterConfig,
     logs: readonly LogReplicaSet[],
@@ -274,10 +295,12 @@ export class LogManager {
   #endLogs(): void {
     this.running?.stop();
     this.running = undefined;
+    this.#ended = undefined;
     this.#hasMerged = false;
     this.#parts.datastore?.deleteLogs();
   }
   #createRunningLogs(): RunningLogs {
+    const ended = this.#ended = new EndedLogs(() => this.#parts.datastore!.restarts);
     return createRunningLogs(this.#options, this.#parts, {
       links: this.#links,
       peers: this.#peers,
@@ -298,6 +321,10 @@ export class LogManager {
         nameOf: (peer) => {
           const node = this.#routing.topology.nodes.find((node) => this.#peers.numberOf(node) === peer);
           return node && `${encodeURI(node.rack)} ${node.tokens[0]}`;
+        },
+        hasChanged: (watch, id, isIgnored) => {
+          const log = this.running?.coordinatorOf(id)?.replica?.log;
+          return log === undefined || ended.hasChanged(watch, id, log, isIgnored);
         },
         logOf: (token) => this.#routing.ids[this.#routing.topology.replicaSetOf(token).id]!,
         submit: (log, command, level, sink) => void this.#owner.submit(log, command, level, sink),

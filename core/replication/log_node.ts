@@ -12,7 +12,7 @@ import type { Flushable } from "../system/clock.ts";
 import type { ClockOffsets } from "./clock_offsets.ts";
 import type { ResyncThrottle } from "./resync_throttle.ts";
 import type { Consistency } from "../pipeline/consistency.ts";
-import type { ClientCommand, Effect, EntryId, KeyName } from "../effects/effect.ts";
+import type { ClientCommand, Effect, EntryId, KeyName, LogWatch } from "../effects/effect.ts";
 import type { EffectList } from "../effects/effect_list.ts";
 import type { LockCodec } from "../effects/locks.ts";
 import type { HybridClock } from "./log/hybrid_clock.ts";
@@ -136,6 +136,8 @@ export interface LockHost {
   allUnderstand(level: number): boolean;
   /** A name for the peer, which may be this node, that is the same at all nodes. */
   nameOf(peer: number): string | undefined;
+  /** True if a key that the log `id` has now may have changed since it was watched, possibly in an earlier log. */
+  hasChanged(watch: LogWatch, id: number, isIgnored: (effect: Effect) => boolean): boolean;
   /** The id of the log of a token. */
   logOf(token: number): number;
   submit(

@@ -2,6 +2,7 @@
  * Passes client requests from the coordinator to the replication log of their range. `send` and `readsHere` are on the
  * hot path. It implements the coordinator's `LogRouter` interface.
  */
+import { Feature } from "../contracts/cluster_version.ts";
 import type { Consistency } from "../pipeline/consistency.ts";
 import { type ClientCommand, NO_CLIENT } from "../effects/effect.ts";
 import type { RequestId } from "../effects/log_entry.ts";
@@ -182,8 +183,14 @@ export class RequestRouter {
   get canHandOver(): boolean {
     return this.#ring.canHandOver;
   }
+  get carriesWatches(): boolean {
+    return this.#reconfigurator.version.allows(Feature.CarriedWatches);
+  }
   get hasPausedClients(): boolean {
     return this.#logs.hasPausedClients;
+  }
+  isPausedAlone(id: number): boolean {
+    return this.#logs.isPausedAlone(id);
   }
   get blockedReason(): string | undefined {
     return this.#reconfigurator.blockedReason;

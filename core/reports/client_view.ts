@@ -1,3 +1,4 @@
+import type { KeyName } from "../effects/effect.ts";
 import type { Blockable } from "../pipeline/blocked_request.ts";
 import type { Session } from "../pipeline/session.ts";
 import type { Usage } from "../stats/client_usage.ts";
@@ -25,7 +26,7 @@ export interface ClientView {
   queuedBytes: number;
   readonly replies: Blockable;
   /** Undefined unless the client watches keys. */
-  readonly watchedKeys?: object | undefined;
+  readonly watchedKeys?: { readonly keys: readonly KeyName[] | undefined } | undefined;
   /** Forgets the keys that the client watches for its next transaction. */
   unwatch(): void;
   /** Sends `message[0, length)`, borrowed for the call, after the replies to earlier requests. */

@@ -26,6 +26,7 @@ import { ANY_KEY } from "../../effects/replica_datastore.ts";
 import { Answer, answerOf, renewalOf, stepCommand } from "../../replication/transactions/steps.ts";
 import { Failure, FailureKind, Reply, ReplyKind } from "../../pipeline/reply.ts";
 import { type ByRange, type Decision, type Program, SPANNED_KEYS_MAX as KEYS_MAX } from "../../contracts/spanning.ts";
+import { noLog } from "../../replication/requests/request_failures.ts";
 import type { Ranges, SpanParts, StepReply } from "./ranges.ts";
 
 /** The limit on the rounds in which a request discovers keys. */
@@ -258,6 +259,10 @@ export class Attempt {
     assert(kind !== StepKind.Finish || this.#phase === "committed", "only a committed transaction is finished");
     const locksOrPrepares = keys.length > 0 || kind === StepKind.Prepare;
     assert(!locksOrPrepares || this.#phase === "undecided", "no range is locked or prepared after the commit is sent");
+    // Only a lock keeps a paused log from ending, so a first step could be lost with it.
+    if (!this.#tickets.has(range) && keys.length > 0 && this.#parts.router.isPausedAlone(range)) {
+      return Promise.resolve(noLog);
+    }
     const ticket = this.#tickets.get(range);
     const watch = keys.length > 0 && ticket === undefined ? this.#watches.get(range) : undefined;
     const ranges = others.map((other) => this.#ranges.tokenOf(other));

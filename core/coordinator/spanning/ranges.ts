@@ -64,6 +64,9 @@ export class Ranges implements SpanContext {
   get hasOneKeyspace(): boolean {
     return this.#cluster.keyspace === "whole";
   }
+  get carriesWatches(): boolean {
+    return this.#cluster.logs.length > 0 && this.#parts.router.carriesWatches;
+  }
   countReceivers(message: Request): Promise<number> {
     return this.#parts.countReceivers(message);
   }

@@ -6,6 +6,7 @@ import type { ByRange, Program } from "../../contracts/spanning.ts";
 import { BLIND } from "../../replication/transactions/steps.ts";
 import { sleep } from "../../system/clock.ts";
 import { Attempt, exceedsLimits, nameTransaction, type RangeWatch, Restart } from "./attempt.ts";
+import { carryWatches } from "./carried_watches.ts";
 import { Ranges, type SpanParts } from "./ranges.ts";
 
 /** Maximum backoff between attempts. The backoff starts at up to 1 ms, and doubles. */
@@ -48,13 +49,13 @@ export async function runAttempts(
     const ranges = new Ranges(parts);
     const { refusal } = ranges;
     if (refusal !== undefined) return refusal;
-    // The next log of a range doesn't know what has changed since the WATCH.
-    for (const [range, { watched }] of watches) if (!ranges.has(range)) return Reply.of(watched.changedReply);
+    const carried = carryWatches(watches, ranges);
+    if (carried === undefined) return Reply.of([...watches.values()][0]!.watched.changedReply);
     const program = programOf(ranges);
     if (!(program instanceof Failure) && program.isBlind) name = BLIND + nameTransaction(parts);
     const outcome: Reply | Failure | Restart = program instanceof Failure
       ? program
-      : await new Attempt(parts, ranges, level, watches, name).run(program, discovered);
+      : await new Attempt(parts, ranges, level, carried, name).run(program, discovered);
     if (!(outcome instanceof Restart)) return outcome;
     if (clock.now() >= deadline) return outcome.failure;
     discovered = outcome.keys;

@@ -40,14 +40,14 @@ function nodesOf({ nearest, learners = [] }: ReplicaSet, { nodes }: Topology): [
     some.map((node) => nodes[node]!).sort((a, b) => compare(a.datacenter, b.datacenter) || compare(a.rack, b.rack));
   return [sorted(nearest), sorted(learners)];
 }
-function hashOf(replicaSet: ReplicaSet, topology: Topology): number {
+function hashOf(replicaSet: ReplicaSet, topology: Topology, hasGroups = usesAutomatic(topology.groups)): number {
   const [owners, learners] = nodesOf(replicaSet, topology);
   // While a lost node is being removed, it is left out of its replica sets (`ClusterConfig.excluded`). One range may
   // then have the voters A, B and C, and another the voters A and B and the learner C. The separator gives these two
   // ranges different hashes.
   const separator = learners.length > 0 && topology.voters.length < topology.owners.length ? ["learners"] : [];
   // A version without automatic groups would send their keys to the wrong logs, so it must not find any log.
-  if (usesAutomatic(topology.groups)) separator.push("automatic groups");
+  if (hasGroups) separator.push("automatic groups");
   return Math.floor(
     hash48([...owners.map(locationOf), ...separator, ...learners.map(identityOf)].join(";")) / START_COUNT,
   );
@@ -55,17 +55,24 @@ function hashOf(replicaSet: ReplicaSet, topology: Topology): number {
 /** The id of a replica set's log, which identifies the replicas and the configuration in which the log began. */
 export function logIdOf(replicaSet: ReplicaSet, topology: Topology, { number, kept }: LogConfig): number {
   const hash = hashOf(replicaSet, topology);
-  return kept?.find((id) => Math.floor(id / START_COUNT) === hash) ?? hash * START_COUNT + number % START_COUNT;
+  // A log keeps its id when the first automatic group forms elsewhere, or the last one ends.
+  const hashes = [hash, hashOf(replicaSet, topology, !usesAutomatic(topology.groups))];
+  return kept?.find((id) => hashes.includes(Math.floor(id / START_COUNT))) ?? hash * START_COUNT + number % START_COUNT;
 }
 
-/** The replica sets of the ring `before` that have the same keys and the same replicas in the ring `after`. */
-export function findUnchanged(before: Topology, after: Topology): readonly ReplicaSet[] {
+/**
+ * The replica sets of the ring `before` that have the same keys and the same replicas in the ring `after`. A regrouping
+ * has such sets only with `regroupsPartially`.
+ */
+export function findUnchanged(before: Topology, after: Topology, regroupsPartially = false): readonly ReplicaSet[] {
   // A change of the `keep-together` groups assigns keys to other ranges, so all logs are replaced. A script that was
-  // routed with the old groups then finds no log, instead of running in the wrong range.
-  if (groupsText(before.groups) !== groupsText(after.groups)) return [];
+  // routed with the old groups then finds no log, instead of running in the wrong range. A regrouping needs no such
+  // fence: with the ranges of an earlier ring, a key's new token leads to its right log, or to one that has ended.
+  const isRegrouping = (before.groups?.nextAutomatic ?? after.groups?.nextAutomatic) !== undefined;
+  if (groupsText(before.groups) !== groupsText(after.groups) && !(isRegrouping && regroupsPartially)) return [];
   const names = new Map(
     [before, after].flatMap((ring) =>
-      ring.replicaSets.replicaSets.map((set) => [set, `${hashOf(set, ring)} ${set.nearest.length}`] as const)
+      ring.replicaSets.replicaSets.map((set) => [set, `${hashOf(set, ring, false)} ${set.nearest.length}`] as const)
     ),
   );
   const changed = new Set<string | undefined>();

@@ -35,6 +35,8 @@ export interface MembershipView {
   readonly hasGossip: boolean;
   /** The automatic groups to form when a single range is split. */
   readonly learned?: AutomaticGroups | undefined;
+  /** True if the cluster version allows `Feature.PartialRegrouping`. */
+  readonly regroupsPartially?: boolean;
   /** The announcements of this node and of the live peers with the same configuration, by identity. */
   readonly nodes: ReadonlyMap<string, Announcement>;
   /** False while a node of the ring is connected but has another configuration. It must not be treated as down. */
@@ -55,7 +57,8 @@ export interface MembershipView {
 }
 
 /** What a node knows about itself. */
-export interface LocalState extends Pick<MembershipView, "topology" | "desired" | "hasGossip" | "learned"> {
+export interface LocalState
+  extends Pick<MembershipView, "topology" | "desired" | "hasGossip" | "learned" | "regroupsPartially"> {
   readonly identity: string;
   readonly startedAt: number;
   readonly own: Announcement;

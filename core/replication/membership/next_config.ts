@@ -259,13 +259,13 @@ interface Impact {
 const impactsOn = memoized((_: Topology) => new Map<number, Impact>());
 const IMPACTS_MAX = 16;
 
-function impactOf({ config, topology, desired }: MembershipView, next: ClusterConfig): Impact {
+function impactOf({ config, topology, desired, regroupsPartially }: MembershipView, next: ClusterConfig): Impact {
   const impacts = impactsOn(topology);
   const known = impacts.get(changeId(next));
   if (known !== undefined) return known;
   const after = topologyOf(next, desired, topology.local);
   const hasLogs = config.phase === Phase.Running && next.phase === Phase.Running;
-  const unchanged = new Set(hasLogs ? findUnchanged(topology, after) : []);
+  const unchanged = new Set(hasLogs ? findUnchanged(topology, after, regroupsPartially) : []);
   const promotes = promotesLearners(config, next);
   const indexes = topology.replicaSets.replicaSets.filter((set) => !unchanged.has(set))
     .flatMap(({ nearest, learners = [] }) => promotes ? [...nearest, ...learners] : nearest);

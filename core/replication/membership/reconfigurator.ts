@@ -423,7 +423,8 @@ export class Reconfigurator {
     const self = { identity: identityOf(desired.self), startedAt, own, topology, desired: desired.ring, hasGossip };
     const learned = this.#parts.map.map?.learned?.groups
       .filter(({ database }) => database === undefined || this.version.allows(Feature.DatabaseGroups));
-    return createMembershipView({ ...self, learned, isCandidate: this.isCandidate }, this.#parts.peers);
+    const groups = { learned, regroupsPartially: this.version.allows(Feature.PartialRegrouping) };
+    return createMembershipView({ ...self, ...groups, isCandidate: this.isCandidate }, this.#parts.peers);
   }
   #changeView(): ChangeView {
     const { clock, random, isIdle, logEnds } = this.#parts;

@@ -463,11 +463,12 @@ export class Participant {
   }
   hasWatchedChanged({ watched, awaited }: ClientCommand): boolean {
     if (watched === undefined) return false;
-    const { log, node: { locks } } = this.#replica;
+    const { log, replicaSet, node: { locks } } = this.#replica;
     // If none of the keys existed, neither a flush nor the late removal of an expired key changes them.
     const removes = (effect: Effect) => isFlush(effect) || locks!.codec.isDeletion(effect);
     const isIgnored = (effect: Effect) => locks!.codec.isUnwatched(effect) || (awaited.length > 0 && removes(effect));
-    return log.hasWatchedChanged(watched, locks && isIgnored);
+    return watched.byLog?.some((watch) => locks!.hasChanged(watch, replicaSet.id, isIgnored)) ??
+      log.hasWatchedChanged(watched, locks && isIgnored);
   }
   /**
    * Executes the read of a `Lock` step, and replies. The reply's log position is the ticket, which later steps must
