@@ -2,13 +2,22 @@
  * Makes a server that is out of memory run writes that can't be refused any more: the rest of a committed transaction,
  * or what the primary has accepted. Redis exempts only its own master and scripts from `maxmemory`, and a script can't
  * run every command. So the limit is raised by what these writes need, and is restored in the same pipeline.
+ *
+ * An operator may set the limit at any moment, and Redis has no conditional CONFIG SET. So each change also reads the
+ * value that it replaces. If this node didn't write that value, it is the operator's, and is put back.
  */
 import type { Memory } from "../../../core/reports/capacity.ts";
-import { noSink } from "../../../core/pipeline/reply.ts";
+import { noSink, type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import { commandOf } from "../wire/build_request.ts";
+import { ReplyCursor } from "../wire/reply_cursor.ts";
+import { sinkOf } from "./datastore_calls.ts";
+import { settingOf } from "./server_rights.ts";
 import type { WriteLink } from "./write_link.ts";
 
 export const memoryQuery = commandOf("INFO", "memory");
+const GET = commandOf("CONFIG", "GET", "maxmemory");
+const MULTI = commandOf("MULTI");
+const EXEC = commandOf("EXEC");
 
 /** Headroom for the buffers of other connections, which also count toward `maxmemory`. */
 const SPARE_BYTES = 1024 * 1024;
@@ -22,19 +31,70 @@ export function isNearLimit({ usedBytes, limitBytes }: Memory, extraBytes: numbe
   return usedBytes <= limitBytes * (1 + DIFFERENCE) + extraBytes;
 }
 
-/** Calls `send`, which synchronously sends `byteCount` bytes of writes. Returns true if the limit was raised. */
-export function sendPastLimit(
-  link: WriteLink,
-  memory: Memory | undefined,
-  byteCount: number,
-  send: () => void,
-): boolean {
-  const { usedBytes = 0, limitBytes = 0 } = memory ?? {};
-  const neededBytes = usedBytes + QUEUED_FACTOR * byteCount + SPARE_BYTES;
-  const isRaised = limitBytes > 0 && limitBytes < neededBytes;
-  const setLimit = (bytes: number) => link.sendCommand(commandOf("CONFIG", "SET", "maxmemory", String(bytes)), noSink);
-  if (isRaised) setLimit(neededBytes);
-  send();
-  if (isRaised) setLimit(limitBytes);
-  return isRaised;
+/** The `maxmemory` of a server, for all replicas that share its link. Limits are text, because they can exceed 2^53. */
+export class MemoryLimit {
+  readonly #link: Pick<WriteLink, "sendCommand" | "isOpen">;
+  /** The operator's limit. */
+  #wanted = "0";
+  /** The server's limit, according to the replies so far. */
+  #current = "0";
+  /** The number of changes that have no reply yet. */
+  #pending = 0;
+
+  constructor(link: Pick<WriteLink, "sendCommand" | "isOpen">) {
+    this.#link = link;
+  }
+
+  /**
+   * Calls `send`, which synchronously sends `byteCount` bytes of writes. `memory` is from the link's latest reply.
+   * Returns true if the limit was raised.
+   */
+  sendPast(memory: Pick<Memory, "usedBytes" | "limitBytes"> | undefined, byteCount: number, send: () => void): boolean {
+    const { usedBytes = 0, limitBytes = 0 } = memory ?? {};
+    if (this.#pending === 0) this.#wanted = this.#current = String(limitBytes);
+    const neededBytes = usedBytes + QUEUED_FACTOR * byteCount + SPARE_BYTES;
+    const isRaised = limitBytes > 0 && this.#wanted !== "0" && Number(this.#wanted) < neededBytes;
+    if (isRaised) this.#swap(String(neededBytes));
+    send();
+    if (isRaised) this.#swapAtomically(this.#wanted);
+    return isRaised;
+  }
+
+  /** A full server refuses transactions, but runs commands that it reads together without serving another client. */
+  #swap(limit: string): void {
+    this.#link.sendCommand(GET, sinkOf((reply) => this.#found(settingOf(reply)), () => {}));
+    this.#sendLast(commandOf("CONFIG", "SET", "maxmemory", limit), ({ kind }) => {
+      if (kind === ReplyKind.Error) return;
+      this.#current = limit;
+      this.#settle();
+    });
+  }
+  /** After large writes, the server's reads can end anywhere, so only a transaction keeps the commands together. */
+  #swapAtomically(limit: string): void {
+    for (const command of [MULTI, GET, commandOf("CONFIG", "SET", "maxmemory", limit)]) {
+      this.#link.sendCommand(command, noSink);
+    }
+    this.#sendLast(EXEC, (reply) => {
+      const cursor = new ReplyCursor().begin(reply);
+      if (cursor.count === 2 && cursor.next().count === 2) {
+        this.#found(cursor.next().next().text);
+        if (cursor.next().text === "OK") this.#current = limit;
+      }
+      this.#settle();
+    });
+  }
+  #sendLast(command: Uint8Array, onReply: (reply: Reply) => void): void {
+    this.#pending++;
+    const replied = (reply: Reply) => {
+      this.#pending--;
+      onReply(reply);
+    };
+    this.#link.sendCommand(command, sinkOf(replied, () => void this.#pending--));
+  }
+  #found(limit: string | undefined): void {
+    if (limit !== undefined && limit !== this.#current) this.#wanted = this.#current = limit;
+  }
+  #settle(): void {
+    if (this.#pending === 0 && this.#current !== this.#wanted && this.#link.isOpen) this.#swap(this.#wanted);
+  }
 }

@@ -28,6 +28,7 @@ import { buildRequest, commandOf } from "../wire/build_request.ts";
 import { ExpiringKeys } from "./expiring_keys.ts";
 import { Journal } from "./journal.ts";
 import { patienceFor, type ServerWork } from "../../../core/storage/server_work.ts";
+import { MemoryLimit } from "./memory_limit.ts";
 import { OwnTransactions } from "./own_transactions.ts";
 import { RecentOverwrites } from "./recent_overwrites.ts";
 import { RedisReplica, type RedisReplicaParts } from "./redis_replica.ts";
@@ -82,6 +83,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   /** The address of the server, for the node log. */
   readonly #address: string;
   readonly #link: WriteLink;
+  readonly #memoryLimit: MemoryLimit;
   readonly #transactions: OwnTransactions;
   readonly #rights: ServerRights;
   /** A script has failed to publish although the server seemed to allow it. */
@@ -115,6 +117,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
       parts,
       this,
     );
+    this.#memoryLimit = new MemoryLimit(this.#link);
     this.#transactions = new OwnTransactions(this.#link, options.protocol.table, codec.locksDatabase);
     this.#rights = new ServerRights(options.protocol.table, parts.logger, this.#address);
     this.#overwrites = new RecentOverwrites(() => parts.clock.wall());
@@ -261,6 +264,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
       journal,
       link: this.#link,
       transactions: this.#transactions,
+      memoryLimit: this.#memoryLimit,
       overwrites: this.#overwrites,
       expiring: this.#expiring,
       keyCount: () => this.#keyCount,

@@ -37,7 +37,7 @@ import type { Memory } from "../../../core/reports/capacity.ts";
 import { sendBefore } from "./deadlines.ts";
 import { type ExpiringKeys, LoggedWithValues } from "./expiring_keys.ts";
 import { librariesQuery } from "./function_scripts.ts";
-import { isNearLimit, memoryQuery, sendPastLimit } from "./memory_limit.ts";
+import { isNearLimit, type MemoryLimit, memoryQuery } from "./memory_limit.ts";
 import { isOutOfMemory } from "./full_server.ts";
 import type { Journal } from "./journal.ts";
 import { LOCKS_DATABASE, STEP_BYTES } from "../../../core/effects/locks.ts";
@@ -68,6 +68,7 @@ import { isOfConsumer } from "../effects/streams.ts";
 
 export interface RedisReplicaParts extends ScriptParts {
   readonly journal: Journal;
+  readonly memoryLimit: MemoryLimit;
   readonly cursors: ServerCursors;
   readonly overwrites: RecentOverwrites;
   readonly expiring: ExpiringKeys;
@@ -210,7 +211,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
   }
   #executePastLimit(command: ClientCommand, task: ExecuteTask): void {
     const execute = () => this.executeNow({ ...command, exceedsLimit: false }, task);
-    this.#withMemory((memory) => sendPastLimit(this.parts.link, memory, command.bytes.length, execute), task);
+    this.#withMemory((memory) => this.parts.memoryLimit.sendPast(memory, command.bytes.length, execute), task);
   }
   /** Queries the server's memory use, then calls `run`, with undefined if the server doesn't report it. */
   #withMemory(run: (memory: Memory | undefined) => void, task: { failed(): void }): void {
@@ -478,7 +479,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
       ? 2 * Math.max(STEP_BYTES, effects.byteCount)
       : 0;
     const allowed = memory !== undefined && isNearLimit(memory, extraBytes) ? memory : undefined;
-    this.#isAtLimit = sendPastLimit(this.parts.link, allowed, effects.byteCount, () => this.#apply(effects, task));
+    this.#isAtLimit = this.parts.memoryLimit.sendPast(allowed, effects.byteCount, () => this.#apply(effects, task));
   }
   #apply(effects: EffectList, task: ApplyTask): void {
     const { link, codec, journal } = this.parts;
