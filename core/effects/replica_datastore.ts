@@ -10,6 +10,7 @@ import type { EffectList } from "./effect_list.ts";
 import type { EntryRange } from "./entry_codec.ts";
 import type { EpochStart, LogBase } from "./log_entry.ts";
 import type { MapStore } from "./map_store.ts";
+import type { DatastoreMemory, RangeMemory } from "./replica_memory.ts";
 import type { Reply } from "../pipeline/reply.ts";
 import type { Request } from "../pipeline/request.ts";
 
@@ -150,6 +151,8 @@ export interface DatastoreStatus {
   readonly patience?: number;
   /** Undefined unless this process writes the data to a disk. */
   readonly disk?: DiskHealth | undefined;
+  /** Undefined for a server, which keeps its memory limit by itself. */
+  readonly memory?: DatastoreMemory | undefined;
 }
 
 export interface DiskHealth {
@@ -303,6 +306,7 @@ export interface ReplicaDatastore {
    */
   readonly keyCount?: number | undefined;
   readonly disk?: ReplicaDisk | undefined;
+  readonly memory?: RangeMemory;
   readonly largeValues?: LargeValues;
   /**
    * The free disk space of the followers. With a `disk`, it is set before `execute` and `apply`, which refuse writes of

@@ -46,6 +46,7 @@ export function createRunningLogs(
     get disk() {
       return datastore!.disk;
     },
+    memory: datastore!.memory,
     get restarts() {
       return datastore!.restarts;
     },

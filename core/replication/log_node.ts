@@ -17,6 +17,8 @@ import type { EffectList } from "../effects/effect_list.ts";
 import type { LockCodec } from "../effects/locks.ts";
 import type { HybridClock } from "./log/hybrid_clock.ts";
 import type { RequestId } from "../effects/log_entry.ts";
+import type { DatastoreMemory } from "../effects/replica_memory.ts";
+import type { SpacedSlices } from "../system/slices.ts";
 import type { Random } from "../system/random.ts";
 import type { Replica } from "../contracts/replica.ts";
 import type { Reply } from "../pipeline/reply.ts";
@@ -174,6 +176,9 @@ export interface LogNode {
   readonly counters: LogCounters;
   readonly resyncThrottle: ResyncThrottle;
   readonly keys: KeyNames;
+  readonly datastoreMemory: DatastoreMemory | undefined;
+  /** The time that all primaries of the node share for a backlog of evictions. */
+  readonly evictionSlices: SpacedSlices;
   /** Undefined if the protocol has no transactions. */
   readonly locks?: LockHost | undefined;
   /** Called with the entries of a former primary that were discarded. */

@@ -15,8 +15,9 @@ import type { LogArchive } from "../system/log_archive.ts";
 import type { RequestId } from "../effects/log_entry.ts";
 import { IdMap } from "../lib/id_map.ts";
 import type { Random } from "../system/random.ts";
-import { runSlice, type Step } from "../system/slices.ts";
+import { runSlice, SpacedSlices, type Step } from "../system/slices.ts";
 import type { DatastoreStatus, ReplicaDatastore } from "../effects/replica_datastore.ts";
+import type { DatastoreMemory } from "../effects/replica_memory.ts";
 import type { Replica } from "../contracts/replica.ts";
 import type { Reply, ReplySink } from "../pipeline/reply.ts";
 import type { RunningLogsLinks } from "./running_logs_links.ts";
@@ -35,6 +36,7 @@ import {
   type LogTimings,
   membersOf,
 } from "./log_node.ts";
+import { MemoryKeeper } from "./memory/memory_keeper.ts";
 import type { LogEnd } from "./membership/announcement.ts";
 import { type Ending, findLogEnd } from "./replica/log_end.ts";
 import { LogReplica } from "./replica/log_replica.ts";
@@ -109,6 +111,8 @@ export class RunningLogs implements LogNode, Flushable {
   readonly resyncThrottle: ResyncThrottle;
   readonly keys: KeyNames;
   readonly locks: LockHost | undefined;
+  readonly datastoreMemory: DatastoreMemory | undefined;
+  readonly evictionSlices: SpacedSlices;
   readonly counters: LogCounters = createCounters();
   readonly origin: number;
   readonly batchedOrigin: number;
@@ -121,6 +125,7 @@ export class RunningLogs implements LogNode, Flushable {
 
   readonly #options: RunningLogsOptions;
   readonly #memory: LogMemory;
+  readonly #keeper: MemoryKeeper | undefined;
   readonly #replicaSets = new IdMap<LogCoordinator>();
   #replicas: readonly LogReplica[] = [];
   #requestCount = 0;
@@ -165,6 +170,9 @@ export class RunningLogs implements LogNode, Flushable {
     });
     this.#memory = new LogMemory(sizes.log, sizes.keyNames, options.archive);
     this.#datastoreRestarts = datastore.restarts;
+    this.datastoreMemory = datastore.memory;
+    this.#keeper = datastore.memory && new MemoryKeeper(datastore.memory);
+    this.evictionSlices = new SpacedSlices(clock);
     this.now = clock.now();
     this.health = new HealthTable(this);
     this.#contacts = this.health.contacts;
@@ -198,8 +206,12 @@ export class RunningLogs implements LogNode, Flushable {
       coordinator.replica?.end();
       this.#replicaSets.delete(coordinator.replicaSet.id);
     }
-    this.#replicas = this.#replicas.filter(({ replicaSet }) => ids.has(replicaSet.id));
+    this.#setReplicas(this.#replicas.filter(({ replicaSet }) => ids.has(replicaSet.id)));
     return waiting;
+  }
+  #setReplicas(replicas: readonly LogReplica[]): void {
+    this.#replicas = replicas;
+    if (this.#keeper !== undefined) this.#keeper.shards = replicas.flatMap(({ memory }) => memory ?? []);
   }
   /** Starts the logs of these replica sets, unless they are already running. */
   use(replicaSets: readonly LogReplicaSet[], keys: ReadonlyMap<number, InitialKeys | undefined>): void {
@@ -219,7 +231,7 @@ export class RunningLogs implements LogNode, Flushable {
       if (!membersOf(replicaSet).includes(self)) continue;
       const datastore = this.#options.datastoreOf(replicaSet);
       const replica = coordinator.replica = new LogReplica(this, replicaSet, datastore, this.#memory, coordinator);
-      this.#replicas = [...this.#replicas, replica];
+      this.#setReplicas([...this.#replicas, replica]);
       replica.messages = replica.log.observer = this.#options.sourceOf?.(replica);
       if (this.isDatastoreDown) replica.datastoreDown();
       const initial = keys.get(replicaSet.id);
@@ -432,6 +444,8 @@ export class RunningLogs implements LogNode, Flushable {
     this.#transfers.tick(this.peers, this.now, this.timings.heartbeatInterval);
     for (const coordinator of this.#replicaSets.values()) if (!coordinator.isFrozen) coordinator.resend(isDown);
     for (const replica of this.#replicas) if (!replica.coordinator.isFrozen) replica.tick();
+    if (this.datastoreMemory?.relieve()) this.#options.tick.schedule(this);
+    this.#keeper?.tick();
     this.#trimLogs();
   }
   #checkHealth(lateMs: number): void {
@@ -475,6 +489,7 @@ export class RunningLogs implements LogNode, Flushable {
     if (this.#isStopped) return;
     this.#isAwake = false;
     this.wake();
+    this.#keeper?.flush();
     const items = this.#scheduled;
     this.#scheduled = [];
     for (const item of items) item.flush();
@@ -663,6 +678,8 @@ export class RunningLogs implements LogNode, Flushable {
       case "busy":
         return coordinator.onBusy();
       case "status":
+        coordinator.replica?.memory?.onStatus(peer, message.memory);
+        this.#keeper?.usePeerLimits();
         return coordinator.statuses.receive(peer, message);
       default:
         coordinator.replica?.receive(peer, message);

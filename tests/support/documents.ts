@@ -48,6 +48,7 @@ import referenceLimits from "../../docs/reference/limits.md" with { type: "text"
 import referenceBenchmarks from "../../docs/reference/benchmarks.md" with { type: "text" };
 import internalsArchitecture from "../../docs/internals/architecture.md" with { type: "text" };
 import internalsMessages from "../../docs/internals/messages.md" with { type: "text" };
+import internalsEviction from "../../docs/internals/eviction.md" with { type: "text" };
 import internalsHealth from "../../docs/internals/health.md" with { type: "text" };
 import internalsLog from "../../docs/internals/log.md" with { type: "text" };
 import internalsPlacement from "../../docs/internals/placement.md" with { type: "text" };
@@ -112,6 +113,7 @@ export const documents: Readonly<Record<string, string>> = {
   "docs/reference/limits.md": referenceLimits,
   "docs/reference/benchmarks.md": referenceBenchmarks,
   "docs/internals/architecture.md": internalsArchitecture,
+  "docs/internals/eviction.md": internalsEviction,
   "docs/internals/health.md": internalsHealth,
   "docs/internals/messages.md": internalsMessages,
   "docs/internals/log.md": internalsLog,

@@ -257,6 +257,24 @@ export class RandomMessages {
       })),
       isUnfit: this.optional(() => this.flag()),
       room: this.optional(() => this.integer()),
+      memory: this.optional(() => ({
+        evictsAt: this.integer(),
+        shardBytes: this.integer(),
+        overflowBytes: this.integer(),
+      })),
+    }),
+    evict: () => ({
+      type: "evict",
+      epoch: this.integer(),
+      after: this.integer(),
+      bytes: this.integer(),
+      rankMax: this.integer(),
+    }),
+    sample: () => ({
+      type: "sample",
+      end: this.integer(),
+      keyCount: this.integer(),
+      keys: this.list(() => ({ rank: this.integer(), bytes: this.integer() })),
     }),
     request: () => ({
       type: "request",

@@ -34,6 +34,7 @@ import { Consistency } from "../../pipeline/consistency.ts";
 import { entry } from "../../effects/entry_codec.ts";
 import { clientCommand, effect, entryId, epochStart, keyName, logBase, requestId } from "../../effects/log_codec.ts";
 import type { ValuePart } from "../../effects/replica_datastore.ts";
+import type { SampledKey } from "../../effects/replica_memory.ts";
 import type { Fault, FaultKind } from "../../reports/health.ts";
 import type { CopyRate } from "../../reports/node_view.ts";
 import { announcement } from "../membership/announcement.ts";
@@ -46,6 +47,7 @@ import {
   type Gap,
   type HealthReport,
   type LogSummary,
+  type MemoryStatus,
   type Message,
   type NodeMessage,
   type Outcome,
@@ -171,6 +173,7 @@ const message: UnionCodec<Message> = union<Message>({
     ),
     isUnfit: added(flag),
     room: added(integer),
+    memory: added(struct<MemoryStatus>({ evictsAt: integer, shardBytes: integer, overflowBytes: integer })),
   },
   request: attempt,
   read: { id: requestId, attempt: integer, after: optional(entryId), command: clientCommand },
@@ -270,6 +273,8 @@ const message: UnionCodec<Message> = union<Message>({
   recorded: { since: optional(integer), ...attempt },
   // A request that also identifies the client's connection, and may have a deadline.
   detailed: { since: optional(integer), isRecorded: flag, client: integer, deadline: optional(integer), ...attempt },
+  evict: { epoch: integer, after: integer, bytes: integer, rankMax: integer },
+  sample: { end: integer, keyCount: integer, keys: list(struct<SampledKey>({ rank: integer, bytes: integer })) },
 });
 
 /** Appends a message to the payload in `out`. */

@@ -18,6 +18,7 @@ import type { ClientCommand, Effect, EntryId, KeyName } from "../../effects/effe
 import type { EntryRange } from "../../effects/entry_codec.ts";
 import type { Entry, EpochStart, LogBase, RequestId } from "../../effects/log_entry.ts";
 import type { ValuePart } from "../../effects/replica_datastore.ts";
+import type { KeySample } from "../../effects/replica_memory.ts";
 import type { Fault } from "../../reports/health.ts";
 import type { ReplicaLag } from "../../reports/node_view.ts";
 import type { Abridged } from "../membership/abridged.ts";
@@ -69,6 +70,16 @@ export interface PrimaryStatus {
   /** True if the primary's data is exactly the result of its log. */
   readonly isConsistent: boolean;
   readonly epochs: readonly EpochStart[];
+}
+
+/** What a replica reports of its node's embedded engine, in bytes. */
+export interface MemoryStatus {
+  /** The node's memory limit; 0 if it has none, or evicts no keys. */
+  readonly evictsAt: number;
+  /** This shard's part of `evictsAt`, if keys are spread evenly over the ring. */
+  readonly shardBytes: number;
+  /** The memory that clients must free before the node has room for more data. */
+  readonly overflowBytes: number;
 }
 
 /** A clock sample in a heartbeat, from which nodes estimate their clock skew. */
@@ -217,6 +228,8 @@ export type Message =
      * versions.
      */
     readonly room: number | undefined;
+    /** Undefined if all its fields would be 0, and from versions before 0.6. */
+    readonly memory?: MemoryStatus | undefined;
   }
   | Attempt & { readonly type: "request" }
   /**
@@ -320,6 +333,18 @@ export type Message =
     /** True if the follower's log reaches back far enough to deduplicate retries. */
     readonly remembersRequests: boolean;
   }
+  // ---- Eviction (memory/)
+  /** From a replica that exceeds its memory limit: the entries that follow `after` should evict `bytes` of keys. */
+  | {
+    readonly type: "evict";
+    readonly epoch: number;
+    readonly after: number;
+    readonly bytes: number;
+    /** Keys with a higher `SampledKey.rank` stay. */
+    readonly rankMax: number;
+  }
+  /** The answer to `evict`, unless the replica already has it: the primary's keys at the position `end`. */
+  | KeySample & { readonly type: "sample"; readonly end: number }
   // ---- Elections
   | {
     readonly type: "prepare";

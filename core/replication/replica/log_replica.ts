@@ -11,6 +11,7 @@
  *     catch_up.ts           a replica joins a new primary: it sends its divergent entries, and receives what it missed
  *     datastore_link.ts     the datastore, which may answer later
  *     disk_room.ts          which writes the disks of a majority have room for
+ *     memory/               evicts keys, or refuses writes, for the replica with the least memory
  *     log/stored_log.ts     the log, and the persistent election state
  *     log/merge.ts          merges divergent entries into the primary's log
  *     datacenters/          the primary pulls the entries of other datacenters, and sends them its own
@@ -36,6 +37,7 @@ import type { KnownPrimary } from "./known_primary.ts";
 import { LocalReads } from "./local_reads.ts";
 import type { LogMemory } from "../log/log_memory.ts";
 import { type LogNode, type LogReplicaSet, membersOf } from "../log_node.ts";
+import { ShardMemory } from "../memory/shard_memory.ts";
 import type { Message } from "../messages/messages.ts";
 import { StoredLog } from "../log/stored_log.ts";
 import { Primary } from "./primary.ts";
@@ -55,6 +57,8 @@ export class LogReplica implements SharedReplica {
   readonly log: StoredLog;
   readonly datastore: DatastoreLink;
   readonly room: DiskRoom;
+  /** Undefined in front of a server. */
+  readonly memory: ShardMemory | undefined;
   readonly known: KnownPrimary;
   readonly coordinator: ReplicaCoordinator;
 
@@ -99,6 +103,8 @@ export class LogReplica implements SharedReplica {
     this.log.needsNames = (position) => this.#mayBeLacked(position);
     this.datastore = new DatastoreLink(datastore, () => node.now);
     this.room = new DiskRoom(this, datastore.disk);
+    const { datastoreMemory } = node;
+    this.memory = datastore.memory && datastoreMemory && new ShardMemory(this, datastore.memory, datastoreMemory);
     this.coordinator = coordinator;
     this.sources = new RequestSources(replicaSet.replicas, node.sizes.moves);
     this.known = coordinator.known;
@@ -153,6 +159,7 @@ export class LogReplica implements SharedReplica {
   }
   /** Called at the end of each tick in which something happened. */
   flush(): void {
+    if (this.isPrimary) this.memory?.evictor.flush();
     this.room.update();
     this.#flushIsDue = false;
     this.reads.retry();
@@ -184,7 +191,8 @@ export class LogReplica implements SharedReplica {
     const canVote = this.log.canVote && !(hasKeptVote && this.role.kind === RoleKind.Joining);
     const primary = this.isPrimary ? { epoch, isDegraded, isConsistent, epochs } : undefined;
     const isUnfit = this.#wasReportedUnfit = this.isUnfit;
-    this.send(peer, { type: "status", promised, canVote, primary, isUnfit, room: this.room.reported });
+    const memory = this.memory?.status;
+    this.send(peer, { type: "status", promised, canVote, primary, isUnfit, room: this.room.reported, memory });
   }
 
   noteFull(): void {
@@ -305,6 +313,10 @@ export class LogReplica implements SharedReplica {
         return this.datastore.whenAnswered(() => this.catchUp.onJoin(from, message));
       case "catchup":
         return this.datastore.whenAnswered(() => this.catchUp.onCatchup(from, message));
+      case "evict":
+        return this.memory?.evictor.request(from, message);
+      case "sample":
+        return this.memory?.onSample(message);
       case "offer":
         return this.catchUp.onOffer(from, message);
       case "wanted":

@@ -257,10 +257,11 @@ export class Primary {
     return level === Consistency.One ? Infinity : this.#replica.room.ofMajority;
   }
   /**
-   * True if enough followers have disk space for the write. If they don't, a handover is pointless, because no other
-   * primary could commit the write either.
+   * False if a handover is pointless, because no other primary would accept the write either: too few followers have
+   * disk space for it, or a replica's embedded engine is out of memory.
    */
-  #fitsOnFollowers(request: LogRequest): boolean {
+  #fitsElsewhere(request: LogRequest): boolean {
+    if (this.#replica.node.datastoreMemory?.isRefusing) return false;
     return request.command.end - request.command.start < this.#roomFor(request);
   }
   /** Returns a call to the pool, after the datastore has answered it asynchronously. */
@@ -417,6 +418,16 @@ export class Primary {
     if (step.kind === StepKind.Wake && own !== undefined) this.blocked.suspend(request.id, false);
     this.#log(from, request, own, this.transactions.withExactRecords(effects), isLate);
   }
+  /** True if keys may be evicted now, between two commands. */
+  get mayEvict(): boolean {
+    const { datastore, node, coordinator } = this.#replica;
+    if (datastore.isBusy || datastore.isDeferring || node.isChangingRing || coordinator.isFrozen) return false;
+    return this.#serves(Consistency.One);
+  }
+  logEvictions(effects: EffectList): void {
+    if (this.blocked.count > 0) this.#noteChanges(effects.decode(), undefined);
+    this.#logSideEffects(this.#replica.messages?.withCauses(effects) ?? effects);
+  }
   /** Logs the effects of a command that has no result yet: expired keys, or the consumer of a blocked read. */
   #logSideEffects(effects: EffectList): void {
     if (effects.isEmpty) return;
@@ -455,7 +466,7 @@ export class Primary {
     if (isBlocking(kind)) this.blocked.remove(id);
     if (
       reply.kind === ReplyKind.Error && effects.isEmpty && !isFinal && node.isFull(reply) &&
-      this.#fitsOnFollowers(request)
+      this.#fitsElsewhere(request)
     ) {
       replica.noteFull();
       if (isLate) return;

@@ -25,7 +25,7 @@ export function usageOf(engine: Engine): DataUsage {
 
 function estimateUnevictable({ settings: { policy }, file, datasets, eviction }: Engine): number {
   if (policy.startsWith("allkeys")) return 0;
-  if (eviction.isFull || (policy === "noeviction" && file === undefined)) return Infinity;
+  if (eviction.isExhausted || (policy === "noeviction" && file === undefined)) return Infinity;
   const bytesOf = ({ keyspace, keyspace: { records }, encodings }: Dataset, id: number) => {
     if (policy !== "noeviction" && keyspace.expiryOf(id) !== 0) return 0;
     const canLeave = records.isCold(id) || (policy === "noeviction" && records.canBecomeCold(id));

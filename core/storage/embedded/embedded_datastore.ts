@@ -253,11 +253,11 @@ export class EmbeddedDataStore implements DataStore {
   }
   memoryRefusal(): string | undefined {
     const { eviction } = this.#parts.engine;
-    if (!eviction.isFull) return undefined;
+    if (!eviction.isFull && !eviction.isExhausted) return undefined;
     // Keys may have expired since the last command.
     eviction.makeRoom();
     this.#scheduleEnd();
-    return eviction.isFull ? outOfMemory : undefined;
+    return eviction.isFull || eviction.isExhausted ? outOfMemory : undefined;
   }
   get outage(): Outage | undefined {
     return this.#parts.engine.isFull ? { kinds: Kinds.Writes, failure: this.#refusal() } : undefined;

@@ -10,7 +10,7 @@ import { Items } from "./data_types/items.ts";
 import { Libraries } from "./libraries.ts";
 import { Dataset } from "./dataset.ts";
 import { Defragmentation } from "./defragmentation.ts";
-import { Eviction } from "./eviction.ts";
+import { Eviction, type SoftLimit } from "./eviction.ts";
 import { Expiry } from "./expiry.ts";
 import { ChangeBuffer } from "./file/change_buffer.ts";
 import type { Synchronous } from "./file/data_file.ts";
@@ -44,6 +44,7 @@ export interface EngineOptions {
   /** Default: no limit. */
   readonly maxMemoryBytes?: number;
   readonly maxMemoryPolicy?: EvictionPolicy;
+  readonly softLimit?: SoftLimit | undefined;
   readonly clock: Clock;
   readonly random: Random;
   /** Logs the progress of a slow startup. */
@@ -111,10 +112,12 @@ export class Engine {
     this.eviction = new Eviction({
       arena: this.arena,
       clock: this.clock,
+      random: this.random,
       freeSome: () => this.freeSome(),
       usage: this.usage,
       expiry: this.expiry,
       settings: this.settings,
+      softLimit: options.softLimit,
       datasets: () => this.datasets,
       changes: this.changes,
       canMakeCold: () => this.file?.isFull === false,

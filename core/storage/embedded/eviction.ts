@@ -14,10 +14,12 @@
  * exact order without the memory that it needs (`maxmemory-samples`).
  *
  * With ordered replication, replicas don't evict on their own. The primary does, and logs the deletions, like those of
- * expired keys (expiry.ts).
+ * expired keys (expiry.ts). If the node has several ranges, a command evicts nothing, because the coldest keys may be in
+ * another range: replication asks each range's primary for its part (replica/engine_memory.ts).
  */
 import type { Clock } from "../../system/clock.ts";
-import { SpacedSlices } from "../../system/slices.ts";
+import type { Random } from "../../system/random.ts";
+import { runSlice, SpacedSlices } from "../../system/slices.ts";
 import type { Dataset } from "./dataset.ts";
 import { type Expiry, ExpiryMode } from "./expiry.ts";
 import type { ChangeBuffer } from "./file/change_buffer.ts";
@@ -34,20 +36,50 @@ const SAMPLE_GROWTH = 2;
 /** Keys that one request removes at most, and bytes that it may write to the file. The next request continues. */
 const EVICTED_AT_ONCE_MAX = 1000;
 const WRITTEN_AT_ONCE_MAX = 4 << 20;
+/** A search visits this many neighbors at a time, and each key this many times at most, on average. */
+const SEARCHED_AT_ONCE = 8;
+const VISITS_PER_KEY = 4;
+/** The sizes of samples: the elements of a collection, and the keys with an expiry. */
+const SAMPLED_ELEMENTS = 5;
+const SAMPLED_KEYS = 256;
+/** Keys with an expiry may be this much larger than their sample suggests. */
+const ESTIMATE_MARGIN = 2;
 
 interface Candidate {
   readonly dataset: Dataset;
   readonly key: Uint8Array;
-  /** Higher is evicted first. */
-  readonly score: number;
+  readonly rank: number;
+}
+
+/** While the limit is `maxmemory`, memory is already freed above `bytes`. */
+export interface SoftLimit {
+  readonly maxmemory: number;
+  readonly bytes: number;
+}
+
+/** The range whose primary evicts. */
+export interface EvictionScope {
+  /** True if the range has all keys of the engine. */
+  readonly isWhole: boolean;
+  /** True if another replica of the range has no room for more data. */
+  readonly hasFullReplica: boolean;
+  evictedBytes: number;
+}
+
+/** Estimates the memory that removing a key frees. */
+export function memoryOf({ keyspace: { records }, encodings }: Dataset, id: number): number {
+  if (records.isCold(id)) return records.arena.sizeOf(id);
+  return Math.ceil(encodings.bytesOf(id, records.typeOf(id), SAMPLED_ELEMENTS));
 }
 
 export interface EvictionParts {
   readonly arena: Arena;
   readonly clock: Clock;
+  readonly random: Random;
   readonly usage: Usage;
   readonly expiry: Expiry;
   readonly settings: EngineSettings;
+  readonly softLimit: SoftLimit | undefined;
   /** What the tick will write to the file. */
   readonly changes: ChangeBuffer;
   /** One step of freeing removed keys and values. Returns false if there were none. */
@@ -59,14 +91,18 @@ export interface EvictionParts {
 }
 
 export class Eviction {
-  /** More memory is used than allowed, and nothing can be evicted. */
+  /** The running command must not add data: this node or another replica is over its limit, and can free nothing. */
   isFull = false;
+  /** The last `makeRoom` had to free memory, and found nothing. */
+  foundNothing = false;
   /** The running command may exceed the limit. */
   isExempt = false;
   /** Number of evicted keys. */
   evicted = 0;
-  /** If set, only these keys may be evicted: those of the replica set whose primary this node is. */
-  owns: ((key: Uint8Array, database: number) => boolean) | undefined;
+  /** Set while a primary runs a command. */
+  scope: EvictionScope | undefined;
+  /** Keys are evicted above this size too, for the sake of smaller replicas. It never refuses a write. */
+  peerLimit = Infinity;
   /** Called with every evicted key. `key` is borrowed. */
   onEvicted: ((database: number, key: Uint8Array) => void) | undefined;
   readonly #parts: EvictionParts;
@@ -77,6 +113,9 @@ export class Eviction {
   /** The bytes by which memory still exceeded `#limit` after the last request. */
   #backlog = 0;
   #limit = 0;
+  /** The mean size of the keys with an expiry, and when it was sampled, in `Usage.seconds`. */
+  #meanBytes = 0;
+  #measuredAt = -1;
   readonly #slices: SpacedSlices;
 
   constructor(parts: EvictionParts) {
@@ -86,24 +125,71 @@ export class Eviction {
 
   /** True if values must stay cold: the policy is `noeviction`, and `bytes` more would exceed `maxmemory`. */
   keepsValuesCold(bytes = 0): boolean {
-    const { arena, settings: { policy, values: { maxmemory } } } = this.#parts;
-    return maxmemory > 0 && policy === "noeviction" && arena.usedBytes + bytes > maxmemory;
+    const { arena, settings } = this.#parts;
+    return settings.policy === "noeviction" && arena.usedBytes + bytes > this.ownLimit;
   }
 
-  /** True if memory exceeds `maxmemory`, and the policy evicts keys. */
-  get isDue(): boolean {
-    const { arena, settings: { policy, values: { maxmemory } } } = this.#parts;
-    return maxmemory > 0 && policy !== "noeviction" && arena.usedBytes > maxmemory;
+  /** The size above which this node frees memory for its own sake; Infinity if there is none. */
+  get ownLimit(): number {
+    const { softLimit, settings: { values: { maxmemory } } } = this.#parts;
+    // If keys without an expiry filled the soft limit, a volatile policy would evict every other key at once.
+    return maxmemory === softLimit?.maxmemory && !this.#isVolatile ? softLimit.bytes : maxmemory || Infinity;
+  }
+  get #target(): number {
+    return this.#parts.settings.policy === "noeviction" ? this.ownLimit : Math.min(this.ownLimit, this.peerLimit);
+  }
+  /** True if memory exceeds `maxmemory`, and neither evictions nor cold values can change that. */
+  get isExhausted(): boolean {
+    const { arena, settings } = this.#parts;
+    const { maxmemory } = settings.values;
+    if (maxmemory === 0 || arena.usedBytes <= maxmemory) return false;
+    if (settings.policy === "noeviction") return this.foundNothing;
+    // Under a stream of writes, a few keys with an expiry are always waiting for their primaries to evict them.
+    return this.#isVolatile && arena.usedBytes - maxmemory > ESTIMATE_MARGIN * this.#estimateEvictable() &&
+      !this.#freeRemoved();
+  }
+  #estimateEvictable(): number {
+    const { evictableCount } = this;
+    const { seconds } = this.#parts.usage;
+    if (evictableCount > 0 && this.#measuredAt !== seconds) {
+      let [bytes, count] = [0, 0];
+      this.search(SAMPLED_KEYS, (dataset, id) => {
+        bytes += memoryOf(dataset, id);
+        count++;
+        return true;
+      });
+      this.#meanBytes = count && bytes / count;
+      this.#measuredAt = seconds;
+    }
+    return evictableCount * this.#meanBytes;
+  }
+  /** The bytes that evictions should free. It is 0 until the memory of removed keys has been freed. */
+  measureExcess(): number {
+    const { arena, settings } = this.#parts;
+    if (settings.policy === "noeviction" || arena.usedBytes <= this.#target || this.evictableCount === 0) return 0;
+    return this.#freeSlice() ? 0 : Math.max(0, arena.usedBytes - this.#target);
+  }
+  /** Returns true if more memory of removed keys may be left. */
+  #freeSlice(): boolean {
+    const { arena, clock } = this.#parts;
+    return runSlice(() => arena.usedBytes > this.#target && this.#freeRemoved(), clock);
   }
 
   /** To be called before each request of a client. Sets `isFull`. */
   makeRoom(): void {
-    const { arena, settings } = this.#parts;
-    const limit = settings.values.maxmemory;
-    this.isFull = false;
-    if (limit !== 0 && arena.usedBytes > limit) this.#shrinkTo(limit);
-    else this.#backlog = 0;
+    const { arena, settings, expiry } = this.#parts;
+    const { scope } = this;
+    const limit = this.#target;
+    this.isFull = this.foundNothing = false;
+    if (arena.usedBytes <= limit) this.#backlog = 0;
+    else if (settings.policy === "noeviction" || (expiry.mode === ExpiryMode.Remove && scope?.isWhole !== false)) {
+      this.#shrinkTo(limit);
+    } else {
+      this.#backlog = arena.usedBytes - limit;
+      this.isFull = expiry.mode === ExpiryMode.Remove && !this.isExempt && this.isExhausted;
+    }
     this.#limit = limit;
+    if (scope?.hasFullReplica && !this.isExempt && !this.#freeRemoved()) this.isFull = true;
   }
   /**
    * A request frees what the one before it has added. A backlog, such as that of a lowered limit, is freed in slices.
@@ -112,15 +198,16 @@ export class Eviction {
     const { arena, settings, expiry, changes } = this.#parts;
     const removesKeys = settings.policy !== "noeviction";
     if (limit !== this.#limit) this.#backlog = arena.usedBytes - limit;
-    if (removesKeys && expiry.mode !== ExpiryMode.Remove) return;
     let steps = 0;
     const step = (): boolean => {
       if (changes.out.length > WRITTEN_AT_ONCE_MAX) return false;
       if (this.#freeRemoved() || (removesKeys ? this.#evictOne() : this.#makeOneCold()) || arena.usedBytes <= limit) {
         return arena.usedBytes > limit && ++steps < EVICTED_AT_ONCE_MAX;
       }
+      this.foundNothing = true;
       // A follower applies what its primary has accepted.
-      this.isFull = expiry.mode !== ExpiryMode.Ignore && !this.isExempt;
+      this.isFull = arena.usedBytes > (settings.values.maxmemory || Infinity) && expiry.mode !== ExpiryMode.Ignore &&
+        !this.isExempt;
       return false;
     };
     let hasMore = step();
@@ -140,8 +227,13 @@ export class Eviction {
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       for (const dataset of this.#parts.datasets()) this.#sample(dataset);
       for (let next = this.#candidates.pop(); next !== undefined; next = this.#candidates.pop()) {
-        if (this.#remove(next)) return true;
+        // It may have been removed since.
+        const id = next.dataset.keyspace.peek(next.key);
+        if (id === 0 || (this.#isVolatile && next.dataset.keyspace.expiresAt === 0)) continue;
+        this.evict(next.dataset, id, this.scope, next.key);
+        return true;
       }
+      if (this.evictableCount === 0) break;
     }
     return false;
   }
@@ -169,38 +261,68 @@ export class Eviction {
     return false;
   }
 
-  #remove({ dataset: { keyspace, number }, key }: Candidate): boolean {
-    // It may have been removed since, or belong to another replica set.
-    const id = this.owns?.(key, number) === false ? 0 : keyspace.peek(key);
-    if (id === 0) return false;
+  /** Evicts the key `id`, whose name is `key`, and counts its size for `scope`. */
+  evict(
+    dataset: Dataset,
+    id: number,
+    scope: EvictionScope | undefined,
+    key: Uint8Array = dataset.keyspace.records.nameOf(id),
+  ): void {
+    const { keyspace, number } = dataset;
+    if (scope !== undefined) scope.evictedBytes += memoryOf(dataset, id);
     keyspace.remove(id);
     this.evicted++;
     this.#parts.expiry.onRemoved?.(number, key, true);
     this.#parts.expiry.onDropped?.(number, key);
     this.onEvicted?.(number, key);
-    return true;
   }
 
   #sample(dataset: Dataset): void {
-    const { values, policy } = this.#parts.settings;
     const { keyspace } = dataset;
-    keyspace.sample(values["maxmemory-samples"], policy.startsWith("volatile"), (id) => {
-      const score = this.#scoreOf(keyspace, id);
+    keyspace.sample(this.#parts.settings.values["maxmemory-samples"], this.#isVolatile, (id) => {
+      const rank = this.rankOf(dataset, id);
       const candidates = this.#candidates;
       if (candidates.length === CANDIDATES_MAX) {
-        if (score <= candidates[0]!.score) return;
+        if (rank >= candidates[0]!.rank) return;
         candidates.shift();
       }
       let index = candidates.length;
-      while (index > 0 && candidates[index - 1]!.score > score) index--;
-      candidates.splice(index, 0, { dataset, key: keyspace.records.nameOf(id), score });
+      while (index > 0 && candidates[index - 1]!.rank < rank) index--;
+      candidates.splice(index, 0, { dataset, key: keyspace.records.nameOf(id), rank });
     });
   }
 
-  #scoreOf(keyspace: Keyspace, id: number): number {
+  /** A non-negative integer. Keys with lower ranks are evicted first. */
+  rankOf({ keyspace }: Dataset, id: number): number {
     const { usage, settings: { policy } } = this.#parts;
-    if (policy.endsWith("lru")) return usage.idleSecondsOf(keyspace.records.usageOf(id));
-    if (policy.endsWith("lfu")) return -usage.frequencyOf(keyspace.records.usageOf(id));
-    return policy === "volatile-ttl" ? -keyspace.expiryOf(id) : 0;
+    if (policy === "allkeys-lru" || policy === "volatile-lru") return usage.lastUseOf(keyspace.records.usageOf(id));
+    if (usage.countsUses) return usage.frequencyOf(keyspace.records.usageOf(id));
+    return policy === "volatile-ttl" ? Math.min(Math.floor(keyspace.expiryOf(id)), Number.MAX_SAFE_INTEGER) : 0;
+  }
+
+  get #isVolatile(): boolean {
+    // The first letter is enough, and this is checked for each command.
+    return this.#parts.settings.policy[0] === "v";
+  }
+  /** The number of keys that the policy may evict. */
+  get evictableCount(): number {
+    return this.#parts.datasets().reduce((sum, { keyspace }) => sum + this.#countEvictable(keyspace), 0);
+  }
+  #countEvictable(keyspace: Keyspace): number {
+    if (this.#parts.settings.policy === "noeviction") return 0;
+    return this.#isVolatile ? keyspace.countExpiring() : keyspace.size();
+  }
+  /** Visits up to about `countMax` random keys that the policy may evict, until `visit` returns false. It may evict. */
+  search(countMax: number, visit: (dataset: Dataset, id: number) => boolean): void {
+    const datasets = this.#parts.datasets();
+    const counts = datasets.map(({ keyspace }) => this.#countEvictable(keyspace));
+    const total = counts.reduce((sum, count) => sum + count, 0);
+    const isVolatile = this.#isVolatile;
+    let continues = true;
+    for (let left = Math.min(countMax, VISITS_PER_KEY * total); left > 0 && continues; left -= SEARCHED_AT_ONCE) {
+      let index = this.#parts.random.below(total);
+      const dataset = datasets[counts.findIndex((count) => (index -= count) < 0)]!;
+      dataset.keyspace.sample(SEARCHED_AT_ONCE, isVolatile, (id) => void (continues &&= visit(dataset, id)));
+    }
   }
 }

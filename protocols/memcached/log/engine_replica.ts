@@ -49,7 +49,6 @@ function itemOf({ items }: Engine, key: Uint8Array): Item | undefined {
 
 class ItemReplica extends EngineReplica {
   readonly #host: ReplicaHost;
-  readonly #range: KeyRange;
   readonly #requests = new RequestReader();
   readonly #out = new ByteWriter(1024);
   readonly #reply = new Reply();
@@ -59,20 +58,26 @@ class ItemReplica extends EngineReplica {
   constructor(host: ReplicaHost, range: KeyRange) {
     super(host, range);
     this.#host = host;
-    this.#range = range;
   }
 
   protected executeNow(command: ClientCommand, task: ExecuteTask): void {
     const { expiry, eviction } = this.#host.engine;
     expiry.mode = ExpiryMode.Remove;
     expiry.onRemoved = this.#onRemoved;
-    eviction.owns = this.#owns;
+    eviction.scope = this.memory;
     const reply = this.#answer(command);
     expiry.mode = ExpiryMode.Hide;
-    expiry.onRemoved = eviction.owns = undefined;
+    expiry.onRemoved = eviction.scope = undefined;
     task.executed(reply, this.#effects);
   }
-  readonly #owns = (key: Uint8Array): boolean => this.#range.owns(key, 0);
+  protected recordEvictions(evict: () => void): EffectList {
+    const { expiry } = this.#host.engine;
+    this.#effects.clear();
+    expiry.onRemoved = this.#onRemoved;
+    evict();
+    expiry.onRemoved = undefined;
+    return this.#effects;
+  }
   readonly #onRemoved = (_: number, key: Uint8Array, isEvicted?: boolean): void =>
     this.#effects.add(this.removal(deletionOf(decodeLatin1(key)), isEvicted));
 

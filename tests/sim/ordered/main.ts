@@ -1,5 +1,6 @@
 /** `deno task sim`: runs the log of replica sets in simulated clusters. `--help` prints the options. */
 import { parseArgs } from "node:util";
+import { main as runEviction } from "../eviction/main.ts";
 import { main as runLiveness } from "../liveness/main.ts";
 import { integer, main as runMembership } from "../membership/main.ts";
 import { main as runOperator } from "../operator/main.ts";
@@ -20,6 +21,7 @@ const HELP = `Usage: deno task sim [options]
        deno task sim operator --help
        deno task sim liveness --help
        deno task sim oracle --help
+       deno task sim eviction --help
 
   --seeds N       number of seeds to run (default 300)
   --from S        first seed (default 1)
@@ -144,6 +146,7 @@ try {
     ["operator", runOperator],
     ["liveness", runLiveness],
     ["oracle", runOracle],
+    ["eviction", runEviction],
   ]);
   await (others.get(name) ?? main)(args);
 } catch (error) {

@@ -37,6 +37,7 @@ export class Usage {
   readonly #random: Random;
   readonly #settings: UsageSettings;
   #minutes = 0;
+  #unixSeconds = 0;
 
   constructor(random: Random, settings: UsageSettings) {
     this.#random = random;
@@ -45,7 +46,8 @@ export class Usage {
 
   /** Sets the cached time. Reading the clock for each lookup would take longer than the lookup. */
   setTime(wallMs: number): void {
-    this.seconds = Math.floor(wallMs / 1000) & USAGE_MASK;
+    this.#unixSeconds = Math.floor(wallMs / 1000);
+    this.seconds = this.#unixSeconds & USAGE_MASK;
     this.#minutes = Math.floor(wallMs / 60_000) & MINUTES_MASK;
   }
 
@@ -67,6 +69,10 @@ export class Usage {
   /** Seconds since the last use. LFU knows only minutes. */
   idleSecondsOf(usage: number): number {
     return this.countsUses ? 60 * this.#minutesOf(usage) : (this.seconds - usage) & USAGE_MASK;
+  }
+  /** The time of the last use, in Unix seconds. */
+  lastUseOf(usage: number): number {
+    return Math.max(0, this.#unixSeconds - this.idleSecondsOf(usage));
   }
   #minutesOf(usage: number): number {
     return (this.#minutes - (usage >>> COUNTER_BITS)) & MINUTES_MASK;

@@ -16,6 +16,7 @@ import type {
 } from "../../../effects/replica_datastore.ts";
 import type { EmbeddedReplicas, ReplicaHost } from "../embedded_datastore.ts";
 import { ExpiryMode } from "../expiry.ts";
+import { EngineMemory } from "./engine_memory.ts";
 import { discardParts } from "./engine_parts.ts";
 import { removeRange, scanKeys } from "./engine_replica.ts";
 import { decodeLatin1, NO_BYTES } from "../../../lib/bytes.ts";
@@ -29,12 +30,14 @@ export abstract class EngineLogs implements EmbeddedReplicas {
   readonly restarts = 0;
   storedLogs: readonly number[];
   readonly mapStore: MapStore | undefined;
+  readonly memory: EngineMemory;
   readonly #parts: ReplicaHost;
   /** Replicas are open, so only their logs may change the data. */
   hasReplicas = false;
 
   constructor(parts: ReplicaHost) {
     this.#parts = parts;
+    this.memory = new EngineMemory(parts);
     const logs = parts.engine.file?.logs;
     this.storedLogs = logs?.replicaSets ?? [];
     this.mapStore = logs && {
@@ -108,17 +111,15 @@ export abstract class EngineLogs implements EmbeddedReplicas {
     discardParts(this.#parts.engine, (replicaSet) => !except?.has(replicaSet));
     if (except !== undefined) return;
     this.hasReplicas = false;
+    this.memory.setPeerLimit(Infinity);
     expiry.mode = ExpiryMode.Remove;
   }
 
   findExpired(limit: number): readonly KeyName[] {
     const found: KeyName[] = [];
-    const { datasets, expiry, eviction } = this.#parts.engine;
+    const { datasets, expiry } = this.#parts.engine;
+    if (!expiry.isSweeping) return found;
     for (const { keyspace, number: database } of datasets) {
-      // Any command lets a primary evict keys: the limit may have been lowered.
-      const any = eviction.isDue && found.length < limit ? keyspace.randomKey() : undefined;
-      if (any !== undefined) found.push({ database, key: decodeLatin1(any) });
-      if (!expiry.isSweeping) continue;
       for (const key of keyspace.expiredKeys(limit - found.length)) found.push({ database, key: decodeLatin1(key) });
     }
     return found;

@@ -6,6 +6,7 @@
  * All replicas of a node share one engine, and each sees only its own keys.
  */
 import { asExpired, type Effect, type KeyName } from "../../../effects/effect.ts";
+import type { EffectList } from "../../../effects/effect_list.ts";
 import type {
   ApplyTask,
   CopyTask,
@@ -26,6 +27,7 @@ import { ExpiryMode } from "../expiry.ts";
 import type { StoredLogs } from "../file/stored_logs.ts";
 import { isLarge } from "../large/stepped_reader.ts";
 import { EngineDisk } from "./engine_disk.ts";
+import { EngineRangeMemory } from "./engine_memory.ts";
 import { EngineParts } from "./engine_parts.ts";
 
 /** `copyNext` reads this many keys at a time, and stops after `COPIED_BYTES_MAX`. */
@@ -39,6 +41,7 @@ export abstract class EngineReplica extends SequentialReplica implements Replica
   readonly isInProcess = true;
   readonly disk: EngineDisk | undefined;
   readonly largeValues: EngineParts;
+  readonly memory: EngineRangeMemory;
   followerRoom = Infinity;
   readonly #parts: EngineReplicaParts;
   readonly #range: KeyRange;
@@ -50,12 +53,22 @@ export abstract class EngineReplica extends SequentialReplica implements Replica
     this.#parts = parts;
     this.#range = range;
     this.largeValues = new EngineParts(parts, range.replicaSet);
+    this.memory = new EngineRangeMemory(parts.engine, range, (evict) =>
+      this.recordEvictions(() => {
+        try {
+          evict();
+        } catch (error) {
+          parts.onFailure(error);
+        }
+      }));
     this.#stored = parts.engine.file?.logs;
     this.disk = parts.engine.file && new EngineDisk(parts.engine, parts.engine.file.space, range);
   }
 
   /** The effect that sets the key to its current value, or deletes it if it doesn't exist. */
   protected abstract copyOf(dataset: Dataset, key: Uint8Array): Effect;
+  /** Calls `evict`, which doesn't throw, between two commands. Returns its effects, which are borrowed. */
+  protected abstract recordEvictions(evict: () => void): EffectList;
 
   get keyCount(): number | undefined {
     const share = this.#range.isWhole ? 1 : this.#range.share;

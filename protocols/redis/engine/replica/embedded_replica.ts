@@ -153,7 +153,7 @@ export class EmbeddedReplica extends EngineReplica {
     expiry.mode = ExpiryMode.Remove;
     expiry.onRemoved = this.#onExpired;
     expiry.onFieldsRemoved = this.#onFieldsExpired;
-    eviction.owns = this.#owns;
+    eviction.scope = this.memory;
     this.#parts.executor.logsMessage = command.kind === CommandKind.Read ? this.#logsEvent : this.#logsMessage;
     // The first run of a postponed script may have evicted keys.
     if (!this.#isAnnounced) this.#effects.clear();
@@ -165,7 +165,7 @@ export class EmbeddedReplica extends EngineReplica {
       expiry.mode = ExpiryMode.Hide;
       expiry.stopAt(undefined);
       expiry.onRemoved = expiry.onFieldsRemoved = undefined;
-      eviction.owns = undefined;
+      eviction.scope = undefined;
       eviction.isExempt = false;
       engine.followerRoom = Infinity;
       this.#parts.executor.logsMessage = this.#parts.executor.recorder = this.#running = undefined;
@@ -174,7 +174,15 @@ export class EmbeddedReplica extends EngineReplica {
     const reply = this.#reply;
     task.executed(reply.start === reply.end ? undefined : reply, this.#effects);
   }
-  readonly #owns = (key: Uint8Array, database: number): boolean => this.#range.owns(key, database);
+  protected recordEvictions(evict: () => void): EffectList {
+    const { engine: { expiry }, executor } = this.#parts;
+    this.#effects.clear();
+    expiry.onRemoved = this.#onExpired;
+    executor.logsMessage = this.#logsEvent;
+    evict();
+    expiry.onRemoved = executor.logsMessage = undefined;
+    return this.#effects;
+  }
   /** The messages of a write are among its effects. */
   readonly #logsMessage = (message: Request, isEvent: boolean): boolean => !isEvent || this.#logsEvent(message, true);
   /** Followers can't derive the events from the effects: LPOP is logged as LREM, and an expiration as DEL. */

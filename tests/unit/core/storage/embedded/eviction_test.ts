@@ -1,4 +1,4 @@
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertMatch } from "@std/assert";
 import { EmbeddedRedis } from "../../../../support/embedded_redis.ts";
 import { TestReplica } from "../../../../support/replica.ts";
 
@@ -74,7 +74,7 @@ Deno.test("the volatile policies evict only keys with an expiry", () => {
   }
 });
 
-Deno.test("the primary logs the keys that it evicts, and only those of its replica set", () => {
+Deno.test("a primary with several ranges evicts only when it is asked, and only keys of its range", () => {
   using primary = new TestReplica(undefined, ":memory:", (key) => key[0] === 97);
   for (let i = 0; i < 100; i++) {
     primary.engine.dataset(0).strings.set(new TextEncoder().encode(`b${i}`), new Uint8Array(100));
@@ -83,11 +83,11 @@ Deno.test("the primary logs the keys that it evicts, and only those of its repli
   primary.engine.settings.values.maxmemory = primary.engine.arena.usedBytes;
   primary.engine.setEvictionPolicy("allkeys-random");
   primary.execute(["SET", "a new one", value]);
-  const { effects } = primary.execute(["SET", "a", value]);
-  const texts = effects.map(({ bytes }) => new TextDecoder().decode(bytes));
-  assert(/^\*2\r\n\$3\r\nDEL\r\n\$\d\r\na\d+\r\n$/.test(texts[0]!), texts[0]);
-  assert(texts.at(-1)!.includes("SET"));
-  assertEquals(primary.engine.keyCount, 202 - primary.engine.eviction.evicted);
+  assertEquals(primary.execute(["SET", "a", value]).effects.length, 1);
+  const effects = primary.replica.memory!.evict(2_000, 0).decode();
+  assert(effects.length > 10 && effects.length < 20, `${effects.length} keys were evicted`);
+  for (const { bytes } of effects) assertMatch(new TextDecoder().decode(bytes), /^\*2\r\n\$3\r\nDEL\r\n\$\d\r\na/);
+  assertEquals(primary.engine.keyCount, 202 - effects.length);
 });
 
 Deno.test("after the limit is lowered, a pipeline evicts for one slice, and for what it adds", () => {
