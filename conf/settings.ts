@@ -20,7 +20,7 @@ export const confVariables = `${PREFIX}*`;
 /** What a busy node needs besides its keys. */
 const PROCESS_BYTES = 600 * 2 ** 20;
 /** What each worker after the first adds to that. */
-const WORKER_BYTES = 300 * 2 ** 20;
+export const WORKER_BYTES = 300 * 2 ** 20;
 
 /** Omits the flags that apply to one start only. */
 export function withoutConsents({ lose_keys: _losesKeys, new_cluster: _isNew, ...flags }: Settings): Settings {

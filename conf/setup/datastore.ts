@@ -13,6 +13,8 @@ import type { Overrides } from "./running_node.ts";
 import type { NodeParts } from "../../core/node/options.ts";
 import { backupPath } from "../../core/storage/embedded/file/segment_names.ts";
 import { restrictToOwner } from "../../core/system/deno_file_system.ts";
+import { visibleMemoryLimit } from "../../core/system/deno_process.ts";
+import { softLimitOf } from "./soft_limit.ts";
 
 /** Redis' limit for one string, and room for its header. */
 export const DATASTORE_REPLY_BYTES_MAX = 512 * 1024 * 1024 + 64;
@@ -37,6 +39,7 @@ export function openDataStore(
       databases: databasesOf(conf),
       maxMemoryBytes: conf.maxMemoryBytes,
       maxMemoryPolicy: conf.maxMemoryPolicy,
+      softLimit: softLimitOf(visibleMemoryLimit(), conf.workers),
       clock,
       random,
       logger,

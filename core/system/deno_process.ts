@@ -24,6 +24,12 @@ export function memoryLimit(): number {
   return Math.min(process.constrainedMemory?.() || Infinity, missedLimitBytes);
 }
 
+/** Like `memoryLimit`, but Infinity in a program that embeds a node without the permission to read it. */
+export function visibleMemoryLimit(): number {
+  const { state } = Deno.permissions.querySync({ name: "sys", kind: "systemMemoryInfo" });
+  return state === "granted" ? memoryLimit() : Infinity;
+}
+
 export function denoProcess(): ProcessInfo {
   // Before Deno 2.9 the runtime doesn't report the peak: the maximum of the values read so far stands in.
   let peakRssBytes = 0;
