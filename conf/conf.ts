@@ -12,6 +12,8 @@ import type { DataStoreAddress, SeedAddress } from "./value_types.ts";
 export type Conf = {
   /** The name at the top of the file, usually `dyn_o_mite`. The statistics use it as a key. */
   readonly poolName: string;
+  /** Where the program has found each option that doesn't have its default, such as `flag`. */
+  readonly sources?: Readonly<Record<string, string>> | undefined;
   /** All entries of `servers`, if it has several: one for each worker. `server` is the first. */
   readonly workerServers?: readonly DataStoreAddress[] | undefined;
   /**

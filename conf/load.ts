@@ -21,12 +21,17 @@ import {
   secretKeys,
   type Settings,
   variableOf,
+  withinMemory,
 } from "./settings.ts";
 import { readTextFile, readTextFileSync } from "./text_file.ts";
 import { canSharePorts, dataStoreAddress, Problem, workerCount } from "./value_types.ts";
+import { isSettable } from "./cluster_options.ts";
 
 /** Used without `-c`, if it exists. */
 const DEFAULT_PATH = "conf/dynomite.yml";
+
+/** The flags that change a part of an option. */
+const partialFlags = { data: "servers", port: "listen", stats_addr: "stats_listen", stats_port: "stats_listen" };
 
 const BUILT_IN_NAME = "conf/dynomite.yml (built in)";
 export const COMMAND_LINE = "the command line";
@@ -70,6 +75,7 @@ export async function loadProgramConf(flags: Settings, known?: NodeFile): Promis
   const [text, source] = await findText(path, host !== undefined);
   let [remembered, chosen] = [emptyNodeFile, new Set<string>()];
   let warnings: string[] = [];
+  let sources: Record<string, string> = {};
   const amend = (entries: Entries) => {
     const textOf = (key: string) => entries.has(key) ? String(entries.get(key)!.value) : undefined;
     data ??= embeddedPathOf(textOf("servers"));
@@ -83,6 +89,15 @@ export async function loadProgramConf(flags: Settings, known?: NodeFile): Promis
     // An explicit `auto` must not override the number of the cluster.
     if (textOf("databases")?.toLowerCase() === "auto") entries.delete("databases");
     chosen = new Set(entries.keys());
+    const has = (settings: Settings, key: string) => Object.keys(settings).some((one) => optionOf(one) === key);
+    const layers = [["flag", merge({}, flags)], ["variable", variables], ["remembered", remembered.flags]] as const;
+    sources = Object.fromEntries(
+      chosen.values().map((key) => [key, layers.find(([, layer]) => has(layer, key))?.[0] ?? "file"]),
+    );
+    for (const [flag, key] of Object.entries(partialFlags)) {
+      const [layer] = layers.find(([, layer]) => flag in layer) ?? [];
+      if (layer !== undefined) sources[key] = layer;
+    }
     const servers = textOf("servers");
     if (entries.has("host") && servers !== undefined && !isEmbedded(servers)) {
       const text = "requires --data FILE: in FILE.cluster the node remembers which keys its server has";
@@ -93,7 +108,14 @@ export async function loadProgramConf(flags: Settings, known?: NodeFile): Promis
     const unset = (settings: Settings) =>
       Object.fromEntries(Object.entries(settings).filter(([key]) => !entries.has(key)));
     if (entries.has("host")) {
-      override(entries, unset({ ...stored.inherited, ...changedValues(stored.credentials) }), nodeFile);
+      const inherited = unset({
+        ...withinMemory(stored.inherited, memoryLimit()),
+        ...changedValues(stored.credentials),
+      });
+      override(entries, inherited, nodeFile);
+      for (const [key, text] of Object.entries(inherited)) {
+        if (text !== (defaultsWithHost(textOf)[key] ?? findOption(key)?.[1].default)) sources[key] = "inherited";
+      }
       override(entries, unset(defaultsWithHost(textOf)), () => source);
     }
     if (textOf("workers")?.toLowerCase() === "auto") {
@@ -115,8 +137,23 @@ export async function loadProgramConf(flags: Settings, known?: NodeFile): Promis
     }
   };
   const parsed = parseAmended(text, source, amend, (values) => withPorts(values, remembered.flags));
-  const conf = { ...parsed.conf, server: withRealPath(parsed.conf.server) };
-  return { ...parsed, conf, source, warnings, chosen, remembered, nodeFile: data && nodeFileOf(data) };
+  const conf = { ...parsed.conf, server: withRealPath(parsed.conf.server), sources };
+  const notices = [...parsed.notices, ...describeRemembered(remembered, given, sources)];
+  return { ...parsed, conf, notices, source, warnings, chosen, remembered, nodeFile: data && nodeFileOf(data) };
+}
+
+/** Log lines that name the values which are in force although the start command doesn't have them. */
+function describeRemembered({ flags, inherited }: NodeFile, given: Settings, sources: Settings): string[] {
+  const list = (settings: Settings, isListed: (key: string) => boolean) =>
+    Object.entries(settings).filter(([key]) => isListed(key)).map(([key, text]) =>
+      secretKeys.includes(key) ? key : `${key}=${text}`
+    ).join(", ");
+  const earlier = list(flags, (key) => !Object.keys(given).map(optionOf).includes(optionOf(key)));
+  const ofCluster = list(inherited, (key) => sources[key] === "inherited" && isSettable(findOption(key)?.[0] ?? ""));
+  return [
+    ...earlier && [`remembered from earlier commands: ${earlier}; --set NAME= clears one`],
+    ...ofCluster && [`inherited from the cluster: ${ofCluster}; see dynomite config`],
+  ];
 }
 
 /** For a configuration that is invalid: true if its readable parts ask for `log_format: json`. */

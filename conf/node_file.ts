@@ -11,15 +11,18 @@ import { followLinks } from "./data_path.ts";
 import { ConfError } from "./conf_error.ts";
 import { findOption } from "./schema.ts";
 import { exists, readTextFileSync, replaceFile } from "./text_file.ts";
+import { settingsSchema } from "../core/contracts/setting.ts";
+import type { Settings } from "./settings.ts";
 
-const settingsSchema = record(string(), string());
+const optionsSchema = record(string(), string());
 const schema = object({
   format: literal(1),
   /** The flags of earlier starts. */
-  flags: settingsSchema,
+  flags: optionsSchema,
   /** The options inherited from the cluster; on the first node, the secret that it generated. */
-  inherited: settingsSchema,
-  /** Runtime changes of the password and the admin token. */
+  inherited: optionsSchema,
+  /** The cluster's settings, and the changes of its credentials. */
+  settings: optional(settingsSchema),
   credentials: optional(storedCredentialsSchema),
   /** The node's place. Absent until the node is in the cluster map, and after it has left. */
   place: optional(placeSchema),
@@ -37,10 +40,14 @@ const schema = object({
 });
 
 /**
- * A release refuses unknown `flags`, which would prevent a downgrade. So those of options after 0.5 are stored apart,
+ * A release refuses unknown options, which would prevent a downgrade. So those added after 0.5 are stored apart,
  * where unknown ones are dropped.
  */
-const storedSchema = object({ ...schema.entries, laterFlags: optional(settingsSchema) });
+const storedSchema = object({
+  ...schema.entries,
+  laterFlags: optional(optionsSchema),
+  laterInherited: optional(optionsSchema),
+});
 const isLater = ([key]: readonly [string, string]) => findOption(key)?.[1].isLater === true;
 
 export type NodeFile = InferOutput<typeof schema>;
@@ -58,8 +65,8 @@ export function readNodeFile(path: string): NodeFile | undefined {
   let text: string | undefined;
   try {
     text = readTextFileSync(path);
-    const { laterFlags = {}, ...file } = parse(storedSchema, JSON.parse(text));
-    return { ...file, flags: { ...file.flags, ...Object.fromEntries(Object.entries(laterFlags).filter(isLater)) } };
+    const { laterFlags, laterInherited, ...file } = parse(storedSchema, JSON.parse(text));
+    return { ...file, flags: withLater(file.flags, laterFlags), inherited: withLater(file.inherited, laterInherited) };
   } catch (error) {
     // The message of a parser can quote the secret.
     const damaged = "damaged, or written by a later version; delete it, and start with --host, --join and --secret";
@@ -69,10 +76,16 @@ export function readNodeFile(path: string): NodeFile | undefined {
 
 /** Replaces the node file atomically. Only its owner may read it, because it can contain secrets. */
 export function writeNodeFile(path: string, content: NodeFile): void {
-  const { first = [], later } = Object.groupBy(
-    Object.entries(content.flags),
-    (one) => isLater(one) ? "later" : "first",
-  );
-  const stored = { ...content, flags: Object.fromEntries(first), laterFlags: later && Object.fromEntries(later) };
+  const [flags, laterFlags] = splitLater(content.flags);
+  const [inherited, laterInherited] = splitLater(content.inherited);
+  const stored = { ...content, flags, laterFlags, inherited, laterInherited };
   replaceFile(path, ".new", encode(`${JSON.stringify(stored, undefined, 2)}\n`));
+}
+
+function splitLater(options: Settings): [first: Settings, later: Settings | undefined] {
+  const { first = [], later } = Object.groupBy(Object.entries(options), (one) => isLater(one) ? "later" : "first");
+  return [Object.fromEntries(first), later && Object.fromEntries(later)];
+}
+function withLater(first: Settings, later: Settings = {}): Settings {
+  return { ...first, ...Object.fromEntries(Object.entries(later).filter(isLater)) };
 }

@@ -72,11 +72,16 @@ export function planReload(current: Conf, next: Conf, first: Conf = current): Re
     (conditions as Partial<Record<ConfField, Condition>>)[field]?.(current, next, first) === true;
   const fields = changed.filter(isLive);
   const keyOf = (field: ConfField) => options[field].key;
+  const needsRestart = changed.filter((field) => !isLive(field)).map(keyOf);
+  const kept = needsRestart.map((key) => [key, current.sources?.[key] ?? "default"]);
+  // A program changes a copy of the configuration, without its sources.
+  const edited = next.sources === current.sources ? fields.map((field) => [keyOf(field), "program"]) : [];
+  const sources = next.sources && { sources: { ...next.sources, ...Object.fromEntries([...kept, ...edited]) } };
   return {
-    conf: { ...current, ...Object.fromEntries(fields.map((field) => [field, next[field]])) },
+    conf: { ...current, ...sources, ...Object.fromEntries(fields.map((field) => [field, next[field]])) },
     fields,
     applied: fields.map(keyOf),
-    needsRestart: changed.filter((field) => !isLive(field)).map(keyOf),
+    needsRestart,
   };
 }
 

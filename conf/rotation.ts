@@ -10,18 +10,18 @@ import { Problem } from "./value_types.ts";
 
 const HEADER = "dynomite-credential";
 
-function sign(name: CredentialName, value: string, { secret }: Conf): string {
-  return createHmac("sha256", secret!).update(`rotate ${name} ${value}`).digest("hex");
+function sign(name: CredentialName, value: string, secret: string): string {
+  return createHmac("sha256", secret).update(`rotate ${name} ${value}`).digest("hex");
 }
 
-export function writeRotation(name: CredentialName, value: string, conf: Conf): Record<string, string> {
-  return { [HEADER]: String(new URLSearchParams({ value, signature: sign(name, value, conf) })) };
+export function writeRotation(name: CredentialName, value: string, secret: string): Record<string, string> {
+  return { [HEADER]: String(new URLSearchParams({ value, signature: sign(name, value, secret) })) };
 }
 
 /** Returns the new value in a rotation request. Throws if it is refused; the error never quotes the value. */
-export function readRotation(name: CredentialName, headers: Headers, conf: Conf): string {
+export function readRotation(name: CredentialName, headers: Headers, secrets: readonly string[], conf: Conf): string {
   const { value = "", signature = "" } = Object.fromEntries(new URLSearchParams(headers.get(HEADER) ?? ""));
-  if (!isPassword(sign(name, value, conf), signature)) {
+  if (!secrets.some((secret) => isPassword(sign(name, value, secret), signature))) {
     throw new Error("expected a request of dynomite rotate, with the secret of this cluster");
   }
   const problem = checkCredential(name, value, conf);

@@ -3,7 +3,7 @@
  * tables of docs/reference/options.md, the annotated sample file and CONFIG GET are derived from this table.
  *
  * To add an option, add its row here and its field with the description to conf.ts, run `deno task docs`, and pass its
- * value to the node in conf/setup.
+ * value to the node in conf/setup. If it belongs to the cluster, list it in cluster_options.ts.
  */
 import { linkSecurities } from "../core/contracts/link_security.ts";
 import { hashByName, type HashName } from "../core/ring/hash/mod.ts";
@@ -213,7 +213,7 @@ export const options = {
 export type { Conf, Values };
 
 /** The fields of `Conf` that are options. */
-export type ConfField = Exclude<keyof Conf, "poolName" | "workerServers">;
+export type ConfField = Exclude<keyof Conf, "poolName" | "sources" | "workerServers">;
 
 type OptionRow = readonly [field: string, option: Option<unknown> & { readonly group: Group }];
 

@@ -60,6 +60,13 @@ export function memoryDefaults(limitBytes: number, workers = "1"): Settings {
   return { data_store_maxmemory: String(Math.floor(Math.min(Math.max(rest, limitBytes / 8), limitBytes * 3 / 4))) };
 }
 
+/** Omits an inherited `data_store_maxmemory` that doesn't fit under this node's memory limit. */
+export function withinMemory(inherited: Settings, limitBytes: number): Settings {
+  const { data_store_maxmemory: text = "0", ...others } = inherited;
+  const bytes = Number(options.maxMemoryBytes.type.parse(text)) || Infinity;
+  return limitBytes > 2 ** 40 || bytes <= limitBytes * 3 / 4 ? inherited : others;
+}
+
 /** The defaults of a node with `host`. A port is open to other machines only if something protects it. */
 export function defaultsWithHost(textOf: (key: string) => string | undefined): Settings {
   const parsed = peerAddress.parse(textOf("host")!);

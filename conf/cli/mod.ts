@@ -16,6 +16,7 @@ import { healthcheck } from "./status/healthcheck.ts";
 import { status } from "./status/status.ts";
 import { removeCommand, replaceCommand } from "./ring/node_commands.ts";
 import { certificate } from "./certificate.ts";
+import { config } from "./config.ts";
 import { finishUpgrade } from "./finish_upgrade.ts";
 import { rotate } from "./rotate.ts";
 import { top } from "./status/top/mod.ts";
@@ -26,6 +27,7 @@ export const implementations: Readonly<Record<CommandName, Command | LocalComman
   status,
   remove: removeCommand,
   replace: replaceCommand,
+  config,
   rotate,
   "finish-upgrade": finishUpgrade,
   certificate,

@@ -1,25 +1,31 @@
-/** `dynomite rotate`: changes the password or the admin token on all nodes. */
-import { rotationBody } from "../../core/reports/admin_bodies.ts";
-import { amount } from "../../core/lib/amounts.ts";
+/** `dynomite rotate`: changes the password, the admin token or the secret on all nodes. */
+import { type RotationBody, rotationBody } from "../../core/reports/admin_bodies.ts";
+import type { CredentialName } from "../../core/contracts/credential.ts";
 import { parseSecretFile } from "../load.ts";
 import { checkCredential, writeRotation } from "../rotation.ts";
 import { readTextFile } from "../text_file.ts";
-import { AdminError } from "./shared/admin_client.ts";
+import { type AdminClient, AdminError } from "./shared/admin_client.ts";
 import { type CommonArguments, findConf } from "./shared/arguments.ts";
 import type { Command } from "./shared/command.ts";
 import { FlagError } from "./shared/getopt.ts";
+import { describeOutcome } from "./config.ts";
+
+const names = new Map<string, CredentialName>([["password", "requirepass"], ["token", "admin_token"], [
+  "secret",
+  "secret",
+]]);
+/** A change of the secret takes four requests, and one more for each second that a node needs to confirm a step. */
+const REQUESTS_MAX = 30;
 
 export const rotate: Command<CommonArguments> = {
-  operands: ["password or token", "FILE"],
+  operands: ["password, token or secret", "FILE"],
   flags: [],
   details: "FILE contains the new value; - is standard input. Run the command on a node's machine, with its --data. " +
-    "It exits with 1 if a node that is up doesn't confirm the change.",
+    "It exits with 1 if a node that is up doesn't confirm the change. To change the secret, all nodes must be up.",
   async run(given, client) {
     const [what, path] = given.operands as [string, string];
-    if (what !== "password" && what !== "token") {
-      throw new FlagError("expected password or token as the first argument");
-    }
-    const name = what === "password" ? "requirepass" : "admin_token";
+    const name = names.get(what);
+    if (name === undefined) throw new FlagError("expected password, token or secret as the first argument");
     const conf = await findConf(given);
     if (conf?.host === undefined || conf.secret === undefined) {
       throw new FlagError("expected the --data of a node with --host, or DYNOMITE_CONF_HOST and DYNOMITE_CONF_SECRET");
@@ -34,11 +40,28 @@ export const rotate: Command<CommonArguments> = {
     const problem = checkCredential(name, text, conf);
     if (problem !== undefined) throw new AdminError(problem);
     if (warning !== undefined) console.error(`${path}: ${warning}`);
-    const { changed, down, unconfirmed } = await client.withHeaders(writeRotation(name, text, conf))
-      .getObject(`/rotate/${name}`, rotationBody);
-    console.log(`the ${what} has changed at ${amount(changed.length, "node")}`);
-    for (const node of down) console.log(`${node} is down or unreachable, and gets it when it returns`);
-    for (const node of unconfirmed) console.log(`${node} hasn't confirmed it; check with dynomite status`);
-    return unconfirmed.length === 0 ? 0 : 1;
+    const body =
+      await (name === "secret" ? changeSecret(client, conf.secret, text) : send(client, name, text, conf.secret));
+    console.log(describeOutcome(`the ${what}`, body).join("\n"));
+    if (name === "secret") console.log("put it in each machine's secret file or variable, and restart any spares");
+    return body.unconfirmed.length === 0 ? 0 : 1;
   },
 };
+
+function send(client: AdminClient, name: CredentialName, value: string, secret: string): Promise<RotationBody> {
+  return client.withHeaders(writeRotation(name, value, secret)).getObject(`/rotate/${name}`, rotationBody);
+}
+
+/** Takes the cluster through the steps of core/contracts/secrets.ts. Throws an AdminError if a node doesn't follow. */
+export async function changeSecret(client: AdminClient, current: string, wanted: string): Promise<RotationBody> {
+  for (let requests = 1, secret = current;; requests++) {
+    const body = await send(client, "secret", wanted, secret);
+    if (!body.unfinished) return body;
+    const missing = [...body.down, ...body.unconfirmed];
+    // After any step, the node accepts the new secret.
+    if (missing.length === 0) secret = wanted;
+    if (body.down.length === 0 && requests < REQUESTS_MAX) continue;
+    const cause = missing.length > 0 ? `no answer from ${missing.join(", ")}` : "another change is under way";
+    throw new AdminError(`the change isn't finished: ${cause}. Run the command again when all nodes are up`);
+  }
+}

@@ -8,7 +8,6 @@ import { areWorkersAlone, machinesOf } from "../worker_conf.ts";
 import { databasesOf } from "../databases.ts";
 import { DATASTORE_REPLY_BYTES_MAX } from "./datastore.ts";
 import type { NodeOptions, ProtectedPorts } from "../../core/node/options.ts";
-import type { FileSettings } from "../../core/node/shared_settings.ts";
 import type { WorkerRole } from "../../core/node/workers.ts";
 import { describeWorkers } from "../../core/ring/worker_tokens.ts";
 import { stateByPath } from "../../core/reports/node_state.ts";
@@ -60,7 +59,6 @@ export function nodeOptions(
     protectedPorts: protectedPortsOf(conf),
     aclFile: conf.aclFile === undefined ? undefined : aclFile(conf.aclFile, worker?.number),
     levels: { read: conf.readConsistency, write: conf.writeConsistency },
-    fileSettings: fileSettingsOf(machine),
     commonOptions: {
       data_store: conf.dataStore,
       databases: String(databasesOf(conf)),
@@ -117,16 +115,4 @@ export function protectedPortsOf({ insecure, host, requirepass, aclFile, tlsClie
 function privateCopiesOf({ scriptPrivateCopies, replication, datastoreDatabase }: Conf): PrivateCopies {
   if (scriptPrivateCopies) return "allowed";
   return replication === "leaderless" || datastoreDatabase > 0 ? "refused" : "until upgraded";
-}
-
-/** The options that CONFIG SET changes cluster-wide, keyed by their CONFIG SET names. */
-export function fileSettingsOf(machine: Conf): FileSettings {
-  return {
-    read_consistency: String(machine.readConsistency),
-    write_consistency: String(machine.writeConsistency),
-    requirepass: machine.requirepass,
-    maxmemory: String(machine.maxMemoryBytes),
-    "maxmemory-policy": machine.maxMemoryPolicy,
-    appendfsync: machine.dataStoreSync,
-  };
 }

@@ -11,7 +11,7 @@ import { PeerTransport } from "../../core/net/peer_transport.ts";
 import type { Tls } from "../../core/net/tls.ts";
 import { openTls } from "../../core/net/tls_runtime.ts";
 import { TlsTransport } from "../../core/net/tls_transport.ts";
-import { tlsOfSecret } from "./secret_network.ts";
+import { tlsOfSecrets } from "./secret_network.ts";
 import { DATASTORE_REPLY_BYTES_MAX } from "./datastore.ts";
 import { type Protocol, REQUEST_HEAD_BYTES } from "../../core/contracts/protocol.ts";
 import type { Transport } from "../../core/system/transport.ts";
@@ -33,7 +33,7 @@ export async function openPeerNetwork(conf: Conf, tls: Tls | undefined, parts: P
   const logger = withFields(parts.logger, { category: "peers" });
   if (parts.links !== undefined) return parts.links(logger);
   if (conf.secret !== undefined) {
-    return new TlsTransport(transport, await tlsOfSecret(conf.secret, transport), logger, false);
+    return new TlsTransport(transport, (await tlsOfSecrets([conf.secret], transport)).tls, logger, false);
   }
   if (tls !== undefined && !allowLegacyPeers) return new TlsTransport(transport, tls, logger);
   if (tls === undefined && security === "none") return transport;

@@ -14,7 +14,7 @@ import type { NodeState } from "../../core/reports/node_state.ts";
 import type { ProcessInfo } from "../../core/system/process_info.ts";
 import type { Random } from "../../core/system/random.ts";
 import type { Tracer } from "../../core/contracts/tracer.ts";
-import type { CredentialStore } from "../../core/node/shared_credentials.ts";
+import type { SettingsFile } from "../../core/node/settings/cluster_settings.ts";
 import type { Notice } from "../../core/reports/admin_bodies.ts";
 import type { DataOptions } from "../../core/replication/membership/cluster_map_manager.ts";
 import type { Transport } from "../../core/system/transport.ts";
@@ -64,7 +64,7 @@ export interface Overrides {
    * @internal
    */
   readonly joined?: {
-    readonly credentialStore?: CredentialStore;
+    readonly settingsFile?: SettingsFile;
     readonly data: NonNullable<DataOptions["joined"]>;
     /** True for a newly admitted node: keys in a datastore without a cluster map would be overwritten. */
     readonly needsEmptyDatastore: boolean;

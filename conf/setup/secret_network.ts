@@ -6,11 +6,33 @@ import { openTls } from "../../core/net/tls_runtime.ts";
 import { identityOfSeed } from "../../core/system/certificate.ts";
 import type { Transport } from "../../core/system/transport.ts";
 
-/** Throws if the runtime can't check certificates. */
-export async function tlsOfSecret(secret: string, transport: Transport): Promise<Tls> {
-  // Every caller sees the public key and can test guesses against it, so each guess has to be slow.
-  const seed = scryptSync(secret, "dynomite: TLS between nodes", 32);
-  const tls = await openTls(await identityOfSeed(seed), "TLSv1.3");
+/**
+ * Presents the first secret, and accepts each of them. `useSecrets` replaces them for later handshakes. Throws if the
+ * runtime can't check certificates.
+ */
+export async function tlsOfSecrets(
+  secrets: readonly string[],
+  transport: Transport,
+): Promise<{ readonly tls: Tls; useSecrets(secrets: readonly string[]): void }> {
+  let identities = new Map<string, ReturnType<typeof identityOf>>();
+  const derive = async () => {
+    identities = new Map(secrets.map((secret) => [secret, identities.get(secret) ?? identityOf(secret)]));
+    const all = await Promise.all(identities.values());
+    return { ...all[0]!, authorities: all.map(({ certificate }) => certificate).join("") };
+  };
+  const tls = await openTls(await derive(), "TLSv1.3");
   await findOwnRefusal(tls, transport);
-  return tls;
+  return {
+    tls,
+    useSecrets(next) {
+      if (next.join(" ") === secrets.join(" ")) return;
+      secrets = next;
+      void derive().then((files) => secrets === next && tls.use(files));
+    },
+  };
+}
+
+function identityOf(secret: string) {
+  // Every caller sees the public key and can test guesses against it, so each guess has to be slow.
+  return identityOfSeed(scryptSync(secret, "dynomite: TLS between nodes", 32));
 }

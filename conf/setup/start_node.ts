@@ -46,10 +46,13 @@ import { protocols } from "../../protocols/mod.ts";
 import { openTelemetry } from "../../core/telemetry/mod.ts";
 import { nodeOptions, version } from "./node_options.ts";
 import type { Overrides, RunningNode } from "./running_node.ts";
+import { withChanges } from "../cluster_options.ts";
+import { LiveOptions } from "./live_options.ts";
 
 /** Starts a node whose place in the ring is known. Returns when it accepts clients; throws with nothing left open. */
-export async function startNode(machine: Conf, overrides: Overrides = {}): Promise<RunningNode> {
+export async function startNode(configured: Conf, overrides: Overrides = {}): Promise<RunningNode> {
   const { worker, joined } = overrides;
+  const machine = withChanges(configured, joined?.settingsFile?.settings);
   if (machine.host !== undefined && joined === undefined) {
     throw new Error("host: not supported in a parsed configuration; call startNode({ host, join, secret, data })");
   }
@@ -157,7 +160,7 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
     {
       ...parts,
       worker,
-      credentialStore: joined?.credentialStore,
+      settingsFile: joined?.settingsFile,
       archive: overrides.archive ?? ownArchive,
       remoteOutages,
       auditLogger: overrides.logger,
@@ -189,7 +192,13 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
     const members = nodes.filter((node) => !isContact(node));
     node.changeTopology(buildTopology(node.latestTopology.version + 1, self, members));
   };
-  const reloader = new Reloader(machine, { node, networks, useSeeds: overrides.seeds ? undefined : useSeeds });
+  const options = node.settings.options = new LiveOptions(node, configured, machine);
+  const reloader = new Reloader(configured, {
+    node,
+    networks,
+    options,
+    useSeeds: overrides.seeds ? undefined : useSeeds,
+  });
   const { statsListen } = conf;
   const admin = statsListen?.kind === "tcp" && overrides.servesStats !== false
     ? new AdminServer(
@@ -236,6 +245,7 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
     throw error;
   }
   seeds?.start(useSeeds);
+  options.logChanges();
   const isReachable = [conf.listen, conf.listenTls].some((address) => address !== undefined && !isLocal(address));
   if (isReachable && node.protectedPorts !== "none" && node.users?.isOpen) {
     logger.warn(PROTECTED_MODE, { category: "clients" });
@@ -292,7 +302,12 @@ export function joinedRoutes(
   { replace, notices }: Pick<NonNullable<Overrides["joined"]>, "replace" | "notices">,
   conf: Conf,
 ): AdminCall["joined"] {
-  return { copies: conf.copies, replace, notices, readRotation: (name, headers) => readRotation(name, headers, conf) };
+  return {
+    copies: conf.copies,
+    replace,
+    notices,
+    readRotation: (name, headers, secrets) => readRotation(name, headers, secrets, conf),
+  };
 }
 
 /** Refuses or drops keys that aren't those of a member, before the cluster hears of this node. Waits for the datastore. */
@@ -319,7 +334,7 @@ function dataFolderOf({ server }: Conf): string | undefined {
 }
 
 /** Throws if the ACL file can't be read, or has an error. */
-function loadUsers({ users, sharedUsers, options, dataStore, logger }: Node, path: string | undefined): void {
+function loadUsers({ users, settings, options, dataStore, logger }: Node, path: string | undefined): void {
   if (options.aclFile === undefined) return;
   if (users === undefined) throw new Error("aclfile: requires data_store: redis");
   // Only a server can have commands that this program doesn't know.
@@ -330,7 +345,7 @@ function loadUsers({ users, sharedUsers, options, dataStore, logger }: Node, pat
   const errors = users.load(content, dataStore.keyCount === undefined);
   if (errors.length > 0) throw new Error(`aclfile ${path}: ${errors.join("; ")}`);
   try {
-    sharedUsers.restore();
+    settings.users.restore();
   } catch (error) {
     throw new Error(`${path}.changes: ${(error as Error).message}`);
   }

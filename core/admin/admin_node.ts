@@ -27,6 +27,7 @@ import type { Advice, KeyGroups } from "../contracts/key_groups.ts";
 import type { Stats } from "../stats/stats.ts";
 import type { QueueGauges, UpstreamStats } from "../stats/upstream_stats.ts";
 import type { RepairStatus, VerifyOptions, VerifyReport } from "../reports/verify_report.ts";
+import type { CredentialSharing } from "../contracts/credential.ts";
 
 export interface RingNode {
   /** The node's index in `Topology.nodes`; 0 is this node. */
@@ -108,6 +109,7 @@ export interface KeyPlan {
 }
 
 export interface AdminNode extends NodeView {
+  readonly settings: NodeView["settings"] & { readonly credentials?: CredentialSharing | undefined };
   readonly options: FixedOptions & {
     readonly poolName: string;
     readonly hash: string;

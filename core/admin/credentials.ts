@@ -1,41 +1,56 @@
-/** `/rotate/<name>`: changes the password or the admin token of the cluster. */
+/** `/rotate/<name>`: changes the password, the admin token or the secret of the cluster. */
+import { Feature } from "../contracts/cluster_version.ts";
+import { credentialNames, type CredentialSharing } from "../contracts/credential.ts";
+import { nextSecrets } from "../contracts/secrets.ts";
 import type { RotationBody } from "../reports/admin_bodies.ts";
-import { credentialNames } from "../contracts/credential.ts";
-import { sleep } from "../system/clock.ts";
 import { messageOf } from "../system/logger.ts";
-import { addressOf } from "../system/transport.ts";
+import type { AdminNode } from "./admin_node.ts";
+import { confirm } from "./config.ts";
 import { badValue, json, text } from "./responses.ts";
 import type { AdminCall } from "./router.ts";
 
-/** How long to wait for the peers to confirm. Shorter than the default timeout of a CLI command. */
-const CONFIRM_MS = 1_000;
-const CHECK_MS = 10;
-
-export async function rotate({ node, joined, args, headers }: AdminCall): Promise<Response> {
-  const { credentials, clock, insight } = node;
+export async function rotate({ node, joined, args, headers, client = "the stats port" }: AdminCall): Promise<Response> {
+  const { settings, settings: { credentials } } = node;
   const name = credentialNames.find((name) => name === args[0]);
   if (name === undefined) return badValue("option", args[0]!, credentialNames.join(" or "));
   if (joined === undefined || credentials === undefined) return text("expected a node with --host\n", 409);
   let value: string;
   try {
-    value = joined.readRotation(name, headers);
+    value = joined.readRotation(name, headers, credentials.secrets);
   } catch (error) {
     return text(`${messageOf(error)}\n`, 400);
   }
-  credentials.change(name, value);
-  // Nodes of earlier versions get the password in this way.
-  if (name === "requirepass" && node.users !== undefined) node.sharedUsers.changed(["default"]);
-  const nodes = [...new Set([...node.topology.nodes, ...node.latestTopology.nodes].map(addressOf))];
-  const outcomeAt = (address: string) =>
-    insight.reportOf(address)?.credentials?.some((change) => change.name === name && change.value === value)
-      ? "changed"
-      : node.stateOf(address) === "DOWN"
-      ? "down"
-      : "unconfirmed";
-  for (const deadline = clock.now() + CONFIRM_MS;; await sleep(CHECK_MS, clock)) {
-    const { changed = [], down = [], unconfirmed = [] } = Object.groupBy(nodes, outcomeAt);
-    if (unconfirmed.length === 0 || clock.now() >= deadline) {
-      return json({ changed, down, unconfirmed } satisfies RotationBody);
-    }
+  if (name === "secret") return await advanceSecret(node, credentials, value, client);
+  if (name === "requirepass") settings.setPassword(value, client);
+  else {
+    credentials.change(name, value);
+    node.eventLog.record("settings", "changed the admin token", client);
   }
+  return json(
+    await confirm(node, (report) => report.credentials?.some((one) => one.name === name && one.value === value)),
+  );
+}
+
+/** Takes one step of the change (contracts/secrets.ts), if all nodes have taken the previous one. */
+async function advanceSecret(
+  node: AdminNode,
+  credentials: CredentialSharing,
+  wanted: string,
+  client: string,
+): Promise<Response> {
+  if (node.clusterVersion.current < Feature.SecretRotation) {
+    return text("the secret can change once the upgrade is finished; see dynomite status\n", 409);
+  }
+  const step = credentials.changeOf("secret");
+  const nodes = await confirm(node, (report) => {
+    const theirs = report.credentials?.find(({ name }) => name === "secret");
+    return theirs?.at === step?.at && theirs?.value === step?.value;
+  });
+  const isAgreed = nodes.down.length + nodes.unconfirmed.length === 0 && credentials.changeOf("secret") === step;
+  const next = nextSecrets(credentials.secrets, wanted);
+  if (isAgreed && next !== undefined) {
+    credentials.change("secret", next.join(" "));
+    if (next.length === 1) node.eventLog.record("settings", "changed the secret", client);
+  }
+  return json({ ...nodes, unfinished: !isAgreed || next !== undefined } satisfies RotationBody);
 }

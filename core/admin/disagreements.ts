@@ -1,14 +1,35 @@
-/** Finds the nodes that differ in an option that must be equal on all of them. */
+/** Finds the cluster's options in which nodes differ, and unsafe values. */
 import type { Notice } from "../reports/admin_bodies.ts";
 import type { NodeReport } from "../reports/node_report.ts";
 
 /** What `dynomite rotate` calls the options whose values are digests. */
 const secrets = new Map([["requirepass", "password"], ["admin_token", "token"]]);
 
-type Report = Pick<NodeReport, "options" | "users" | "credentials">;
+type Report = Pick<NodeReport, "options" | "users" | "credentials" | "summary">;
+type Nodes = readonly (readonly [address: string, report: Report])[];
+
+/** What an unsafe value risks, and how to undo it. */
+const risks = new Map([
+  ["data_store_sync=off", [
+    "a power failure can lose any number of writes",
+    "Run dynomite config set data_store_sync=normal.",
+  ]],
+  ["write_consistency=dc_one", [
+    "a failover can lose acknowledged writes",
+    "Run dynomite config set write_consistency=dc_quorum.",
+  ]],
+  ["insecure=true", [
+    "ports without a password or token are open to other machines",
+    "Restart with --set insecure=false.",
+  ]],
+  ["enable_debug_command=true", [
+    "clients can block or crash the datastore",
+    "Restart with --set enable_debug_command=false.",
+  ]],
+]);
 
 /** `nodes` are the live nodes, this node first. */
-export function findDisagreements(nodes: readonly (readonly [address: string, report: Report])[]): Notice[] {
+export function findDisagreements(nodes: Nodes): Notice[] {
   const own = nodes[0]?.[1];
   const texts = Object.keys(own?.options ?? {}).flatMap((option) => {
     // A change of users may still be on its way.
@@ -20,7 +41,7 @@ export function findDisagreements(nodes: readonly (readonly [address: string, re
     const secret = secrets.get(option);
     const values = groups.map(([value, members], i) => {
       const shown = value === "" ? "none" : secret === undefined ? value : i === 0 ? "one" : "another";
-      return `${shown} at ${members.map(([address]) => address).join(", ")}`;
+      return `${shown} at ${addressesOf(members)}`;
     });
     const remedy = secret !== undefined && own!.credentials !== undefined
       ? `Run dynomite rotate ${secret} FILE`
@@ -31,5 +52,38 @@ export function findDisagreements(nodes: readonly (readonly [address: string, re
     if (credentials !== undefined) continue;
     texts.push(`${address} runs an earlier version, and may accept a former password or token. Upgrade it`);
   }
-  return texts.map((text) => ({ about: "options", name: null, state: "different", problem: true, text }));
+  if (own?.credentials?.some(({ name, value }) => name === "secret" && value.includes(" "))) {
+    texts.push("a change of the secret isn't finished, so the old one still works. Run dynomite rotate secret FILE");
+  }
+  return [
+    ...texts.map((text) => ({ about: "options", name: null, state: "different", problem: true, text })),
+    ...findDifferences(nodes),
+    ...findUnsafe(nodes),
+  ];
+}
+
+/** These options may differ, as while machines are resized, so the cluster is still healthy. */
+function findDifferences(nodes: Nodes): Notice[] {
+  return Object.keys(nodes[0]?.[1].summary?.values ?? {}).flatMap((option) => {
+    const groups = Map.groupBy(nodes, ([, { summary }]) => summary?.values[option]);
+    groups.delete(undefined);
+    if (groups.size < 2) return [];
+    const values = [...groups].map(([value, members]) => `${value || "none"} at ${addressesOf(members)}`);
+    const text = `nodes differ in ${option}: ${values.join("; ")}`;
+    const remedy = `To give all the same value: dynomite config set ${option}=VALUE`;
+    return { about: "settings", name: null, state: "different", problem: false, text, remedy };
+  });
+}
+
+function findUnsafe(nodes: Nodes): Notice[] {
+  return [...risks].flatMap(([value, [risk, remedy]]) => {
+    const members = nodes.filter(([, { summary }]) => summary?.unsafe.includes(value));
+    if (members.length === 0) return [];
+    const text = `${value}${members.length < nodes.length ? ` at ${addressesOf(members)}` : ""} is unsafe: ${risk}`;
+    return { about: "settings", name: null, state: "unsafe", problem: false, text, remedy };
+  });
+}
+
+function addressesOf(nodes: Nodes): string {
+  return nodes.map(([address]) => address).join(", ");
 }

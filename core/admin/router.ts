@@ -24,7 +24,7 @@ export interface AdminTarget {
   readonly joined?: {
     readonly copies: number;
     /** Returns the value that `dynomite rotate` has sent. Throws if the value is refused. */
-    readRotation(name: CredentialName, headers: Headers): string;
+    readRotation(name: CredentialName, headers: Headers, secrets: readonly string[]): string;
     replace(address: string, losesKeys: boolean): Promise<string | undefined>;
     notices(): readonly Notice[];
   } | undefined;
@@ -34,6 +34,8 @@ export interface AdminTarget {
 export interface AdminCall extends AdminTarget {
   /** True if the caller has operator access. */
   readonly isOperator?: boolean;
+  /** The caller's address. */
+  readonly client?: string | undefined;
   /** The decoded arguments of the path, in order. */
   readonly args: readonly string[];
   readonly query: URLSearchParams;
@@ -140,7 +142,14 @@ async function dispatch(request: AdminRequest, { table, rules, ...target }: Rout
     target.node.logger.notice("stats port: {method} {path} from {client}", fields);
   }
   const isOperator = refusalOf({ access: "operator" }, { address: callerAddress, headers }, rules) === undefined;
-  const response = await route.handle({ ...target, isOperator, args, query: url.searchParams, headers });
+  const response = await route.handle({
+    ...target,
+    isOperator,
+    client: callerAddress,
+    args,
+    query: url.searchParams,
+    headers,
+  });
   // Each worker gets the request.
   if (route.isSetting && response.ok && (target.node.workers?.number ?? 1) === 1) {
     target.node.eventLog.record("settings", `applied ${url.pathname}`, callerAddress);

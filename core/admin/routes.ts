@@ -25,6 +25,7 @@ import { statsInfo } from "./stats_table.ts";
 import { serveFile, servePage } from "./ui/mod.ts";
 import { finishUpgrade } from "./upgrade.ts";
 import { controlVerification, showVerification } from "./verify.ts";
+import { changeConfig, showConfig } from "./config.ts";
 import { rotate } from "./credentials.ts";
 
 export const routes: readonly Route[] = [
@@ -227,7 +228,25 @@ export const routes: readonly Route[] = [
     handle: ({ reload }) => reloadConf(reload),
   },
   {
-    path: "/rotate/<requirepass|admin_token>",
+    path: "/config",
+    doc: "Each option of this node with its value, scope and source; see `dynomite config`.",
+    handle: ({ node }) => showConfig(node),
+  },
+  {
+    path: "/config/set/<name>",
+    changes: true,
+    doc: "Sets an option of the cluster to `?value=` on all nodes.",
+    handle: (call) =>
+      call.query.has("value") ? changeConfig(call, call.query.get("value")) : text("expected ?value=\n", 400),
+  },
+  {
+    path: "/config/reset/<name>",
+    changes: true,
+    doc: "Returns an option of the cluster to each node's configuration.",
+    handle: (call) => changeConfig(call, null),
+  },
+  {
+    path: "/rotate/<requirepass|admin_token|secret>",
     changes: true,
     doc: "Changes the value on all nodes. For `dynomite rotate`, which signs the new value with the nodes' secret.",
     handle: rotate,

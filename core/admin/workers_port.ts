@@ -19,6 +19,11 @@ import { routes } from "./routes.ts";
 export interface PlainRequest extends Omit<AdminRequest, "headers"> {
   readonly headers: [string, string][];
 }
+/** A request that has changed the workers, with its Unix time in ms. */
+export interface AcceptedChange {
+  readonly request: PlainRequest;
+  readonly at: number;
+}
 export interface PlainResponse {
   readonly status: number;
   readonly headers: [string, string][];
@@ -49,7 +54,7 @@ export interface WorkersPortParts {
 const ANSWER_MS = 5_000;
 /** Changes that one worker carries out for the machine. */
 const forOneWorker =
-  /^\/(verify|bigkeys|keep_together|reload|setloglevel|loglevel|rotate|upgrade|ring\/(remove|replace))/;
+  /^\/(verify|bigkeys|keep_together|reload|setloglevel|loglevel|rotate|config|upgrade|ring\/(remove|replace))/;
 
 const checks = ["/readyz", "/safe_to_stop"];
 
@@ -68,7 +73,7 @@ export class WorkersPort {
   readonly #parts: WorkersPortParts;
   readonly #metrics: MergedMetrics;
   /** The change requests by path and arguments, oldest first. Only valid requests are stored, which bounds the size. */
-  readonly #changes = new Map<string, PlainRequest>();
+  readonly #changes = new Map<string, AcceptedChange>();
 
   constructor(parts: WorkersPortParts) {
     this.#parts = parts;
@@ -76,7 +81,7 @@ export class WorkersPort {
   }
 
   /** The changes since the start, for a worker that has missed them. */
-  get changes(): readonly PlainRequest[] {
+  get changes(): readonly AcceptedChange[] {
     return [...this.#changes.values()];
   }
   /** Called when a worker has exited: its counters restart at 0. */
@@ -123,7 +128,7 @@ export class WorkersPort {
   #remember({ route, args }: FoundRoute, request: PlainRequest, asked: readonly AskedWorker[]): void {
     const key = [route.path, ...args].join("/").toLowerCase();
     this.#changes.delete(key);
-    this.#changes.set(key, request);
+    this.#changes.set(key, { request, at: this.#parts.clock.wall() });
     const [state] = args;
     if (route.path.startsWith("/state/")) {
       this.operatorState = state === "standby" || state === "writes_only" ? state : "normal";

@@ -19,6 +19,8 @@ export const BASE_VERSION: Version = 5;
 export const Feature = {
   /** A script's request has the rules of its user (protocols/redis/caller_codec.ts). */
   ScriptCaller: 6,
+  /** The secret is one of the credentials that nodes report and store (contracts/secrets.ts). */
+  SecretRotation: 6,
   /** SCAN's cursors have 31 bits (core/coordinator/scan.ts). */
   ShortCursors: 6,
   /** A batched read has a condition (replication/transactions/read_validation.ts). */

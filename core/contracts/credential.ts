@@ -1,18 +1,18 @@
-/** The password and the admin token of a cluster with `host` (node/shared_credentials.ts). */
+/** The password, the admin token and the secret of a cluster with `host` (node/settings/credentials.ts). */
 import { array, type GenericSchema, number, object, picklist, record, string } from "valibot";
 import type { Setting } from "./setting.ts";
 
-export const credentialNames = ["requirepass", "admin_token"] as const;
+export const credentialNames = ["requirepass", "admin_token", "secret"] as const;
 export type CredentialName = typeof credentialNames[number];
 export type CredentialValues = { readonly [Name in CredentialName]?: string | undefined };
 
-/** The password and the admin token both have to fit into one node report. */
+/** All credentials have to fit into one node report. */
 export const CREDENTIAL_LENGTH_MAX = 4096;
 
 /** A cluster-wide change of a credential. `at` only orders changes; `overrides` covers this value and earlier ones. */
 export interface Credential extends Setting {
   readonly name: CredentialName;
-  /** Empty if the password was removed. */
+  /** Empty if the password was removed. While the secret changes, it is a list with spaces. */
   readonly value: string;
   /** When the change was made, as Unix time in ms. */
   readonly madeAt: number;
@@ -41,13 +41,15 @@ export const storedCredentialsSchema: GenericSchema<StoredCredentials> = object(
 
 /** Returns the changed values by option name. A removed password is omitted. */
 export function changedValues(stored: StoredCredentials | undefined): Record<string, string> {
-  return Object.fromEntries(stored?.changes.filter(({ value }) => value).map(({ name, value }) => [name, value]) ?? []);
+  const changes = stored?.changes.filter(({ value }) => value) ?? [];
+  return Object.fromEntries(changes.map(({ name, value }) => [name, name === "secret" ? value.split(" ")[0]! : value]));
 }
 
-/** Propagates a password or admin token to all nodes. */
+/** What `dynomite rotate` needs of the cluster's credentials. */
 export interface CredentialSharing {
-  /** A command has set this value. */
+  /** The secrets that this node accepts. */
+  readonly secrets: readonly string[];
+  changeOf(name: CredentialName): Credential | undefined;
+  /** Sets a value on all nodes. */
   change(name: CredentialName, value: string): void;
-  /** Proposes a value that may be outdated. A value that was in use earlier is ignored. */
-  propose(name: CredentialName, value: string): void;
 }

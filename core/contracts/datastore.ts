@@ -20,7 +20,7 @@ export const ChangeKind = {
   Unknown: "unknown",
   /** A client of the sending node writes these keys. */
   Written: "written",
-  /** The message carries changes of users instead of keys (node/user_changes.ts). */
+  /** The message carries changes of users instead of keys (node/settings/user_changes.ts). */
   Users: "users",
   /** The receiving node must write its ACL file. */
   SaveUsers: "save users",

@@ -426,8 +426,13 @@ export interface Protocol extends ErrorCodec {
   answer(request: Request, client: ClientView, node: NodeView, out: ByteWriter): After;
   /** Returns the query that must run before the request can be answered; undefined if `answer` needs none. */
   ask?(request: Request, client: ClientView, node: NodeView): Query | undefined;
-  /** Applies names and values that a client has set at another worker, or before this worker restarted. */
-  applySettings?(settings: readonly string[], node: NodeView, datastore: Pick<Replica, "send">): void;
+  /** Sets a parameter of the protocol or the datastore on this node. Resolves with the reason if it is refused. */
+  setParameter?(
+    name: string,
+    value: string,
+    node: NodeView,
+    datastore: Pick<Replica, "send">,
+  ): Promise<string | undefined>;
   /** The command that an invalid request names (`Command.isPlaceholder`); undefined if it is unknown. */
   commandNamedBy(request: Request): Command | undefined;
   /** Returns an administrative request as text for the node log, without passwords. Undefined for other requests. */

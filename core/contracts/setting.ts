@@ -1,26 +1,87 @@
-/** A setting of the cluster that a client has changed (node/shared_settings.ts). Nodes report it, and store it. */
-import { array, type GenericSchema, nullable, number, object, string } from "valibot";
+/** The settings of a cluster (node/settings/), as nodes report and store them, and as commands change them. */
+import { array, type GenericSchema, nullable, number, object, optional, string } from "valibot";
+import type { Replica } from "./replica.ts";
+import type { UserSharing } from "./users.ts";
 
+/** The latest change of a setting. */
 export interface Setting {
-  /** The setting's name for CONFIG SET. */
+  /** Earlier versions pass the name and the value to CONFIG SET. */
   readonly name: string;
-  /** Null if there is nothing to apply: a reload has withdrawn the change, or the value is stored with the users. */
+  /** Null if there is nothing to apply: the setting was reset, or the value is stored with the users. */
   readonly value: string | null;
   /** Unix time in ms. The later change wins. */
   readonly at: number;
-  /** Digests of the configuration file values that this change overrides. */
+  /** Digests of the configured values that this change overrides. */
   readonly overrides: readonly string[];
+  /** The client that made the change. Earlier versions drop this field. */
+  readonly by?: string | undefined;
 }
 
-export const settingSchema: GenericSchema<Setting> = object({
+export const settingsSchema: GenericSchema<readonly Setting[]> = array(object({
   name: string(),
   value: nullable(string()),
   at: number(),
   overrides: array(string()),
-});
+  by: optional(string()),
+}));
 
-/** Propagates the settings that clients change to all nodes. */
+/** All settings have to fit into one report between nodes. */
+export const SETTING_LENGTH_MAX = 256;
+
+/** A valid change that a command asks for. */
+export interface SettingChange extends Pick<Setting, "name" | "value"> {
+  /** True if this node already uses the value. */
+  readonly isApplied?: boolean;
+  /** True if each node uses the value only from its next start. */
+  readonly needsRestart?: boolean;
+}
+
+/** An option of a running node, for `dynomite config`. */
+export interface OptionValue {
+  readonly name: string;
+  readonly value: string;
+  readonly scope: "cluster" | "node";
+  readonly source: string;
+  /** The value from the node's next start, if that differs. */
+  readonly next?: string | undefined;
+}
+
+/** The cluster's options as a node uses them. */
+export interface OptionSummary {
+  readonly values: Readonly<Record<string, string>>;
+  /** The options that an operator has given an unsafe value, as `name=value`. */
+  readonly unsafe: readonly string[];
+}
+
+/** Relates the settings to a node's options. The other settings are parameters of its protocol or its datastore. */
+export interface OptionControl {
+  /** Checks a new value; null resets the option. Returns undefined if `name` isn't an option. */
+  parse(name: string, value: string | null): SettingChange | Error | undefined;
+  /** Applies a changed setting. Returns false if the protocol has to do that. */
+  apply(name: string): boolean;
+  list(): readonly OptionValue[];
+  readonly summary: OptionSummary;
+}
+
+/** What commands need of the cluster's settings. */
 export interface SettingSharing {
-  /** A client of this node has set these names to these values. */
-  changed(settings: readonly (readonly [name: string, value: string])[]): void;
+  readonly users: UserSharing;
+  readonly options?: OptionControl | undefined;
+  /** True if the password itself reaches the other nodes, and not only its hash. */
+  readonly sharesPassword: boolean;
+  /** True if a peer runs a version that expects CONFIG SET to be relayed. */
+  readonly hasEarlierPeers: boolean;
+  /** The peers that are up. Each answers a request only after it has applied this node's earlier changes. */
+  readonly peers: readonly Pick<Replica, "send">[];
+  /** The changes other than those of credentials and users. */
+  readonly all: readonly Setting[];
+  changeOf(name: string): Setting | undefined;
+  /** Checks a parameter of the protocol or the datastore by setting it on this node. Resolves with any refusal. */
+  tryParameter(name: string, value: string): Promise<string | undefined>;
+  /** Changes settings on all nodes. */
+  set(changes: readonly SettingChange[], client: string): void;
+  /** Changes `requirepass` on all nodes; an empty value removes it. */
+  setPassword(password: string, client: string): void;
+  /** Like `setPassword`, for a relayed request, which can arrive late. A former password is ignored. */
+  proposePassword(password: string): void;
 }

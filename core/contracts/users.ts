@@ -1,3 +1,4 @@
+import { decode, encodeLatin1 } from "../lib/bytes.ts";
 import type { ReplySink } from "../pipeline/reply.ts";
 
 /** The users of a node. The protocol defines their permissions. */
@@ -29,12 +30,12 @@ export interface AclFile {
   /** Like `read`, but returns undefined if the file hasn't changed since the last `read` or `write`. */
   readIfChanged?(): Uint8Array | undefined;
   write(content: Uint8Array): void;
-  /** Reads the separate file with clients' later changes (node/user_changes.ts). Undefined if it doesn't exist. */
+  /** Reads the separate file with clients' later changes (node/settings/user_changes.ts). Undefined if it doesn't exist. */
   readChanges(): Uint8Array | undefined;
   writeChanges(content: Uint8Array): void;
 }
 
-/** Propagates clients' changes of users to all nodes (node/shared_users.ts). */
+/** Propagates clients' changes of users to all nodes (node/settings/users.ts). */
 export interface UserSharing {
   /** A client has changed, or deleted, these users. */
   changed(names: readonly string[]): void;
@@ -47,6 +48,11 @@ export interface UserSharing {
   receive(text: string): readonly string[];
   /** Writes this node's ACL file, because a peer has received ACL SAVE. */
   save(): void;
+}
+
+/** Formats names of users, which have a character for each byte, for the log. */
+export function labelOf(names: readonly string[]): string {
+  return names.map((name) => decode(encodeLatin1(name))).join(", ");
 }
 
 /** The error for a client that protected mode refuses (node/protected_mode.ts). */

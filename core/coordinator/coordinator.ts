@@ -495,7 +495,7 @@ export class Coordinator implements RequestSink {
     const barrier = replies.pushBarrier();
     this.#askOrAnswer(request, client, cluster);
     const whenKnown = () => node.keyChanges.whenReady(replies, barrier);
-    if (request.command.changesUsers) node.sharedUsers.whenKnown(replies, barrier);
+    if (request.command.changesUsers) node.settings.users.whenKnown(replies, barrier);
     else if (node.pubsub.intake === undefined) whenKnown();
     else node.pubsub.intake.whenListening(whenKnown);
   }

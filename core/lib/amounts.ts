@@ -56,3 +56,15 @@ export function parseBytes(text: string): number {
 export function percent(value: number): string {
   return value > 0 && value < 0.01 ? "<0.01%" : `${value.toFixed(2)}%`;
 }
+
+const memoryUnits: Readonly<Record<string, number>> = {
+  ...{ "": 1, b: 1, k: 1e3, m: 1e6, g: 1e9 },
+  ...{ kb: 2 ** 10, mb: 2 ** 20, gb: 2 ** 30 },
+};
+
+/** Parses a size as Redis does, where `k` is 1000 and `kb` 1024. Returns undefined if it is invalid. */
+export function parseMemory(text: string): number | undefined {
+  const [, digits, unit = "?"] = /^(\d{1,15})([a-z]{0,2})$/.exec(text.toLowerCase()) ?? [];
+  const bytes = Number(digits) * (memoryUnits[unit] ?? NaN);
+  return Number.isSafeInteger(bytes) ? bytes : undefined;
+}

@@ -67,9 +67,7 @@ import { DatacenterView } from "./insight/datacenter_view.ts";
 import { judge } from "./insight/verdict.ts";
 import { describeFlush, isFlush } from "../pipeline/flushes.ts";
 import { RingChanges } from "./ring_changes.ts";
-import { SharedCredentials } from "./shared_credentials.ts";
-import { SharedSettings } from "./shared_settings.ts";
-import { SharedUsers } from "./shared_users.ts";
+import { ClusterSettings } from "./settings/cluster_settings.ts";
 import { StoredMap } from "./stored_map.ts";
 import { ClientUsage, type ClientUsageJson } from "../stats/client_usage.ts";
 import { CommandStats } from "../stats/command_stats.ts";
@@ -87,7 +85,6 @@ import { replicaSetOf, Verifier } from "../verify/verifier.ts";
 import { type Address, addressError, addressOf, formatAddress, type Listener } from "../system/transport.ts";
 import type { Ends } from "../reports/client_view.ts";
 import { deniesAnonymous } from "./protected_mode.ts";
-import type { CredentialName } from "../contracts/credential.ts";
 import { engineHostOf } from "./engine_host.ts";
 import { intakeOf, messagePartsOf } from "./messages.ts";
 
@@ -157,12 +154,9 @@ export class Node implements NodeView {
   readonly levels: Levels;
   password: string | undefined;
   adminToken: string | undefined;
-  /** Undefined unless the node has the option `host`. */
-  readonly credentials: SharedCredentials | undefined;
   protectedPorts: ProtectedPorts;
   readonly users: UserDirectory | undefined;
-  readonly sharedUsers: SharedUsers = new SharedUsers(this);
-  readonly sharedSettings: SharedSettings;
+  readonly settings: ClusterSettings;
   readonly clientAddresses: ClientAddresses = new ClientAddresses(this);
   readonly clusterClients: ClusterClients | undefined;
   clientsMax: number;
@@ -249,14 +243,12 @@ export class Node implements NodeView {
     const { sampler } = this.autoGrouping = new AutoGrouping(this);
     this.storedMap = new StoredMap(this);
     this.map = this.storedMap.keeper;
-    this.sharedSettings = new SharedSettings(options.fileSettings ?? {}, {
-      clock,
-      apply: (name, value) => protocol.applySettings?.([name, value], this, dataStore),
-      onChange: () => {
-        this.sharedUsers.preferNewerPassword();
-        this.storedMap.storeSettings();
-        sendReports(this);
-      },
+    this.settings = new ClusterSettings(this, {
+      file: parts.settingsFile,
+      setParameter: (name, value) =>
+        protocol.setParameter?.(name, value, this, dataStore) ?? Promise.resolve("unknown option"),
+      store: () => this.storedMap.storeSettings(),
+      tellPeers: () => void (this.#inboundPeers && sendReports(this)),
     });
     this.logs = createReplication(options, parts, this, messagePartsOf(this));
     this.pubsub.intake = intakeOf(this.logs, this);
@@ -327,22 +319,6 @@ export class Node implements NodeView {
     dataStore.isMonitored = () => this.gate.isMonitored;
     dataStore.countReceivers = (message) => estimateReceivers(message, this);
     if (dataStore.snapshots !== undefined) dataStore.snapshots.owns = (key, database) => ownsKey(key, this, database);
-    this.credentials = parts.credentialStore && new SharedCredentials(parts.credentialStore, {
-      clock,
-      logger: withFields(logger, { category: "clients" }),
-      userChangedAt: () => this.sharedUsers.defaultChangedAt,
-      onChange: (name) => {
-        this.#useCredential(name);
-        if (this.#inboundPeers !== undefined) sendReports(this);
-      },
-    });
-    this.credentials?.useFile({ requirepass: options.password, admin_token: options.adminToken });
-    for (const { name } of this.credentials?.all ?? []) this.#useCredential(name);
-  }
-  #useCredential(name: CredentialName): void {
-    const value = this.credentials!.get(name);
-    if (name === "admin_token") this.adminToken = value;
-    else this.sharedUsers.usePassword(this.password = value);
   }
 
   /**

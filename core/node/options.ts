@@ -19,7 +19,6 @@ import type { ProcessInfo } from "../system/process_info.ts";
 import type { Protocol } from "../contracts/protocol.ts";
 import type { Random } from "../system/random.ts";
 import type { RemoteOutages } from "./remote_outages.ts";
-import type { FileSettings } from "./shared_settings.ts";
 import type { WorkerRole } from "./workers.ts";
 import type { HashName } from "../ring/hash/mod.ts";
 import type { NodeDescription, Topology } from "../ring/topology.ts";
@@ -29,7 +28,7 @@ import type { SlowLogOptions } from "../stats/slow_log.ts";
 import type { DeferredWriteLimits } from "../storage/deferred_writes.ts";
 import type { Tracer } from "../contracts/tracer.ts";
 import type { Address, Transport } from "../system/transport.ts";
-import type { CredentialStore } from "./shared_credentials.ts";
+import type { SettingsFile } from "./settings/cluster_settings.ts";
 
 /** The client ports in protected mode. `plain` exempts the TLS ports, because they require client certificates. */
 export type ProtectedPorts = "all" | "plain" | "none";
@@ -62,8 +61,6 @@ export interface NodeOptions extends FixedOptions {
   /** The ports that refuse remote clients while no password is set (protected_mode.ts). Default: none. */
   readonly protectedPorts?: ProtectedPorts;
   readonly levels: Levels;
-  /** The configured values of the options that clients can change for the whole cluster. */
-  readonly fileSettings?: FileSettings;
   /** The options that must be equal on all nodes, by name. */
   readonly commonOptions?: Readonly<Record<string, string>>;
   readonly slowLog: SlowLogOptions;
@@ -140,8 +137,8 @@ export interface ClientWatch {
 }
 
 export interface NodeParts {
-  /** Persists the password and the admin token. Set only if all links to other nodes are encrypted. */
-  readonly credentialStore?: CredentialStore | undefined;
+  /** Persists the cluster's settings with its credentials. Set only if all links to other nodes are encrypted. */
+  readonly settingsFile?: SettingsFile | undefined;
   /** The folder for temporary files. Default: the system's. */
   readonly dataFolder?: string | undefined;
   readonly readCapacity?: (() => Capacity) | undefined;

@@ -21,9 +21,8 @@ import {
 } from "../reports/node_report.ts";
 import type { ClusterMapManager } from "../replication/membership/cluster_map_manager.ts";
 import { addressOf } from "../system/transport.ts";
-import type { SharedCredentials } from "./shared_credentials.ts";
-import { digestOf, type SharedSettings } from "./shared_settings.ts";
-import type { SharedUsers } from "./shared_users.ts";
+import type { ClusterSettings } from "./settings/cluster_settings.ts";
+import { digestOf } from "../contracts/precedence.ts";
 import type { Workers } from "./workers.ts";
 import { sleep } from "../system/clock.ts";
 
@@ -47,9 +46,7 @@ export interface PeersNode
   readonly keyChanges: { update(): void };
   readonly reachability: { readonly isCutOff: boolean; heard(): void };
   readonly autoRepair: { readonly requestId: number; hear(address: string, requestId: number | undefined): void };
-  readonly sharedUsers: SharedUsers;
-  readonly credentials: SharedCredentials | undefined;
-  readonly sharedSettings: SharedSettings;
+  readonly settings: ClusterSettings;
   readonly datacenters: DatacenterWatches<TopologyNode>;
   readonly clientAddresses: { readonly reported: ReportedClientPorts };
 }
@@ -74,7 +71,7 @@ export function createPeer(node: PeersNode, { host, port, rack, datacenter }: Pe
       onForeign: () => onForeign(node, peer),
       onRejected: (rejection) => onRejected(node, peer, rejection),
       onConnected() {
-        node.sharedUsers.compare(peer);
+        node.settings.users.compare(peer);
         node.eventLog.onConnected(peer);
         parts.onPeerConnected?.(peer.name);
         // Quorum requests may be waiting only for this handshake, because a C Dynomite node announces nothing.
@@ -92,11 +89,10 @@ export function createPeer(node: PeersNode, { host, port, rack, datacenter }: Pe
 }
 
 export function createOwnReport(node: PeersNode, isFirst = false): NodeReport {
-  const { topology, options, dataStore, measures, datacenters, sharedUsers, clientAddresses } = node;
+  const { topology, options, dataStore, measures, datacenters, clientAddresses } = node;
   const { datacenter, rack, tokens, claimed = tokens } = topology.local;
   const { requests = null, errors = null, p99 = null } = measures.history.latest ?? {};
   const { map, memberId } = node.map;
-  const settings = node.sharedSettings.all;
   return {
     datacenter,
     rack,
@@ -121,9 +117,7 @@ export function createOwnReport(node: PeersNode, isFirst = false): NodeReport {
     p99,
     links: [...datacenters.links],
     unsent: datacenters.unsent,
-    users: sharedUsers.digest,
-    ...(settings.length === 0 ? {} : { settings }),
-    credentials: node.credentials?.all,
+    ...node.settings.reported,
     repair: node.autoRepair.requestId,
     isCutOff: node.reachability.isCutOff || undefined,
     capacity: node.serving ? node.parts.readCapacity?.() : undefined,
@@ -203,9 +197,8 @@ function useReport(node: PeersNode, peer: Peer | undefined, report: NodeReport |
     node.logs.update();
   }
   peer.pool.reconnectNow();
-  node.credentials?.merge(report!.credentials ?? []);
-  node.sharedSettings.merge(report!.settings ?? []);
-  node.sharedUsers.compare(peer);
+  node.settings.merge(report!);
+  node.settings.users.compare(peer);
   if (report!.grouping !== undefined) node.autoGrouping.receive(report!.grouping);
   node.autoRepair.hear(peer.name, report!.repair);
   const problem = report!.isFirst ? hashingProblem(node, peer) : undefined;

@@ -16,7 +16,7 @@ import { silentLogger } from "../system/logger.ts";
 import { addressOf } from "../system/transport.ts";
 import type { ClientAddresses } from "./client_addresses.ts";
 import type { GroupedKeys } from "./grouped_keys.ts";
-import { digestOf } from "./shared_settings.ts";
+import { digestOf } from "../contracts/precedence.ts";
 
 interface RackNode {
   readonly parts: { readonly dataFolder?: string | undefined; readonly readCapacity?: (() => Capacity) | undefined };

@@ -9,8 +9,7 @@ import { within } from "../system/clock.ts";
 import { withFields } from "../system/logger.ts";
 import { addressOf } from "../system/transport.ts";
 import type { NodeOptions, NodeParts } from "./options.ts";
-import type { SharedSettings } from "./shared_settings.ts";
-import type { SharedUsers } from "./shared_users.ts";
+import type { ClusterSettings } from "./settings/cluster_settings.ts";
 
 /** How long the start waits for a server to return the cluster map. After that, the map is read in the background. */
 const READ_MS_MAX = 2_000;
@@ -27,8 +26,7 @@ interface MapNode {
     readonly members: { isCandidate: boolean };
     onMapChange(): void;
   };
-  readonly sharedSettings: SharedSettings;
-  readonly sharedUsers: SharedUsers;
+  readonly settings: ClusterSettings;
   tellPeers(): void;
 }
 
@@ -68,6 +66,7 @@ export class StoredMap {
     await within(this.#findUse(), READ_MS_MAX, clock);
     if (this.#use !== "yes") return await this.keeper.checkLoneUse();
     await within(this.keeper.check(), READ_MS_MAX, clock);
+    if (this.keeper.isOpen) this.#node.settings.applyAll();
     if (logs?.areOffered) localStore.isChecked = this.keeper.isOpen && !this.#mayLackKeys;
   }
   async #findUse(): Promise<void> {
@@ -82,7 +81,7 @@ export class StoredMap {
 
   /** To be called a few times per second. */
   update(): void {
-    const { latestTopology, sharedSettings, dataStore: { up, sessions = 0, logDatastore } } = this.#node;
+    const { latestTopology, settings, dataStore: { up, sessions = 0, logDatastore } } = this.#node;
     const hasCompany = latestTopology.nodes.length > 1 || this.#node.logs.routing.topology.nodes.length > 1;
     if (this.#use === "yes" || hasCompany) void this.keeper.check();
     else if (up && sessions > 0) void this.#findUse();
@@ -90,7 +89,7 @@ export class StoredMap {
     const count = sessions + (logDatastore?.restarts ?? 0);
     if (!up || this.keeper.isLocked || count === this.#sessions) return;
     this.#sessions = count;
-    sharedSettings.applyToDatastore();
+    settings.applyAll();
   }
 
   #onChange(): void {
@@ -116,11 +115,11 @@ export class StoredMap {
    * Merges the settings and users of the node with those of its cluster map, in both directions. The later change wins.
    */
   storeSettings(): void {
-    const { sharedSettings, sharedUsers } = this.#node;
+    const { settings } = this.#node;
     const { map } = this.keeper;
     if (map === undefined) return;
-    sharedSettings.merge(map.settings);
-    sharedUsers.receive(map.users, "the stored cluster map");
-    this.keeper.useSettings({ settings: sharedSettings.all, users: sharedUsers.changes });
+    settings.merge(map);
+    settings.users.receive(map.users, "the stored cluster map");
+    this.keeper.useSettings({ settings: settings.all, users: settings.users.changes });
   }
 }

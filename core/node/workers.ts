@@ -25,13 +25,11 @@ export interface WorkerRole {
   readonly restarts: number;
   /** Returns the transport to all nodes. `machines` is the transport to other machines. */
   peerNetwork(machines: Transport): Transport;
-  /** Passes settings to the supervisor, which stores them for restarted workers (`SupervisorCalls`). */
-  shareSettings(settings: readonly string[], isForAll: boolean): Promise<void>;
 }
 
 interface WorkerNode {
   readonly peers: { find(address: string): Peer | undefined };
-  readonly sharedUsers: { readonly digest: string };
+  readonly settings: { readonly users: { readonly digest: string } };
 }
 
 export class Workers implements WorkersView {
@@ -65,10 +63,6 @@ export class Workers implements WorkersView {
   }
   /** True if this worker and all others have connected to each other, and have the same users. */
   get areLinked(): boolean {
-    return this.others.every(({ up, report }) => up && report?.users === this.#node.sharedUsers.digest);
-  }
-
-  shareSettings(settings: readonly string[], isForAll: boolean): Promise<void> {
-    return this.#role.shareSettings(settings, isForAll);
+    return this.others.every(({ up, report }) => up && report?.users === this.#node.settings.users.digest);
   }
 }

@@ -316,5 +316,19 @@ export const rotationBody = looseObject({
   changed: array(string()),
   down: array(string()),
   unconfirmed: array(string()),
+  /** For the secret: the request has to be repeated. */
+  unfinished: optional(boolean()),
 });
 export type RotationBody = InferOutput<typeof rotationBody>;
+
+/** `/config` */
+export const configBody = looseObject({
+  options: array(
+    object({ name: string(), value: string(), scope: string(), source: string(), next: optional(string()) }),
+  ),
+});
+export type ConfigBody = InferOutput<typeof configBody>;
+
+/** `/config/set/<name>` and `/config/reset/<name>` */
+export const configChangeBody = looseObject({ ...rotationBody.entries, needs_restart: boolean() });
+export type ConfigChangeBody = InferOutput<typeof configChangeBody>;

@@ -26,7 +26,7 @@ import { type Credential, credentialsSchema } from "../contracts/credential.ts";
 import type { DatacenterLink, Unsent } from "./datacenter_status.ts";
 import { type GroupingReport, groupingReportSchema } from "./grouping_report.ts";
 import { decode, encode } from "../lib/bytes.ts";
-import { type Setting, settingSchema } from "../contracts/setting.ts";
+import { type OptionSummary, type Setting, settingsSchema } from "../contracts/setting.ts";
 
 export interface NodeReport {
   /** The datacenter, the rack and one of its tokens identify the node in the ring. */
@@ -61,11 +61,14 @@ export interface NodeReport {
   readonly links: readonly DatacenterLink[];
   /** By datacenter name: the backlog of the ranges that this node is the primary of. */
   readonly unsent?: Readonly<Record<string, Unsent>> | undefined;
-  /** A digest of the node's users (node/shared_users.ts). Undefined if the node doesn't share its users. */
+  /** A digest of the node's users (node/settings/users.ts). Undefined if the node doesn't share its users. */
   readonly users?: string | undefined;
   /** The cluster-wide settings that clients have changed; undefined if there are none. */
   readonly settings?: readonly Setting[] | undefined;
-  /** The changes of the password and the admin token, with their values. Undefined if the node doesn't share them. */
+  /** Digests of the values that the node's own configuration has for those settings. Undefined before version 0.6. */
+  readonly configured?: Readonly<Record<string, string>> | undefined;
+  readonly summary?: OptionSummary | undefined;
+  /** The changes of the credentials, with their values. Undefined if the node doesn't share them. */
   readonly credentials?: readonly Credential[] | undefined;
   /**
    * Groups of keys that would benefit from being kept together (node/groups/advice.ts); undefined if there are none.
@@ -191,7 +194,9 @@ const report = object({
   links: fallback(pipe(array(orUndefined(link)), transform((links) => links.filter((one) => one !== undefined))), []),
   unsent: orUndefined(record(string(), object({ writes: number(), ms: number() }))),
   users: orUndefined(string()),
-  settings: orUndefined(array(settingSchema)),
+  settings: orUndefined(settingsSchema),
+  configured: orUndefined(record(string(), string())),
+  summary: orUndefined(object({ values: record(string(), string()), unsafe: array(string()) })),
   credentials: orUndefined(credentialsSchema),
   repair: orUndefined(number()),
   isCutOff: orUndefined(boolean()),

@@ -29,8 +29,7 @@ import type { SlowLog } from "../stats/slow_log.ts";
 import type { Stats } from "../stats/stats.ts";
 import type { Address } from "../system/transport.ts";
 import type { SettingSharing } from "../contracts/setting.ts";
-import type { AclFile, UserDirectory, UserSharing } from "../contracts/users.ts";
-import type { CredentialSharing } from "../contracts/credential.ts";
+import type { AclFile, UserDirectory } from "../contracts/users.ts";
 import type { RefetchState } from "../contracts/copy_codec.ts";
 import type { KeyName } from "../effects/effect.ts";
 
@@ -164,11 +163,6 @@ export interface WorkersView {
   readonly others: readonly Pick<Replica, "send">[];
   /** The other worker that the client with this id is connected to, if any. It accepts Routing.Subscribers requests. */
   holderOf(clientId: number): Pick<Replica, "send"> | undefined;
-  /**
-   * Stores names and values of settings for workers that restart. With `isForAll`, it settles when all workers have
-   * applied them.
-   */
-  shareSettings(settings: readonly string[], isForAll: boolean): Promise<void>;
 }
 
 /** A node as its protocols and the stats port see it, with one interface for each feature. */
@@ -262,9 +256,6 @@ interface AuthView {
   readonly users: UserDirectory | undefined;
   /** True if no password is set, and this client isn't served without one (node/protected_mode.ts). */
   deniesAnonymous?(client: Ends): boolean;
-  readonly sharedUsers: UserSharing;
-  /** Undefined unless the node has the option `host`. */
-  readonly credentials?: CredentialSharing | undefined;
 }
 
 /** The settings that can be changed while a node runs. Changes apply to the next request or connection. */
@@ -276,7 +267,7 @@ interface SettingsView {
   outputLimits: OutputLimits;
   readonly levels: Levels;
   readonly tracing: { sampleEvery: number };
-  readonly sharedSettings: SettingSharing;
+  readonly settings: SettingSharing;
 }
 
 /** Publish/subscribe and client-side caching. */

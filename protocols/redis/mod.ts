@@ -30,7 +30,7 @@ import { datastoreMessages } from "./server/datastore_messages.ts";
 import { closeFormerUsers } from "./answers/acl.ts";
 import { askNoTouch } from "./answers/client.ts";
 import { askKeysInSlot, isClusterClient, slotCodec } from "./answers/cluster.ts";
-import { applySettings, askSettings } from "./answers/config.ts";
+import { askSettings, setParameter } from "./answers/config.ts";
 import { askInfo } from "./answers/info.ts";
 import { lostMessages } from "./answers/sentinel.ts";
 import { findWatched, readWatched } from "./watched.ts";
@@ -70,6 +70,7 @@ import { LoggedEffects } from "./effects/logged_effects.ts";
 import { portablePayload } from "./engine/dump/conversion.ts";
 import type { EngineHost } from "../../core/contracts/engine_host.ts";
 import { mayMatchEvents, messageCodec } from "./message_codec.ts";
+import { describeClient } from "../../core/pipeline/flushes.ts";
 
 /** The null array in each reply format. */
 const nullReplies = [encode("*-1\r\n"), encode("_\r\n")];
@@ -223,8 +224,13 @@ export class RedisProtocol implements Protocol {
     if (request.command === this.table.ask) return answerQuery(request, this.effects.scripts, this.feeds, node, out);
     return answer(request, client, node, this.table, out);
   }
-  applySettings(settings: readonly string[], node: NodeView, datastore: Pick<Replica, "send">): void {
-    applySettings(settings, node, datastore, this.table);
+  setParameter(
+    name: string,
+    value: string,
+    node: NodeView,
+    datastore: Pick<Replica, "send">,
+  ): Promise<string | undefined> {
+    return setParameter(name, value, node, datastore, this.table);
   }
   ask(request: Request, client: ClientView, node: NodeView): Query | undefined {
     const { session } = client;
@@ -259,8 +265,8 @@ export class RedisProtocol implements Protocol {
       return isClusterClient({ client, node }) ? askKeysInSlot(args, replyFormat, this.table) : undefined;
     }
     if (name === "info") return askInfo(args, replyFormat, { client, node, table: this.table });
-    const isRelayed = request.scope !== Scope.Ring;
-    return name.startsWith("config|") ? askSettings(args, replyFormat, node, this.table, isRelayed) : undefined;
+    const sender = request.scope === Scope.Ring ? describeClient(client.remote, client.session) : undefined;
+    return name.startsWith("config|") ? askSettings(args, replyFormat, node, this.table, sender) : undefined;
   }
   findKeys(request: Request, keys: KeyList): void {
     if (request.command === this.table.transaction) this.#transactionKeys.find(request, keys);
@@ -307,6 +313,7 @@ const secretSettings = new Set([
   "tls-client-key-file-pass",
   "datastore_password",
   "admin_token",
+  "secret",
 ]);
 
 /** Indexes of the arguments that the slow log must redact, as Redis does. */

@@ -29,6 +29,8 @@ export class QueuedTransaction implements Transaction {
   readonly commands: RedisCommand[] = [];
   /** The databases that its commands select, by the index of the command. */
   readonly selected = new Map<number, number>();
+  /** The arguments of each CONFIG SET that the datastore executes, by the index of the command. */
+  settings: Map<number, readonly string[]> | undefined;
   /** The errors of commands that aren't executed, because the user may not send them, by the index of the command. */
   readonly refused = new Map<number, string>();
   /** The user's `selectors` at MULTI, to detect a change of permissions before EXEC. */
@@ -61,6 +63,7 @@ export class QueuedTransaction implements Transaction {
     this.commands.length = 0;
     if (this.messages.length > 0) this.messages.length = 0;
     if (this.selected.size > 0) this.selected.clear();
+    this.settings = undefined;
     if (this.refused.size > 0) this.refused.clear();
     this.rights = this.scripts = undefined;
     this.#forDatastore.clear();

@@ -14,6 +14,8 @@ import { elementsOf, firstElement, valueEnd } from "./wire/reply_cursor.ts";
 import { errorName, isError } from "./wire/reply_parser.ts";
 import type { QueuedTransaction } from "./transaction.ts";
 import { FIRST_COMMAND, readCommand, standalone } from "./transaction_codec.ts";
+import { shareSettings } from "./answers/config.ts";
+import { describeClient } from "../../core/pipeline/flushes.ts";
 
 /** Completes EXEC: runs the commands that the node answers, updates statistics and returns the client's reply. */
 export function finishTransaction(
@@ -40,6 +42,11 @@ export function finishTransaction(
       if (!isError(whole.bytes, elements[index]!)) client.session.database = database;
     }
   }
+  transaction.settings?.forEach((args, index) => {
+    if (!isError(whole.bytes, elementsOf(whole)[index]!)) {
+      shareSettings(args, node, describeClient(client.remote, client.session), false);
+    }
+  });
   return whole;
 }
 

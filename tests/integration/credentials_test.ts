@@ -1,10 +1,12 @@
-/** The password and the token of a cluster with `--host`. */
+/** The credentials and settings of a cluster with `--host`. */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import manual from "../../docs/operate/security.md" with { type: "text" };
 import { AdminClient } from "../../conf/cli/shared/admin_client.ts";
 import { LocalMachines } from "../support/local_machines.ts";
 import type { Machine } from "../support/machines.ts";
 import { until } from "../support/program.ts";
+import settingsManual from "../../docs/operate/settings.md" with { type: "text" };
+import { CheckedLoad } from "../support/checked_load.ts";
 
 const HEALTHY = "healthy: dc1 has 3 nodes and 3 copies of each key";
 const WORDS = ["word1", "word2", "word3", "word4"];
@@ -45,7 +47,9 @@ async function awaitAccepted(expected: string, ...nodes: Machine[]): Promise<voi
 async function rotate(node: Machine, word: string): Promise<string> {
   await node.shell(`echo ${word} | tee password.txt > token.txt`);
   let output = "";
-  for (const [, line] of manual.matchAll(/^dynomite (rotate .*)$/gm)) output += await node.succeed(line!);
+  for (const [, line] of manual.matchAll(/^dynomite (rotate (?:password|token) .*)$/gm)) {
+    output += await node.succeed(line!);
+  }
   return output;
 }
 
@@ -129,4 +133,46 @@ testOn("the password of Memcached clients changes at all nodes", async (a, b) =>
   using connection = await Deno.connect({ hostname: b.address, port: b.site.port });
   await connection.write(new TextEncoder().encode("set k 0 0 7\r\nu word1\r\nset k 0 0 7\r\nu word2\r\nquit\r\n"));
   assertEquals(await new Response(connection.readable).text(), "CLIENT_ERROR authentication failure\r\nSTORED\r\n");
+});
+
+testOn("the secret changes under load, and a restarted worker has the latest settings", async (a, b, c, d) => {
+  await Promise.all([
+    start(a, `${given("word1")} --workers 2 --set redis_cluster=false`),
+    start(b, "--set backlog=99"),
+    start(c),
+  ]);
+  await a.reports(HEALTHY);
+  for (const [, line] of settingsManual.matchAll(/^dynomite (config .*)$/gm)) {
+    assertMatch(
+      await b.succeed(line!),
+      /data_store_maxmemory +(2gb +cluster +set|\w+ +cluster +default)|backlog +99 +node +flag/,
+    );
+  }
+  await adminOf(a, "word1").getText("/set_consistency/read/dc_one");
+  await b.succeed("config set read_consistency=dc_safe_quorum");
+  {
+    await using load = new CheckedLoad([a, b, c], "word1");
+    await b.shell("echo word5-0123456789abcdef > new-secret.txt");
+    assertStringIncludes(
+      await b.succeed(/^dynomite (rotate secret .*)$/m.exec(manual)![1]!),
+      "the secret has changed at",
+    );
+    await restart(b);
+    await b.says("remembered from earlier commands: backlog=99;");
+    await load.check(b);
+  }
+  assertStringIncludes((await d.run(lineOf(d))).stderr, "has a different secret");
+
+  using client = await a.connect("word1");
+  await client.call("CONFIG", "SET", "requirepass", "word2");
+  await rotate(b, "word3");
+  const pids = () => [...a.output.matchAll(/worker 2 is ready: pid (\d+)/g)].map(([, pid]) => Number(pid));
+  Deno.kill(pids()[0]!, "SIGKILL");
+  await until("the worker is back", () => pids().length === 2);
+  // Status would name a password or a level that differs.
+  await c.reports(HEALTHY);
+  assertStringIncludes(
+    await adminOf(a, "word3").getText("/get_consistency?worker=2"),
+    "Read Consistency: DC_SAFE_QUORUM",
+  );
 });

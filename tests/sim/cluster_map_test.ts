@@ -139,7 +139,7 @@ for (const [name, store] of Object.entries(stores)) {
     await cluster.stop(2);
     assertEquals(await cluster.call(0, "CONFIG", "SET", "read_consistency", "dc_one", "maxclients", "77"), "OK");
     assertEquals(await cluster.call(1, "ACL", "SETUSER", "ann", "on", ">secret", "+@all"), "OK");
-    assertEquals([nodeOf(cluster, 1).levels.read, nodeOf(cluster, 1).clientsMax === 77], [Consistency.One, false]);
+    assertEquals([nodeOf(cluster, 1).levels.read, nodeOf(cluster, 1).clientsMax === 77], [Consistency.One, true]);
     await cluster.clock.run(100);
     await restartAll(cluster);
     await cluster.add({ datacenter: "dc1", rack: "rack4", tokens: [0] }, [0]);
@@ -271,7 +271,7 @@ Deno.test("a copy of a file at another address doesn't contact the members that 
   assertEquals([await valuesAt(cluster, 3), ownersAt(cluster, 3)], ["v", [3]]);
 });
 
-Deno.test("a change of a setting holds until the file changes the option, by a reload or a restart", async () => {
+Deno.test("a change of a setting holds on a node until its file changes the option", async () => {
   await using cluster = await filled(racks(3), { hasDisks: true });
   const limits = () =>
     Promise.all([0, 1, 2].map((i) => nodeOf(cluster, i).dataStore.cacheFigures!().limitBytes / 2 ** 20));
@@ -285,7 +285,7 @@ Deno.test("a change of a setting holds until the file changes the option, by a r
   await cluster.clock.run(100);
   assertEquals(await limits(), [300, 100, 200]);
   await restartAll(cluster);
-  assertEquals(await limits(), [0, 0, 200]);
+  assertEquals(await limits(), [100, 100, 200]);
 });
 
 for (const hasDisks of [true, false]) {

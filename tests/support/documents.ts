@@ -23,6 +23,7 @@ import operateInstall from "../../docs/operate/install.md" with { type: "text" }
 import operateSizing from "../../docs/operate/sizing.md" with { type: "text" };
 import operateWorkers from "../../docs/operate/workers.md" with { type: "text" };
 import operateSecurity from "../../docs/operate/security.md" with { type: "text" };
+import operateSettings from "../../docs/operate/settings.md" with { type: "text" };
 import operateStatus from "../../docs/operate/status.md" with { type: "text" };
 import operateMonitoring from "../../docs/operate/monitoring.md" with { type: "text" };
 import operateFailures from "../../docs/operate/failures.md" with { type: "text" };
@@ -89,6 +90,7 @@ export const documents: Readonly<Record<string, string>> = {
   "docs/operate/sizing.md": operateSizing,
   "docs/operate/workers.md": operateWorkers,
   "docs/operate/security.md": operateSecurity,
+  "docs/operate/settings.md": operateSettings,
   "docs/operate/status.md": operateStatus,
   "docs/operate/monitoring.md": operateMonitoring,
   "docs/operate/failures.md": operateFailures,

@@ -12,8 +12,7 @@ import { Tracking } from "../../core/pubsub/tracking.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { RequestGate } from "../../core/pipeline/request_gate.ts";
 import { Reply, type ReplySink } from "../../core/pipeline/reply.ts";
-import { SharedSettings } from "../../core/node/shared_settings.ts";
-import { SharedUsers } from "../../core/node/shared_users.ts";
+import { ClusterSettings } from "../../core/node/settings/cluster_settings.ts";
 import { CommandStats } from "../../core/stats/command_stats.ts";
 import { HopStats } from "../../core/stats/hop_stats.ts";
 import { HotKeys } from "../../core/stats/hot_keys.ts";
@@ -90,8 +89,7 @@ export class TestNodeView implements NodeView {
   outputLimits = defaultOutputLimits;
   password: string | undefined;
   readonly users: UserDirectory | undefined;
-  readonly sharedUsers: SharedUsers;
-  readonly sharedSettings: SharedSettings;
+  readonly settings: ClusterSettings;
   hasLegacyPeers = false;
   readonly open: ClientView[] = [];
 
@@ -105,9 +103,21 @@ export class TestNodeView implements NodeView {
     );
     const users = this.users = protocol.users?.createDirectory(undefined);
     const peers = { list: () => [] };
-    const sharedSettings = this.sharedSettings = new SharedSettings({}, { clock, apply() {}, onChange() {} });
-    const shared = { users, options: {}, parts: { protocol }, peers, clock, logger, sharedSettings };
-    this.sharedUsers = new SharedUsers({ ...shared, storedMap: { storeSettings() {} } });
+    const shared = {
+      users,
+      options: {},
+      parts: { protocol },
+      peers,
+      clock,
+      logger,
+      password: undefined,
+      eventLog: { record() {} },
+    };
+    this.settings = new ClusterSettings(shared, {
+      setParameter: () => Promise.resolve(undefined),
+      store() {},
+      tellPeers() {},
+    });
     this.gate = new RequestGate(protocol.gate, this.tracking, clock);
     this.pubsub = new PubSub(protocol, tick, 1 << 20);
     this.commandStats = new CommandStats(protocol.commands);

@@ -11,16 +11,17 @@ import { commands } from "../shared/command.ts";
 import { describeFlagRows, type HelpEntry } from "../shared/getopt.ts";
 import { describeCommands } from "./describe_commands.ts";
 import { markdownTable } from "./markdown.ts";
+import { scopeOf } from "../../cluster_options.ts";
 
 /** The options as Markdown tables, one per group. */
 export function describeOptionsMarkdown(): string {
   const tables = groups.map((group) => {
-    const rows = optionRows.filter(([, option]) => option.group === group).map(([, option]) => {
+    const rows = optionRows.filter(([, option]) => option.group === group).map(([field, option]) => {
       const value = option.default;
       const shown = isRequired(option) ? "required" : value === undefined ? "" : `\`${value}\`${unitOf(option)}`;
-      return [`\`${option.key}\``, shown, docOf(option), option.type.expected];
+      return [`\`${option.key}\``, scopeOf(field), shown, docOf(option), option.type.expected];
     });
-    return `### ${group}\n\n${markdownTable(["option", "default", "description", "values"], rows)}`;
+    return `### ${group}\n\n${markdownTable(["option", "scope", "default", "description", "values"], rows)}`;
   });
   return tables.join("\n\n");
 }

@@ -11,6 +11,7 @@ import { integer, Problem, tcpAddress } from "../../value_types.ts";
 import { wrap } from "../../wrap.ts";
 import { AdminClient, type TcpAddress } from "./admin_client.ts";
 import { type Command, type CommandName, commands, type LocalCommand } from "./command.ts";
+import { secretsOf } from "../../../core/contracts/secrets.ts";
 
 export interface CommonArguments {
   readonly help?: true;
@@ -69,7 +70,7 @@ export const commonFlags: readonly FlagRow[] = [
 
 type Described =
   & Pick<Command | LocalCommand, "isLocal" | "flags" | "details">
-  & Pick<Command, "operands" | "insteadOfOperands">;
+  & Pick<Command, "operands" | "subcommands" | "insteadOfOperands">;
 
 function flagsOf({ flags, isLocal }: Described): readonly FlagRow[] {
   return [...flags, ...isLocal ? [helpFlag] : commonFlags];
@@ -85,7 +86,10 @@ export function readCommand(args: readonly string[], command: Described): Common
   let isSecure = false;
   const operands: string[] = [];
   const { values } = readArguments(flagsOf(command), args, (argument) => void operands.push(argument));
-  const names = command.insteadOfOperands?.some((flag) => flag in values) ? [] : command.operands ?? [];
+  const subcommand = Object.entries(command.subcommands ?? {}).find(([name]) => name === operands[0])?.flat();
+  const names = command.insteadOfOperands?.some((flag) => flag in values) ? [] : subcommand ?? command.operands ?? [];
+  const unpaired = names.find((name, i) => name.includes("=") && operands[i]?.includes("=") === false);
+  if (unpaired !== undefined) throw new FlagError(`expected ${unpaired}`);
   for (const argument of operands.splice(names.length)) {
     if (command.isLocal) throw new FlagError(`unexpected argument "${argument}"; expected only options`);
     if (address !== undefined) throw new FlagError(`unexpected argument "${argument}"; expected one address`);
@@ -145,6 +149,7 @@ export async function findConf({ address, confFile, data }: Partial<CommonArgume
       ...conf,
       requirepass: current("requirepass", conf.requirepass),
       adminToken: current("admin_token", conf.adminToken),
+      secret: conf.secret && secretsOf(conf.secret, remembered.credentials?.changes)[0],
     };
   }
   if (data === undefined) return conf;

@@ -19,9 +19,14 @@ export const commands = [
     doc: "replace a member with a spare or a new node",
   },
   {
+    name: "config",
+    usage: "[get NAME | set NAME=VALUE | reset NAME] [host:port]",
+    doc: "show each option with its value and source, or change one on all nodes",
+  },
+  {
     name: "rotate",
-    usage: "password|token FILE [host:port]",
-    doc: "change the password or the admin token on all nodes of a cluster with --host",
+    usage: "password|token|secret FILE [host:port]",
+    doc: "change the password, the admin token or the secret of a cluster with --host",
   },
   {
     name: "finish-upgrade",
@@ -92,6 +97,8 @@ export interface Command<Flags = unknown> {
   readonly isLocal?: false;
   /** The names of the positional arguments before the address, such as `FILE`. */
   readonly operands?: readonly string[];
+  /** Optional first operands, each with the names of the operands that follow it. */
+  readonly subcommands?: Readonly<Record<string, readonly string[]>>;
   /** Flags that take the place of the operands. */
   readonly insteadOfOperands?: readonly string[];
   readonly flags: readonly FlagRow[];

@@ -8,7 +8,7 @@ import { Consistency } from "../../../core/pipeline/consistency.ts";
 import { DenoTransport } from "../../../core/net/deno_transport.ts";
 import { UnsupportedRuntime } from "../../../core/net/tls.ts";
 import { nodeFileOf, readNodeFile } from "../../node_file.ts";
-import { tlsOfSecret } from "../../setup/secret_network.ts";
+import { tlsOfSecrets } from "../../setup/secret_network.ts";
 import { consistency } from "../../value_types.ts";
 import type { Layout, LayoutOptions, Machine } from "./layout.ts";
 import { NODES_MAX, peerAddressOf } from "./ports.ts";
@@ -34,7 +34,7 @@ const CHANGE_MS = { first: 4_000, interval: 13_000 };
 /** False if the runtime is too old for `--host`. */
 export async function canJoin(): Promise<boolean> {
   try {
-    await tlsOfSecret(crypto.randomUUID(), new DenoTransport());
+    await tlsOfSecrets([crypto.randomUUID()], new DenoTransport());
     return true;
   } catch (error) {
     if (error instanceof UnsupportedRuntime) return false;

@@ -1,59 +1,64 @@
 /** The options that a new node inherits from the member that it joins, unless it sets them itself. */
 import { parse } from "valibot";
-import { changedValues, credentialsSchema, type StoredCredentials } from "../../../core/contracts/credential.ts";
+import { changedValues, credentialsSchema } from "../../../core/contracts/credential.ts";
 import { ALL_DATABASES, COMMON_DATABASES, configuredDatabases } from "../../databases.ts";
-import { formatField } from "../../describe.ts";
+import { formatValue, layoutFields, settableFields, sourceOf, withChanges } from "../../cluster_options.ts";
 import type { ProgramConf } from "../../load.ts";
 import { type Conf, type ConfField, options } from "../../schema.ts";
 import type { Settings } from "../../settings.ts";
+import { settingsSchema } from "../../../core/contracts/setting.ts";
+import type { StoredSettings } from "../../../core/node/settings/cluster_settings.ts";
 
-/** The options that must have the same value on all nodes. */
-const binding = ["dataStore", "databases", "hash", "hashTag", "hashTagPrefixes"] as const;
-const others = [
-  "copies",
-  "requirepass",
-  "adminToken",
-  "readConsistency",
-  "writeConsistency",
-  "strictOrder",
-  "standalonePort",
-] as const;
+/** These are passed on even if they have their default values, which earlier versions expect. */
+const always = ["copies", "requirepass", "adminToken", "readConsistency", "writeConsistency", "strictOrder"] as const;
 
 function textOf(conf: Conf, field: ConfField): string | undefined {
-  if (field === "databases") return String(configuredDatabases(conf));
-  const items = formatField(options[field], conf[field]);
-  return options[field].shape === "list" && items.length > 0 ? JSON.stringify(items) : items[0];
+  return field === "databases" ? String(configuredDatabases(conf)) : formatValue(field, conf[field]);
 }
 
-export function sharedOptions(conf: Conf, credentials?: StoredCredentials): Settings {
+/** What a member tells a new node: its configuration of the cluster's options, and the changes that override it. */
+export function sharedOptions(conf: Conf, { settings, credentials }: StoredSettings): Settings {
   const hasDatabases = conf.dataStore === "redis" && conf.datastoreDatabase === 0;
-  const entries = [...binding, ...others].filter((field) => field !== "databases" || hasDatabases)
-    // Version 0.4.0 would refuse a file that has remembered this option.
-    .filter((field) => field !== "standalonePort" || conf.standalonePort).map((
-      field,
-    ) => [options[field].key, textOf(conf, field)]);
+  const fields = [
+    ...layoutFields.filter((field) => field !== "databases" || hasDatabases),
+    ...always,
+    // Version 0.4.0 would refuse a file that has remembered `standalone_port`.
+    ...settableFields.filter((field) => field === "standalonePort" ? conf[field] : sourceOf(conf, field) !== "default"),
+  ];
   return {
-    ...Object.fromEntries(entries.filter(([, text]) => text)),
+    ...Object.fromEntries(fields.map((field) => [options[field].key, textOf(conf, field)]).filter(([, text]) => text)),
+    // The new node asks for its place with this number.
+    copies: String(withChanges(conf, settings).copies),
     ...changedValues(credentials),
     ...credentials && { credentials: JSON.stringify(credentials.changes) },
+    ...settings && { settings: JSON.stringify(settings) },
   };
 }
 
-/** The changes of the password and the token. They replace those that the node has from an earlier cluster. */
-export function inheritCredentials(shared: Settings): StoredCredentials {
-  return { changes: parse(credentialsSchema, JSON.parse(shared.credentials ?? "[]")), seen: {} };
+/** The cluster's changes. They replace those that the node has from an earlier cluster. */
+export function inheritChanges({ settings = "[]", credentials = "[]" }: Settings): StoredSettings {
+  return {
+    settings: parse(settingsSchema, JSON.parse(settings)),
+    credentials: { changes: parse(credentialsSchema, JSON.parse(credentials)), seen: {} },
+  };
+}
+
+/** Omits what a node inherits again when it is admitted. */
+export function withoutClusterOptions(inherited: Settings): Settings {
+  const keys = settableFields.map((field) => options[field].key);
+  return withDatabases(Object.fromEntries(Object.entries(inherited).filter(([key]) => !keys.includes(key))));
 }
 
 /** Throws if the node has an option that contradicts its cluster. */
 export function inherit(shared: Settings, { conf, chosen }: Pick<ProgramConf, "conf" | "chosen">): Settings {
-  for (const field of binding) {
+  for (const field of layoutFields) {
     const { key } = options[field];
     // A member without databases, or of an earlier version, doesn't pass it on.
     if (field === "databases" && !(key in shared)) continue;
     if (!chosen.has(key) || textOf(conf, field) === shared[key]) continue;
     throw new Error(`${key}: expected ${shared[key] ?? "none"}, as the cluster has, got ${textOf(conf, field)}`);
   }
-  const keys = [...binding, ...others].map((field) => options[field].key);
+  const keys = [...layoutFields, ...always, ...settableFields].map((field) => options[field].key);
   // A node in front of a server has to set `databases`, and still has to know that its cluster passes it on.
   const isInherited = (key: string) => keys.includes(key) && (key === "databases" || !chosen.has(key));
   return Object.fromEntries(Object.entries(shared).filter(([key]) => isInherited(key)));

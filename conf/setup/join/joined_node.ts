@@ -43,7 +43,14 @@ import { type Settings, withoutConsents } from "../../settings.ts";
 import { isReplicaRack } from "../damaged_files.ts";
 import type { Overrides, RunningNode } from "../running_node.ts";
 import { startNode } from "../start_node.ts";
-import { acceptsDatabase15, inherit, inheritCredentials, sharedOptions, withDatabases } from "./inheritance.ts";
+import {
+  acceptsDatabase15,
+  inherit,
+  inheritChanges,
+  sharedOptions,
+  withDatabases,
+  withoutClusterOptions,
+} from "./inheritance.ts";
 import type { Machine } from "./machine.ts";
 import { checkData, isRenamed, usableFile, withoutAddresses, withoutPlace } from "./own_files.ts";
 import {
@@ -57,6 +64,8 @@ import {
 } from "./own_workers.ts";
 import type { PeerPort } from "./peer_port.ts";
 import { PeerWatcher } from "./peer_watcher.ts";
+import { secretsOf } from "../../../core/contracts/secrets.ts";
+import { withChanges } from "../../cluster_options.ts";
 
 const WATCH_MS = 250;
 /** How long a rack must be unbalanced before it is rebalanced: an operator may be removing several nodes. */
@@ -135,6 +144,9 @@ export class JoinedNode implements RunningNode {
   get conf(): Conf {
     return this.#running.conf;
   }
+  get copies(): number {
+    return withChanges(this.conf, this.#file.settings).copies;
+  }
   get keyCount(): number | undefined {
     return this.node.dataStore.keyCount?.();
   }
@@ -160,7 +172,7 @@ export class JoinedNode implements RunningNode {
       file,
       nodeFile: this.#loaded.nodeFile!,
       cluster: cluster || this.#arrival.cluster,
-      options: sharedOptions(conf, file.credentials),
+      options: sharedOptions(conf, file),
       holders: [...this.#formerWorkers, ...map?.members.map(memberOf) ?? []],
       isLeaving: state === "LEAVING",
     };
@@ -247,7 +259,7 @@ export class JoinedNode implements RunningNode {
   async #join(secret: string): Promise<void> {
     const { conf } = this.#loaded;
     this.#needsIpv6 = await this.#machine.needsIpv6(conf.host!.host);
-    const port = await this.#machine.openPeerPort(secret, {
+    const port = await this.#machine.openPeerPort(secretsOf(secret, this.#file.credentials?.changes), {
       answer: (call) => this.#answer(call),
       onMissed: (host) => void this.#onMissed(host, false),
     });
@@ -308,7 +320,7 @@ export class JoinedNode implements RunningNode {
     const getsDatabase15 = this.#arrival.hasDatabase15 && conf.standalonePort && !chosen.has("databases");
     const inherited = {
       ...getsDatabase15 && withDatabases({}, true),
-      ...how === "admitted" ? withDatabases(this.#file.inherited) : this.#file.inherited,
+      ...how === "admitted" ? withoutClusterOptions(this.#file.inherited) : this.#file.inherited,
       ...how === "admitted" && inherit(shared, this.#loaded),
       ...conf.secret === undefined && { secret },
     };
@@ -321,7 +333,7 @@ export class JoinedNode implements RunningNode {
     const members = withoutWorkers(this.#arrival.members, workers);
     this.#formerWorkers = this.#arrival.members.filter((node) => !members.includes(node));
     this.#arrival = { ...this.#arrival, members, cluster: this.#arrival.cluster ?? assignment?.cluster };
-    if (how === "admitted") this.#file.credentials = inheritCredentials(shared);
+    if (how === "admitted") this.#file = { ...this.#file, ...inheritChanges(shared) };
     // Other nodes will learn the new address, so store it even if this node exits immediately.
     if (how === "returned" && isRenamed(remembered, conf)) this.#write(this.#file);
     this.#state = { name: "starting" };
@@ -344,7 +356,7 @@ export class JoinedNode implements RunningNode {
       random: this.#random,
       hasDatabase15: conf.databases === ALL_DATABASES && "databases" in this.#file.inherited,
       readState: () => watcher.readState(),
-      readOptions: () => sharedOptions(this.#running.conf, this.#file.credentials),
+      readOptions: () => sharedOptions(this.#running.conf, this.#file),
       clusterId: () => this.node.map.cluster || undefined,
       requiredVersion: () => this.node.clusterVersion.required,
       readFounders: () => this.#file.founders,
@@ -371,10 +383,11 @@ export class JoinedNode implements RunningNode {
           founders: this.#file.founders,
           check: (map) => this.#checkData(map),
         },
-        credentialStore: {
+        settingsFile: {
           ...this.#file,
-          write: (credentials) => {
-            this.#file = { ...this.#file, credentials };
+          write: (stored) => {
+            this.#file = { ...this.#file, ...stored };
+            this.#parts.useSecrets(secretsOf(conf.secret!, stored.credentials?.changes));
             // A start that fails leaves the file as it was.
             if (this.#state.name === "running") this.#write(this.#file);
           },

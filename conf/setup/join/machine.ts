@@ -34,7 +34,7 @@ export interface Machine {
   createSecret(): string;
   /** True if other machines may reach this name only with IPv6. */
   needsIpv6(host: string): Promise<boolean>;
-  openPeerPort(secret: string, handler: CallHandler): Promise<PeerPort>;
+  openPeerPort(secrets: readonly string[], handler: CallHandler): Promise<PeerPort>;
 }
 
 /** The real machine. `proxyOffset` is added to peer ports when connecting, for the proxies of `dynomite torture`. */
@@ -53,7 +53,7 @@ export function thisMachine(proxyOffset: number | undefined): Machine {
         family === "IPv6" && !/^(::1$|fe80:)/.test(address)
       );
     },
-    openPeerPort: (secret, handler) => openPeerPort(sockets, secret, handler, proxyOffset),
+    openPeerPort: (secrets, handler) => openPeerPort(sockets, secrets, handler, proxyOffset),
   };
 }
 

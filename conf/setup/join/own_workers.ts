@@ -52,11 +52,13 @@ export function forWorker({ conf, nodeFile, ...loaded }: ProgramConf, number: nu
 
 /** The node file with which a worker other than the first starts. Throws if it must not start. */
 export function assignedFile(assignment: Assignment, number: number, stored = emptyNodeFile): NodeFile {
-  const { file: { flags, inherited, members, workers }, nodeFile, cluster, isLeaving } = assignment;
+  const { file: { flags, inherited, members, workers, settings, credentials }, nodeFile, cluster, isLeaving } =
+    assignment;
   if (areOtherClusters(stored.cluster, cluster)) throw new Error(describeForeign(nodeFile, number, stored));
   const hasPlace = stored.place !== undefined && sharesToken(stored.place, workers![number - 1]!);
   if (!hasPlace && isLeaving) throw new Error("this machine was removed from its cluster; stop it");
-  return { ...hasPlace ? stored : withoutPlace(stored), flags, inherited, members, workers };
+  // The worker may have missed changes, such as a new secret, which it needs before it can ask its peers.
+  return { ...hasPlace ? stored : withoutPlace(stored), flags, inherited, members, workers, settings, credentials };
 }
 /** The arrival of a worker that remembers no place. */
 export function assignedArrival({ file, cluster, options, holders }: Assignment, number: number): Arrival {

@@ -21,12 +21,14 @@ import {
   callSchema,
 } from "../../../gossip/join/calls.ts";
 import { peerAddress, Problem } from "../../value_types.ts";
-import { tlsOfSecret } from "../secret_network.ts";
+import { tlsOfSecrets } from "../secret_network.ts";
 import { proxiedNetwork } from "./proxied_network.ts";
 
 export interface PeerPort extends CallNetwork {
   /** The network for links. While it listens, calls are answered. */
   links(logger: Logger): Transport;
+  /** From now on, new connections present the first of these secrets, and accept each of them. */
+  useSecrets(secrets: readonly string[]): void;
   /** Tells a node with a different secret that this cluster expects a member at its address. Never rejects. */
   reportMissing(address: string): Promise<void>;
 }
@@ -43,14 +45,14 @@ const CONNECT_MS = 2_000;
 const ANSWER_MS = 8_000;
 const LINE_BYTES_MAX = 4 * 1024 * 1024;
 
-/** Sets up TLS from `secret`. `proxyOffset` is added to peer ports when connecting, for `dynomite torture`. */
+/** Sets up TLS from `secrets`. `proxyOffset` is added to peer ports when connecting, for `dynomite torture`. */
 export async function openPeerPort(
   sockets: NameCache,
-  secret: string,
+  secrets: readonly string[],
   handler: CallHandler,
   proxyOffset?: number,
 ): Promise<PeerPort> {
-  const tls = await tlsOfSecret(secret, sockets);
+  const { tls, useSecrets } = await tlsOfSecrets(secrets, sockets);
   const transport = proxiedNetwork(sockets, proxyOffset);
   const handshake: Handshake = async (connection, received) => {
     if (received[0] === MISSING && received.length === 1) {
@@ -63,6 +65,7 @@ export async function openPeerPort(
     return call;
   };
   return {
+    useSecrets,
     call: callerOf(transport, tls),
     resolve: (host) => sockets.lookUp(host),
     links(logger) {

@@ -4,7 +4,7 @@ import type { Conf } from "../../schema.ts";
 import type { Settings } from "../../settings.ts";
 import type { Assignment } from "../join/own_workers.ts";
 import type { JoinFacts } from "../running_node.ts";
-import type { PlainRequest, PlainResponse } from "../../../core/admin/workers_port.ts";
+import type { AcceptedChange, PlainRequest, PlainResponse } from "../../../core/admin/workers_port.ts";
 import type { LogFields, Severity } from "../../../core/system/logger.ts";
 
 export interface WorkerStart {
@@ -31,10 +31,8 @@ export interface WorkerStart {
 
 /** The runtime changes since the machine started, in order. They are replayed to a restarted worker. */
 export interface Changes {
-  /** Names and values of CONFIG SET. */
-  readonly settings: readonly string[];
   /** Requests to the stats port. */
-  readonly requests: readonly PlainRequest[];
+  readonly requests: readonly AcceptedChange[];
 }
 
 export interface WorkerCalls {
@@ -57,7 +55,6 @@ export interface WorkerCalls {
   /** Applies a new configuration, and reports which options were applied and which need a restart. */
   reload(conf: Conf): Promise<Reloaded>;
   setLogLevel(level: number): void;
-  applySettings(settings: readonly string[]): void;
 }
 
 export interface SupervisorCalls {
@@ -69,6 +66,4 @@ export interface SupervisorCalls {
   onRefused(reason: string): void;
   /** Reloads the configuration for all workers. */
   reload(): Promise<string>;
-  /** Stores the settings. With `isForAll`, it returns when the other workers have applied them. */
-  shareSettings(shared: { readonly settings: readonly string[]; readonly isForAll: boolean }): Promise<void>;
 }

@@ -45,14 +45,6 @@ const RESTART_LINKS_WAIT_MS = 1_000;
 const STOP_ALLOWANCE_MS = 90_000;
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
-/** Maps Redis' CONFIG SET parameters to the corresponding options. */
-const optionNames: Readonly<Record<string, string>> = {
-  "maxclients": "client_connections",
-  "timeout": "client_idle_timeout",
-  "maxmemory": "data_store_maxmemory",
-  "maxmemory-policy": "data_store_maxmemory_policy",
-};
-
 export type SupervisorLog = Logger & LogLevelControl & { onLevel: (() => void) | undefined };
 
 export class Supervisor {
@@ -75,8 +67,6 @@ export class Supervisor {
   readonly #port: WorkersPort;
   /** The latest process of each worker. */
   readonly #workers: WorkerProcess[] = [];
-  /** The changes made with CONFIG SET, oldest first. Only valid names are stored, which bounds the size. */
-  readonly #settings = new Map<string, string>();
   readonly #finish: () => void;
   /** What has to be closed at the end, in the order in which it was opened. */
   readonly #cleanups: (() => void | Promise<void>)[] = [];
@@ -192,13 +182,10 @@ export class Supervisor {
     await this.#networks?.use(conf);
     const results = await Promise.all(this.#running.map(({ channel }) => channel.call("reload", conf)));
     this.#conf = conf;
-    // An earlier CONFIG SET must not override the reloaded value when a worker restarts.
-    for (const name of this.#settings.keys()) {
-      if (applied.includes(optionNames[name] ?? name.replaceAll("-", "_"))) this.#settings.delete(name);
-    }
     // With `host`, only the workers know whether a configured password or token is new.
     const changed = [...conf.host === undefined ? applied : [], ...results.flatMap((result) => result.applied)];
-    return { applied: [...new Set(changed)], needsRestart };
+    const isInUse = (key: string) => key === "secret" && conf.host && !results[0]?.needsRestart.includes(key);
+    return { applied: [...new Set(changed)], needsRestart: needsRestart.filter((key) => !isInUse(key)) };
   }
   async reloadCertificates(): Promise<void> {
     for (const { channel } of this.#workers) channel.tell("reloadCertificates", undefined);
@@ -248,7 +235,7 @@ export class Supervisor {
   async #open(worker: WorkerProcess): Promise<void> {
     if (worker.state === "starting") worker.state = "running";
     const waitMs = this.#state === "starting" ? LINKS_WAIT_MS : RESTART_LINKS_WAIT_MS;
-    await worker.channel.call("open", { settings: [...this.#settings].flat(), requests: this.#port.changes, waitMs });
+    await worker.channel.call("open", { requests: this.#port.changes, waitMs });
     this.#log.notice("worker {worker} is ready: pid {pid}", { worker: worker.number, pid: worker.pid });
   }
 
@@ -304,16 +291,6 @@ export class Supervisor {
       },
       onRefused: (reason) => this.#refuse(`worker ${worker.number}: ${reason}`),
       reload: () => this.#reload(),
-      shareSettings: async ({ settings, isForAll }) => {
-        for (let i = 0; i < settings.length; i += 2) {
-          this.#settings.delete(settings[i]!.toLowerCase());
-          this.#settings.set(settings[i]!.toLowerCase(), settings[i + 1]!);
-        }
-        // The sender gets them, too, so that all workers apply concurrent changes in the same order.
-        if (isForAll) {
-          await Promise.allSettled(this.#running.map(({ channel }) => channel.call("applySettings", settings)));
-        }
-      },
     };
   }
   #refuse(reason: string): void {

@@ -106,7 +106,7 @@ export class Worker implements WorkerCalls {
       node: this.#node,
       host,
       token: () => this.#node.adminToken,
-      joined: joined && joinedRoutes(joined, joined.conf),
+      joined: joined && joinedRoutes(joined, { ...joined.conf, copies: joined.copies }),
       logLevel: control,
       reload: () => supervisor.call("reload", undefined),
     });
@@ -139,7 +139,6 @@ export class Worker implements WorkerCalls {
   /** Returns the parts with which a node runs as one of the workers `nodes`. */
   #prepare(start: WorkerStart, conf: Conf, nodes: readonly NodeDescription[]): Overrides {
     const { number, restarts, folder, pid, runId, startedAt } = start;
-    const supervisor = this.#supervisor;
     const addresses = this.#awaited = nodes.map(addressOf);
     const sockets = new Map(
       addresses.map((address, index) => [address, { kind: "unix", path: `${folder}/${index + 1}` }] as const),
@@ -151,7 +150,6 @@ export class Worker implements WorkerCalls {
       restarts,
       peerNetwork: (machines) =>
         new WorkerLinks(sockets, addresses[number - 1]!, areWorkersAlone(conf) ? undefined : machines),
-      shareSettings: (settings, isForAll) => supervisor.call("shareSettings", { settings, isForAll }),
     };
     const ports = [conf.listen, conf.listenTls].filter((address) => address !== undefined);
     const above = (offset: number) => ports.flatMap((address) => shifted(address, offset) ?? []);
@@ -163,10 +161,9 @@ export class Worker implements WorkerCalls {
     return { logger: this.logger, transport: this.#ports, processInfo, servesStats: false, worker };
   }
 
-  async open({ settings, requests, waitMs }: Changes & { readonly waitMs: number }): Promise<void> {
+  async open({ requests, waitMs }: Changes & { readonly waitMs: number }): Promise<void> {
     const { clock, workers, logs } = this.#node;
-    this.applySettings(settings);
-    await Promise.all(requests.map((request) => this.respond(request)));
+    await Promise.all(requests.map((request) => this.#replay(request)));
     const deadline = clock.now() + waitMs;
     // The workers of a new cluster can't run cross-shard requests until they have agreed on its ring.
     const isReady = () => workers!.areLinked && (this.#joined === undefined || logs.routing.isAgreed);
@@ -176,6 +173,17 @@ export class Worker implements WorkerCalls {
     this.#node.refreshOutage();
     this.#ports!.open();
     this.#awaited = [];
+  }
+
+  /** Repeats a request that the machine has accepted earlier, unless the cluster's settings have replaced it. */
+  async #replay({ request, at }: Changes["requests"][number]): Promise<void> {
+    const { settings, adminToken } = this.#node;
+    const [, side] = /\/set_consistency\/(read|write)\//.exec(request.url) ?? [];
+    if (side !== undefined && (settings.changeOf(`${side}_consistency`)?.at ?? 0) >= at) return;
+    // The token may have changed since.
+    const headers = new Headers(request.headers);
+    if (adminToken !== undefined) headers.set("authorization", `Bearer ${adminToken}`);
+    await this.respond({ ...request, headers: [...headers] });
   }
 
   drain(): Promise<void> {
@@ -194,9 +202,5 @@ export class Worker implements WorkerCalls {
   }
   setLogLevel(level: number): void {
     this.#logLevel = level;
-  }
-  applySettings(settings: readonly string[]): void {
-    const node = this.#node;
-    node.parts.protocol.applySettings?.(settings, node, node.dataStore);
   }
 }

@@ -30,7 +30,7 @@ import { addressOf } from "../../system/transport.ts";
 import { ClusterCopies, CopyError } from "../../verify/cluster_copies.ts";
 import type { Verifier } from "../../verify/verifier.ts";
 import type { NodeOptions, NodeParts } from "../options.ts";
-import { digestOf } from "../shared_settings.ts";
+import { digestOf } from "../../contracts/precedence.ts";
 import { adviceFor } from "./advice.ts";
 import { type Census, takeCensus } from "./census.ts";
 import { type Conditions, GroupPlanner } from "./group_planner.ts";

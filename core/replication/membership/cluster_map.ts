@@ -29,7 +29,7 @@ import { BASE_VERSION } from "../../contracts/cluster_version.ts";
 import { usesAutomatic } from "../../contracts/key_groups.ts";
 import { decode, encode } from "../../lib/bytes.ts";
 import { isSamePlace, type NodeDescription, type Place, sharesToken } from "../../ring/topology.ts";
-import { type Setting, settingSchema } from "../../contracts/setting.ts";
+import { type Setting, settingsSchema } from "../../contracts/setting.ts";
 import { addressOf } from "../../system/transport.ts";
 import type { LogEnd } from "./announcement.ts";
 import type { Vote } from "./ballots.ts";
@@ -81,7 +81,7 @@ export interface ClusterMap {
   /** The nodes that own tokens. Empty if the nodes agree on no ring: replication is leaderless then. */
   readonly members: readonly NodeDescription[];
   readonly agreement?: Agreement | undefined;
-  /** The settings that clients have changed cluster-wide. `users` has their ACL changes (node/user_changes.ts). */
+  /** The settings that clients have changed cluster-wide. `users` has their ACL changes (node/settings/user_changes.ts). */
   readonly settings: readonly Setting[];
   readonly users: string;
   readonly learned?: LearnedGroups | undefined;
@@ -147,7 +147,7 @@ const schema: GenericSchema<unknown, ClusterMap> = object({
   }),
   members: array(object({ ...place, name: string(), host: string(), port: number(), ...worker })),
   agreement: optional(pipe(storedAgreement, transform(fromStored))),
-  settings: array(settingSchema),
+  settings: settingsSchema,
   users: string(),
   learned: optional(learnedGroupsSchema),
 });

@@ -1,4 +1,4 @@
-/** The users of a node. Changes by clients apply to all nodes (core/node/shared_users.ts). */
+/** The users of a node. Changes by clients apply to all nodes (core/node/settings/users.ts). */
 import { decodeLatin1, encode, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import type { UserDirectory } from "../../../core/contracts/users.ts";
 import type { CommandTable } from "../commands/command_table.ts";

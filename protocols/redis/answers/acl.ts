@@ -15,6 +15,8 @@ import { writeAclLog } from "./acl_log.ts";
 import type { Call, Handler } from "./call.ts";
 import { note } from "./denials.ts";
 import type { LogEntry } from "../acl/log.ts";
+import { labelOf } from "../../../core/contracts/users.ts";
+import { describeClient } from "../../../core/pipeline/flushes.ts";
 
 const noFile =
   "ERR This Redis instance is not configured to use an ACL file. Set it with the option aclfile of the node.";
@@ -63,7 +65,12 @@ function setUser(call: Call): void {
   const channels = users.find(name!)?.channels;
   const problem = users.set(name!, rules, mayLearn(call));
   if (problem !== undefined) return out.errorParts("ERR ", encodeLatin1(problem));
-  node.sharedUsers.changed([name!]);
+  node.settings.users.changed([name!]);
+  node.eventLog.record(
+    "settings",
+    `changed the user ${labelOf([name!])}`,
+    describeClient(call.client.remote, call.client.session),
+  );
   out.status("OK");
   const user = users.find(name!)!;
   if (channels?.some((channel) => !user.channels.includes(channel))) closeSubscribers(user, node);
@@ -99,11 +106,11 @@ export function closeFormerUsers(node: NodeView): void {
   closeDeleted({ node });
 }
 
-/** Handles a message from another node about users (core/node/shared_users.ts). */
+/** Handles a message from another node about users (core/node/settings/users.ts). */
 export function receiveUsers(request: Request, client: ClientView, node: NodeView): void {
-  if (decodeLatin1(request.arg(1)) === ChangeKind.SaveUsers) return node.sharedUsers.save();
+  if (decodeLatin1(request.arg(1)) === ChangeKind.SaveUsers) return node.settings.users.save();
   const users = usersOf(node);
-  for (const name of new Set([DEFAULT, ...node.sharedUsers.receive(decodeLatin1(request.arg(2)))])) {
+  for (const name of new Set([DEFAULT, ...node.settings.users.receive(decodeLatin1(request.arg(2)))])) {
     const user = users.find(name);
     if (user !== undefined) closeSubscribers(user, node);
   }
@@ -116,7 +123,14 @@ function deleteUsers(call: Call): After | void {
   const names = Array.from({ length: request.argCount - 2 }, (_, i) => decodeLatin1(request.arg(i + 2)));
   if (names.includes(DEFAULT)) return out.error("ERR The 'default' user cannot be removed");
   const deleted = names.filter((name) => users.delete(name));
-  if (deleted.length > 0) node.sharedUsers.changed(deleted);
+  if (deleted.length > 0) {
+    node.settings.users.changed(deleted);
+    node.eventLog.record(
+      "settings",
+      `deleted users: ${labelOf(deleted)}`,
+      describeClient(call.client.remote, call.client.session),
+    );
+  }
   out.integer(deleted.length);
   return closeDeleted(call);
 }
@@ -170,7 +184,8 @@ function load(call: Call): After | void {
     const text = encodeLatin1(errors.join("; "));
     return out.errorParts("ERR ", text, "; WARNING: ACL errors detected, no change to the users");
   }
-  node.sharedUsers.loaded();
+  node.settings.users.loaded();
+  node.eventLog.record("settings", "loaded the ACL file", describeClient(call.client.remote, call.client.session));
   out.status("OK");
   closeSubscribers(usersOf(node).default, node);
   return closeDeleted(call);
@@ -180,7 +195,7 @@ function save({ node, out }: Call): void {
   if (aclFile === undefined) return out.error(noFile);
   try {
     aclFile.write(usersOf(node).save());
-    node.sharedUsers.saved();
+    node.settings.users.saved();
     out.status("OK");
   } catch (error) {
     out.error(`ERR the ACL file can't be written: ${(error as Error).message}`);

@@ -10,8 +10,8 @@ import { formatOutputLimits, parseOutputLimits } from "../../../core/pipeline/ou
 import type { Query } from "../../../core/pipeline/query.ts";
 import type { Command, Request } from "../../../core/pipeline/request.ts";
 import type { Replica } from "../../../core/contracts/replica.ts";
-import { noSink, ReplyKind } from "../../../core/pipeline/reply.ts";
-import { DEFAULT, usersOf } from "../acl/users.ts";
+import { ReplyKind } from "../../../core/pipeline/reply.ts";
+import { usersOf } from "../acl/users.ts";
 import { Problem } from "../problem.ts";
 import { buildRequest } from "../wire/build_request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
@@ -19,6 +19,9 @@ import { datastoreSettings, hiddenSettings, readSettings } from "../datastore_se
 import { RespWriter } from "../wire/encode.ts";
 import type { Call, Handler } from "./call.ts";
 import { globPattern } from "./commands.ts";
+import { SETTING_LENGTH_MAX, type SettingChange } from "../../../core/contracts/setting.ts";
+import { describeClient } from "../../../core/pipeline/flushes.ts";
+import { parseMemory } from "../../../core/lib/amounts.ts";
 
 interface Parameter {
   get(node: NodeView): string;
@@ -73,7 +76,7 @@ const tcpKeepalive: Parameter = {
     text === tcpKeepalive.get(node) ? undefined : "keepalive is always on; set the sysctl net.ipv4.tcp_keepalive_time",
 };
 
-/** A parameter takes precedence over an option of the same name in `configuration`, which has the startup value. */
+/** A parameter takes precedence over an option of the same name in `configuration`. */
 const parameters: Readonly<Record<string, Parameter>> = {
   maxclients: maxClients,
   client_connections: maxClients,
@@ -147,6 +150,15 @@ const parameters: Readonly<Record<string, Parameter>> = {
   "maxmemory-clients": fixed("0"),
 };
 
+/** The options that the cluster stores for Redis' parameters. */
+const optionNames = new Map([
+  ["maxclients", "client_connections"],
+  ["timeout", "client_idle_timeout"],
+  ["client-output-buffer-limit", "client_output_buffer_limit"],
+  ["slowlog-log-slower-than", "slowlog_log_slower_than"],
+  ["slowlog-max-len", "slowlog_max_len"],
+]);
+
 function fixed(value: string): Parameter {
   return { get: () => value };
 }
@@ -213,44 +225,77 @@ function parametersIn(
   return { own: own!, stored: stored! };
 }
 
-/** The node parameters that CONFIG SET changes on all nodes, as it does with datastore parameters. */
-const clusterParameters = new Set(["read_consistency", "write_consistency", "requirepass"]);
+type Pair = readonly [name: string, value: string];
 
-/** All shared settings have to fit into one report between nodes. */
-const SHARED_LENGTH_MAX = 256;
-
-/** The names and values of a CONFIG SET that apply to all nodes. */
-function sharedSettingsIn(args: readonly string[]): readonly (readonly [name: string, value: string])[] {
-  const pairs = args.slice(2).flatMap((name, i) => i % 2 === 0 ? [[name.toLowerCase(), args[i + 3]!] as const] : []);
-  return pairs.filter(([name]) => clusterParameters.has(name) || datastoreSettings.has(name));
+function pairsIn(args: readonly string[]): readonly Pair[] {
+  return args.slice(2).flatMap((name, i) => i % 2 === 0 ? [[name.toLowerCase(), args[i + 3]!] as const] : []);
 }
 
-/** The names and values of a CONFIG SET that aren't for the datastore. */
-export function ownSettingsIn(args: readonly string[]): readonly string[] {
-  return parametersIn(args).own;
+function failure(name: string, problem: string): string {
+  return `ERR CONFIG SET failed (possibly related to argument '${name}') - ${problem}`;
 }
 
-/** Applies names and values that a client set on another worker, or before this worker restarted. */
-export function applySettings(
-  settings: readonly string[],
+/** Returns the error for a value that doesn't fit into the reports between nodes. */
+export function checkLengths(args: readonly string[], { settings }: NodeView): string | undefined {
+  const lengthMax = (name: string) =>
+    name !== "requirepass" ? SETTING_LENGTH_MAX : settings.sharesPassword ? CREDENTIAL_LENGTH_MAX : Infinity;
+  const [name] = pairsIn(args).find(([name, value = ""]) => value.length > lengthMax(name)) ?? [];
+  return name === undefined ? undefined : failure(name, `argument must have at most ${lengthMax(name)} characters`);
+}
+
+/** See `Protocol.setParameter`. */
+export function setParameter(
+  name: string,
+  value: string,
   node: NodeView,
   datastore: Pick<Replica, "send">,
   table: CommandTable,
-): void {
-  const { own, stored } = parametersIn(["CONFIG", "SET", ...settings]);
-  apply(own, node);
-  if (stored.length > 0) datastore.send(storedSettingsRequest(stored, node, table), noSink, 0);
+): Promise<string | undefined> {
+  if (!datastoreSettings.has(name)) {
+    const isKnown = Object.hasOwn(parameters, name);
+    return Promise.resolve(isKnown ? setOne(name, parameters[name], node, value) : "unknown option");
+  }
+  return new Promise((resolve) =>
+    datastore.send(storedSettingsRequest([name, value], node, table), {
+      onReply(_, { kind, bytes, start, end }) {
+        resolve(kind === ReplyKind.Error ? decode(bytes, start + 1, end - 2).replace(/^ERR .*? - /, "") : undefined);
+        return true;
+      },
+      onFailure: () => resolve("the datastore doesn't answer"),
+    }, 0)
+  );
 }
 
-function set({ args, node, out }: ConfigCall): void {
+/** Makes a successful CONFIG SET a change of the cluster. `isStored`: this node's datastore has executed it. */
+export function shareSettings(args: readonly string[], node: NodeView, client: string, isStored = true): void {
+  const changes: SettingChange[] = [];
+  for (const [name, value] of pairsIn(args)) {
+    if (name === "requirepass") node.settings.setPassword(value, client);
+    else if (datastoreSettings.has(name)) changes.push({ name, value, isApplied: isStored });
+    else if (!Object.hasOwn(parameters, name)) changes.push(node.settings.options!.parse(name, value) as SettingChange);
+    else if (name !== "tcp-keepalive") {
+      const option = optionNames.get(name) ?? name;
+      changes.push({ name: option, value: parameters[option]!.get(node), isApplied: true });
+    }
+  }
+  node.settings.set(changes, client);
+}
+
+function set({ args, node, client, out }: Call): void {
   if (args.length % 2 !== 0) return out.error("ERR wrong number of arguments for 'config|set' command");
+  const tooLong = checkLengths(args, node);
+  if (tooLong !== undefined) return out.error(tooLong);
   const { own, stored } = parametersIn(args);
   const restore = apply(own, node);
   if (restore instanceof Problem) return out.error(restore.text);
-  if (stored.length === 0) return out.status("OK");
-  restore();
-  const problem = "a transaction can't set parameters of the node and of the datastore at once";
-  out.error(`ERR CONFIG SET failed (possibly related to argument '${stored[0]}') - ${problem}`);
+  if (stored.length > 0) {
+    restore();
+    return out.error(
+      failure(stored[0]!, "a transaction can't set parameters of the node and of the datastore at once"),
+    );
+  }
+  shareSettings(args, node, describeClient(client.remote, client.session));
+  out.status("OK");
 }
 
 /**
@@ -266,23 +311,30 @@ function apply(pairs: readonly string[], node: NodeView): (() => void) | Problem
     const name = pairs[i]!.toLowerCase();
     const parameter = known.get(name);
     const before = parameter?.get(node);
-    const problem = names.has(name) ? "duplicate parameter" : setOne(parameter, node, pairs[i + 1]!);
+    const problem = names.has(name) ? "duplicate parameter" : setOne(name, parameter, node, pairs[i + 1]!);
     if (problem !== undefined) {
       restore();
       return new Problem(
         parameter === undefined
           ? `ERR Unknown option or number of arguments for CONFIG SET - '${pairs[i]}'`
-          : `ERR CONFIG SET failed (possibly related to argument '${pairs[i]}') - ${problem}`,
+          : failure(pairs[i]!, problem),
       );
     }
     names.add(name);
-    undo.unshift(() => void parameter!.set!(node, before!));
+    undo.unshift(() => void parameter!.set?.(node, before!));
   }
   return restore;
 }
 
-function setOne(parameter: Parameter | undefined, node: NodeView, value: string): string | undefined {
-  return parameter?.set === undefined ? "can't set immutable config" : parameter.set(node, value);
+function setOne(name: string, parameter: Parameter | undefined, node: NodeView, value: string): string | undefined {
+  if (parameter?.set !== undefined) return parameter.set(node, value);
+  // The cluster's other options are only checked here. They are applied when the change is stored.
+  const { options } = node.settings;
+  const option = parameter && options?.parse(name, null);
+  if (option === undefined || option instanceof Error) return "can't set immutable config";
+  if (option.needsRestart) return "it needs a restart; use dynomite config set";
+  const change = options!.parse(name, value);
+  return change instanceof Error ? change.message : undefined;
 }
 
 function resetStats({ node, out }: Pick<Call, "node" | "out">): void {
@@ -309,19 +361,22 @@ export function storedConfig(request: Request, table: CommandTable): Command | u
   return step === 2 ? table.configSet : table.configGet;
 }
 
-/** Builds the datastore query for CONFIG GET, SET or RESETSTAT: the datastore has its own settings and statistics. */
+/**
+ * Builds the datastore query for CONFIG GET, SET or RESETSTAT: the datastore has its own settings and statistics.
+ * `client` describes the sender; undefined if a peer has relayed the request.
+ */
 export function askSettings(
   args: readonly string[],
   replyFormat: number,
   node: NodeView,
   table: CommandTable,
-  isRelayed = false,
+  client?: string,
 ): Query | undefined {
   switch (args[1]!.toLowerCase()) {
     case "get":
       return askValues(args, replyFormat, node, table);
     case "set":
-      return askToSet(args, node, table, isRelayed);
+      return askToSet(args, node, table, client);
     default:
       return {
         parts: [{ request: buildRequest(table.configSet, "CONFIG", "RESETSTAT"), isLocal: true }],
@@ -357,16 +412,11 @@ function askValues(
 
 const EVENTS = "notify-keyspace-events";
 const MAXMEMORY = "maxmemory";
-const memoryUnits: Readonly<Record<string, number>> = {
-  ...{ "": 1, b: 1, k: 1e3, m: 1e6, g: 1e9 },
-  ...{ kb: 2 ** 10, mb: 2 ** 20, gb: 2 ** 30 },
-};
 
 /** Returns one worker's share of a memory size. An invalid size is passed on for the datastore to reject. */
 function shareOf(size: string, { workers }: NodeView): string {
-  const [, digits, unit = "?"] = /^(\d{1,15})([a-z]{0,2})$/.exec(size.toLowerCase()) ?? [];
-  const bytes = Number(digits) * (memoryUnits[unit] ?? NaN);
-  return workers === undefined || !Number.isSafeInteger(bytes) ? size : String(Math.ceil(bytes / workers.count));
+  const bytes = parseMemory(size);
+  return workers === undefined || bytes === undefined ? size : String(Math.ceil(bytes / workers.count));
 }
 
 /** The CONFIG SET for this node's datastore. */
@@ -383,41 +433,44 @@ function withNeededEvents(classes: string, { dataStore: { neededEvents = "" } }:
   return classes + [...neededEvents].filter((one) => !classes.includes(one)).join("");
 }
 
+/** The node's parameters that earlier versions expect to be relayed, besides those of the datastore. */
+const relayedParameters = new Set(["read_consistency", "write_consistency", "requirepass"]);
+
+/** Without a query, the CONFIG SET handler runs and reports the error. */
 function askToSet(
   args: readonly string[],
   node: NodeView,
   table: CommandTable,
-  isRelayed: boolean,
+  client: string | undefined,
 ): Query | undefined {
+  if (args.length % 2 !== 0 || checkLengths(args, node) !== undefined) return undefined;
   const { own, stored } = parametersIn(args);
-  const shared = sharedSettingsIn(args);
-  if (shared.length === 0 || args.length % 2 !== 0) return undefined;
-  const lengthMax = (name: string) =>
-    name !== "requirepass" ? SHARED_LENGTH_MAX : node.credentials ? CREDENTIAL_LENGTH_MAX : Infinity;
-  const [tooLong] = shared.find(([name, value]) => value.length > lengthMax(name)) ?? [];
-  if (tooLong !== undefined) {
-    const problem = `argument must have at most ${lengthMax(tooLong)} characters`;
-    const error = `ERR CONFIG SET failed (possibly related to argument '${tooLong}') - ${problem}`;
-    return { parts: [], answer: (_, out) => new RespWriter(out, 0).error(error) };
-  }
   const restore = apply(own, node);
-  // Without a query, the CONFIG SET handler runs and reports the error.
   if (restore instanceof Problem) return undefined;
+  const { settings } = node;
+  const relayed = pairsIn(args).filter(([name]) =>
+    settings.hasEarlierPeers
+      ? relayedParameters.has(name) || datastoreSettings.has(name)
+      : name === "requirepass" && !settings.sharesPassword
+  );
   return {
-    // Relay the settings to all nodes, because clients see the cluster as one database.
-    relayed: buildRequest(table.find("config|set")!, "CONFIG", "SET", ...shared.flat()),
     parts: stored.length === 0 ? [] : [{ request: storedSettingsRequest(stored, node, table), isLocal: true }],
     answer([reply], out) {
-      out.copy(reply?.bytes ?? OK);
-      if (reply?.kind === ReplyKind.Error) return restore();
-      if (stored.length > 0) node.workers?.shareSettings(stored, false).catch(() => {});
-      const password = shared.find(([name]) => name === "requirepass")?.[1];
-      // A relayed request can arrive late, but a node of an earlier version sends the password in no other way.
-      if (password !== undefined) node.credentials?.[isRelayed ? "propose" : "change"]("requirepass", password);
-      if (isRelayed) return;
-      const settings = shared.filter(([name]) => name !== "requirepass");
-      node.sharedSettings.changed(settings);
-      if (password !== undefined) node.sharedUsers.changed([DEFAULT]);
+      if (reply?.kind === ReplyKind.Error) {
+        restore();
+        return out.copy(reply.bytes);
+      }
+      if (client === undefined) {
+        for (const [name, value] of pairsIn(args)) if (name === "requirepass") settings.proposePassword(value);
+        return out.copy(OK);
+      }
+      shareSettings(args, node, client);
+      // Clients see the cluster as one database, so the reply waits until each peer and its datastore have the change.
+      const request = relayed.length > 0
+        ? buildRequest(table.find("config|set")!, "CONFIG", "SET", ...relayed.flat())
+        : buildRequest(table.find("config|get")!, "CONFIG", "GET", stored[0] ?? "port");
+      const parts = settings.peers.map((via) => ({ request, isLocal: true, via }));
+      return parts.length === 0 ? out.copy(OK) : { parts, answer: (_, out) => out.copy(OK) };
     },
   };
 }

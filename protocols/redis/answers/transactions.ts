@@ -7,7 +7,7 @@ import { legacyPeersError, outOfRange } from "../databases.ts";
 import { isInteger } from "../wire/integers.ts";
 import { usersOf } from "../acl/users.ts";
 import type { Call, Handler } from "./call.ts";
-import { storedConfig } from "./config.ts";
+import { checkLengths, storedConfig } from "./config.ts";
 import { denyQueued } from "./denials.ts";
 import { isForServer } from "./hot_keys.ts";
 import { endTransaction } from "../session.ts";
@@ -32,8 +32,11 @@ export function queue({ request, transaction, client, node, table, out }: QueueC
   const isMissing = request.command === table.missingDatabase;
   const selected = name === "select" ? decode(request.arg(1)) : "";
   const database = selected !== "" && isInteger(selected) ? Number(selected) : undefined;
-  const refusal = request.command.denyOom && node.memoryRefusal;
   const storedAs = isForServer(request, node) ? table.passedOn : storedConfig(request, table);
+  const settings = storedAs === table.configSet
+    ? Array.from({ length: request.argCount }, (_, i) => decode(request.arg(i)))
+    : undefined;
+  const refusal = settings === undefined ? request.command.denyOom && node.memoryRefusal : checkLengths(settings, node);
   if (transaction.isRefused) {
     out.error(`ERR ${name.replace("|", " ").toUpperCase()}: not executed, because MULTI was refused`);
   } else if (name === "multi") out.error("ERR MULTI calls can not be nested");
@@ -52,6 +55,9 @@ export function queue({ request, transaction, client, node, table, out }: QueueC
     out.error(tooLarge(transaction));
   } else {
     client.queuedBytes = transaction.memoryBytes;
+    if (settings?.length && settings.length % 2 === 0) {
+      (transaction.settings ??= new Map()).set(transaction.commands.length - 1, settings);
+    }
     out.status("QUEUED");
     return After.Queued;
   }

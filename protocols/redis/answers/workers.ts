@@ -20,7 +20,7 @@ import { readAclLog, writeAclLog } from "./acl_log.ts";
 import { Call, extentFor, type Handler } from "./call.ts";
 import { clientHandlers, FOR_CLIENT } from "./client.ts";
 import { NO_SUCH_CLIENT } from "./client_tracking.ts";
-import { askSettings, configHandlers, ownSettingsIn } from "./config.ts";
+import { askSettings, configHandlers } from "./config.ts";
 import { askInfo, info } from "./info.ts";
 import { mergeInfoTexts } from "./merged_info.ts";
 import { buildRedirected } from "./redirects.ts";
@@ -127,7 +127,7 @@ export function askOthers(
   if (workers === undefined && machines.length === 0) return undefined;
   if (name === "client|tracking") return askForRedirect(request, client, node, workers!, table);
   const merge = merges[name];
-  if (merge === undefined && name !== "config|set") return undefined;
+  if (merge === undefined) return undefined;
   const written = new ByteWriter();
   const call = new Call(request, client, node, table, new RespWriter(written, ReplyFormat.Resp2));
   const { args } = call;
@@ -140,19 +140,6 @@ export function askOthers(
     const kind = isError(written.bytes, 0) ? ReplyKind.Error : ReplyKind.Value;
     return Reply.of(written, kind);
   };
-  if (merge === undefined) {
-    return {
-      relayed: own?.relayed,
-      parts: ownParts,
-      answer(replies, out) {
-        const reply = ownReply(replies);
-        const answer = (_: unknown, out: ByteWriter) => out.copy(reply.bytes, 0, reply.end);
-        if (!isGood(reply)) return answer(replies, out);
-        const done = workers!.shareSettings(ownSettingsIn(args), true);
-        return { parts: [waitFor(done, buildRequest(table.unknown))], answer };
-      },
-    };
-  }
   const words = Array.from({ length: request.argCount }, (_, index) => request.arg(index));
   const relayed = name === "client|unblock"
     ? buildRequest(request.command, ...words.slice(0, 3), words[3] ?? "timeout", FOR_CLIENT)

@@ -1,5 +1,6 @@
 /** One machine, which runs a node with `--host` and the commands of an operator. Secrets are compared, without TLS. */
-import { unreachable } from "@std/assert";
+import { config } from "../../../conf/cli/config.ts";
+import { joinedRoutes } from "../../../conf/setup/start_node.ts";
 import { removeCommand, replaceCommand } from "../../../conf/cli/ring/node_commands.ts";
 import { ring } from "../../../conf/cli/ring/command.ts";
 import { AdminClient, AdminError } from "../../../conf/cli/shared/admin_client.ts";
@@ -34,12 +35,12 @@ import type { Volume, World } from "./world.ts";
 const CALL_MS = 3;
 const CALL_TIMEOUT_MS = 2_000;
 
-const commands: Readonly<Record<string, Command>> = { remove: removeCommand, replace: replaceCommand, ring };
+const commands: Readonly<Record<string, Command>> = { remove: removeCommand, replace: replaceCommand, ring, config };
 
 interface Process {
   readonly host: SimHost;
   readonly volume: Volume;
-  port?: { readonly secret: string; readonly handler: CallHandler };
+  port?: { secrets: readonly string[]; readonly handler: CallHandler };
   isListening: boolean;
   /** Undefined until it accepts clients. */
   joined?: JoinedNode;
@@ -118,8 +119,8 @@ export class Machine {
       readNodeFile: () => undefined,
       needsIpv6: () => Promise.resolve(false),
       createSecret: () => randomId(random),
-      openPeerPort: (secret, handler) => {
-        process.port = { secret, handler };
+      openPeerPort: (secrets, handler) => {
+        process.port = { secrets, handler };
         return Promise.resolve(this.#portOf(process, clock));
       },
     }).then(async (joined) => {
@@ -170,10 +171,12 @@ export class Machine {
     const { network, clock } = this.#world;
     return Client.open(network, clock, { kind: "tcp", host: this.host, port: 8102 });
   }
-  /** What `dynomite status` finds. */
+  /** What `dynomite status` finds, besides that all machines run with `--insecure`. */
   async status(): Promise<Finding[]> {
     if (this.node === undefined) return [{ level: "unknown", text: `${this} doesn't answer` }];
-    return examine(await this.adminClient().getObject("/topology", topologyBody), []);
+    return examine(await this.adminClient().getObject("/topology", topologyBody), []).filter(({ text }) =>
+      !text.startsWith("insecure=true")
+    );
   }
   /** Runs `dynomite ...`, and interrupts it after `limitMs`. Returns its error, or undefined. */
   async run(line: string, limitMs: number): Promise<string | undefined> {
@@ -189,14 +192,13 @@ export class Machine {
     world.trace(`${this}$ dynomite ${line}: ${error ?? "done"}`);
     return error;
   }
-  adminClient(interruptAt = Infinity): AdminClient {
+  adminClient(interruptAt = Infinity, headers: Readonly<Record<string, string>> = {}): AdminClient {
     const { clock } = this.#world;
     const get: AdminClient["get"] = async (path) => {
       if (clock.now() >= interruptAt) throw new Interrupted("interrupted");
       const { node, host, process } = this;
       if (node === undefined) throw new AdminError(`can't reach ${this}`);
-      const { replace, notices, joined: { conf: { copies } } } = process!.joined!;
-      const joined = { copies, replace, notices, readRotation: () => unreachable("no command rotates") };
+      const joined = joinedRoutes(process!.joined!, process!.joined!.conf);
       const respond = responderOf({
         node,
         host,
@@ -208,7 +210,7 @@ export class Machine {
       const request = {
         method: "GET",
         url: `http://localhost${path}`,
-        headers: new Headers(),
+        headers: new Headers(headers),
         callerAddress: "127.0.0.1",
       };
       const response = await Promise.race([respond(request), sleep(CALL_TIMEOUT_MS, clock)]);
@@ -217,6 +219,7 @@ export class Machine {
     };
     return Object.assign(new AdminClient({ kind: "tcp", host: this.host, port: 22222 }, { timeoutMs: 0 }), {
       get,
+      withHeaders: (headers: Readonly<Record<string, string>>) => this.adminClient(interruptAt, headers),
       clock,
     });
   }
@@ -230,9 +233,13 @@ export class Machine {
         ? other.process!.port
         : undefined;
     };
-    const hasOtherSecret = (address: string) => (portAt(address) ?? process.port!).secret !== process.port!.secret;
+    const hasOtherSecret = (address: string) => {
+      const [own, theirs] = [process.port!.secrets, (portAt(address) ?? process.port!).secrets];
+      return !own.includes(theirs[0]!) || !theirs.includes(own[0]!);
+    };
     const send = <T>(value: T): Promise<T> => sleep(CALL_MS, clock).then(() => JSON.parse(JSON.stringify(value)));
     return {
+      useSecrets: (secrets) => process.port!.secrets = secrets,
       resolve: (host) => Promise.resolve([host]),
       reportMissing: (address) => Promise.resolve(portAt(address)?.handler.onMissed(this.host)),
       call: async (address, call) => {
@@ -271,4 +278,4 @@ export class Machine {
   }
 }
 
-class Interrupted extends Error {}
+export class Interrupted extends Error {}

@@ -15,6 +15,7 @@ import type { Machine } from "./machine.ts";
 import { Recovery } from "./recovery.ts";
 import { type Episode, joinFlags, slips } from "./slips.ts";
 import { type Layout, type Volume, World } from "./world.ts";
+import { SettingChanges } from "./settings.ts";
 
 const RUN_MS_MAX = 3_600_000;
 const START_MS_MAX = 60_000;
@@ -27,6 +28,8 @@ export type Step = readonly [slip: SlipName, member: number, pauseMs: number];
 export interface Plan {
   readonly layout: Layout;
   readonly episodes: readonly (readonly Step[])[];
+  /** The operator also changes settings, between and during the slips. */
+  readonly changesSettings?: boolean;
 }
 export interface Result {
   readonly violation: World["violation"];
@@ -46,6 +49,7 @@ export function generate(seed: number): Plan {
   return {
     layout: { copies, nodes, store, commands: pick("same", "first"), hasRemote: nodes === 6 && pick(true, false) },
     episodes,
+    changesSettings: true,
   };
 }
 
@@ -96,7 +100,7 @@ export async function simulate(plan: Plan, seed: number, print?: (line: string) 
   return { violation: world.violation, acknowledged: checks.acknowledged, consents: checks.consents };
 }
 
-async function operate(world: World, checks: Checks, { layout, episodes }: Plan): Promise<void> {
+async function operate(world: World, checks: Checks, { layout, episodes, changesSettings }: Plan): Promise<void> {
   const machines = Array.from({ length: layout.nodes }, () => world.addMachine());
   const hasTrial = episodes.flat().some(([name]) => name === "files-of-a-trial");
   const trial = hasTrial ? await tryOut(world, machines.slice(0, 3)) : new Map<Machine, Volume>();
@@ -104,8 +108,10 @@ async function operate(world: World, checks: Checks, { layout, episodes }: Plan)
   if (layout.values !== undefined) await checks.fill();
   checks.start();
   const backups = new Map<Machine, Volume>();
+  const settings = changesSettings ? new SettingChanges(world) : undefined;
   for (const steps of episodes) {
     await world.sleep(1_000);
+    await settings?.beforeEpisode();
     const { owners } = world;
     const first = world.random.below(owners.length);
     const members = [...owners.slice(first), ...owners.slice(0, first)];
@@ -129,6 +135,7 @@ async function operate(world: World, checks: Checks, { layout, episodes }: Plan)
       const machine = members[member % members.length]!;
       world.trace(`SLIP ${name} ${machine}`);
       await faults[name](episode, machine);
+      if (settings !== undefined) episode.commands.push(settings.duringEpisode());
       await world.sleep(pauseMs);
     }
     await Promise.all(episode.commands);
@@ -136,6 +143,7 @@ async function operate(world: World, checks: Checks, { layout, episodes }: Plan)
     world.isolate([]);
     for (const { store: { disk } } of world.volumes) if (disk !== undefined) disk.capacity = Infinity;
     do await new Recovery(episode, checks).run(); while (layout.values !== undefined && !await checks.auditReplicas());
+    await settings?.check();
     checkForeignFiles(world);
     deleteOldCopies(world);
   }
@@ -157,7 +165,7 @@ export async function found(world: World, machines: readonly Machine[]): Promise
   if (commands === "first") {
     first.start(first.flags = { copies: `${copies}` });
     await world.until(() => first.node !== undefined, START_MS_MAX);
-    world.secret = first.process!.port!.secret;
+    world.secret = first.process!.port!.secrets[0]!;
     if (world.layout.store === "file") world.volumes.delete(world.firstCopy = world.copy(first.volume));
   }
   const flags = { ...joinFlags(world, machines.slice(0, commands === "first" ? 1 : 3)), copies: `${copies}` };

@@ -19,6 +19,7 @@ export const invariants = {
   "replaced-node-runs": "a replaced node exits",
   "useless-advice": "the advice of status leads to a healthy cluster",
   "healthy-but-failing": "requests work when status says healthy",
+  "lost-setting": "the members agree on each setting, and none is older than the last change that all had confirmed",
   "crash": "a node throws no uncaught error",
 } as const;
 export type ViolationKind = keyof typeof invariants;

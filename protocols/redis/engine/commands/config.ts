@@ -11,6 +11,7 @@ import { evictionPolicies } from "../../../../core/storage/embedded/settings.ts"
 import { parseInteger } from "../../../../core/storage/embedded/numbers.ts";
 import type { Call, Handler } from "../call.ts";
 import { writeData } from "../reply_data.ts";
+import { parseMemory } from "../../../../core/lib/amounts.ts";
 
 /** Classes of events, in the order in which CONFIG GET shows them. `A` stands for the first eleven. */
 const classes = "g$lshzxetdanKEm";
@@ -31,17 +32,6 @@ const SYNC = "appendfsync";
 /** The values of `appendfsync`, and the corresponding sync levels of the engine's file. */
 const syncLevels = { always: "full", everysec: "normal", no: "off" } as const;
 const syncNames = { full: "always", normal: "everysec", off: "no" } as const;
-/** The units that CONFIG SET accepts for memory. */
-const units: Readonly<Record<string, number>> = {
-  "": 1,
-  b: 1,
-  k: 1000,
-  kb: 1 << 10,
-  m: 1000 ** 2,
-  mb: 1 << 20,
-  g: 1000 ** 3,
-  gb: 1 << 30,
-};
 /** Settings that can't be changed. */
 function fixedSettings({ file }: Engine): Readonly<Record<string, string>> {
   return {
@@ -115,9 +105,8 @@ function refusal(call: Call, arg: number, problem: string): CommandError {
 /** The minimum of each setting whose minimum isn't 0. */
 const minima: Readonly<Record<string, number>> = { "list-max-listpack-size": -5, "maxmemory-samples": 1 };
 function readMemory(call: Call, arg: number): number {
-  const [, digits, unit] = /^(\d{1,15})([kmg]?b?)$/.exec(call.word(arg + 1)) ?? [];
-  const value = Number(digits) * (units[unit ?? ""] ?? NaN);
-  if (Number.isSafeInteger(value)) return value;
+  const value = parseMemory(call.word(arg + 1));
+  if (value !== undefined) return value;
   throw refusal(call, arg, "argument must be a memory value");
 }
 function readLimit(call: Call, arg: number, min: number): number {

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { UserChanges } from "../../../../core/node/user_changes.ts";
+import { UserChanges } from "../../../../core/node/settings/user_changes.ts";
 import { SeededRandom } from "../../../../core/system/random.ts";
 
 const DAY = 24 * 3_600_000;

@@ -9,18 +9,16 @@
  *
  * The changes are stored in the cluster map, and beside the ACL file.
  */
-import { ChangeKind } from "../contracts/datastore.ts";
-import { decode, decodeLatin1, encodeLatin1 } from "../lib/bytes.ts";
-import type { Clock } from "../system/clock.ts";
-import { type Logger, messageOf } from "../system/logger.ts";
-import type { Peer } from "../net/peer.ts";
-import type { Protocol } from "../contracts/protocol.ts";
-import { SendFlags } from "../contracts/replica.ts";
-import { Reply, type ReplySink } from "../pipeline/reply.ts";
-import type { SharedCredentials } from "./shared_credentials.ts";
-import type { SharedSettings } from "./shared_settings.ts";
+import { ChangeKind } from "../../contracts/datastore.ts";
+import { decodeLatin1, encodeLatin1 } from "../../lib/bytes.ts";
+import type { Clock } from "../../system/clock.ts";
+import { type Logger, messageOf } from "../../system/logger.ts";
+import type { Peer } from "../../net/peer.ts";
+import type { Protocol } from "../../contracts/protocol.ts";
+import { SendFlags } from "../../contracts/replica.ts";
+import { Reply, type ReplySink } from "../../pipeline/reply.ts";
 import { UserChanges } from "./user_changes.ts";
-import type { AclFile, UserDirectory, UserSharing } from "../contracts/users.ts";
+import { type AclFile, labelOf, type UserDirectory, type UserSharing } from "../../contracts/users.ts";
 
 export interface SharedUsersNode {
   /** Undefined for a protocol without users: then nothing is shared. */
@@ -30,9 +28,18 @@ export interface SharedUsersNode {
   readonly peers: { list(): readonly Peer[] };
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly sharedSettings: Pick<SharedSettings, "changedPassword" | "newerPassword">;
-  readonly credentials?: Pick<SharedCredentials, "changeOf"> | undefined;
-  readonly storedMap: { storeSettings(): void };
+}
+
+/** What the users need of the other settings. */
+export interface UserParts {
+  /** When the cluster's password was last changed; 0 for never. */
+  passwordChangedAt(): number;
+  /** A client of this node has changed the default user. */
+  onDefaultChanged(at: number): void;
+  /** Users were replaced, which may have brought back an older password. */
+  onApplied(): void;
+  /** Stores the changes in the cluster map. */
+  store(): void;
 }
 
 /** A broadcast to the peers, pending until each of them has answered or failed. */
@@ -42,16 +49,18 @@ interface Broadcast {
 }
 
 /** The user whose password is `requirepass`. */
-const DEFAULT_USER = "default";
+export const DEFAULT_USER = "default";
 const NO_REPLY = new Reply();
 
 export class SharedUsers implements UserSharing {
   readonly #node: SharedUsersNode;
+  readonly #parts: UserParts;
   readonly #changes = new UserChanges();
   #latest: Broadcast = { left: 0, waiting: [] };
   #cannotStore = false;
 
-  constructor(node: SharedUsersNode) {
+  constructor(node: SharedUsersNode, parts: UserParts) {
+    this.#parts = parts;
     this.#node = node;
   }
 
@@ -63,16 +72,19 @@ export class SharedUsers implements UserSharing {
     return this.#changes.write();
   }
 
+  /** When a client last changed the default user; 0 for never. */
+  get timeOfDefault(): number {
+    return this.#changes.timeOf(DEFAULT_USER);
+  }
   /** When a client last changed the default user, or loaded the ACL file; 0 for never. */
   get defaultChangedAt(): number {
-    return Math.max(this.#changes.timeOf(DEFAULT_USER), this.#changes.loadedAt);
+    return Math.max(this.timeOfDefault, this.#changes.loadedAt);
   }
   /**
    * The time for a new change. Clocks differ, so it is forced to be after the last change of the cluster's password.
    */
   get #now(): number {
-    const { clock, credentials } = this.#node;
-    return Math.max(clock.wall(), (credentials?.changeOf("requirepass")?.madeAt ?? 0) + 1);
+    return Math.max(this.#node.clock.wall(), this.#parts.passwordChangedAt() + 1);
   }
 
   /**
@@ -82,7 +94,7 @@ export class SharedUsers implements UserSharing {
   restore(): void {
     const { options: { aclFile }, logger } = this.#node;
     const stored = aclFile?.readChanges();
-    if (stored === undefined) return this.preferNewerPassword();
+    if (stored === undefined) return this.#parts.onApplied();
     const { names, wrongLine } = this.#changes.merge(decodeLatin1(stored));
     if (wrongLine !== undefined) throw new Error(`line ${wrongLine}: expected a change of a user`);
     this.#apply(names);
@@ -98,13 +110,9 @@ export class SharedUsers implements UserSharing {
   changed(names: readonly string[]): void {
     const { users } = this.#node;
     for (const name of names) this.#changes.set(name, users!.lineOf(name), this.#now);
-    if (names.includes(DEFAULT_USER)) this.#node.sharedSettings.changedPassword(this.#changes.timeOf(DEFAULT_USER));
+    if (names.includes(DEFAULT_USER)) this.#parts.onDefaultChanged(this.timeOfDefault);
     this.#store();
     this.#tell(ChangeKind.Users, this.#changes.write(names));
-  }
-  /** A reload has set another password. An earlier change of the default user must not bring the old one back. */
-  passwordReloaded(): void {
-    if (this.#changes.timeOf(DEFAULT_USER) > 0) this.changed([DEFAULT_USER]);
   }
   loaded(): void {
     const { users } = this.#node;
@@ -170,26 +178,12 @@ export class SharedUsers implements UserSharing {
         problem,
       });
     }
-    this.preferNewerPassword();
+    this.#parts.onApplied();
   }
   /** Sets `requirepass`. A later change of the default user takes precedence. */
   usePassword(password: string | undefined): void {
     this.#node.users?.setPassword(password);
-    if (this.#changes.timeOf(DEFAULT_USER) > 0) this.#apply([DEFAULT_USER]);
-  }
-  /**
-   * Replaces the default user's passwords if the cluster's or the file's password is newer than that user's last
-   * change.
-   */
-  preferNewerPassword(): void {
-    const { users, sharedSettings, credentials } = this.#node;
-    const change = credentials?.changeOf("requirepass");
-    if (change !== undefined) {
-      if (change.madeAt >= this.defaultChangedAt) users?.setPassword(change.value || undefined);
-      return;
-    }
-    const password = sharedSettings.newerPassword(this.#changes.timeOf(DEFAULT_USER));
-    if (password !== undefined) users?.setPassword(password);
+    if (this.timeOfDefault > 0) this.#apply([DEFAULT_USER]);
   }
   /** Files are deployed to each machine, so each node reads its own. */
   #reload(): void {
@@ -219,7 +213,7 @@ export class SharedUsers implements UserSharing {
 
   #store(): void {
     const { options: { aclFile }, logger } = this.#node;
-    this.#node.storedMap.storeSettings();
+    this.#parts.store();
     try {
       aclFile?.writeChanges(encodeLatin1(this.#changes.write()));
       this.#cannotStore = false;
@@ -233,8 +227,4 @@ export class SharedUsers implements UserSharing {
       );
     }
   }
-}
-
-function labelOf(names: readonly string[]): string {
-  return names.map((name) => decode(encodeLatin1(name))).join(", ");
 }

@@ -1,29 +1,31 @@
 import { assertEquals } from "@std/assert";
 import type { StoredCredentials } from "../../../../core/contracts/credential.ts";
-import { SharedCredentials } from "../../../../core/node/shared_credentials.ts";
+import { Credentials } from "../../../../core/node/settings/credentials.ts";
 import { silentLogger } from "../../../../core/system/logger.ts";
 import { SeededRandom } from "../../../../core/system/random.ts";
 
 const NAME = "requirepass";
 
 class Cluster {
-  readonly nodes: SharedCredentials[] = [];
-  readonly files: StoredCredentials[] = [];
+  readonly nodes: Credentials[] = [];
   #now = 1e12;
 
   constructor(...passwords: (string | undefined)[]) {
     passwords.forEach((password, index) => this.start(index, password));
   }
   start(index: number, requirepass: string | undefined, credentials = this.files[index]): void {
-    const store = { credentials, inherited: {}, write: (file: StoredCredentials) => this.files[index] = file };
-    const clock = { wall: () => this.#now += 1000 };
-    this.nodes[index] = new SharedCredentials(store, {
-      clock,
+    const changes = new Map(credentials?.changes.map((change) => [change.name, change]));
+    this.nodes[index] = new Credentials({}, credentials?.seen, {
+      clock: { wall: () => this.#now += 1000 },
       logger: silentLogger,
       userChangedAt: () => 0,
-      onChange() {},
+      get: (name) => changes.get(name),
+      put: (change) => changes.set(change.name, change),
     });
-    this.nodes[index].useFile({ requirepass });
+    this.nodes[index].configure({ requirepass });
+  }
+  get files(): StoredCredentials[] {
+    return this.nodes.map(({ stored }) => stored);
   }
   /** Exchanges reports, and returns the different passwords. */
   settle(nodes = this.nodes): string {
@@ -32,7 +34,7 @@ class Cluster {
   }
 }
 
-Deno.test("SharedCredentials leaves each node its own value until the first change", () => {
+Deno.test("Credentials leaves each node its own value until the first change", () => {
   const cluster = new Cluster("a", "b", undefined);
   cluster.start(1, "b");
   assertEquals(cluster.settle(), "a,b,");
@@ -44,7 +46,7 @@ Deno.test("SharedCredentials leaves each node its own value until the first chan
   assertEquals(cluster.settle(), "c");
 });
 
-Deno.test("SharedCredentials takes a former value only from a command", () => {
+Deno.test("Credentials takes a former value only from a command", () => {
   const cluster = new Cluster("a", "a");
   cluster.nodes[0]!.change(NAME, "b");
   cluster.nodes[1]!.propose(NAME, "a");
@@ -53,7 +55,7 @@ Deno.test("SharedCredentials takes a former value only from a command", () => {
   assertEquals(cluster.settle(), "a");
 });
 
-Deno.test("SharedCredentials takes the later of two values that were set apart", () => {
+Deno.test("Credentials takes the later of two values that were set apart", () => {
   for (const [first, second] of [["x", "y"], ["y", "x"]] as const) {
     const cluster = new Cluster("a", "a");
     cluster.start(0, first);
@@ -62,14 +64,14 @@ Deno.test("SharedCredentials takes the later of two values that were set apart",
   }
 });
 
-Deno.test("SharedCredentials keeps a node's configured value revoked after any number of changes", () => {
+Deno.test("Credentials keeps a node's configured value revoked after any number of changes", () => {
   const cluster = new Cluster("a");
   for (let i = 0; i <= 300; i++) cluster.nodes[0]!.change(NAME, `p${i}`);
   cluster.start(0, "a");
   assertEquals([cluster.settle(), cluster.nodes[0]!.all[0]!.overrides.length], ["p300", 100]);
 });
 
-Deno.test("SharedCredentials never brings back a value from old flags or old files", () => {
+Deno.test("Credentials never brings back a value from old flags or old files", () => {
   for (let seed = 1; seed <= 200; seed++) {
     const random = new SeededRandom(seed);
     const pick = <T>(items: readonly T[]) => items[random.below(items.length)]!;
@@ -86,7 +88,7 @@ Deno.test("SharedCredentials never brings back a value from old flags or old fil
   }
 });
 
-Deno.test("SharedCredentials revokes a value that the node of a later change has missed", () => {
+Deno.test("Credentials revokes a value that the node of a later change has missed", () => {
   const cluster = new Cluster("a", "a");
   cluster.nodes[0]!.change(NAME, "b");
   cluster.nodes[1]!.change(NAME, "c");

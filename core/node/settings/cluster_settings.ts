@@ -1,0 +1,282 @@
+/**
+ * The replicated store of a cluster's settings: options, parameters of the datastores, credentials and users. Every
+ * node has all of it, and merges what its peers report, so a node that restarts or joins catches up.
+ *
+ *                    rules            stored in
+ *     options        precedence.ts    the cluster map, and the node file, which is read before the data
+ *     credentials    credentials.ts   only the node file, because they aren't hashed
+ *     users          users.ts         the cluster map, and beside the ACL file
+ */
+import {
+  type Credential,
+  type CredentialName,
+  type CredentialValues,
+  type StoredCredentials,
+} from "../../contracts/credential.ts";
+import { type Replica, SendFlags } from "../../contracts/replica.ts";
+import type { OptionControl, Setting, SettingChange, SettingSharing } from "../../contracts/setting.ts";
+import type { NodeReport } from "../../reports/node_report.ts";
+import { messageOf, withFields } from "../../system/logger.ts";
+import { Credentials } from "./credentials.ts";
+import { compareChanges, type Configuration, digestOf, isEdited, withOverrides } from "../../contracts/precedence.ts";
+import { DEFAULT_USER, SharedUsers, type SharedUsersNode } from "./users.ts";
+
+export interface StoredSettings {
+  readonly settings?: readonly Setting[] | undefined;
+  readonly credentials?: StoredCredentials | undefined;
+}
+
+/** The node file of a node with `host`. */
+export interface SettingsFile extends StoredSettings {
+  /** The credentials that the node received when it joined. */
+  readonly inherited: CredentialValues;
+  /** Throws if the write fails. */
+  write(stored: StoredSettings): void;
+}
+
+export interface SettingsNode extends SharedUsersNode {
+  password: string | undefined;
+  adminToken?: string | undefined;
+  readonly eventLog: { record(kind: "settings", text: string, client?: string): void };
+}
+
+export interface SettingsParts {
+  readonly file?: SettingsFile | undefined;
+  /** Sets a parameter of the protocol or the datastore. Resolves with the reason if it is refused. */
+  setParameter(name: string, value: string): Promise<string | undefined>;
+  /** Called when the settings have to be stored in the cluster map. */
+  store(): void;
+  tellPeers(): void;
+}
+
+type Reported = Pick<NodeReport, "settings" | "credentials" | "users" | "configured" | "summary">;
+
+/** The default user's password is stored with the users. This setting records which configured ones it overrides. */
+const PASSWORD = "requirepass";
+/** A bound on the number of settings, above the number of valid names. */
+const SETTINGS_MAX = 256;
+/** A client's description has its name, which can be long. */
+const CLIENT_LENGTH_MAX = 80;
+
+export class ClusterSettings implements SettingSharing {
+  readonly users: SharedUsers;
+  /** Undefined unless the node has the option `host`. */
+  readonly credentials: Credentials | undefined;
+  options: OptionControl | undefined;
+  readonly #node: SettingsNode;
+  readonly #parts: SettingsParts;
+  readonly #startedAt: number;
+  readonly #changes = new Map<string, Setting | Credential>();
+  /** The settings whose option a reload has edited since their last change. */
+  readonly #reloaded = new Set<string>();
+  #configuration: Configuration = {};
+  /** The digests of the node's own values. */
+  #configured: Readonly<Record<string, string>> = {};
+
+  constructor(node: SettingsNode, parts: SettingsParts) {
+    const { file } = this.#parts = parts;
+    this.#node = node;
+    this.#startedAt = node.clock.wall();
+    for (const change of file?.settings ?? []) this.#changes.set(change.name, change);
+    for (const change of file?.credentials?.changes ?? []) this.#changes.set(credentialKey(change.name), change);
+    this.users = new SharedUsers(node, {
+      passwordChangedAt: () => this.credentials?.changeOf(PASSWORD)?.madeAt ?? 0,
+      onDefaultChanged: (at) => {
+        this.#put({ name: PASSWORD, value: null, at });
+        this.#publish();
+      },
+      onApplied: () => this.#preferNewerPassword(),
+      store: parts.store,
+    });
+    this.credentials = file && new Credentials(file.inherited, file.credentials?.seen, {
+      clock: node.clock,
+      logger: withFields(node.logger, { category: "clients" }),
+      userChangedAt: () => this.users.defaultChangedAt,
+      get: (name) => this.#changes.get(credentialKey(name)) as Credential | undefined,
+      put: (change) => {
+        this.#changes.set(credentialKey(change.name), change);
+        this.#useCredential(change.name);
+        this.#publish();
+      },
+    });
+  }
+
+  get all(): readonly Setting[] {
+    return [...this.#changes.values()].filter((change) => !("madeAt" in change)).sort((a, b) =>
+      a.name < b.name ? -1 : 1
+    );
+  }
+  changeOf(name: string): Setting | undefined {
+    return this.#changes.get(name);
+  }
+  /** The value that overrides this node's configuration, if there is one. */
+  valueOf(name: string): string | undefined {
+    const change = this.#changes.get(name);
+    if (change === undefined || this.#reloaded.has(name) || isEdited(this.#configuration[name], change)) {
+      return undefined;
+    }
+    return change.value ?? undefined;
+  }
+
+  // ---- The node's configuration
+  /** To be called at the start and after each reload. The caller applies the options. */
+  configure(configuration: Configuration, credentials: CredentialValues): void {
+    const before = this.#configuration;
+    const own = Object.entries(configuration).filter(([, configured]) => configured?.isOwn);
+    this.#configured = Object.fromEntries(own.map(([name, configured]) => [name, digestOf(configured!.text)]));
+    for (const name of this.#reloaded) if (!(name in this.#configured)) this.#reloaded.delete(name);
+    for (const [name, configured] of own) {
+      if (name in before && before[name]!.text !== configured!.text) this.#reloaded.add(name);
+    }
+    const password = credentials.requirepass;
+    this.#configuration = { ...configuration, [PASSWORD]: { text: password ?? "", isOwn: password !== undefined } };
+    if (this.credentials !== undefined) {
+      this.credentials.configure(credentials);
+      this.#useCredential("admin_token");
+      if (this.#node.password !== this.credentials.get(PASSWORD)) this.#useCredential(PASSWORD);
+      return this.#write();
+    }
+    this.#node.adminToken = credentials.admin_token;
+    if (!(PASSWORD in before) || before[PASSWORD]!.text === (password ?? "")) return;
+    this.#node.password = password;
+    this.#node.users?.setPassword(password);
+    // An earlier change of the default user must not bring the old password back.
+    if (this.users.timeOfDefault > 0) this.users.changed([DEFAULT_USER]);
+  }
+
+  // ---- Commands
+  set(changes: readonly SettingChange[], client: string): void {
+    if (changes.length === 0) return;
+    for (const { name, value, isApplied } of changes) {
+      // Clocks differ, so a change is explicitly ordered after the last one that this node knows.
+      const at = Math.max(Math.floor(this.#node.clock.wall()), (this.#changes.get(name)?.at ?? 0) + 1);
+      this.#put({ name, value, at, by: client.slice(0, CLIENT_LENGTH_MAX) });
+      this.#apply(name, isApplied);
+    }
+    const texts = changes.map(({ name, value }) =>
+      value === null ? `reset ${name}` : `set ${name} to ${value || '""'}`
+    );
+    this.#node.eventLog.record("settings", texts.join(", "), client);
+    this.#publish();
+  }
+  tryParameter(name: string, value: string): Promise<string | undefined> {
+    return this.#parts.setParameter(name, value);
+  }
+  #put(change: Omit<Setting, "overrides">): void {
+    const { name } = change;
+    const last = this.#changes.get(name);
+    // The last report of a peer that is down still has its configured value.
+    const ofPeers = this.#node.peers.list().flatMap(({ report }) => report?.configured?.[name] ?? []);
+    const earlier = last?.value === null && name !== PASSWORD ? [] : last?.overrides ?? [];
+    this.#changes.set(name, withOverrides({ ...change, overrides: [this.#digestOf(name)] }, [...ofPeers, ...earlier]));
+    this.#reloaded.delete(name);
+  }
+  #digestOf(name: string): string {
+    return digestOf(this.#configuration[name]?.text ?? "");
+  }
+
+  // ---- Other nodes
+  get reported(): Reported {
+    const { all, credentials, users, options } = this;
+    return {
+      users: users.digest,
+      ...all.length > 0 && { settings: all },
+      credentials: credentials?.all,
+      configured: this.#configured,
+      summary: options?.summary,
+    };
+  }
+  /** Merges the changes from a peer, or from the stored cluster map. */
+  merge({ settings = [], credentials = [] }: Pick<Reported, "settings" | "credentials">): void {
+    this.credentials?.merge(credentials);
+    if (settings.filter((change) => this.#merge(change)).length === 0) return;
+    this.#preferNewerPassword();
+    this.#publish();
+  }
+  /** Returns true if the store has changed. */
+  #merge(change: Setting): boolean {
+    const { name } = change;
+    const last = this.#changes.get(name);
+    const order = last === undefined ? (this.#changes.size < SETTINGS_MAX ? 1 : -1) : compareChanges(change, last);
+    if (order < 0) return false;
+    const before = this.valueOf(name);
+    // A change overrides the configuration of every running node, even if its origin didn't know that value.
+    const own = change.at >= this.#startedAt ? [this.#digestOf(name)] : [];
+    const merged = withOverrides(order === 0 ? last! : { ...change, overrides: own }, change.overrides);
+    if (order === 0 && merged.overrides.length === last!.overrides.length) return false;
+    this.#changes.set(name, merged);
+    if (order > 0) this.#reloaded.delete(name);
+    if (order > 0 || this.valueOf(name) !== before) this.#apply(name);
+    return true;
+  }
+  get peers(): readonly Pick<Replica, "send">[] {
+    return this.#node.peers.list().filter(({ up, legacy }) => up && !legacy).map((peer) => ({
+      send: (request, sink, target) => peer.send(request, sink, target, SendFlags.Subscribers),
+    }));
+  }
+  get hasEarlierPeers(): boolean {
+    return this.#node.peers.list().some(({ up, legacy, report }) => up && !legacy && report?.configured === undefined);
+  }
+  #publish(): void {
+    this.#write();
+    this.#parts.store();
+    this.#parts.tellPeers();
+  }
+  #write(): void {
+    try {
+      this.#parts.file?.write({ settings: this.all, credentials: this.credentials!.stored });
+    } catch (error) {
+      this.#node.logger.error("failed to store the cluster's settings: {reason}", { reason: messageOf(error) });
+    }
+  }
+
+  // ---- Applying
+  /**
+   * Applies all settings when the datastore has started, because a server loses them in a restart. Skips the
+   * consistency levels, which an operator may have overridden on the stats port.
+   */
+  applyAll(): void {
+    for (const { name } of this.all) if (!name.endsWith("_consistency")) this.#apply(name);
+  }
+  #apply(name: string, isParameterSet = false): void {
+    const value = this.valueOf(name);
+    if (this.options?.apply(name) || value === undefined || isParameterSet) return;
+    void this.#parts.setParameter(name, value).then((reason) => {
+      if (reason === undefined) return;
+      this.#node.logger.warn("the cluster's {name} can't be applied on this node: {reason}", { name, reason });
+    });
+  }
+
+  // ---- The password
+  get sharesPassword(): boolean {
+    return this.credentials !== undefined;
+  }
+  setPassword(password: string, client: string): void {
+    this.credentials?.change(PASSWORD, password);
+    if (this.#node.users !== undefined) this.users.changed([DEFAULT_USER]);
+    this.#node.eventLog.record("settings", `${password ? "changed" : "removed"} the password`, client);
+  }
+  proposePassword(password: string): void {
+    if (this.credentials?.propose(PASSWORD, password) === false) this.#useCredential(PASSWORD);
+  }
+  #useCredential(name: CredentialName): void {
+    const value = this.credentials!.get(name);
+    if (name === "admin_token") this.#node.adminToken = value;
+    if (name === PASSWORD) this.users.usePassword(this.#node.password = value);
+  }
+  /** Replaces the default user's passwords if the cluster's or the configured one is newer than that user's change. */
+  #preferNewerPassword(): void {
+    const { users } = this.#node;
+    const credential = this.credentials?.changeOf(PASSWORD);
+    const [change, configured] = [this.#changes.get(PASSWORD), this.#configuration[PASSWORD]];
+    if (credential !== undefined) {
+      if (credential.madeAt >= this.users.defaultChangedAt) users?.setPassword(credential.value || undefined);
+    } else if (change?.at === this.users.timeOfDefault && isEdited(configured, change)) {
+      users?.setPassword(configured!.text);
+    }
+  }
+}
+
+function credentialKey(name: CredentialName): string {
+  return `credential ${name}`;
+}
