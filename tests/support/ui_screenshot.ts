@@ -20,7 +20,7 @@ await using cluster = await ProcessCluster.start(
 );
 await using browser = await Browser.start();
 const { host, statsPort } = cluster.nodes[0]!;
-const { page } = await browser.open(`http://${host}:${statsPort}/ui`, { width: 1440, height: 1040, scale: 0.8 });
+const { page } = await browser.open(`http://${host}:${statsPort}/ui`, { width: 1440, height: 1020, scale: 0.8 });
 
 let stopped = false;
 const clients = await Promise.all(Array.from({ length: CLIENTS }, async (_, client) => {
@@ -42,7 +42,7 @@ const use = clients.map(async (client) => {
 });
 await new Promise((resolve) => setTimeout(resolve, Number(seconds) * 300));
 using reports = await cluster.connect(4);
-await reports.pipeline([["CLIENT", "SETNAME", "reports"], ["EVAL", "for i = 1, 3e8 do end", 1, "orders"]]);
+await reports.pipeline([["CLIENT", "SETNAME", "reports"], ["EVAL", "for i = 1, 5e7 do end", 1, "orders"]]);
 await new Promise((resolve) => setTimeout(resolve, Number(seconds) * 300));
 await cluster.crash(3);
 await until("the page shows it as down", async () => await page.locator(".arc.bad").count() === 1, 60_000);

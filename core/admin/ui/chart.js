@@ -22,7 +22,7 @@ const UPlot = /** @type {typeof import("uplot")} */ (Reflect.get(globalThis, "uP
  */
 
 /** Minimum range of the time axis. */
-const SPAN_MIN_S = 300;
+const SPAN_MIN_S = 60;
 /** Events that are closer than this share a tooltip. */
 const MARK_PX = 10;
 const FONT = "11px system-ui, sans-serif";
