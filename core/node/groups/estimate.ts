@@ -3,8 +3,9 @@
  *
  *     gain = CPU time saved - imbalance - cost of the move
  *
- * All terms are microseconds of CPU time per second. The prices of requests are rounded from `bench spanning` and
- * `bench keep_together`. The others are policy: they say how much CPU time a balanced, undisturbed cluster is worth.
+ * All terms are microseconds of CPU time per second. The price of a cross-shard request is rounded from
+ * `bench spanning` and `bench keep_together`; those of pairs and hops are assumed. The others are policy: they say how
+ * much CPU time a balanced, undisturbed cluster is worth.
  */
 import { type Layout, sumOf, type Traffic } from "./layout.ts";
 import type { Use } from "./proposals.ts";
