@@ -22,13 +22,15 @@ async function time(side: Side, keys: Keys, tested: Case): Promise<number> {
   const { runs, ms } = words[0]! in linearTargets ? THOROUGH : BRIEF;
   const end = performance.now() + ms;
   // One pause of a server must not decide about a quick case.
-  const isQuick = !isLinear(tested) && tested.bulk !== "drops";
+  const isQuick = !isLinear(tested);
   while (isQuick ? samples.length < BRIEF.runs : samples.length < runs && performance.now() < end) {
     const before = keys.nextRun(text);
     const measured = before.pop()!;
     let reply: Uint8Array = new Uint8Array();
     if (measured.includes("{reply}")) reply = (await side.client.pipeline([select, ...before])).at(-1)!.raw;
     else if (before.length > 0) await side.load([select, ...before]);
+    // A follower acknowledges a write before it applies it, so the next one waits until the large key exists there.
+    if (tested.bulk === "drops") await side.load([["SET", "settled", 1], ["WAIT", 2, 0]]);
     const batch = batchOf([withReply(measured, reply)]);
     const start = performance.now();
     await side.batches.run(batch);
