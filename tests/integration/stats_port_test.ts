@@ -130,7 +130,9 @@ Deno.test({
     for (const { path, access } of routes) {
       const url = path.replaceAll(/<(\w+)[^>]*>/g, "$1");
       const { status, body } = await rawRequest(at, `GET ${url} HTTP/1.1`, `Host: ${at.hostname}:${at.port}`);
-      assertEquals([path, status], [path, access === "anyone" ? 200 : 403]);
+      // Stopping the only node is never safe.
+      const answered = path === "/safe_to_stop" ? 503 : 200;
+      assertEquals([path, status], [path, access === "anyone" ? answered : 403]);
       if (status === 403) assertStringIncludes(body, "admin_token");
     }
     assertEquals((await node.ask("GET /state/get_state")).status, 200);
