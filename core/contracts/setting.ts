@@ -65,6 +65,8 @@ export interface OptionControl {
 
 /** What commands need of the cluster's settings. */
 export interface SettingSharing {
+  /** The value that overrides this node's configuration, if there is one. */
+  valueOf(name: string): string | undefined;
   readonly users: UserSharing;
   readonly options?: OptionControl | undefined;
   /** True if the password itself reaches the other nodes, and not only its hash. */

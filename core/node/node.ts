@@ -245,8 +245,8 @@ export class Node implements NodeView {
     this.map = this.storedMap.keeper;
     this.settings = new ClusterSettings(this, {
       file: parts.settingsFile,
-      setParameter: (name, value) =>
-        protocol.setParameter?.(name, value, this, dataStore) ?? Promise.resolve("unknown option"),
+      setParameter: (name, value, isRestored) =>
+        protocol.setParameter?.(name, value, this, dataStore, isRestored) ?? Promise.resolve("unknown option"),
       store: () => this.storedMap.storeSettings(),
       tellPeers: () => void (this.#inboundPeers && sendReports(this)),
     });

@@ -30,7 +30,7 @@ import { datastoreMessages } from "./server/datastore_messages.ts";
 import { closeFormerUsers } from "./answers/acl.ts";
 import { askNoTouch } from "./answers/client.ts";
 import { askKeysInSlot, isClusterClient, slotCodec } from "./answers/cluster.ts";
-import { askSettings, setParameter } from "./answers/config.ts";
+import { askSettings, restoreParameter, setParameter } from "./answers/config.ts";
 import { askInfo } from "./answers/info.ts";
 import { lostMessages } from "./answers/sentinel.ts";
 import { findWatched, readWatched } from "./watched.ts";
@@ -229,8 +229,9 @@ export class RedisProtocol implements Protocol {
     value: string,
     node: NodeView,
     datastore: Pick<Replica, "send">,
+    isRestored?: boolean,
   ): Promise<string | undefined> {
-    return setParameter(name, value, node, datastore, this.table);
+    return (isRestored ? restoreParameter : setParameter)(name, value, node, datastore, this.table);
   }
   ask(request: Request, client: ClientView, node: NodeView): Query | undefined {
     const { session } = client;

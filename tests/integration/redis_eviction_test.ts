@@ -113,3 +113,24 @@ testWith(
     });
   },
 );
+
+testWith([LOOPBACK_ADDRESSES, "redis-server"], "a restarted node keeps a limit raised at its server", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { cluster, direct, client } = await start(stack);
+  const server = direct[1]!;
+  const get = async (name: string) => Number((await server.call("CONFIG", "GET", name)).items![1]!.text);
+  await client.call("CONFIG", "SET", "maxmemory", 50e6, "maxmemory-samples", 7);
+  await until("the server has the settings", async () => await get("maxmemory-samples") === 7);
+  await cluster.stop(1);
+  await server.call("CONFIG", "SET", "maxmemory", 90e6, "maxmemory-samples", 5);
+  await cluster.restart(1);
+  await until("the settings are restored", async () => await get("maxmemory-samples") === 7);
+  await waitForReplicas(cluster);
+  assertEquals(await get("maxmemory"), 90e6);
+
+  await client.call("CONFIG", "SET", "maxmemory", 60e6);
+  await until("a new setting lowers the limit", async () => await get("maxmemory") === 60e6);
+  await server.call("CONFIG", "SET", "maxmemory", 0);
+  await server.call("CLIENT", "KILL", "TYPE", "normal");
+  await until("a lost limit is restored", async () => await get("maxmemory") === 60e6);
+});

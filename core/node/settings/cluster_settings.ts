@@ -42,8 +42,8 @@ export interface SettingsNode extends SharedUsersNode {
 
 export interface SettingsParts {
   readonly file?: SettingsFile | undefined;
-  /** Sets a parameter of the protocol or the datastore. Resolves with the reason if it is refused. */
-  setParameter(name: string, value: string): Promise<string | undefined>;
+  /** See `Protocol.setParameter`. */
+  setParameter(name: string, value: string, isRestored?: boolean): Promise<string | undefined>;
   /** Called when the settings have to be stored in the cluster map. */
   store(): void;
   tellPeers(): void;
@@ -151,7 +151,7 @@ export class ClusterSettings implements SettingSharing {
       // Clocks differ, so a change is explicitly ordered after the last one that this node knows.
       const at = Math.max(Math.floor(this.#node.clock.wall()), (this.#changes.get(name)?.at ?? 0) + 1);
       this.#put({ name, value, at, by: client.slice(0, CLIENT_LENGTH_MAX) });
-      this.#apply(name, isApplied);
+      this.#apply(name, { isApplied });
     }
     const texts = changes.map(({ name, value }) =>
       value === null ? `reset ${name}` : `set ${name} to ${value || '""'}`
@@ -206,7 +206,7 @@ export class ClusterSettings implements SettingSharing {
     if (order === 0 && merged.overrides.length === last!.overrides.length) return false;
     this.#changes.set(name, merged);
     if (order > 0) this.#reloaded.delete(name);
-    if (order > 0 || this.valueOf(name) !== before) this.#apply(name);
+    if (order > 0 || this.valueOf(name) !== before) this.#apply(name, { isRestored: change.at < this.#startedAt });
     return true;
   }
   get peers(): readonly Pick<Replica, "send">[] {
@@ -236,12 +236,12 @@ export class ClusterSettings implements SettingSharing {
    * consistency levels, which an operator may have overridden on the stats port.
    */
   applyAll(): void {
-    for (const { name } of this.all) if (!name.endsWith("_consistency")) this.#apply(name);
+    for (const { name } of this.all) if (!name.endsWith("_consistency")) this.#apply(name, { isRestored: true });
   }
-  #apply(name: string, isParameterSet = false): void {
+  #apply(name: string, { isApplied = false, isRestored = false }): void {
     const value = this.valueOf(name);
-    if (this.options?.apply(name) || value === undefined || isParameterSet) return;
-    void this.#parts.setParameter(name, value).then((reason) => {
+    if (this.options?.apply(name) || value === undefined || isApplied) return;
+    void this.#parts.setParameter(name, value, isRestored).then((reason) => {
       if (reason === undefined) return;
       this.#node.logger.warn("the cluster's {name} can't be applied on this node: {reason}", { name, reason });
     });

@@ -266,6 +266,25 @@ export function setParameter(
   );
 }
 
+/** Like `setParameter`, but keeps a higher `maxmemory`. A server without a limit has probably lost it in a restart. */
+export function restoreParameter(...args: Parameters<typeof setParameter>): Promise<string | undefined> {
+  const [name, value, node, datastore, table] = args;
+  const limit = name === MAXMEMORY ? parseMemory(shareOf(value, node)) : undefined;
+  if (!limit) return setParameter(...args);
+  return new Promise((resolve) =>
+    datastore.send(buildRequest(table.configGet, "CONFIG", "GET", MAXMEMORY), {
+      onReply(_, reply) {
+        const current = reply.kind === ReplyKind.Error ? 0 : Number(readSettings(reply).get(MAXMEMORY));
+        // The setting may have changed while the server was asked.
+        if (current === limit || node.settings.valueOf(name) !== value) resolve(undefined);
+        else resolve(current > limit ? `its server keeps a higher limit of ${current} bytes` : setParameter(...args));
+        return true;
+      },
+      onFailure: () => resolve("the datastore doesn't answer"),
+    }, 0)
+  );
+}
+
 /** Makes a successful CONFIG SET a change of the cluster. `isStored`: this node's datastore has executed it. */
 export function shareSettings(args: readonly string[], node: NodeView, client: string, isStored = true): void {
   const changes: SettingChange[] = [];
