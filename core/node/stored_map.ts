@@ -37,7 +37,7 @@ export class StoredMap {
   #use: "yes" | "no" | "unknown" | "asking";
   #isClosed = false;
   /** Rises when the datastore may have restarted. */
-  #sessions = 0;
+  #sessions = -1;
 
   constructor(node: MapNode) {
     this.#node = node;
@@ -66,7 +66,6 @@ export class StoredMap {
     await within(this.#findUse(), READ_MS_MAX, clock);
     if (this.#use !== "yes") return await this.keeper.checkLoneUse();
     await within(this.keeper.check(), READ_MS_MAX, clock);
-    if (this.keeper.isOpen) this.#node.settings.applyAll();
     if (logs?.areOffered) localStore.isChecked = this.keeper.isOpen && !this.#mayLackKeys;
   }
   async #findUse(): Promise<void> {
@@ -81,10 +80,15 @@ export class StoredMap {
 
   /** To be called a few times per second. */
   update(): void {
-    const { latestTopology, settings, dataStore: { up, sessions = 0, logDatastore } } = this.#node;
+    const { latestTopology, dataStore: { up, sessions = 0 } } = this.#node;
     const hasCompany = latestTopology.nodes.length > 1 || this.#node.logs.routing.topology.nodes.length > 1;
     if (this.#use === "yes" || hasCompany) void this.keeper.check();
     else if (up && sessions > 0) void this.#findUse();
+    this.#restoreSettings();
+  }
+  /** Applies the settings once the data may be used, and again whenever the datastore may have lost them. */
+  #restoreSettings(): void {
+    const { settings, dataStore: { up, sessions = 0, logDatastore } } = this.#node;
     // Replication sets the server's keyspace events when it connects, so the settings are reapplied after that too.
     const count = sessions + (logDatastore?.restarts ?? 0);
     if (!up || this.keeper.isLocked || count === this.#sessions) return;
@@ -96,6 +100,7 @@ export class StoredMap {
     if (this.#isClosed) return;
     const node = this.#node;
     this.storeSettings();
+    this.#restoreSettings();
     node.parts.onMapChange?.();
     node.logs.onMapChange();
     this.guardDatastore();

@@ -175,3 +175,11 @@ testOn("nodes can restart after each step of a change of the secret", [{}, {}, {
   await assertRejects(() => add(world), Error, "has a different secret");
   assertEquals(await call(await add(world, { secret: NEW_SECRET }), "SET k v"), "OK");
 });
+
+testOn("a node with a new name applies the stored parameters", [{}, {}, {}], async (world, a, _, c) => {
+  await config(a, "set notify-keyspace-events=KA");
+  await c.stop();
+  const renamed = Object.assign(world.addMachine(), { volume: c.volume, flags: c.flags });
+  await restart(world, renamed);
+  assertEquals(await call(renamed, "CONFIG GET notify-*"), "notify-keyspace-events,AK");
+});
