@@ -10,6 +10,7 @@ import { formatHelp } from "./shared/getopt.ts";
 /** The output of `--help` after the version: it fits a terminal of 80 columns and 24 lines. */
 export function describeBriefly(): string {
   const rare: readonly CommandName[] = [
+    "verify",
     "rotate",
     "finish-upgrade",
     "describe",
