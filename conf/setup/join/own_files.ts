@@ -5,7 +5,7 @@
 import { type ClusterMap, isMember, placeOf } from "../../../core/replication/membership/cluster_map.ts";
 import { describeMissingClusterFile } from "../../../core/replication/membership/cluster_map_manager.ts";
 import { dataOf } from "../../../core/replication/membership/roster.ts";
-import { sharesToken } from "../../../core/ring/topology.ts";
+import { isSamePlace, sharesToken } from "../../../core/ring/topology.ts";
 import { addressOf, formatAddress } from "../../../core/system/transport.ts";
 import { areOtherClusters } from "../../../gossip/join/calls.ts";
 import { type Arrival, describeSwapped } from "../../../gossip/join/joiner.ts";
@@ -66,12 +66,14 @@ export type DataCheck =
 export function checkData(
   map: ClusterMap | undefined,
   file: NodeFile,
-  { how, cluster }: Arrival,
+  { how, cluster, place }: Arrival,
   conf: Conf,
 ): DataCheck {
   if (map !== undefined && conf.adoptData.includes(map.node.id)) return { type: "fits" };
   if (map !== undefined && isMember(map)) {
-    if (how === "founded" && map.members.length > 1) return recover(map, file, conf);
+    // The last member of a cluster that has shrunk may have another place than a founder gets.
+    const isOfCluster = map.members.length > 1 || (map.node.hasHost && !isSamePlace(map.node, place));
+    if (how === "founded" && isOfCluster) return recover(map, file, conf);
     if (!areOtherClusters(map.cluster, cluster)) return { type: "fits" };
     const reason =
       `it belongs to the cluster ${map.cluster}, not to ${cluster}. To join as a new node, start it without ` +

@@ -50,6 +50,13 @@ export const scenarios = {
     0,
     5_000,
   ], ["wrong-folder", 0, 5_000]], { copies: 1, nodes: 2 }),
+  ...Object.fromEntries([0, 1].map((last) => [
+    `member ${last} is the last one, and loses its node file`,
+    planOf([["remove", 1 - last, 5_000], ["stop", 1 - last, 0], ["missing-node-file", last, 0]], {
+      copies: 1,
+      nodes: 2,
+    }),
+  ])),
   "values that are only in the file rot": planOf(Array(8).fill(["flipped-byte-while-running", 1, 0]), {
     values: "cold",
   }),
