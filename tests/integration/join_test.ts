@@ -161,7 +161,7 @@ testOn([], "a node that is killed while it gets its keys can be removed, or star
   await Promise.all([a, c].map((node) => node.stop("SIGKILL")));
   await Promise.all([a, c].map((node) => node.start(`${lineOf(node)} --set copy_rate=`).says("to add a node")));
   await b.shell("rm node.db*");
-  await b.start(lineOf(b)).ready();
+  await b.start(`${lineOf(b)} --set copy_rate=`).ready();
   await c.reports(HEALTHY);
   assertStringIncludes(await b.succeed("verify --data node.db"), "all replicas of 500 keys are equal");
 });
