@@ -4,8 +4,7 @@
  */
 import type { Fault } from "../reports/health.ts";
 import type { BigKeysBody, DatacenterInsight } from "../reports/insight.ts";
-import type { StatusBody } from "../reports/status.ts";
-import type { CapacityBody, Notice, TopologyBody } from "../reports/admin_bodies.ts";
+import type { Notice } from "../reports/admin_bodies.ts";
 import type { ClientAddress } from "../reports/client_view.ts";
 import type { UpgradeStatus, Version } from "../contracts/cluster_version.ts";
 import type { DataStore } from "../contracts/datastore.ts";
@@ -207,7 +206,6 @@ export interface AdminNode extends NodeView {
     /** Returns why the node isn't ready; undefined if it is (node/readiness.ts). */
     whyNotReady(): string | undefined;
     whyNotSafeToStop(): string | undefined;
-    judge(topology: TopologyBody, capacity: CapacityBody): StatusBody;
     /** The latest report of a peer or of this node, by the `host:port` of its peer port. */
     reportOf(address: string): NodeReport | undefined;
   };

@@ -7,6 +7,7 @@ import { describeTopology, ringOf } from "./cluster.ts";
 import { json } from "./responses.ts";
 import { findCapacity } from "./ring.ts";
 import type { AdminCall } from "./router.ts";
+import { judge } from "./verdict.ts";
 
 export function topologyOf({ node, joined }: AdminCall): TopologyBody {
   return {
@@ -19,7 +20,7 @@ export function topologyOf({ node, joined }: AdminCall): TopologyBody {
 
 export async function showStatus(call: AdminCall): Promise<Response> {
   const capacity = await findCapacity(call.node);
-  return json(call.node.insight.judge(topologyOf(call), capacity));
+  return json(judge(topologyOf(call), capacity));
 }
 
 export async function showSlowLog({ node, query }: AdminCall): Promise<Response> {

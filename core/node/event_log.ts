@@ -93,7 +93,7 @@ export class EventLog implements EventRecorder {
   }
 
   /** `time` is wall-clock ms. An event that repeats within one update is recorded once. */
-  record(type: RecordedType, what: string, client?: string, time = this.#node.clock.wall()): void {
+  record(type: RecordedType, what: string, client?: string, time: number = this.#node.clock.wall()): void {
     const node = addressOf(this.#node.topology.local);
     const by = client === undefined ? "" : ` (by ${client.slice(0, TEXT_LENGTH_MAX)})`;
     const text = what.slice(0, TEXT_LENGTH_MAX) + by;

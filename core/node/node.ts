@@ -64,7 +64,6 @@ import { rackDataOf } from "./rack_data.ts";
 import { EventLog } from "./event_log.ts";
 import { BigKeys } from "./insight/big_keys.ts";
 import { DatacenterView } from "./insight/datacenter_view.ts";
-import { judge } from "./insight/verdict.ts";
 import { describeFlush, isFlush } from "../pipeline/flushes.ts";
 import { RingChanges } from "./ring_changes.ts";
 import { ClusterSettings } from "./settings/cluster_settings.ts";
@@ -131,7 +130,6 @@ export class Node implements NodeView {
     findClientProblems: (): readonly ClientProblem[] => findClientProblems(this),
     whyNotReady: (): string | undefined => whyNotReady(this),
     whyNotSafeToStop: (): string | undefined => whyNotSafeToStop(this),
-    judge,
     countClientWork: (): number => countClientWork(this),
     reportOf: (address: string): NodeReport | undefined =>
       this.peers.find(address)?.report ?? (this.#isOwn(address) ? createOwnReport(this) : undefined),

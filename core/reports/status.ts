@@ -1,4 +1,4 @@
-/** The verdict on a cluster, which `dynomite status` and the dashboard show (node/insight/verdict.ts). */
+/** The verdict on a cluster, which `dynomite status` and the dashboard show (admin/verdict.ts). */
 import { bytes, count, duration } from "../lib/amounts.ts";
 import type { RingNode } from "./admin_bodies.ts";
 

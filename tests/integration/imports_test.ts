@@ -29,7 +29,7 @@ const rules: Readonly<Record<string, readonly string[]>> = {
   "core/verify": [...base, "core/stats", "core/ring", "core/replication", "core/coordinator"],
   "core/net": [...base, "core/stats", "core/pubsub"],
   "core/storage": [...base, "core/stats", "core/ring", "core/net"],
-  "core/admin": [...base, "core/stats"],
+  "core/admin": [...base, "core/stats", "core/ring"],
   "core/node": belowNode,
   "gossip": [...base, "core/ring"],
   "protocols/redis/transfer": [...base, "core/storage", "protocols"],

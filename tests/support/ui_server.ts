@@ -1,6 +1,6 @@
 /** A simulated stats port: the real files of the dashboard, and responses that a test can change. */
 import { serveFile, servePage } from "../../core/admin/ui/mod.ts";
-import { judge } from "../../core/node/insight/verdict.ts";
+import { judge } from "../../core/admin/verdict.ts";
 import type { UiFixture } from "./ui_fixtures.ts";
 
 export class UiServer implements AsyncDisposable {

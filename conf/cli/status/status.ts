@@ -1,12 +1,12 @@
 /** `dynomite status`: reports whether the cluster is healthy, what is wrong, and what to do. */
-import { judge } from "../../../core/node/insight/verdict.ts";
+import { judge } from "../../../core/admin/verdict.ts";
 import { capacityBody, topologyBody } from "../../../core/reports/admin_bodies.ts";
 import { type StatusBody, statusLevels } from "../../../core/reports/status.ts";
 import { say } from "../ring/apply.ts";
 import { AdminError } from "../shared/admin_client.ts";
 import type { Command } from "../shared/command.ts";
 
-export { examine } from "../../../core/node/insight/verdict.ts";
+export { examine } from "../../../core/admin/verdict.ts";
 export type { Finding } from "../../../core/reports/status.ts";
 
 export const status: Command<{ json: true }> = {

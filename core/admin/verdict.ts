@@ -1,11 +1,11 @@
 /** Decides whether a cluster is healthy, what is wrong, and what to do, for `dynomite status` and the dashboard. */
-import { amount, percent } from "../../lib/amounts.ts";
-import type { CapacityBody, RingNode, TopologyBody } from "../../reports/admin_bodies.ts";
-import { describeFailing, describeLag, type Finding, type StatusBody, statusLevels } from "../../reports/status.ts";
-import { isEven } from "../../ring/rack_tokens.ts";
-import { type Rack, racksOf } from "../../ring/reported_racks.ts";
-import { machineOf } from "../../ring/worker_tokens.ts";
-import { addressOf } from "../../system/transport.ts";
+import { amount, percent } from "../lib/amounts.ts";
+import type { CapacityBody, RingNode, TopologyBody } from "../reports/admin_bodies.ts";
+import { describeFailing, describeLag, type Finding, type StatusBody, statusLevels } from "../reports/status.ts";
+import { isEven } from "../ring/rack_tokens.ts";
+import { type Rack, racksOf } from "../ring/reported_racks.ts";
+import { machineOf } from "../ring/worker_tokens.ts";
+import { addressOf } from "../system/transport.ts";
 
 /** A replica that lags by less than this is considered busy, not degraded. */
 const LAG_MS = 5_000;
