@@ -246,7 +246,13 @@ export const routes: readonly Route[] = [
     handle: (call) => changeConfig(call, null),
   },
   {
-    path: "/rotate/<requirepass|admin_token|secret>",
+    path: "/rotate/secret",
+    changes: true,
+    doc: "For `dynomite rotate secret`: takes the next step of the change, if all nodes have taken the previous one.",
+    handle: (call) => rotate({ ...call, args: ["secret"] }),
+  },
+  {
+    path: "/rotate/<requirepass|admin_token>",
     changes: true,
     doc: "Changes the value on all nodes. For `dynomite rotate`, which signs the new value with the nodes' secret.",
     handle: rotate,
