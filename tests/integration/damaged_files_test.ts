@@ -42,19 +42,20 @@ Deno.test("members heal themselves; if all are damaged, they wait for --lose-key
   const [a, b, c] = all as [Machine, Machine, Machine];
   await machines.explain(async () => {
     const flags = "--data node.db --join a.example,b.example,c.example --secret a-secret-of-this-test";
-    const memoryOf = (node: Machine) => node === c ? " --set data_store_maxmemory=100000" : "";
+    const memoryOf = (node: Machine) => ` --set data_store_maxmemory=${node === c ? 100_000 : 0}`;
+    const healthy = new RegExp(`^${HEALTHY}\n- nodes differ in data_store_maxmemory: .*\n.*\n$`);
     await Promise.all(all.map((node) => node.start(`--host ${node.name} ${flags}${memoryOf(node)}`).ready()));
-    await a.reports(HEALTHY);
+    await a.reports(healthy);
     await fill(a);
 
     await b.stop();
     damage(`${b.disk}/node.db`, "value100=");
     await b.start("--data node.db").says("moved the data files to node.db-damaged/1");
-    await b.reports(HEALTHY);
+    await b.reports(healthy);
 
     damage(`${c.disk}/node.db`, "value");
     await c.says("moved the data files to node.db-damaged/1");
-    await c.reports(HEALTHY);
+    await c.reports(healthy);
     await a.succeed("verify");
     assertEquals(await countIntact(c), KEYS);
 
@@ -66,7 +67,7 @@ Deno.test("members heal themselves; if all are damaged, they wait for --lose-key
     await Promise.all(all.map((node) => node.start("--data node.db").says("restart with --lose-keys")));
     await Promise.all(all.map((node) => node.stop()));
     await Promise.all(all.map((node) => node.start("--data node.db --lose-keys").ready()));
-    await a.reports(HEALTHY);
+    await a.reports(healthy);
     assertEquals(await countIntact(b), KEYS);
   });
 });

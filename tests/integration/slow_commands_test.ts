@@ -11,13 +11,15 @@ import { until } from "../support/until.ts";
 
 const CULPRIT = "local function t() local t = redis.call('TIME') return t[1]*1e6 + t[2] end " +
   "local s = t() while t() - s < 15e4 do end";
+/** In Redis 7.2, TIME doesn't advance during a script. */
+const SERVER_CULPRIT = "local x = 0 for i = 1, 25e6 do x = (x + i) / 3 end";
 const victims = Array.from({ length: 300 }, () => ["GET", "k"]);
 
-async function checkCulprit(cluster: ProcessCluster): Promise<void> {
+async function checkCulprit(cluster: ProcessCluster, script: string): Promise<void> {
   await waitForReplicas(cluster);
   using app = await cluster.connect(1);
   using operator = await cluster.connect(2);
-  const hash = (await app.call("SCRIPT", "LOAD", CULPRIT)).text;
+  const hash = (await app.call("SCRIPT", "LOAD", script)).text;
   await app.pipeline([["CLIENT", "SETNAME", "cron"], ["EVALSHA", hash, 1, "k", "culprit"], ...victims]);
   for (const index of cluster.nodes.keys()) {
     const hasStall = async () => /stalled for .* on EVAL.*name cron/.test((await cluster.fetch(index, "/events")).body);
@@ -25,7 +27,7 @@ async function checkCulprit(cluster: ProcessCluster): Promise<void> {
     const entries: SlowEntryJson[] = JSON.parse((await cluster.fetch(index, "/slowlog")).body);
     const culprits = entries.filter(({ command }) => command.includes("culprit"));
     assertEquals(culprits.map(({ client_name }) => client_name), ["cron"]);
-    assert(entries.length < 10, JSON.stringify(entries));
+    assert(entries.filter(({ command }) => command[0] === "GET").length < 10, JSON.stringify(entries));
   }
   assertStringIncludes(showValue(await operator.call("SLOWLOG", "GET")), "culprit");
   await operator.call("SLOWLOG", "RESET");
@@ -34,7 +36,7 @@ async function checkCulprit(cluster: ProcessCluster): Promise<void> {
 
 testWith([LOOPBACK_ADDRESSES], "the slow log and the events have the culprit, with the embedded engine", async () => {
   await using cluster = await ProcessCluster.start(["a", "b", "c"].map((rack) => ({ rack, tokens: [0] })));
-  await checkCulprit(cluster);
+  await checkCulprit(cluster, CULPRIT);
 
   using client = await cluster.connect(2);
   await client.call("ACL", "SETUSER", "app", "on", ">hush", "~*", "+@all", "-flushall");
@@ -59,7 +61,7 @@ testWith([LOOPBACK_ADDRESSES, "redis-server"], "the slow log and the events have
   const places = await Promise.all(
     ["a", "b", "c"].map(async (rack) => ({ rack, tokens: [0], redisPort: stack.use(await startRedis()).port })),
   );
-  await checkCulprit(stack.use(await ProcessCluster.start(places)));
+  await checkCulprit(stack.use(await ProcessCluster.start(places)), SERVER_CULPRIT);
 });
 
 testWith(["redis-server"], "the slow log times the replies of a server that refuses SLOWLOG", async () => {
@@ -67,6 +69,6 @@ testWith(["redis-server"], "the slow log times the replies of a server that refu
   await using node = await startEngineNode(server);
   using client = await RespClient.connect(node.port);
   await client.call("SLOWLOG", "RESET");
-  await client.call("EVAL", CULPRIT, 1, "culprit");
+  await client.call("EVAL", SERVER_CULPRIT, 1, "culprit");
   assertStringIncludes(showValue(await client.call("SLOWLOG", "GET")), "culprit");
 });

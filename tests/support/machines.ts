@@ -185,11 +185,12 @@ export class Machine {
     await until(`${this.name} is ready`, () => this.isReady());
   }
   /** Waits until `dynomite status` prints this. */
-  async reports(text: string): Promise<void> {
+  async reports(text: string | RegExp): Promise<void> {
+    const matches = (output: string) => typeof text === "string" ? output === `${text}\n` : text.test(output);
     let last = "";
     await until(
       `status says "${text}"`,
-      async () => (last = (await this.run("status --data node.db")).stdout) === `${text}\n`,
+      async () => matches(last = (await this.run("status --data node.db")).stdout),
       120_000,
     )
       .catch(() => assertEquals(last, `${text}\n`));
