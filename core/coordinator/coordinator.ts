@@ -32,7 +32,7 @@ import { Failure, Reply, ReplyKind, type ReplySink } from "../pipeline/reply.ts"
 import { type ReplyBudget, ReplyBuffer } from "../pipeline/reply_buffer.ts";
 import type { ReplyQueue, RetryingSink } from "../pipeline/reply_queue.ts";
 import { type Replica, SendFlags } from "../contracts/replica.ts";
-import { Access, Request, Scope, Span } from "../pipeline/request.ts";
+import { Access, Request, Routing, Scope, Span } from "../pipeline/request.ts";
 import type { Client, RequestSink } from "../pipeline/request_sink.ts";
 import type { PrivateCopies, ScriptContext } from "../contracts/spanning.ts";
 import type { Stats } from "../stats/stats.ts";
@@ -209,7 +209,9 @@ export class Coordinator implements RequestSink {
       return replies.order.tries.add(request, replies, replies.push(request.quiet));
     }
     this.#planner.plan(request, client.session, cluster, plan);
-    if (isFlush(request.command)) this.#recordFlush(request, client, plan);
+    if (request.command.routing === Routing.AllNodes && isFlush(request.command)) {
+      this.#recordFlush(request, client, plan);
+    }
     switch (plan.action) {
       case Action.Answer:
         if (request.command.publishesTo !== undefined && this.#mayHearItself(client)) {
