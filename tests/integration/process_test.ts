@@ -2,7 +2,8 @@
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import process from "node:process";
 import { type Ended, freePort, Program, runProgram, until } from "../support/program.ts";
-import { RespClient } from "../support/resp_client.ts";
+import { encodeCommand, joined, RespClient } from "../support/resp_client.ts";
+import { HANG_MS } from "../support/until.ts";
 
 interface Workspace extends AsyncDisposable {
   readonly folder: string;
@@ -337,17 +338,16 @@ Deno.test("-d exits with 1 and prints the reason when the daemon fails to start"
 });
 
 Deno.test("a node exits immediately on another signal, but not if that comes within a second", async () => {
-  await using here = await createWorkspace();
+  await using here = await createWorkspace(`timeout: ${HANG_MS}`);
   await using node = await Program.start(["-c", "node.yml"], here.folder);
-  // This client doesn't read its replies, which delays the stop.
   const client = await Deno.connect({ hostname: "127.0.0.1", port: here.port });
   try {
-    const requests = new TextEncoder().encode("COMMAND\r\n".repeat(3000));
-    for (let sent = 0; sent < requests.length;) sent += await client.write(requests.subarray(sent));
-    await until(
-      "the node has replies it can't send",
-      () => echo(here.port).then((answer) => answer === "$2\r\nup\r\n"),
-    );
+    // A reply that has begun, and doesn't fit into the kernel's buffers, delays the stop until `timeout`.
+    const request = joined(encodeCommand(["ECHO", "x".repeat(24 * 2 ** 20)]));
+    for (let sent = 0; sent < request.length;) sent += await client.write(request.subarray(sent));
+    const first = new Uint8Array(1);
+    await client.read(first);
+    assertEquals(new TextDecoder().decode(first), "$");
     node.kill("SIGTERM");
     node.kill("SIGTERM");
     await until("it accepts no new clients", () => echo(here.port).then((answer) => answer === undefined));
