@@ -1,5 +1,6 @@
 /** What the commands of the embedded engine need to know about their node. */
 import type { ChannelKind, Request } from "../pipeline/request.ts";
+import type { Spool } from "./rack_data.ts";
 
 export interface ExecutionTimer {
   /** Called after each request that may be slow, which is borrowed. */
@@ -8,6 +9,8 @@ export interface ExecutionTimer {
 
 export interface EngineHost {
   readonly timer?: ExecutionTimer | undefined;
+  /** Opens a temporary file beside the node's data. */
+  openSpool?(): Spool;
   /** False while other replicas may run a release before 0.6, whose engine follows Redis 7.0. */
   isUpgraded(): boolean;
   /** True if each replica runs the clients' requests itself, so that all must come to the same results. */

@@ -4,10 +4,12 @@ import type { EngineHost, ExecutionTimer } from "../contracts/engine_host.ts";
 import type { ClusterView } from "../coordinator/cluster_view.ts";
 import type { ChannelKind } from "../pipeline/request.ts";
 import type { PubSub } from "../pubsub/pubsub.ts";
+import type { RackData } from "../contracts/rack_data.ts";
 
 interface HostNode {
   readonly clusterVersion: VersionGate;
   readonly pubsub: PubSub;
+  readonly rackData: Pick<RackData, "openSpool">;
   readonly datacenterView: { readonly slowCommands: ExecutionTimer | undefined };
   readonly coordinator: { readonly cluster: ClusterView };
 }
@@ -17,6 +19,7 @@ export function engineHostOf(node: HostNode): EngineHost {
     node.coordinator.cluster.replicas.filter((replica) => replica.hasSubscribers?.(kind, name)).length;
   return {
     timer: node.datacenterView.slowCommands,
+    openSpool: () => node.rackData.openSpool(),
     isUpgraded() {
       const { logs, hasPrimaries } = node.coordinator.cluster;
       const isOnlyReplica = logs.length === 0 && hasPrimaries;

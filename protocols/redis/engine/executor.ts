@@ -45,6 +45,7 @@ import { Dialects } from "./dialects.ts";
 import type { EngineHost } from "../../../core/contracts/engine_host.ts";
 import { isOfConsumer } from "../effects/streams.ts";
 import { unwrapped } from "../message_codec.ts";
+import type { Spool } from "../../../core/contracts/rack_data.ts";
 
 const createWriter = () => new RespWriter(new ByteWriter(), ReplyFormat.Resp2);
 
@@ -208,6 +209,11 @@ export class RedisExecutor implements Executor {
   }
 
   readonly findUpcomingKeys = findUpcomingKeys;
+
+  /** Opens a temporary file for a snapshot; undefined outside of a node. */
+  openSpool(): Spool | undefined {
+    return this.#protocol.host?.openSpool?.();
+  }
 
   costOf(request: Request, isNext?: boolean): number {
     return this.#costs.costOf(request, isNext);

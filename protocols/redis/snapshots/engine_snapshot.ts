@@ -18,9 +18,10 @@ import { FIELD_EXPIRY_VERSION, writeFound } from "../engine/dump/payload.ts";
 import type { Entry } from "../engine/dump/rdb_file.ts";
 import type { RedisExecutor, WriteObserver } from "../engine/executor.ts";
 import { LargeDump } from "./large_dump.ts";
-import { EntryQueue, type Snapshot } from "./snapshot.ts";
+import { SavedEntries } from "./saved_entries.ts";
+import type { Snapshot } from "./snapshot.ts";
 
-/** Maximum size of the saved values that wait to be read, not counting the last one. */
+/** The memory for saved values that no temporary file takes, not counting the last one. */
 const SAVED_BYTES_MAX = 256 * 1024 * 1024;
 const SCANNED_KEYS = 8;
 /** While this many large collections are being read, others are saved in one piece. */
@@ -35,7 +36,7 @@ export class EngineSnapshot implements Snapshot, WriteObserver {
   readonly #savedBytesMax: number;
   readonly #marks = new IdSet();
   readonly #out = new ByteWriter();
-  #saved = new EntryQueue();
+  readonly #saved: SavedEntries;
   /** The large collections that count as saved, but are still being read. */
   #large: LargeDump[] = [];
   /** The databases that the scan hasn't finished, and its position in the first one. */
@@ -45,13 +46,14 @@ export class EngineSnapshot implements Snapshot, WriteObserver {
   /** `isFollowed`: later changes are applied to the snapshot, so it includes expired keys and keys that they read. */
   constructor(
     engine: Engine,
-    executor: Pick<RedisExecutor, "observers">,
+    executor: Pick<RedisExecutor, "observers" | "openSpool">,
     { savedBytesMax = SAVED_BYTES_MAX, isFollowed = false } = {},
   ) {
     this.#isFollowed = isFollowed;
     this.#engine = engine;
     this.#executor = executor;
     this.#savedBytesMax = savedBytesMax;
+    this.#saved = new SavedEntries(savedBytesMax, () => executor.openSpool());
     this.#unscanned = [...engine.datasets];
     engine.defragmentation.idSets.add(this.#marks);
     executor.observers = [...executor.observers ?? [], this];
@@ -62,9 +64,16 @@ export class EngineSnapshot implements Snapshot, WriteObserver {
   }
   next(): Entry | undefined {
     if (this.#mustScan) runSlice(() => this.#step(), this.#engine.clock);
-    return this.#saved.shift();
+    const entry = this.#saved.shift();
+    if (this.#saved.problem !== undefined) this.#fail(this.#saved.problem);
+    return entry;
   }
   close(): void {
+    if (!this.isDone) this.problem ??= "the snapshot was closed";
+    this.#saved.close();
+    this.#detach();
+  }
+  #detach(): void {
     this.#engine.defragmentation.idSets.delete(this.#marks);
     for (const { reader } of this.#large.splice(0)) reader.close();
     const others = this.#executor.observers?.filter((observer) => observer !== this);
@@ -80,15 +89,19 @@ export class EngineSnapshot implements Snapshot, WriteObserver {
   #step(): boolean {
     if (this.#large.length > 0) this.#continueLarge(this.#large[0]!);
     else this.#scan();
-    if (!this.#hasUnread) this.close();
+    if (!this.#hasUnread) this.#detach();
     return this.#mustScan;
   }
-  #continueLarge(dump: LargeDump): void {
-    if (dump.reader.isClosed) return this.changedAll();
-    const entry = dump.step();
-    if (entry === undefined) return;
-    this.#large.shift();
-    this.#saved.push(entry);
+  /** Returns true if the collection has more elements. */
+  #continueLarge(dump: LargeDump): boolean {
+    if (dump.reader.isClosed) this.changedAll();
+    else {
+      const entry = dump.step();
+      if (entry === undefined) return true;
+      this.#large.splice(this.#large.indexOf(dump), 1);
+      this.#saved.push(entry);
+    }
+    return false;
   }
   #scan(): void {
     const dataset = this.#unscanned[0]!;
@@ -129,9 +142,17 @@ export class EngineSnapshot implements Snapshot, WriteObserver {
 
   // ---- WriteObserver
   willWrite(request: Request): void {
-    let { bytes } = this.#saved;
-    for (let i = 1; i < this.#large.length; i++) bytes += this.#large[i]!.byteCount;
-    if (bytes > this.#savedBytesMax) return this.#fail("keys change faster than the snapshot is read");
+    const { whyFull } = this.#saved;
+    if (whyFull !== undefined) return this.#fail(`the snapshot has no room for the old values of keys: ${whyFull}`);
+    // Only a whole value can go to the file, so writes help to finish large ones that take too much memory.
+    let [bytes, largest] = [0, this.#large[1]];
+    for (let i = 1; i < this.#large.length; i++) {
+      const dump = this.#large[i]!;
+      bytes += dump.byteCount;
+      if (dump.byteCount > largest!.byteCount) largest = dump;
+    }
+    if (bytes > this.#savedBytesMax) runSlice(() => this.#continueLarge(largest!), this.#engine.clock);
+    if (this.problem !== undefined) return;
     this.#forEachKey(request, (dataset, key) => this.#save(dataset, key));
   }
   wrote(request: Request): void {
@@ -151,7 +172,6 @@ export class EngineSnapshot implements Snapshot, WriteObserver {
   }
   #fail(problem: string): void {
     this.problem = problem;
-    this.#saved = new EntryQueue();
     this.close();
   }
 }

@@ -1,4 +1,4 @@
-import { assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertMatch } from "@std/assert";
 import { ByteWriter, decode, decodeLatin1 } from "../../../../../core/lib/bytes.ts";
 import { readValue } from "../../../../../core/storage/embedded/values.ts";
 import { SeededRandom } from "../../../../../core/system/random.ts";
@@ -86,13 +86,53 @@ for (const command of ["FLUSHALL", "FLUSHDB", "SWAPDB 0 1"]) {
   });
 }
 
-Deno.test("EngineSnapshot fails when too many old values wait, and writes go on", () => {
+/** Overwrites 5 MB during a snapshot that has 1 MB of memory. */
+function overwriteAll(redis: EmbeddedRedis, freeBytes: number, read = (bytes: Uint8Array<ArrayBuffer>) => bytes) {
+  const file = { bytes: 0, isClosed: false };
+  redis.executor.openSpool = () => ({
+    freeBytes,
+    store(borrowed) {
+      const bytes = borrowed.slice();
+      file.bytes += bytes.length;
+      return { length: bytes.length, read: () => read(bytes), delete: () => void (file.bytes -= bytes.length) };
+    },
+    [Symbol.dispose]: () => void (file.isClosed = true),
+  });
+  const setAll = (value: Uint8Array | string) => {
+    for (let i = 0; i < 100; i++) {
+      redis.database = i % 3;
+      assertEquals(redis.args("SET", `k${i}`, value, "EX", "100"), "OK");
+    }
+  };
+  setAll(crypto.getRandomValues(new Uint8Array(50_000)));
+  const before = keysOf(redis);
+  const snapshot = new EngineSnapshot(redis.engine, redis.executor, { savedBytesMax: 2 ** 20 });
+  setAll("new");
+  return { file, before, snapshot };
+}
+
+Deno.test("EngineSnapshot keeps old values in a temporary file until they are read", () => {
   using redis = new EmbeddedRedis();
-  for (const key of "abc") redis.args("SET", key, "x".repeat(600));
-  const snapshot = new EngineSnapshot(redis.engine, redis.executor, { savedBytesMax: 1000 });
-  for (const key of "abc") assertEquals(redis.run(`SET ${key} new`), "OK");
-  assertEquals(snapshot.problem, "keys change faster than the snapshot is read");
-  assertEquals(redis.executor.observers, undefined);
+  const { file, before, snapshot } = overwriteAll(redis, Infinity);
+  assert(file.bytes > 3e6);
+  assertEquals(readAll(snapshot), before);
+  assertEquals(file.bytes, 0);
+});
+
+Deno.test("EngineSnapshot fails before it fills the disk, and writes go on", () => {
+  using redis = new EmbeddedRedis();
+  const { file, snapshot } = overwriteAll(redis, 2 ** 21);
+  assertMatch(snapshot.problem!, /over half of the free disk space/);
+  assertEquals([redis.executor.observers, file.isClosed], [undefined, true]);
+});
+
+Deno.test("EngineSnapshot fails if its temporary file is damaged", () => {
+  using redis = new EmbeddedRedis();
+  const { snapshot } = overwriteAll(redis, Infinity, () => {
+    throw new Error("damaged");
+  });
+  while (snapshot.next() !== undefined);
+  assertEquals([snapshot.isDone, snapshot.problem], [false, "can't read the snapshot's temporary file: damaged"]);
 });
 
 function serviceOf(redis: EmbeddedRedis) {
