@@ -7,7 +7,7 @@ import { torture } from "./torture/command.ts";
 import { backupCommand } from "./transfer/backup_command.ts";
 import { UrlError } from "../../protocols/redis/client/endpoint.ts";
 import { isSystemError, TransferError } from "../../protocols/redis/client/errors.ts";
-import { importCommand, restoreCommand } from "./transfer/import_command.ts";
+import { importCommand } from "./transfer/import_command.ts";
 import { AdminError } from "./shared/admin_client.ts";
 import { connect, describeCommand, readCommand } from "./shared/arguments.ts";
 import { type Command, type CommandName, type LocalCommand } from "./shared/command.ts";
@@ -21,6 +21,7 @@ import { finishUpgrade } from "./finish_upgrade.ts";
 import { rotate } from "./rotate.ts";
 import { top } from "./status/top/mod.ts";
 import { verify } from "./status/verify.ts";
+import { restoreCommand } from "./transfer/restore_command.ts";
 
 /** The commands by name. */
 export const implementations: Readonly<Record<CommandName, Command | LocalCommand>> = {

@@ -14,6 +14,7 @@ export function topologyOf({ node, joined }: AdminCall): TopologyBody {
     protocol: node.parts.protocol.name,
     copies: joined?.copies,
     cluster_version: formatVersion(node.clusterVersion.current),
+    backup_age_ms: node.settings.backup.ageMs ?? null,
     ...describeTopology(ringOf(node, joined?.notices()), node.options.hash, node.options.hashTag),
   };
 }

@@ -47,6 +47,7 @@ export function renderMetrics(node: AdminNode, showsClients = false, usage?: Dat
   writeCluster(node, usage, out);
   writeRepairs(node, out);
   writeUpgrade(node, out);
+  writeBackup(node, out);
   if (showsClients) writeClients(node, out);
   return out.toString();
 }
@@ -98,6 +99,12 @@ function writeUpgrade({ clusterVersion }: AdminNode, out: MetricsText): void {
     .add(outdated.length);
   out.family("dynomite_upgrade_holding_nodes", "gauge", "Nodes that hold an unfinished upgrade (hold_upgrade).")
     .add(holding.length);
+}
+
+function writeBackup({ settings: { backup: { ageMs } } }: AdminNode, out: MetricsText): void {
+  if (ageMs === undefined) return;
+  out.family("dynomite_backup_age_seconds", "gauge", "Age of the newest moment that the continuous backup can restore.")
+    .add(ageMs / 1000);
 }
 
 function writeProcess(node: AdminNode, { memory }: StatsSnapshot, out: MetricsText): void {

@@ -1,5 +1,5 @@
 /** Decides whether a cluster is healthy, what is wrong, and what to do, for `dynomite status` and the dashboard. */
-import { amount, percent } from "../lib/amounts.ts";
+import { amount, duration, percent } from "../lib/amounts.ts";
 import type { CapacityBody, RingNode, TopologyBody } from "../reports/admin_bodies.ts";
 import { describeFailing, describeLag, type Finding, type StatusBody, statusLevels } from "../reports/status.ts";
 import { isEven } from "../ring/rack_tokens.ts";
@@ -9,6 +9,8 @@ import { addressOf } from "../system/transport.ts";
 
 /** A replica that lags by less than this is considered busy, not degraded. */
 const LAG_MS = 5_000;
+/** As in the alert DynomiteBackupStale. */
+const BACKUP_AGE_MS_MAX = 300_000;
 
 /** `capacity` is an error if it couldn't be read. */
 export function judge(topology: TopologyBody, capacity: CapacityBody | Error): StatusBody {
@@ -80,6 +82,11 @@ export function examine(topology: TopologyBody, capacity: CapacityBody | Error):
   }
   for (const { state, lag_ms, text } of topology.other_datacenters ?? []) {
     if (state === "connected") add(text, undefined, (lag_ms ?? 0) > LAG_MS ? "degraded" : "healthy");
+  }
+  if (typeof topology.backup_age_ms === "number") {
+    const text = `the newest restorable moment of the continuous backup is ${duration(topology.backup_age_ms)} old`;
+    if (topology.backup_age_ms <= BACKUP_AGE_MS_MAX) add(text, undefined, "healthy");
+    else add(text, "Check the log of dynomite backup --follow. If it is no longer needed: dynomite backup --forget");
   }
   for (const problem of problems) add(describeFailing(problem), problem.remedy, "failing");
   const own = racks.find(({ workers }) => workers.some(({ self }) => self))?.datacenter;

@@ -63,11 +63,22 @@ export interface OptionControl {
   readonly summary: OptionSummary;
 }
 
+/** What the nodes know of the cluster's continuous backup. */
+export interface BackupStatus {
+  /** The age of the newest moment that it can restore; undefined if there is no such backup. */
+  readonly ageMs: number | undefined;
+  /** Called when a follower has stored the state at this Unix time in ms. */
+  report(time: number): void;
+  /** Ends the backup's age until the next report. */
+  forget(): void;
+}
+
 /** What commands need of the cluster's settings. */
 export interface SettingSharing {
   /** The value that overrides this node's configuration, if there is one. */
   valueOf(name: string): string | undefined;
   readonly users: UserSharing;
+  readonly backup: BackupStatus;
   readonly options?: OptionControl | undefined;
   /** True if the password itself reaches the other nodes, and not only its hash. */
   readonly sharesPassword: boolean;

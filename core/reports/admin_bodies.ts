@@ -109,6 +109,8 @@ export const topologyBody = looseObject({
   copies: optional(number()),
   /** The cluster version, such as "0.6". Absent before 0.6.0. */
   cluster_version: optional(string()),
+  /** The age of the newest moment that a continuous backup can restore; null without one. Absent before 0.6.0. */
+  backup_age_ms: optional(nullable(number())),
   /** The client protocol. */
   protocol: optional(string()),
   notices: optional(array(notice), []),

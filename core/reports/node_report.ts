@@ -68,6 +68,8 @@ export interface NodeReport {
   /** Digests of the values that the node's own configuration has for those settings. Undefined before version 0.6. */
   readonly configured?: Readonly<Record<string, string>> | undefined;
   readonly summary?: OptionSummary | undefined;
+  /** The newest moment that a continuous backup can restore, in Unix ms. */
+  readonly backupAt?: number | undefined;
   /** The changes of the credentials, with their values. Undefined if the node doesn't share them. */
   readonly credentials?: readonly Credential[] | undefined;
   /**
@@ -197,6 +199,7 @@ const report = object({
   settings: orUndefined(settingsSchema),
   configured: orUndefined(record(string(), string())),
   summary: orUndefined(object({ values: record(string(), string()), unsafe: array(string()) })),
+  backupAt: orUndefined(number()),
   credentials: orUndefined(credentialsSchema),
   repair: orUndefined(number()),
   isCutOff: orUndefined(boolean()),

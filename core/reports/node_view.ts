@@ -210,6 +210,8 @@ interface StorageView {
 
 /** What the current ring allows a node to serve. */
 interface RingStatusView {
+  /** `cluster` is undefined or empty until the cluster has an id. */
+  readonly map?: { readonly cluster: string | undefined };
   /** Every key has a primary (coordinator/quorum/key_primary.ts), which transactions need. */
   readonly hasPrimaries: boolean;
   /** Why there are no primaries yet, while the cluster is forming. */

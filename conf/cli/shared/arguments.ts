@@ -114,7 +114,7 @@ function parseAddress(text: string): TcpAddress {
  *
  * @throws {ConfError} if the configuration is needed and invalid.
  */
-export async function connect(given: CommonArguments): Promise<AdminClient> {
+export async function connect(given: Partial<CommonArguments>): Promise<AdminClient> {
   const { address, isSecure, caFile, token, timeoutMs } = given;
   const options = { token: token ?? environmentToken(), timeoutMs: timeoutMs ?? DEFAULT_TIMEOUT_MS };
   const httpsWith = async (path: string | undefined, anyHost: boolean) => {

@@ -55,13 +55,13 @@ export const commands = [
   },
   {
     name: "backup",
-    usage: "FILE [host:port] [--max-rate=RATE]",
-    doc: "save all keys of the cluster to an RDB file",
+    usage: "FILE [host:port] [--follow] [--max-rate=RATE]",
+    doc: "save all keys of the cluster to an RDB file, or keep a continuous backup",
   },
   {
     name: "restore",
-    usage: "FILE [host:port] [--on-conflict=keep|replace] [--verify]",
-    doc: "write the keys of a backup to the cluster",
+    usage: "FILE [host:port] [--at=TIME] [--on-conflict=keep|replace] [--verify]",
+    doc: "write the keys of a backup, or of any moment of a continuous one, to the cluster",
   },
   {
     name: "ring",

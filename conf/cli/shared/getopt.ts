@@ -48,6 +48,12 @@ export function fieldOf({ field, long }: FlagRow): string {
   return field ?? long.replaceAll(/-(.)/g, (_, letter) => letter.toUpperCase());
 }
 
+/** Throws if one of these flags was given. `reason` follows its name in the message. */
+export function refuseFlags(given: object, rows: readonly FlagRow[], reason: string): void {
+  const row = rows.find((row) => fieldOf(row) in given);
+  if (row !== undefined) throw new FlagError(`--${row.long} ${reason}`);
+}
+
 /**
  * Parses `args`. `onOther` gets each argument that isn't a flag, and may throw.
  *

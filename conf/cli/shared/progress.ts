@@ -18,6 +18,11 @@ export function showStatus(line: string): void {
   if (Deno.stderr.isTerminal()) Deno.stderr.writeSync(encode(`\r\x1b[K${text}`));
 }
 
+export function notice(text: string): void {
+  showStatus("");
+  console.error(printable(text));
+}
+
 /** A limit per second. */
 export interface Rate {
   readonly unit: "keys" | "bytes";
@@ -85,10 +90,7 @@ export class Progress implements TransferProgress, Disposable {
     if (this.#freeAt > now) await sleep(this.#freeAt - now);
   }
 
-  readonly notice = (text: string): void => {
-    showStatus("");
-    console.error(printable(text));
-  };
+  readonly notice = notice;
   print(text: string): void {
     showStatus("");
     console.log(printable(text));

@@ -1,61 +1,135 @@
-/** `dynomite backup`: saves all keys of the cluster to an RDB file. */
+/** `dynomite backup`: saves all keys of the cluster to an RDB file, or follows its changes (follow.ts). */
 import { groupsBody, type TopologyBody, topologyBody } from "../../../core/reports/admin_bodies.ts";
 import { type AdminClient, AdminError } from "../shared/admin_client.ts";
 import type { Command } from "../shared/command.ts";
 import { amount, nodeName } from "../shared/format.ts";
-import { numberArgument } from "../shared/getopt.ts";
+import { FlagError, type FlagRow, numberArgument, refuseFlags, textArgument } from "../shared/getopt.ts";
 import { integer } from "../../value_types.ts";
 import { writeBackup } from "../../../protocols/redis/transfer/backup.ts";
 import { localNodesOf } from "./cluster.ts";
-import { TransferError, Unavailable } from "../../../protocols/redis/client/errors.ts";
-import { openSession, type SessionFlags, sessionFlags } from "./session.ts";
+import { Unavailable } from "../../../protocols/redis/client/errors.ts";
+import { openSession, type Session, sessionFlags } from "./session.ts";
+import { follow, type FollowFlags, followFlags } from "./follow.ts";
+import { endpointFlag, findRemoteFile } from "./locations.ts";
+import { onStopSignal } from "./signals.ts";
+import { temporaryFolder } from "../../../protocols/redis/transfer/files/local_files.ts";
+import type { S3File } from "../../../protocols/redis/transfer/stores/s3_file.ts";
 
 /** A replica that lags by more than this is missing keys that the backup should contain. */
 const LAG_MS_MAX = 5000;
 
-export const backupCommand: Command<SessionFlags & { scan: true; keep: number; forValkey: true }> = {
+interface BackupFlags extends FollowFlags {
+  readonly follow: true;
+  readonly forget: true;
+  readonly scan: true;
+  readonly keep: number;
+  readonly forValkey: true;
+}
+
+const singleFlags: readonly FlagRow[] = [
+  { long: "scan", field: "scan", doc: "read the keys one by one, so that no Redis server has to fork" },
+  {
+    long: "keep",
+    argument: numberArgument(integer(1, 1000)),
+    doc: "keep this many backups: FILE, FILE.1, FILE.2 and so on (default: 1)",
+  },
+  { long: "for-valkey", doc: "write a file that Valkey can load, even if hash fields have expiry times" },
+];
+const storeFlags: readonly FlagRow[] = [
+  { long: "follow", doc: "store snapshots and all changes in the folder FILE, until SIGTERM or Ctrl-C" },
+  ...followFlags,
+  endpointFlag,
+  {
+    long: "state-dir",
+    argument: textArgument("a folder"),
+    doc: "folder for the local files of --follow, s3:// and - (default: the current folder)",
+  },
+].map((row) => ({ ...row, wholeName: true }));
+
+export const backupCommand: Command<BackupFlags> = {
   operands: ["FILE"],
+  insteadOfOperands: ["forget"],
   flags: [
-    { long: "scan", field: "scan", doc: "read the keys one by one, so that no Redis server has to fork" },
-    {
-      long: "keep",
-      argument: numberArgument(integer(1, 1000)),
-      doc: "keep this many backups: FILE, FILE.1, FILE.2 and so on (default: 1)",
-    },
-    { long: "for-valkey", doc: "write a file that Valkey can load, even if hash fields have expiry times" },
+    ...singleFlags,
+    ...storeFlags,
+    { long: "forget", doc: "tell the cluster that its continuous backup has ended; takes no FILE", wholeName: true },
     ...sessionFlags,
   ],
-  details: "Clients can use the cluster meanwhile. The backup is a point-in-time snapshot, unless it has to " +
+  details: "FILE is a path, s3://bucket/path, or - for standard output. " +
+    "Clients can use the cluster meanwhile. The backup is a point-in-time snapshot, unless it has to " +
     "scan or reports that the nodes couldn't start their snapshots together. FILE " +
     "is replaced only by a complete backup. If the old file has more than twice as many keys as the new one, it is " +
     "kept under another name.",
   async run(given, admin) {
-    const path = given.operands![0]!;
-    const existing = await Deno.stat(path).catch(() => undefined);
-    if (existing?.isFile === false) throw new TransferError(`${path} exists and isn't a regular file`);
-    using session = await openSession(given, admin);
-    const { client, progress, retries } = session;
-    const topology = await admin.getObject("/topology", topologyBody);
-    const nodes = localNodesOf(topology);
-    const keys = await writeBackup(path, {
-      client,
-      progress,
-      keep: given.keep ?? 1,
-      isForValkey: given.forValkey === true,
-      scanReason: given.scan ? "--scan" : findScanReason(topology),
-      isPartitioned: new Set(nodes.map(({ rack }) => rack)).size < nodes.length,
-      whileComplete: (read) =>
-        retries.run(async () => {
-          const ring = await completeRing(admin);
-          const result = await read();
-          if (await completeRing(admin) !== ring) throw new Unavailable("keys have moved to other nodes");
-          return result;
-        }),
-    });
-    progress.print(`saved ${amount(keys, "key")} to ${path}`);
+    if (given.forget) {
+      refuseFlags(given, [...singleFlags, ...storeFlags], "can't be combined with --forget");
+      using session = await openSession(given, admin);
+      await session.client.expect(0, ["DYNO_BACKUP", "FORGET"]);
+      session.progress.print("the cluster expects no continuous backup until a follower reports again");
+      return 0;
+    }
+    if (given.follow) {
+      const unused = sessionFlags.filter(({ long }) => ["max-rate", "level", "retry"].includes(long));
+      refuseFlags(given, [...singleFlags, ...unused], "can't be combined with --follow");
+      return await follow(given);
+    }
+    refuseFlags(given, followFlags, "needs --follow");
+    const target = given.operands![0]!;
+    const remote = await findRemoteFile(given);
+    if (remote !== undefined || target === "-") await saveElsewhere(remote, given, admin);
+    else {
+      using session = await openSession(given, admin);
+      session.progress.print(`saved ${amount(await save(target, given, admin, session), "key")} to ${target}`);
+    }
     return 0;
   },
 };
+
+/** Saves to a bucket or to standard output, through a local file: a backup may have to start over. */
+async function saveElsewhere(
+  remote: S3File | undefined,
+  given: Partial<BackupFlags>,
+  admin: AdminClient,
+): Promise<void> {
+  if (given.keep !== undefined) throw new FlagError("--keep is for local files; in a bucket, use versioning");
+  if (remote === undefined && Deno.stdout.isTerminal()) {
+    throw new FlagError("standard output is a terminal; expected a pipe or a file");
+  }
+  // Wrong credentials should fail before the cluster is read.
+  await remote?.stat();
+  using _signals = onStopSignal();
+  using session = await openSession(given, admin);
+  const path = `${await temporaryFolder(given.stateDir ?? ".")}/backup.rdb`;
+  const saved = `saved ${amount(await save(path, given, admin, session), "key")}`;
+  if (remote === undefined) {
+    await (await Deno.open(path)).readable.pipeTo(Deno.stdout.writable, { preventClose: true });
+    return session.progress.notice(`${saved} to standard output`);
+  }
+  await remote.replace(path, session.progress);
+  session.progress.print(`${saved} to ${given.operands![0]}`);
+}
+
+/** Returns the number of keys. */
+async function save(path: string, given: Partial<BackupFlags>, admin: AdminClient, session: Session): Promise<number> {
+  const { client, progress, retries } = session;
+  const topology = await admin.getObject("/topology", topologyBody);
+  const nodes = localNodesOf(topology);
+  return await writeBackup(path, {
+    client,
+    progress,
+    keep: given.keep ?? 1,
+    isForValkey: given.forValkey === true,
+    scanReason: given.scan ? "--scan" : findScanReason(topology),
+    isPartitioned: new Set(nodes.map(({ rack }) => rack)).size < nodes.length,
+    whileComplete: (read) =>
+      retries.run(async () => {
+        const ring = await completeRing(admin);
+        const result = await read();
+        if (await completeRing(admin) !== ring) throw new Unavailable("keys have moved to other nodes");
+        return result;
+      }),
+  });
+}
 
 /** Why the backup must scan: without a replication log a rack may have missed writes, so keys need quorum reads. */
 function findScanReason(topology: TopologyBody): string | undefined {

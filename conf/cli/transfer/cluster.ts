@@ -61,17 +61,26 @@ async function findAddresses(admin: AdminClient, nodes: readonly LocalNode[], us
   });
 }
 
-/** Throws if no node accepts a client now. */
-export async function connectCluster(admin: AdminClient, access: ClusterAccess, retries: Retries): Promise<Cluster> {
-  const topology = await admin.getObject("/topology", topologyBody);
+/** Returns at least one address. Throws if the cluster isn't one for Redis. */
+export async function findClientPorts(
+  admin: AdminClient,
+  topology: TopologyBody,
+  access: ClusterAccess,
+): Promise<readonly Pick<Endpoint, "host" | "port">[]> {
   if (topology.protocol === "memcached") {
     throw new TransferError(`${admin.name} is a node for Memcached; this command works only with Redis`);
   }
-  const nodes = localNodesOf(topology);
-  const addresses = access.addresses ?? await findAddresses(admin, nodes, access.usesTls);
+  const addresses = access.addresses ?? await findAddresses(admin, localNodesOf(topology), access.usesTls);
   if (addresses.length === 0) {
     throw new TransferError(`${admin.name} names no TCP port for clients; pass one with --clients`);
   }
+  return addresses;
+}
+
+/** Throws if no node accepts a client now. */
+export async function connectCluster(admin: AdminClient, access: ClusterAccess, retries: Retries): Promise<Cluster> {
+  const topology = await admin.getObject("/topology", topologyBody);
+  const [nodes, addresses] = [localNodesOf(topology), await findClientPorts(admin, topology, access)];
   const open = async (index: number) => {
     const connection = await Connection.open({ ...access, ...addresses[index % addresses.length]! });
     await connection.expect(["DYNO_CONFIG:CONN_CONSISTENCY", access.level]);

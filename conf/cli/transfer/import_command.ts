@@ -1,14 +1,13 @@
-/** `dynomite import` and `dynomite restore`. */
+/** `dynomite import`, and the part of it that `dynomite restore` shares. */
 import type { AdminClient } from "../shared/admin_client.ts";
 import type { Command } from "../shared/command.ts";
 import { amount, count } from "../shared/format.ts";
-import { FlagError, type FlagRow, numberArgument, textArgument } from "../shared/getopt.ts";
+import { FlagError, type FlagRow, numberArgument, refuseFlags, textArgument } from "../shared/getopt.ts";
 import { integer, oneOf } from "../../value_types.ts";
 import { isUrl, nameOf, parseUrl } from "../../../protocols/redis/client/endpoint.ts";
 import { Comparison, withRest } from "../../../protocols/redis/transfer/comparison.ts";
 import { TransferError, Unfollowable } from "../../../protocols/redis/client/errors.ts";
 import { findFiles, importFiles, type SourceFile } from "../../../protocols/redis/transfer/files/file_import.ts";
-import { isRdbFile } from "../../../protocols/redis/transfer/files/rdb_reader.ts";
 import type { Job } from "../../../protocols/redis/transfer/job.ts";
 import { KeyWriter } from "../../../protocols/redis/transfer/key_writer.ts";
 import { countKeys, Selection, sum } from "../../../protocols/redis/transfer/keys.ts";
@@ -17,7 +16,7 @@ import { findServers } from "../../../protocols/redis/transfer/live/servers.ts";
 import { openSession, readFlagFile, type SessionFlags, sessionFlags } from "./session.ts";
 import { ImportState, nothingSaved } from "../../../protocols/redis/transfer/state.ts";
 
-interface ImportFlags extends SessionFlags {
+export interface ImportFlags extends SessionFlags {
   readonly match: string;
   readonly databases: readonly number[];
   readonly onConflict: "keep" | "replace";
@@ -30,11 +29,11 @@ interface ImportFlags extends SessionFlags {
   readonly sourceCaFile: string;
 }
 
-const EXIT_CODES =
+export const EXIT_CODES =
   "Exits with 1 if a key can't be written, or differs, and with 2 if a part of the source was skipped.";
 
 const fileArgument = textArgument("a file name");
-const flagsWith = (conflictDefault: string): readonly FlagRow[] => [
+export const flagsWith = (conflictDefault: string): readonly FlagRow[] => [
   {
     long: "match",
     field: "match",
@@ -60,7 +59,7 @@ const flagsWith = (conflictDefault: string): readonly FlagRow[] => [
     long: "state-dir",
     field: "stateDir",
     argument: textArgument("a folder"),
-    doc: "folder for the state that is needed to resume (default: the current folder)",
+    doc: "folder for temporary files, and for the state that is needed to resume (default: the current folder)",
   },
   ...sessionFlags,
 ];
@@ -94,22 +93,7 @@ export const importCommand: Command<ImportFlags> = {
   },
 };
 
-export const restoreCommand: Command<ImportFlags> = {
-  operands: ["FILE"],
-  flags: flagsWith("refuse a cluster that has keys"),
-  details: "The whole file is checked first. After an interruption, the same command resumes. " + EXIT_CODES,
-  async run(given, admin) {
-    const path = given.operands![0]!;
-    const source = await fileSource(given);
-    const [{ name, path: plain }] = source.files as [SourceFile];
-    if ((name !== path && path !== "-") || !await isRdbFile(plain)) {
-      throw new TransferError(`${path}: expected an RDB file; dynomite import reads other sources`);
-    }
-    return await runImport(given, admin, { ...source, needsEmptyCluster: given.onConflict === undefined }, "restored");
-  },
-};
-
-interface Source {
+export interface Source {
   /** Identifies the source. It changes when the source files are modified. */
   readonly identity: unknown;
   readonly databases: readonly number[] | undefined;
@@ -118,9 +102,10 @@ interface Source {
   run(job: Job, untilInterrupt: () => Promise<void>): Promise<void>;
 }
 
-async function fileSource(given: Partial<ImportFlags>): Promise<Source & { readonly files: readonly SourceFile[] }> {
-  const misplaced = liveFlags.find(({ field }) => field! in given);
-  if (misplaced !== undefined) throw new FlagError(`--${misplaced.long} is for a server, not for a file`);
+export async function fileSource(
+  given: Partial<ImportFlags>,
+): Promise<Source & { readonly files: readonly SourceFile[] }> {
+  refuseFlags(given, liveFlags, "is for a server, not for a file");
   const files = await findFiles(given.operands![0]!, given.stateDir ?? ".");
   const identity = files.map(({ name, size, modifiedAt }) => ({ path: name, size, modifiedAt }));
   return { files, identity, databases: given.databases, run: (job) => importFiles(files, job) };
@@ -157,7 +142,7 @@ async function liveSource(given: Partial<ImportFlags>): Promise<Source> {
   };
 }
 
-async function runImport(
+export async function runImport(
   given: Partial<ImportFlags>,
   admin: AdminClient,
   source: Source,

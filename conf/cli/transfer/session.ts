@@ -8,10 +8,10 @@ import type { Conf } from "../../schema.ts";
 import { describeReadError } from "../../../core/system/read_error.ts";
 import { byteSize, integer, mismatch, oneOf, Problem, tcpAddress, type ValueType } from "../../value_types.ts";
 import { Retries } from "../../../protocols/redis/client/client.ts";
-import { type Cluster, connectCluster } from "./cluster.ts";
+import { type Cluster, type ClusterAccess, connectCluster } from "./cluster.ts";
 import { Progress, type Rate } from "../shared/progress.ts";
 
-const DEFAULT_RETRY_SECONDS = 300;
+export const DEFAULT_RETRY_SECONDS = 300;
 const DEFAULT_LEVEL = "dc_quorum";
 
 export interface SessionFlags extends CommonArguments {
@@ -109,8 +109,8 @@ export interface Session extends Cluster, Disposable {
   readonly retries: Retries;
 }
 
-export async function openSession(given: Partial<SessionFlags>, admin: AdminClient): Promise<Session> {
-  const { clients: addresses, level = DEFAULT_LEVEL, retrySeconds = DEFAULT_RETRY_SECONDS, user } = given;
+export async function readAccess(given: Partial<SessionFlags>): Promise<ClusterAccess> {
+  const { clients: addresses, level = DEFAULT_LEVEL, user } = given;
   const conf = await findConf(given);
   const hasOnlyTls = addresses === undefined && conf?.listenTls !== undefined && conf.listen?.kind !== "tcp";
   const usesTls = given.usesTls === true || given.certFile !== undefined || hasOnlyTls;
@@ -118,8 +118,13 @@ export async function openSession(given: Partial<SessionFlags>, admin: AdminClie
   const password = await readFlagFile(given.passwordFile) ?? conf?.requirepass;
   if (user !== undefined && password === undefined) throw new FlagError("--user needs --password-file");
   const ca = usesTls ? await readFlagFile(given.caFile ?? conf?.tlsCaFile ?? conf?.tlsClientCaFile) : undefined;
+  return { addresses, level, usesTls, ca, identity, user, password };
+}
+
+export async function openSession(given: Partial<SessionFlags>, admin: AdminClient): Promise<Session> {
+  const access = await readAccess(given);
   const progress = new Progress(given.maxRate);
-  const retries = new Retries(1000 * retrySeconds, progress.notice);
-  const cluster = await connectCluster(admin, { addresses, level, usesTls, ca, identity, user, password }, retries);
+  const retries = new Retries(1000 * (given.retrySeconds ?? DEFAULT_RETRY_SECONDS), progress.notice);
+  const cluster = await connectCluster(admin, access, retries);
   return { ...cluster, progress, retries, [Symbol.dispose]: () => progress[Symbol.dispose]() };
 }

@@ -213,6 +213,16 @@ groups:
           summary: "Nodes disagree about the ring in {{ $labels.datacenter }}/{{ $labels.rack }}"
           description: Some requests go to the wrong owners. Compare /topology of the nodes.
 
+  - name: dynomite-backup
+    rules:
+      - alert: DynomiteBackupStale
+        expr: min by (job) (dynomite_backup_age_seconds) > 300
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The newest restorable moment is {{ $value | humanizeDuration }} old"
+          description: Check the log of dynomite backup --follow. If it is retired, run dynomite backup --forget.
+
   - name: dynomite-process
     rules:
       - alert: DynomiteEventLoopLag

@@ -20,6 +20,7 @@ import { messageOf, withFields } from "../../system/logger.ts";
 import { Credentials } from "./credentials.ts";
 import { compareChanges, type Configuration, digestOf, isEdited, withOverrides } from "../../contracts/precedence.ts";
 import { DEFAULT_USER, SharedUsers, type SharedUsersNode } from "./users.ts";
+import { BackupMark } from "./backup_mark.ts";
 
 export interface StoredSettings {
   readonly settings?: readonly Setting[] | undefined;
@@ -49,7 +50,7 @@ export interface SettingsParts {
   tellPeers(): void;
 }
 
-type Reported = Pick<NodeReport, "settings" | "credentials" | "users" | "configured" | "summary">;
+type Reported = Pick<NodeReport, "settings" | "credentials" | "users" | "configured" | "summary" | "backupAt">;
 
 /** The default user's password is stored with the users. This setting records which configured ones it overrides. */
 const PASSWORD = "requirepass";
@@ -60,6 +61,7 @@ const CLIENT_LENGTH_MAX = 80;
 
 export class ClusterSettings implements SettingSharing {
   readonly users: SharedUsers;
+  readonly backup: BackupMark;
   /** Undefined unless the node has the option `host`. */
   readonly credentials: Credentials | undefined;
   options: OptionControl | undefined;
@@ -79,6 +81,7 @@ export class ClusterSettings implements SettingSharing {
     this.#startedAt = node.clock.wall();
     for (const change of file?.settings ?? []) this.#changes.set(change.name, change);
     for (const change of file?.credentials?.changes ?? []) this.#changes.set(credentialKey(change.name), change);
+    this.backup = new BackupMark(this, node.clock);
     this.users = new SharedUsers(node, {
       passwordChangedAt: () => this.credentials?.changeOf(PASSWORD)?.madeAt ?? 0,
       onDefaultChanged: (at) => {
@@ -184,10 +187,12 @@ export class ClusterSettings implements SettingSharing {
       credentials: credentials?.all,
       configured: this.#configured,
       summary: options?.summary,
+      backupAt: this.backup.time,
     };
   }
   /** Merges the changes from a peer, or from the stored cluster map. */
-  merge({ settings = [], credentials = [] }: Pick<Reported, "settings" | "credentials">): void {
+  merge({ settings = [], credentials = [], backupAt }: Pick<Reported, "settings" | "credentials" | "backupAt">): void {
+    this.backup.hear(backupAt);
     this.credentials?.merge(credentials);
     if (settings.filter((change) => this.#merge(change)).length === 0) return;
     this.#preferNewerPassword();

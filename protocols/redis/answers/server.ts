@@ -7,6 +7,7 @@ import { waitHandlers } from "./waits.ts";
 import type { Handler } from "./call.ts";
 import { info, memory } from "./info.ts";
 import { latencyHandlers } from "./latency.ts";
+import { backup } from "./backup.ts";
 
 /** The fields of Redis' MEMORY STATS that the embedded engine has. */
 function dataMemory({ dataStore, processInfo }: NodeView): (readonly [name: string, value: number])[] {
@@ -32,6 +33,7 @@ export const serverHandlers: Readonly<Record<string, Handler>> = {
   sync,
   psync: sync,
   replconf,
+  dyno_backup: backup,
   time: ({ node, out }) => {
     const micros = Math.floor(node.clock.wall() * 1000);
     out.array(2);

@@ -18,11 +18,11 @@ export function isTemporary(reply: Reply | undefined): boolean {
   return reply instanceof ErrorReply && TEMPORARY.test(reply.text);
 }
 
-function connectSocket({ host: hostname, port, usesTls, ca, identity }: Endpoint): Promise<Deno.Conn> {
+function connectSocket({ host: hostname, port, usesTls, ca, identity }: Endpoint, limitMs: number): Promise<Deno.Conn> {
   const caCerts = ca === undefined ? [] : [ca];
   // `startTls` takes no certificate.
   if (identity !== undefined) return Deno.connectTls({ hostname, port, caCerts, ...identity });
-  return Deno.connect({ hostname, port, signal: AbortSignal.timeout(CONNECT_MS_MAX) }).then<Deno.Conn>((socket) => {
+  return Deno.connect({ hostname, port, signal: AbortSignal.timeout(limitMs) }).then<Deno.Conn>((socket) => {
     socket.setNoDelay(true);
     return usesTls ? Deno.startTls(socket, { hostname, caCerts }) : socket;
   });
@@ -36,6 +36,7 @@ export class Connection implements Disposable {
   readonly input: Input;
   /** The server closes the connection after its next reply. Then `input` ends, and doesn't throw. */
   expectsEnd = false;
+  silenceMsMax: number = SILENCE_MS_MAX;
   readonly #socket: Socket;
   readonly #parser: RespParser;
   #writing: Promise<unknown> = Promise.resolve();
@@ -51,13 +52,14 @@ export class Connection implements Disposable {
   }
 
   /** Connects and logs in. */
-  static async open(endpoint: Endpoint): Promise<Connection> {
+  static async open(endpoint: Endpoint, silenceMsMax: number = SILENCE_MS_MAX): Promise<Connection> {
     const name = nameOf(endpoint);
-    const socket = await connectSocket(endpoint).catch((error) => {
+    const socket = await connectSocket(endpoint, Math.min(CONNECT_MS_MAX, silenceMsMax)).catch((error) => {
       const reason = error instanceof Deno.errors.ConnectionRefused ? "connection refused" : messageOf(error);
       throw new Unavailable(`can't reach ${name}: ${reason}`);
     });
     const connection = new Connection(name, socket);
+    connection.silenceMsMax = silenceMsMax;
     await connection.logIn(endpoint.user, endpoint.password);
     return connection;
   }
@@ -122,7 +124,7 @@ export class Connection implements Disposable {
   }
 
   async #read(buffer: Uint8Array): Promise<number | null> {
-    const timer = setTimeout(() => this.close(`silent for ${SILENCE_MS_MAX / 1000} s`), SILENCE_MS_MAX);
+    const timer = setTimeout(() => this.close(`silent for ${this.silenceMsMax / 1000} s`), this.silenceMsMax);
     const count = await this.#socket.read(buffer).catch((error) => this.close(messageOf(error)));
     clearTimeout(timer);
     if (typeof count === "number" || (count === null && this.expectsEnd)) return count;

@@ -495,6 +495,7 @@ export const rows: Readonly<Record<string, Row>> = {
   pfdebug: { isTest: true },
   pfselftest: { isTest: true },
   psync: { local: true },
+  dyno_backup: { metadata: ofOperator(-2, "no_multi"), local: true },
   replconf: { local: true },
   replicaof: { refusal: REPLICATED },
   role: { local: true },

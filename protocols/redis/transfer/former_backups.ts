@@ -3,9 +3,10 @@ import { amount } from "../../../core/lib/amounts.ts";
 import { TransferError } from "../client/errors.ts";
 import { RdbFile } from "./files/rdb_reader.ts";
 import { Selection, sum } from "./keys.ts";
+import { unlessMissing } from "./files/local_files.ts";
 
 /** A backup with less than this share of the previous backup's keys may follow a mistaken FLUSHALL. */
-const SHARE_MIN = 1 / 2;
+export const SHARE_MIN = 1 / 2;
 
 /**
  * Renames the file at `path`, if there is one and it is to be kept. `next`: the backup that is about to take its place.
@@ -21,7 +22,7 @@ export async function retireBackup(
   // Counting the keys reads the whole file, so do it only if the new backup is smaller.
   const keys = next.bytes < former.size ? await countKeys(path) : 0;
   if (next.keys < SHARE_MIN * keys) {
-    const kept = `${path}.${(former.mtime ?? new Date()).toISOString().replaceAll(/[-:]/g, "")}`;
+    const kept = datedName(path, former.mtime ?? new Date());
     await Deno.rename(path, kept);
     return `the previous backup has ${amount(keys, "key")}, far more than this one, so it is kept as ${kept}`;
   }
@@ -39,6 +40,7 @@ async function countKeys(path: string): Promise<number> {
     throw error;
   }
 }
-function unlessMissing(error: unknown): undefined {
-  if (!(error instanceof Deno.errors.NotFound)) throw error;
+
+export function datedName(name: string, date: Date): string {
+  return `${name}.${date.toISOString().replaceAll(/[-:]/g, "")}`;
 }

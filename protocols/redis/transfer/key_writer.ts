@@ -261,7 +261,7 @@ export class KeyWriter {
   }
 }
 
-function hasExpired({ expiresAt }: Entry, now: number): boolean {
+export function hasExpired({ expiresAt }: Entry, now: number): boolean {
   return expiresAt !== 0 && expiresAt <= now;
 }
 

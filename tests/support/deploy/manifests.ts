@@ -1,6 +1,7 @@
 /** Parses the Kubernetes manifests. */
 import { parse } from "@std/yaml";
 import backupText from "../../../conf/deploy/backup-cronjob.yaml" with { type: "text" };
+import archiveText from "../../../conf/deploy/continuous-backup.yaml" with { type: "text" };
 import accountText from "../../../conf/deploy/kubernetes/account.yaml" with { type: "text" };
 import disruptionText from "../../../conf/deploy/kubernetes/disruption.yaml" with { type: "text" };
 import networkText from "../../../conf/deploy/kubernetes/network.yaml" with { type: "text" };
@@ -22,6 +23,7 @@ export const manifests: readonly Manifest[] = [
   nodesText,
   servicesText,
   backupText,
+  archiveText,
 ]
   .flatMap((text) => text.split(/^---$/m).map((document) => parse(document) as Manifest));
 

@@ -1,5 +1,6 @@
 /** The Kubernetes manifests are valid and agree with the program. */
 import { assertEquals, assertThrows } from "@std/assert";
+import { Deployment } from "kubernetes-models/apps/v1/Deployment";
 import { StatefulSet } from "kubernetes-models/apps/v1/StatefulSet";
 import { CronJob } from "kubernetes-models/batch/v1/CronJob";
 import { NetworkPolicy } from "kubernetes-models/networking.k8s.io/v1/NetworkPolicy";
@@ -19,6 +20,7 @@ const kinds = {
   RoleBinding,
   ServiceAccount,
   CronJob,
+  Deployment,
   NetworkPolicy,
   PersistentVolumeClaim,
   PodDisruptionBudget,

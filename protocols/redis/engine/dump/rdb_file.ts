@@ -175,7 +175,7 @@ export class RdbParser {
 }
 
 /** The id has 9 characters of 6 bits each, then a version of 10 bits. */
-function moduleName(id: bigint): string {
+export function moduleName(id: bigint): string {
   return Array.from({ length: 9 }, (_, i) => MODULE_NAME_CHARACTERS[Number((id >> BigInt(58 - 6 * i)) & 63n)]).join("");
 }
 

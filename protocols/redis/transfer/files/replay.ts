@@ -3,7 +3,7 @@
  * command can combine keys of different nodes, and a retry can't count an increment twice.
  */
 import { ByteWriter, decode, MINUS } from "../../../../core/lib/bytes.ts";
-import { KeyList } from "../../../../core/pipeline/request.ts";
+import { KeyList, type Request } from "../../../../core/pipeline/request.ts";
 import { ExpiryMode } from "../../../../core/storage/embedded/expiry.ts";
 import { Engine } from "../../../../core/storage/embedded/mod.ts";
 import { SystemClock } from "../../../../core/system/clock.ts";
@@ -39,14 +39,14 @@ function needsClock({ name, args }: FileCommand): boolean {
 
 export class Replay {
   database = 0;
-  readonly #protocol = new RedisProtocol();
+  readonly protocol = new RedisProtocol();
   readonly #engine = new Engine({
     path: ":memory:",
     clock: new SystemClock(),
     random: new SeededRandom(1),
     databases: DATABASES,
   });
-  readonly #executor = new RedisExecutor(this.#engine, this.#protocol);
+  readonly #executor = new RedisExecutor(this.#engine, this.protocol);
   readonly #reply = new ByteWriter();
 
   constructor() {
@@ -57,7 +57,7 @@ export class Replay {
   keysOf({ name, args }: FileCommand): Uint8Array[] | undefined {
     if (unbounded.has(name)) return undefined;
     const keys = new KeyList();
-    this.#protocol.findKeys(resolvedRequest(this.#protocol.table, args), keys);
+    this.protocol.findKeys(resolvedRequest(this.protocol.table, args), keys);
     return [...keys.args.subarray(0, keys.count)].map((arg) => args[arg]!);
   }
 
@@ -72,10 +72,10 @@ export class Replay {
   }
   add(entry: Entry): string | undefined {
     const { database, key, expiresAt } = entry;
-    return this.#execute(database, ["RESTORE", key, String(expiresAt), payloadOf(entry), "ABSTTL"]);
+    return this.#execute(database, ["RESTORE", key, String(expiresAt), payloadOf(entry), "ABSTTL", "REPLACE"]);
   }
   addLibrary(code: Uint8Array): string | undefined {
-    return this.#execute(0, ["FUNCTION", "LOAD", code]);
+    return this.#execute(0, ["FUNCTION", "LOAD", "REPLACE", code]);
   }
 
   get libraries(): Uint8Array[] {
@@ -112,15 +112,20 @@ export class Replay {
   }
 
   #execute(database: number, command: Command, usesClock = false): string | undefined {
+    const request = resolvedRequest(this.protocol.table, command);
+    if (request.command === this.protocol.table.wrongArity) return "wrong number of arguments";
+    if (!this.supports(request)) return "only the embedded engine's data commands can be read from a file";
+    request.database = database;
+    return this.execute(request, usesClock);
+  }
+
+  supports({ command }: Request): boolean {
+    return (command as RedisCommand).row.run !== undefined || /^(eval|fcall|script\||function\|)/.test(command.name);
+  }
+  /** Runs a supported request in its own database, and returns the error, if any. */
+  execute(request: Request, usesClock = false): string | undefined {
     // As when Redis loads its files, no key expires: a later command may extend its time.
     this.#engine.expiry.mode = usesClock ? ExpiryMode.Remove : ExpiryMode.Ignore;
-    const request = resolvedRequest(this.#protocol.table, command);
-    const { row } = request.command as RedisCommand;
-    if (request.command === this.#protocol.table.wrongArity) return "wrong number of arguments";
-    if (row.run === undefined && !/^(eval|fcall|script\||function\|)/.test(request.command.name)) {
-      return "only the embedded engine's data commands can be read from a file";
-    }
-    request.database = database;
     const reply = this.#reply;
     reply.reset();
     this.#executor.execute(request, ReplyFormat.Resp2, reply);

@@ -7,7 +7,7 @@ import { seedVariables } from "../../../../gossip/seeds/environment.ts";
 
 Deno.test("deno task start may read exactly the variables of the program, and the docs explain each", () => {
   const allowed = startFlags.find((flag) => flag.startsWith("--allow-env="));
-  const variables = [...seedVariables, tokenVariable, confVariables];
+  const variables = [...seedVariables, "AWS_*", tokenVariable, confVariables];
   assertEquals(allowed, `--allow-env=${variables.join(",")}`);
   const readme = Object.values(documents).join("\n");
   for (const variable of variables) assert(readme.includes(`\`${variable}\``), variable);

@@ -22,7 +22,8 @@ const classes: Readonly<Record<string, string>> = {
     cluster|nodes cluster|replicas cluster|replicate cluster|reset cluster|saveconfig
     cluster|set-config-epoch cluster|setslot cluster|shards cluster|slaves cluster|slots command command|count
     command|docs command|getkeys command|getkeysandflags command|help command|info command|list config|get config|help
-    config|resetstat config|rewrite config|set discard dyno_config:conn_consistency echo exec function|help hello
+    config|resetstat config|rewrite config|set discard dyno_backup
+    dyno_config:conn_consistency echo exec function|help hello
     hotkeys|get hotkeys|help hotkeys|reset hotkeys|start hotkeys|stop info latency|doctor
     latency|graph latency|help latency|histogram latency|history latency|latest latency|reset lolwut memory|doctor
     memory|help memory|malloc-stats memory|purge memory|stats module|help module|list monitor multi object|help ping psubscribe sentinel|ckquorum

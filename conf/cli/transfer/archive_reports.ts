@@ -1,0 +1,59 @@
+/** `dynomite restore --list` and `--check`. Both return the exit code. */
+import { amount, bytes } from "../../../core/lib/amounts.ts";
+import type { Catalog } from "../../../protocols/redis/transfer/archive/catalog.ts";
+import { checkArchive } from "../../../protocols/redis/transfer/archive/check.ts";
+import { explainGap, findBursts, findFlushes, gapsOf } from "../../../protocols/redis/transfer/archive/events.ts";
+import { BadObject } from "../../../protocols/redis/transfer/archive/format.ts";
+import { formatTime, timeZone } from "../../../protocols/redis/transfer/archive/times.ts";
+import type { Store } from "../../../protocols/redis/transfer/stores/store.ts";
+import { Progress } from "../shared/progress.ts";
+import { printable } from "../shared/text_table.ts";
+
+const FLUSHES_MAX = 100;
+
+export async function listArchive(store: Store, catalog: Catalog, isJson: boolean): Promise<number> {
+  const { periods } = catalog;
+  const problems = catalog.missing.map(({ name }) => `${name} is missing`);
+  const note = (error: unknown) => {
+    if (!(error instanceof BadObject)) throw error;
+    problems.push(`${error.message}; some events aren't listed`);
+    return [];
+  };
+  const flushes: { time: number; command: string }[] = [];
+  try {
+    for await (const { time, command } of findFlushes(store, catalog)) {
+      if (flushes.unshift({ time, command }) === FLUSHES_MAX) break;
+    }
+  } catch (error) {
+    note(error);
+  }
+  const deletions = await findBursts(store, catalog).catch(note);
+  const gaps = await Array.fromAsync(gapsOf(catalog), (gap) => explainGap(store, catalog, gap));
+  const events = [
+    ...periods.map(({ from, to }) => [from, `restorable until ${formatTime(to)}`] as const),
+    ...flushes.map(({ time, command }) => [time, command] as const),
+    ...deletions.map(({ from, to, keys }) => [from, `${amount(keys, "key")} deleted until ${formatTime(to)}`] as const),
+    ...gaps.map(({ from, reason }) => [from, `gap: ${reason}`] as const),
+  ].sort(([a], [b]) => a - b).map(([time, text]) => `${formatTime(time)}  ${text}`);
+  const lines = [
+    periods.length === 0 ? "no moment can be restored" : `time zone: ${timeZone()}`,
+    ...events,
+    ...problems,
+  ];
+  console.log(
+    isJson ? JSON.stringify({ periods, gaps, flushes, deletions, problems }) : lines.map(printable).join("\n"),
+  );
+  return problems.length === 0 ? 0 : 1;
+}
+
+export async function printCheck(store: Store, catalog: Catalog, isJson: boolean): Promise<number> {
+  using progress = new Progress();
+  const result = await checkArchive(store, catalog, progress);
+  const { objects, keys, changes, problems } = result;
+  const summary = `checked ${amount(objects, "object")} (${bytes(result.bytes)}) with ${amount(keys, "key")} and ` +
+    `${amount(changes, "change")}: ${problems.length === 0 ? "no problem" : amount(problems.length, "problem")}`;
+  const end = problems.length === 0 ? [`the archive ends at ${formatTime(catalog.newest!.to)}`] : [];
+  const lines = isJson ? [JSON.stringify({ ...result, periods: catalog.periods })] : [...problems, summary, ...end];
+  for (const line of lines) progress.print(line);
+  return problems.length === 0 ? 0 : 1;
+}

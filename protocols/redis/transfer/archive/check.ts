@@ -1,0 +1,48 @@
+/** Reads an archive through, without a cluster. */
+import { amount, count } from "../../../../core/lib/amounts.ts";
+import { TransferError } from "../../client/errors.ts";
+import { Selection } from "../keys.ts";
+import type { Progress } from "../progress.ts";
+import type { Store } from "../stores/store.ts";
+import { Catalog } from "./catalog.ts";
+import { ChangeReplay } from "./change_replay.ts";
+import { BadObject, unpack } from "./format.ts";
+import { download, readKeys } from "./restoration.ts";
+
+export interface CheckResult {
+  objects: number;
+  bytes: number;
+  keys: number;
+  changes: number;
+  readonly problems: string[];
+}
+
+/** Verifies the checksums and the chain, and parses each key and command. */
+export async function checkArchive(store: Store, catalog: Catalog, progress: Progress): Promise<CheckResult> {
+  const result: CheckResult = { objects: 0, bytes: 0, keys: 0, changes: 0, problems: [] };
+  const replay = new ChangeReplay(new Selection());
+  const present: string[] = [];
+  for await (const [name, bytes] of download(store, [...catalog.names])) {
+    // Retention may have deleted it meanwhile. If another object needs it, it is reported below.
+    if (bytes === undefined) continue;
+    present.push(name);
+    progress.begin(`checking: ${count(++result.objects)} of ${amount(catalog.names.size, "object")}`);
+    result.bytes += bytes.length;
+    try {
+      for (const record of unpack(name, bytes)) {
+        if (record.type === "keys") result.keys += readKeys(name, record).entries.length;
+        else if (record.type === "changes") result.changes += replay.survey(record.body);
+      }
+    } catch (error) {
+      if (!(error instanceof TransferError)) throw error;
+      result.problems.push(error instanceof BadObject ? error.message : `${name}: ${error.message}`);
+    }
+  }
+  const { missing, newest } = new Catalog(present);
+  for (const { name } of missing) result.problems.push(`${name} is missing`);
+  if (newest === undefined) result.problems.push("no moment can be restored");
+  for (const name of replay.moduleCommands) {
+    result.problems.push(`keys that ${name} has changed can't be restored until the next snapshot`);
+  }
+  return result;
+}

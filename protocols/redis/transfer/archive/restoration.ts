@@ -1,0 +1,199 @@
+/** Builds the RDB file of one moment of an archive. It reads and checks every object that the moment needs. */
+import { BadPayload, PayloadReader } from "../../engine/dump/encoding.ts";
+import { type Entry, HEADER_BYTES, RdbParser, versionOfFile } from "../../engine/dump/rdb_file.ts";
+import { TransferError } from "../../client/errors.ts";
+import { replaceFile } from "../files/local_files.ts";
+import { RdbWriter } from "../files/rdb_writer.ts";
+import { hasExpired } from "../key_writer.ts";
+import type { Selection } from "../keys.ts";
+import type { Progress } from "../progress.ts";
+import type { Store } from "../stores/store.ts";
+import { Catalog, type Plan } from "./catalog.ts";
+import { ChangeReplay } from "./change_replay.ts";
+import { explainGap, findFlushes, type Flush, gapsOf } from "./events.ts";
+import { type ArchiveRecord, BadObject, partsOf, type Setup, unpack } from "./format.ts";
+import { formatTime } from "./times.ts";
+import { sleep } from "../../../../core/system/clock.ts";
+
+/** The number of objects that are downloaded at a time. */
+const DOWNLOADS = 8;
+
+/** The state at `time`, or the one just before `flush`. */
+export interface Moment {
+  readonly time: number;
+  readonly flush?: Flush;
+}
+
+export interface RestorationParts {
+  readonly store: Store;
+  readonly selection: Selection;
+  readonly progress: Progress;
+  /** A temporary folder for the changes, which are read twice. */
+  readonly folder: string;
+  readonly isForValkey: boolean;
+}
+
+export interface Restored {
+  /** The time at which the datacenter had this state. */
+  readonly time: number;
+  readonly keys: number;
+  readonly setup: Setup | undefined;
+}
+
+/** Throws if the store has no archive. */
+export async function readCatalog(store: Store): Promise<Catalog> {
+  const catalog = new Catalog(await store.list());
+  if (catalog.names.size > 0) return catalog;
+  throw new TransferError(`${store.name}: expected an archive of dynomite backup --follow, but found none`);
+}
+
+/** `wanted` is Infinity for the latest moment or flush. Throws if the moment can't be restored. */
+export async function findMoment(store: Store, catalog: Catalog, wanted: number, isFlush: boolean): Promise<Moment> {
+  const isLatest = wanted === Infinity;
+  // With objects missing, an earlier moment must not pass for the latest.
+  const latest = Math.max(catalog.newest?.to ?? 0, ...catalog.missing.map(({ time }) => time));
+  let moment: Moment | undefined = isFlush ? undefined : { time: isLatest ? latest : wanted };
+  for await (const flush of isFlush ? findFlushes(store, catalog, isLatest ? undefined : wanted) : []) {
+    // Flushes that share a time are undone together.
+    if (moment !== undefined && flush.time < moment.flush!.time) break;
+    moment = { time: flush.before, flush };
+    if (flush.before < flush.time) break;
+  }
+  if (moment === undefined) {
+    throw new TransferError(`${store.name} has no flush${isLatest ? "" : ` at ${formatTime(wanted)}`}; see --list`);
+  }
+  const lost = catalog.missing.find(({ name, time }) => name.startsWith("changes") && time > moment.time);
+  if (isFlush && isLatest && lost !== undefined) {
+    throw new TransferError(`${lost.name} is missing, and may have a later flush; name a flush by its time`);
+  }
+  if (catalog.plan(moment.time, moment.flush?.segment) !== undefined) return moment;
+  const what = moment.time === 0 ? store.name : formatTime(moment.time);
+  throw new TransferError(`can't restore ${what}: ${await whyNot(store, catalog, moment.time)}`);
+}
+
+async function whyNot(store: Store, catalog: Catalog, time: number): Promise<string> {
+  const gap = gapsOf(catalog).find(({ from, to }) => time > from && time < to);
+  if (gap !== undefined) {
+    const { from, to, reason } = await explainGap(store, catalog, gap);
+    return `the archive has a gap from ${formatTime(from)} to ${formatTime(to)}: ${reason}`;
+  }
+  const { periods: [first], newest, missing } = catalog;
+  const isEarly = first !== undefined && time <= newest!.to;
+  const lost = missing.find((one) => isEarly ? one.time < first.from : one.time >= (newest?.to ?? 0));
+  if (lost !== undefined) return `${lost.name} is missing; see --list`;
+  if (first === undefined) return "the archive has no complete snapshot yet";
+  if (isEarly) return `the archive begins at ${formatTime(first.from)}`;
+  return `the archive ends at ${formatTime(newest!.to)}. Either nothing has changed since, or the follower hasn't ` +
+    "stored it; --at latest restores that moment";
+}
+
+/** If an object is damaged, an earlier snapshot or another follower's copy is used where there is one. */
+export async function restoreTo(
+  path: string,
+  catalog: Catalog,
+  moment: Moment,
+  parts: RestorationParts,
+): Promise<Restored> {
+  for (let plan = catalog.plan(moment.time, moment.flush?.segment);;) {
+    try {
+      return await replaceFile(path, (file) => writeState(file, plan!, moment, parts));
+    } catch (error) {
+      if (!(error instanceof BadObject)) throw error;
+      catalog = new Catalog(catalog.names.difference(new Set([error.object])));
+      plan = catalog.plan(moment.time, moment.flush?.segment);
+      if (plan === undefined) throw error;
+      parts.progress.notice(`${error.message}; restoring from other objects`);
+    }
+  }
+}
+
+async function writeState(file: Deno.FsFile, plan: Plan, moment: Moment, parts: RestorationParts): Promise<Restored> {
+  const { store, selection, progress, folder } = parts;
+  const replay = new ChangeReplay(selection);
+  const names = plan.segments.map(({ name }) => name);
+  let [time, commands] = [plan.snapshot.from, 0];
+  let setup: Setup | undefined;
+  /** Returns the changes of a segment up to the moment. */
+  const changesOf = (name: string, bytes: Uint8Array | undefined) => {
+    const changes: Uint8Array[] = [];
+    for (const record of unpack(name, bytes).slice(0, name === names.at(-1) ? moment.flush?.index : undefined)) {
+      if (record.type === "setup") setup = { users: record.users, settings: record.settings };
+      if (record.type !== "changes") continue;
+      // A frame without changes shows that the state has lasted until its time.
+      if (record.time > moment.time && record.body.length > 0) break;
+      time = Math.max(time, Math.min(record.time, moment.time));
+      if (record.time > moment.time) break;
+      changes.push(record.body);
+    }
+    return changes;
+  };
+  progress.begin("reading changes");
+  for await (const [name, bytes] of download(store, names)) {
+    for (const changes of changesOf(name, bytes)) {
+      const count = replay.survey(changes);
+      commands += count;
+      progress.add(count, changes.length);
+    }
+    await Deno.writeFile(`${folder}/${name}`, bytes!, { mode: 0o600 });
+  }
+
+  const writer = new RdbWriter(file, parts.isForValkey, time);
+  const write = (entries: readonly Entry[]) => writer.write(entries.filter((entry) => !hasExpired(entry, time)));
+  progress.begin("reading the snapshot");
+  for await (const [name, bytes] of download(store, partsOf(plan.snapshot))) {
+    for (const record of unpack(name, bytes)) {
+      const { entries, libraries } = readKeys(name, record);
+      write(replay.load(entries, libraries));
+      progress.add(entries.length, record.body.length);
+    }
+  }
+  progress.begin("replaying changes", commands);
+  for (const name of names) {
+    const bytes = await Deno.readFile(`${folder}/${name}`);
+    for (const changes of changesOf(name, bytes)) progress.add(replay.apply(changes), changes.length);
+    await Deno.remove(`${folder}/${name}`);
+  }
+  progress.begin("saving changed keys");
+  let chunks = 0;
+  for (const entries of replay.entries()) {
+    progress.add(entries.length, write(entries));
+    // Progress reports and signals need the event loop.
+    if (++chunks % 100 === 0) await sleep(0);
+  }
+  if (selection.isAll) writer.writeLibraries(replay.libraries);
+  await writer.finish();
+  return { time, keys: writer.keys, setup };
+}
+
+/** Parses a record of a snapshot's part. Throws `BadObject`. */
+export function readKeys(name: string, { body }: ArchiveRecord): { entries: Entry[]; libraries: Uint8Array[] } {
+  const reader = new PayloadReader(body.subarray(HEADER_BYTES));
+  try {
+    const parser = new RdbParser(versionOfFile(body)!);
+    const entries = [...parser.readWhole(reader)];
+    if (reader.offset === reader.bytes.length) return { entries, libraries: parser.libraries };
+  } catch (error) {
+    throw error instanceof BadPayload ? new BadObject(name, `unreadable: it has ${error.message}`) : error;
+  }
+  throw new BadObject(name, "damaged: a key is incomplete");
+}
+
+/** Yields the objects in order, while the next ones are downloaded. */
+export async function* download(
+  store: Store,
+  names: readonly string[],
+): AsyncGenerator<[string, Uint8Array | undefined]> {
+  const pending: Promise<Uint8Array | undefined>[] = [];
+  try {
+    for (const [i, name] of names.entries()) {
+      for (const next of names.slice(i + pending.length, i + DOWNLOADS)) {
+        pending.push(store.get(next));
+        // The error is handled when the promise is awaited.
+        pending.at(-1)!.catch(() => {});
+      }
+      yield [name, await pending.shift()];
+    }
+  } finally {
+    await Promise.allSettled(pending);
+  }
+}

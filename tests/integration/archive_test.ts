@@ -1,0 +1,193 @@
+/** The recorder, the uploader and the restoration of a continuous backup, with scripted frames and a store in memory. */
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { Progress } from "../../conf/cli/shared/progress.ts";
+import { ByteWriter, decode, encode, NO_BYTES } from "../../core/lib/bytes.ts";
+import { PayloadReader } from "../../protocols/redis/engine/dump/encoding.ts";
+import { headerOf, writeEntry } from "../../protocols/redis/engine/dump/rdb_file.ts";
+import { Catalog } from "../../protocols/redis/transfer/archive/catalog.ts";
+import { checkArchive } from "../../protocols/redis/transfer/archive/check.ts";
+import { findBursts, findFlushes } from "../../protocols/redis/transfer/archive/events.ts";
+import { OtherSource } from "../../protocols/redis/transfer/archive/format.ts";
+import { Outbox } from "../../protocols/redis/transfer/archive/outbox.ts";
+import { Recorder } from "../../protocols/redis/transfer/archive/recorder.ts";
+import { findMoment, restoreTo } from "../../protocols/redis/transfer/archive/restoration.ts";
+import { Uploader } from "../../protocols/redis/transfer/archive/uploader.ts";
+import { RdbFile } from "../../protocols/redis/transfer/files/rdb_reader.ts";
+import { Selection } from "../../protocols/redis/transfer/keys.ts";
+import { encodeCommands } from "../../protocols/redis/wire/build_request.ts";
+import { Folder } from "../support/transfers.ts";
+import { until } from "../support/until.ts";
+
+/** The times of these tests count from here. */
+const START = Date.parse("2020-01-01T00:00Z");
+
+class Archive extends AsyncDisposableStack {
+  readonly name = "archive";
+  readonly objects = new Map<string, Uint8Array>();
+  readonly notices: string[] = [];
+  readonly folder = this.use(new Folder()).path;
+  readonly progress = Object.assign(this.use(new Progress()), {
+    notice: (text: string) => void this.notices.push(text),
+  });
+  requests = 0;
+
+  put = (name: string, bytes: Uint8Array) => this.#answer(void this.objects.set(name, bytes));
+  get = (name: string) => this.#answer(this.objects.get(name));
+  list = () => this.#answer([...this.objects.keys()]);
+  remove = (name: string) => this.#answer(void this.objects.delete(name));
+  #answer<T>(result: T): Promise<T> {
+    this.requests++;
+    return Promise.resolve(result);
+  }
+
+  get catalog(): Catalog {
+    return new Catalog(this.objects.keys());
+  }
+  nameOf(kind: string, time: number): string {
+    return this.objects.keys().find((name) => name.startsWith(`${kind}-${START + time}-`))!;
+  }
+  /** Returns `a=1 b=2`. */
+  async at(time: number, isFlush = false): Promise<string> {
+    const { folder, progress, catalog } = this;
+    const [path, selection] = [`${folder}/out.rdb`, new Selection()];
+    const moment = await findMoment(this, catalog, START + time, isFlush);
+    await restoreTo(path, catalog, moment, { store: this, folder, progress, selection, isForValkey: false });
+    const entries = (await Array.fromAsync((await RdbFile.check(path, selection)).entries())).flat();
+    return entries.map(({ key, body }) => `${decode(key)}=${decode(new PayloadReader(body).string())}`).sort().join(
+      " ",
+    );
+  }
+
+  async follower({ retainMs = 1e9, bytesMax = Infinity, cluster = "one" } = {}) {
+    const options = {
+      retainMs,
+      bytesMax,
+      intervalMs: 0,
+      notice: this.progress.notice,
+      signal: new AbortController().signal,
+    };
+    const outbox = this.use((await Outbox.open(`${this.folder}/${crypto.randomUUID()}`, options))!);
+    const recorder: Recorder = new Recorder(outbox, { ...options, discard: (names) => uploader.discard(names) });
+    const uploader = new Uploader(this, outbox, recorder, options);
+    recorder.source = { cluster, datacenter: "dc", nodes: [] };
+    recorder.setup = { settings: {} };
+    const upload = async () => {
+      while (await uploader.step());
+    };
+    const change = async (time: number, line?: string, deletions = 0) => {
+      const body = encodeCommands(line === undefined ? [] : [line.split(" ")]);
+      const flush = line === "FLUSHALL" ? line : undefined;
+      await recorder.add({ type: "changes", time: START + time, cursor: `c${time}`, deletions, flush, body });
+      await recorder.sealIfDue();
+    };
+    /** A snapshot in which the key `a` has this digit. */
+    const snapshot = async (time: number, digit: number, completeAt = time) => {
+      const out = new ByteWriter();
+      out.copy(headerOf(10));
+      writeEntry({ database: 0, key: encode("a"), type: 0, body: encode(`\x01${digit}`), expiresAt: 0 }, out);
+      await recorder.add({ type: "snapshot", time: START + time, cursor: `c${time}`, body: NO_BYTES });
+      await recorder.add({ type: "keys", body: out.take() });
+      await recorder.add({ type: "complete", time: START + completeAt, body: NO_BYTES });
+    };
+    return { recorder, uploader, outbox, upload, change, snapshot };
+  }
+}
+
+Deno.test("an archive restores each moment, the state before a flush, and no time that it lacks", async () => {
+  await using archive = new Archive();
+  const { change, snapshot, upload, recorder } = await archive.follower();
+  await snapshot(0, 1, 150);
+  await change(100, "INCR a");
+  await change(200, `SET b 1 PXAT ${START + 500}`);
+  await change(900);
+  for (const line of ["INCR a", "FLUSHALL", "INCR a"]) await change(1000, line);
+  await recorder.add({ type: "gap", reason: "the logs are too short", body: NO_BYTES });
+  await snapshot(2000, 7);
+  await upload();
+  for (
+    const [time, state] of [[200, "a=2 b=1"], [499, "a=2 b=1"], [500, "a=2"], [1000, "a=1"], [Infinity, "a=7"]] as const
+  ) {
+    assertEquals(await archive.at(time), state, String(time));
+  }
+  assertEquals([await archive.at(1000, true), await archive.at(Infinity, true)], ["a=3", "a=3"]);
+  await assertRejects(() => archive.at(999, true), Error, "has no flush at");
+  await assertRejects(() => archive.at(100), Error, "the archive begins at");
+  await assertRejects(() => archive.at(1001), Error, "the logs are too short");
+  await assertRejects(() => archive.at(2001), Error, "the archive ends at");
+});
+
+Deno.test("an idle follower sends no request, and counts as current only while all changes are stored", async () => {
+  await using archive = new Archive();
+  const { change, snapshot, upload, uploader, recorder } = await archive.follower({ retainMs: 1 });
+  await snapshot(0, 1);
+  await change(100, "INCR a");
+  await upload();
+  const { requests } = archive;
+  for (const time of [200, 1e9]) await change(time);
+  await upload();
+  assertEquals([archive.requests, uploader.storedUntil, recorder.beginsSnapshot()], [requests, START + 1e9, false]);
+  await change(2e9, "INCR a");
+  assertEquals(uploader.storedUntil, START + 100);
+});
+
+Deno.test("a damaged or missing object is an error, unless an earlier snapshot can replace it", async () => {
+  await using archive = new Archive();
+  const { change, snapshot, upload } = await archive.follower();
+  await snapshot(0, 1);
+  for (const time of [100, 200, 300]) await change(time, "INCR a");
+  await snapshot(400, 4);
+  await upload();
+  const check = async () => (await checkArchive(archive, archive.catalog, archive.progress)).problems;
+  assertEquals(await check(), []);
+  archive.objects.get(archive.nameOf("keys", 400))![30]! ^= 1;
+  assertEquals(await archive.at(400), "a=4");
+  archive.objects.get(archive.nameOf("changes", 200))![30]! ^= 1;
+  await assertRejects(() => archive.at(400), Error, "is damaged");
+  archive.objects.delete(archive.nameOf("changes", 100));
+  await assertRejects(() => archive.at(250), Error, "is missing");
+  assertEquals((await check()).map((text) => /is (\w+)/.exec(text)![1]), ["damaged", "damaged", "missing"]);
+});
+
+Deno.test("two followers fork the chain, and one takes a snapshot when the other has deleted its objects", async () => {
+  await using archive = new Archive();
+  const [first, second] = [await archive.follower({ retainMs: 1000 }), await archive.follower({ retainMs: 0 })];
+  await first.snapshot(0, 1);
+  await first.upload();
+  second.recorder.resume(structuredClone(first.recorder.tip!));
+  for (const [skew, { change, upload }] of [first, second].entries()) {
+    await change(100 + skew, "INCR a");
+    await change(200, "FLUSHALL");
+    await change(300 + skew, "INCR a");
+    await upload();
+  }
+  assertEquals([await archive.at(150), await archive.at(301)], ["a=2", "a=1"]);
+  assertEquals((await Array.fromAsync(findFlushes(archive, archive.catalog))).length, 1);
+  for (const time of [2000, 4000]) await first.snapshot(time, 1);
+  await first.upload();
+  assertEquals(archive.catalog.periods, [{ from: START + 2000, to: START + 4000 }]);
+  await second.change(5000, "INCR a");
+  await second.upload();
+  assertEquals([second.uploader.storedUntil, second.recorder.beginsSnapshot()], [undefined, true]);
+  await assertRejects(() => archive.follower({ cluster: "two" }).then(({ upload }) => upload()), OtherSource);
+});
+
+Deno.test("a full outbox pauses the recorder until an upload makes room", async () => {
+  await using archive = new Archive();
+  const { change, upload, outbox } = await archive.follower({ bytesMax: 1 });
+  await change(0, "INCR a");
+  const paused = change(100, "INCR a");
+  await until("it pauses", () => archive.notices.some((text) => text.includes("until there is room")));
+  assertEquals(outbox.count, 1);
+  await upload();
+  await paused;
+  assert(outbox.count + archive.objects.size === 2);
+});
+
+Deno.test("findBursts() finds the moment before a burst, and ignores steady deletions", async () => {
+  await using archive = new Archive();
+  const { change, snapshot, upload } = await archive.follower();
+  await snapshot(0, 1);
+  for (let i = 1; i <= 20; i++) await change(1000 * i, "DEL b", i === 8 || i === 9 ? 5000 : 200);
+  await upload();
+  assertEquals(await findBursts(archive, archive.catalog), [{ from: START + 7999, to: START + 9000, keys: 10_000 }]);
+});

@@ -1,0 +1,59 @@
+import { assertEquals, assertThrows } from "@std/assert";
+import { ByteWriter, decode, encode } from "../../../../../core/lib/bytes.ts";
+import { PayloadReader, writeString } from "../../../../../protocols/redis/engine/dump/encoding.ts";
+import { Type } from "../../../../../protocols/redis/engine/dump/payload.ts";
+import { type Entry, payloadOf } from "../../../../../protocols/redis/engine/dump/rdb_file.ts";
+import { ChangeReplay } from "../../../../../protocols/redis/transfer/archive/change_replay.ts";
+import { Selection } from "../../../../../protocols/redis/transfer/keys.ts";
+import { encodeCommands } from "../../../../../protocols/redis/wire/build_request.ts";
+
+/** Entries are written as `database key value [expiry time]`. The value `module` has the type of a module. */
+function entryOf(text: string): Entry {
+  const [database, key, value, expiresAt = 0] = text.split(" ");
+  const out = new ByteWriter();
+  writeString(encode(value!), out);
+  const type = value === "module" ? Type.Module : Type.String;
+  return { database: Number(database), key: encode(key!), type, body: out.take(), expiresAt: Number(expiresAt) };
+}
+
+function replayed(snapshot: string, changes: string, pattern?: string): string {
+  const replay = new ChangeReplay(new Selection(pattern));
+  const wordOf = (word: string) => word === "PAYLOAD" ? payloadOf(entryOf("0 k module")) : word;
+  const bytes = encodeCommands(changes.split(", ").map((line) => line.split(" ").map(wordOf)));
+  replay.survey(bytes);
+  const passed = replay.load(snapshot.split(", ").map(entryOf), []);
+  replay.apply(bytes);
+  return [passed, ...replay.entries()].flat().map(({ database, key, type, body, expiresAt }) => {
+    const value = decode(new PayloadReader(body).string());
+    assertEquals(type === Type.Module, value === "module");
+    return `${database} ${decode(key)} ${value} ${expiresAt || ""}`.trim();
+  }).sort().join(", ");
+}
+
+Deno.test("ChangeReplay applies flushes and swaps to the keys that no command names, too", () => {
+  assertEquals(replayed("0 a 1, 0 b 1, 1 c 1", "SWAPDB 0 1, SELECT 1, INCR a, SELECT 0, FLUSHDB"), "1 a 2, 1 b 1");
+  assertEquals(replayed("0 a 1, 3 b 1", "INCR a, FLUSHALL, INCR a"), "0 a 1");
+  assertEquals(replayed("0 a 1, 2 a 5, 0 b 7", "MOVE a 2, COPY b c DB 2"), "0 a 1, 0 b 7, 2 a 5, 2 c 7");
+});
+
+Deno.test("ChangeReplay lets no key expire by today's clock, and skips what failed at the primary", () => {
+  assertEquals(replayed("0 a 1 1000", "INCR a, LPUSH a x, PERSIST a, SET b 1 PXAT 5, INCR b"), "0 a 2, 0 b 2 5");
+});
+
+Deno.test("ChangeReplay finds keys that aren't selected or declared", () => {
+  assertEquals(replayed("0 old 1, 0 other 2", "RENAME old new", "n*"), "0 new 1");
+  assertEquals(replayed("0 a 1", "EVAL redis.call('INCR','a') 0"), "0 a 2");
+});
+
+Deno.test("ChangeReplay keeps the values of modules, and refuses only the keys that their commands have changed", () => {
+  assertEquals(
+    replayed("0 a module, 0 b module", "RENAME a c, PEXPIREAT c 9, RESTORE d 0 PAYLOAD, FT.CREATE index"),
+    "0 b module, 0 c module 9, 0 d module",
+  );
+  const changes = "JSON.MSET x $ 1 a $ 1, DEL x, RENAME a c";
+  assertThrows(() => replayed("0 a module", changes), Error, `can't restore "c": JSON.MSET`);
+  assertEquals(replayed("0 a module, 0 b 1", changes, "b"), "0 b 1");
+  assertEquals(replayed("0 a module", `${changes}, SET c 1`), "0 c 1");
+  assertThrows(() => replayed("0 b 1", "CL.THROTTLE a", "b"), Error, "can't replay CL.THROTTLE");
+  assertThrows(() => replayed("0 b 1", "EVAL redis.call('JSON.SET','a') 0"), Error, "can't replay EVAL");
+});
