@@ -24,7 +24,7 @@ import { assert } from "../lib/assert.ts";
 import { ByteWriter } from "../lib/bytes.ts";
 import type { Clock } from "../system/clock.ts";
 import { Consistency } from "../pipeline/consistency.ts";
-import { describeClient, describeFlush, isFlush } from "../pipeline/flushes.ts";
+import { describeClient, describeFlush, isFlush, swappedBy } from "../pipeline/flushes.ts";
 import type { NodeView } from "../reports/node_view.ts";
 import { Pool } from "../lib/pool.ts";
 import { After, type Protocol } from "../contracts/protocol.ts";
@@ -89,6 +89,8 @@ export interface CoordinatorParts {
   readonly logs?: Pick<SpanParts, "router" | "random" | "partitioner" | "limitMs" | "stepBytesMax" | "advice">;
   readonly sampler?: PipelineSampler | undefined;
   readonly privateCopies?: PrivateCopies | undefined;
+  /** Called with each database of a client's SWAPDB. */
+  onSwap?(database: number): void;
   /** Called when a replica has missed a write that others may have. */
   onMissedWrite(replica: Replica, failure: Failure): void;
 }
@@ -259,10 +261,12 @@ export class Coordinator implements RequestSink {
     }
   }
 
-  #recordFlush({ command, database, scope }: Request, { remote, session }: Client, { action }: Plan): void {
+  #recordFlush(request: Request, { remote, session }: Client, { action }: Plan): void {
+    const { command, database, scope } = request;
     if (scope !== Scope.Ring || action === Action.Answer || action === Action.Refuse) return;
     const text = `received ${describeFlush(command, database)}`;
     this.#parts.node.eventLog.record("flush", text, describeClient(remote, session));
+    for (const swapped of swappedBy(request)) this.#parts.onSwap?.(swapped);
   }
 
   /** Returns the form in which a script request is sent, adapted to the client's user and to a sharded keyspace. */

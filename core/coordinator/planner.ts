@@ -40,6 +40,7 @@ import { type ClusterView, isUnready } from "./cluster_view.ts";
 import type { Reader } from "./latest_read.ts";
 import { Feature, type VersionGate } from "../contracts/cluster_version.ts";
 import { type ScanStep, scanSteps } from "./scan.ts";
+import { swappedBy } from "../pipeline/flushes.ts";
 
 export const Action = {
   /** This node answers the request itself. */
@@ -371,11 +372,11 @@ export class Planner {
 
   /** Datastores swap their databases in constant time. Where that would be wrong, a transaction copies the keys. */
   #planSwap(request: Request, session: Session, cluster: ClusterView, plan: Plan): void {
-    const { hasDatabaseRule } = this.#partitioner;
+    const isGrouped = swappedBy(request).some((database) => this.#partitioner.groupsDatabase(database));
     plan.keys.clear();
-    plan.runsAtCoordinator = (hasDatabaseRule || sharesDatastores(cluster)) && this.runsAtCoordinator(request, cluster);
+    plan.runsAtCoordinator = (isGrouped || sharesDatastores(cluster)) && this.runsAtCoordinator(request, cluster);
     if (plan.runsAtCoordinator) this.#planSpan(request, session, plan);
-    else if (hasDatabaseRule) plan.refuse(differentPlaces);
+    else if (isGrouped) plan.refuse(differentPlaces);
     else this.#planAllNodes(request, session, cluster, plan);
   }
 

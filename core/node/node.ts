@@ -275,6 +275,7 @@ export class Node implements NodeView {
       sampler,
       privateCopies: options.privateCopies,
       times: { tick, clock, limitMs },
+      onSwap: (database) => this.autoGrouping.noteSwap(database),
       onMissedWrite: (replica, failure) => missedWrites.add(replica, failure),
     });
     this.refetch = new Refetch((name) => {

@@ -30,6 +30,8 @@ export interface GroupFigures {
 export interface GroupingReport {
   /** True while a backup or a verification runs, which a move of keys would restart. */
   readonly isBusy: boolean;
+  /** The databases that clients have swapped. Nodes pass them on, so they outlast a rolling restart. */
+  readonly swapped?: readonly number[] | undefined;
   /** Only while the ring has a single range. */
   readonly learned?: LearnedGroups | undefined;
   /** Only in reports to the planning node: the samples since the last such report. */
@@ -42,6 +44,7 @@ export interface GroupingReport {
 
 export const groupingReportSchema: GenericSchema<GroupingReport> = object({
   isBusy: boolean(),
+  swapped: optional(array(number())),
   learned: optional(learnedGroupsSchema),
   samples: optional(
     array(

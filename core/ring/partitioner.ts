@@ -96,6 +96,12 @@ export class Partitioner {
     };
   }
 
+  /** True if a rule or an automatic group keeps this database together, or is gathering or spreading it. */
+  groupsDatabase(database: number): boolean {
+    return this.rules.some((rule) => rule.database === database) ||
+      [this.#index, this.#nextIndex].some((index) => index?.ofDatabase(database) !== undefined);
+  }
+
   /** Returns the token of the key `bytes[start, end)`. A key whose hash tag is empty is hashed whole. */
   tokenOf(bytes: Uint8Array, start: number, end: number, database: number): number {
     if (this.rules.length === 0) return this.#hashOf(bytes, start, end, database);

@@ -221,3 +221,20 @@ Deno.test("a file system's database becomes a group, which survives a restart", 
   for (const key of inodes) assertEquals(await next.call("MOVE", key, 0), "1");
   assertEquals(await cluster.call(2, "EXISTS", ...inodes), `${files}`);
 });
+
+Deno.test("a database's group doesn't slow down SWAPDB of others, and ends with its own", async () => {
+  await using cluster = await start(racks(2, 2), { conf: { databases: 3 } });
+  const keys = await fill(cluster, 0, 20, 1);
+  nodeOf(cluster, 0).logs.ring.requestRegrouping([{ names: [], prefixes: [], place: 5, database: 1 }]);
+  await untilGrouped(cluster);
+  const copiesKeys = async (...databases: number[]) => {
+    const { stats, stats: { spanning_requests: before } } = nodeOf(cluster, 3);
+    assertEquals(await cluster.call(3, "SWAPDB", ...databases), "OK");
+    return stats.spanning_requests > before;
+  };
+  assertEquals([await copiesKeys(0, 2), await copiesKeys(2, 1)], [false, true]);
+  await cluster.clock.until(() => nodeOf(cluster, 0).topology.groups === undefined, 15_000);
+  await untilGrouped(cluster);
+  assertMatch(statusAt(cluster, 0)[0]!.text, /of database 1 .* spread again: SWAPDB/);
+  assertEquals([await copiesKeys(1, 0), await cluster.call(0, "EXISTS", ...keys)], [false, "20"]);
+});

@@ -37,8 +37,8 @@ import { type Conditions, GroupPlanner } from "./group_planner.ts";
 import { PERIOD_MS, RecentUses } from "./recent_uses.ts";
 import { Sampler, thin } from "./sampler.ts";
 
-/** Limits the samples in one report, which can have 64 KB in all. */
-const REPORTED = { samples: 96, bytes: 24 * 1024, refusals: 3 };
+/** Limits the parts of one report, which can have 64 KB in all. */
+const REPORTED = { samples: 96, bytes: 24 * 1024, refusals: 3, swapped: 256 };
 /** A move is recent for `ms`. At most `any` are requested in that time, even if all of them are cancelled. */
 const MOVES = { any: 12, ms: 600_000 };
 /** A request for a regrouping that hasn't begun after this time is withdrawn, because its reasons are outdated. */
@@ -78,6 +78,7 @@ export class AutoGrouping {
   /** Why a census has failed last. It is logged once. */
   #censusError: string | undefined;
   #periodEnd = -Infinity;
+  readonly #swapped = new Set<number>();
   /** When this node requested its latest moves. */
   #movedAt: readonly number[] = [];
 
@@ -113,13 +114,18 @@ export class AutoGrouping {
     const { measured, refusals } = this.#planner ?? {};
     return {
       isBusy: verifier.report?.state === "running" || dataStore.snapshots?.isOpen === true,
+      swapped: this.#swapped.size > 0 ? [...this.#swapped] : undefined,
       learned: this.#isSingleRange ? map.map?.learned : undefined,
       measured: measured && { digest: digestOf(automaticText(measured.groups)), figures: measured.figures },
       refusals: refusals?.slice(0, REPORTED.refusals),
     };
   }
-  receive({ samples, learned }: GroupingReport): void {
+  noteSwap(database: number): void {
+    if (this.#swapped.size < REPORTED.swapped) this.#swapped.add(database);
+  }
+  receive({ samples, learned, swapped = [] }: GroupingReport): void {
     const { map } = this.#node;
+    for (const database of swapped) this.noteSwap(database);
     if (samples !== undefined) this.#planner?.add(samples);
     if (learned !== undefined && learned.version > (map.map?.learned?.version ?? 0)) map.useLearned(learned);
   }
@@ -208,6 +214,7 @@ export class AutoGrouping {
     void this.#plan({
       mayMove: this.#isSingleRange || reports.every(({ grouping }) => !grouping!.isBusy),
       recentMoves: moves,
+      swapped: [...this.#swapped],
       allowsDatabases: this.#node.logs.version.allows(Feature.DatabaseGroups),
     });
   }

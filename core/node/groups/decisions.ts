@@ -19,6 +19,8 @@ export interface Situation extends Observed {
   readonly mayMove: boolean;
   /** False while a member's release doesn't know databases as groups. */
   readonly allowsDatabases: boolean;
+  /** The databases that clients swap. As groups, they would make SWAPDB copy their keys. */
+  readonly swapped: readonly number[];
 }
 
 /** A group that isn't formed or is dissolved, although its keys are used together. */
@@ -55,6 +57,11 @@ const REASONS = {
   move: "too few requests would benefit from moving them",
 } as const;
 const TOO_MANY = "the limit of automatic groups is reached";
+const SWAPPED = "SWAPDB would have to copy them";
+
+export function isSwapped({ database }: Shape, { swapped }: Pick<Situation, "swapped">): boolean {
+  return database !== undefined && swapped.includes(database);
+}
 
 /** A quick test that needs no census. If it is false, no group forms. */
 export function hasScatteredKeys(traffic: Traffic): boolean {
@@ -101,7 +108,8 @@ function reasonOf(terms: Estimate): string {
   return REASONS[(["move", "data", "room", "load"] as const).reduce((a, b) => terms[b] > terms[a] ? b : a)];
 }
 
-function endGroups({ groups, savings, uses }: Situation, now: Layout): { kept: Layout; dissolved: Refusal[] } {
+function endGroups(situation: Situation, now: Layout): { kept: Layout; dissolved: Refusal[] } {
+  const { groups, savings, uses } = situation;
   let kept = now;
   const dissolved: Refusal[] = [];
   const used = new Set(uses.map(now.groupServing));
@@ -109,6 +117,11 @@ function endGroups({ groups, savings, uses }: Situation, now: Layout): { kept: L
   const ofAll = estimate(now, new Layout(now.observed, []), now);
   // The largest first, because the others may fit without it.
   for (const [i, group] of [...groups.entries()].sort(([a], [b]) => bytes[b]! - bytes[a]!)) {
+    if (isSwapped(group, situation) && estimate(now, kept, kept.without(group)).move < Infinity) {
+      kept = kept.without(group);
+      dissolved.push({ group, reason: SWAPPED, isDissolved: true });
+      continue;
+    }
     // A shortcut: this group would pay for the imbalance of all.
     if (gainOf({ ...ofAll, saved: savings[i]!, move: 0 }, 1) >= 0) continue;
     const without = kept.without(group);
@@ -158,6 +171,7 @@ function tryShape(
   if (situation.banned.some(isRelated) || (shape.database !== undefined && !situation.allowsDatabases)) {
     return undefined;
   }
+  if (isSwapped(shape, situation)) return SWAPPED;
   if (!isWhole && situation.free.length > BY_ID_RANGES_MAX) return `the ring has more than ${BY_ID_RANGES_MAX} ranges`;
   const isInside = (group: AutomaticGroup) =>
     before.itemsOf(group).length > 0 && before.itemsOf(group).every(({ database }) => database === shape.database);

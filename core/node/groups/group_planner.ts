@@ -9,7 +9,15 @@ import type { Topology } from "../../ring/topology.ts";
 import type { Clock } from "../../system/clock.ts";
 import type { Logger } from "../../system/logger.ts";
 import type { Census } from "./census.ts";
-import { decide, hasScatteredKeys, measureGroups, type Refusal, rememberSaving, type Situation } from "./decisions.ts";
+import {
+  decide,
+  hasScatteredKeys,
+  isSwapped,
+  measureGroups,
+  type Refusal,
+  rememberSaving,
+  type Situation,
+} from "./decisions.ts";
 import type { Observed, Traffic } from "./layout.ts";
 import { RecentUses } from "./recent_uses.ts";
 
@@ -33,7 +41,7 @@ export interface PlannerParts {
   takeCensus(known: readonly KeyName[]): Promise<Census>;
 }
 
-export type Conditions = Pick<Situation, "mayMove" | "recentMoves" | "allowsDatabases">;
+export type Conditions = Pick<Situation, "mayMove" | "recentMoves" | "allowsDatabases" | "swapped">;
 
 export class GroupPlanner {
   /** The figures of the groups that were examined last. */
@@ -80,7 +88,8 @@ export class GroupPlanner {
     const searches = conditions.mayMove && clock.now() >= this.#searchAt && hasScatteredKeys(traffic);
     if (!searches && groups.length === 0) return groups;
     const isFresh = await this.#refreshCensus(topology, traffic);
-    const isDue = isFresh || clock.now() - this.#examinedAt >= IDLE_MS;
+    const isDue = isFresh || clock.now() - this.#examinedAt >= IDLE_MS ||
+      groups.some((group) => isSwapped(group, conditions));
     if (!searches && !isDue && this.measured?.groups === groups) return groups;
 
     const { keys, free } = this.#census!;

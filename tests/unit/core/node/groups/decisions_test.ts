@@ -25,7 +25,7 @@ const whole = (prefix: string, place = 1): AutomaticGroup => ({ names: [], prefi
 /** Unless `savings` are given, groups have always saved what they save now. */
 function situation(given: Partial<Situation>): Situation {
   const ring = { hash: hashByName.murmur, rangeOf: (token: number) => token >>> 31, free: [2048 * MB, 2048 * MB] };
-  const conditions = { banned: [], recentMoves: 0, mayMove: true, allowsDatabases: true };
+  const conditions = { banned: [], recentMoves: 0, mayMove: true, allowsDatabases: true, swapped: [] };
   const observed = { groups: [], uses: [], stored: [], ...conditions, ...ring, ...given };
   return { savings: measureGroups(observed).map(({ saving }) => saving), ...observed };
 }
@@ -181,6 +181,11 @@ Deno.test("decide() demands more of each further move, and waits for a backup or
   assertEquals([0, 10].map((recentMoves) => formed({ uses: queue("a"), recentMoves }).length), [1, 0]);
   assertEquals(formed({ uses: queue("a"), mayMove: false }), []);
   assertEquals(formed({ uses: files(1), allowsDatabases: false }), ['"d*", "i*", "totalInodes" and 1 more']);
+});
+
+Deno.test("decide() groups the keys of a database that clients swap by their names", () => {
+  assertEquals(formed({ uses: files(1), swapped: [0, 1] }), ['"d*", "i*", "totalInodes" and 1 more']);
+  assertEquals(formed({ uses: files(1), swapped: [0, 2] }), ["of database 1"]);
 });
 
 Deno.test("decide() chooses a node with room, and refuses a group that is too large or too busy", () => {

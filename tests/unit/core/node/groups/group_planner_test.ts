@@ -31,7 +31,12 @@ Deno.test("GroupPlanner ends a group within an hour of its last use, without a c
     for (const end = now + minutes * 60_000; now < end; now += PERIOD_MS) {
       planner.add(Array.from({ length: requests }, (_, i) => ({ database: 0, keys: ["q:wait", `q:${i}`], count: 10 })));
       planner.endPeriod(now);
-      groups = await planner.plan(groups, topology, { mayMove: true, recentMoves: 0, allowsDatabases: true });
+      groups = await planner.plan(groups, topology, {
+        mayMove: true,
+        recentMoves: 0,
+        allowsDatabases: true,
+        swapped: [],
+      });
     }
     return groups.length;
   };
