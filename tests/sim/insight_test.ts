@@ -48,6 +48,15 @@ for (const fault of ["crash", "partition"]) {
   });
 }
 
+Deno.test("the elections of a move accuse no node", async () => {
+  await using cluster = await start(2);
+  const before = eventsAt(cluster, 0, "primary").length;
+  nodeOf(cluster, 0).groupedKeys.change("q:", true);
+  await cluster.clock.run(8000);
+  const causes = eventsAt(cluster, 0, "primary").slice(0, -before).map((text) => text.split(": ").at(-1));
+  assertEquals(new Set(causes), new Set(["a start or a ring change began a new log"]));
+});
+
 Deno.test("flushes and changes of settings name their client, and outlive their node", async () => {
   await using cluster = await start();
   await (await cluster.connect(1)).pipeline([

@@ -12,6 +12,7 @@ export interface FormerPrimary {
 
 /** `former` is undefined if the winner knows of no other node that was the primary. */
 export function causeOfElection(kind: Victory["kind"], former: FormerPrimary | undefined): string {
+  if (kind === "first") return "a start or a ring change began a new log";
   // With another former primary, the renewal has followed right after a failover.
   if (kind === "renewal" && former === undefined) return "it was re-elected after its followers changed";
   if (former === undefined) {

@@ -24,10 +24,13 @@ interface Ballot {
   readonly refusals: Map<number, { readonly promised: number; readonly primary: number | undefined }>;
 }
 
-/** An election that a replica has won: as the primary, at the primary's request, or while it heard no primary. */
+/**
+ * An election that a replica has won: as the primary, at the primary's request, as the first one of its log, or while
+ * it heard no primary.
+ */
 export interface Victory {
   readonly epoch: number;
-  readonly kind: "renewal" | "handover" | "vacancy";
+  readonly kind: "renewal" | "handover" | "first" | "vacancy";
 }
 
 /** How long an extended election timeout stays in effect, in units of `primaryTimeout`. */
@@ -337,7 +340,8 @@ export class Election {
     if (isDegraded && log.isCopying) return;
     // If another replica elected this one, its own election may still be open, with answers that name an old primary.
     this.#ballot = undefined;
-    this.victory = { epoch, kind: isPrimary ? "renewal" : isHandover ? "handover" : "vacancy" };
+    const vacancy = log.epoch.epoch === 0 ? "first" : "vacancy";
+    this.victory = { epoch, kind: isPrimary ? "renewal" : isHandover ? "handover" : vacancy };
     primary.begin(epoch, isDegraded, isPreferredPrimary);
   }
 }
