@@ -194,7 +194,8 @@ testWith([BROWSER], "/ui counts machines, and has the verdict of dynomite status
   const { page } = await browser.open(server.address);
   await page.locator("#health-tile[data-tone=good]").waitFor();
   for (const place of ["#health-value", ".ring-status"]) await untilText(page, place, "1 of 1 up");
-  assertMatch(await text(page, "#nodes-body"), /a worker 2.*1 entry/);
+  assertMatch(await text(page, "#nodes-body"), /^a \(2 workers\).*100.*%.*1 entry/);
+  assertEquals(await page.locator("#nodes-body tr").count(), 1);
   made.topology = { ...made.topology, copies: 3 };
   await page.locator("#health-tile[data-tone=busy]").waitFor();
   await untilText(page, "#notices", "dc1 has 1 of 3 copies. Add 2 nodes with --join.");

@@ -17,12 +17,13 @@ export function nodeId(datacenter, rack, node) {
 
 /**
  * Returns a function that gives the name of a node. If several nodes have the same name, because they run on one host,
- * it gives the location in the cluster instead: `rack2`, `dc1 rack2 node1`. A worker also has its number.
+ * it gives the location in the cluster instead: `rack2`, `dc1 rack2 node1`.
  *
  * @param {TopologyBody} topology
+ * @param {boolean} namesWorkers whether a worker also has its number
  * @returns {(node: { readonly name: string, readonly host: string, readonly port: number }) => string}
  */
-export function namer({ datacenters }) {
+export function namer({ datacenters }, namesWorkers = true) {
   const racks = datacenters.flatMap((datacenter) => datacenter.racks.map((rack) => ({ datacenter, rack })));
   const isLarge = racks.some(({ rack }) => new Set(rack.nodes.map(machineOf)).size > 1);
   /** @type {Map<string, Set<string>>} the machines with each name */
@@ -35,7 +36,10 @@ export function namer({ datacenters }) {
       named.set(node.name, (named.get(node.name) ?? new Set()).add(machineOf(node)));
       const number = isLarge ? [`node${machines.indexOf(machineOf(node)) + 1}`] : [];
       const place = [...datacenters.length > 1 ? [datacenter.name] : [], rack.name, ...number].join(" ");
-      labels.set(`${node.host}:${node.port}`, { place, suffix: node.worker ? ` worker ${node.worker}` : "" });
+      labels.set(`${node.host}:${node.port}`, {
+        place,
+        suffix: namesWorkers && node.worker ? ` worker ${node.worker}` : "",
+      });
     }
   }
   return ({ name, host, port }) => {

@@ -1,9 +1,9 @@
 // @ts-check
 /// <reference lib="dom" />
-/** The table of nodes: the content of the ring, and this node's links to each peer. */
+/** The table of machines: the content of the ring, and this node's links to each peer. */
 import { byId, element, setText, syncRows } from "./dom.js";
 import { count, duration, NONE, percent, rate, span } from "./format.js";
-import { machineOf } from "./machines.js";
+import { byMachine, mergeWorkers, sum } from "./machines.js";
 import { namer, nodeId } from "./node_id.js";
 import { serves } from "./node_states.js";
 import { copiedShare, isBehind, lagText } from "./replicas.js";
@@ -13,12 +13,13 @@ import { stateChip } from "./state_chip.js";
 
 /**
  * @typedef {object} Row
- * @property {string} id
+ * @property {string} id that of its first worker
+ * @property {boolean} isSelected
  * @property {string} label
  * @property {string} datacenter
  * @property {string} rack
  * @property {RingNode} node
- * @property {Peer | undefined} peer
+ * @property {readonly Peer[]} peers
  */
 
 /** The classes of the cells after the name. */
@@ -66,7 +67,7 @@ export class NodesView {
   mark(id) {
     this.#selected = id;
     this.#render();
-    const row = [...this.#body.children].find((row) => row instanceof HTMLElement && row.dataset.key === id);
+    const row = this.#body.querySelector(".selected");
     // scrollIntoView() would also scroll the page.
     const frame = this.#body.closest(".scroll");
     if (row instanceof HTMLElement && frame) frame.scrollTop = row.offsetTop - frame.clientHeight / 2;
@@ -75,19 +76,21 @@ export class NodesView {
   #render() {
     const topology = this.#topology;
     if (topology === undefined) return;
-    const nameOf = namer(topology);
+    const nameOf = namer(topology, false);
     /** @type {Row[]} */
     const all = topology.datacenters.flatMap((datacenter) =>
       datacenter.racks.flatMap((rack) =>
-        rack.nodes.map((node) => {
-          const id = nodeId(datacenter.name, rack.name, node);
+        byMachine(rack.nodes).map((workers) => {
+          const node = mergeWorkers(workers);
+          const ids = workers.map((worker) => nodeId(datacenter.name, rack.name, worker));
           return {
-            id,
-            label: nameOf(node),
+            id: nodeId(datacenter.name, rack.name, node),
+            isSelected: ids.some((id) => id === this.#selected),
+            label: `${nameOf(node)}${workers.length > 1 ? ` (${workers.length} workers)` : ""}`,
             datacenter: datacenter.name,
             rack: rack.name,
             node,
-            peer: this.#peers.get(id),
+            peers: ids.flatMap((id) => this.#peers.get(id) ?? []),
           };
         })
       )
@@ -100,8 +103,7 @@ export class NodesView {
       `${node.name} ${node.host} ${datacenter} ${rack} ${node.state}`.toLowerCase().includes(wanted)
     );
     syncRows(this.#body, rows, (row) => row.id, (row) => this.#createRow(row), (at, row) => this.#updateRow(at, row));
-    const [shown, total] = [rows, all].map((some) => new Set(some.map(({ node }) => machineOf(node))).size);
-    setText(byId("nodes-shown"), rows.length === all.length ? "" : `${shown} of ${total} nodes`);
+    setText(byId("nodes-shown"), rows.length === all.length ? "" : `${rows.length} of ${all.length} nodes`);
   }
 
   /** @param {Row} row */
@@ -120,13 +122,13 @@ export class NodesView {
    * @param {HTMLElement} at
    * @param {Row} row
    */
-  #updateRow(at, { id, label, datacenter, rack, node, peer }) {
+  #updateRow(at, { isSelected, label, datacenter, rack, node, peers }) {
     const button = at.querySelector("button");
     if (button !== null) {
       setText(button, label);
-      button.setAttribute("aria-pressed", String(id === this.#selected));
+      button.setAttribute("aria-pressed", String(isSelected));
     }
-    at.classList.toggle("selected", id === this.#selected);
+    at.classList.toggle("selected", isSelected);
     const [, state, place, address, owns, primaries, replicas, ...others] = at.children;
     if (state instanceof HTMLElement && state.dataset.state !== node.state) {
       state.dataset.state = node.state;
@@ -137,7 +139,7 @@ export class NodesView {
     if (owns) setText(owns, percent(node.ownership_percent));
     if (primaries) setText(primaries, count(node.replicas?.primaries));
     if (replicas instanceof HTMLElement) showReplicas(replicas, node);
-    const texts = trafficTexts(node, peer);
+    const texts = trafficTexts(node, peers);
     others.forEach((cell, i) => setText(cell, texts[i] ?? NONE));
   }
 }
@@ -160,11 +162,12 @@ function showReplicas(cell, node) {
 
 /**
  * @param {RingNode} node
- * @param {Peer | undefined} peer
+ * @param {readonly Peer[]} peers
  */
-function trafficTexts(node, peer) {
-  const seenMsAgo = peer?.last_heard_ms_ago ?? null;
-  const queued = peer?.links.reduce((total, { in_queue = 0, out_queue = 0 }) => total + in_queue + out_queue, 0);
+function trafficTexts(node, peers) {
+  const silences = peers.flatMap((peer) => peer.last_heard_ms_ago ?? []);
+  const seenMsAgo = silences.length === 0 ? null : Math.max(...silences);
+  const queued = sum(...peers.flatMap(({ links }) => [0, ...links.flatMap((link) => [link.in_queue, link.out_queue])]));
   const isUp = node.state !== "DOWN";
   return [
     count(node.missed_writes),
@@ -174,6 +177,6 @@ function trafficTexts(node, peer) {
     duration(isUp ? node.latency_99th : null),
     count(queued),
     seenMsAgo === null ? NONE : seenMsAgo < 1000 ? "now" : `${span(seenMsAgo / 1000)} ago`,
-    peer?.last_error ?? node.problem ?? "",
+    peers.find((peer) => peer.last_error)?.last_error ?? node.problem ?? "",
   ];
 }
