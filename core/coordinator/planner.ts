@@ -382,13 +382,14 @@ export class Planner {
 
   #planAllNodes(request: Request, session: Session, cluster: ClusterView, plan: Plan): void {
     const { racks, topology, everywhere } = cluster;
-    if (topology.nodes.length === 1) return this.#planLocal(request, cluster, plan);
+    const isLogged = cluster.logs.length > 0 && changesKeys(request.command);
+    if (topology.nodes.length === 1 && !isLogged) return this.#planLocal(request, cluster, plan);
     if (request.command.spans === Span.Keys && this.#lacksQuorum(request, session, cluster)) {
       return plan.refuse(cluster.noQuorum!);
     }
     plan.level = this.levelOf(request, session);
     if (request.command.merge === Merge.Cursor) return this.#planScan(request, cluster, plan);
-    if (cluster.logs.length > 0 && changesKeys(request.command)) {
+    if (isLogged) {
       plan.action = Action.EachLog;
       return;
     }

@@ -90,8 +90,10 @@ export function planStart(view: MembershipView): ChangePlan | undefined {
 function findFounders(view: MembershipView): readonly Announcement[] | undefined {
   const { config, desired, announcementOf } = view;
   const [id, isSingle] = [ringId(desired.nodes), isOneRack(desired.owners)];
-  if (isAgreed(config) || desired.owners.length < 2 || hasLegacyPeer(view)) return undefined;
+  if (isAgreed(config) || hasLegacyPeer(view)) return undefined;
   const nodes = desired.owners.map(announcementOf);
+  // A lone node needs a configuration only if a feed asks for a log.
+  if (nodes.length < 2 && !(desired.nodes.length === 1 && nodes[0]?.isSpanning)) return undefined;
   const fits = (node: Announcement | undefined) => node?.ring === id && (isSingle || node.offersLog);
   return nodes.every(fits) && (isSingle || canShareLogs(desired)) ? nodes as Announcement[] : undefined;
 }

@@ -505,9 +505,9 @@ export class Reconfigurator {
     this.awaited = config.number === 0 ? findAwaited(this.#membershipView, this.#wasContacted()) : undefined;
     this.mayBeJoining = config.number === 0 && this.movesKeys && !ownKeys.existedAtStart &&
       (this.topology.local.tokens.length === 0 || peers.expectsAnnouncement);
-    const hasPeers = listed.nodes.length > 1 || peers.hasNonMembers;
+    const needsRing = listed.nodes.length > 1 || peers.hasNonMembers || this.#parts.status().isSpanning;
     const isOutside = !isAgreed(config) || topology.local.tokens.length === 0;
-    const needsKeyCheck = config.phase === Phase.None && isOutside && hasPeers && this.movesKeys && peers.allMoveKeys;
+    const needsKeyCheck = config.phase === Phase.None && isOutside && needsRing && this.movesKeys && peers.allMoveKeys;
     if (needsKeyCheck) ownKeys.check();
     else if (ownKeys.wasChecked || config.number > 0) ownKeys.forget();
   }
