@@ -39,6 +39,8 @@ export const Feature = {
   MessageStreams: 6,
   /** Effects use commands of Redis 8.8 in place of whole values (protocols/redis/effects/later_streams.ts). */
   LaterEffects: 6,
+  /** Feeds read the logs, in which a finished transaction differs from an aborted one (replication/feed). */
+  CommittedFeed: 6,
 } as const satisfies Record<string, Version>;
 
 export interface VersionGate {

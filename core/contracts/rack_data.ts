@@ -2,6 +2,8 @@
 import type { Reply } from "../pipeline/reply.ts";
 import type { Request } from "../pipeline/request.ts";
 import type { ArchivedBytes } from "../system/log_archive.ts";
+import type { FeedLogs } from "./change_feed.ts";
+import type { Replica } from "./replica.ts";
 
 /** Why bytes couldn't be written to a `Spool`. */
 export class SpoolError {
@@ -46,4 +48,7 @@ export interface RackData {
   readonly isCurrent: boolean;
   readonly owns: (key: Uint8Array, database: number) => boolean;
   readonly openSpool: () => Spool;
+  readonly logs: FeedLogs;
+  /** This node's datastore. */
+  readonly store: Pick<Replica, "send">;
 }

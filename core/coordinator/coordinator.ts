@@ -627,6 +627,10 @@ export class Coordinator implements RequestSink {
     if (outcome === undefined) this.#sendToEachLog(request, level, this.cluster, replies, number);
     else pass(outcome, replies, number);
   }
+  /** What a cross-shard request needs that has no client. */
+  get spanParts(): SpanParts | undefined {
+    return this.#logs;
+  }
   async #beginSnapshots(request: Request, level: Consistency, replies: ReplyQueue, number: number): Promise<void> {
     const { order } = replies;
     order.isExclusive = true;

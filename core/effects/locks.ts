@@ -41,7 +41,7 @@ export interface RecordChange {
   /** The hash with the records. `name` is the field. */
   readonly records: KeyName;
   readonly name: string;
-  /** Undefined deletes the record. */
+  /** Undefined deletes the record. With `commands`, that finishes the transaction, which the log must show. */
   readonly value: Uint8Array | undefined;
   /** The expiry times to set; Infinity removes a key's expiry time. */
   readonly times: readonly ExpiringKey[];

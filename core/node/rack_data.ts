@@ -10,23 +10,23 @@ import type { Replication } from "../replication/replication.ts";
 import { Reply } from "../pipeline/reply.ts";
 import type { Request } from "../pipeline/request.ts";
 import type { Partitioner } from "../ring/partitioner.ts";
-import type { Topology, TopologyNode } from "../ring/topology.ts";
+import type { TopologyNode } from "../ring/topology.ts";
 import { ArchiveFile } from "../system/archive_file.ts";
 import { silentLogger } from "../system/logger.ts";
 import { addressOf } from "../system/transport.ts";
 import type { ClientAddresses } from "./client_addresses.ts";
 import type { GroupedKeys } from "./grouped_keys.ts";
 import { digestOf } from "../contracts/precedence.ts";
+import { feedLogsOf, type FeedNode } from "./feed_logs.ts";
 
-interface RackNode {
+interface RackNode extends FeedNode {
   readonly parts: { readonly dataFolder?: string | undefined; readonly readCapacity?: (() => Capacity) | undefined };
-  readonly topology: Topology;
   readonly partitioner: Partitioner;
   readonly peers: Peers;
-  readonly logs: Pick<Replication, "hasLogs" | "status">;
+  readonly dataStore: RackData["store"];
+  readonly logs: FeedNode["logs"] & Pick<Replication, "status">;
   readonly groupedKeys: Pick<GroupedKeys, "statuses">;
   readonly clientAddresses: Pick<ClientAddresses, "isReady">;
-  readonly reachability: { readonly isCutOff: boolean };
   stateOf(address: string): string;
 }
 
@@ -82,6 +82,10 @@ export function rackDataOf(node: RackNode): RackData {
         owners.length > 0 && owners.every(isUsable) && logs.status.faults.size === 0;
     },
     owns: (key, database) => ownsKey(key, node, database),
+    get store() {
+      return node.dataStore;
+    },
+    logs: feedLogsOf(node, askAt),
     openSpool: () => openSpool(node.parts.dataFolder, node.parts.readCapacity?.().disk),
   };
 }

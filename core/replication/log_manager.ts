@@ -75,6 +75,7 @@ interface Dependencies {
 export class LogManager {
   /** Undefined while the configuration has no logs. */
   running: RunningLogs | undefined;
+  ended: EndedLogs | undefined;
   /** Blocked requests whose logs were replaced. */
   readonly moved: MovedRequests;
   readonly #options: ReplicationOptions;
@@ -85,7 +86,6 @@ export class LogManager {
   readonly #routing: RoutingState;
   readonly #ring: RingControl;
   readonly #owner: LogManagerOwner;
-  #ended: EndedLogs | undefined;
   /** The deadline for resubmitting the blocked requests that have no log. */
   #movesBy: number | undefined;
   /** The datastore's restart count when the logs were frozen. After another restart, its data must be verified. */
@@ -252,7 +252,7 @@ export class LogManager {
       changedKeys: (set) => logs!.changedKeys(ids[set]!),
     });
   }
-  /** Keeps what WATCH needs of the logs that end, if this node has frozen them for this very change. */
+  /** Keeps what WATCH and feeds need of the logs that end, if this node has frozen them for this very change. */
   #keepLastEntries({ last, before, isPrepared, complete = [] }: Transition, next: readonly number[]): void {
     const [logs, { number }, { ids }] = [this.running, this.#reconfigurator.config, this.#routing];
     // A forced change skips a number, and may lose writes.
@@ -262,8 +262,8 @@ export class LogManager {
       log: logs.coordinatorOf(id)!.replica!.log,
       keys: KeySelection.of(this.#parts.partitioner, before.replicaSets, (set) => ids[set.id] === id),
     }));
-    this.#ended!.add(number, ended);
-    logs.after(ENDED_LOGS_MS, () => this.#ended!.forget(number));
+    this.ended!.add(number, ended, { from: ids, to: next });
+    logs.after(ENDED_LOGS_MS, () => this.ended!.forget(number));
   }
   #startLogs(
     config: ClusterConfig,
@@ -295,12 +295,12 @@ export class LogManager {
   #endLogs(): void {
     this.running?.stop();
     this.running = undefined;
-    this.#ended = undefined;
+    this.ended = undefined;
     this.#hasMerged = false;
     this.#parts.datastore?.deleteLogs();
   }
   #createRunningLogs(): RunningLogs {
-    const ended = this.#ended = new EndedLogs(() => this.#parts.datastore!.restarts);
+    const ended = this.ended = new EndedLogs(() => this.#parts.datastore!.restarts);
     return createRunningLogs(this.#options, this.#parts, {
       links: this.#links,
       peers: this.#peers,

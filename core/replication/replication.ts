@@ -9,6 +9,7 @@
  *     RequestRouter       passes client requests to the logs
  *     KeyCleanup          deletes orphaned, expired and evicted keys
  *     MessageStreams      carries published messages between nodes
+ *     FeedSource          lets feeds read the committed entries
  *     RingControl         the state of ring changes, and requests for them
  *     ReplicationStatus   read-only queries about replicas and peers
  *
@@ -44,6 +45,7 @@ import { RoutingState } from "./routing_state.ts";
 import { MessageStreams } from "./streams/message_streams.ts";
 import { processOf, ReplicatedCluster } from "./streams/stream_cluster.ts";
 import { Feature } from "../contracts/cluster_version.ts";
+import { FeedSource } from "./feed/feed_source.ts";
 
 /** The interval between updates during startup. */
 const UPDATE_MS = 50;
@@ -68,6 +70,7 @@ export class Replication {
   readonly formation: Formation;
   readonly members: Members;
   readonly status: ReplicationStatus;
+  readonly feed: FeedSource;
   readonly resyncThrottle: ResyncThrottle;
   /** Undefined if the protocol has no messages. */
   readonly streams: MessageStreams | undefined;
@@ -183,6 +186,7 @@ export class Replication {
     });
     const all = { ...base, routing, ring, logs };
     this.router = new RequestRouter(all, () => this.#updateSoon());
+    this.feed = new FeedSource({ ...all, router: this.router });
     this.status = new ReplicationStatus({ ...all, reports: this.#reports });
     const cluster = this.#streamCluster = new ReplicatedCluster(all, location);
     this.streams = parts.messages && new MessageStreams({

@@ -48,6 +48,41 @@ export class SystemClock implements Clock {
   }
 }
 
+/** A clock whose timers all end with `close`. Code that sleeps on it then never continues. */
+export class ScopedClock implements Clock {
+  readonly #clock: Clock;
+  #cancels: Set<() => void> | undefined = new Set();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  now(): number {
+    return this.#clock.now();
+  }
+  wall(): number {
+    return this.#clock.wall();
+  }
+  after(delayMs: number, task: () => void): () => void {
+    const cancel = this.#clock.after(delayMs, () => {
+      this.#cancels?.delete(cancel);
+      task();
+    });
+    return this.#track(cancel);
+  }
+  every(periodMs: number, task: () => void): () => void {
+    return this.#track(this.#clock.every(periodMs, task));
+  }
+  close(): void {
+    for (const cancel of this.#cancels ?? []) cancel();
+    this.#cancels = undefined;
+  }
+  #track(cancel: () => void): () => void {
+    if (this.#cancels?.add(cancel) === undefined) cancel();
+    return () => void (this.#cancels?.delete(cancel) && cancel());
+  }
+}
+
 /** Resolves after `ms`. Code that can run in the simulator passes its clock. */
 export function sleep(ms: number, clock: Pick<Clock, "after"> = new SystemClock()): Promise<void> {
   return new Promise((resolve) => void clock.after(ms, resolve));

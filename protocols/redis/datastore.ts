@@ -5,7 +5,7 @@ import { RedisExecutor } from "./engine/executor.ts";
 import { EmbeddedLogDatastore } from "./engine/replica/embedded_log_datastore.ts";
 import { EngineChanges } from "./feed/engine_changes.ts";
 import { Feeds } from "./feed/mod.ts";
-import { tapServer } from "./feed/server_changes.ts";
+import { feedOfServer } from "./feed/server_changes.ts";
 import { RedisProtocol } from "./mod.ts";
 import { RedisJournalCodec } from "./server/journal_codec.ts";
 import { RedisLogDatastore } from "./server/redis_log_datastore.ts";
@@ -38,8 +38,7 @@ export function createRedis(): NodeProtocol {
       const executor: RedisExecutor = new RedisExecutor(engine, protocol, parts.logger);
       executor.onCaughtDenial = (denial) => protocol.guard.noteCaught(denial, engine.clock.now());
       executor.snapshots = new Snapshots(snapshotCommand, () => new EngineSnapshot(engine, executor), parts);
-      const changes = new EngineChanges(engine, executor, table);
-      protocol.feeds = new Feeds((queue) => changes.open(queue), parts);
+      protocol.feeds = new Feeds(new EngineChanges(engine, executor, table), parts);
       return { executor, replication: (host) => new EmbeddedLogDatastore({ ...host, effects }) };
     },
     forServer({ credentials, replyBytesMax, databases, configuredDatabases, connect }, parts) {
@@ -49,10 +48,7 @@ export function createRedis(): NodeProtocol {
       const codec = new RedisReplicaCodec(protocol, configuredDatabases);
       const journalCodec = new RedisJournalCodec(protocol, database, configuredDatabases);
       const options = { credentials, replyBytesMax, databases, protocol, codec, journalCodec, effects, scripts };
-      protocol.feeds = new Feeds(
-        (queue) => tapServer({ connect, credentials, databases }, table, parts.clock, queue),
-        parts,
-      );
+      protocol.feeds = new Feeds(feedOfServer({ connect, credentials, databases }, table, parts.clock), parts);
       const cursors = new ServerCursors(parts.random);
       return {
         replication: { scripts, open: (host) => new RedisLogDatastore({ ...host, ...options, cursors }, parts) },

@@ -83,10 +83,10 @@ for (const hasServers of [false, true]) {
       assert(!(await replica.client.call("INFO", "commandstats")).text.includes("restore"));
     }
     assertEquals((await replica.client.call("FUNCTION", "LIST")).items!.length, 1);
-    assertEquals(replica.loads(), 1, replica.server.output());
     assert(!replica.server.output().includes("CRITICAL"), replica.server.output());
     await client.call("FLUSHDB");
     await assertFollows();
+    assertEquals(replica.loads(), 1, replica.server.output());
   });
 }
 
@@ -137,6 +137,7 @@ testWith(
       const compare = ["import", `redis://127.0.0.1:${replica.server.port}`, "--dry-run", "--verify", ...stats];
       await replica.catchUp(client);
       assertMatch(await folder.output(...compare), /no difference/);
+      assertEquals(replica.loads(), 1, replica.server.output());
       await fill(replica.client, [["REPLICAOF", "NO", "ONE"], ["INCR", "n1"], ["DEL", "n2"]]);
       assertMatch((await folder.run(...compare)).stdout, /"n1": different value\nonly in the cluster: 1 key/);
     }

@@ -133,7 +133,7 @@ for (const [node, role] of ["primary", "follower"].entries()) {
   });
 }
 
-Deno.test("a plain replica gets another rack if a node of its source rack is cut off", async () => {
+Deno.test("a plain replica continues if a node of its node's rack is cut off", async () => {
   await using cluster = await SimCluster.start(racks(3, 2), { delayMs: 1 });
   await cluster.ready();
   const reader = new Reader();

@@ -63,13 +63,26 @@ export async function beginSnapshots(parts: SpanParts, request: Request, level: 
   if (!partitioned) return beginInRack(parts, request, level, false);
   const failure = logs.length === 0 && hasLogsOnDemand ? await untilReady(parts) : undefined;
   if (failure !== undefined && failure.kind !== FailureKind.Keys) return failure;
-  if (!canLockAll(parts)) return noLocks;
+  return canLockAll(parts) ? withAllLocked(parts, level, () => beginInRack(parts, request, level, true)) : noLocks;
+}
+
+/** Runs `task` while no cross-shard transaction is half done. Rejects if that can't be proved. */
+export async function betweenTransactions<T>(parts: SpanParts, task: () => Promise<T>): Promise<T> {
+  if (parts.cluster().logs.length < 2 || !canLockAll(parts)) return task();
+  let result: Promise<T> | undefined;
+  const done = () => new Reply();
+  const outcome = await withAllLocked(parts, Consistency.Quorum, () => (result = task()).then(done, done));
+  if (outcome instanceof Failure) throw new Error(outcome.text);
+  return result ?? Promise.reject(new Error(noLocks.text));
+}
+
+function withAllLocked(parts: SpanParts, level: Consistency, task: () => Promise<Reply | Failure>) {
   let outcome: Reply | Failure | undefined;
   // Releasing the locks proves that they were held without interruption.
   const release = (): Decision | Failure =>
     outcome instanceof Failure ? outcome : { commands: new Map(), messages: [], reply: () => outcome as Reply };
   const whileLocked = (): Program => {
-    const asked = beginInRack(parts, request, level, true).then((result) => outcome = result);
+    const asked = task().then((result) => outcome = result);
     return { keys: [], reads: new Map(), asked, decide: release };
   };
   const programOf = ({ ranges }: Ranges): Program | Failure => {

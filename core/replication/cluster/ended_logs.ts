@@ -1,6 +1,6 @@
 /**
- * Lets WATCH outlast a ring change. A watch is a position in a log, and a change replaces logs. So each replica keeps
- * the last entries of the logs that have ended, and the next primary follows a key back through them:
+ * Lets WATCH and feeds outlast a ring change. Both hold positions in logs, and a change replaces logs. So each replica
+ * keeps the last entries of the logs that have ended, and the next primary follows a watched key back through them:
  *
  *     log A  ....WATCH......|    log B  |..........|    log C  |......EXEC
  *
@@ -19,6 +19,8 @@ import { changesBetween } from "./log_replica_sets.ts";
 const CHANGE_BYTES_MAX = 4 * 2 ** 20;
 const CHANGES_MAX = 4;
 export const ENDED_LOGS_MS = 300_000;
+/** A feed lags further behind than a watch. */
+const READ_CHANGE_BYTES_MAX = 16 * 2 ** 20;
 
 /** A log whose end all its voters have agreed on. */
 export interface EndedLog {
@@ -27,18 +29,32 @@ export interface EndedLog {
   readonly keys: KeySelection;
 }
 type History = Pick<StoredLog, "epoch" | "hasChanged">;
+export type ReadableLog = Pick<StoredLog, "epoch" | "epochs" | "oldest" | "end" | "rangeAfter" | "headAt">;
+
+/** The ids of all logs before and after a ring change. */
+interface Succession {
+  readonly from: readonly number[];
+  readonly to: readonly number[];
+}
+interface RingChange extends Succession {
+  readonly number: number;
+  readonly restarts: number;
+  readonly tails: readonly Tail[];
+}
 
 /** A copy of a log's last entries. */
 class Tail extends EntryLog implements History {
   readonly id: number;
   readonly keys: KeySelection;
   readonly epoch: StoredLog["epoch"];
+  readonly epochs: StoredLog["epochs"];
 
   constructor({ id, log, keys }: EndedLog, bytesMax: number) {
     super(new LogMemory(Infinity, 0));
     this.id = id;
     this.keys = keys;
     this.epoch = log.epoch;
+    this.epochs = log.epochs;
     this.clear(log.startOf(log.end, bytesMax), { version: [], timestamp: 0 });
     while (this.end < log.end) {
       const { bytes, start, end } = log.rangeAfter(this.end, Infinity);
@@ -51,19 +67,32 @@ class Tail extends EntryLog implements History {
 }
 
 export class EndedLogs {
-  #changes: readonly { readonly number: number; readonly restarts: number; readonly tails: readonly Tail[] }[] = [];
+  /** True once a feed has read from this node. */
+  hasReaders = false;
+  #changes: readonly RingChange[] = [];
 
   /** `restarts` counts those of the datastore, in which keys can vanish without an entry. */
   constructor(readonly restarts: () => number) {}
 
   /** Copies the last entries of the logs that the configuration `number` has replaced. */
-  add(number: number, logs: readonly EndedLog[]): void {
+  add(number: number, logs: readonly EndedLog[], ids: Succession): void {
+    const bytesMax = this.hasReaders ? READ_CHANGE_BYTES_MAX : CHANGE_BYTES_MAX;
     const bytes = logs.reduce((sum, { log }) => sum + log.bytes, 1);
-    const tails = logs.map((ended) => new Tail(ended, CHANGE_BYTES_MAX * ended.log.bytes / bytes));
-    this.#changes = [...this.#changes, { number, restarts: this.restarts(), tails }].slice(-CHANGES_MAX);
+    const tails = logs.map((ended) => new Tail(ended, bytesMax * ended.log.bytes / bytes));
+    this.#changes = [...this.#changes, { ...ids, number, restarts: this.restarts(), tails }].slice(-CHANGES_MAX);
   }
   forget(number: number): void {
     this.#changes = this.#changes.filter((change) => change.number !== number);
+  }
+
+  find(id: number): ReadableLog | undefined {
+    return this.#changes.flatMap(({ tails }) => tails).find((tail) => tail.id === id);
+  }
+  /** The ids of all logs after the change that replaced some of `ids`. */
+  successorsOf(ids: readonly number[]): readonly number[] | undefined {
+    const areSame = (others: readonly number[]) => new Set(others).symmetricDifference(new Set(ids)).size === 0;
+    const change = this.#changes.find(({ from, to }) => areSame(from) && !areSame(to));
+    return change && [...new Set(change.to)];
   }
 
   /** True if a key may have changed since it was watched in `log`, whose id is `id`, or in an earlier log. */

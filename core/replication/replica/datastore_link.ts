@@ -191,6 +191,21 @@ export class DatastoreLink implements ExecuteTask, ApplyTask, CopyTask {
     this.release();
   }
 
+  /** Like `whenAnswered`, but later tasks also wait until the returned function is called. */
+  suspend(run: () => void, failed: () => void): () => void {
+    let blocker: DatastoreCall | undefined = new Applying(ignore);
+    this.whenAnswered(() => {
+      if (blocker === undefined) return failed();
+      this.#exclusive = blocker;
+      run();
+    }, failed);
+    return () => {
+      if (this.#exclusive === blocker) this.#exclusive = undefined;
+      blocker = undefined;
+      this.#runDeferred();
+    };
+  }
+
   /** Calls `run` after all deferred tasks. Calls `failed` instead if the datastore is down, or goes down first. */
   inOrder(run: () => void, failed: () => void = ignore): void {
     this.#runOrDefer({ run, failed, needsAnswers: false });

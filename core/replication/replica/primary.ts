@@ -211,7 +211,8 @@ export class Primary {
   // ---- Requests
   /** Handles a request from the coordinator `from`. A batched request is borrowed. */
   execute(from: number, request: LogRequest): void {
-    this.#replica.sources.count(from);
+    // A feed polls with `Watch`, and mustn't attract the primary.
+    if (request.command.kind !== CommandKind.Watch) this.#replica.sources.count(from);
     if (!this.#refused.isEmpty) {
       this.#refused.noteArrival(this.#orderingIdOf(request), request.level, this.#replica.node.now);
     }

@@ -1,4 +1,4 @@
-/** SYNC, PSYNC and REPLCONF, with which a plain Redis replica requests a feed (feed/mod.ts). */
+/** SYNC, PSYNC and REPLCONF, with which a plain replica or a continuous backup requests a feed (feed/mod.ts). */
 import type { ReaderState } from "../feed/feed.ts";
 import { Replies } from "../session.ts";
 import type { Call } from "./call.ts";
@@ -39,6 +39,8 @@ export function replconf(call: Call): void {
     // Only Valkey sends its version.
     else if (name === "version") reader.valkeyVersion = value;
     else if (name === "capa") reader.acceptsMark ||= args[i + 1]!.toLowerCase() === "eof";
+    else if (name === "frames") reader.frames ??= "wanted";
+    else if (name === "snapshot" && typeof reader.frames === "object") reader.frames.requestSnapshot();
     else if (name !== "ip-address") return out.error(`ERR Unrecognized REPLCONF option: ${name}`);
   }
   out.status("OK");

@@ -2,10 +2,10 @@
 import { parse } from "valibot";
 import { type FrameHeader, frameHeader } from "../feed/frames.ts";
 import type { Connection } from "./connection.ts";
-import { Unavailable } from "./errors.ts";
+import { TransferError, Unavailable } from "./errors.ts";
 import { elementsOf, textOf } from "./resp.ts";
 
-export type Frame = Exclude<FrameHeader, { type: "unavailable" }> & { readonly body: Uint8Array };
+export type Frame = Exclude<FrameHeader, { type: "unavailable" | "refused" }> & { readonly body: Uint8Array };
 
 export class FeedReader implements Disposable {
   readonly #connection: Connection;
@@ -24,12 +24,14 @@ export class FeedReader implements Disposable {
     return new FeedReader(connection);
   }
 
-  /** Returns the next frame. Even an idle cluster sends several per second. Throws `Unavailable`. */
+  /** Returns the next frame. Even an idle cluster sends several per second. Throws like `open`. */
   async next(): Promise<Frame> {
-    const [reply] = await this.#connection.receive(1);
+    let reply;
+    do [reply] = await this.#connection.receive(1); while (!Array.isArray(reply));
     const [text, body] = elementsOf(reply);
     const header = parse(frameHeader, JSON.parse(textOf(text)));
     if (header.type === "unavailable") throw new Unavailable(`${this.#connection.name}: ${header.reason}`);
+    if (header.type === "refused") throw new TransferError(header.reason);
     return { ...header, body: body as Uint8Array };
   }
   /** Asks for a snapshot, which ends with `complete` or `abandoned`. Until then, more calls have no effect. */

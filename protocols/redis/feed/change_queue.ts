@@ -3,11 +3,10 @@ import { ByteWriter, encode } from "../../../core/lib/bytes.ts";
 import { Deque } from "../../../core/lib/deque.ts";
 import { KeyList, type Request } from "../../../core/pipeline/request.ts";
 import { findKeys } from "../commands/multi_key.ts";
-import { convertPayload, portablePayload } from "../engine/dump/conversion.ts";
-import { VALKEY_VERSION } from "../engine/dump/payload.ts";
 import { type Word, wordsOf } from "../spanning/commands.ts";
 import { writeLine, writeWords } from "../wire/build_request.ts";
 import { ARRAY } from "../wire/type_bytes.ts";
+import { payloadForReplica, UNSUPPORTED_TYPE } from "./change_writer.ts";
 
 /** Maximum size of the queued changes, not counting the last command. */
 export const QUEUED_BYTES_MAX = 128 * 1024 * 1024;
@@ -58,9 +57,8 @@ export class ChangeQueue {
       if (words.length === 1) return;
     } else if (keys.count === 0 ? !isFirst : !owns(words[keys.args[0]!]!, database)) return;
     if (name === "restore") {
-      const portable = portablePayload(words[3]!);
-      const payload = isForValkey ? convertPayload(portable, VALKEY_VERSION) : portable;
-      if (payload === undefined) return this.fail("Valkey doesn't support the type of a value");
+      const payload = payloadForReplica(words[3]!, isForValkey);
+      if (payload === undefined) return this.fail(UNSUPPORTED_TYPE);
       words[3] = payload;
     }
     if (database !== this.#database) write(["SELECT", String(this.#database = database)], this.#open);

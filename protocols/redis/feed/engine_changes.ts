@@ -1,6 +1,4 @@
-/**
- * Gives feeds the effects of all writes to the embedded engine, whether they come from a client or a replication log.
- */
+/** Gives feeds snapshots of the embedded engine, and the effects of its writes if they can't read replication logs. */
 import { integerOf, ReplyCursor } from "../wire/reply_cursor.ts";
 import { findWrittenKeys } from "../commands/multi_key.ts";
 import { ByteWriter } from "../../../core/lib/bytes.ts";
@@ -18,7 +16,7 @@ import { commandsOf } from "../spanning/commands.ts";
 import { resolvedRequest } from "../wire/build_request.ts";
 import { CommandWriter } from "../wire/command_writer.ts";
 import type { ChangeQueue } from "./change_queue.ts";
-import type { Tap } from "./sources.ts";
+import type { Tap } from "./exact_snapshot.ts";
 
 /** The engine reports all of these in the same way. */
 const CHANGED_ALL = "many keys have changed at once: by a move between nodes, a resync, a flush or SWAPDB";
@@ -39,9 +37,11 @@ export class EngineChanges implements WriteRecorder {
     this.#effects = new RedisEffects(table);
   }
 
-  open(queue: ChangeQueue): Tap {
+  tap(queue?: ChangeQueue): Tap {
     const [engine, executor] = [this.#engine, this.#executor];
     const snapshot = new EngineSnapshot(engine, executor, { isFollowed: true });
+    const libraries = [...engine.libraries.codes()];
+    if (queue === undefined) return { snapshot, libraries, close: () => snapshot.close() };
     this.#queues.add(queue);
     executor.feeds = this;
     engine.expiry.onDropped = this.#onDropped;
@@ -50,7 +50,7 @@ export class EngineChanges implements WriteRecorder {
       this.#queues.delete(queue);
       if (this.#queues.size === 0) executor.feeds = engine.expiry.onDropped = undefined;
     };
-    return { snapshot, libraries: [...engine.libraries.codes()], close };
+    return { snapshot, libraries, close };
   }
 
   prepare(request: Request): Request {

@@ -1,31 +1,27 @@
 /**
  * The stream that one plain Redis replica, the reader, receives after SYNC or PSYNC: the keys of all nodes of one rack
- * as an RDB file, then their changes. A key has one owner in a rack, so the changes of the nodes can be merged in any
- * order.
+ * as an RDB file, then the committed changes of the logs. Without logs, it gets the changes of those nodes instead.
  *
  *     collecting --> sending --> streaming, also while the reader is disconnected
  *          '------------'------------'--> ended
  *
- * The feed pulls from its sources (sources.ts) only as fast as the reader reads. Any failure ends the feed and closes
- * the connection; the reader then asks for a new feed, and keeps its keys until that has arrived.
+ * If changes are lost, the feed ends and closes the connection. The reader then asks for a new feed, and keeps its keys
+ * until that has arrived.
  */
+import { type CommittedChanges, FeedGap, type SnapshotCut } from "../../../core/contracts/change_feed.ts";
 import type { ClientView } from "../../../core/reports/client_view.ts";
-import { decode, encode } from "../../../core/lib/bytes.ts";
+import { encode } from "../../../core/lib/bytes.ts";
 import { Deque } from "../../../core/lib/deque.ts";
 import type { Spool } from "../../../core/contracts/rack_data.ts";
-import type { Clock } from "../../../core/system/clock.ts";
+import { type Clock, sleep } from "../../../core/system/clock.ts";
 import { type Logger, messageOf } from "../../../core/system/logger.ts";
-import { HEADER_BYTES } from "../engine/dump/rdb_file.ts";
-import { Problem } from "../problem.ts";
 import { commandOf } from "../wire/build_request.ts";
+import { QUEUED_BYTES_MAX } from "./change_queue.ts";
+import { ChangeWriter } from "./change_writer.ts";
+import type { FrameFeed } from "./frame_feed.ts";
+import type { RackReader } from "./rack_reader.ts";
 import { CHUNK_BYTES, type FileReader, SnapshotFile } from "./snapshot_file.ts";
-import { Part, type SourceQuery } from "./sources.ts";
-
-export interface FeedSource {
-  readonly name: string;
-  /** Rejects if the node doesn't answer. */
-  ask(action: SourceQuery["action"], part: number): Promise<Uint8Array>;
-}
+import type { LibraryWatch } from "./library_watch.ts";
 
 /** What a reader has reported with REPLCONF. */
 export interface ReaderState extends FileReader {
@@ -35,16 +31,21 @@ export interface ReaderState extends FileReader {
   offset: number;
   /** When the reader connected or last sent an ACK, in monotonic ms. */
   heardAt: number;
+  /** Set if the reader wants the frames of frames.ts instead. */
+  frames?: FrameFeed | "wanted";
 }
 
 interface FeedParts {
-  readonly sources: readonly FeedSource[];
   readonly clock: Clock;
   readonly logger: Logger;
   /** The replication offset at which the changes begin. */
   readonly offset: number;
   /** The EOF mark for diskless replication: 40 random characters that no client knows. */
   readonly mark: string;
+  /** Undefined if the changes don't come from the logs. */
+  readonly openChanges: ((cut: SnapshotCut) => CommittedChanges) | undefined;
+  readonly libraries: LibraryWatch;
+  openRack(): RackReader;
   openSpool(): Spool;
   onEnd(): void;
 }
@@ -52,9 +53,9 @@ interface FeedParts {
 /** The size of the backlog from which a reconnecting reader resumes. It exceeds what the network buffers hold. */
 const BACKLOG_BYTES = 16 * 1024 * 1024;
 const POLL_MS = 10;
-/** The interval of keepalives to the reader and to the sources. */
+const IDLE_POLL_MS = 50;
+/** The interval of keepalives to the reader. */
 const ALIVE_MS = 1_000;
-const RETRY_MS = 3_000;
 /** How long a reader may be disconnected or read nothing. It reads nothing while it loads its keys. */
 const ABSENT_MS = 60_000;
 const STALLED_MS = 600_000;
@@ -64,26 +65,28 @@ export class Feed {
   state: "collecting" | "sending" | "streaming" | "ended" = "collecting";
   client: ClientView;
   reader: ReaderState;
+  /** Why the logs can't be read at the moment. */
+  outage: string | undefined;
   readonly #parts: FeedParts;
-  /** The number of the next part of each source. */
-  readonly #next: number[];
+  #rack: RackReader;
+  #changes: CommittedChanges | undefined;
   readonly #backlog = new Deque<Uint8Array>();
   /** The positions of the backlog in the stream of changes. */
   #start: number;
   #end: number;
   /** The part of the backlog that hasn't been sent on the current connection. */
   #unsent: Uint8Array[] = [];
+  #unsentBytes = 0;
   #keptAt = 0;
   #wake = () => {};
 
   constructor(client: ClientView, reader: ReaderState, parts: FeedParts) {
-    const { wantsOnlyKeys } = this.reader = reader;
+    this.reader = reader;
     this.client = client;
     this.#parts = parts;
     this.#start = this.#end = parts.offset;
-    this.#next = parts.sources.map(() => 0);
-    this.#sendKeys().then(() => wantsOnlyKeys ? undefined : this.#stream())
-      .then(() => this.end(), (error) => this.end(messageOf(error)));
+    this.#rack = parts.openRack();
+    this.#run().then(() => this.end(), (error) => this.end(messageOf(error)));
   }
 
   /** The replication offset of the changes that the feed has collected. */
@@ -98,6 +101,7 @@ export class Feed {
     this.client = client;
     this.reader = reader;
     this.#unsent = [];
+    this.#unsentBytes = this.#end - offset;
     for (let i = 0, start = this.#start; i < this.#backlog.length; start += this.#backlog.at(i++)!.length) {
       const rest = this.#backlog.at(i)!.subarray(Math.max(0, offset - start));
       if (rest.length > 0) this.#unsent.push(rest);
@@ -107,7 +111,7 @@ export class Feed {
 
   end(reason?: string): void {
     if (this.state === "ended") return;
-    const { sources, logger, onEnd } = this.#parts;
+    const { logger, onEnd } = this.#parts;
     const { client } = this;
     if (reason !== undefined) {
       logger.warn("the feed of replica {client} has ended: {reason}", {
@@ -120,25 +124,69 @@ export class Feed {
     if (reason === undefined || this.state === "collecting") client.drain?.();
     else client.close();
     this.state = "ended";
-    for (const source of sources) source.ask("close", 0).catch(() => {});
+    this.#rack[Symbol.dispose]();
+    this.#changes?.close();
     this.#wake();
     onEnd();
   }
 
+  async #run(): Promise<void> {
+    const { wantsOnlyKeys } = this.reader;
+    const { openChanges } = this.#parts;
+    const cut = openChanges && await this.#beginExact();
+    if (cut !== undefined) {
+      const changes = this.#changes = openChanges!(cut);
+      await changes.aimAt(cut);
+      void this.#follow(changes);
+    }
+    await this.#sendKeys();
+    if (!wantsOnlyKeys) await this.#stream();
+  }
+  /** Returns undefined if a server doesn't allow a snapshot that the logs can continue. */
+  async #beginExact(): Promise<SnapshotCut | undefined> {
+    for (let state; (state = await this.#rack.prepare()) !== "denied"; await this.#pause(IDLE_POLL_MS)) {
+      if (state === "ready") return this.#rack.fix();
+      await this.#awaitReader();
+    }
+    this.#rack[Symbol.dispose]();
+    this.#rack = this.#parts.openRack();
+  }
+  /** Collects the changes even while the reader loads its keys, because the logs don't wait. */
+  async #follow(changes: CommittedChanges): Promise<void> {
+    const writer = new ChangeWriter(this.reader.valkeyVersion === undefined ? "redis" : "valkey");
+    for (let idleMs = 0, pauseMs = 0; this.state !== "ended"; await sleep(pauseMs, this.#parts.clock)) {
+      pauseMs = IDLE_POLL_MS;
+      if (this.#unsentBytes > QUEUED_BYTES_MAX) continue;
+      try {
+        await changes.next(writer);
+      } catch (error) {
+        if (error instanceof FeedGap) return this.end(error.message);
+        // The replica shows that its link is down, and resumes later.
+        this.outage = messageOf(error);
+        if (this.state === "streaming") this.client.close();
+        continue;
+      }
+      this.outage = undefined;
+      if (changes.isCurrent) this.#parts.libraries.update(writer);
+      const { commands } = writer.take();
+      this.#append(commands);
+      if (commands.length > 0) this.#wake();
+      idleMs = commands.length > 0 ? POLL_MS : Math.min(IDLE_POLL_MS, idleMs + POLL_MS);
+      pauseMs = changes.isCurrent ? idleMs : 0;
+    }
+  }
+
   async #sendKeys(): Promise<void> {
-    const { reader } = this;
+    const [{ reader }, rack] = [this, this.#rack];
     using file = new SnapshotFile(reader, this.#parts.mark, this.#parts.openSpool());
-    const left = new Set(this.#next.keys());
-    for (let isIdle = true; left.size > 0; await this.#keepAlive()) {
+    for (let isIdle = true; rack.hasKeys; await this.#keepAlive()) {
       await this.#pause(isIdle ? POLL_MS : 0);
       if (this.client.isClosed) throw new Error("it has disconnected");
-      isIdle = true;
-      for (const [source, answer] of await this.#read([...left])) {
-        await this.#send(file.add(answer.subarray(1)));
-        if (answer[0] === Part.LastKeys) left.delete(source);
-        isIdle &&= answer.length === 1 + HEADER_BYTES;
-      }
+      const parts = await rack.readKeys();
+      for (const part of parts) await this.#send(file.add(part));
+      isIdle = parts.length === 0;
     }
+    if (this.#changes !== undefined) rack[Symbol.dispose]();
     await this.#send(file.end());
     // Wait for an ACK before streaming: a replica detects the EOF mark only at the end of the received data.
     reader.hasAcknowledged = false;
@@ -155,16 +203,17 @@ export class Feed {
   async #stream(): Promise<never> {
     this.#enter("streaming");
     for (let sentAt = 0;; await this.#awaitReader()) {
+      while (this.#end - this.#start > this.#unsentBytes + BACKLOG_BYTES) this.#start += this.#backlog.shift()!.length;
       if (this.#unsent.length > 0) {
+        this.#unsentBytes -= this.#unsent[0]!.length;
         this.#push(this.#unsent.shift()!);
         sentAt = this.#parts.clock.now();
         continue;
       }
-      while (this.#end - this.#start > BACKLOG_BYTES) this.#start += this.#backlog.shift()!.length;
       const before = this.#end;
-      for (const [, answer] of await this.#read([...this.#next.keys()])) this.#append(answer.subarray(1));
+      for (const part of this.#changes === undefined ? await this.#rack.readChanges() : []) this.#append(part);
       if (this.#parts.clock.now() - sentAt > ALIVE_MS) this.#append(PING);
-      if (this.#end === before) await this.#pause(POLL_MS);
+      if (this.#end === before) await this.#pause(this.#changes === undefined ? POLL_MS : IDLE_POLL_MS);
     }
   }
   #append(bytes: Uint8Array): void {
@@ -174,6 +223,7 @@ export class Feed {
       this.#unsent.push(chunk);
     }
     this.#end += bytes.length;
+    this.#unsentBytes += bytes.length;
   }
   #push(bytes: Uint8Array): void {
     this.client.push(bytes, bytes.length);
@@ -197,35 +247,13 @@ export class Feed {
     }
   }
   async #keepAlive(): Promise<void> {
+    await this.#rack.keepAlive();
     const now = this.#parts.clock.now();
     if (now - this.#keptAt < ALIVE_MS) return;
     this.#keptAt = now;
     if (this.state === "collecting") this.#push(encode("\n"));
-    await this.#askAll("keep", [...this.#next.keys()]);
   }
 
-  async #read(indexes: readonly number[]): Promise<(readonly [source: number, answer: Uint8Array])[]> {
-    const answers = await this.#askAll("read", indexes);
-    for (const index of indexes) this.#next[index]!++;
-    return indexes.map((index, i) => [index, answers[i]!]);
-  }
-  /** Queries the given sources, and retries if a link is briefly down. */
-  async #askAll(action: "read" | "keep", indexes: readonly number[]): Promise<Uint8Array[]> {
-    const { sources, clock } = this.#parts;
-    for (const since = clock.now();; await this.#pause(10 * POLL_MS)) {
-      const answers = await Promise.all(
-        indexes.map((i) => sources[i]!.ask(action, this.#next[i]!).catch((error) => new Problem(messageOf(error)))),
-      );
-      this.#enter(this.state);
-      for (const [i, answer] of answers.entries()) {
-        const { name } = sources[indexes[i]!]!;
-        if (answer instanceof Problem) {
-          if (clock.now() - since > RETRY_MS) throw new Error(`${name}: ${answer.text}`);
-        } else if (answer[0] === Part.Problem) throw new Error(`${name}: ${decode(answer, 1)}`);
-      }
-      if (answers.every((answer) => answer instanceof Uint8Array)) return answers;
-    }
-  }
   /** Throws when the feed has ended. */
   async #pause(ms: number): Promise<void> {
     this.#enter(this.state);

@@ -4,6 +4,7 @@
  *
  *     REPLCONF frames 1, PSYNC cursor 0  -->
  *                                        <--  +CONTINUE, then frames: arrays of a header in JSON and a body
+ *                                        <--  +PING, every second
  *     REPLCONF snapshot 1                -->
  *
  * With the cursor `?`, the feed begins with a snapshot. Times are Unix ms by the nodes' clocks, and never decrease.
@@ -35,5 +36,7 @@ export const frameHeader = variant("type", [
   object({ type: literal("gap"), reason: string() }),
   /** The last frame: this node can't continue now, but the cursor may still be valid. */
   object({ type: literal("unavailable"), reason: string() }),
+  /** The last frame: an operator has to act. */
+  object({ type: literal("refused"), reason: string() }),
 ]);
 export type FrameHeader = InferOutput<typeof frameHeader>;

@@ -1,18 +1,22 @@
-/** A node as the master of a plain Redis or Valkey server, for all keys of its cluster. */
+/** Serves all keys of the cluster and their changes to plain replicas and to continuous backups. */
 import { parse } from "valibot";
 import type { ClientView } from "../../../core/reports/client_view.ts";
-import { decode, encode } from "../../../core/lib/bytes.ts";
+import { decode } from "../../../core/lib/bytes.ts";
 import type { NodeView } from "../../../core/reports/node_view.ts";
-import type { RackData } from "../../../core/contracts/rack_data.ts";
-import type { Clock } from "../../../core/system/clock.ts";
+import type { ChosenRack, RackData } from "../../../core/contracts/rack_data.ts";
+import { type Clock, ScopedClock } from "../../../core/system/clock.ts";
 import type { Random } from "../../../core/system/random.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import type { RespWriter } from "../wire/encode.ts";
-import { buildQuery } from "../spanning/queries.ts";
-import { ReplyCursor } from "../wire/reply_cursor.ts";
-import type { ChangeQueue } from "./change_queue.ts";
-import { Feed, type FeedSource, type ReaderState } from "./feed.ts";
-import { FEEDS_MAX, sourceQuery, Sources, type Tap } from "./sources.ts";
+import type { FeedDatastore } from "./exact_snapshot.ts";
+import { Feed, type ReaderState } from "./feed.ts";
+import { feedCodec } from "./feed_codec.ts";
+import { FrameFeed } from "./frame_feed.ts";
+import { RackReader } from "./rack_reader.ts";
+import { FEEDS_MAX, sourceQuery, Sources } from "./sources.ts";
+import { LibraryWatch } from "./library_watch.ts";
+
+const NO_RACK = "no rack of this datacenter is up with all keys and their changes";
 
 interface SyncCall {
   readonly args: readonly string[];
@@ -25,16 +29,19 @@ interface SyncCall {
 export class Feeds {
   readonly #sources: Sources;
   readonly #random: Random;
+  readonly #clock: ScopedClock;
+  #frameFeeds: FrameFeed[] = [];
   /** The feeds by replication id. */
   readonly #feeds = new Map<string, Feed>();
   /** The highest offset of the feeds that have ended. */
   #endedOffset = 0;
 
   constructor(
-    open: (queue: ChangeQueue) => Tap,
+    datastore: FeedDatastore,
     { clock, random }: { readonly clock: Clock; readonly random: Random },
   ) {
-    this.#sources = new Sources(open, clock);
+    this.#clock = new ScopedClock(clock);
+    this.#sources = new Sources(datastore, this.#clock);
     this.#random = random;
   }
 
@@ -71,53 +78,43 @@ export class Feeds {
   }
   close(): void {
     for (const feed of this.#feeds.values()) feed.end();
+    for (const feed of this.#frameFeeds) feed.end(new Error("it is shutting down"));
     this.#sources.close();
+    this.#clock.close();
   }
 
   /** SYNC, or PSYNC id offset. Returns the error if it is refused. */
-  begin(
-    { args, client, node: { rackData, clock, logger }, table, out }: SyncCall,
-    reader: ReaderState,
-  ): string | undefined {
+  begin(call: SyncCall, reader: ReaderState): string | undefined {
+    if (reader.frames !== undefined) return this.#beginFrames(call, reader);
+    const { args, client, node: { rackData, logger }, table, out } = call;
+    const { logs, openSpool } = rackData!;
     const former = this.#feeds.get(args[1] ?? "");
+    // A replica tries again after this error, and falls back to SYNC after others.
+    if (former?.outage !== undefined) return `NOMASTERLINK ${former.outage}`;
     if (former?.resume(client, reader, Number(args[2]) - 1)) return void out.status("CONTINUE");
     former?.end("it has asked for changes that are no longer kept");
     const rack = rackData!.choose(!reader.wantsOnlyKeys);
-    // A replica tries again after this error, and falls back to SYNC after others.
-    if (rack === undefined) return "NOMASTERLINK no rack of this datacenter is up with all keys and their changes";
+    if (rack === undefined) return `NOMASTERLINK ${NO_RACK}`;
     if (this.#feeds.size >= FEEDS_MAX) this.#feeds.values().find(({ client }) => client.isClosed)?.end();
     if (this.#feeds.size >= FEEDS_MAX) return `NOMASTERLINK this node serves ${FEEDS_MAX} replicas already`;
-    const randomId = () => Array.from({ length: 40 }, () => this.#random.below(16).toString(16)).join("");
-    const [id, isForValkey] = [randomId(), reader.valkeyVersion !== undefined];
-    const sources = rack.nodes.map(({ name, ask }, i): FeedSource => ({
-      name,
-      ask: async (action, part) => {
-        const query = { action, id, part, layout: rack.layout, isFirst: i === 0, isForValkey };
-        if (ask === undefined) return this.#sources.answer(query, rackData!);
-        const answer = new ReplyCursor().begin(
-          await ask(buildQuery(table, "feed", encode(JSON.stringify(query)))),
-        );
-        if (answer.isError || answer.isNull) throw new Error("it runs an earlier version");
-        return answer.value;
+    const [id, { offset }] = [this.#randomId(), this];
+    // A lone node's own changes are committed and whole, and a log would slow its clients.
+    const readsLogs = !reader.wantsOnlyKeys && logs.refusal === undefined && !logs.isAlone;
+    const feed = new Feed(client, reader, {
+      clock: this.#clock,
+      logger,
+      offset,
+      mark: this.#randomId(),
+      openSpool,
+      libraries: this.#watchLibraries(call),
+      openRack: this.#rackOpener(call, () => rack, reader.valkeyVersion !== undefined),
+      openChanges: readsLogs ? (cut) => logs.open(cut, feedCodec(table), this.#clock) : undefined,
+      onEnd: () => {
+        this.#endedOffset = Math.max(this.#endedOffset, feed.offset);
+        this.#feeds.delete(id);
       },
-    }));
-    const { offset } = this;
-    const onEnd = () => {
-      this.#endedOffset = Math.max(this.#endedOffset, this.#feeds.get(id)!.offset);
-      this.#feeds.delete(id);
-    };
-    this.#feeds.set(
-      id,
-      new Feed(client, reader, {
-        sources,
-        clock,
-        logger,
-        offset,
-        mark: randomId(),
-        openSpool: rackData!.openSpool,
-        onEnd,
-      }),
-    );
+    });
+    this.#feeds.set(id, feed);
     logger.notice("replica {client} gets all keys from {rack}", {
       category: "clients",
       client: client.remote,
@@ -125,5 +122,44 @@ export class Feeds {
     });
     if (args.length > 1) out.status(`FULLRESYNC ${id} ${offset}`);
     return undefined;
+  }
+  #beginFrames(call: SyncCall, reader: ReaderState): string | undefined {
+    const { args: [, cursor = "?"], client, node: { rackData }, table, out } = call;
+    const { logs, choose } = rackData!;
+    if (logs.refusal !== undefined) {
+      // A node that has just started or joined may not know its cluster yet.
+      return `${
+        cursor === "?" && rackData!.isComplete ? "ERR" : "NOMASTERLINK"
+      } this cluster has no continuous backup, because ${logs.refusal}`;
+    }
+    this.#frameFeeds = this.#frameFeeds.filter(({ hasEnded }) => !hasEnded);
+    if (this.#frameFeeds.length >= FEEDS_MAX) return `NOMASTERLINK this node serves ${FEEDS_MAX} backups already`;
+    reader.frames = new FrameFeed(client, cursor === "?" ? undefined : cursor, {
+      clock: this.#clock,
+      libraries: this.#watchLibraries(call),
+      openChanges: (start) => logs.open(start, feedCodec(table), this.#clock),
+      openRack: this.#rackOpener(call, () => choose(true), false),
+    });
+    this.#frameFeeds.push(reader.frames);
+    out.status("CONTINUE");
+  }
+  #rackOpener({ node: { rackData }, table }: SyncCall, choose: () => ChosenRack | undefined, isForValkey: boolean) {
+    const parts = { isForValkey, rackData: rackData!, sources: this.#sources, table, clock: this.#clock };
+    return (): RackReader => {
+      const rack = choose();
+      if (rack === undefined) throw new Error(NO_RACK);
+      return new RackReader(rack, { ...parts, id: this.#randomId() });
+    };
+  }
+  #watchLibraries({ node: { rackData }, table }: SyncCall): LibraryWatch {
+    return new LibraryWatch({
+      store: rackData!.store,
+      table,
+      clock: this.#clock,
+      isComplete: () => rackData!.isComplete,
+    });
+  }
+  #randomId(): string {
+    return Array.from({ length: 40 }, () => this.#random.below(16).toString(16)).join("");
   }
 }

@@ -7,12 +7,12 @@ import type { Connection } from "../client/connection.ts";
 import { RespParser } from "../client/resp.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { hasExpiringFields } from "../engine/dump/conversion.ts";
-import { ServerSnapshot } from "../snapshots/server_snapshot.ts";
+import { checkReadiness, ServerSnapshot } from "../snapshots/server_snapshot.ts";
 import { type Word, wordsOf } from "../spanning/commands.ts";
 import { numberAt } from "../transaction_codec.ts";
 import { findWord, resolvedRequest } from "../wire/build_request.ts";
 import type { ChangeQueue } from "./change_queue.ts";
-import type { Tap } from "./sources.ts";
+import type { FeedDatastore, Tap } from "./exact_snapshot.ts";
 
 /** The ACK interval. The server sends no changes before an ACK. Offset 0 keeps the node out of WAIT and FAILOVER. */
 const ACK_MS = 200;
@@ -27,7 +27,20 @@ interface Server {
   readonly databases: number;
 }
 
-export function tapServer(server: Server, table: CommandTable, clock: Clock, queue: ChangeQueue): Tap {
+export function feedOfServer(server: Server, table: CommandTable, clock: Clock): FeedDatastore {
+  const { connect, credentials, databases } = server;
+  return {
+    check: () => checkReadiness(connect, credentials),
+    tap(queue): Tap {
+      const snapshot = queue === undefined
+        ? new ServerSnapshot(connect, credentials, databases, { atOnce: true })
+        : followServer(server, table, clock, queue);
+      return { snapshot, libraries: snapshot.libraries, close: () => snapshot.close() };
+    },
+  };
+}
+
+function followServer(server: Server, table: CommandTable, clock: Clock, queue: ChangeQueue): ServerSnapshot {
   const { connect, credentials, databases } = server;
   const follow = async (connection: Connection): Promise<void> => {
     const parser = new RespParser(connection.input);
@@ -55,7 +68,7 @@ export function tapServer(server: Server, table: CommandTable, clock: Clock, que
     }
   };
   const snapshot = new ServerSnapshot(connect, credentials, databases, { follow });
-  return { snapshot, libraries: snapshot.libraries, close: () => snapshot.close() };
+  return snapshot;
 }
 
 function letsFieldsExpire(change: Request): boolean {

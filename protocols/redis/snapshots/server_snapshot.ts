@@ -10,8 +10,8 @@
 import type { Credentials } from "../../../core/contracts/protocol.ts";
 import { messageOf } from "../../../core/system/logger.ts";
 import type { Connection as Stream } from "../../../core/system/transport.ts";
-import { Connection } from "../client/connection.ts";
-import { elementsOf, textOf } from "../client/resp.ts";
+import { Connection, isTemporary } from "../client/connection.ts";
+import { elementsOf, ErrorReply, textOf } from "../client/resp.ts";
 import { hasExpiringFields } from "../engine/dump/conversion.ts";
 import { Truncated } from "../engine/dump/encoding.ts";
 import { VERSION } from "../engine/dump/payload.ts";
@@ -43,6 +43,20 @@ async function withoutDelay(control: Connection, sync: () => Promise<string>): P
   if (before.length === 0) return sync();
   await control.expect(["CONFIG", "SET", ...AT_ONCE.flat()]);
   return sync().finally(() => control.expect(["CONFIG", "SET", ...before]));
+}
+
+/** Whether a server would fork at once. It is `busy` while it has a child process, and may have `denied` CONFIG. */
+export type Readiness = "ready" | "busy" | "denied";
+
+export async function checkReadiness(connect: () => Promise<Stream>, credentials: Credentials): Promise<Readiness> {
+  using control = new Connection("its datastore", await connect());
+  await control.logIn(credentials.username, credentials.password);
+  const [info, setting] = await control.call([["INFO", "persistence"], ["CONFIG", "GET", AT_ONCE[0][0]]]);
+  const [change] = setting instanceof ErrorReply
+    ? [setting]
+    : await control.call([["CONFIG", "SET", ...elementsOf(setting).map(textOf)]]);
+  if (change instanceof ErrorReply) return isTemporary(change) ? "busy" : "denied";
+  return info instanceof Uint8Array && /_in_progress:1/.test(textOf(info)) ? "busy" : "ready";
 }
 
 export class ServerSnapshot implements Snapshot {

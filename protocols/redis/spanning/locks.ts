@@ -57,7 +57,9 @@ export function lockCodec(table: CommandTable, effects: LoggedEffects, parser: R
       return new Map(Array.from({ length: cursor.count / 2 }, () => [cursor.next().latin1, cursor.next().value]));
     },
     withRecord({ records, name, value, times, commands }) {
-      const own = value === undefined ? ["HDEL", records.key, name] : ["HSET", records.key, name, value];
+      // The extra field never exists. It tells feeds that the transaction was committed.
+      const fields = commands === undefined ? [name] : [name, "finished"];
+      const own = value === undefined ? ["HDEL", records.key, ...fields] : ["HSET", records.key, name, value];
       const all = [own, ...forKeys(times, records.database, setExpiry)].concat(
         commands === undefined
           ? []

@@ -5,6 +5,7 @@
  *     dynomite.ask publish CHANNEL       what PUBLISH would reply for the clients of that node
  *     dynomite.ask spublish CHANNEL      the same for SPUBLISH
  *     dynomite.ask feed JSON             see feed/sources.ts
+ *     dynomite.ask log BYTES             see core/replication/feed/log_queries.ts
  */
 import { type ByteWriter, decode } from "../../../core/lib/bytes.ts";
 import { After } from "../../../core/contracts/protocol.ts";
@@ -30,7 +31,11 @@ export function answerQuery(
   const out = new RespWriter(bytes, ReplyFormat.Resp2);
   const [topic, subject] = [decode(query.arg(1)), query.arg(2)];
   const script = topic === "script" ? scripts.get(decode(subject).toLowerCase()) : undefined;
-  const text = topic === "feed" ? feeds?.answer(subject, rackData!) : script?.text;
+  const text = topic === "feed"
+    ? feeds?.answer(subject, rackData!)
+    : topic === "log"
+    ? rackData!.logs.answer(subject)
+    : script?.text;
   if (text !== undefined) out.bulk(text);
   else if (topic === "publish") out.integer(pubsub.countReceivers(ChannelKind.Channel, subject));
   else if (topic === "spublish") out.integer(pubsub.countReceivers(ChannelKind.Shard, subject));
