@@ -221,7 +221,7 @@ interface Found {
   readonly distance: number;
 }
 
-function find({ dataset: { sortedSets } }: Call, id: number, search: Search): Found[] {
+function find({ dataset: { sortedSets } }: Call, id: number, search: Search, examinedMax = Infinity): Found[] {
   const { area, count, isAny, order } = search;
   if (id === 0 || area === undefined) return [];
   const found: Found[] = [];
@@ -231,6 +231,7 @@ function find({ dataset: { sortedSets } }: Call, id: number, search: Search): Fo
     sortedSets.selectScores(id, { min, max, minExcluded: false, maxExcluded: true });
     sortedSets.read(id);
     for (let member = sortedSets.next(); member !== 0 && found.length < limit; member = sortedSets.next()) {
+      if (examinedMax-- === 0) return found;
       const score = sortedSets.scoreOf(id, member);
       const point = pointOf(score);
       const distance = isInReach(area.center, reach, point) ? distanceWithin(area, point) : undefined;
@@ -242,10 +243,15 @@ function find({ dataset: { sortedSets } }: Call, id: number, search: Search): Fo
   return count > 0 ? found.slice(0, count) : found;
 }
 
+/** A search with ANY ends at its first matches, which are often among this many members. */
+const PROBED_MEMBERS = 256;
+
 /** The number of members that a search would examine in the sorted set `id`. */
 export function countCandidates(call: Call, id: number, source: number, center: SearchKind["center"]): number {
   const { sortedSets } = call.dataset;
-  const { area } = readSearch(call, { source, center, canStore: true }, id);
+  const search = readSearch(call, { source, center, canStore: true }, id);
+  if (search.isAny && find(call, id, search, PROBED_MEMBERS).length === search.count) return PROBED_MEMBERS;
+  const { area } = search;
   let count = 0;
   for (const { min, max } of area === undefined ? [] : rangesOf(area)) {
     sortedSets.selectScores(id, { min, max, minExcluded: false, maxExcluded: true });

@@ -45,6 +45,7 @@ Deno.test("CostEstimator", async (test) => {
         ["ZRANGE zset +inf 0 BYSCORE REV", "ZRANGE zset +inf 0 BYSCORE REV LIMIT 0 9"],
         ["ZREMRANGEBYSCORE zset -inf +inf", "ZREMRANGEBYSCORE zset -inf (50"],
         ["GEORADIUS zset -180 -85 100 km", "GEORADIUS zset 10 50 100 km"],
+        ["GEORADIUS zset -180 -85 100 km COUNT 2", "GEORADIUS zset -180 -85 100 km COUNT 2 ANY"],
         ["XRANGE stream - +", "XREVRANGE stream + 34000"],
         ["ZDIFFSTORE to 2 zset few", "ZDIFF 2 few zset"],
         ["XGROUP DESTROY pending old", "XGROUP DESTROY pending new"],
