@@ -14,13 +14,14 @@ export const condaPackages: Readonly<Record<string, string>> = {
   ...redisPackages,
   actionlint: "actionlint",
   bun: "bun",
+  weed: "seaweedfs=4.18",
   "python-redis-7": "redis-py=7.4",
 };
 
 /** The name of a package's program in its folder `bin`. That of a Python library is the interpreter that has it. */
 function fileOf(package_: string): string {
   const name = package_.split("=")[0]!;
-  return name.endsWith("-py") ? "python" : name;
+  return name.endsWith("-py") ? "python" : name === "seaweedfs" ? "weed" : name;
 }
 
 if (import.meta.main) {

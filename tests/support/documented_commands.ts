@@ -2,8 +2,9 @@
  * Runs a section of a document from top to bottom, in a folder of its own and on free ports:
  *
  *     yaml     a block that starts with `# name.yml` is written to that file
- *     sh       `dynomite -c FILE` (or `npx -y deno task start ...`) starts a node; other commands aren't run
- *     console  each command has to print the output shown below it
+ *     sh       `dynomite -c FILE` (or `npx -y deno task start ...`) starts a node, and `dynomite backup --follow` a
+ *              follower; other commands aren't run
+ *     console  each command has to print the output shown below it, apart from times
  *
  * A section that starts no node gets one with the default configuration.
  */
@@ -13,6 +14,7 @@ import defaultConf from "../../conf/dynomite.yml" with { type: "text" };
 import { type Block, type Example, examplesOf, programArguments } from "./documents.ts";
 import { freePort, Program, runProgram, until } from "./program.ts";
 import { type RealServer, startMemcached, startRedis } from "./real_servers.ts";
+import { RunningCommand } from "./transfers.ts";
 
 const PATIENCE_MS = 30_000;
 
@@ -75,6 +77,10 @@ async function runExample({ command, output: shown }: Example, folder: string): 
   throw new Error(`a document has a command that this test can't run: ${command}`);
 }
 
+function withoutTimes(text: string): string {
+  return text.replaceAll(/\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)|(?<=time zone: )[\w/+-]+/g, "TIME");
+}
+
 /**
  * Runs the commands in order. Each is repeated until it prints what is shown: replication and failure detection take
  * time.
@@ -84,9 +90,9 @@ export async function checkExamples(examples: readonly Example[], numbers: Numbe
     let printed = "";
     await until(`\`${command}\` prints ${shown}`, async () => {
       printed = numbers.toShown(await runExample({ command: numbers.toOwn(command), output: shown }, folder));
-      return printed === shown;
+      return withoutTimes(printed) === withoutTimes(shown);
     }, PATIENCE_MS).catch(() => {});
-    assertEquals(printed, shown, command);
+    assertEquals(withoutTimes(printed), withoutTimes(shown), command);
   }
 }
 
@@ -135,6 +141,11 @@ export async function runSection(blocks: readonly Block[]): Promise<void> {
       await Promise.all(
         block.text.split("\n").map(async (line) => {
           const [flag, file] = programArguments(line) ?? [];
+          if (file === "--follow") {
+            await cleanup.use(new RunningCommand(programArguments(numbers.toOwn(line))!, folder)).prints(
+              "is restorable",
+            );
+          }
           if (flag === "-c") await startNode(file!, await Deno.readTextFile(`${folder}/${file}`));
         }),
       );

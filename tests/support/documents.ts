@@ -32,6 +32,7 @@ import operateResize from "../../docs/operate/resize.md" with { type: "text" };
 import operateDisasters from "../../docs/operate/disasters.md" with { type: "text" };
 import operateDiscovery from "../../docs/operate/discovery.md" with { type: "text" };
 import operateBackup from "../../docs/operate/backup.md" with { type: "text" };
+import operateContinuousBackup from "../../docs/operate/continuous-backup.md" with { type: "text" };
 import operateProduction from "../../docs/operate/production.md" with { type: "text" };
 import startCluster from "../../docs/start/cluster.md" with { type: "text" };
 import operateKeepTogether from "../../docs/operate/keep-together.md" with { type: "text" };
@@ -99,6 +100,7 @@ export const documents: Readonly<Record<string, string>> = {
   "docs/operate/disasters.md": operateDisasters,
   "docs/operate/discovery.md": operateDiscovery,
   "docs/operate/backup.md": operateBackup,
+  "docs/operate/continuous-backup.md": operateContinuousBackup,
   "docs/operate/production.md": operateProduction,
   "docs/start/cluster.md": startCluster,
   "docs/operate/keep-together.md": operateKeepTogether,

@@ -187,3 +187,17 @@ export class RunningCommand implements AsyncDisposable {
 export function statsOf({ statsUrl }: { readonly statsUrl: string }): string[] {
   return [statsUrl, "--timeout=60000"];
 }
+
+/** Waits until a node reports that the continuous backup has all writes so far. Returns a moment that has them. */
+export async function untilStored(
+  follower: RunningCommand,
+  { statsUrl }: { readonly statsUrl: string },
+): Promise<string> {
+  const moment = Date.now() + 300;
+  await follower.until("all writes are stored", async () => {
+    const now = Date.now();
+    const { backup_age_ms: ageMs } = await (await fetch(`${statsUrl}/topology`)).json();
+    return ageMs !== null && now - ageMs >= moment;
+  });
+  return new Date(moment).toISOString();
+}

@@ -31,7 +31,7 @@ export function nameOf({ host, port }: Pick<Endpoint, "host" | "port">): string 
 }
 
 export function isUrl(text: string): boolean {
-  return /^[a-z][a-z+]+:\/\//i.test(text);
+  return /^[a-z][a-z\d+]+:\/\//i.test(text);
 }
 
 /** An invalid server URL. The message doesn't quote the URL, which may contain a password. */
