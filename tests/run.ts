@@ -5,7 +5,7 @@
  *     deno task test PATH ...         all tests in these files and folders
  *     deno task test:all              everything; takes --shard i/n, --skip-quick and --minutes N
  *
- * Each file is a process. Several with real servers run at the same time, and the simulations use the CPU time that
+ * Each file with real servers is a process. Several run at the same time, and the simulations use the CPU time that
  * those leave. Nothing is repeated: a failure, a hang and the time limit fail the run.
  */
 import process from "node:process";
@@ -47,7 +47,7 @@ async function runJobs(jobs: readonly Job[], options: RunOptions, work: string):
   }
 
   function modulesOf({ suite, files }: Job): readonly string[] {
-    if (!suite.isBatched || files.length === 1) return files;
+    if (suite.batchOf === undefined || files.length === 1) return files;
     const path = Deno.makeTempFileSync({ dir: work, suffix: ".js" });
     Deno.writeTextFileSync(path, files.map((file) => `import "${pathToFileURL(file)}";\n`).join(""));
     return [path];

@@ -1,7 +1,7 @@
 /** The benchmarks run and report results. With a few hundred requests each, the results themselves mean nothing. */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { lifeSteps } from "../bench/life.ts";
-import { until } from "../support/program.ts";
+import { until, v8Flags } from "../support/program.ts";
 import { LOOPBACK_ADDRESSES, NAMESPACES, REFERENCE, testWith } from "../support/real_servers.ts";
 
 const main = new URL("../bench/main.ts", import.meta.url).pathname;
@@ -9,7 +9,7 @@ const main = new URL("../bench/main.ts", import.meta.url).pathname;
 /** Runs benchmarks with `--quick`. Returns the cells of every table row of the report, and the lines of progress. */
 async function bench(...args: readonly string[]): Promise<{ rows: string[][]; progress: string[] }> {
   const { code, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
-    args: ["run", "-q", "-A", main, ...args, "--quick"],
+    args: ["run", "-q", "-A", ...v8Flags, main, ...args, "--quick"],
     stdin: "null",
   }).output();
   const decode = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
@@ -191,7 +191,7 @@ testWith(programs, "bench --baseline compares with the checkout in another folde
 testWith(programs, "bench single reports finished rounds when it is interrupted, and stops its servers", async () => {
   const child = new Deno.Command(Deno.execPath(), {
     args: [
-      ...["run", "-A", main, "single"],
+      ...["run", "-A", ...v8Flags, main, "single"],
       ...["--contenders", "node, Redis", "--commands", "PING_BULK,SET", "--quick", "--rounds", "1000"],
     ],
     stdin: "null",

@@ -2,6 +2,8 @@
 import { type RunOptions, UsageError } from "./arguments.ts";
 import { EXAMPLES, ON_WORKERS, QUICK, QUICK_RANDOM, QUICK_SEEDS, SLOW, type Suite, SUITES } from "./suites.ts";
 
+const RANDOM_BATCH = "random simulations";
+
 /** One process of `deno test`. */
 export interface Job {
   /** Its file or folder, and the variant of its suite. */
@@ -28,21 +30,26 @@ export function planJobs(
   });
   const candidates = paths.length === 0 ? files : files.filter((file) => named.includes(file));
   const whole = candidates.filter((file) => scope === "all" || matches(QUICK, file) === (scope === "quick"));
-  const jobs = SUITES.flatMap((suite) => jobsOf(suite, whole));
-  if (scope === "quick") {
-    const fewSeeds = { variant: `${QUICK_SEEDS} seeds`, env: { DYNOMITE_SIM_SEEDS: String(QUICK_SEEDS) } };
-    jobs.push(...SUITES.flatMap((suite) => jobsOf({ ...suite, ...fewSeeds }, QUICK_RANDOM)));
-  } else if (paths.length === 0) {
+  const random = scope === "all" ? [] : QUICK_RANDOM.filter((file) => candidates.includes(file));
+  const seeds: Partial<Suite> = scope === "quick"
+    ? { variant: `${QUICK_SEEDS} seeds`, env: { DYNOMITE_SIM_SEEDS: String(QUICK_SEEDS) } }
+    : { env: { DYNOMITE_SIM_SEEDS_DONE: String(QUICK_SEEDS) } };
+  const jobs = SUITES.flatMap((suite) => [
+    ...jobsOf(suite, whole.filter((file) => !random.includes(file))),
+    ...jobsOf({ ...suite, ...seeds, batchOf: () => RANDOM_BATCH }, random),
+  ]);
+  if (scope !== "quick" && paths.length === 0) {
     sources.push(...EXAMPLES.paths);
     if (os === "linux") jobs.push(...jobsOf(ON_WORKERS, files));
   }
   if (sources.length > 0) jobs.push({ name: "examples in comments", suite: EXAMPLES, files: sources });
-  const rank = ({ name }: Job) => SLOW.includes(name) ? SLOW.indexOf(name) : SLOW.length;
+  const rank = ({ name }: Job) =>
+    name.startsWith(RANDOM_BATCH) ? -1 : [...SLOW, name].findIndex((path) => name.startsWith(path));
   return jobs.sort((a, b) => rank(a) - rank(b)).filter((_, i) => i % shard.count === shard.index - 1);
 }
 
 function jobsOf(suite: Suite, files: readonly string[]): Job[] {
-  const batchOf = (file: string) => suite.isBatched ? file.split("/").slice(0, 3).join("/") : file;
+  const { batchOf = (file: string) => file } = suite;
   const batches = Map.groupBy(files.filter((file) => matches(suite.paths, file)), batchOf);
   return [...batches].map(([folder, files]) => {
     const path = files.length === 1 ? files[0]! : folder;

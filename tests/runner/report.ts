@@ -4,7 +4,7 @@ import { installCommand, packages } from "../support/real_servers.ts";
 import type { Outcome } from "./process.ts";
 import type { Tally } from "./summary.ts";
 
-const SLOWEST_SHOWN = 5;
+const SLOWEST_SHOWN = 20;
 
 export interface Result extends Outcome {
   readonly name: string;

@@ -17,8 +17,8 @@ export interface Suite {
   readonly time: "real" | "virtual";
   /** True if it can't run in a network namespace, for example because it needs the npm registry. */
   readonly needsHost?: boolean;
-  /** True if the files of a folder share one process, because loading the sources takes longer than their tests. */
-  readonly isBatched?: boolean;
+  /** Names the process that a file shares with others: loading and optimizing the sources takes longer than most tests. */
+  readonly batchOf?: (file: string) => string;
   /** Tells its runs from those of another suite with the same files. */
   readonly variant?: string;
   readonly env?: Readonly<Record<string, string>>;
@@ -33,9 +33,17 @@ const ALLOW_SEED = [...CONFIG, "--no-prompt", "--allow-env=DYNOMITE_TEST_SEED"];
 /** Simulations keep every core busy, so more threads for the garbage collector only add work. */
 const LESS_COLLECTION = "--v8-flags=--semi-space-growth-factor=32,--single-threaded-gc";
 
+const folderOf = (file: string) => file.split("/").slice(0, 3).join("/");
+/** The files outside of folders are divided by their first letter. Larger batches would need gigabytes. */
+function simulationsOf(file: string): string {
+  // This one reads V8's coverage, which misses functions that are already optimized.
+  if (file === "tests/sim/request_path_test.ts") return file;
+  return folderOf(file) === file ? `${file.slice(0, "tests/sim/a".length)}*` : folderOf(file);
+}
+
 export const SUITES: readonly Suite[] = [
-  { paths: ["tests/unit/"], args: [...ALLOW_SEED, LESS_COLLECTION], time: "virtual", isBatched: true },
-  { paths: ["tests/sim/"], args: [...ALLOW_ALL, LESS_COLLECTION], time: "virtual" },
+  { paths: ["tests/unit/"], args: [...ALLOW_SEED, LESS_COLLECTION], time: "virtual", batchOf: folderOf },
+  { paths: ["tests/sim/"], args: [...ALLOW_ALL, LESS_COLLECTION], time: "virtual", batchOf: simulationsOf },
   { paths: ["tests/upgrade/", "tests/package/", "tests/binary/"], args: ALLOW_ALL, time: "real", needsHost: true },
   { paths: ["tests/clients/", "tests/frameworks/", "tests/integration/"], args: ALLOW_ALL, time: "real" },
 ];
@@ -84,7 +92,7 @@ export const SLOW: readonly string[] = [
   ...filesIn("upgrade", "rolling_upgrade downgrade checklist"),
   ...filesIn("clients", "libraries"),
   ...filesIn("integration", "join join_life rollout bench readme readme_cluster ui workers"),
-  ...filesIn("sim", "ring_changes ordered/simulate spanning_history spanning_requests"),
+  ...["r", "s", "membership", "operator", "ordered"].map((start) => `tests/sim/${start}`),
 ];
 
 /** These use ports outside their lane (support/program.ts). Without network namespaces, each runs alone. */

@@ -24,6 +24,11 @@ export interface Launch {
   readonly env?: Readonly<Record<string, string>>;
 }
 
+/**
+ * For other programs that tests start with `deno run`. All share one code cache, and a start with other V8 flags
+ * replaces its entries, which slows down the next node's start.
+ */
+export const v8Flags: readonly string[] = startFlags.filter((flag) => flag.startsWith("--v8-flags="));
 /** Runs the bundle, or without one the sources, with the permissions of the executable. */
 export const bundleCommand: readonly string[] = [Deno.execPath(), "run", "--no-prompt", ...startFlags, ...main];
 /** The command that starts the program, without the arguments of the program itself. */

@@ -1,5 +1,5 @@
 /** Earlier releases of the program, taken from the history of the repository. */
-import type { Launch } from "./program.ts";
+import { type Launch, v8Flags } from "./program.ts";
 import { isInstalled, LOOPBACK_ADDRESSES, testWith } from "./real_servers.ts";
 
 /** The commit of 0.5.0, to which a node can return during an upgrade. */
@@ -27,7 +27,9 @@ async function checkOut(commit: string): Promise<Launch> {
   await run("git", ["archive", "--output", `${folder}/sources.tar`, commit, "--", ".", ":!tests"]);
   await run("tar", ["xf", "sources.tar"], folder);
   await run(Deno.execPath(), ["cache", "main.ts"], folder);
-  return { program: [Deno.execPath(), "run", "-A", "--config", `${folder}/deno.json`, `${folder}/main.ts`] };
+  return {
+    program: [Deno.execPath(), "run", "-A", ...v8Flags, "--config", `${folder}/deno.json`, `${folder}/main.ts`],
+  };
 }
 
 /** `testWith` for a test that starts nodes of a release. `release` is how they are started. */
