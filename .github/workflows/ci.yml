@@ -7,7 +7,7 @@ on:
   workflow_call:
     inputs:
       new-seeds:
-        description: Run the random tests with seeds that no earlier run has used, and the frameworks on all layouts
+        description: Run the random tests with seeds that no earlier run has used, and frameworks and upgrades on all layouts
         type: boolean
         default: false
 
@@ -98,6 +98,7 @@ jobs:
           DYNOMITE_TEST_SEED=$first
           TURN=$GITHUB_RUN_NUMBER
           LAYOUTS=all
+          DIFFERENTIAL_SEQUENCES=12
           END
       - run: deno task test:all --shard ${{ matrix.shard }}/4 --minutes 80
 

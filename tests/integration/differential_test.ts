@@ -26,7 +26,7 @@ import { startEmbeddedNode, startEngineNode } from "../support/test_node.ts";
 const withoutSlowLog = { ...REDIS_8_8, args: ["--slowlog-log-slower-than", "-1"] };
 const settings = { slowlogSlowerThanUs: -1 };
 
-const sequences = Number(Deno.env.get("DIFFERENTIAL_SEQUENCES") ?? 12);
+const sequences = Number(Deno.env.get("DIFFERENTIAL_SEQUENCES") ?? 4);
 const COMMANDS_PER_SEQUENCE = 400;
 /** One in this many commands has a mistake in its arguments. */
 const MISTAKE_ONCE_IN = 25;

@@ -13,7 +13,7 @@ import { startMemcached, testWith } from "../support/real_servers.ts";
 import { seed } from "../support/seed.ts";
 import { startCluster, startEmbeddedNode, startEngineNode, startRacks } from "../support/test_node.ts";
 
-const sequences = Number(Deno.env.get("DIFFERENTIAL_SEQUENCES") ?? 10);
+const sequences = Number(Deno.env.get("DIFFERENTIAL_SEQUENCES") ?? 4);
 const STEPS = 300;
 
 const memcached = { dataStore: "memcached" } as const;

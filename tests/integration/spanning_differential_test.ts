@@ -15,7 +15,7 @@ import { type RespReply, showValue } from "../support/resp_value.ts";
 import { seed } from "../support/seed.ts";
 import { startTwoPerRack } from "../support/two_per_rack.ts";
 
-const sequences = Number(Deno.env.get("DIFFERENTIAL_SEQUENCES") ?? 6);
+const sequences = Number(Deno.env.get("DIFFERENTIAL_SEQUENCES") ?? 3);
 const REQUESTS = 300;
 /** They concern all nodes, or the form in which one stores a value. */
 const OF_NODES = /^(swapdb|object|memory)/;

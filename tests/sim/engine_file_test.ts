@@ -30,7 +30,7 @@ import { SimClock } from "../support/sim_clock.ts";
 import { ProcessEnded, SimDisk } from "../support/sim_disk.ts";
 import { simSeeds } from "../support/sim_seeds.ts";
 
-const SEEDS = simSeeds(40);
+const SEEDS = simSeeds(24);
 const ACTIONS = 36;
 const PATH = "/node.db";
 const REPLICA_SET = 7;

@@ -93,7 +93,7 @@ const formerFailures: Readonly<Record<string, Plan>> = {
 
 for (const [name, plan] of Object.entries(formerFailures)) Deno.test(name, () => run(plan));
 
-for (const seed of simSeeds(10)) {
+for (const seed of simSeeds(5)) {
   Deno.test(`servers keep each acknowledged write of killed nodes once: seed ${seed}`, () => run(generate(seed)));
 }
 

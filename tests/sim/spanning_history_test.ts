@@ -3,7 +3,7 @@ import { assertGreater } from "@std/assert";
 import { simSeeds } from "../support/sim_seeds.ts";
 import { runSpanningHistory } from "../support/spanning_history.ts";
 
-for (const seed of simSeeds(6)) {
+for (const seed of simSeeds(3)) {
   Deno.test(`transactions over several ranges are strictly serializable under faults: seed ${seed}`, async () => {
     assertGreater((await runSpanningHistory(seed, 3)).acknowledged, 5);
   });

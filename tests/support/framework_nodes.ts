@@ -1,5 +1,5 @@
 /**
- * Registers the tests of a framework that uses Redis. It runs on the README's cluster, on that of the production
+ * Registers the tests of a framework that uses Redis. It runs on the README's cluster or that of the production
  * checklist, and on one layout with Redis servers or several owners. `TURN=2` takes the next, and `LAYOUTS=all` all.
  *
  *     testFramework("bull", {
@@ -17,7 +17,7 @@ import { Machine } from "./machine.ts";
 import { startRedis, testWith } from "./real_servers.ts";
 import { RespClient } from "./resp_client.ts";
 import { startEmbeddedCluster, startEmbeddedNode, startEngineNode, startRacks, untilReady } from "./test_node.ts";
-import { inTurn } from "./turn.ts";
+import { halfInTurn, inTurn } from "./turn.ts";
 import { UpgradedRacks } from "./upgrade.ts";
 import { startTwoPerRack } from "./two_per_rack.ts";
 
@@ -124,7 +124,7 @@ function layoutsOf(framework: string): readonly Layout[] {
       ...withSeveralOwners,
     ])!,
   ];
-  return [readmeCluster, checklistCluster, ...others];
+  return [...halfInTurn(framework, [readmeCluster, checklistCluster]), ...others];
 }
 
 type Features<Programs> = Readonly<Record<string, (ports: Ports, programs: Programs) => Promise<void>>>;

@@ -7,6 +7,7 @@ import { type Launch, until } from "../support/program.ts";
 import { startRedis } from "../support/real_servers.ts";
 import { testWithRelease } from "../support/releases.ts";
 import type { Args, RespClient } from "../support/resp_client.ts";
+import { halfInTurn } from "../support/turn.ts";
 
 const QUORUM = ["read_consistency: dc_quorum", "write_consistency: dc_quorum"];
 const LISTS = 4;
@@ -159,10 +160,11 @@ const cases: readonly [name: string, racks: readonly string[], order: readonly n
   ["two datacenters, the second one first", twoDatacenters, [3, 2, 1, 0], "a file"],
 ];
 
-const casesByRelease = { "cffb1bb": cases, "e9b09821": cases, "56150d35": cases.slice(0, 2) };
+/** Each turn has half of a release's cases. The first two releases together have all. */
+const casesByRelease = { "cffb1bb": cases, "e9b09821": cases.toReversed(), "56150d35": cases.slice(0, 2) };
 
 for (const [commit, ownCases] of Object.entries(casesByRelease)) {
-  for (const [name, racks, order, datastore] of ownCases) {
+  for (const [name, racks, order, datastore] of halfInTurn("upgrades", ownCases)) {
     const needs = datastore === "Redis" ? ["redis-server"] : [];
     testWithRelease(
       commit,
@@ -214,7 +216,7 @@ for (const [commit, ownCases] of Object.entries(casesByRelease)) {
 }
 
 // This release has no logs. Its replicas can miss writes, so only writes of new keys are exact.
-for (const [name, racks, order, datastore] of cases.slice(0, 3)) {
+for (const [name, racks, order, datastore] of halfInTurn("cd91e55", cases.slice(0, 3))) {
   const needs = datastore === "Redis" ? ["redis-server"] : [];
   testWithRelease(
     "cd91e55",

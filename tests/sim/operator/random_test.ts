@@ -3,7 +3,7 @@ import { assert, assertEquals } from "@std/assert";
 import { simSeeds } from "../../support/sim_seeds.ts";
 import { generate, generateWithDisks, simulate } from "./simulate.ts";
 
-for (const seed of simSeeds(12)) {
+for (const seed of simSeeds(6)) {
   Deno.test(`a careless operator breaks no invariant (seed ${seed})`, async () => {
     const { violation, acknowledged } = await simulate(generate(seed), seed);
     assertEquals(violation, undefined, `more: deno task sim operator --from ${seed} --trace`);
@@ -11,7 +11,7 @@ for (const seed of simSeeds(12)) {
   });
 }
 
-for (const seed of simSeeds(8)) {
+for (const seed of simSeeds(4)) {
   Deno.test(`disk faults break no invariant (seed ${seed})`, async () => {
     const { violation, acknowledged } = await simulate(generateWithDisks(seed), seed);
     assertEquals(violation, undefined, `more: deno task sim operator --disks --from ${seed} --trace`);

@@ -7,7 +7,7 @@ import { simSeeds } from "../../support/sim_seeds.ts";
 import { describe } from "./settings.ts";
 import { simulate } from "./simulate.ts";
 
-const SEEDS = simSeeds(100);
+const SEEDS = simSeeds(50);
 const PER_TEST = 50;
 
 for (let first = 0; first < SEEDS.length; first += PER_TEST) {

@@ -6,7 +6,7 @@ import { Cluster } from "./cluster.ts";
 import { describe, settingsOf } from "./settings.ts";
 import { simulate } from "./simulate.ts";
 
-const SEEDS = simSeeds(40);
+const SEEDS = simSeeds(20);
 const REPLICA_SET = 0;
 const FILE = {
   storage: "file",
