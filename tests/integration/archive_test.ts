@@ -116,6 +116,16 @@ Deno.test("an archive restores each moment, the state before a flush, and no tim
   await assertRejects(() => archive.at(2001), Error, "the archive ends at");
 });
 
+Deno.test("keys expire in a quiet time that has no frames, as when a follower catches up", async () => {
+  await using archive = new Archive();
+  const { change, snapshot, upload } = await archive.follower();
+  await snapshot(0, 1);
+  await change(100, `PEXPIREAT a ${START + 3000}`);
+  await change(9000, "INCR b");
+  await upload();
+  assertEquals([await archive.at(2999), await archive.at(3000)], ["a=1", ""]);
+});
+
 Deno.test("an idle follower sends no request, and counts as current only while all changes are stored", async () => {
   await using archive = new Archive();
   const { change, snapshot, upload, uploader, recorder } = await archive.follower({ retainMs: 1 });

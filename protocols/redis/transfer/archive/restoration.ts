@@ -17,6 +17,8 @@ import { sleep } from "../../../../core/system/clock.ts";
 
 /** The number of objects that are downloaded at a time. */
 const DOWNLOADS = 8;
+/** The changes of a frame are from about the last 100 ms before its time. This leaves a margin. */
+const FRAME_MS_MAX = 500;
 
 /** The state at `time`, or the one just before `flush`. */
 export interface Moment {
@@ -119,10 +121,12 @@ async function writeState(file: Deno.FsFile, plan: Plan, moment: Moment, parts: 
     for (const record of unpack(name, bytes).slice(0, name === names.at(-1) ? moment.flush?.index : undefined)) {
       if (record.type === "setup") setup = { users: record.users, settings: record.settings };
       if (record.type !== "changes") continue;
-      // A frame without changes shows that the state has lasted until its time.
-      if (record.time > moment.time && record.body.length > 0) break;
-      time = Math.max(time, Math.min(record.time, moment.time));
-      if (record.time > moment.time) break;
+      if (record.time > moment.time) {
+        // The state has lasted until the first change of this frame, if it has any.
+        time = Math.max(time, Math.min(moment.time, record.time - (record.body.length > 0 ? FRAME_MS_MAX : 0)));
+        break;
+      }
+      time = Math.max(time, record.time);
       changes.push(record.body);
     }
     return changes;
