@@ -10,10 +10,19 @@ import { Consistency } from "../../core/pipeline/consistency.ts";
 const FAULT_MS = 1_500;
 const SICK_MS = 6_000;
 
+type CreateLayout = (options: LayoutOptions) => Layout | Promise<Layout>;
+type Schedule = readonly (readonly Fault[])[];
+
 /** Runs the sequences at the same time, and asserts that all their faults have happened and all checks have passed. */
-export async function assertSurvives(
-  createLayout: (options: LayoutOptions) => Layout | Promise<Layout>,
-  ...sequences: readonly (readonly Fault[])[]
+export function assertSurvives(createLayout: CreateLayout, ...sequences: Schedule): Promise<Results> {
+  return assertRestores(undefined, createLayout, ...sequences);
+}
+
+/** Like `assertSurvives`, with a continuous backup that is restored this many times. */
+export async function assertRestores(
+  restores: number | undefined,
+  createLayout: CreateLayout,
+  ...sequences: Schedule
 ): Promise<Results> {
   const level = Consistency.Quorum;
   const layout = await createLayout({ level, nodesPerRack: 1 });
@@ -21,7 +30,7 @@ export async function assertSurvives(
     sequence.map((fault) => ({ startMs: 0, endMs: fault.kind === "sick" ? SICK_MS : FAULT_MS, fault }))
   );
   const folder = await Deno.makeTempDir({ prefix: "dynomite_torture_" });
-  const options = { durationMs: 0, seed: 1, clients: 6, level, layout, folder, faults };
+  const options = { durationMs: 0, seed: 1, clients: 6, level, layout, folder, faults, restores };
   const results = (await new Torture(options, console.log).run())!;
   assert(hasPassed(results), [...describeResults(results), `logs and data: ${folder}`].join("\n"));
   assertEquals(results.faults.length, sequences.flat().length);

@@ -26,10 +26,12 @@ export interface TortureFlags {
   readonly redisServer: string;
   readonly level: Consistency;
   readonly onlySick: true;
+  readonly backup: true;
   readonly keep: true;
 }
 
 const defaults = { minutes: 1, clients: 24, nodesPerRack: 1, workers: 1, level: Consistency.Quorum };
+const RESTORES = 20;
 const SEED_MAX = 2 ** 32 - 1;
 
 const flags: readonly FlagRow[] = [
@@ -103,6 +105,11 @@ const flags: readonly FlagRow[] = [
       "Each lasts 12 s; --minutes 2 covers all kinds",
   },
   {
+    long: "backup",
+    wholeName: true,
+    doc: `also run backup --follow, kill it now and then, and check restores to ${RESTORES} random moments`,
+  },
+  {
     short: "k",
     long: "keep",
     field: "keep",
@@ -128,7 +135,7 @@ export const torture: LocalCommand<TortureFlags> = {
     "random pipelines must return the same replies as a single server. It also makes nodes deaf or slow, and " +
     "reports the availability at the healthy nodes during each fault. Exits with 0 " +
     "if the guarantees of the level have held, otherwise with 1.",
-  async run({ keep, onlySick, redisServer, ...given }) {
+  async run({ keep, backup, onlySick, redisServer, ...given }) {
     const { minutes, clients, nodesPerRack, workers, level } = { ...defaults, ...given };
     const { seconds = minutes * 60 } = given;
     const layoutName = await chooseLayout(given.layout);
@@ -138,11 +145,14 @@ export const torture: LocalCommand<TortureFlags> = {
     if (workers > 1 && (layoutName === "datacenters" || redisServer !== undefined)) {
       throw new FlagError("option --workers: needs --layout join or production, without --redis-server");
     }
+    if (backup && level === Consistency.One) {
+      throw new FlagError("option --backup: needs a quorum level, because dc_one acknowledges uncommitted writes");
+    }
     const layout = await layouts[layoutName]({ level, nodesPerRack, workers, redisServer });
     const seed = given.seed ?? crypto.getRandomValues(new Uint32Array(1))[0]!;
     const folder = await Deno.makeTempDir({ prefix: "dynomite_torture_" });
     const run = new Torture(
-      { durationMs: seconds * 1000, seed, clients, layout, level, folder, onlySick },
+      { durationMs: seconds * 1000, seed, clients, layout, level, folder, onlySick, restores: backup && RESTORES },
       (line) => console.log(line),
     );
     let isInterrupted = false;
@@ -167,7 +177,7 @@ export const torture: LocalCommand<TortureFlags> = {
       console.log(["", `${describeVerdict(results)} (${time})`, "", ...describeResults(results)].join("\n"));
       const options = `--layout ${layoutName} --seconds ${seconds} --seed ${seed} --clients ${clients} ` +
         `--level ${consistency.format(level)}${nodesPerRack > 1 ? ` --nodes-per-rack ${nodesPerRack}` : ""}` +
-        (onlySick ? " --only-sick" : "") +
+        (onlySick ? " --only-sick" : "") + (backup ? " --backup" : "") +
         (workers > 1 ? ` --workers ${workers}` : "") +
         (redisServer === undefined ? "" : ` --redis-server ${redisServer}`);
       if (hasFailed) console.log(`\nto repeat the faults: ${startCommand} torture ${options}`);

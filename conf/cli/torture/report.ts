@@ -13,6 +13,7 @@ import { type Fault, isMemberChange } from "./fault.ts";
 import type { Observation } from "./observer.ts";
 import type { PipelineResults } from "./pipelines.ts";
 import { REQUEST_MS_MAX, type Waits } from "./waits.ts";
+import type { BackupResults } from "./backups.ts";
 
 export interface ObservedFault extends Observation {
   readonly startMs: number;
@@ -30,6 +31,7 @@ export interface Results {
   readonly linearizability: HistoryResults;
   /** Undefined at `dc_one`. */
   readonly pipelines?: PipelineResults | undefined;
+  readonly backups?: BackupResults | undefined;
   readonly waits: Pick<Waits, "longest">;
   readonly observed: readonly ObservedFault[];
   readonly keys: number;
@@ -85,6 +87,7 @@ export function describeResults(results: Results): readonly string[] {
     ["jobs", `${count(results.jobsTaken)} taken from queues: ${count(sum("repeated", true))} given twice`],
     ["histories", describeHistories(linearizability)],
     ...pipelines === undefined ? [] : [["pipelines", describePipelines(pipelines)] as const],
+    ...results.backups === undefined ? [] : describeBackups(results.backups),
     ["replicas", describeCopies(results)],
     ["longest wait", `${wait("healthy")} in a datacenter without a fault of its own`],
     ["", `${wait("degraded")} with one of three racks down, ${wait("down")} with more of them down`],
@@ -139,6 +142,14 @@ function describeAvailability(observed: readonly ObservedFault[]): readonly stri
     { title: "status said", cell: (row) => row === total ? "" : statusOf(row) },
   ], [...observed, total]);
   return ["", "availability at the healthy nodes:", ...table.map((line) => `  ${line}`)];
+}
+
+function describeBackups({ restores, transfers, problems, kills, restorable, gaps }: BackupResults) {
+  return [
+    ["restores", `${count(restores)} to random moments of ${amount(transfers, "transfer")}: ${problems.length} wrong`],
+    ["", `${Math.floor(100 * restorable)}% of the time is restorable, after ${amount(kills, "kill")} of the follower`],
+    ...gaps.map((reason) => ["", `gap: ${reason}`] as const),
+  ] as const;
 }
 
 function describePipelines({ sessions, requests, violations }: PipelineResults): string {

@@ -30,6 +30,7 @@ import type { Layout } from "./layout.ts";
 import type { Schedule, ScheduledFault } from "./schedule.ts";
 import { REQUEST_MS_MAX, Waits } from "./waits.ts";
 import { type ClientWorkload, Workload } from "./workload.ts";
+import { type BackupResults, Backups } from "./backups.ts";
 
 export interface TortureOptions {
   readonly durationMs: number;
@@ -44,6 +45,8 @@ export interface TortureOptions {
   readonly faults?: Schedule;
   /** The derived schedule has no other faults than sick nodes. */
   readonly onlySick?: boolean | undefined;
+  /** If set, a continuous backup runs, and is restored to this many random moments. */
+  readonly restores?: number | undefined;
 }
 
 /** The pause between two requests of a client. It bounds the size of the data and of the ledgers. */
@@ -68,6 +71,10 @@ const COPIES_MS_MAX = 10_000;
 const OVERTIME_MS_MAX = 60_000;
 /** The minimum pause between two faults of a sequence, so that each fault hits new writes. */
 const RESPITE_MS = 500;
+/** The follower of a continuous backup is killed after one to three times this. */
+const FOLLOWER_MS = 6_000;
+/** With a backup, the share of the first datacenter's requests that are transfers. */
+const TRANSFER_SHARE = 1 / 5;
 
 /** What users type to run a command of this program. */
 export const startCommand = Deno.build.standalone ? "dynomite" : "npx -y deno task start";
@@ -89,6 +96,7 @@ export class Torture {
   /** Aborted by `stop`: ends every pause. */
   readonly #stopped = new AbortController();
   #cluster: Cluster | undefined;
+  #backups: Backups | undefined;
   #startedAt = performance.now();
   #isWriting = true;
 
@@ -109,6 +117,10 @@ export class Torture {
     try {
       if (this.#isStopped) return undefined;
       await cluster.form();
+      if (this.#options.restores !== undefined) {
+        this.#backups = new Backups(cluster, folder, layout.checklist, (text) => this.#fail(text));
+        await this.#backups.start();
+      }
       // dc_one doesn't promise the replies of one server.
       using pipelines = level === Consistency.One ? undefined : await Pipelines.start(cluster, new SeededRandom(seed));
       const { ports, files } = cluster.nodes[0]!;
@@ -125,8 +137,9 @@ export class Torture {
         (_, i) => this.#runClient(i, new SeededRandom(random.below(2 ** 32))),
       );
       const readers = cluster.nodes.map((node) => this.#runReader(node, new SeededRandom(random.below(2 ** 32))));
+      const kills = this.#backups && this.#killFollower(this.#backups, new SeededRandom(seed));
       const progress = setInterval(() => this.#printProgress(), PROGRESS_MS);
-      const inFlight = Promise.all([...writers, ...readers, pipelines && this.#runPipelines(pipelines)]);
+      const inFlight = Promise.all([...writers, ...readers, kills, pipelines && this.#runPipelines(pipelines)]);
       try {
         await Promise.race([
           Promise.all([...faults.map((sequence) => this.#runFaults(sequence)), this.#sleepUntil(durationMs)]),
@@ -152,7 +165,7 @@ export class Torture {
   async stop(): Promise<void> {
     this.#stopped.abort();
     this.#isWriting = false;
-    await this.#cluster?.stop();
+    await Promise.all([this.#backups?.stop(), this.#cluster?.stop()]);
   }
   /** True once a node has crashed or a step of the run has failed. */
   get hasFailures(): boolean {
@@ -282,6 +295,7 @@ export class Torture {
       let outcome: Outcome | undefined;
       if (client !== undefined) {
         if (random.next() < HISTORY_SHARE) outcome = await this.#addToHistory(client, node, random, false);
+        outcome ??= await this.#transfer(client, datacenter, random);
         outcome ??= await this.#request(client, workload);
       }
       if (outcome === "acknowledged") {
@@ -323,6 +337,19 @@ export class Torture {
       repeat(() => pipelines.check("due")),
     ]);
   }
+  #transfer(client: Connection, datacenter: string, random: SeededRandom): Promise<Outcome> | undefined {
+    const backups = datacenter === this.#cluster!.datacenters[0] ? this.#backups : undefined;
+    if (backups === undefined || random.next() >= TRANSFER_SHARE) return undefined;
+    return backups.transfers.run(random, (command) => call(client, command, REQUEST_MS_MAX).then(outcomeOf));
+  }
+  async #killFollower(backups: Backups, random: SeededRandom): Promise<void> {
+    for (let dueAt = FOLLOWER_MS; this.#isWriting; await this.#sleep(RESPITE_MS)) {
+      if (this.#now() < dueAt) continue;
+      await backups.crash();
+      this.#report("killed and restarted backup --follow");
+      dueAt = this.#now() + FOLLOWER_MS * (1 + 2 * random.next());
+    }
+  }
   #addToHistory(client: Connection, node: ClusterNode, random: SeededRandom, onlyReads: boolean) {
     const send = (command: readonly string[]) => call(client, command, onlyReads ? READER_MS_MAX : REQUEST_MS_MAX);
     return this.#histories.run({ datacenter: node.datacenter, node: node.name, onlyReads, random, send });
@@ -338,6 +365,7 @@ export class Torture {
   }
 
   async #audit(cluster: Cluster, pipelines: Pipelines | undefined): Promise<Results | undefined> {
+    const endedAt = Date.now();
     const observed = (await Promise.all(this.#observed)).sort((a, b) => a.startMs - b.startMs);
     this.#printProgress();
     this.#report("all faults have ended and the clients have stopped; waiting until all replicas are equal");
@@ -347,6 +375,7 @@ export class Torture {
     const findings = await this.#readAll(cluster);
     const error = await pipelines?.check("all");
     if (error !== undefined) this.#fail(`failed to read the keys of a pipeline: ${error}`);
+    const backups = await this.#checkBackups(endedAt);
     if (this.#isStopped) return undefined;
     return {
       level: this.#options.level,
@@ -355,6 +384,7 @@ export class Torture {
       jobsTaken: this.#workload.jobsTaken,
       linearizability: this.#histories.finish(),
       pipelines: pipelines?.results,
+      backups,
       waits: this.#waits,
       observed,
       keys: keys.length,
@@ -365,6 +395,20 @@ export class Torture {
       findings,
       failures: this.#failures,
     };
+  }
+
+  async #checkBackups(endedAt: number): Promise<BackupResults | undefined> {
+    const { restores, seed } = this.#options;
+    if (restores === undefined) return undefined;
+    this.#report(`restoring ${amount(restores, "random moment")} of the backup`);
+    try {
+      const results = await this.#backups!.check(restores, endedAt, new SeededRandom(seed));
+      for (const problem of results.problems) this.#fail(problem);
+      return results;
+    } catch (error) {
+      if (!(error instanceof ClusterError)) throw error;
+      this.#fail(error.message);
+    }
   }
 
   async #awaitEqualCopies(cluster: Cluster): Promise<Pick<Results, "equalAfterMs" | "verification">> {
