@@ -88,9 +88,9 @@ export class LogMerge {
   }
   #needsPoint(time: number, next: Change | undefined, byteCount: number): boolean {
     if (this.#firstTime === Infinity) return false;
-    // The order of different logs' entries within a millisecond is unknown.
-    return time - this.#firstTime > POINT_MS || next?.flushes !== undefined ||
-      byteCount >= (time > this.time ? POINT_BYTES : POINT_BYTES_MAX);
+    if (next?.flushes !== undefined || byteCount >= POINT_BYTES_MAX) return true;
+    // A point has all changes up to its millisecond, because the order of different logs within one is unknown.
+    return time > this.time && (time - this.#firstTime > POINT_MS || byteCount >= POINT_BYTES);
   }
   #stop(stop: "point" | "current"): MergeStop {
     assert(this.#owed.size === 0, "a consistent point has whole transactions");

@@ -60,7 +60,12 @@ const cases: readonly (readonly [name: string, a: string, b: string, result: str
   ["waits for a finish", "2 a1 commit:T", "1 prepare:T, 3 c1", "incomplete"],
   ["orders a late prepare first", "2 a1 commit:T", "50 b1, 51 prepare:T, 53 b2 finish:T", "b1, a1 b2, | current"],
   ["holds back an early finish", "50 a1, 52 a2 commit:T", "1 prepare:T, 3 b1 finish:T", "a1, a2 b1, | current"],
-  ["keeps the order of a locked key", "2 a1 commit:T", "1 prepare:T, 300 b1, 900 b2 finish:T", "a1 b1 b2, | current"],
+  [
+    "keeps the order of a locked key",
+    "2 a1 commit:T, 5 a2",
+    "1 prepare:T, 300 b1, 900 b2 finish:T",
+    "a1 b1 b2, a2, | current",
+  ],
   ["joins the parts of a flush", "1 FLUSHALL, 2 a1", "3 b1, 4 FLUSHALL", "b1, | FLUSHALL, a1, | current"],
   ["has a point before a partial flush", "1 a1, 2 FLUSHALL", "3 b1", "a1, | incomplete"],
   [
