@@ -17,6 +17,7 @@ import {
 export interface Deployment {
   /** Where clients connect. With several, each gets an equal share. */
   readonly ports: readonly number[];
+  readonly statsPort?: number;
   /** All its servers. */
   readonly pids: readonly number[];
   /** Clients send `WAIT 1 0` behind their writes. */
@@ -100,7 +101,12 @@ export function joined({ program, args, env = {} }: Launcher, ...more: string[])
     );
     await Promise.all(nodes.map((node) => node.start(`--host ${node.name} ${flags}`, [program, ...args]).ready()));
     await nodes[0]!.reports("healthy: dc1 has 3 nodes and 3 copies of each key");
-    return { ports: [nodes[0]!.site.port], pids: nodes.map(({ pid }) => pid!), runsJobs: true };
+    return {
+      ports: [nodes[0]!.site.port],
+      statsPort: nodes[0]!.site.statsPort,
+      pids: nodes.map(({ pid }) => pid!),
+      runsJobs: true,
+    };
   };
 }
 

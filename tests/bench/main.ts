@@ -25,6 +25,7 @@ import { benchAtomic } from "./atomic.ts";
 import { benchTransactions } from "./transactions.ts";
 import { benchTransfers } from "./transfers.ts";
 import { benchWorkers } from "./workers.ts";
+import { benchArchive } from "./archive.ts";
 
 export interface BenchFlags {
   /** A few hundred requests, once: shows that everything runs, measures nothing. */
@@ -73,6 +74,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   cluster_clients: benchClusterClients,
   workers: benchWorkers,
   transfers: benchTransfers,
+  archive: benchArchive,
   many_keys: benchManyKeys,
   life: benchLife,
   faults: benchFaults,
@@ -93,7 +95,7 @@ const usage = `deno task bench NAME... [options]
   --contenders a,b       only contenders whose name contains a or b
   --commands SET,GET     only these commands
   --loads 50x1,500x16    only these loads: CLIENTSxDEPTH
-  --keys 100000          life: these numbers of keys
+  --keys 100000          life, archive: these numbers of keys
   --steps join,flush     life: only these steps
   --nodes 3,4            growth: these sizes of the cluster
   --faults a,b           faults: some of ${Object.keys(faults).join(", ")}
