@@ -12,7 +12,7 @@ import { LOOPBACK_ADDRESSES, REDIS_7_0, startRedis, testWith } from "../support/
 import { type Args, RespClient } from "../support/resp_client.ts";
 import { seed } from "../support/seed.ts";
 import { SmallDisk, smallDiskProblem } from "../support/small_disk.ts";
-import { startEmbeddedNode, startEngineNode } from "../support/test_node.ts";
+import { startEmbeddedNode, startEngineNode, startRacks, untilReady } from "../support/test_node.ts";
 import { assertData, dataOf, fill, Folder, LATE, LIBRARY, samples, statsOf } from "../support/transfers.ts";
 import { startTwoPerRack } from "../support/two_per_rack.ts";
 
@@ -168,6 +168,20 @@ for (const program of ["redis-server-8.8", "valkey-server"] as const) {
     await assertFollows(second);
   });
 }
+
+testWith(["redis-server"], "a replica follows nodes whose servers refuse CONFIG", async () => {
+  await using stack = new AsyncDisposableStack();
+  const args = ["--rename-command", "CONFIG", "", "--repl-diskless-sync-delay", "0"];
+  const servers = await Promise.all([0, 1].map(async () => [stack.use(await startRedis({ args }))]));
+  const nodes = await startRacks(servers);
+  stack.defer(async () => void await Promise.all(nodes.map((node) => node[Symbol.asyncDispose]())));
+  await untilReady(nodes);
+  using client = await RespClient.connect(nodes[0]!.port);
+  await using replica = await startReplica(nodes[0]!.port);
+  await replica.catchUp(client);
+  await replica.catchUp(client);
+  assertEquals(replica.loads(), 1);
+});
 
 testWith(["redis-server", "redis-cli"], "redis-cli --rdb saves all keys, for a user who may read them", async () => {
   await using folder = new Folder();
