@@ -115,7 +115,7 @@ export class Backups {
       Deno.writeTextFileSync(`${this.#folder}/${flag}`, text, { mode: 0o600 });
       return [`--${flag}`, `${this.#folder}/${flag}`];
     });
-    return [...files, "--user", user, "--token", adminToken];
+    return [...files, "--tls", "--user", user, "--token", adminToken];
   }
   async #list(): Promise<Listing> {
     return JSON.parse(await this.#restore("--list", "--json"));

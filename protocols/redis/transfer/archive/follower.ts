@@ -149,7 +149,8 @@ export class Follower {
       } catch (error) {
         if (!this.#retries(error)) throw error;
         if (!signal.aborted) this.#checkFailures(error.message);
-        if (!signal.aborted) notice(`${error.message}; retrying`);
+        const hint = this.#state === "starting" ? " (if this persists, see --clients, --tls and --cert-file)" : "";
+        if (!signal.aborted) notice(`${error.message}; retrying${hint}`);
       }
       await this.#recorder.onDisconnect();
       if (this.#recorder.tip?.time !== before && performance.now() - startedAt > NODE_PAUSE_MS_MAX) {
