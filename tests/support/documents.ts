@@ -51,6 +51,7 @@ import referenceBenchmarks from "../../docs/reference/benchmarks.md" with { type
 import internalsArchitecture from "../../docs/internals/architecture.md" with { type: "text" };
 import internalsMessages from "../../docs/internals/messages.md" with { type: "text" };
 import internalsEviction from "../../docs/internals/eviction.md" with { type: "text" };
+import internalsFeed from "../../docs/internals/feed.md" with { type: "text" };
 import internalsHealth from "../../docs/internals/health.md" with { type: "text" };
 import internalsLog from "../../docs/internals/log.md" with { type: "text" };
 import internalsPlacement from "../../docs/internals/placement.md" with { type: "text" };
@@ -118,6 +119,7 @@ export const documents: Readonly<Record<string, string>> = {
   "docs/reference/benchmarks.md": referenceBenchmarks,
   "docs/internals/architecture.md": internalsArchitecture,
   "docs/internals/eviction.md": internalsEviction,
+  "docs/internals/feed.md": internalsFeed,
   "docs/internals/health.md": internalsHealth,
   "docs/internals/messages.md": internalsMessages,
   "docs/internals/log.md": internalsLog,
