@@ -33,7 +33,7 @@ dyn_o_mite:
 
   # With redis_cluster, the ports of listen and listen_tls present a standalone Redis, and cluster
   # clients must start at the cluster port. Otherwise, libraries and tools that detect the mode
-  # restrict themselves to database 0 and to keys of one slot. With host, a new node inherits it.
+  # restrict themselves to database 0 and to keys of one slot.
   #standalone_port: false
 
   # If above 0, the node also listens on the ports of listen and listen_tls plus this number. On those
@@ -56,9 +56,8 @@ dyn_o_mite:
   # host by default.
   dyn_listen: 127.0.0.1:8101
 
-  # Address of the HTTP server for statistics, metrics and admin commands. 0.0.0.0 listens on every
-  # interface; 127.0.0.1:22222 restricts it to this machine. With host, the default is open to other
-  # machines only if admin_token or insecure is set.
+  # Address of the HTTP server for statistics, metrics and admin commands. With host, the default is
+  # open to other machines only if admin_token or insecure is set.
   stats_listen: 127.0.0.1:22222
 
   # ---- Joining ----
@@ -79,7 +78,7 @@ dyn_o_mite:
 
   # The replication factor of a cluster with host: the number of racks in a datacenter, each of which
   # stores every key once. A new node starts a new rack until its datacenter has this many, and
-  # otherwise joins the rack with the fewest nodes. New nodes inherit the value.
+  # otherwise joins the rack with the fewest nodes.
   #copies: 3
 
   # If true, a new node with host stores no keys, and waits to replace a member. That happens on
@@ -109,10 +108,8 @@ dyn_o_mite:
   servers: embedded
 
   # Number of processes that serve clients; auto is one for each core. Each worker stores a share of
-  # this node's keys in its own embedded engine or server. Raise it to use more cores. In a single
-  # rack of several machines without gossip, the keys of a transaction, a script or a command such as
-  # RENAME then need a common hash tag. More than one worker requires Linux, and with host also a data
-  # file.
+  # this node's keys in its own embedded engine or server. Raise it to use more cores. More than one
+  # worker requires Linux, and with host also a data file.
   #workers: 1
 
   # Protocol of the clients and the datastore: 0 or redis, 1 or memcached.
@@ -145,13 +142,12 @@ dyn_o_mite:
   # When the embedded engine fsyncs its data file, like appendfsync in Redis. Acknowledged writes
   # always survive a crash of the process; the values differ for power failures. full fsyncs before it
   # acknowledges a write, and loses nothing; normal may lose the writes of the last second; off may
-  # lose more. Except with full, a replica has no vote after a power failure until it has caught up.
+  # lose more.
   #data_store_sync: normal
 
   # Maximum memory for the keys of the embedded engine; 0 for no limit. With host, or with a data file
   # and noeviction, the default follows the memory limit of the container or service.
-  # data_store_maxmemory_policy selects what happens at the limit. CONFIG SET maxmemory changes it at
-  # run time.
+  # data_store_maxmemory_policy selects what happens at the limit.
   #data_store_maxmemory: 0
 
   # Which keys the embedded engine evicts at data_store_maxmemory, as in Redis. With noeviction and a
@@ -224,16 +220,14 @@ dyn_o_mite:
   # majority of the racks in the local datacenter must be up. dc_safe_quorum: the same as dc_quorum,
   # except with leaderless replication (docs/concepts/leaderless.md). dc_each_safe_quorum: also needs
   # a majority in every other datacenter. Raise it to read the latest writes; lower it to reduce
-  # latency and to keep reading while racks are down. With host, the default is dc_quorum, and a
-  # joining node inherits the cluster's value.
+  # latency and to keep reading while racks are down. With host, the default is dc_quorum.
   #read_consistency: dc_one
 
   # How many replicas must have a write before it is acknowledged. dc_one: one. dc_quorum and
   # dc_safe_quorum: a majority of the racks in the local datacenter. dc_each_safe_quorum: a majority
   # in every datacenter. The write always goes to every rack of every datacenter. Raise it so that
   # acknowledged writes survive the loss of nodes; lower it to reduce latency and to keep writing
-  # while racks are down. With host, the default is dc_quorum, and a joining node inherits the
-  # cluster's value.
+  # while racks are down. With host, the default is dc_quorum.
   #write_consistency: dc_one
 
   # How writes reach the replicas. ordered: a primary executes the writes and sends them to its
@@ -278,8 +272,7 @@ dyn_o_mite:
   #client_connections: 10000
 
   # The node closes clients that are idle for this long and aren't waiting for a reply, like the
-  # timeout option of Redis. Set it if clients leave unused connections open. CONFIG SET changes it
-  # while the node runs. 0: never.
+  # timeout option of Redis. Set it if clients leave unused connections open. 0: never.
   #client_idle_timeout: 0 # ms
 
   # Maximum requests per second for each client (client_identity) on this node, or on each of its
@@ -297,8 +290,7 @@ dyn_o_mite:
   # each class a hard limit, a soft limit and a number of seconds. The node closes a client whose
   # unread bytes exceed the hard limit, or exceed the soft limit for that many seconds. A single reply
   # may be larger. Raise it for deep pipelines with large replies or bursts of messages; a slow client
-  # then uses more memory. CONFIG SET client-output-buffer-limit changes it while the node runs. 0: no
-  # limit.
+  # then uses more memory. 0: no limit.
   #client_output_buffer_limit: normal 64mb 16mb 60 pubsub 32mb 8mb 60
 
   # Connections that the operating system queues until the node accepts them. Raise it if many clients
@@ -312,8 +304,7 @@ dyn_o_mite:
   # Memory for the buffers of all connections, at least max_request_bytes. When it is used up, large
   # requests and replies wait, and the node closes the clients that have the most unread replies.
   # Raise it for many clients with large values. auto is half of the JavaScript heap limit, at most
-  # 256mb. Replies that wait for other replies may use in addition a quarter of this budget or an
-  # eighth of the heap limit, whichever is larger.
+  # 256mb.
   #buffer_budget: auto
 
   # Maximum number of unanswered requests of one client; then the node stops reading from it until
@@ -359,8 +350,7 @@ dyn_o_mite:
 
   # File with the users of Redis clients, in the format of Redis' ACL files. It is read at startup and
   # by ACL LOAD, and written by ACL SAVE. Changes that clients make to users are stored next to it, in
-  # FILE.changes. They are also stored in the cluster map, so even without an ACL file they survive a
-  # restart of all nodes, unless the data is only in memory.
+  # FILE.changes.
   #aclfile:
 
   # If true, clients can send DEBUG to the datastore of the node that they are connected to. It is
@@ -435,9 +425,8 @@ dyn_o_mite:
   #dyn_seed_file:
 
   # Ids of data that this node should accept even though it was written by another node, with another
-  # hash, or in another cluster. A node that refuses its data prints the id. On adoption, the node
-  # deletes the cluster map and the replication logs stored with the data. If the cluster already has
-  # data, that replaces the adopted keys. See docs/concepts/map.md.
+  # hash, or in another cluster. A node that refuses its data prints the id. If the cluster already
+  # has data, that replaces the adopted keys. See docs/concepts/map.md.
   #adopt_data:
 
   # If true, the node accepts data loss in order to start: it replaces a lost member even if
@@ -487,30 +476,26 @@ dyn_o_mite:
 
   # Which environment variables have the public name and address of this host. aws:
   # EC2_PUBLIC_HOSTNAME, EC2_PUBLIC_IPV4 and EC2_LOCAL_IPV4. Any other value: PUBLIC_HOSTNAME,
-  # PUBLIC_IPV4 and LOCAL_IPV4. The node uses them to recognize itself in the list of a seeds
-  # provider. With gossip it announces the first one that is set instead of the host of dyn_listen.
+  # PUBLIC_IPV4 and LOCAL_IPV4. The node uses them to find itself among the seeds, and announces them
+  # by gossip.
   #env: aws
 
   # ---- Monitoring ----
 
   # Commands that run longer than this are added to the slow log (SLOWLOG GET, or /slowlog on the
-  # stats port). 0: all requests, -1: none. CONFIG SET slowlog-log-slower-than changes it while the
-  # node runs.
+  # stats port). 0: all requests, -1: none.
   #slowlog_log_slower_than: 10000 # µs
 
-  # Maximum length of the slow log. Each entry takes up to 4 KB. CONFIG SET slowlog-max-len changes it
-  # while the node runs.
+  # Maximum length of the slow log. Each entry takes up to 4 KB.
   #slowlog_max_len: 128
 
   # One in this many client requests is sampled to find the most requested keys (/hotkeys on the stats
-  # port). Lower it to find them sooner, at the cost of CPU time. 1: every request, 0: none. CONFIG
-  # SET changes it while the node runs.
+  # port). Lower it to find them sooner, at the cost of CPU time. 1: every request, 0: none.
   #hotkeys_sample_every: 256
 
   # One in this many client requests is traced with OpenTelemetry, with a span for each node and
   # datastore involved. Lower it for more traces, at the cost of CPU time. 0: none. Set OTEL_DENO=true
-  # in the environment to export the traces; for an executable, when it is compiled. CONFIG SET
-  # changes it while the node runs.
+  # in the environment to export the traces; for an executable, when it is compiled.
   #trace_sample_every: 0
 
   # ---- Logging ----

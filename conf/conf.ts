@@ -52,7 +52,7 @@ export type Conf = {
   /**
    * `standalone_port`: With redis_cluster, the ports of listen and listen_tls present a standalone Redis, and cluster
    * clients must start at the cluster port. Otherwise, libraries and tools that detect the mode restrict themselves to
-   * database 0 and to keys of one slot. With host, a new node inherits it.
+   * database 0 and to keys of one slot.
    */
   readonly standalonePort: boolean;
   /**
@@ -78,9 +78,8 @@ export type Conf = {
    */
   readonly dynListen: Address | undefined;
   /**
-   * `stats_listen`: Address of the HTTP server for statistics, metrics and admin commands. 0.0.0.0 listens on every
-   * interface; 127.0.0.1:22222 restricts it to this machine. With host, the default is open to other machines only if
-   * admin_token or insecure is set.
+   * `stats_listen`: Address of the HTTP server for statistics, metrics and admin commands. With host, the default is
+   * open to other machines only if admin_token or insecure is set.
    */
   readonly statsListen: Address;
   /**
@@ -102,7 +101,7 @@ export type Conf = {
   /**
    * `copies`: The replication factor of a cluster with host: the number of racks in a datacenter, each of which stores
    * every key once. A new node starts a new rack until its datacenter has this many, and otherwise joins the rack with
-   * the fewest nodes. New nodes inherit the value.
+   * the fewest nodes.
    */
   readonly copies: number;
   /**
@@ -136,9 +135,8 @@ export type Conf = {
   readonly server: DataStoreAddress;
   /**
    * `workers`: Number of processes that serve clients; auto is one for each core. Each worker stores a share of this
-   * node's keys in its own embedded engine or server. Raise it to use more cores. In a single rack of several machines
-   * without gossip, the keys of a transaction, a script or a command such as RENAME then need a common hash tag. More
-   * than one worker requires Linux, and with host also a data file.
+   * node's keys in its own embedded engine or server. Raise it to use more cores. More than one worker requires Linux,
+   * and with host also a data file.
    */
   readonly workers: number;
   /** `data_store`: Protocol of the clients and the datastore: 0 or redis, 1 or memcached. */
@@ -170,14 +168,13 @@ export type Conf = {
   /**
    * `data_store_sync`: When the embedded engine fsyncs its data file, like appendfsync in Redis. Acknowledged writes
    * always survive a crash of the process; the values differ for power failures. full fsyncs before it acknowledges a
-   * write, and loses nothing; normal may lose the writes of the last second; off may lose more. Except with full, a
-   * replica has no vote after a power failure until it has caught up.
+   * write, and loses nothing; normal may lose the writes of the last second; off may lose more.
    */
   readonly dataStoreSync: "full" | "normal" | "off";
   /**
    * `data_store_maxmemory`: Maximum memory for the keys of the embedded engine; 0 for no limit. With host, or with a
    * data file and noeviction, the default follows the memory limit of the container or service.
-   * data_store_maxmemory_policy selects what happens at the limit. CONFIG SET maxmemory changes it at run time.
+   * data_store_maxmemory_policy selects what happens at the limit.
    */
   readonly maxMemoryBytes: number;
   /**
@@ -278,7 +275,7 @@ export type Conf = {
    * majority of the racks in the local datacenter must be up. dc_safe_quorum: the same as dc_quorum, except with
    * leaderless replication (docs/concepts/leaderless.md). dc_each_safe_quorum: also needs a majority in every other
    * datacenter. Raise it to read the latest writes; lower it to reduce latency and to keep reading while racks are
-   * down. With host, the default is dc_quorum, and a joining node inherits the cluster's value.
+   * down. With host, the default is dc_quorum.
    */
   readonly readConsistency: Consistency;
   /**
@@ -286,7 +283,7 @@ export type Conf = {
    * dc_safe_quorum: a majority of the racks in the local datacenter. dc_each_safe_quorum: a majority in every
    * datacenter. The write always goes to every rack of every datacenter. Raise it so that acknowledged writes survive
    * the loss of nodes; lower it to reduce latency and to keep writing while racks are down. With host, the default is
-   * dc_quorum, and a joining node inherits the cluster's value.
+   * dc_quorum.
    */
   readonly writeConsistency: Consistency;
   /**
@@ -336,8 +333,7 @@ export type Conf = {
   readonly clientConnections: number;
   /**
    * `client_idle_timeout`: The node closes clients that are idle for this long and aren't waiting for a reply, like the
-   * timeout option of Redis. Set it if clients leave unused connections open. CONFIG SET changes it while the node
-   * runs. 0: never.
+   * timeout option of Redis. Set it if clients leave unused connections open. 0: never.
    */
   readonly clientIdleTimeoutMs: number;
   /**
@@ -355,8 +351,7 @@ export type Conf = {
    * `client_output_buffer_limit`: Limits for clients that don't read their replies (normal) or messages (pubsub), as in
    * Redis: for each class a hard limit, a soft limit and a number of seconds. The node closes a client whose unread
    * bytes exceed the hard limit, or exceed the soft limit for that many seconds. A single reply may be larger. Raise it
-   * for deep pipelines with large replies or bursts of messages; a slow client then uses more memory. CONFIG SET
-   * client-output-buffer-limit changes it while the node runs. 0: no limit.
+   * for deep pipelines with large replies or bursts of messages; a slow client then uses more memory. 0: no limit.
    */
   readonly clientOutputLimits: OutputLimits;
   /**
@@ -372,8 +367,7 @@ export type Conf = {
   /**
    * `buffer_budget`: Memory for the buffers of all connections, at least max_request_bytes. When it is used up, large
    * requests and replies wait, and the node closes the clients that have the most unread replies. Raise it for many
-   * clients with large values. auto is half of the JavaScript heap limit, at most 256mb. Replies that wait for other
-   * replies may use in addition a quarter of this budget or an eighth of the heap limit, whichever is larger.
+   * clients with large values. auto is half of the JavaScript heap limit, at most 256mb.
    */
   readonly bufferBudgetBytes: number;
   /**
@@ -423,9 +417,7 @@ export type Conf = {
   readonly requirepass: string | undefined;
   /**
    * `aclfile`: File with the users of Redis clients, in the format of Redis' ACL files. It is read at startup and by
-   * ACL LOAD, and written by ACL SAVE. Changes that clients make to users are stored next to it, in FILE.changes. They
-   * are also stored in the cluster map, so even without an ACL file they survive a restart of all nodes, unless the
-   * data is only in memory.
+   * ACL LOAD, and written by ACL SAVE. Changes that clients make to users are stored next to it, in FILE.changes.
    */
   readonly aclFile: string | undefined;
   /**
@@ -505,9 +497,8 @@ export type Conf = {
   readonly dynSeedFile: string | undefined;
   /**
    * `adopt_data`: Ids of data that this node should accept even though it was written by another node, with another
-   * hash, or in another cluster. A node that refuses its data prints the id. On adoption, the node deletes the cluster
-   * map and the replication logs stored with the data. If the cluster already has data, that replaces the adopted keys.
-   * See docs/concepts/map.md.
+   * hash, or in another cluster. A node that refuses its data prints the id. If the cluster already has data, that
+   * replaces the adopted keys. See docs/concepts/map.md.
    */
   readonly adoptData: readonly string[];
   /**
@@ -566,31 +557,25 @@ export type Conf = {
   /**
    * `env`: Which environment variables have the public name and address of this host. aws: EC2_PUBLIC_HOSTNAME,
    * EC2_PUBLIC_IPV4 and EC2_LOCAL_IPV4. Any other value: PUBLIC_HOSTNAME, PUBLIC_IPV4 and LOCAL_IPV4. The node uses
-   * them to recognize itself in the list of a seeds provider. With gossip it announces the first one that is set
-   * instead of the host of dyn_listen.
+   * them to find itself among the seeds, and announces them by gossip.
    */
   readonly env: string;
   /**
    * `slowlog_log_slower_than`: Commands that run longer than this are added to the slow log (SLOWLOG GET, or /slowlog
-   * on the stats port). 0: all requests, -1: none. CONFIG SET slowlog-log-slower-than changes it while the node runs.
+   * on the stats port). 0: all requests, -1: none.
    */
   readonly slowlogSlowerThanUs: number;
-  /**
-   * `slowlog_max_len`: Maximum length of the slow log. Each entry takes up to 4 KB. CONFIG SET slowlog-max-len changes
-   * it while the node runs.
-   */
+  /** `slowlog_max_len`: Maximum length of the slow log. Each entry takes up to 4 KB. */
   readonly slowlogLengthMax: number;
   /**
    * `hotkeys_sample_every`: One in this many client requests is sampled to find the most requested keys (/hotkeys on
-   * the stats port). Lower it to find them sooner, at the cost of CPU time. 1: every request, 0: none. CONFIG SET
-   * changes it while the node runs.
+   * the stats port). Lower it to find them sooner, at the cost of CPU time. 1: every request, 0: none.
    */
   readonly hotkeysSampleEvery: number;
   /**
    * `trace_sample_every`: One in this many client requests is traced with OpenTelemetry, with a span for each node and
    * datastore involved. Lower it for more traces, at the cost of CPU time. 0: none. Set OTEL_DENO=true in the
-   * environment to export the traces; for an executable, when it is compiled. CONFIG SET changes it while the node
-   * runs.
+   * environment to export the traces; for an executable, when it is compiled.
    */
   readonly traceSampleEvery: number;
   /**

@@ -24,6 +24,8 @@ export class Problem {
 export interface ValueType<T> {
   /** The valid values, as a noun: `an integer from 1 to 65535`. */
   readonly expected: string;
+  /** Replaces `expected` in the manual, which explains units and addresses only once: `1 to 65535`. */
+  readonly brief?: string;
   /** The unit of a plain number, such as `ms`. Counts have none, and sizes are written with their own. */
   readonly unit?: string;
   parse(text: string): T | Problem;
@@ -71,6 +73,7 @@ export function integer(min: number, max: number, step = 1): ValueType<number> {
   const expected = `${step === 1 ? "an integer" : `a multiple of ${step}`} from ${min} to ${max}`;
   return {
     expected,
+    brief: step === 1 ? `${min} to ${max}` : undefined,
     parse(text) {
       const value = isDigits(min < 0 ? text.replace(/^-/, "") : text) ? Number(text) : NaN;
       return value >= min && value <= max && value % step === 0 ? value : mismatch(expected, text);
@@ -95,6 +98,7 @@ export function duration(min: number, max: number, unit: "ms" | "µs" = "ms"): V
   const expected = `${number.expected}, in ${unit} or with a unit, such as 5s or 2m`;
   return {
     expected,
+    brief: `${min} to ${max} ${unit}`,
     unit,
     parse(text) {
       const [, digits, name] = /^([0-9]+)\s?([a-zµ]+)$/.exec(text.toLowerCase()) ?? [];
@@ -111,6 +115,7 @@ export function byteSize(min: number, max: number): ValueType<number> {
   const expected = `a size from ${formatBytes(min)} to ${formatBytes(max)}, in bytes or with the unit kb, mb or gb`;
   return {
     expected,
+    brief: `${formatBytes(min)} to ${formatBytes(max)}`,
     parse(text) {
       const value = parseBytes(text);
       return value >= min && value <= max ? value : mismatch(expected, text);
@@ -127,6 +132,7 @@ export function autoOr(type: ValueType<number>, choose = () => AUTO): ValueType<
   const expected = `auto, or ${type.expected}`;
   return {
     expected,
+    brief: `auto, or ${type.brief ?? type.expected}`,
     parse(text) {
       const value = text.toLowerCase() === "auto" ? choose() : type.parse(text);
       return value instanceof Problem ? mismatch(expected, text) : value;
@@ -237,6 +243,7 @@ function parseHostPort(written: string): { host: string; port: number } | Proble
 /** `host:port` to listen on or connect to. */
 export const tcpAddress: ValueType<Address> = {
   expected: "host:port, such as 127.0.0.1:8102 or [::1]:8102",
+  brief: "host:port",
   parse(written) {
     const parts = parseHostPort(written);
     return parts instanceof Problem ? mismatch(tcpAddress.expected, written, parts.text) : { kind: "tcp", ...parts };
@@ -271,6 +278,7 @@ export const peerAddresses: ValueType<readonly Address[]> = {
 /** `host:port`, or the absolute path of a unix socket. */
 export const anyAddress: ValueType<Address> = {
   expected: "host:port, such as 127.0.0.1:8102 or [::1]:8102, or the absolute path of a unix socket",
+  brief: "host:port, or an absolute path",
   parse(written) {
     if (written.startsWith("/")) return { kind: "unix", path: written };
     const parts = parseHostPort(written);

@@ -1,6 +1,6 @@
 /**
  * Copies results to the documents: the summary tables of results.md and the tables of faults_results.md and
- * shapes_results.md to the manual, and the main rows of replicas_results.md to the README.
+ * shapes_results.md to the manual, and the main rows of replicas_results.md and faults_results.md to the README.
  *
  *     deno run --allow-read --allow-write tests/bench/write_readme.ts
  */
@@ -44,33 +44,48 @@ const CONTENDERS = ["with --host", "Redis, AOF", "Redis, AOF, TLS, WAIT 1", "in 
 
 /** For README.md: three racks, compared, and how busy the machine was. `results`: those of `bench replicas`. */
 export function headlinesOf(results: string): string {
-  const cells = results.split("\n").map((row) => row.split("|").map((cell) => cell.trim()));
+  const cells = cellsOf(results);
   const rows = LOADS.map((load) => [
     load,
     ...CONTENDERS.map((name) => {
-      const [, , , rate, p50Ms, , cpuUs] = cells.find((row) => row[1] === load && row[2] === name) ?? [];
+      const [, , rate, p50Ms, , cpuUs] = cells.find((row) => row[0] === load && row[1] === name) ?? [];
       if (rate === undefined) return "";
       return load.endsWith("one client") ? `${p50Ms} ms` : `${rate} (${cpuUs})`;
     }),
   ]);
-  const head = ["", ...CONTENDERS];
+  return [
+    "Three replicas, and 50 clients at one node: requests per second (microseconds of CPU time per request).",
+    formatTable(["", ...CONTENDERS], rows),
+    circumstancesOf(results),
+  ].join("\n\n");
+}
+
+const MAIN_FAULTS = /powered off|stalls|disk|SORT/;
+
+/** For README.md: the longest wait and the final latency in a few faults. `results`: those of `bench faults`. */
+export function mainFaultsOf(results: string): string {
+  const [head, ...rows] = cellsOf(results).map(([fault, _duration, ...systems]) => [fault!, ...systems]);
+  const shorten = (cell: string) => cell.split(" / ").filter((_, i) => i === 0 || i === 2).join(", ");
+  return `${formatTable(head!, rows.filter(([fault]) => MAIN_FAULTS.test(fault!)).map((row) => row.map(shorten)))}\n`;
+}
+
+/** The rows of all tables. */
+function cellsOf(results: string): readonly (readonly string[])[] {
+  const rows = results.split("\n").filter((line) => line.startsWith("|"));
+  return rows.map((row) => row.split("|").slice(1, -1).map((cell) => cell.trim()));
+}
+
+/** A table as `deno fmt` writes it. All columns but the first are aligned to the right. */
+function formatTable(head: readonly string[], rows: readonly (readonly string[])[]): string {
   const widths = head.map((title, i) => Math.max(title.length, ...rows.map((row) => row[i]!.length)));
   const format = (row: readonly string[]) =>
     `| ${row.map((cell, i) => i === 0 ? cell.padEnd(widths[i]!) : cell.padStart(widths[i]!)).join(" | ")} |`;
-  const line = `| ${widths.map((width, i) => i === 0 ? "-".repeat(width) : `${"-".repeat(width - 1)}:`).join(" | ")} |`;
-  // deno fmt may break a line anywhere between words.
-  const text = results.replaceAll(/\s+/g, " ");
-  const [, date, version, cores] = /on ([\d-]+), [^:]+: (Deno [\d.]+), (\d+ cores)/.exec(text)!;
-  return [
-    "Three replicas, and 50 clients at one node: requests per second (microseconds of CPU time per request).",
-    "",
-    `All servers and the clients shared ${cores} of a quiet machine, with ${version}, on ${date}.`,
-    "",
-    ...[format(head), line, ...rows.map(format)],
-  ].join("\n") + "\n";
+  const line = widths.map((width, i) => i === 0 ? "-".repeat(width) : `${"-".repeat(width - 1)}:`);
+  return [head, line, ...rows].map(format).join("\n");
 }
 
 function circumstancesOf(results: string): string {
+  // deno fmt may break a line anywhere between words.
   const [, date, machine] = /on ([\d-]+), [^:]+: (Deno .*? before the run)/.exec(results.replaceAll(/\s+/g, " "))!;
   return `Measured on ${date} with ${machine}.\n`;
 }
@@ -80,9 +95,9 @@ export function faultsOf(results: string): string {
   return `${results.split("## faults\n")[1]!.trim()}\n\n${circumstancesOf(results)}`;
 }
 
-/** For docs/reference/benchmarks.md: the targets and the tables of memory. `results`: those of `bench shapes`. */
+/** For docs/reference/benchmarks.md: the tables of memory. `results`: those of `bench shapes`. */
 export function shapesOf(results: string): string {
-  const tables = results.split("\n\n").filter((part) => /^\| (target|bytes per key|resident MB)/.test(part));
+  const tables = results.split("\n\n").filter((part) => /^\| (bytes per key|resident MB)/.test(part));
   return [...tables.map((table) => table.trim()), circumstancesOf(results)].join("\n\n");
 }
 
@@ -93,6 +108,7 @@ if (import.meta.main) {
     ["../../docs/reference/benchmarks.md", "shapes", shapesOf(await read("shapes_results.md"))],
     ["../../docs/concepts/availability.md", "benchmarks", faultsOf(await read("faults_results.md"))],
     ["../../README.md", "benchmarks", headlinesOf(await read("replicas_results.md"))],
+    ["../../README.md", "faults", mainFaultsOf(await read("faults_results.md"))],
   ] as const;
   for (const [path, marker, content] of contents) {
     const readme = new URL(path, import.meta.url);

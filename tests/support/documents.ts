@@ -10,6 +10,7 @@ import conceptsCluster from "../../docs/concepts/cluster.md" with { type: "text"
 import conceptsAvailability from "../../docs/concepts/availability.md" with { type: "text" };
 import conceptsComparison from "../../docs/concepts/comparison.md" with { type: "text" };
 import conceptsGuarantees from "../../docs/concepts/guarantees.md" with { type: "text" };
+import conceptsConsistency from "../../docs/concepts/consistency.md" with { type: "text" };
 import conceptsMap from "../../docs/concepts/map.md" with { type: "text" };
 import conceptsDatacenters from "../../docs/concepts/datacenters.md" with { type: "text" };
 import conceptsDatastores from "../../docs/concepts/datastores.md" with { type: "text" };
@@ -39,6 +40,7 @@ import operateKeepTogether from "../../docs/operate/keep-together.md" with { typ
 import operateImport from "../../docs/operate/import.md" with { type: "text" };
 import operateReplicas from "../../docs/operate/replicas.md" with { type: "text" };
 import operateUpgrade from "../../docs/operate/upgrade.md" with { type: "text" };
+import operateUpgradeOlder from "../../docs/operate/upgrade-older.md" with { type: "text" };
 import operateFromCDynomite from "../../docs/operate/from-c-dynomite.md" with { type: "text" };
 import referenceOptions from "../../docs/reference/options.md" with { type: "text" };
 import referenceCli from "../../docs/reference/cli.md" with { type: "text" };
@@ -79,6 +81,7 @@ export const documents: Readonly<Record<string, string>> = {
   "docs/concepts/availability.md": conceptsAvailability,
   "docs/concepts/comparison.md": conceptsComparison,
   "docs/concepts/guarantees.md": conceptsGuarantees,
+  "docs/concepts/consistency.md": conceptsConsistency,
   "docs/concepts/map.md": conceptsMap,
   "docs/concepts/datacenters.md": conceptsDatacenters,
   "docs/concepts/datastores.md": conceptsDatastores,
@@ -108,6 +111,7 @@ export const documents: Readonly<Record<string, string>> = {
   "docs/operate/import.md": operateImport,
   "docs/operate/replicas.md": operateReplicas,
   "docs/operate/upgrade.md": operateUpgrade,
+  "docs/operate/upgrade-older.md": operateUpgradeOlder,
   "docs/operate/from-c-dynomite.md": operateFromCDynomite,
   "docs/reference/options.md": referenceOptions,
   "docs/reference/cli.md": referenceCli,

@@ -7,7 +7,7 @@ import faultsResults from "../bench/faults_results.md" with { type: "text" };
 import replicasResults from "../bench/replicas_results.md" with { type: "text" };
 import results from "../bench/results.md" with { type: "text" };
 import shapesResults from "../bench/shapes_results.md" with { type: "text" };
-import { faultsOf, headlinesOf, shapesOf, summaryOf } from "../bench/write_readme.ts";
+import { faultsOf, headlinesOf, mainFaultsOf, shapesOf, summaryOf } from "../bench/write_readme.ts";
 import { replaceMarked } from "../../conf/cli/docs/tables.ts";
 import { isCommand } from "../../conf/cli/shared/command.ts";
 import { parseFlags } from "../../conf/cli/flags.ts";
@@ -91,5 +91,6 @@ Deno.test("README.md and the manual have the newest benchmark results", () => {
     const document = documents[path]!;
     assertEquals(document, replaceMarked(document, "benchmarks", content), `${path}: run deno task docs`);
   }
+  assertStringIncludes(documents["README.md"]!, mainFaultsOf(faultsResults), "run deno task docs");
   assertStringIncludes(documents["docs/reference/benchmarks.md"]!, shapesOf(shapesResults), "run deno task docs");
 });

@@ -1,5 +1,4 @@
 /** The generated tables of the manual. */
-import { methodsOf } from "../../../core/admin/router.ts";
 import { routes } from "../../../core/admin/routes.ts";
 import { unitOf } from "../../describe.ts";
 import { docOf, groups, isRequired } from "../../option.ts";
@@ -9,6 +8,7 @@ import { implementations } from "../mod.ts";
 import { commonFlags, describePurpose } from "../shared/arguments.ts";
 import { commands } from "../shared/command.ts";
 import { describeFlagRows, type HelpEntry } from "../shared/getopt.ts";
+import { sessionFlags } from "../transfer/session.ts";
 import { describeCommands } from "./describe_commands.ts";
 import { markdownTable } from "./markdown.ts";
 import { scopeOf } from "../../cluster_options.ts";
@@ -16,23 +16,29 @@ import { scopeOf } from "../../cluster_options.ts";
 /** The options as Markdown tables, one per group. */
 export function describeOptionsMarkdown(): string {
   const tables = groups.map((group) => {
-    const rows = optionRows.filter(([, option]) => option.group === group).map(([field, option]) => {
+    const members = optionRows.filter(([, option]) => option.group === group);
+    if (group === "Deprecated") {
+      const rows = members.map(([, option]) => [`\`${option.key}\``, docOf(option)]);
+      return `### ${group}\n\n${markdownTable(["option", "description"], rows)}`;
+    }
+    const rows = members.map(([field, option]) => {
       const value = option.default;
       const shown = isRequired(option) ? "required" : value === undefined ? "" : `\`${value}\`${unitOf(option)}`;
-      return [`\`${option.key}\``, scopeOf(field), shown, docOf(option), option.type.expected];
+      return [`\`${option.key}\``, scopeOf(field), shown, docOf(option), option.type.brief ?? option.type.expected];
     });
     return `### ${group}\n\n${markdownTable(["option", "scope", "default", "description", "values"], rows)}`;
   });
   return tables.join("\n\n");
 }
 
-/** A section for each command of the program, with what its `--help` prints. */
+/** A section for each command of the program, with what its `--help` prints, except for shared flags. */
 function describeProgramCommands(): string {
   const sections = commands.map(({ name, usage }) => {
     const command = implementations[name];
     const synopsis = ["```text", `dynomite ${name} ${usage}`, "```"].join("\n");
-    const flags = flagTable(describeFlagRows(command.flags));
-    return [`### ${name}`, synopsis, describePurpose(name, command), flags].join("\n\n");
+    const flags = describeFlagRows(command.flags.filter((flag) => !sessionFlags.includes(flag)));
+    const table = flags.length === 0 ? [] : [flagTable(flags)];
+    return [`### ${name}`, synopsis, describePurpose(name, command), ...table].join("\n\n");
   });
   return sections.join("\n\n");
 }
@@ -44,9 +50,9 @@ function flagTable(flags: readonly HelpEntry[]): string {
 function describeRoutes(): string {
   const rows = routes.map((route) => {
     const { path, access = "operator", doc } = route;
-    return [`\`${path}\``, methodsOf(route).join(", "), access === "page" ? "browser" : access, doc];
+    return [`\`${path}\``, access === "page" ? "browser" : access, doc];
   });
-  return markdownTable(["path", "methods", "access", "description"], rows);
+  return markdownTable(["path", "access", "description"], rows);
 }
 
 export interface GeneratedTable {
@@ -73,6 +79,7 @@ export function generatedTables(): readonly GeneratedTable[] {
     ...tables("reference/cli", {
       commands: describeProgramCommands(),
       "common-flags": flagTable(describeFlagRows(commonFlags)),
+      "transfer-flags": flagTable(describeFlagRows(sessionFlags)),
       flags: flagTable(describeFlags()),
     }),
     ...tables("reference/http", { paths: describeRoutes() }),
