@@ -11,7 +11,7 @@
  *
  * `DYNOMITE_SIM_SEEDS=2000` runs 2,000 seeds.
  */
-import { assert, assertEquals, assertGreater } from "@std/assert";
+import { assert, assertEquals, assertGreater, assertStringIncludes } from "@std/assert";
 import type { ReplicaState } from "../../core/effects/replica_datastore.ts";
 import { ByteWriter, decode, encode } from "../../core/lib/bytes.ts";
 import { type Synchronous, synchronousLevels } from "../../core/storage/embedded/file/data_file.ts";
@@ -29,6 +29,8 @@ import { settled } from "../support/settled.ts";
 import { SimClock } from "../support/sim_clock.ts";
 import { ProcessEnded, SimDisk } from "../support/sim_disk.ts";
 import { simSeeds } from "../support/sim_seeds.ts";
+import { makeCold } from "../../core/storage/embedded/file/key_state.ts";
+import { EmbeddedRedis } from "../support/embedded_redis.ts";
 
 const SEEDS = simSeeds(24);
 const ACTIONS = 36;
@@ -426,6 +428,18 @@ Deno.test("a collection that stays in the file at startup can be read, whatever 
     assertEquals([keyspace.records.isCold(id), sets.all(id)], [true, [encode("a")]]);
   }
   loaded.close();
+});
+
+Deno.test("values in the file stay readable after more requests for compaction than segments have slots", async () => {
+  await using redis = new EmbeddedRedis(PATH, 1, new SimDisk(new SeededRandom(1)).files);
+  const { keyspace } = redis.engine.dataset(0);
+  const values = Array.from({ length: 300 }, (_, i) => String(1000 + i).repeat(50));
+  for (const value of values) {
+    redis.args("SET", value, value);
+    makeCold(keyspace, keyspace.find(encode(value)));
+    redis.run("BGREWRITEAOF");
+  }
+  for (const value of values) assertStringIncludes(redis.args("GET", value), value);
 });
 
 Deno.test("compaction bounds the file of a busy replica, and hardly copies its log", async () => {

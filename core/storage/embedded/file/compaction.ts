@@ -203,7 +203,7 @@ export class Compaction {
     this.#requiredBytes = 0;
     this.#dataBytesMax = this.#engine.dataBytes;
     const { bytes } = this.#file;
-    this.#file.beginSegment();
+    if (this.#file.hasFreeSlot) this.#file.beginSegment();
     this.#writtenBytes = this.#file.bytes - bytes;
     this.#end = this.#file.lastNumber;
     this.#roundSize = Math.ceil((this.#end - this.#file.firstNumber) * ROUND_PART);
@@ -219,7 +219,7 @@ export class Compaction {
     let first = file.firstNumber;
     while (first < file.lastNumber && this.#liveIn(first) === 0) first++;
     const isWorthRotating = first === file.lastNumber && file.lastBytes > DEAD_UNITS_MIN * file.unitBytes;
-    if (isWorthRotating && !file.isBusy && this.#liveIn(first) === 0) {
+    if (isWorthRotating && file.hasFreeSlot && !file.isBusy && this.#liveIn(first) === 0) {
       file.beginSegment();
       first++;
     }

@@ -387,7 +387,7 @@ export class DataFile {
     this.#maintainSpace();
     // The header of an earlier version has no room for `markFlushed`.
     const isOutdated = this.#last.header.extension === undefined && this.#last.size > this.#found.size;
-    const isComplete = (isOutdated || this.lastBytes > this.space.segmentBytes) && this.#segments.length < SEGMENTS_MAX;
+    const isComplete = (isOutdated || this.lastBytes > this.space.segmentBytes) && this.hasFreeSlot;
     // With `full`, batches written before the option changed may still need an fsync.
     const isDue = this.synchronous === "full" ? this.#last.synced < this.#last.size : this.synchronous === "normal";
     if (!(isComplete || isDue) || this.syncingSince !== undefined) return;
@@ -457,9 +457,13 @@ export class DataFile {
     if (this.#steps.isEmpty || !this.#mayLag) return this.#steps.finish();
     this.#background.add(this.#steps.runInBackground().catch((error) => void (this.#isClosed || this.#fail(error))));
   }
+  /** False if no segment can begin until one is deleted. */
+  get hasFreeSlot(): boolean {
+    return this.#segments.length < SEGMENTS_MAX;
+  }
   /** The last segment has grown too fast for `maintain`, and has to be rotated now. */
   get isSegmentOverdue(): boolean {
-    return this.lastBytes > this.space.segmentBytesMax && this.#segments.length < SEGMENTS_MAX;
+    return this.lastBytes > this.space.segmentBytesMax && this.hasFreeSlot;
   }
   /** Rotates to a new segment. Must not be called within a tick that has made changes. */
   beginSegment(): void {
