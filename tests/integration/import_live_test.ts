@@ -146,7 +146,8 @@ testWith(["redis-server"], "dynomite import as a replica", async (test) => {
     await fill(source, [["RPUSH", "list", "new"], ["PEXPIREAT", "list", LATE + 5]]);
     await assertData(client, await dataOf(source));
   });
-  await test.step("copies all keys again if the server has lost its changes, and --verify shows what is left", async () => {
+  await test.step("copies all keys again if the server has lost its changes, and deletes only its own", async () => {
+    await fill(client, [["SET", "own", 1]]);
     await fill(source, [["MULTI"], ["CLIENT", "KILL", "TYPE", "replica"], ["DEL", "hash"], ["SET", "text", "changed"]]);
     await fill(source, [["CONFIG", "SET", "repl-backlog-size", "16kb"], ["SET", "filler", "x".repeat(100_000)], [
       "EXEC",
@@ -154,7 +155,7 @@ testWith(["redis-server"], "dynomite import as a replica", async (test) => {
     await running.prints("copying all keys again");
     await running.until("it has copied the keys", async () => (await client.call("GET", "text")).text === "changed");
     assertEquals(await running.stop("SIGINT"), 0, running.output);
-    assertStringIncludes(running.output, 'no difference\nonly in the cluster: 1 key\n  "hash"\n');
+    assertStringIncludes(running.output, 'no difference\nonly in the cluster: 1 key\n  "own"\n');
   });
   await test.step("--verify finds a key that a client has changed, and FLUSHALL isn't passed on", async () => {
     await using verifying = folder.start(...args, "--verify");
@@ -178,6 +179,47 @@ testWith(["redis-server"], "dynomite import as a replica", async (test) => {
     );
   });
 });
+
+for (const [method, flags] of [["PSYNC", []], ["SCAN", ["--scan"]]] as const) {
+  testWith(["redis-server"], `a restarted import by ${method} repeats missed deletions, but not a flush`, async () => {
+    await using folder = new Folder();
+    await using redis = await startRedis({
+      args: [...SOURCE, "--repl-backlog-size", "16kb", "--notify-keyspace-events", "EA"],
+    });
+    await using node = await startEmbeddedNode();
+    using source = await RespClient.connect(redis.port);
+    using client = await RespClient.connect(node.port);
+    const args = ["import", urlOf(redis), ...statsOf(node), ...flags];
+    const binary = Uint8Array.of(0, 10, 32, 34, 0x80, 0xff);
+    const inDatabase3 = (command: Args): Args[] => [["SELECT", 3], command, ["SELECT", 0]];
+    const interrupt = async (seen: Args[], missed: Args[]) => {
+      await using running = folder.start(...args);
+      await running.prints(CAUGHT_UP);
+      // The import has finished with a change once it writes one that was made after that change had arrived.
+      for (const [i, changes] of [seen, []].entries()) {
+        await fill(source, [...changes, ["SET", "step", i]]);
+        await running.until("it has the changes", async () => (await client.call("GET", "step")).text === `${i}`);
+      }
+      await running.stop("SIGKILL");
+      await fill(source, [["CLIENT", "KILL", "TYPE", "replica"], ...missed, ["SET", "filler", "x".repeat(100_000)]]);
+    };
+    await fill(source, [...samples, ["MSET", "reused", 1, "old", 1], ...inDatabase3(["SET", binary, 1])]);
+    await interrupt(
+      [["DEL", "reused", "later"], ["SET", "later", 1], ["RENAME", "old", "renamed"]],
+      [["DEL", "hash", "later", "renamed"], ...inDatabase3(["DEL", binary])],
+    );
+    await fill(client, [["MSET", "own", 1, "reused", 2]]);
+    await folder.output(...args, "--once");
+    await assertData(client, { ...await dataOf(source), "0 own": "string -1 1", "0 reused": "string -1 2" });
+
+    const before = await dataOf(client);
+    await interrupt([], [["FLUSHALL"]]);
+    await using last = folder.start(...args, "--once");
+    assertEquals(await last.ended, 1, last.output);
+    assertMatch(last.output, /the deletion of \d+ keys: .* has only 1 key left, so it may have lost its data/);
+    await assertData(client, before);
+  });
+}
 
 testWith(["redis-server"], "dynomite import follows a replica, and waits while that has no master", async () => {
   await using folder = new Folder();
@@ -221,7 +263,7 @@ testWith(["redis-server"], "dynomite import uses SCAN and notifications if the s
   await using running = folder.start(...args, "--verify");
   await running.prints(CAUGHT_UP);
   assertMatch(running.output, /importing with SCAN and keyspace notifications: .* refused PSYNC/);
-  await fill(source, [["CLIENT", "KILL", "TYPE", "pubsub"], ["SET", "unannounced", 1]]);
+  await fill(source, [["CLIENT", "KILL", "TYPE", "pubsub"], ["SET", "unannounced", 1], ["DEL", "hash"]]);
   await running.until(
     "it has copied all keys again",
     async () => (await client.call("GET", "unannounced")).text === "1",
@@ -234,22 +276,38 @@ testWith(["redis-server"], "dynomite import uses SCAN and notifications if the s
   await assertData(client, await dataOf(source));
 });
 
-testWith(["redis-server"], "dynomite import reads from rediss:// if it trusts the certificate", async () => {
-  await using folder = new Folder();
-  await using certificates = new CertificateFolder();
-  const files = certificates.write("server", await (await TestAuthority.create()).issue());
-  const port = String(freePort());
-  const tls = ["--tls-port", port, "--tls-cert-file", files.tlsCertFile, "--tls-key-file", files.tlsKeyFile];
-  await using redis = await startRedis({ ...REDIS_7_0, args: [...SOURCE, ...tls, "--tls-auth-clients", "no"] });
-  using source = await RespClient.connect(redis.port);
-  await fill(source, samples);
-  await using node = await startEmbeddedNode();
-  using client = await RespClient.connect(node.port);
-  const args = ["import", `rediss://127.0.0.1:${port}`, ...statsOf(node), "--once"];
-  assertMatch(await folder.error(...args), /certificate/);
-  await folder.output(...args, `--source-ca-file=${files.authorities}`);
-  await assertData(client, await dataOf(source));
-});
+testWith(
+  ["redis-server"],
+  "dynomite import reads from rediss:// if both sides trust the other's certificate",
+  async () => {
+    await using folder = new Folder();
+    await using certificates = new CertificateFolder();
+    const files = certificates.write("server", await (await TestAuthority.create()).issue());
+    const port = String(freePort());
+    const tls = ["--tls-port", port, "--tls-cert-file", files.tlsCertFile, "--tls-key-file", files.tlsKeyFile];
+    await using redis = await startRedis({ ...REDIS_7_0, args: [...SOURCE, ...tls, "--tls-auth-clients", "no"] });
+    using source = await RespClient.connect(redis.port);
+    await fill(source, samples);
+    await using node = await startEmbeddedNode();
+    using client = await RespClient.connect(node.port);
+    const args = ["import", `rediss://127.0.0.1:${port}`, ...statsOf(node), "--once"];
+    assertMatch(await folder.error(...args), /certificate/);
+    await folder.output(...args, `--source-ca-file=${files.authorities}`);
+    await assertData(client, await dataOf(source));
+
+    await fill(source, [["CONFIG", "SET", "tls-ca-cert-file", files.authorities, "tls-auth-clients", "yes"], [
+      "SET",
+      "new",
+      1,
+    ]]);
+    args.push(`--source-ca-file=${files.authorities}`);
+    assertMatch(await folder.error(...args), /127\.0\.0\.1/);
+    args.push(`--source-cert-file=${files.tlsCertFile}`);
+    assertMatch(await folder.error(...args), /--source-key-file together/);
+    await folder.output(...args, `--source-key-file=${files.tlsKeyFile}`);
+    await assertData(client, await dataOf(source));
+  },
+);
 
 testWith(["redis-server"], "dynomite import follows all masters of a Redis Cluster", async () => {
   await using folder = new Folder();

@@ -27,6 +27,8 @@ export interface ImportFlags extends SessionFlags {
   readonly scan: true;
   readonly sourcePasswordFile: string;
   readonly sourceCaFile: string;
+  readonly sourceCertFile: string;
+  readonly sourceKeyFile: string;
 }
 
 export const EXIT_CODES =
@@ -78,6 +80,18 @@ const liveFlags: readonly FlagRow[] = [
     argument: fileArgument,
     doc: "CA certificates to trust for rediss://",
   },
+  {
+    long: "source-cert-file",
+    field: "sourceCertFile",
+    argument: fileArgument,
+    doc: "a client certificate for rediss://",
+  },
+  {
+    long: "source-key-file",
+    field: "sourceKeyFile",
+    argument: fileArgument,
+    doc: "the private key of that certificate",
+  },
 ];
 
 export const importCommand: Command<ImportFlags> = {
@@ -120,10 +134,20 @@ async function liveSource(given: Partial<ImportFlags>): Promise<Source> {
     throw new FlagError("expected --db or a database in the URL, got both");
   }
   const [password, ca] = [await readFlagFile(given.sourcePasswordFile), await readFlagFile(given.sourceCaFile)];
-  if (ca !== undefined && !url.endpoints[0]!.usesTls) {
-    throw new FlagError("--source-ca-file needs a URL with rediss://");
+  const [cert, key] = [await readFlagFile(given.sourceCertFile), await readFlagFile(given.sourceKeyFile)];
+  if ((cert === undefined) !== (key === undefined)) {
+    throw new FlagError("expected --source-cert-file and --source-key-file together");
   }
-  const endpoints = url.endpoints.map((endpoint) => ({ ...endpoint, ca, password: password ?? endpoint.password }));
+  if ((ca ?? cert) !== undefined && !url.endpoints[0]!.usesTls) {
+    throw new FlagError(`--source-${ca === undefined ? "cert" : "ca"}-file needs a URL with rediss://`);
+  }
+  const identity = cert === undefined ? undefined : { cert, key: key! };
+  const endpoints = url.endpoints.map((endpoint) => ({
+    ...endpoint,
+    ca,
+    identity,
+    password: password ?? endpoint.password,
+  }));
   const servers = await findServers({ ...url, endpoints });
   const scanReason = dryRun ? "--dry-run" : keeps ? "--on-conflict keep" : scan ? "--scan" : undefined;
   return {

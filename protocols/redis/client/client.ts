@@ -82,9 +82,14 @@ export class Client {
   }
   /** Like `run` for one command. Throws if the reply is an error. */
   async expect(database: number, command: Command): Promise<Reply> {
-    const [reply] = await this.run(database, [command]);
-    if (reply instanceof ErrorReply) throw new TransferError(`${this.name} refused ${command[0]}: ${reply.text}`);
-    return reply!;
+    return (await this.expectAll(database, [command]))[0]!;
+  }
+  /** Like `run`. Throws if any reply is an error. */
+  async expectAll(database: number, commands: readonly Command[]): Promise<Reply[]> {
+    const replies = await this.run(database, commands);
+    const i = replies.findIndex((reply) => reply instanceof ErrorReply);
+    if (i >= 0) throw new TransferError(`${this.name} refused ${commands[i]![0]}: ${textOf(replies[i])}`);
+    return replies;
   }
   /** Like `run` for one command that the server may not support or allow. Returns undefined on an error. */
   async probe(command: Command, database = 0): Promise<Reply | undefined> {

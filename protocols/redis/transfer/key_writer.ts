@@ -117,7 +117,7 @@ export class KeyWriter {
     const deletions = read.filter((key) => !isLive(key)).map(({ key }) => ["DEL", key]);
     if (deletions.length === 0 || keepsExisting || isDryRun) return;
     this.checkDatabase(database);
-    await this.client.run(database, deletions);
+    await this.client.expectAll(database, deletions);
     this.counts.changes += deletions.length;
   }
 

@@ -1,5 +1,5 @@
 /** Lists and reads the keys of a server or a cluster. */
-import { decodeLatin1, encode } from "../../../core/lib/bytes.ts";
+import { decodeLatin1, encode, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import { Glob } from "../../../core/lib/glob.ts";
 import { readLibraries } from "../engine/dump/libraries.ts";
 import { type Entry, entryOf } from "../engine/dump/rdb_file.ts";
@@ -20,6 +20,11 @@ const NO_MASTER = "it is a replica without a link to its master";
 /** Identifies a key and its database by a string, for sets and maps. */
 export function idOf(database: number, key: Uint8Array): string {
   return `${database} ${decodeLatin1(key)}`;
+}
+
+/** The inverse of `idOf`. */
+export function keyOf(id: string): { readonly database: number; readonly key: Uint8Array } {
+  return { database: parseInt(id), key: encodeLatin1(id.slice(id.indexOf(" ") + 1)) };
 }
 
 /** The keys that `--match` and `--db` select. */

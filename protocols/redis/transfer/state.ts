@@ -61,6 +61,11 @@ export class ImportState implements Disposable {
     this.#timer = setInterval(() => this.#saveIfPossible(), SAVE_INTERVAL_MS);
   }
 
+  /** The path for the files of one source server. */
+  folderOf(server: string): string {
+    return `${this.folder}/${server.replaceAll(/\W+/g, "-")}`;
+  }
+
   /** To be called before the first key is written. */
   begin(): void {
     this.saved.hasBegun = true;

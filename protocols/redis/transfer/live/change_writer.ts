@@ -12,6 +12,7 @@ import { Unavailable } from "../../client/errors.ts";
 import type { Job } from "../job.ts";
 import { idOf, type KeyReader, librariesOf, sum } from "../keys.ts";
 import { type Change, changesOf } from "./changes.ts";
+import type { ImportedKeys } from "./imported_keys.ts";
 import { sleep } from "../../../../core/system/clock.ts";
 
 /** Maximum number of tracked keys that were copied ahead of the stream. Beyond it, all keys are treated that way. */
@@ -30,15 +31,17 @@ export class ChangeWriter {
   database: number;
   readonly #job: Job;
   readonly #source: KeyReader;
+  readonly #imported: ImportedKeys;
   /** Commands up to this offset aren't replayed; their keys are copied instead. */
   #uncertainUntil = 0;
   /** The offset at which each key was copied, and the highest of them. */
   readonly #copiedAt = new Map<string, number>();
   #lastCopy = 0;
 
-  constructor(job: Job, source: KeyReader, database: number) {
+  constructor(job: Job, source: KeyReader, imported: ImportedKeys, database: number) {
     this.#job = job;
     this.#source = source;
+    this.#imported = imported;
     this.database = database;
   }
 
@@ -56,6 +59,7 @@ export class ChangeWriter {
   async write(commands: readonly StreamCommand[]): Promise<void> {
     const { selection, writer } = this.#job;
     const [repeated, stale] = [[] as Change[], new Map<string, Change>()];
+    const lastChanges = new Map<string, Change>();
     for (const { changes, offset } of await this.#interpret(commands)) {
       for (const change of changes) {
         if (!selection.has(change.database, change.key)) continue;
@@ -65,17 +69,21 @@ export class ChangeWriter {
         const isCertain = offset > this.#uncertainUntil && !stale.has(id);
         if (isCertain && change.command !== undefined && sizeOf(change.command) <= writer.limits.valueBytes) {
           repeated.push(change);
+          lastChanges.set(id, change);
         } else stale.set(id, change);
       }
     }
+    this.#imported.add([...lastChanges.values()]);
     for (const [database, changes] of Map.groupBy(repeated, ({ database }) => database)) {
       for (const change of await this.#repeat(database, changes)) stale.set(idOf(database, change.key), change);
     }
+    for (const id of stale.keys()) lastChanges.delete(id);
+    this.#imported.remove([...lastChanges.values()].filter(({ isDeletion }) => isDeletion));
     if (commands.at(-1)!.offset >= this.#lastCopy) this.#copiedAt.clear();
     else if (this.#copiedAt.size > COPIED_KEYS_MAX) this.forgetCopies();
     for (const [database, changes] of Map.groupBy(stale.values(), ({ database }) => database)) {
       for await (const read of this.#source.read(database, changes.map(({ key }) => key), true)) {
-        await writer.copy(database, read, "changes");
+        await this.#imported.copy(database, read, "changes");
         for (const { key, offset } of read) this.#copiedAt.set(idOf(database, key), offset);
         this.#lastCopy = Math.max(this.#lastCopy, read.at(-1)!.offset);
       }

@@ -16,6 +16,7 @@ export interface Change {
   readonly command?: Command;
   /** If true, a reply of 0 means that the key expired in the cluster while the change was in transit. */
   readonly mustChange?: boolean;
+  readonly isDeletion?: boolean;
 }
 
 const names = (text: string) => new Set(text.split(" "));
@@ -47,7 +48,7 @@ export function changesOf(name: string, args: readonly Uint8Array[], database: n
       ];
     case "del":
     case "unlink":
-      return args.slice(1).map((key) => ({ database, key, command: [name, key] }));
+      return args.slice(1).map((key) => ({ database, key, command: [name, key], isDeletion: true }));
     case "pexpireat":
       return [{ database, key, command: [name, key, args[2]!, "XX"], mustChange: true }];
     case "persist":

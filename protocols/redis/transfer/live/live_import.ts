@@ -7,6 +7,7 @@ import { TransferError } from "../../client/errors.ts";
 import type { Job } from "../job.ts";
 import { sum } from "../keys.ts";
 import type { Follower } from "./follower.ts";
+import { ImportedKeys } from "./imported_keys.ts";
 import { compareServer, findExtraKeys } from "./live_comparison.ts";
 import { ReplicaFollower } from "./replica_follower.ts";
 import { Refused } from "./replica_link.ts";
@@ -73,11 +74,14 @@ async function openFollower(server: SourceServer, job: Job, options: LiveOptions
       reason = error.message;
     }
   }
-  const follower = new ScanFollower(server, job);
+  const imported = options.followsChanges ? new ImportedKeys(server.name, job) : undefined;
+  const follower = new ScanFollower(server, job, imported);
   const missing = options.followsChanges ? await findMissingEvents(follower.client, progress.notice) : undefined;
   if (missing !== undefined && options.untilEnd !== undefined) {
     throw new TransferError(`${reason}; and SCAN can't follow changes: ${missing}. Set that, or use --once`);
   }
+  // The scan overtakes a snapshot or stream that an earlier run has stored.
+  delete state?.saved.servers[server.name];
   follower.followsChanges = options.followsChanges && missing === undefined;
   progress.print(
     `${server.name}: importing with SCAN${follower.followsChanges ? " and keyspace notifications" : ""}: ${reason}`,

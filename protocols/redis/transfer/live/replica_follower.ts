@@ -19,6 +19,7 @@ import { currentOffset, KeyReader, sum } from "../keys.ts";
 import type { ImportState, Position } from "../state.ts";
 import { ChangeWriter, type StreamCommand } from "./change_writer.ts";
 import type { Follower } from "./follower.ts";
+import { ImportedKeys } from "./imported_keys.ts";
 import { Refused, ReplicaLink } from "./replica_link.ts";
 import { hasFailedOver, type SourceServer } from "./servers.ts";
 import { Spool } from "./spool.ts";
@@ -53,6 +54,7 @@ export class ReplicaFollower implements Follower {
   readonly #job: Job;
   readonly #state: ImportState;
   readonly #folder: string;
+  readonly #imported: ImportedKeys;
   #round: Round | undefined;
   /** The replication link; undefined while disconnected. */
   #link: ReplicaLink | undefined;
@@ -66,7 +68,8 @@ export class ReplicaFollower implements Follower {
     this.#server = server;
     this.#job = job;
     this.#state = state;
-    this.#folder = `${state.folder}/${server.name.replaceAll(/\W+/g, "-")}`;
+    this.#folder = state.folderOf(server.name);
+    this.#imported = new ImportedKeys(server.name, job);
     this.client = this.#createClient();
   }
 
@@ -145,7 +148,7 @@ export class ReplicaFollower implements Follower {
     }
     progress.notice(
       `${this.#server.name} no longer has the changes since the interruption (see its repl-backlog-size): ` +
-        "copying all keys again. Keys that were deleted meanwhile stay in the cluster; --verify lists them",
+        "copying all keys again",
     );
     round.isOver = true;
     round.spool[Symbol.dispose]();
@@ -211,7 +214,7 @@ export class ReplicaFollower implements Follower {
     const { position, spool } = round;
     if (position.snapshotKeys !== null) await this.#writeSnapshot(round);
     const source = round.source = this.#createClient(round);
-    const changes = new ChangeWriter(this.#job, await KeyReader.of(source), position.database);
+    const changes = new ChangeWriter(this.#job, await KeyReader.of(source), this.#imported, position.database);
     changes.markUncertainUntil(await currentOffset(source));
     round.changes = changes;
     const input = new Input(spool.readerFrom(position.offset), position.offset);
@@ -244,6 +247,9 @@ export class ReplicaFollower implements Follower {
     if (skipped > 0) progress.notice(`${this.#server.name}: resuming after ${amount(skipped, "key")} of its snapshot`);
     progress.total += sum(file.keys.values());
     progress.skipped += skipped;
+    await this.#imported.renew(async () => {
+      for await (const entries of file.entries()) this.#imported.add(entries);
+    });
     if (selection.isAll) await writer.writeLibraries(file.records.libraries);
     await writer.writeAll(file.entries(skipped), (keys) => {
       if (round.isOver) throw new RoundOver();

@@ -11,6 +11,7 @@ import { Unavailable } from "../../client/errors.ts";
 import type { Job } from "../job.ts";
 import { countKeys, idOf, KeyReader, librariesOf, scanKeys } from "../keys.ts";
 import type { Follower } from "./follower.ts";
+import type { ImportedKeys } from "./imported_keys.ts";
 import { hasFailedOver, type SourceServer } from "./servers.ts";
 import { sleep } from "../../../../core/system/clock.ts";
 
@@ -88,11 +89,16 @@ export class ScanFollower implements Follower {
   followsChanges = true;
   readonly #server: SourceServer;
   readonly #job: Job;
+  readonly #imported: ImportedKeys | undefined;
+  readonly #target: Pick<ImportedKeys, "copy">;
   #subscription: Subscription | undefined;
   /** The number of completed passes over the changed keys; 0 during a scan. */
   #passes = 0;
 
-  constructor(server: SourceServer, job: Job) {
+  /** `imported` is undefined if the import deletes nothing. */
+  constructor(server: SourceServer, job: Job, imported: ImportedKeys | undefined) {
+    this.#imported = imported;
+    this.#target = imported ?? job.writer;
     this.#server = server;
     this.#job = job;
     this.client = new Client(server.name, async () => Connection.open(await server.locate()), job.retries);
@@ -108,7 +114,7 @@ export class ScanFollower implements Follower {
     for (;;) {
       if (this.followsChanges) this.#subscription = await retries.run(() => this.#subscribe());
       try {
-        await this.#scan(reader);
+        await (this.#imported?.renew(() => this.#scan(reader)) ?? this.#scan(reader));
         for (let checkedAt = performance.now();; await sleep(POLL_MS)) {
           await this.#copyChanged(reader);
           this.#passes++;
@@ -121,10 +127,7 @@ export class ScanFollower implements Follower {
         this.#passes = 0;
         this.#subscription?.connection.close();
         this.client.disconnect();
-        progress.notice(
-          `${error.message}: copying all keys again. Keys that were deleted meanwhile stay in the cluster; ` +
-            "--verify lists them",
-        );
+        progress.notice(`${error.message}: copying all keys again`);
       }
     }
   }
@@ -159,10 +162,11 @@ export class ScanFollower implements Follower {
       writer.checkDatabase(database);
       if (selection.pattern === "*") progress.total += size;
     }
+    if (this.#imported !== undefined) this.#job.state!.begin();
     if (selection.isAll) await writer.writeLibraries(await librariesOf(this.client));
     for (const [database] of sizes) {
       for await (const keys of scanKeys(this.client, database, selection.pattern)) {
-        for await (const read of reader.read(database, keys)) await writer.copy(database, read, "written");
+        for await (const read of reader.read(database, keys)) await this.#target.copy(database, read, "written");
         await this.#copyChanged(reader);
       }
     }
@@ -172,7 +176,7 @@ export class ScanFollower implements Follower {
     const changed = this.#subscription?.take().values() ?? [];
     for (const [database, keys] of Map.groupBy(changed, ({ database }) => database)) {
       for await (const read of reader.read(database, keys.map(({ key }) => key))) {
-        await this.#job.writer.copy(database, read, "changes");
+        await this.#target.copy(database, read, "changes");
       }
     }
   }
