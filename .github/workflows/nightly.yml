@@ -8,8 +8,27 @@ on:
 permissions:
   contents: read
 
+env:
+  DENO_VERSION: 2.9.6
+
 jobs:
   new-seeds:
     uses: ./.github/workflows/ci.yml
     with:
       new-seeds: true
+
+  soak:
+    strategy:
+      fail-fast: false
+      matrix:
+        nodes-per-rack: [1, 2]
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: denoland/setup-deno@667a34cdef165d8d2b2e98dde39547c9daac7282 # v2.0.4
+        with:
+          deno-version: ${{ env.DENO_VERSION }}
+      - run: deno task soak --nodes-per-rack ${{ matrix.nodes-per-rack }}

@@ -1,0 +1,174 @@
+/**
+ * The clients of a soak. They keep a fixed pace and a bounded amount of data, but keep using new names for keys,
+ * channels and connections, so that anything that a node fails to forget adds up.
+ */
+import type { Cluster, ClusterNode } from "../../conf/cli/torture/cluster.ts";
+import { sleep } from "../../core/system/clock.ts";
+import { SeededRandom } from "../../core/system/random.ts";
+import { Connection, isTemporary } from "../../protocols/redis/client/connection.ts";
+import { Unavailable } from "../../protocols/redis/client/errors.ts";
+import { type Command, elementsOf, ErrorReply, type Reply, textOf } from "../../protocols/redis/client/resp.ts";
+
+const SILENCE_MS_MAX = 5_000;
+const RECONNECT_MS = 200;
+const CACHE_BATCH = 10;
+/** Readers ask for this many of the newest entries. */
+const CACHE_WINDOW = 5_000;
+const VALUE_BYTES_MAX = 2_000;
+const DRAIN_MS_MAX = 120_000;
+
+/** A visitor sends one of these, and leaves without cleaning up. The last reply isn't read. */
+const visits: readonly ((name: string) => Command[])[] = [
+  (name) => [["HSET", name, "user", name], ["EXPIRE", name, "30"], ["HGETALL", name]],
+  (name) => [["SUBSCRIBE", name], ["PSUBSCRIBE", `${name}:*`]],
+  (name) => [["WATCH", name], ["MULTI"], ["SET", name, "never"]],
+  (name) => [["BLPOP", name, "0"]],
+  (name) => [["XREAD", "BLOCK", "0", "STREAMS", name, "$"]],
+  () => [["SCAN", "0"], ["INFO"]],
+];
+
+export class Applications {
+  readonly counts = { jobs: 0, "cache hits": 0, messages: 0, visits: 0 };
+  /** Each kind of wrong result, once. */
+  readonly problems = new Set<string>();
+  readonly #cluster: Cluster;
+  readonly #random = new SeededRandom(1);
+  /** The times of each node's cache requests since `takeLatencies`. */
+  readonly #latencies = new Map<ClusterNode, number[]>();
+  readonly #running: Promise<void>[];
+  #cached = 0;
+  #visitors = 0;
+  #isOver = false;
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+    const clients = [...cluster.members].flatMap((node) => [
+      this.#useCache(node),
+      this.#publish(node),
+      this.#subscribe(node),
+      this.#visit(node),
+    ]);
+    this.#running = [this.#useQueue(), ...clients].map((run) =>
+      run.catch((error) => void this.problems.add(`${error}`))
+    );
+  }
+
+  takeLatencies(node: ClusterNode): number[] {
+    return this.#latencies.get(node)!.splice(0);
+  }
+  async stop(): Promise<void> {
+    this.#isOver = true;
+    await Promise.all(this.#running);
+  }
+
+  /** Repeats `step` every `intervalMs`, or as fast as it can if it takes longer. */
+  async #every(intervalMs: number, step: () => Promise<unknown>): Promise<void> {
+    while (!this.#isOver) await Promise.all([step(), sleep(intervalMs)]);
+  }
+  /** Gives `use` a new connection whenever it returns, or the node was unavailable. */
+  #keepConnecting({ ports }: ClusterNode, use: (connection: Connection) => Promise<void>): Promise<void> {
+    const endpoint = { host: "127.0.0.1", port: ports.clients, usesTls: true, ...this.#cluster.login };
+    return this.#every(RECONNECT_MS, async () => {
+      try {
+        using connection = await Connection.open(endpoint, SILENCE_MS_MAX);
+        await use(connection);
+      } catch (error) {
+        if (!(error instanceof Unavailable)) throw error;
+      }
+    });
+  }
+
+  #useCache(node: ClusterNode): Promise<void> {
+    const random = this.#random;
+    const latencies: number[] = [];
+    this.#latencies.set(node, latencies);
+    const valueOf = (entry: number) => `${entry}`.padEnd(entry % VALUE_BYTES_MAX, ".");
+    const batch = (next: () => number) => Array.from({ length: CACHE_BATCH }, next);
+    return this.#keepConnecting(node, (connection) =>
+      this.#every(100, async () => {
+        const [read, written] = [batch(() => this.#cached - random.below(CACHE_WINDOW)), batch(() => this.#cached++)];
+        const startedAt = performance.now();
+        const replies = await call(connection, [
+          ...read.map((entry) => ["GET", `cache:${entry}`]),
+          // Half of the entries expire, and the others have to be evicted.
+          ...written.map((entry) => ["SET", `cache:${entry}`, valueOf(entry), "EX", entry % 2 ? "20" : "86400"]),
+        ]);
+        latencies.push(performance.now() - startedAt);
+        for (const [i, entry] of read.entries()) {
+          if (textOf(replies[i]) === valueOf(entry)) this.counts["cache hits"]++;
+          else if (replies[i] !== null) this.problems.add(`${node.name} returned a wrong value from the cache`);
+        }
+      }));
+  }
+
+  #publish(node: ClusterNode): Promise<void> {
+    return this.#keepConnecting(node, (connection) => {
+      const channel = `news:${crypto.randomUUID()}`;
+      let number = 0;
+      return this.#every(100, () => call(connection, [["PUBLISH", channel, `${number++}`]]));
+    });
+  }
+  #subscribe(node: ClusterNode): Promise<void> {
+    return this.#keepConnecting(node, async (connection) => {
+      const expected = new Map<string, number>();
+      await call(connection, [["PSUBSCRIBE", "news:*"]]);
+      while (!this.#isOver) {
+        const [, , channel, text] = elementsOf((await connection.receive(1))[0]).map(textOf);
+        const number = Number(text);
+        if (number !== (expected.get(channel!) ?? number)) {
+          this.problems.add(`a subscriber of ${node.name} missed a message, or got it twice`);
+        }
+        expected.set(channel!, number + 1);
+        this.counts.messages++;
+      }
+    });
+  }
+
+  #visit(node: ClusterNode): Promise<void> {
+    return this.#keepConnecting(node, async (connection) => {
+      const name = `visitor:${this.#visitors++}`;
+      const commands = [["CLIENT", "SETNAME", name], ...visits[this.#random.below(visits.length)]!(name)];
+      connection.send(commands);
+      check(await connection.receive(commands.length - 1));
+      this.counts.visits++;
+    });
+  }
+
+  /** BullMQ, with the producer at one node and a worker at each. Every acknowledged job has to run. */
+  async #useQueue(): Promise<void> {
+    const { Queue, Worker } = await import("bullmq");
+    const { ca, user: username, password } = this.#cluster.login!;
+    const sites = [...this.#cluster.members].map(({ ports }) => ({
+      connection: { host: "127.0.0.1", port: ports.clients, username, password, tls: { ca } },
+    }));
+    const unfinished = new Set<number>();
+    const run = ({ data }: { data: number }) => Promise.resolve(unfinished.delete(data) && this.counts.jobs++);
+    // BullMQ reports the errors of a sick node, and then retries.
+    const queue = new Queue("mail", sites[0]!).on("error", () => {});
+    const workers = sites.map((site) =>
+      new Worker("mail", run, { ...site, removeOnComplete: { count: 1000 } }).on("error", () => {})
+    );
+    let added = 0;
+    await this.#every(100, () => {
+      const job = ++added;
+      unfinished.add(job);
+      return queue.add("job", job, { delay: job % 10 === 0 ? 500 : 0 }).catch(() => unfinished.delete(job));
+    });
+    for (const end = performance.now() + DRAIN_MS_MAX; unfinished.size > 0 && performance.now() < end;) {
+      await sleep(100);
+    }
+    if (unfinished.size > 0) this.problems.add(`${unfinished.size} acknowledged jobs never ran`);
+    await Promise.all([queue.close(), ...workers.map((worker) => worker.close(true))]);
+  }
+}
+
+async function call(connection: Connection, commands: readonly Command[]): Promise<Reply[]> {
+  return check(await connection.call(commands));
+}
+
+/** Throws `Unavailable` for the errors that a sick node may return. */
+function check(replies: Reply[]): Reply[] {
+  const error = replies.find((reply) => reply instanceof ErrorReply);
+  if (error !== undefined) throw new (isTemporary(error) ? Unavailable : Error)(error.text);
+  return replies;
+}

@@ -1,0 +1,41 @@
+/** `deno task soak`. Exits with 1 if a figure doesn't level off, or a client gets a wrong result. */
+import { parseArgs } from "@std/cli/parse-args";
+import { symptomsFor } from "../../conf/cli/torture/sickness.ts";
+import { soak } from "./soak.ts";
+
+function fail(message: string): never {
+  console.error(`${message}\n\ndeno task soak [--minutes 60] [--nodes-per-rack 1]`);
+  Deno.exit(1);
+}
+
+const args = parseArgs(Deno.args, {
+  string: ["minutes", "nodes-per-rack"],
+  unknown: (arg) => fail(`unknown argument ${arg}`),
+});
+const [minutes, nodesPerRack] = [Number(args.minutes ?? 60), Number(args["nodes-per-rack"] ?? 1)];
+if (!(minutes > 0)) fail(`--minutes: expected a number above 0, got "${args.minutes}"`);
+if (![1, 2].includes(nodesPerRack)) fail(`--nodes-per-rack: expected 1 or 2, got "${args["nodes-per-rack"]}"`);
+if (Deno.build.os !== "linux") fail("the soak reads /proc, so it needs Linux");
+
+const folder = await Deno.makeTempDir({ prefix: "dynomite_soak_" });
+console.log(`logs and data of the nodes, which are kept if the run fails: ${folder}`);
+const { levels, counts, problems } = await soak({
+  durationMs: 60_000 * minutes,
+  nodesPerRack,
+  symptoms: symptomsFor(true),
+  folder,
+  print: (line) => console.log(`${(performance.now() / 60_000).toFixed(1).padStart(5)} min  ${line}`),
+});
+
+const failures = [...problems];
+console.log("\n| node | median of | first third | second | last |\n| --- | --- | --: | --: | --: |");
+for (const [node, own] of levels) {
+  for (const { figure, thirds, hasLeveledOff } of own) {
+    console.log(`| ${[node, figure, ...thirds.map((value) => value.toFixed(1))].join(" | ")} |`);
+    if (!hasLeveledOff) failures.push(`${node} hasn't leveled off: ${figure}`);
+  }
+}
+console.log(`\n${Object.entries(counts).map(([name, count]) => `${count} ${name}`).join(", ")}`);
+console.log(failures.join("\n") || "all figures have leveled off");
+if (failures.length > 0) Deno.exit(1);
+await Deno.remove(folder, { recursive: true });
