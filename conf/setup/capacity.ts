@@ -9,7 +9,8 @@ export function readCapacity({ server }: Conf, dataStore: DataStore, expiresAt: 
   if (!(dataStore instanceof EmbeddedDataStore) || server.kind !== "embedded") return { expiresAt };
   const { usedBytes, limitBytes } = dataStore.cacheFigures();
   const makesRoom = server.path !== undefined || dataStore.engine.settings.policy !== "noeviction";
-  const isFull = !dataStore.diskIsFull && dataStore.memoryRefusal() !== undefined;
+  const isFull = !dataStore.diskIsFull &&
+    (dataStore.memoryRefusal() !== undefined || dataStore.engine.eviction.wasRecentlyFull);
   const disk = dataStore.engine.file && readDisk(dataStore.engine.file.space);
   return {
     memory: { usedBytes, limitBytes, makesRoom, isFull },

@@ -94,8 +94,13 @@ Deno.test("with cold values, the unevictable memory passes the alert's threshold
   }
   // The last sample of the family is that of writes.
   assertEquals(metrics.requests_failing, 0);
-  assertMatch((await client.pipeline(sets(10_000, "more", "x".repeat(60)))).at(-1)!.text, /^OOM/);
+  assert((await client.pipeline(sets(10_000, "more", "x".repeat(60)))).some(({ text }) => text.startsWith("OOM")));
   assertEquals((await scrape(node)).requests_failing, 1);
+  const remove = (count: number) => client.call("DEL", ...Array.from({ length: count }, (_, i) => `short0:${i}`));
+  await remove(5);
+  assertEquals((await scrape(node)).requests_failing, 1, "room for a few keys doesn't clear the alert");
+  await remove(200);
+  assertEquals((await scrape(node)).requests_failing, 0);
 });
 
 Deno.test("the metrics show when the certificate expires", async () => {

@@ -44,6 +44,9 @@ const SAMPLED_ELEMENTS = 5;
 const SAMPLED_KEYS = 256;
 /** Keys with an expiry may be this much larger than their sample suggests. */
 const ESTIMATE_MARGIN = 2;
+/** Memory that was full is reported as full for this long, unless it falls below this share of `maxmemory`. */
+const FULL_MS = 10_000;
+const FULL_SHARE = 0.99;
 
 interface Candidate {
   readonly dataset: Dataset;
@@ -110,6 +113,7 @@ export class Eviction {
   readonly #candidates: Candidate[] = [];
   /** When the last search for a value to make cold failed, in `Usage.seconds`. */
   #searchedAt = -1;
+  #fullAt = -Infinity;
   /** The bytes by which memory still exceeded `#limit` after the last request. */
   #backlog = 0;
   #limit = 0;
@@ -147,6 +151,15 @@ export class Eviction {
     // Under a stream of writes, a few keys with an expiry are always waiting for their primaries to evict them.
     return this.#isVolatile && arena.usedBytes - maxmemory > ESTIMATE_MARGIN * this.#estimateEvictable() &&
       !this.#freeRemoved();
+  }
+  /**
+   * For reports. Samples find the last few values that can become cold only now and then. Each makes room for a
+   * moment, which must not clear an alert while most writes fail.
+   */
+  get wasRecentlyFull(): boolean {
+    const { arena, clock, settings } = this.#parts;
+    return clock.now() - this.#fullAt < FULL_MS && settings.policy === "noeviction" && this.#parts.canMakeCold() &&
+      arena.usedBytes > FULL_SHARE * (settings.values.maxmemory || Infinity);
   }
   #estimateEvictable(): number {
     const { evictableCount } = this;
@@ -208,6 +221,7 @@ export class Eviction {
       // A follower applies what its primary has accepted.
       this.isFull = arena.usedBytes > (settings.values.maxmemory || Infinity) && expiry.mode !== ExpiryMode.Ignore &&
         !this.isExempt;
+      if (this.isFull) this.#fullAt = this.#parts.clock.now();
       return false;
     };
     let hasMore = step();
