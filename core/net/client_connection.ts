@@ -329,6 +329,10 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
   onDrained(): void {
     this.#closeIfDrained();
   }
+  /** As in Redis, the requests that have been read are executed even if their client has left. */
+  get ignoresWriteErrors(): boolean {
+    return this.kind === "client" && this.#state === State.Open && !this.#isReading && this.#in.start < this.#in.end;
+  }
   onWriteError(): void {
     if (this.#state !== State.Closed) this.#parts.stats.client_err++;
     this.#hasFailed = true;

@@ -27,6 +27,8 @@ export interface WriteOwner {
   onDrained(): void;
   /** Called once; the buffer has closed itself. */
   onWriteError(error: unknown): void;
+  /** While this is true, the bytes of a failed write are dropped, and the buffer stays open. */
+  readonly ignoresWriteErrors?: boolean;
 }
 
 interface Chunk {
@@ -222,6 +224,10 @@ export class WriteBuffer extends ByteWriter implements Flushable {
   };
 
   readonly #onError = (error: unknown): void => {
+    if (this.#owner.ignoresWriteErrors) {
+      this.#pendingLength = 0;
+      return this.#onWritten(0);
+    }
     this.#isWriting = false;
     if (this.#closed) return;
     this.close();

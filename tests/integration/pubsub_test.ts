@@ -8,7 +8,7 @@ import { until } from "../support/program.ts";
 import { pathOf, REDIS_8_8, REFERENCE, startRedis, testWith } from "../support/real_servers.ts";
 import { encodeCommand, joined, RespClient } from "../support/resp_client.ts";
 import { latin1, type RespReply } from "../support/resp_value.ts";
-import { startEmbeddedCluster, startEmbeddedNode } from "../support/test_node.ts";
+import { startEmbeddedCluster, startEmbeddedNode, untilReady } from "../support/test_node.ts";
 
 /** Runs `test` with the ports for subscribers and publishers: of Redis, of one node, and of two nodes. */
 async function onAllServers<T>(test: (ports: readonly [number, number]) => Promise<T>): Promise<[T, T, T]> {
@@ -184,4 +184,21 @@ testWith(["redis-cli"], "redis-cli subscribe prints the messages of another node
     await child.status;
     await reading;
   }
+});
+
+Deno.test("the writes and messages of a client that leaves without reading its replies all take effect", async () => {
+  const [first, second] = await startEmbeddedCluster(2);
+  await using _first = first!;
+  await using _second = second!;
+  await untilReady([first!, second!]);
+  using subscriber = await RespClient.connect(second!.port);
+  await subscriber.call("SUBSCRIBE", "news");
+  const keys = Array.from({ length: 20 }, (_, i) => `key${i}`);
+  const commands = keys.flatMap((key) => [["INCR", key], ["PUBLISH", "news", key]]);
+  const connection = await Deno.connect({ port: first!.port });
+  await connection.write(joined(commands.flatMap(encodeCommand)));
+  connection.close();
+  using reader = await RespClient.connect(second!.port);
+  await until("the last key is written", async () => (await reader.call("GET", keys.at(-1)!)).text === "1");
+  assertEquals((await subscriber.replies(keys.length)).map(({ items }) => items![2]!.text), keys);
 });
