@@ -50,7 +50,7 @@ export function isSeedList(text: string, parse: ParseRecord): boolean {
 }
 
 function splitRecords(text: string): string[] {
-  return text.split("\n")
+  return text.split(/[\r\n]/)
     .flatMap((line) => line.replace(/#.*/, "").split("|"))
     .map((record) => record.trim())
     .filter((record) => record !== "");

@@ -176,6 +176,9 @@ Deno.test("an ACL file means the same, however it was saved", async () => {
   using client = await RespClient.connect(node.port);
   const al = (await client.call("ACL", "LIST")).items![0]!.text;
   assertMatch(al, /^user al on sanitize-payload #\w{64} ~\xc4\xaa resetchannels -@all \(~b .*\+get\) \(~c .*\+get\)$/);
+  await Deno.writeTextFile(file, lines.join("\r"));
+  assertEquals((await client.call("ACL", "LOAD")).text, "OK");
+  assertEquals((await client.call("ACL", "LIST")).items![0]!.text, al);
   assertEquals((await client.call("AUTH", "al", "p\u00e4ss")).text, "OK");
   assertEquals((await client.call("GET", "b")).type, "$-1");
   assertStringIncludes((await client.call("GET", "x")).text, "NOPERM");

@@ -100,7 +100,9 @@ export class Users implements UserDirectory {
     const loaded = new Map<string, User>();
     const errors: string[] = [];
     const text = decodeLatin1(file);
-    const lines = (text.startsWith(BYTE_ORDER_MARK) ? text.slice(BYTE_ORDER_MARK.length) : text).split("\n");
+    const lines = (text.startsWith(BYTE_ORDER_MARK) ? text.slice(BYTE_ORDER_MARK.length) : text).split(
+      text.includes("\n") ? "\n" : "\r",
+    );
     for (const [i, line] of lines.entries()) {
       const words = wordsOf(line);
       if (words.length === 0 || words[0]!.startsWith("#")) continue;

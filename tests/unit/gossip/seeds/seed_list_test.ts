@@ -9,6 +9,7 @@ const [one, two] = ["10.0.0.1:8101:rack1:dc1:0", "node2.example:8101:rack2:dc1:1
 Deno.test("parseSeedList() parses C Dynomite's format, and one record per line with comments", () => {
   assertEquals(parse(`${one}|${two}`), [one, two]);
   assertEquals(parse(`${one}|${two}|\r\n`), [one, two]);
+  assertEquals(parse(`# the ring\r${one}\r${two}`), [one, two]);
   assertEquals(parse(`# the ring\n\n${one}   # first\r\n  ${two} | \n`), [one, two]);
   assertEquals(parse("[fd00::1]:8101:r:d:7"), ["[fd00::1]:8101:r:d:7"]);
 });
