@@ -115,10 +115,16 @@ function obsolete(short: string, long: string, type: ValueType<number>, notice: 
 function optionFlag(long: string, doc: string): NodeFlagRow {
   return { long, option: long.replaceAll("-", "_"), argument: textArgument("a value"), doc };
 }
-function secretFlags(long: string, option: string, doc: string): readonly NodeFlagRow[] {
+function secretFlags(long: string, option: string, doc: string, brief?: string): readonly NodeFlagRow[] {
   return [
     { ...optionFlag(long, `${doc}. Other users can see it in the list of processes`), option },
-    { long: `${long}-file`, option: `${option}_file`, argument: fileName, doc: `a file with ${doc}` },
+    {
+      long: `${long}-file`,
+      option: `${option}_file`,
+      argument: fileName,
+      doc: `a file with ${doc}`,
+      ...brief && { brief },
+    },
   ];
 }
 
@@ -130,13 +136,11 @@ const classicRows: readonly NodeFlagRow[] = [
     short: "t",
     long: "test-conf",
     doc: "check the configuration, print every problem in it and the ring, and exit",
-    brief: "check the configuration, and exit",
   },
   {
     short: "d",
     long: "daemonize",
     doc: "run as a daemon; returns when the node is ready or has failed to start",
-    brief: "run as a daemon",
   },
   { short: "D", long: "describe-stats", doc: "print a description of the statistics and exit" },
   {
@@ -214,9 +218,9 @@ const addedRows: readonly NodeFlagRow[] = [
   },
   {
     ...optionFlag("join", "with --host: one or more nodes of the cluster, separated by commas"),
-    brief: "with --host and --secret: join this node's cluster",
+    brief: "with --host: join the cluster of these nodes",
   },
-  ...secretFlags("secret", "secret", "the secret of the cluster"),
+  ...secretFlags("secret", "secret", "the secret of the cluster", "a file with the secret that all nodes share"),
   ...secretFlags("password", "requirepass", "the password of clients"),
   ...secretFlags("token", "admin_token", "the admin token of the stats port"),
   {
@@ -232,6 +236,7 @@ const addedRows: readonly NodeFlagRow[] = [
     long: "standalone-port",
     option: "standalone_port",
     doc: "the client port is a standalone Redis; cluster clients start at port 18102",
+    brief: "appear to clients as a standalone Redis",
   },
   { long: "spare", option: "spare", doc: "with --join: wait until this node can replace another one" },
   optionFlag("replace-after", "with --spare: replace a node that has been down for this time, such as 30m"),
