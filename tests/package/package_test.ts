@@ -73,7 +73,8 @@ async function call({ host, port }, line) {
   return String(reply).trim();
 }
 await rejects(startNode({ options: { timeout: "soon" } }), /timeout: expected an integer/);
-const cluster = await startCluster();
+const cluster = await startCluster({ options: { standalone_port: true } });
+equal(await call(cluster.nodes[2], "SELECT 15"), "+OK");
 equal(await call(cluster.nodes[0], "INCR n"), ":1");
 await cluster.nodes[0].kill();
 equal(await call(cluster.nodes[1], "INCR n"), ":2");
@@ -157,7 +158,8 @@ testWith(["git", "npm", "tar"], "the package starts a node, however it is instal
     const cwd = await folder("tarball");
     await install(cwd, tarball);
     await checkNode(cwd, [`${cwd}/node_modules/.bin/dynomite`]);
-    assertStringIncludes(await run(cwd, "npx", "dynomite", "--version"), `dynomite-${version}`);
+    const commit = (await git("rev-parse", "HEAD")).slice(0, 12);
+    assertStringIncludes(await run(cwd, "npx", "dynomite", "--version"), `dynomite-${version} (commit ${commit}`);
   });
 
   await using registry = serve(await Deno.readFile(tarball));

@@ -99,7 +99,9 @@ async function describeComponents(commit: string): Promise<string> {
 /** Builds the npm package, with an SBOM that lists the packages bundled into it. */
 async function writePackage(): Promise<void> {
   const folder = await buildPackage();
-  await Deno.writeTextFile(join(folder, bomName(denoJson.version)), await describeComponents(programCommit() ?? ""));
+  const built = await commit();
+  await Deno.writeTextFile(join(folder, COMMIT_FILE), built);
+  await Deno.writeTextFile(join(folder, bomName(denoJson.version)), await describeComponents(built));
 }
 
 async function main([what, ...args]: readonly string[]): Promise<number> {

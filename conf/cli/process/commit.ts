@@ -1,5 +1,5 @@
 /**
- * The commit that this program was built from. The compiled program has it in a file, which conf/cli/build writes. In a
+ * The commit that this program was built from. A build has it in a file, which conf/cli/build writes. In a
  * checkout it is read from Git's files, without running Git:
  *
  *     .git/HEAD            "ref: refs/heads/main"
@@ -10,14 +10,15 @@
 /** Returns the text of a file, or undefined when it can't be read. */
 export type ReadText = (path: string) => string | undefined;
 
-/** Exists in the compiled program only, beside its modules. */
+/** Exists only in the executable and the npm package, beside their modules. */
 export const COMMIT_FILE = "commit.txt";
 
 const root = new URL("../../../", import.meta.url);
 
 /** The first 12 digits of the commit, followed by `+` if the compiled sources had changes; undefined when unknown. */
 export function programCommit(): string | undefined {
-  if (Deno.build.standalone) return readText(new URL(COMMIT_FILE, import.meta.url))?.trim();
+  const built = readText(new URL(COMMIT_FILE, import.meta.url))?.trim();
+  if (built !== undefined || Deno.build.standalone) return built;
   return shortCommit(checkoutCommit((path) => readText(new URL(path, root))));
 }
 
