@@ -1,5 +1,6 @@
 /** Resolves symbolic links to a data file. Otherwise renaming the last segment would replace the link itself. */
-import { basename, dirname, resolve } from "node:path";
+import { dirname, resolve } from "node:path";
+import { numberedPath, reservePath, segmentNumbers } from "../core/system/data_file_names.ts";
 import { exists } from "./text_file.ts";
 import type { DataStoreAddress } from "./value_types.ts";
 
@@ -28,7 +29,7 @@ export function withRealPath(server: DataStoreAddress): DataStoreAddress {
 
 /** True if segments exist only beside the link, as up to version 0.4.0. The reserve file marks the location in use. */
 function hasOwnSegments(link: string, target: string): boolean {
-  if (!exists(`${link}-reserve`) || exists(`${target}-reserve`)) return false;
-  const suffixes = [...Deno.readDirSync(dirname(link))].map(({ name }) => name.replace(basename(link), ""));
-  return suffixes.some((suffix) => /^\.[1-9]\d*$/.test(suffix) && !exists(target + suffix));
+  if (!exists(reservePath(link)) || exists(reservePath(target))) return false;
+  const numbers = segmentNumbers(link, [...Deno.readDirSync(dirname(link))].map(({ name }) => name));
+  return numbers.some((number) => !exists(numberedPath(target, number)));
 }

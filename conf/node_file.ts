@@ -5,6 +5,7 @@
 import { array, type InferOutput, literal, object, optional, parse, record, string } from "valibot";
 import { storedCredentialsSchema } from "../core/contracts/credential.ts";
 import { encode } from "../core/lib/bytes.ts";
+import { nodeFilePath } from "../core/system/data_file_names.ts";
 import { messageOf } from "../core/system/logger.ts";
 import { memberSchema, placeSchema } from "../core/ring/place_schema.ts";
 import { followLinks } from "./data_path.ts";
@@ -56,7 +57,7 @@ export const emptyNodeFile: NodeFile = { format: 1, flags: {}, inherited: {}, ad
 
 /** The path of the node file for a data file. Versions up to 0.4.0 wrote it beside a symbolic link, not its target. */
 export function nodeFileOf(data: string): string {
-  return exists(`${data}.cluster`) ? `${data}.cluster` : `${followLinks(data)}.cluster`;
+  return exists(nodeFilePath(data)) ? nodeFilePath(data) : nodeFilePath(followLinks(data));
 }
 
 /** Returns undefined if the node file doesn't exist. Throws a ConfError if it can't be read. */

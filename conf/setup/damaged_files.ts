@@ -9,6 +9,7 @@ import { isContact } from "../../core/ring/topology.ts";
 import { FileDamage } from "../../core/storage/embedded/file/damage.ts";
 import { deleteIntactSegments, discardFile, salvageFile } from "../../core/storage/embedded/file/salvage.ts";
 import { EmbeddedDataStore } from "../../core/storage/embedded/mod.ts";
+import { damagedPath } from "../../core/system/data_file_names.ts";
 import type { FileSystem } from "../../core/system/file_system.ts";
 import { type Logger, messageOf } from "../../core/system/logger.ts";
 import type { Transport } from "../../core/system/transport.ts";
@@ -90,7 +91,7 @@ export function watchFiles(node: Node, dataStore: DataStore, files: FileSystem, 
         node.map.stop(`${damage.message}; the node has to restart to get the data from other replicas`);
       }),
   };
-  if (files.stat(`${file.path}-damaged`) === undefined) return () => {};
+  if (files.stat(damagedPath(file.path)) === undefined) return () => {};
   const stop = node.clock.every(SPACE_CHECK_MS, () => {
     // Once keys arrive, the cluster has agreed that it doesn't need this node's old data.
     if (!file.space.isFull || engine.keyCount === 0) return;

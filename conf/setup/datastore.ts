@@ -1,4 +1,5 @@
 /** Opens the datastore of a node, which the option `servers` names. */
+import { backupPath } from "../../core/system/data_file_names.ts";
 import { COMMON_DATABASES, configuredDatabases, databasesOf } from "../databases.ts";
 import type { Conf } from "../schema.ts";
 import { AUTO } from "../value_types.ts";
@@ -11,7 +12,6 @@ import type { NodeProtocol } from "../../core/storage/node_protocol.ts";
 import { datastoreLinks, TcpDataStore } from "../../core/storage/tcp_datastore.ts";
 import type { Overrides } from "./running_node.ts";
 import type { NodeParts } from "../../core/node/options.ts";
-import { backupPath } from "../../core/storage/embedded/file/segment_names.ts";
 import { restrictToOwner } from "../../core/system/deno_file_system.ts";
 import { visibleMemoryLimit } from "../../core/system/deno_process.ts";
 import { softLimitOf } from "./soft_limit.ts";

@@ -18,6 +18,7 @@ import {
   pipe,
   string,
 } from "valibot";
+import { workersFolder } from "../../core/system/data_file_names.ts";
 import type { DataStoreAddress } from "../value_types.ts";
 import { decode, encode } from "../../core/lib/bytes.ts";
 import { denoFileSystem } from "../../core/system/deno_file_system.ts";
@@ -37,14 +38,11 @@ const layoutSchema = object({
 });
 export type Layout = InferOutput<typeof layoutSchema>;
 
-export function folderOf(path: string): string {
-  return `${path}-workers`;
-}
 export function layoutPath(path: string): string {
-  return `${folderOf(path)}/layout.json`;
+  return `${workersFolder(path)}/layout.json`;
 }
 export function workerPaths(path: string, { generation, tokens }: Layout): string[] {
-  return tokens.map((_, index) => `${folderOf(path)}/${generation}/${index + 1}.db`);
+  return tokens.map((_, index) => `${workersFolder(path)}/${generation}/${index + 1}.db`);
 }
 
 /** Returns undefined if the data isn't divided. Throws if the layout is damaged. */
@@ -69,7 +67,7 @@ export function writeLayout(files: FileSystem, path: string, layout: Layout): vo
     file.flush();
   }
   files.rename(next, layoutPath(path));
-  files.flushFolder(folderOf(path));
+  files.flushFolder(workersFolder(path));
 }
 
 /** True if the data is divided among workers. Errors are ignored here, and reported when the file is opened. */
@@ -85,7 +83,7 @@ export function isDivided(files: FileSystem, path: string): boolean {
 export function refuseDividedFile(server: DataStoreAddress): void {
   if (server.kind !== "embedded" || server.path === undefined || !isDivided(denoFileSystem, server.path)) return;
   throw new Error(
-    `cannot use the data file ${server.path}: workers have its data in ${folderOf(server.path)}; ` +
+    `cannot use the data file ${server.path}: workers have its data in ${workersFolder(server.path)}; ` +
       "start the program once with workers: 1 to merge it, without --host",
   );
 }

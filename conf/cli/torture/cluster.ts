@@ -3,8 +3,8 @@ import { type VerifyBody, verifyBody } from "../../../core/reports/admin_bodies.
 import { REGROUPED } from "../../../core/reports/verify_report.ts";
 import { decode } from "../../../core/lib/bytes.ts";
 import { peerPortOf } from "../../../core/ring/worker_tokens.ts";
-import { workerDataFile } from "../../setup/join/own_workers.ts";
 import { sleep } from "../../../core/system/clock.ts";
+import { workerDataFile } from "../../../core/system/data_file_names.ts";
 import { ClusterError } from "../../cluster/plan.ts";
 import { NodeProcess, programCommand } from "../process/node_process.ts";
 import { AdminClient, AdminError } from "../shared/admin_client.ts";

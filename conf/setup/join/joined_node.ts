@@ -20,6 +20,7 @@ import { whyNotSafeToStop } from "../../../core/node/readiness.ts";
 import { type ClusterMap, isMember } from "../../../core/replication/membership/cluster_map.ts";
 import { FileDamage } from "../../../core/storage/embedded/file/damage.ts";
 import { sleep, SystemClock } from "../../../core/system/clock.ts";
+import { workerNodeFile } from "../../../core/system/data_file_names.ts";
 import { type Logger, messageOf, silentLogger, withFields } from "../../../core/system/logger.ts";
 import { type Random, randomId, systemRandom } from "../../../core/system/random.ts";
 import { addressOf, bind, type Connection, formatAddress, type Transport } from "../../../core/system/transport.ts";
@@ -60,7 +61,6 @@ import {
   describeForeign,
   placeWorkers,
   withoutWorkers,
-  workerNodeFile,
 } from "./own_workers.ts";
 import type { PeerPort } from "./peer_port.ts";
 import { PeerWatcher } from "./peer_watcher.ts";

@@ -3,13 +3,14 @@ import { randomBytes } from "node:crypto";
 import { DenoTransport } from "../../../core/net/deno_transport.ts";
 import { NameCache } from "../../../core/net/name_cache.ts";
 import { SystemClock } from "../../../core/system/clock.ts";
+import { workerNodeFile } from "../../../core/system/data_file_names.ts";
 import { isLoopback } from "../../../core/system/transport.ts";
 import { loadProgramConf } from "../../load.ts";
 import type { Member } from "../../../gossip/join/calls.ts";
 import { readNodeFile, writeNodeFile } from "../../node_file.ts";
 import type { Conf } from "../../schema.ts";
 import type { Overrides } from "../running_node.ts";
-import { assignedFile, type Assignment, forWorker, workerNodeFile } from "./own_workers.ts";
+import { assignedFile, type Assignment, forWorker } from "./own_workers.ts";
 import { type CallHandler, openPeerPort, type PeerPort } from "./peer_port.ts";
 
 export interface WorkerHost {

@@ -7,6 +7,7 @@
  */
 import { sharesToken } from "../../../core/ring/topology.ts";
 import { peerPortOf } from "../../../core/ring/worker_tokens.ts";
+import { workerDataFile, workerNodeFile } from "../../../core/system/data_file_names.ts";
 import { addressOf, formatAddress } from "../../../core/system/transport.ts";
 import { areOtherClusters, type Member } from "../../../gossip/join/calls.ts";
 import type { Arrival } from "../../../gossip/join/joiner.ts";
@@ -28,14 +29,6 @@ export interface Assignment {
   /** The members that have had keys. A worker in the place of one must be admitted by the others. */
   readonly holders: readonly Member[];
   readonly isLeaving: boolean;
-}
-
-export function workerNodeFile(nodeFile: string, number: number): string {
-  return nodeFile.replace(/\.cluster$/, `-worker${number}.cluster`);
-}
-
-export function workerDataFile(path: string, number: number): string {
-  return number === 1 ? path : `${path}-worker${number}`;
 }
 
 /** Gives a worker other than the first its own peer port and files. */

@@ -11,6 +11,7 @@
  */
 import { dirname } from "node:path";
 import { completeSegments } from "../../../core/storage/embedded/file/segment_names.ts";
+import { nextPath, reservePath, sealPath, workersFolder } from "../../../core/system/data_file_names.ts";
 import { hashTagOf } from "../../own_node.ts";
 import type { Conf } from "../../schema.ts";
 import type { DataStoreAddress } from "../../value_types.ts";
@@ -22,7 +23,7 @@ import { denoFileSystem } from "../../../core/system/deno_file_system.ts";
 import type { FileSystem } from "../../../core/system/file_system.ts";
 import { type Logger, messageOf } from "../../../core/system/logger.ts";
 import { divideKeys, openEngine } from "./divide_keys.ts";
-import { folderOf, isDivided, type Layout, layoutPath, readLayout, workerPaths, writeLayout } from "../file_layout.ts";
+import { isDivided, type Layout, layoutPath, readLayout, workerPaths, writeLayout } from "../file_layout.ts";
 
 export interface DataFiles {
   /** The datastore of each worker; undefined if they all use `Conf.server`. */
@@ -44,8 +45,8 @@ export async function openDataFiles(
   }
   let lock: AllocatedFile | undefined;
   try {
-    if (files.stat(folderOf(path)) === undefined) files.createFolder(folderOf(path));
-    lock = new AllocatedFile(files, `${folderOf(path)}/lock`);
+    if (files.stat(workersFolder(path)) === undefined) files.createFolder(workersFolder(path));
+    lock = new AllocatedFile(files, `${workersFolder(path)}/lock`);
     if (!lock.tryLock()) throw new Error("it is in use by another process");
     const layout = await arrange(files, path, conf, logger);
     const servers = layout && workerPaths(path, layout).map((path) => ({ ...server, path }));
@@ -63,7 +64,7 @@ async function arrange(files: FileSystem, path: string, conf: Conf, logger: Logg
   const hasFile = hasData(files, path);
   const sources = before === undefined ? (hasFile ? [path] : []) : workerPaths(path, before);
   if (before !== undefined) {
-    if (hasFile) throw new Error(`both it and ${folderOf(path)} have data: move one of them away`);
+    if (hasFile) throw new Error(`both it and ${workersFolder(path)} have data: move one of them away`);
     const missing = sources.find((source) => filesOf(files, source).length === 0);
     // With ordered replication, a missing file can be resynced from other racks.
     if (missing !== undefined && !sharesLogs(conf)) {
@@ -90,7 +91,7 @@ async function arrange(files: FileSystem, path: string, conf: Conf, logger: Logg
     );
   }
   const layout = { generation: (before?.generation ?? 0) + 1, tokens, hashing, replacesFile: before === undefined };
-  const generation = `${folderOf(path)}/${layout.generation}`;
+  const generation = `${workersFolder(path)}/${layout.generation}`;
   files.createFolder(generation);
   try {
     const targets = workerPaths(path, layout);
@@ -100,7 +101,7 @@ async function arrange(files: FileSystem, path: string, conf: Conf, logger: Logg
       using file = files.open(`${generation}/${name}`, "write");
       file.flush();
     }
-    for (const folder of [generation, folderOf(path), dirname(path)]) files.flushFolder(folder);
+    for (const folder of [generation, workersFolder(path), dirname(path)]) files.flushFolder(folder);
   } catch (error) {
     files.removeFolder(generation);
     throw error;
@@ -117,13 +118,13 @@ function changeWorkers(
   workers: Pick<Layout, "tokens" | "hashing">,
 ): Layout | undefined {
   const layout = { ...workers, generation: before?.generation ?? 1, replacesFile: false, takesFile: !before };
-  const generation = `${folderOf(path)}/${layout.generation}`;
+  const generation = `${workersFolder(path)}/${layout.generation}`;
   if (before === undefined) files.createFolder(generation);
   for (const added of workerPaths(path, layout).slice(before?.tokens.length ?? 1)) {
     using file = files.open(added, "create");
     file.flush();
   }
-  for (const folder of [generation, folderOf(path), dirname(path)]) files.flushFolder(folder);
+  for (const folder of [generation, workersFolder(path), dirname(path)]) files.flushFolder(folder);
   writeLayout(files, path, layout);
   return finishChange(files, path, layout);
 }
@@ -142,7 +143,7 @@ async function hasOwnKeys(files: FileSystem, path: string, conf: Conf, logger: L
 
 /** Completes the last change, which may have been interrupted. Returns the resulting layout. */
 function finishChange(files: FileSystem, path: string, layout: Layout | undefined): Layout | undefined {
-  const folder = folderOf(path);
+  const folder = workersFolder(path);
   // A killed process may have renamed the layout file without an fsync of the folder.
   files.flushFolder(folder);
   const unused = files.list(folder).filter((name) => /^\d+$/.test(name) && +name !== layout?.generation);
@@ -179,12 +180,13 @@ function wasUsed(files: FileSystem, generation: string): boolean {
   return files.list(generation).some((name) => files.stat(`${generation}/${name}`)?.size !== 0);
 }
 function hasData(files: FileSystem, path: string): boolean {
-  return filesOf(files, path).some((file) => !/-(reserve|seal)$/.test(file) && files.stat(file)?.size !== 0);
+  const withoutData = [reservePath(path), sealPath(path)];
+  return filesOf(files, path).some((file) => !withoutData.includes(file) && files.stat(file)?.size !== 0);
 }
 
 /** The segments of a data file, its reserve and its seal. */
 function filesOf(files: FileSystem, path: string): string[] {
-  const others = ["", ".next", "-reserve", "-seal"].map((suffix) => path + suffix);
+  const others = [path, nextPath(path), reservePath(path), sealPath(path)];
   return [...completeSegments(files, path), ...others.filter((name) => files.stat(name) !== undefined)];
 }
 

@@ -2,9 +2,8 @@
  * The data file: a sequence of segments. The last one has the name that the operator chose, and takes the changes.
  *
  *     node.db.5  node.db.6  node.db
- *     node.db-reserve                    space for a full disk; locked while a process uses the files
- *     node.db-seal                       distinguishes the original files from a copy (seal.ts)
- *     node.db-damaged/                   damaged segments that were replaced (repair.ts, salvage.ts)
+ *
+ * core/system/data_file_names.ts lists the other files beside them.
  *
  * Reading all changes in their order gives the data. Nothing is overwritten, so the segments fill up with superseded
  * changes. compaction.ts writes what is still needed of the first segments to the end; then they are deleted. The
@@ -19,6 +18,7 @@
  */
 import { dirname } from "node:path";
 import { BinaryReader, byteString } from "../../../lib/binary_codec.ts";
+import { nextPath } from "../../../system/data_file_names.ts";
 import type { FileStatus, FileSystem } from "../../../system/file_system.ts";
 import { messageOf } from "../../../system/logger.ts";
 import { isNoSpace } from "./allocated_file.ts";
@@ -36,7 +36,6 @@ import {
   giveNumber,
   hasSuccessor,
   isOldFile,
-  nextPath,
   openSegments,
   renamingSteps,
   replaceOldFile,

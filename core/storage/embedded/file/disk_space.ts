@@ -10,6 +10,7 @@
  * write fails for lack of space. That is also how a quota is found, which the file system doesn't report.
  */
 import { dirname } from "node:path";
+import { reservePath } from "../../../system/data_file_names.ts";
 import type { FileSystem, VolumeSpace } from "../../../system/file_system.ts";
 import { AllocatedFile, isNoSpace } from "./allocated_file.ts";
 import type { BackgroundWork } from "./background_work.ts";
@@ -65,7 +66,7 @@ export class DiskSpace {
     this.#files = files;
     this.#folder = dirname(path);
     this.#segments = segments;
-    this.#reserve = new AllocatedFile(files, `${path}-reserve`);
+    this.#reserve = new AllocatedFile(files, reservePath(path));
   }
 
   /** Returns false if another process uses the data file. */

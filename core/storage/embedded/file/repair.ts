@@ -9,6 +9,7 @@
  *                without:             commands for that key fail until it is overwritten or deleted
  */
 import { decode } from "../../../lib/bytes.ts";
+import { damagedPath } from "../../../system/data_file_names.ts";
 import type { Logger } from "../../../system/logger.ts";
 import type { FileDamage } from "./damage.ts";
 import type { DataFile } from "./data_file.ts";
@@ -69,7 +70,7 @@ export class Repair {
     this.#reported = damage;
     if (damage !== undefined) return this.#logger.error("{status}", { status: this.status! });
     this.#unreadableKeys.clear();
-    this.#logger.notice("repaired {file}; the damaged part is kept in {file}-damaged", { file });
+    this.#logger.notice("repaired {file}; the damaged part is kept in {folder}", { file, folder: damagedPath(file) });
   }
 
   /** Compaction couldn't copy the value of this key. */

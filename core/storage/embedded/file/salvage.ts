@@ -5,6 +5,7 @@
  *     node.db-damaged/1/intact/node.db    the others, if other replicas have the data: deleted if the disk fills up
  */
 import { basename, dirname } from "node:path";
+import { nextPath, reservePath, sealPath } from "../../../system/data_file_names.ts";
 import type { FileSystem } from "../../../system/file_system.ts";
 import { ChangeBuffer } from "./change_buffer.ts";
 import { FileDamage } from "./damage.ts";
@@ -17,7 +18,6 @@ import {
   damageFolders,
   freeNextPath,
   hasSuccessor,
-  nextPath,
   takeName,
 } from "./segment_names.ts";
 import { recordRemovalOfLogs } from "./stored_logs.ts";
@@ -63,7 +63,7 @@ function replaceFile(
   fill: (target: Segment, names: readonly string[]) => void,
   isExpendable: (name: string) => boolean,
 ): string {
-  using reserve = files.open(`${path}-reserve`, "create");
+  using reserve = files.open(reservePath(path), "create");
   if (!reserve.tryLock()) throw new Error(`${path} is in use by another process`);
   reserve.truncate(0);
   const complete = completeSegments(files, path);
@@ -84,7 +84,7 @@ function replaceFile(
     throw error;
   }
   try {
-    if (files.stat(`${path}-seal`) !== undefined) files.remove(`${path}-seal`);
+    if (files.stat(sealPath(path)) !== undefined) files.remove(sealPath(path));
     next.forEach(moveAside);
     target.rename(freeNextPath(files, path));
     takeName(files, target, path, () => last.forEach(moveAside));

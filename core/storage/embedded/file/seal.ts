@@ -16,6 +16,7 @@ import { dirname } from "node:path";
 import { crc32 } from "node:zlib";
 import { FIXED_BYTES, readFixed, readLength, writeFixed, writeLength } from "../../../lib/binary_codec.ts";
 import { decodeLatin1, encode } from "../../../lib/bytes.ts";
+import { sealPath } from "../../../system/data_file_names.ts";
 import type { FileSystem, OpenFile } from "../../../system/file_system.ts";
 import type { Syncable } from "./ordered_steps.ts";
 import type { Segment } from "./segment.ts";
@@ -73,7 +74,7 @@ export class Seal implements Syncable {
   /** `path`: that of the data file. */
   constructor(files: FileSystem, path: string) {
     this.#files = files;
-    this.#path = `${path}-seal`;
+    this.#path = sealPath(path);
     const cache = files.cacheId(dirname(path));
     this.#cache = cache === undefined ? NO_CACHE : digestOf(cache);
     if (files.stat(this.#path) === undefined) return;

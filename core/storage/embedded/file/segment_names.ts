@@ -12,18 +12,21 @@
  */
 import { basename, dirname } from "node:path";
 import { encode, equalBytes } from "../../../lib/bytes.ts";
+import {
+  backupPath,
+  damagedPath,
+  foreignPath,
+  nextPath,
+  numberedPath,
+  reservePath,
+  sealPath,
+  segmentNumbers,
+} from "../../../system/data_file_names.ts";
 import type { FileSystem } from "../../../system/file_system.ts";
 import { FileDamage } from "./damage.ts";
 import { type FileStep, folderOf, runStep } from "./ordered_steps.ts";
 import { isBlank, peekHeader, Segment } from "./segment.ts";
 import { BATCH_HEAD_BYTES } from "./segment_format.ts";
-
-function numberedPath(path: string, number: number): string {
-  return `${path}.${number}`;
-}
-export function nextPath(path: string): string {
-  return `${path}.next`;
-}
 
 /**
  * Opens all segments, in their order. Creates the first one if there is none. Throws if one is missing. The segments
@@ -47,7 +50,7 @@ export function openSegments(files: FileSystem, path: string): Segment[] {
   try {
     const last = isNew
       ? Segment.create(files, path)
-      : Segment.open(files, path, files.stat(`${path}-seal`) !== undefined);
+      : Segment.open(files, path, files.stat(sealPath(path)) !== undefined);
     segments.push(last);
     for (let number = last.number - 1; number >= last.header.first; number--) {
       const name = numberedPath(path, number);
@@ -103,22 +106,15 @@ export function renamingSteps(
   return [folder, renameFormer, folder, () => moveForeign(files, path), renameNew, folder];
 }
 
-/** The numbers of all files that are named like complete segments, in ascending order. */
-function numbersBeside(files: FileSystem, path: string): number[] {
-  const prefix = `${basename(path)}.`;
-  return files.list(dirname(path)).map((name) => name.startsWith(prefix) ? name.slice(prefix.length) : "")
-    .filter((rest) => /^[1-9]\d*$/.test(rest)).map(Number).sort((a, b) => a - b);
-}
-
 /** The paths of the segments before the last one, in their order. Includes those that a crash has left undeleted. */
 export function completeSegments(files: FileSystem, path: string): string[] {
   const last = peekHeader(files, path);
-  return numbersBeside(files, path).filter((number) => {
+  return segmentNumbers(path, files.list(dirname(path))).filter((number) => {
     if (last !== undefined && number >= last.first) return number < last.number;
     const name = numberedPath(path, number);
     const header = peekHeader(files, name);
     // A file with a reserve is the data file of another node.
-    if (header?.number !== number || files.stat(`${name}-reserve`) !== undefined) return false;
+    if (header?.number !== number || files.stat(reservePath(name)) !== undefined) return false;
     return last === undefined || (!header.isCopy && header.extension?.lineage === last.extension?.lineage);
   }).map((number) => numberedPath(path, number));
 }
@@ -143,7 +139,7 @@ export function freeNextPath(files: FileSystem, path: string): string {
 
 function moveForeign(files: FileSystem, name: string): void {
   let aside = name;
-  while (files.stat(aside) !== undefined) aside += "-foreign";
+  while (files.stat(aside) !== undefined) aside = foreignPath(aside);
   if (aside === name) return;
   files.rename(name, aside);
   files.flushFolder(dirname(name));
@@ -151,11 +147,11 @@ function moveForeign(files: FileSystem, name: string): void {
 
 // ---- Damaged segments are kept in `node.db-damaged/1`, `node.db-damaged/2` and so on.
 export function damageFolders(files: FileSystem, path: string): string[] {
-  const parent = `${path}-damaged`;
+  const parent = damagedPath(path);
   return files.stat(parent) === undefined ? [] : files.list(parent).map((name) => `${parent}/${name}`);
 }
 export function createDamageFolder(files: FileSystem, path: string): string {
-  const parent = `${path}-damaged`;
+  const parent = damagedPath(path);
   if (files.stat(parent) === undefined) files.createFolder(parent);
   let number = 1;
   while (files.stat(`${parent}/${number}`) !== undefined) number++;
@@ -186,9 +182,6 @@ export function isOldFile(files: FileSystem, path: string): boolean {
   using file = files.open(path, "read");
   const start = new Uint8Array(SQLITE.length);
   return file.read(start, 0) === start.length && equalBytes(start, 0, start.length, SQLITE);
-}
-export function backupPath(path: string): string {
-  return `${path}.backup`;
 }
 /** Creates the segment that will replace an old SQLite file. */
 export function createReplacement(files: FileSystem, path: string): Segment {
