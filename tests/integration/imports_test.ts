@@ -55,13 +55,6 @@ const edges = [
   "conf/",
 ];
 
-/** The only import circles: the files of each are one data structure. */
-const allowedCircles: readonly (readonly string[])[] = [
-  // The record of a key holds strings and Memcached items itself.
-  ["keyspace.ts", "file/key_state.ts", "data_types/strings.ts", "data_types/items.ts"]
-    .map((file) => `core/storage/embedded/${file}`),
-];
-
 interface Import {
   readonly from: string;
   readonly to: string;
@@ -139,10 +132,6 @@ Deno.test("every source file is in a folder that has an import rule", () => {
   assertEquals([...sources.keys()].filter((path) => !(folderOf(path) in rules)), ["core/std.d.ts"]);
 });
 
-Deno.test("files import each other in a circle only within one data structure, also if they import types", () => {
-  const circles = findCircles(imports);
-  const isWithin = (circle: readonly string[], paths: readonly string[]) =>
-    circle.every((file) => paths.includes(file));
-  assertEquals(circles.filter((circle) => !allowedCircles.some((paths) => isWithin(circle, paths))), []);
-  assertEquals(allowedCircles.filter((paths) => !circles.some((circle) => isWithin(circle, paths))), [], "unused");
+Deno.test("files don't import each other in a circle, not even their types", () => {
+  assertEquals(findCircles(imports), []);
 });

@@ -6,12 +6,12 @@
 import { readFixed, writeFixed } from "../../../lib/binary_codec.ts";
 import { copyBytes, NO_BYTES } from "../../../lib/bytes.ts";
 import type { Clock } from "../../../system/clock.ts";
-import type { Changes } from "../file/changes.ts";
 import type { NodeChanges } from "../file/node_changes.ts";
 import type { Keyspace, KeyspaceParts } from "../keyspace.ts";
 import type { KeyRecords } from "../memory/key_records.ts";
 import type { Usage } from "../memory/usage.ts";
 import { KeyType } from "../schema.ts";
+import { CAS_AT, FETCHED, HEAD_BYTES, recordItem } from "./item_record.ts";
 
 export const ItemMark = {
   /** Invalidated by `md` with flag I: clients may still use the value, and one of them should replace it. */
@@ -31,11 +31,6 @@ const RELATIVE_SECONDS_MAX = 30 * 24 * 60 * 60;
  * twice.
  */
 const CAS_BLOCK = 1 << 20;
-/** The size of the flags and the CAS value, which are stored in front of the value. */
-const HEAD_BYTES = 14;
-const CAS_AT = 7;
-/** A bit stored next to the marks in a record's form: the item was fetched since it was stored. */
-const FETCHED = 8;
 /** The time of the last access is updated at most this often, as in memcached. */
 const UPDATE_SECONDS = 60;
 
@@ -239,14 +234,4 @@ export class Items {
     this.wasFetched = false;
     return 0;
   }
-}
-
-/** Writes the full state of an item to `changes`. */
-export function recordItem(id: number, expiresAt: number, records: KeyRecords, changes: Changes): void {
-  if (!changes.count()) return;
-  const bytes = records.stringBytes(id);
-  const start = records.stringStart(id);
-  const value = bytes.subarray(start + HEAD_BYTES, start + records.sizeOf(id));
-  const [flags, cas] = [readFixed(bytes, start), readFixed(bytes, start + CAS_AT)];
-  changes.item(id, flags, records.formOf(id) & ~FETCHED, cas, expiresAt, value);
 }

@@ -1,6 +1,5 @@
 /** Strings. Commands on the hot path read and write them where they are, without a copy. */
 import { ByteWriter, copyBytes, NO_BYTES } from "../../../lib/bytes.ts";
-import type { Changes } from "../file/changes.ts";
 import type { Keyspace } from "../keyspace.ts";
 import { type KeyRecords, SHORT_BYTES_MAX } from "../memory/key_records.ts";
 import { KeyType } from "../schema.ts";
@@ -226,20 +225,4 @@ export class Strings {
       records.setForm(id, form);
     });
   }
-}
-
-/** Writes a string as a change. */
-export function recordString(id: number, expiresAt: number, records: KeyRecords, changes: Changes): void {
-  if (records.isCold(id)) return makeCold(id, expiresAt, records, changes);
-  const start = records.stringStart(id);
-  const end = start + records.sizeOf(id);
-  changes.string(id, records.formOf(id), expiresAt, records.stringBytes(id), start, end);
-}
-/** Writes a string to the file, and removes it from memory if it is there: see `KeyRecords`. */
-export function makeCold(id: number, expiresAt: number, records: KeyRecords, changes: Changes): void {
-  const isCold = records.isCold(id);
-  const bytes = isCold ? records.readCold(id) : records.stringBytes(id);
-  const start = isCold ? 0 : records.stringStart(id);
-  const index = changes.string(id, records.formOf(id), expiresAt, bytes, start, start + records.sizeOf(id));
-  records.makeCold(id, records.file!.addressOf(index));
 }

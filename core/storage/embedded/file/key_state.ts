@@ -5,13 +5,26 @@
  *     value in memory  -- makeCold -->  state in the file  -- restore -->  value in memory
  */
 import { NO_BYTES } from "../../../lib/bytes.ts";
-import { recordItem } from "../data_types/items.ts";
-import { makeCold as makeStringCold, recordString } from "../data_types/strings.ts";
-import type { Keyspace } from "../keyspace.ts";
+import { recordItem } from "../data_types/item_record.ts";
+import type { KeyRecords } from "../memory/key_records.ts";
+import type { ValueType } from "../memory/value_type.ts";
 import { KeyType } from "../schema.ts";
+import type { UndoLog } from "../undo_log.ts";
+import type { Changes } from "./changes.ts";
+
+/** The part of `Keyspace` that has the state of a key. */
+export interface KeyStates {
+  readonly records: KeyRecords;
+  readonly changes: Changes;
+  readonly undo: UndoLog;
+  readonly types: readonly (ValueType | undefined)[];
+  expiryOf(id: number): number;
+  valueOf(id: number): number;
+  setValue(id: number, value: number): void;
+}
 
 /** Writes the full state of a key to `changes`. */
-export function recordKey(keyspace: Keyspace, id: number): void {
+export function recordKey(keyspace: KeyStates, id: number): void {
   const { records, changes, types } = keyspace;
   const type = records.typeOf(id);
   const expiresAt = keyspace.expiryOf(id);
@@ -29,7 +42,7 @@ export function recordKey(keyspace: Keyspace, id: number): void {
 }
 
 /** Writes the value of a key to the file, and removes it from the memory. */
-export function makeCold(keyspace: Keyspace, id: number): void {
+export function makeCold(keyspace: KeyStates, id: number): void {
   const { records, changes } = keyspace;
   if (records.isString(id)) return makeStringCold(id, keyspace.expiryOf(id), records, changes);
   const start = changes.state(id, NO_BYTES);
@@ -38,7 +51,7 @@ export function makeCold(keyspace: Keyspace, id: number): void {
 }
 
 /** Removes the value of a collection from the memory. The file has the key's state at `address`, in this many bytes. */
-export function leaveInFile(keyspace: Keyspace, id: number, address: number, bytes: number): void {
+export function leaveInFile(keyspace: KeyStates, id: number, address: number, bytes: number): void {
   const { records, types } = keyspace;
   types[records.typeOf(id)]!.free(keyspace.valueOf(id));
   keyspace.setValue(id, 0);
@@ -46,7 +59,7 @@ export function leaveInFile(keyspace: Keyspace, id: number, address: number, byt
 }
 
 /** Reads the value of a collection back. */
-export function restore(keyspace: Keyspace, id: number, database: number): void {
+export function restore(keyspace: KeyStates, id: number, database: number): void {
   const { records, types } = keyspace;
   const state = records.readState(id);
   records.freeString(id);
@@ -59,4 +72,20 @@ export function restore(keyspace: Keyspace, id: number, database: number): void 
   } finally {
     undo.isActive = isActive;
   }
+}
+
+/** Writes a string as a change. */
+function recordString(id: number, expiresAt: number, records: KeyRecords, changes: Changes): void {
+  if (records.isCold(id)) return makeStringCold(id, expiresAt, records, changes);
+  const start = records.stringStart(id);
+  const end = start + records.sizeOf(id);
+  changes.string(id, records.formOf(id), expiresAt, records.stringBytes(id), start, end);
+}
+/** Writes a string to the file, and removes it from memory if it is there: see `KeyRecords`. */
+function makeStringCold(id: number, expiresAt: number, records: KeyRecords, changes: Changes): void {
+  const isCold = records.isCold(id);
+  const bytes = isCold ? records.readCold(id) : records.stringBytes(id);
+  const start = isCold ? 0 : records.stringStart(id);
+  const index = changes.string(id, records.formOf(id), expiresAt, bytes, start, start + records.sizeOf(id));
+  records.makeCold(id, records.file!.addressOf(index));
 }
