@@ -92,7 +92,7 @@ function limitDatabases(engine: Engine, hasSeeds: boolean): void {
   const isInCluster = map !== undefined && map.members.length > 1 && map.node.loneWorkers === undefined;
   if (hasSeeds || (isInCluster && !map.node.hasDatabase15)) engine.databases = COMMON_DATABASES;
   const hidden = engine.datasets.find(({ number }) => number === COMMON_DATABASES && number >= engine.databases);
-  if (hidden === undefined || hidden.keyspace.size() === 0) return;
+  if (hidden === undefined || hidden.index.size() === 0) return;
   void engine.close();
   throw new Error(
     "databases: database 15 has keys, but this cluster has only 0 to 14 by default; " +

@@ -161,9 +161,9 @@ Deno.test("hashes whose fields expire stay in the memory, also after a start", a
     }
     const clock = new SimClock();
     const engine = new Engine({ path, maxMemoryBytes: 1, clock, random: new SeededRandom(1) });
-    const { keyspace } = engine.dataset(0);
+    const { keyspace, removal } = engine.dataset(0);
     clock.advance(100_001);
-    assertEquals(keyspace.removeExpired(1000), 50);
+    assertEquals(removal.removeExpired(1000), 50);
     const sizes = hashes.map((key) => keyspace.find(encode(key)) && keyspace.count);
     assertEquals(sizes, hashes.map((_, i) => i < 50 ? 1 : 2));
     await engine.close();

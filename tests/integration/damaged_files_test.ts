@@ -127,10 +127,10 @@ Deno.test("a command that needs an unreadable value fails, and changes nothing",
       for (const suffix of ["", "2"]) redis.run(line.replace("%", suffix).replace("VALUE", valueOf(0)));
     }
     const { engine } = redis;
-    const { keyspace } = engine.dataset(0);
-    const dump = () => [...keyspace.keys()].map((key) => redis.args("DUMP", key));
+    const { keyspace, listing, index } = engine.dataset(0);
+    const dump = () => [...listing.keys()].map((key) => redis.args("DUMP", key));
     const before = dump();
-    for (const line of CREATE) makeCold(keyspace, keyspace.idOf(encode(/(\w+)%/.exec(line)![1]!)));
+    for (const line of CREATE) makeCold(keyspace, index.idOf(encode(/(\w+)%/.exec(line)![1]!)));
     engine.commit();
     const [undo, { bytes }] = [damage(`${folder}/node.db`, "value"), engine.file!];
     for (const line of COMMANDS) {

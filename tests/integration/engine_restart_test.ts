@@ -30,9 +30,9 @@ function elementsOf({ hashes, sets, sortedSets, lists, keyspace }: Dataset, id: 
 /** The type, value, form and expiry of each key. */
 function contentOf(engine: Engine): string[] {
   const dataset = engine.dataset(0);
-  const { keyspace, strings } = dataset;
+  const { keyspace, listing, strings } = dataset;
   const { records } = keyspace;
-  return [...keyspace.keys()].map((key) => {
+  return [...listing.keys()].map((key) => {
     const id = keyspace.peek(key);
     const value = records.isString(id) ? decode(strings.copy(id)) : elementsOf(dataset, id).join();
     return [decode(key), records.typeOf(id), records.formOf(id), records.sizeOf(id), keyspace.expiresAt, value].join();

@@ -100,7 +100,7 @@ Deno.test("a file that commit 60d97d21 wrote opens whole, and its hashes can get
     await using redis = new EmbeddedRedis(path);
     assertEquals(contentsOf(redis.engine), contentsOf(expected.engine));
     redis.clock.advance(100_001);
-    assertEquals(redis.engine.dataset(0).keyspace.removeExpired(10), 1);
+    assertEquals(redis.engine.dataset(0).removal.removeExpired(10), 1);
     redis.check([["HGETALL h", "[c 3]"]]);
   });
 });

@@ -54,7 +54,7 @@ function textOf({ keys, libraries, log }: Model): string {
 function modelOf(engine: Engine): Model {
   const dataset = engine.dataset(0);
   const names: Uint8Array[] = [];
-  dataset.keyspace.scan(0, Infinity, (name) => void names.push(name.slice()));
+  dataset.listing.scan(0, Infinity, (name) => void names.push(name.slice()));
   const keys = names.map((name) => {
     dataset.keyspace.find(name);
     const elements = readValue(dataset).elements.map((bytes) => decode(bytes));

@@ -128,7 +128,7 @@ Deno.test("compaction rewrites large collections in steps, and the process can s
     const assertStored = () => {
       using restarted = new EmbeddedRedis(DATA_FILE, seed, disk.afterPowerFailure(1).files);
       assertEquals(contentOf(restarted), contentOf(redis), `seed ${seed}`);
-      assertEquals(restarted.engine.staging?.keyspace.size() ?? 0, 0);
+      assertEquals(restarted.engine.staging?.index.size() ?? 0, 0);
     };
     const file = redis.engine.file!;
     let steps = 0;

@@ -8,7 +8,7 @@ export function contentsOf(engine: Engine): string[] {
     for (const dataset of engine.datasets) {
       const names: Uint8Array[] = [];
       for (let cursor = 0;;) {
-        cursor = dataset.keyspace.scan(cursor, 100, (key) => void names.push(key.slice()));
+        cursor = dataset.listing.scan(cursor, 100, (key) => void names.push(key.slice()));
         if (cursor === 0) break;
       }
       for (const name of names) {

@@ -60,7 +60,7 @@ export async function divideKeys(
           let cursor = 0;
           do {
             const keys: Uint8Array[] = [];
-            cursor = dataset.keyspace.scan(cursor, KEYS_PER_STEP, (key) => keys.push(key.slice()));
+            cursor = dataset.listing.scan(cursor, KEYS_PER_STEP, (key) => keys.push(key.slice()));
             for (const key of keys) {
               const file = files[ring.owner(partitioner.tokenOf(key, 0, key.length, dataset.number))]!;
               if (copyKey(key, source, dataset, file.engine)) count++;
@@ -93,7 +93,7 @@ function checkAtRest(source: Engine, { adoptData }: Conf): void {
   if (needsClusterFile(map) && !adoptData.includes(map.node.id)) throw new Error(describeMissingClusterFile(map));
   const { config: { groups, next }, hasOrphanedKeys } = map.agreement;
   // A replication log alone is no reason to refuse: only a lock record shows that a transaction is unfinished.
-  const isBusy = groups || next || hasOrphanedKeys || source.dataset(LOCKS_DATABASE).keyspace.size() > 0;
+  const isBusy = groups || next || hasOrphanedKeys || source.dataset(LOCKS_DATABASE).index.size() > 0;
   const dependence = isBusy && findDependence(map);
   if (dependence) throw new Error(dependence);
 }

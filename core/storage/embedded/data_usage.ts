@@ -26,8 +26,8 @@ export function usageOf(engine: Engine): DataUsage {
 function estimateUnevictable({ settings: { policy }, file, datasets, eviction }: Engine): number {
   if (policy.startsWith("allkeys")) return 0;
   if (eviction.isExhausted || (policy === "noeviction" && file === undefined)) return Infinity;
-  const bytesOf = ({ keyspace, keyspace: { records }, encodings }: Dataset, id: number) => {
-    if (policy !== "noeviction" && keyspace.expiryOf(id) !== 0) return 0;
+  const bytesOf = ({ index, keyspace: { records }, encodings }: Dataset, id: number) => {
+    if (policy !== "noeviction" && index.expiryOf(id) !== 0) return 0;
     const canLeave = records.isCold(id) || (policy === "noeviction" && records.canBecomeCold(id));
     return canLeave
       ? records.arena.sizeOf(id) + COLD_KEY_BYTES
@@ -36,11 +36,11 @@ function estimateUnevictable({ settings: { policy }, file, datasets, eviction }:
   let total = 0;
   for (const dataset of datasets) {
     let [bytes, count] = [0, 0];
-    dataset.keyspace.scanIds(0, SAMPLED_KEYS, (id) => {
+    dataset.listing.scanIds(0, SAMPLED_KEYS, (id) => {
       bytes += bytesOf(dataset, id);
       count++;
     });
-    if (count > 0) total += Math.round(bytes / count * dataset.keyspace.size());
+    if (count > 0) total += Math.round(bytes / count * dataset.index.size());
   }
   return total;
 }

@@ -83,27 +83,27 @@ export class Defragmentation {
     const { arena, clock, storedDatasets } = this.#parts;
     arena.beginEvacuation(bytes);
     try {
-      for (const { keyspace } of storedDatasets) yield* this.#visit(keyspace);
+      for (const dataset of storedDatasets) yield* this.#visit(dataset);
     } finally {
       if (arena.endEvacuation() > bytes / 2) this.#notBefore = clock.now() + FUTILE_PAUSE_MS;
     }
   }
-  *#visit(keyspace: Keyspace): Generator<void> {
+  *#visit({ keyspace, moves, index }: Dataset): Generator<void> {
     let cursor = 0;
     do {
       assert(!keyspace.undo.isActive, "the undo log needs stable ids");
       const unfinished: [name: Uint8Array, cursor: number][] = [];
-      cursor = keyspace.relocateKeys(cursor, STEP_KEYS, (id, moved) => {
+      cursor = moves.relocateKeys(cursor, STEP_KEYS, (id, moved) => {
         if (moved !== id) { for (const ids of this.idSets) ids.replace(id, moved); }
         const next = this.#moveValue(keyspace, moved, 0);
         if (next !== 0) unfinished.push([keyspace.records.nameOf(moved), next]);
       });
       yield;
       for (const [name, start] of unfinished) {
-        for (let next = start; (next = this.#moveValue(keyspace, keyspace.idOf(name), next)) !== 0;) yield;
+        for (let next = start; (next = this.#moveValue(keyspace, index.idOf(name), next)) !== 0;) yield;
       }
     } while (cursor !== 0);
-    while ((cursor = keyspace.relocateExpiringHashes(cursor, STEP_ELEMENTS)) !== 0) yield;
+    while ((cursor = index.relocateExpiringHashes(cursor, STEP_ELEMENTS)) !== 0) yield;
   }
   /** Returns the next cursor; 0 at the end. */
   #moveValue({ records, readers, types }: Keyspace, id: number, cursor: number): number {

@@ -638,8 +638,8 @@ class ExpirySweep {
     const { clock, datasets } = this.#engine;
     let [done, rounds] = [0, 0];
     runSlice(() => {
-      const { keyspace } = datasets[(this.#first + done) % datasets.length]!;
-      const count = keyspace.removeExpired(ROUND_KEYS);
+      const { removal } = datasets[(this.#first + done) % datasets.length]!;
+      const count = removal.removeExpired(ROUND_KEYS);
       if (count < ROUND_KEYS) done++;
       return ++rounds < ROUNDS_MAX && done < datasets.length;
     }, clock);

@@ -137,7 +137,7 @@ export class Engine {
     this.watches = new Watches(this);
     const nodeChanges = new NodeChanges(this.changes);
     this.libraries = new Libraries(nodeChanges);
-    this.items = new Items(this.dataset(0).keyspace, this.parts, options.clock, nodeChanges);
+    this.items = new Items(this.dataset(0), this.parts, options.clock, nodeChanges);
     if (options.path !== IN_MEMORY) this.file = this.#open(nodeChanges, options);
   }
   #open(nodeChanges: NodeChanges, options: EngineOptions): EngineFile {
@@ -170,7 +170,7 @@ export class Engine {
   /** Number of keys in all databases. */
   get keyCount(): number {
     let count = 0;
-    for (const dataset of this.#datasets) if (dataset !== undefined) count += dataset.keyspace.size();
+    for (const dataset of this.#datasets) if (dataset !== undefined) count += dataset.index.size();
     return count;
   }
   /** Size of the data: in memory, and of the strings that are only in the file. */
@@ -189,8 +189,8 @@ export class Engine {
 
   /** Removes every key of clients. */
   flush(): void {
-    if (!this.#locks?.keyspace.size()) return this.clear();
-    for (const { keyspace } of this.datasets) keyspace.clear();
+    if (!this.#locks?.index.size()) return this.clear();
+    for (const { removal } of this.datasets) removal.clear();
   }
   /** Removes every key of every database, at once. */
   clear(): void {
@@ -201,18 +201,18 @@ export class Engine {
     this.arena.clear();
     this.parts.records.coldBytes = 0;
     this.lazyRemoval.clear();
-    for (const { keyspace } of datasets) keyspace.forget();
+    for (const { removal } of datasets) removal.forget();
   }
 
   /** Number of removed values, and of databases with dead keys, whose memory is still to be freed. */
   get unfreedCount(): number {
-    return this.lazyRemoval.pending + this.datasets.filter(({ keyspace }) => keyspace.needsSweep).length;
+    return this.lazyRemoval.pending + this.datasets.filter(({ removal }) => removal.needsSweep).length;
   }
   /** One step of freeing removed keys and values. Returns false if there were none. */
   freeSome(): boolean {
     if (this.lazyRemoval.step()) return true;
-    const dataset = this.#datasets.find((dataset) => dataset?.keyspace.needsSweep);
-    dataset?.keyspace.sweep();
+    const dataset = this.#datasets.find((dataset) => dataset?.removal.needsSweep);
+    dataset?.removal.sweep();
     return dataset !== undefined;
   }
 

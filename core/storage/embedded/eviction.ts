@@ -258,10 +258,10 @@ export class Eviction {
     // A search without success isn't repeated in the same second.
     if (!this.#parts.canMakeCold() || this.#searchedAt === usage.seconds) return false;
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      for (const { keyspace } of this.#parts.datasets()) {
+      for (const { keyspace, listing } of this.#parts.datasets()) {
         let [oldest, idleSeconds] = [0, -1];
         // Later samples are larger: a few long values among many short ones can hold much of the memory.
-        keyspace.sample(values["maxmemory-samples"] + SAMPLE_GROWTH * attempt, false, (id) => {
+        listing.sample(values["maxmemory-samples"] + SAMPLE_GROWTH * attempt, false, (id) => {
           const idle = usage.idleSecondsOf(keyspace.records.usageOf(id));
           if (idle <= idleSeconds || keyspace.readers.of(id) !== undefined) return;
           if (keyspace.records.canBecomeCold(id)) [oldest, idleSeconds] = [id, idle];
@@ -292,8 +292,8 @@ export class Eviction {
   }
 
   #sample(dataset: Dataset): void {
-    const { keyspace } = dataset;
-    keyspace.sample(this.#parts.settings.values["maxmemory-samples"], this.#isVolatile, (id) => {
+    const { keyspace, listing } = dataset;
+    listing.sample(this.#parts.settings.values["maxmemory-samples"], this.#isVolatile, (id) => {
       const rank = this.rankOf(dataset, id);
       const candidates = this.#candidates;
       if (candidates.length === CANDIDATES_MAX) {
@@ -307,11 +307,11 @@ export class Eviction {
   }
 
   /** A non-negative integer. Keys with lower ranks are evicted first. */
-  rankOf({ keyspace }: Dataset, id: number): number {
+  rankOf({ keyspace, index }: Dataset, id: number): number {
     const { usage, settings: { policy } } = this.#parts;
     if (policy === "allkeys-lru" || policy === "volatile-lru") return usage.lastUseOf(keyspace.records.usageOf(id));
     if (usage.countsUses) return usage.frequencyOf(keyspace.records.usageOf(id));
-    return policy === "volatile-ttl" ? Math.min(Math.floor(keyspace.expiryOf(id)), Number.MAX_SAFE_INTEGER) : 0;
+    return policy === "volatile-ttl" ? Math.min(Math.floor(index.expiryOf(id)), Number.MAX_SAFE_INTEGER) : 0;
   }
 
   get #isVolatile(): boolean {
@@ -324,7 +324,7 @@ export class Eviction {
   }
   #countEvictable(keyspace: Keyspace): number {
     if (this.#parts.settings.policy === "noeviction") return 0;
-    return this.#isVolatile ? keyspace.countExpiring() : keyspace.size();
+    return this.#isVolatile ? keyspace.index.countExpiring() : keyspace.index.size();
   }
   /** Visits up to about `countMax` random keys that the policy may evict, until `visit` returns false. It may evict. */
   search(countMax: number, visit: (dataset: Dataset, id: number) => boolean): void {
@@ -336,7 +336,7 @@ export class Eviction {
     for (let left = Math.min(countMax, VISITS_PER_KEY * total); left > 0 && continues; left -= SEARCHED_AT_ONCE) {
       let index = this.#parts.random.below(total);
       const dataset = datasets[counts.findIndex((count) => (index -= count) < 0)]!;
-      dataset.keyspace.sample(SEARCHED_AT_ONCE, isVolatile, (id) => void (continues &&= visit(dataset, id)));
+      dataset.listing.sample(SEARCHED_AT_ONCE, isVolatile, (id) => void (continues &&= visit(dataset, id)));
     }
   }
 }

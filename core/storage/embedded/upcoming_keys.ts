@@ -15,8 +15,8 @@ export class UpcomingKeys {
     if (this.#count < PREFETCHED_MAX) this.#hashes[this.#count++] = hashOf(bytes, start, end);
   }
   /** Brings the records of the keys into the processor's cache, and forgets the keys. */
-  prefetch({ keyspace }: Dataset): void {
-    if (this.#count > 1) prefetch(keyspace.records.arena, keyspace.table, this.#hashes, this.#count);
+  prefetch({ keyspace, index }: Dataset): void {
+    if (this.#count > 1) prefetch(keyspace.records.arena, index.table, this.#hashes, this.#count);
     this.#count = 0;
   }
 }

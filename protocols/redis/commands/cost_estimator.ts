@@ -85,7 +85,7 @@ export class CostEstimator implements KeySizes {
   }
 
   get keyCount(): number {
-    return this.dataset?.keyspace.size() ?? UNKNOWN_SIZE;
+    return this.dataset?.index.size() ?? UNKNOWN_SIZE;
   }
   get call(): Call {
     const call = this.#call ??= new Call(this.#engine!, new RespWriter(new ByteWriter(), ReplyFormat.Resp2));
@@ -109,7 +109,7 @@ export class CostEstimator implements KeySizes {
   }
 
   #find(arg: number): number {
-    return this.dataset?.keyspace.idOf(this.#request.arg(arg)) ?? 0;
+    return this.dataset?.index.idOf(this.#request.arg(arg)) ?? 0;
   }
   #sizeOf(id: number): number {
     if (this.dataset === undefined) return UNKNOWN_SIZE;

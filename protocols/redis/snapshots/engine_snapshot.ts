@@ -105,9 +105,9 @@ export class EngineSnapshot implements Snapshot, WriteObserver {
   }
   #scan(): void {
     const dataset = this.#unscanned[0]!;
-    const { keyspace } = dataset;
+    const { keyspace, listing } = dataset;
     const keys: Uint8Array[] = [];
-    this.#cursor = keyspace.scanIds(this.#cursor, SCANNED_KEYS, (id) => void keys.push(keyspace.records.nameOf(id)));
+    this.#cursor = listing.scanIds(this.#cursor, SCANNED_KEYS, (id) => void keys.push(keyspace.records.nameOf(id)));
     for (const key of keys) this.#save(dataset, key);
     if (this.#cursor === 0) this.#unscanned.shift();
   }
@@ -116,8 +116,8 @@ export class EngineSnapshot implements Snapshot, WriteObserver {
     else this.#saveVisible(dataset, key);
   }
   #saveVisible(dataset: Dataset, key: Uint8Array): void {
-    const { keyspace, number } = dataset;
-    const id = keyspace.idOf(key);
+    const { keyspace, index, number } = dataset;
+    const id = index.idOf(key);
     if (id === 0 || !this.#marks.add(id) || keyspace.peek(key) === 0) return;
     if (this.#large.length < LARGE_MAX && isLarge(dataset, id)) {
       return void this.#large.push(new LargeDump(dataset, id));
@@ -156,7 +156,7 @@ export class EngineSnapshot implements Snapshot, WriteObserver {
     this.#forEachKey(request, (dataset, key) => this.#save(dataset, key));
   }
   wrote(request: Request): void {
-    this.#forEachKey(request, ({ keyspace }, key) => void this.#marks.add(keyspace.idOf(key)));
+    this.#forEachKey(request, ({ index }, key) => void this.#marks.add(index.idOf(key)));
   }
   changedAll(): void {
     this.#fail("a database was emptied or swapped during the snapshot");

@@ -26,8 +26,8 @@ export class LargeDump {
   readonly #back: Uint8Array[] = [];
 
   constructor(dataset: Dataset, id: number) {
-    const { keyspace, keyspace: { records } } = dataset;
-    this.#head = { database: dataset.number, key: records.nameOf(id), expiresAt: keyspace.expiryOf(id) };
+    const { index, keyspace: { records } } = dataset;
+    this.#head = { database: dataset.number, key: records.nameOf(id), expiresAt: index.expiryOf(id) };
     this.#count = records.sizeOf(id);
     this.reader = this.#open(dataset, id);
   }

@@ -108,7 +108,7 @@ Deno.test("Memcached: a small node with several shards keeps its limit and the n
     assertEquals(new Set(replies), new Set(["HD"]));
     await cluster.clock.run(300);
     assert(small.arena.usedBytes <= SMALL);
-    assert(keys.every((key) => small.dataset(0).keyspace.idOf(encode(key)) !== 0));
+    assert(keys.every((key) => small.dataset(0).index.idOf(encode(key)) !== 0));
   }
   assertEquals(engines.reduce((sum, { keyCount }) => sum + keyCount, 0), 3 * small.keyCount);
   client.connection.close();

@@ -51,7 +51,7 @@ class Cache {
     const use = cluster.useOf(cluster.fullest);
     assert(use >= USE_MIN, `${when}, the fullest node uses only ${use.toFixed(2)} of its limit`);
     const keyspaces = world.serving.map((machine) => engineOf(machine).dataset(0).keyspace);
-    const copiesOf = (key: string) => keyspaces.filter((keyspace) => keyspace.idOf(encode(key)) !== 0).length;
+    const copiesOf = (key: string) => keyspaces.filter((keyspace) => keyspace.index.idOf(encode(key)) !== 0).length;
     assertEquals(this.keys.filter((key) => copiesOf(key) % 3 !== 0), [], `${when}, the replicas differ`);
     const kept = [
       ...policy.startsWith("volatile") || (knowsOrder && policy !== "allkeys-random") ? HOT_KEYS : [],

@@ -1,7 +1,8 @@
 /** Hashes. Their fields and order are defined by memory/field_maps.ts. */
 import type { ValueWriter } from "../../../pipeline/reply_writer.ts";
 import type { Changes } from "../file/changes.ts";
-import type { ExpiringFields, Keyspace } from "../keyspace.ts";
+import type { ExpiringFields } from "../keys/key_index.ts";
+import type { Keyspace } from "../keyspace.ts";
 import type { Arena } from "../memory/arena.ts";
 import { FieldMaps } from "../memory/field_maps.ts";
 import type { TimedNames } from "../memory/timed_names.ts";
@@ -145,7 +146,7 @@ export class Hashes extends Collection<FieldMaps> implements ExpiringFields {
     this.#hidingKey = 0;
     this.elements.setTimes(this.keyspace.valueOf(id), times);
     const next = this.#times.firstTime(times);
-    if (next !== before) this.keyspace.setFieldExpiry(id, next);
+    if (next !== before) this.keyspace.index.setFieldExpiry(id, next);
   }
 
   // ---- Reads

@@ -6,7 +6,9 @@
 import { readFixed, writeFixed } from "../../../lib/binary_codec.ts";
 import { copyBytes, NO_BYTES } from "../../../lib/bytes.ts";
 import type { Clock } from "../../../system/clock.ts";
+import type { Dataset } from "../dataset.ts";
 import type { NodeChanges } from "../file/node_changes.ts";
+import type { BulkRemoval } from "../keys/bulk_removal.ts";
 import type { Keyspace, KeyspaceParts } from "../keyspace.ts";
 import type { KeyRecords } from "../memory/key_records.ts";
 import type { Usage } from "../memory/usage.ts";
@@ -51,6 +53,7 @@ export class Items {
   givenCas = 0;
 
   readonly #keyspace: Keyspace;
+  readonly #removal: BulkRemoval;
   readonly #records: KeyRecords;
   readonly #usage: Usage;
   readonly #clock: Clock;
@@ -62,10 +65,16 @@ export class Items {
   /** Wall ms of a scheduled `flush_all`; 0 for none. */
   #flushAt = 0;
 
-  constructor(keyspace: Keyspace, { records, usage, expiry }: KeyspaceParts, clock: Clock, nodeChanges: NodeChanges) {
+  constructor(
+    { keyspace, removal }: Pick<Dataset, "keyspace" | "removal">,
+    { records, usage, expiry }: KeyspaceParts,
+    clock: Clock,
+    nodeChanges: NodeChanges,
+  ) {
     this.#expiry = expiry;
     this.#nodeChanges = nodeChanges;
     this.#keyspace = keyspace;
+    this.#removal = removal;
     this.#records = records;
     this.#usage = usage;
     this.#clock = clock;
@@ -147,7 +156,7 @@ export class Items {
     writeFixed(this.flags, bytes, start);
     writeFixed(this.cas, bytes, start + CAS_AT);
     this.#records.setForm(this.id, this.marks | (this.wasFetched ? FETCHED : 0));
-    recordItem(this.id, this.#keyspace.expiryOf(this.id), this.#records, this.#keyspace.changes);
+    recordItem(this.id, this.#keyspace.index.expiryOf(this.id), this.#records, this.#keyspace.changes);
   }
 
   /** Sets the expiry of the item last loaded. */
@@ -163,7 +172,7 @@ export class Items {
 
   /** Removes all keys, now or at wall ms `at`. A later call replaces the scheduled time. */
   flush(at = 0): void {
-    if (at === 0) this.#keyspace.clear();
+    if (at === 0) this.#removal.clear();
     this.scheduleFlush(at);
   }
   /** Schedules `flush_all` for the Unix time `at` in ms; 0 cancels it. */

@@ -266,7 +266,7 @@ export class Producers {
   #saveAbsence(id: number): void {
     this.#keyspace.undo.add(id, () => {
       this.free(this.#keyspace.valueOf(id));
-      this.#keyspace.recordAnew(id);
+      this.#keyspace.lifecycle.recordAnew(id);
     });
   }
 }

@@ -66,7 +66,7 @@ export class Sets extends Collection<MemberSets> {
         keyspace.setValue(id, elements.packs.from(next()));
       } else if (wasTable && elements.isPacked(set)) keyspace.setValue(id, elements.unpack(set));
       else return;
-      keyspace.recordAnew(id);
+      keyspace.lifecycle.recordAnew(id);
     });
   }
 }

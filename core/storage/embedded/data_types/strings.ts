@@ -194,7 +194,7 @@ export class Strings {
   #write(id: number, bytes: Uint8Array, start: number, end: number, form: StringForm): number {
     if (this.#keyspace.undo.covers(id)) this.#saveString(id);
     this.#records.writeString(id, bytes, start, end, form);
-    return this.#keyspace.changes.string(id, form, this.#keyspace.expiryOf(id), bytes, start, end);
+    return this.#keyspace.changes.string(id, form, this.#keyspace.index.expiryOf(id), bytes, start, end);
   }
 
   // ---- Steps for the undo log
@@ -218,7 +218,7 @@ export class Strings {
     const saved = undo.save(this.bytesOf(id), start + from, start + Math.min(offset + count, length));
     undo.add(id, () => {
       // The file has no change that shortens a string, and a loop of APPEND mustn't write it whole at each step.
-      if (offset + count > length || form !== StringForm.Changed) this.#keyspace.recordAnew(id);
+      if (offset + count > length || form !== StringForm.Changed) this.#keyspace.lifecycle.recordAnew(id);
       else this.#keyspace.changes.stringPart(id, from, undo.saved(saved));
       this.bytesOf(id).set(undo.saved(saved), this.startOf(id) + from);
       this.#keyspace.setLength(id, length);

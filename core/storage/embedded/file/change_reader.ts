@@ -157,8 +157,9 @@ export class ChangeReader {
     this.#isFound = false;
 
     const { bytes } = input;
-    const { strings, keyspace } = this.#dataset;
-    const { records, tables, table } = keyspace;
+    const { strings, keyspace, index } = this.#dataset;
+    const { records } = keyspace;
+    const { tables, table } = index;
     const isCold = end - start > COLD_BYTES_MIN && this.#engine.eviction.keepsValuesCold();
     const hash = hashOf(bytes, this.#keyStart, this.#keyEnd);
     let id = tables.find(table, hash, bytes, this.#keyStart, this.#keyEnd);
@@ -176,11 +177,11 @@ export class ChangeReader {
       records.writeString(id, bytes, start, end, form);
       keyspace.changes.string(id, form, 0, bytes, start, end);
     }
-    if (keyspace.expiryOf(id) !== expiresAt) keyspace.setExpiry(id, expiresAt);
+    if (index.expiryOf(id) !== expiresAt) keyspace.setExpiry(id, expiresAt);
   }
 
   #changeKey(kind: number): void {
-    const { keyspace, strings } = this.#dataset;
+    const { keyspace, removal, moves, strings } = this.#dataset;
     const id = this.#find();
     // The change may give the key another id.
     this.#isFound = false;
@@ -212,27 +213,27 @@ export class ChangeReader {
         return;
       case ChangeKind.Rename: {
         const name = this.#input.borrow();
-        if (id !== 0) keyspace.rename(id, name);
+        if (id !== 0) moves.rename(id, name);
         else keyspace.delete(name);
         return;
       }
       case ChangeKind.Move: {
         const target = this.#engine.dataset(this.#input.number());
-        if (id !== 0) target.keyspace.move(keyspace, id);
+        if (id !== 0) target.moves.move(keyspace, id);
         return;
       }
       case ChangeKind.Clear:
-        return keyspace.clear();
+        return removal.clear();
       case ChangeKind.Swap:
-        return keyspace.swap(this.#engine.dataset(this.#input.number()).keyspace);
+        return moves.swap(this.#engine.dataset(this.#input.number()).keyspace);
     }
   }
 
   #install(): void {
     const id = this.#find();
-    const { keyspace } = this.#engine.dataset(this.#input.number());
+    const { keyspace, moves } = this.#engine.dataset(this.#input.number());
     const name = this.#input.borrow();
-    if (id !== 0) keyspace.install(this.#dataset.keyspace, id, name);
+    if (id !== 0) moves.install(this.#dataset.keyspace, id, name);
     else keyspace.delete(name);
     this.#isFound = false;
   }
@@ -240,8 +241,8 @@ export class ChangeReader {
   /** Deletes ranges eagerly. No client is waiting during startup, so no tombstone is needed. */
   #removeRanges(): void {
     const keys = KeySelection.decode(this.#input.borrow());
-    const { keyspace, number } = this.#dataset;
-    keyspace.scanIds(0, Infinity, (id) => selects(keys, keyspace.records, id, number) && keyspace.remove(id));
+    const { keyspace, listing, number } = this.#dataset;
+    listing.scanIds(0, Infinity, (id) => selects(keys, keyspace.records, id, number) && keyspace.remove(id));
     this.#isFound = false;
   }
 

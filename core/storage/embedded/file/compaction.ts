@@ -289,7 +289,7 @@ export class Compaction {
     const cold: ColdKeys = new Map();
     const large: [Dataset, Uint8Array][] = [];
     yield* this.#visit(isCompacted, (dataset, id) => {
-      const { keyspace, number } = dataset;
+      const { keyspace, index, number } = dataset;
       if (!keyspace.records.isCold(id)) {
         if (isLarge(dataset, id)) large.push([dataset, keyspace.records.nameOf(id)]);
         else this.#copyKey(dataset, id);
@@ -297,7 +297,7 @@ export class Compaction {
       }
       const region = Math.floor(keyspace.records.addressOf(id) / REGION_BYTES);
       if (!cold.has(region)) cold.set(region, []);
-      cold.get(region)!.push(number, keyspace.tables.positionOf(id));
+      cold.get(region)!.push(number, index.tables.positionOf(id));
     });
     for (const [dataset, name] of large) yield* this.#copyLarge(dataset, name, isCompacted);
     yield* this.#copyCold(cold, isCompacted);
@@ -305,8 +305,8 @@ export class Compaction {
   }
   /** Rewrites a large collection in parts. Until the last one is written, the key depends on its old segment. */
   *#copyLarge(dataset: Dataset, name: Uint8Array, isCompacted: Uint8Array): Generator<void> {
-    const { keyspace, keyspace: { records, changes } } = dataset;
-    const id = keyspace.idOf(name);
+    const { index, keyspace: { records, changes } } = dataset;
+    const id = index.idOf(name);
     if (id === 0 || isCompacted[records.segmentOf(id)] !== 1) return;
     if (records.isCold(id) || !isLarge(dataset, id)) return this.#copyKey(dataset, id);
     using copy = this.#large = startLiveCopy(dataset, id);
@@ -327,8 +327,8 @@ export class Compaction {
       let isFetched = keys.length < 2 * PREFETCHED_KEYS_MIN;
       for (let i = 0; i < keys.length; i += 2) {
         const dataset = this.#engine.dataset(keys[i]!);
-        const { keyspace, keyspace: { records } } = dataset;
-        keyspace.scanIds(keys[i + 1]!, 1, (id) => {
+        const { listing, keyspace: { records } } = dataset;
+        listing.scanIds(keys[i + 1]!, 1, (id) => {
           // The key may have changed since, and the scan also visits keys at nearby positions.
           if (isCompacted[records.segmentOf(id)] !== 1) return;
           if (records.isCold(id)) {
@@ -346,10 +346,10 @@ export class Compaction {
   *#visit(isCompacted: Uint8Array, visit: (dataset: Dataset, id: number) => void): Generator<void> {
     let savedBytes = 0;
     for (const dataset of this.#engine.storedDatasets) {
-      const { keyspace } = dataset;
+      const { keyspace, listing } = dataset;
       let cursor = 0;
       do {
-        cursor = keyspace.scanIds(cursor, KEYS_PER_STEP, (id) => {
+        cursor = listing.scanIds(cursor, KEYS_PER_STEP, (id) => {
           savedBytes += dataset.encodings.savedBytesOf(id);
           if (isCompacted[keyspace.records.segmentOf(id)] === 1) visit(dataset, id);
         });

@@ -174,7 +174,7 @@ export class EngineFile {
     if (this.#data.isOld) this.#migrate();
     else this.#read(report);
     // Copies that were interrupted start over.
-    this.#engine.staging?.keyspace.clear();
+    this.#engine.staging?.removal.clear();
     this.#changes.isRecording = true;
     const { keyCount } = this.#engine;
     if (loggedAt === startedAt) return;
@@ -195,7 +195,7 @@ export class EngineFile {
   #read(report: (done: number, all: number) => void): void {
     const reader = new ChangeReader(this.#engine, this.logs);
     const { fileBytes, expectedKeys } = this.#data;
-    this.#engine.dataset(0).keyspace.reserve(expectedKeys);
+    this.#engine.dataset(0).index.reserve(expectedKeys);
     let done = 0;
     const cut = this.#engine.expiry.ignoreDuring(() =>
       this.#data.load((batch, start, end, place) => {

@@ -6,6 +6,7 @@
  */
 import { NO_BYTES } from "../../../lib/bytes.ts";
 import { recordItem } from "../data_types/item_record.ts";
+import type { KeyIndex } from "../keys/key_index.ts";
 import type { KeyRecords } from "../memory/key_records.ts";
 import type { ValueType } from "../memory/value_type.ts";
 import { KeyType } from "../schema.ts";
@@ -18,7 +19,7 @@ export interface KeyStates {
   readonly changes: Changes;
   readonly undo: UndoLog;
   readonly types: readonly (ValueType | undefined)[];
-  expiryOf(id: number): number;
+  readonly index: KeyIndex;
   valueOf(id: number): number;
   setValue(id: number, value: number): void;
 }
@@ -27,7 +28,7 @@ export interface KeyStates {
 export function recordKey(keyspace: KeyStates, id: number): void {
   const { records, changes, types } = keyspace;
   const type = records.typeOf(id);
-  const expiresAt = keyspace.expiryOf(id);
+  const expiresAt = keyspace.index.expiryOf(id);
   if (type === KeyType.Item) return recordItem(id, expiresAt, records, changes);
   if (type === KeyType.String) return recordString(id, expiresAt, records, changes);
   if (records.isCold(id)) {
@@ -44,7 +45,7 @@ export function recordKey(keyspace: KeyStates, id: number): void {
 /** Writes the value of a key to the file, and removes it from the memory. */
 export function makeCold(keyspace: KeyStates, id: number): void {
   const { records, changes } = keyspace;
-  if (records.isString(id)) return makeStringCold(id, keyspace.expiryOf(id), records, changes);
+  if (records.isString(id)) return makeStringCold(id, keyspace.index.expiryOf(id), records, changes);
   const start = changes.state(id, NO_BYTES);
   recordKey(keyspace, id);
   leaveInFile(keyspace, id, records.file!.addressOf(start), changes.state(id, NO_BYTES) - start);

@@ -53,7 +53,7 @@ export class LookAhead {
    * Reads from the change at `start` on, in a batch that ends at `end`, and in the batches after it. Returns the offset
    * of the next change that it hasn't read.
    */
-  read(bytes: Uint8Array, start: number, end: number, { keyspace }: Dataset): number {
+  read(bytes: Uint8Array, start: number, end: number, { keyspace, index }: Dataset): number {
     const hashes = this.#hashes;
     let offset = start;
     let count = 0;
@@ -82,7 +82,7 @@ export class LookAhead {
       if (next > end || next <= offset) break;
       offset = next;
     }
-    prefetch(keyspace.records.arena, keyspace.table, hashes, count);
+    prefetch(keyspace.records.arena, index.table, hashes, count);
     return Math.max(offset, start + 1);
   }
 }

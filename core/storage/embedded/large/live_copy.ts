@@ -51,7 +51,7 @@ export abstract class LiveCopy extends SteppedReader {
 
   /** True if the copy can't continue, for example because its key was removed, replaced or renamed. */
   get isLost(): boolean {
-    return this.isClosed || this.dataset.keyspace.idOf(this.#name) !== this.id;
+    return this.isClosed || this.dataset.index.idOf(this.#name) !== this.id;
   }
   /** The size of what `take` would return. */
   get byteCount(): number {
@@ -76,9 +76,9 @@ export abstract class LiveCopy extends SteppedReader {
   /** Completes the copy, so that it equals the key's current value, and closes it. */
   finish(): void {
     while (this.step());
-    const { id, dataset: { keyspace, streams } } = this;
+    const { id, dataset: { keyspace, index, streams } } = this;
     if (keyspace.records.typeOf(id) === KeyType.Stream) streams.recordMetadata(id, this.changes);
-    this.changes.expire(id, keyspace.expiryOf(id));
+    this.changes.expire(id, index.expiryOf(id));
     this.close();
   }
   /** Makes all corrections, and copies up to `count` more elements. Returns false if none are left. */

@@ -96,7 +96,7 @@ export abstract class EngineLogs implements EmbeddedReplicas {
     }
   }
   get isFreeingKeys(): boolean {
-    return this.#parts.engine.datasets.some(({ keyspace }) => keyspace.needsSweep);
+    return this.#parts.engine.datasets.some(({ removal }) => removal.needsSweep);
   }
 
   commit(): boolean {
@@ -119,8 +119,8 @@ export abstract class EngineLogs implements EmbeddedReplicas {
     const found: KeyName[] = [];
     const { datasets, expiry } = this.#parts.engine;
     if (!expiry.isSweeping) return found;
-    for (const { keyspace, number: database } of datasets) {
-      for (const key of keyspace.expiredKeys(limit - found.length)) found.push({ database, key: decodeLatin1(key) });
+    for (const { removal, number: database } of datasets) {
+      for (const key of removal.expiredKeys(limit - found.length)) found.push({ database, key: decodeLatin1(key) });
     }
     return found;
   }

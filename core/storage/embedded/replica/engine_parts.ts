@@ -31,7 +31,7 @@ export class EngineParts implements LargeValues {
   open(name: KeyName): PartReader | undefined {
     const { engine, onFailure } = this.#host;
     const dataset = engine.dataset(name.database);
-    const id = dataset.keyspace.idOf(encodeLatin1(name.key));
+    const id = dataset.index.idOf(encodeLatin1(name.key));
     try {
       return id !== 0 && isLarge(dataset, id) ? new CopyReader(engine, name, startLiveCopy(dataset, id)) : undefined;
     } catch (error) {
@@ -51,13 +51,13 @@ export class EngineParts implements LargeValues {
   }
   #apply({ name: { database, key }, bytes, isLast }: ValuePart): boolean {
     const { engine, executor } = this.#host;
-    const [{ keyspace }, staging] = [engine.dataset(database), engine.dataset(STAGING_DATABASE)];
+    const [{ keyspace, moves }, staging] = [engine.dataset(database), engine.dataset(STAGING_DATABASE)];
     engine.eviction.makeRoom();
     // The old value is wrong anyway, and the node may have no room for both.
     if (bytes[0] === ChangeKind.Create && keyspace.delete(encodeLatin1(key))) executor.changedAll?.();
     const id = new ChangeReader(engine).addPart(staging, encodeLatin1(`${this.#replicaSet} ${database} ${key}`), bytes);
     if (id !== 0 && isLast) {
-      keyspace.install(staging.keyspace, id, encodeLatin1(key));
+      moves.install(staging.keyspace, id, encodeLatin1(key));
       executor.changedAll?.();
     }
     return id !== 0;
@@ -69,8 +69,9 @@ export class EngineParts implements LargeValues {
 
 /** Deletes the incomplete values that these replica sets have received. */
 export function discardParts({ staging }: Engine, selects: (replicaSet: number) => boolean): void {
-  const keyspace = staging?.keyspace;
-  keyspace?.scanIds(0, Infinity, (id) => {
+  if (staging === undefined) return;
+  const { keyspace, listing } = staging;
+  listing.scanIds(0, Infinity, (id) => {
     if (selects(parseInt(decodeLatin1(keyspace.records.nameOf(id))))) keyspace.remove(id);
   });
 }

@@ -126,7 +126,7 @@ export abstract class EngineReplica extends SequentialReplica implements Replica
     });
   }
   #copyOrDefer(dataset: Dataset, key: Uint8Array, task: CopyTask): Effect | undefined {
-    const id = dataset.number < this.#parts.engine.databases ? dataset.keyspace.idOf(key) : 0;
+    const id = dataset.number < this.#parts.engine.databases ? dataset.index.idOf(key) : 0;
     const isDeferred = id !== 0 && isLarge(dataset, id) &&
       task.defers?.({ database: dataset.number, key: decodeLatin1(key) });
     return isDeferred ? undefined : this.copyOf(dataset, key);
@@ -161,7 +161,7 @@ export abstract class EngineReplica extends SequentialReplica implements Replica
     executor.changedAll?.();
     if (this.#range.isWhole) {
       if (databases.length === engine.datasets.length) engine.flush();
-      else for (const { keyspace } of databases) keyspace.clear();
+      else for (const { removal } of databases) removal.clear();
       return;
     }
     removeRange(databases, this.#range);
@@ -189,12 +189,11 @@ export abstract class EngineReplica extends SequentialReplica implements Replica
 
 /** Deletes the keys of a range. In a large database, their memory is freed later. */
 export function removeRange(databases: readonly Dataset[], range: KeyRange): void {
-  for (const { keyspace, number } of databases) {
-    const selected = keyspace.isLarge ? range.select?.() : undefined;
+  for (const { keyspace, removal, listing, number } of databases) {
+    const selected = removal.isLarge ? range.select?.() : undefined;
     if (selected !== undefined) {
-      keyspace.removeLazily(KeySelection.decode(selected.keys), KeySelection.decode(selected.held));
-    } else {keyspace.scanIds(0, Infinity, (id) =>
-        range.owns(keyspace.records.nameOf(id), number) && keyspace.remove(id));}
+      removal.removeLazily(KeySelection.decode(selected.keys), KeySelection.decode(selected.held));
+    } else listing.scanIds(0, Infinity, (id) => range.owns(keyspace.records.nameOf(id), number) && keyspace.remove(id));
   }
 }
 
@@ -208,7 +207,7 @@ export function scanKeys(engine: Engine, cursor: string | undefined, count: numb
   const [database, after] = cursor === undefined ? [0, 0] : cursor.split(" ").map(Number) as [number, number];
   const dataset = engine.dataset(database);
   const keys: FoundKey[] = [];
-  const last = dataset.keyspace.scan(after, count, (key) => void keys.push({ dataset, key }));
+  const last = dataset.listing.scan(after, count, (key) => void keys.push({ dataset, key }));
   const next = last === 0 ? database + 1 : database;
   return { keys, cursor: next === engine.databases ? undefined : `${next} ${last}` };
 }

@@ -7,11 +7,11 @@ export const sameObject = "ERR source and destination objects are the same";
 
 export function move(call: Call): void {
   const { dataset: { keyspace }, engine } = call;
-  const target = engine.dataset(readDatabase(call, 2)).keyspace;
-  if (target === keyspace) throw new CommandError(sameObject);
+  const target = engine.dataset(readDatabase(call, 2));
+  if (target === call.dataset) throw new CommandError(sameObject);
   const id = keyspace.find(call.arg(1));
-  if (id === 0 || target.find(call.arg(1)) !== 0) return call.out.integer(0);
-  target.move(keyspace, id);
+  if (id === 0 || target.keyspace.find(call.arg(1)) !== 0) return call.out.integer(0);
+  target.moves.move(keyspace, id);
   call.out.integer(1);
 }
 
@@ -25,7 +25,7 @@ export function swapdb(call: Call): void {
   const [first, second] = numbers.map((number) => engine.dataset(checkDatabase(number, engine.databases)));
   if (first !== second) {
     engine.watches.onSwap(first!.number, second!.number);
-    first!.keyspace.swap(second!.keyspace);
+    first!.moves.swap(second!.keyspace);
   }
   call.out.status("OK");
 }
@@ -53,7 +53,7 @@ export function select(call: Call): void {
 }
 
 export function dbsize(call: Call): void {
-  call.out.integer(call.dataset.keyspace.size());
+  call.out.integer(call.dataset.index.size());
 }
 
 /** FLUSHDB, or FLUSHALL for every database. */
@@ -62,7 +62,7 @@ function flush(everything: boolean): Handler {
     const word = call.argCount === 2 ? call.word(1) : "sync";
     if (call.argCount > 2 || (word !== "sync" && word !== "async")) throw new CommandError(syntaxError);
     if (everything) call.engine.flush();
-    else call.dataset.keyspace.clear();
+    else call.dataset.removal.clear();
     call.out.status("OK");
   };
 }

@@ -36,9 +36,9 @@ const sections: Readonly<Record<string, (engine: Engine, call: Call) => readonly
     ...file === undefined ? [] : [`aof_current_size:${file.bytes}`],
   ],
   Keyspace: ({ datasets }) =>
-    datasets.filter(({ keyspace }) => keyspace.size() > 0).map(({ number, keyspace }) =>
-      `db${number}:keys=${keyspace.size()},expires=${keyspace.countExpiring()},avg_ttl=0,` +
-      `subexpiry=${keyspace.countExpiringHashes()}`
+    datasets.filter(({ index }) => index.size() > 0).map(({ number, index }) =>
+      `db${number}:keys=${index.size()},expires=${index.countExpiring()},avg_ttl=0,` +
+      `subexpiry=${index.countExpiringHashes()}`
     ),
 };
 

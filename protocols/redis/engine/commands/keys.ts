@@ -43,43 +43,43 @@ export function type(call: Call): void {
 }
 
 export function rename(call: Call): void {
-  call.dataset.keyspace.rename(findExistingKey(call, 1), call.arg(2));
+  call.dataset.moves.rename(findExistingKey(call, 1), call.arg(2));
   call.out.status("OK");
 }
 
 export function renamenx(call: Call): void {
-  const { keyspace } = call.dataset;
+  const { keyspace, moves } = call.dataset;
   const id = findExistingKey(call, 1);
   if (keyspace.find(call.arg(2)) !== 0) return call.out.integer(0);
-  keyspace.rename(id, call.arg(2));
+  moves.rename(id, call.arg(2));
   call.out.integer(1);
 }
 
 export function copy(call: Call): void {
   const { dataset: { keyspace }, engine } = call;
-  let target = keyspace;
+  let target = call.dataset;
   let replace = false;
   for (let i = 3; i < call.argCount; i++) {
     const word = call.word(i);
     if (word === "replace") replace = true;
     else if (word === "db" && i + 1 < call.argCount) {
-      target = engine.dataset(readDatabase(call, ++i)).keyspace;
+      target = engine.dataset(readDatabase(call, ++i));
     } else throw new CommandError(syntaxError);
   }
-  if (target === keyspace && compareBytes(call.arg(1), call.arg(2)) === 0) throw new CommandError(sameObject);
+  if (target === call.dataset && compareBytes(call.arg(1), call.arg(2)) === 0) throw new CommandError(sameObject);
   if (keyspace.find(call.arg(1)) === 0) return call.out.integer(0);
   keyspace.load(keyspace.id);
-  if (target.find(call.arg(2)) !== 0) {
+  if (target.keyspace.find(call.arg(2)) !== 0) {
     if (!replace) return call.out.integer(0);
-    target.remove(target.id);
+    target.keyspace.remove(target.keyspace.id);
   }
   const id = keyspace.find(call.arg(1));
-  target.copy(keyspace, id, call.arg(2));
+  target.moves.copy(keyspace, id, call.arg(2));
   call.out.integer(1);
 }
 
 export function randomkey(call: Call): void {
-  call.bulkOrNil(call.dataset.keyspace.randomKey());
+  call.bulkOrNil(call.dataset.listing.randomKey());
 }
 
 /** A subcommand of OBJECT: replies null if the key doesn't exist. */

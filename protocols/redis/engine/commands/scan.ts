@@ -67,19 +67,19 @@ function readOptions(call: Call, first: number, scanned?: KeyType): ScanOptions 
 
 export function keys(call: Call): void {
   const glob = new Glob(call.arg(1));
-  const { keyspace } = call.dataset;
+  const { listing } = call.dataset;
   if (glob.literal) return writeData(call.out, findKey(call, 1) === 0 ? [] : [call.arg(1)]);
-  const names = keyspace.matching(glob);
+  const names = listing.matching(glob);
   call.out.array(names.length);
   for (let i = 0; i < names.length; i++) names.write(i, call.out);
 }
 
 export function scan(call: Call): void {
-  const { keyspace } = call.dataset;
+  const { listing } = call.dataset;
   const cursor = readCursor(call, 1, KEYS_STEP);
   const { glob, count, type } = readOptions(call, 2);
   const found: Uint8Array[] = [];
-  const next = keyspace.scan(cursor, count, (key, keyType) => {
+  const next = listing.scan(cursor, count, (key, keyType) => {
     if (type !== undefined && typeNames[keyType] !== type) return;
     if (glob === undefined || glob.matches(key)) found.push(key);
   }, KEYS_STEP);

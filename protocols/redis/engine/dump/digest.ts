@@ -76,9 +76,9 @@ export function digestValue(dataset: Dataset, key: Uint8Array, digest: Digest): 
 export function digestAll(datasets: readonly Dataset[]): Digest {
   const digest = new Digest();
   for (const dataset of datasets) {
-    if (dataset.keyspace.size() === 0) continue;
+    if (dataset.index.size() === 0) continue;
     digest.append(bigEndian(dataset.number));
-    for (const key of [...dataset.keyspace.keys()]) {
+    for (const key of [...dataset.listing.keys()]) {
       const one = new Digest().append(key);
       digestValue(dataset, key, one);
       digest.add(one);

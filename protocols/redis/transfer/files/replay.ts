@@ -85,9 +85,9 @@ export class Replay {
   /** The number of selected keys in each database. */
   count(selection: Selection): Map<number, number> {
     this.#engine.expiry.mode = ExpiryMode.Ignore;
-    return new Map(this.#engine.datasets.flatMap(({ number, keyspace }) => {
+    return new Map(this.#engine.datasets.flatMap(({ number, listing }) => {
       let count = 0;
-      for (const key of keyspace.keys()) if (selection.has(number, key)) count++;
+      for (const key of listing.keys()) if (selection.has(number, key)) count++;
       return count === 0 ? [] : [[number, count]];
     }));
   }
@@ -95,9 +95,9 @@ export class Replay {
   *entries(selection: Selection): Generator<Entry[]> {
     this.#engine.expiry.mode = ExpiryMode.Ignore;
     for (const dataset of this.#engine.datasets) {
-      const { number, keyspace } = dataset;
+      const { number, keyspace, listing } = dataset;
       let [chunk, bytes]: [Entry[], number] = [[], 0];
-      for (const name of keyspace.keys()) {
+      for (const name of listing.keys()) {
         const key = name.slice();
         if (!selection.has(number, key) || keyspace.find(key) === 0) continue;
         const { expiresAt } = keyspace;

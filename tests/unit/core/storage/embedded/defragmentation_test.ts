@@ -85,7 +85,7 @@ Deno.test("Defragmentation is invisible to clients, snapshots and expiry", async
   redis.clock.now = now;
   for (const { clock, engine } of [redis, twin]) {
     await clock.run(LATER);
-    assertGreater(engine.dataset(0).keyspace.removeExpired(Infinity), 1000);
+    assertGreater(engine.dataset(0).removal.removeExpired(Infinity), 1000);
   }
   for (const line of ["DBSIZE", "DEBUG DIGEST"]) both(line);
 });

@@ -49,16 +49,16 @@ Deno.test("Keyspace returns the memory of all keys, however they were changed", 
         expected.delete(key);
     }
   }
-  const { keyspace, strings } = redis.engine.dataset(0);
-  const names = keyspace.matching(new Glob(encode("*")));
+  const { listing, index, strings } = redis.engine.dataset(0);
+  const names = listing.matching(new Glob(encode("*")));
   assertEquals(
     Array.from({ length: names.length }, (_, i) => decode(names.view(i))),
-    [...keyspace.keys()].map((key) => decode(key)),
+    [...listing.keys()].map((key) => decode(key)),
   );
-  assertEquals([...keyspace.keys()].map((key) => decode(key)).sort(), [...expected.keys()].sort());
+  assertEquals([...listing.keys()].map((key) => decode(key)).sort(), [...expected.keys()].sort());
   for (const [key, value] of expected) assertEquals(decode(strings.get(encode(key))!), value);
   for (const key of expected.keys()) redis.args("DEL", key);
-  assertEquals([keyspace.size(), keyspace.countExpiring()], [0, 0]);
+  assertEquals([index.size(), index.countExpiring()], [0, 0]);
   assertEquals(redis.engine.arena.usedBytes, empty);
 });
 
@@ -71,15 +71,15 @@ Deno.test("a small key needs less than 70 bytes beside its name and value", () =
   assert(perKey < 70 + 16 + 3, `${perKey} bytes`);
 });
 
-Deno.test("Keyspace.scan() returns each key once while others come and go", () => {
+Deno.test("KeyListing.scan() returns each key once while others come and go", () => {
   using redis = new EmbeddedRedis();
-  const { keyspace } = redis.engine.dataset(0);
+  const { listing } = redis.engine.dataset(0);
   for (let i = 0; i < 1000; i++) redis.run(`SET stays:${i} 1`);
   const found: string[] = [];
   let cursor = 0;
   let calls = 0;
   do {
-    cursor = keyspace.scan(cursor, 10, (key) => void found.push(decode(key)));
+    cursor = listing.scan(cursor, 10, (key) => void found.push(decode(key)));
     for (let i = 0; i < 20; i++) redis.run(calls < 30 ? `SET comes:${calls}:${i} 1` : `DEL comes:${calls - 30}:${i}`);
     calls++;
   } while (cursor !== 0);
@@ -87,13 +87,13 @@ Deno.test("Keyspace.scan() returns each key once while others come and go", () =
   assertEquals([stayed.length, new Set(stayed).size], [1000, 1000]);
 });
 
-Deno.test("Keyspace.scan() continues to a multiple of its step", () => {
+Deno.test("KeyListing.scan() continues to a multiple of its step", () => {
   using redis = new EmbeddedRedis();
   for (let i = 0; i < 1000; i++) redis.run(`SET k${i} 1`);
-  const { keyspace } = redis.engine.dataset(0);
+  const { listing } = redis.engine.dataset(0);
   const step = 2 ** 29;
   let count = 0;
-  assertEquals([0, 1, 2, 3].map((i) => keyspace.scan(i * step, 1, () => count++, step) / step), [1, 2, 3, 0]);
+  assertEquals([0, 1, 2, 3].map((i) => listing.scan(i * step, 1, () => count++, step) / step), [1, 2, 3, 0]);
   assertEquals(count, 1000);
 });
 
@@ -104,12 +104,12 @@ Deno.test("SCAN and SSCAN restart with the cursor of a server", () => {
   assertEquals(redis.run(`SSCAN s ${2 ** 30 + 6}`), redis.run("SSCAN s 0"));
 });
 
-Deno.test("Keyspace.sample() finds all keys of a replica that has got only the first part of them", () => {
+Deno.test("KeyListing.sample() finds all keys of a replica that has got only the first part of them", () => {
   using source = new EmbeddedRedis();
   using replica = new EmbeddedRedis();
   for (let i = 0; i < 20_000; i++) source.args("SET", `key:${i}`, "1");
-  source.engine.dataset(0).keyspace.scan(0, 500, (key) => void replica.args("SET", decode(key), "1"));
+  source.engine.dataset(0).listing.scan(0, 500, (key) => void replica.args("SET", decode(key), "1"));
   const found = new Set<number>();
-  for (let i = 0; i < 300; i++) replica.engine.dataset(0).keyspace.sample(5, false, (id) => void found.add(id));
+  for (let i = 0; i < 300; i++) replica.engine.dataset(0).listing.sample(5, false, (id) => void found.add(id));
   assert(found.size > 400, `${found.size} different keys`);
 });

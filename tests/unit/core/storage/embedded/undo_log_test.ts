@@ -18,7 +18,7 @@ function contentsOf({ datasets, expiry }: Engine): string[] {
     value instanceof Uint8Array ? decodeLatin1(value) : typeof value === "bigint" ? String(value) : value;
   return expiry.ignoreDuring(() =>
     datasets.flatMap((dataset) =>
-      [...dataset.keyspace.keys()].map((key) => {
+      [...dataset.listing.keys()].map((key) => {
         const { keyspace, number } = dataset;
         const form = keyspace.records.formOf(keyspace.peek(key));
         return JSON.stringify([number, key, form, keyspace.expiresAt, keyspace.count, readValue(dataset)], show);
@@ -46,13 +46,13 @@ for (const seed of [1, 2, 3]) {
           new ByteWriter(),
         );
       const { undo } = engine;
-      const { keyspace } = engine.dataset(0);
+      const { keyspace, listing, index } = engine.dataset(0);
       if (round % 3 === 0) filling(loops.size).forEach(run);
       for (let i = 0; i < 15; i++) {
         for (const args of [["PEXPIRE", choose.anyKey(), 5], ["HPEXPIRE", "h", 5, "FIELDS", 1, i]]) run(args);
         await clock.run(4);
         const before = contentsOf(engine);
-        keyspace.sample(4, false, (id) => keyspace.records.canBecomeCold(id) && makeCold(keyspace, id));
+        listing.sample(4, false, (id) => keyspace.records.canBecomeCold(id) && makeCold(keyspace, id));
         const commands = [...loops.mixed(false), ["MOVE", choose.anyKey(), 1], ...loops.mixed(false)];
         const savepoint = undo.open();
         commands.forEach(run);
@@ -62,7 +62,7 @@ for (const seed of [1, 2, 3]) {
         undo.close();
         engine.commit();
       }
-      assertEquals(keyspace.changes.liveKeys.reduce((sum, count) => sum + count), keyspace.size());
+      assertEquals(keyspace.changes.liveKeys.reduce((sum, count) => sum + count), index.size());
       expected = contentsOf(engine);
       engine.close();
     }

@@ -184,7 +184,7 @@ Deno.test("MemcachedExecutor ignores a key of another type, and overwrites it", 
     run("get a\r\ndelete a\r\nadd a 0 0 1\r\nx\r\nget a\r\n"),
     "END\r\nNOT_FOUND\r\nSTORED\r\nVALUE a 0 1\r\nx\r\nEND\r\n",
   );
-  assertEquals(engine.dataset(0).keyspace.size(), 1);
+  assertEquals(engine.dataset(0).index.size(), 1);
 });
 
 Deno.test("MemcachedExecutor evicts items at the memory limit, or refuses new ones", () => {

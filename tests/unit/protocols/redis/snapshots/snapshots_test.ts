@@ -18,7 +18,7 @@ const describe = ({ database, key, type, body, expiresAt }: Entry) =>
 
 function keysOf({ engine }: EmbeddedRedis): string[] {
   return engine.datasets.flatMap((dataset) =>
-    [...dataset.keyspace.keys()].map((key) => {
+    [...dataset.listing.keys()].map((key) => {
       dataset.keyspace.peek(key);
       const { expiresAt } = dataset.keyspace;
       const payload = new ByteWriter();

@@ -41,7 +41,7 @@ Deno.test("removeExpired() finds fields after their keys were renamed, copied, m
     "OK",
   ]]);
   redis.clock.advance(101);
-  const removed = [0, 1, 2, 3].map((database) => redis.engine.dataset(database).keyspace.removeExpired(100));
+  const removed = [0, 1, 2, 3].map((database) => redis.engine.dataset(database).removal.removeExpired(100));
   assertEquals([removed, redis.engine.keyCount], [[0, 1, 1, 2], 1]);
 });
 
@@ -83,9 +83,9 @@ Deno.test("a replica hides expired fields until the primary has logged their del
   assertEquals(replica.read("HSCAN", "h", 0, "COUNT", 9999, "NOVALUES"), `*2\r\n$1\r\n0\r\n*1\r\n${stays}`);
   assertEquals([replica.read("HGET", "h", "f1"), replica.read("KEYS", "*")], ["$-1\r\n", "*1\r\n$1\r\nh\r\n"]);
   assertEquals(replica.contents(), before);
-  assertEquals(replica.engine.dataset(0).keyspace.expiredKeys(10).length, 2);
+  assertEquals(replica.engine.dataset(0).removal.expiredKeys(10).length, 2);
   assertEquals(replica.execute(["EXISTS", "h"]).effects.length, 3);
-  assertEquals(replica.engine.dataset(0).keyspace.expiredKeys(10), [encode("gone")]);
+  assertEquals(replica.engine.dataset(0).removal.expiredKeys(10), [encode("gone")]);
 });
 
 Deno.test("a command deletes only some of many expired fields, and all that it could see", () => {
