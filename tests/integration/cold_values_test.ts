@@ -186,20 +186,20 @@ Deno.test("with a full memory, a string is written once, and only repeated reads
     redis.run("CONFIG SET maxmemory 200000");
     for (const [i, value] of values.entries()) redis.args("SET", `key:${i}`, value);
     engine.commit();
-    const [written, all] = [engine.file!.bytes, values.join("").length];
+    const [written, all] = [engine.file!.segments.bytes, values.join("").length];
     assert(written < 1.2 * all, `${written} bytes for ${all}`);
     redis.clock.advance(100_000);
     readAll();
     for (let i = 0; i < values.length; i++) redis.args("DUMP", `key:${i}`);
-    assert(engine.file!.bytes < written + 100_000, "reads have written little");
+    assert(engine.file!.segments.bytes < written + 100_000, "reads have written little");
     readAll();
-    assert(engine.file!.bytes > written + all / 2, "the second reads have replaced other strings");
+    assert(engine.file!.segments.bytes > written + all / 2, "the second reads have replaced other strings");
 
     redis.check([["BGREWRITEAOF", "Background append only file rewriting started"]]);
     const isRewriting = () => String(redis.run("INFO persistence")).includes("aof_rewrite_in_progress:1");
     assert(isRewriting());
     await finishCompaction(engine);
-    assert(!isRewriting() && engine.file!.bytes < 1.1 * all);
+    assert(!isRewriting() && engine.file!.segments.bytes < 1.1 * all);
     readAll();
   } finally {
     await Deno.remove(folder, { recursive: true });

@@ -132,10 +132,10 @@ Deno.test("a command that needs an unreadable value fails, and changes nothing",
     const before = dump();
     for (const line of CREATE) makeCold(keyspace, index.idOf(encode(/(\w+)%/.exec(line)![1]!)));
     engine.commit();
-    const [undo, { bytes }] = [damage(`${folder}/node.db`, "value"), engine.file!];
+    const [undo, { bytes }] = [damage(`${folder}/node.db`, "value"), engine.file!.segments];
     for (const line of COMMANDS) {
       assertStringIncludes(redis.run(line), "-ERR the value can't be read", line);
-      assertEquals(engine.file!.bytes, bytes, line);
+      assertEquals(engine.file!.segments.bytes, bytes, line);
     }
     undo();
     assertEquals(dump(), before);

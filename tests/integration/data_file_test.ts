@@ -2,8 +2,9 @@
 import { assert, assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
 import { crc32 } from "node:zlib";
 import { encode } from "../../core/lib/bytes.ts";
+import type { Synchronous } from "../../core/storage/embedded/file/batch_writer.ts";
 import { ChangeBuffer } from "../../core/storage/embedded/file/change_buffer.ts";
-import { DataFile, type Synchronous } from "../../core/storage/embedded/file/data_file.ts";
+import { DataFile } from "../../core/storage/embedded/file/data_file.ts";
 import { denoFileSystem } from "../../core/system/deno_file_system.ts";
 
 interface OpenFile extends AsyncDisposable {
@@ -21,7 +22,9 @@ function open(path: string, synchronous: Synchronous = "off"): OpenFile {
   const found: string[] = [];
   let cut: number;
   try {
-    cut = file.load((bytes, start, end) => void found.push(new TextDecoder().decode(bytes.subarray(start, end))));
+    cut = file.loader.load((bytes, start, end) =>
+      void found.push(new TextDecoder().decode(bytes.subarray(start, end)))
+    );
   } catch (error) {
     file.close();
     throw error;
@@ -32,7 +35,7 @@ function open(path: string, synchronous: Synchronous = "off"): OpenFile {
     cut,
     write(text) {
       buffer.out.copy(encode(text));
-      file.commit();
+      file.writer.commit();
     },
     [Symbol.asyncDispose]: () => file.close(),
   };
@@ -53,24 +56,24 @@ function changeByte(path: string, offset: number): void {
   Deno.writeFileSync(path, bytes);
 }
 
-Deno.test("DataFile.load() finds the batches of all segments in their order", async () => {
+Deno.test("FileLoader.load() finds the batches of all segments in their order", async () => {
   await inFolder(async (path) => {
     const texts = ["one", "two", "x".repeat(10_000_000), "four"];
     {
       await using subject = open(path, "full");
       for (const text of texts) {
         subject.write(text);
-        subject.file.beginSegment();
+        subject.file.rotation.beginSegment();
       }
     }
     await using subject = open(path, "full");
     assertEquals(subject.found.map(({ length }) => length), texts.map(({ length }) => length));
     assertEquals(subject.found[3], "four");
-    assertEquals(subject.file.lastNumber, 5);
+    assertEquals(subject.file.segments.lastNumber, 5);
   });
 });
 
-Deno.test("DataFile.load() removes a batch that was written in part, wherever it ends", async () => {
+Deno.test("FileLoader.load() removes a batch that was written in part, wherever it ends", async () => {
   await inFolder(async (path) => {
     let size = 0;
     {
@@ -91,7 +94,7 @@ Deno.test("DataFile.load() removes a batch that was written in part, wherever it
   });
 });
 
-Deno.test("DataFile.load() tells damage from what a power failure leaves", async () => {
+Deno.test("FileLoader.load() tells damage from what a power failure leaves", async () => {
   await inFolder(async (path) => {
     for (const synchronous of ["off", "full"] as const) {
       let offset = 0;
@@ -120,9 +123,9 @@ Deno.test("DataFile refuses files that are damaged, missing, in use, of another 
     {
       await using subject = open(path, "full");
       subject.write("first");
-      subject.file.beginSegment();
+      subject.file.rotation.beginSegment();
       subject.write("second");
-      subject.file.beginSegment();
+      subject.file.rotation.beginSegment();
       assertThrows(() => open(path), Error, "it is in use by another process");
     }
     Deno.renameSync(path, `${path}.moved`);
@@ -156,8 +159,8 @@ Deno.test("DataFile neither reads nor deletes other files that are named like se
     const rotate = async (text: string) => {
       await using subject = open(path, "full");
       subject.write(text);
-      subject.file.beginSegment();
-      subject.file.deleteBefore(subject.file.lastNumber - 1);
+      subject.file.rotation.beginSegment();
+      subject.file.rotation.deleteBefore(subject.file.segments.lastNumber - 1);
       subject.write("last");
       return subject.found;
     };
@@ -177,13 +180,13 @@ Deno.test("DataFile goes on if the process was stopped while a segment began", a
     {
       await using subject = open(path, "full");
       subject.write("first");
-      subject.file.beginSegment();
+      subject.file.rotation.beginSegment();
     }
     // The new segment didn't have its name yet.
     Deno.renameSync(path, `${path}.next`);
     {
       await using subject = open(path, "full");
-      assertEquals([subject.found, subject.file.lastNumber], [["first"], 2]);
+      assertEquals([subject.found, subject.file.segments.lastNumber], [["first"], 2]);
       subject.write("second");
     }
     // It wasn't complete.
@@ -193,15 +196,15 @@ Deno.test("DataFile goes on if the process was stopped while a segment began", a
   });
 });
 
-Deno.test("DataFile.deleteBefore() deletes the first segments, whose loss is noticed otherwise", async () => {
+Deno.test("Rotation.deleteBefore() deletes the first segments, whose loss is noticed otherwise", async () => {
   await inFolder(async (path) => {
     {
       await using subject = open(path, "full");
       for (const text of ["first", "second", "third"]) {
         subject.write(text);
-        subject.file.beginSegment();
+        subject.file.rotation.beginSegment();
       }
-      subject.file.deleteBefore(3);
+      subject.file.rotation.deleteBefore(3);
     }
     {
       await using subject = open(path, "full");
@@ -212,18 +215,18 @@ Deno.test("DataFile.deleteBefore() deletes the first segments, whose loss is not
   });
 });
 
-Deno.test("DataFile.deleteBefore() gives up all segments at once, and a restart deletes those that are left", async () => {
+Deno.test("Rotation.deleteBefore() gives up all segments at once, and a restart deletes those that are left", async () => {
   await inFolder(async (path) => {
     {
       await using subject = open(path, "full");
       for (const text of ["first", "second", "third", "fourth"]) {
         subject.write(text);
-        subject.file.beginSegment();
+        subject.file.rotation.beginSegment();
       }
       for (const first of [2, 3]) {
-        subject.file.deleteBefore(4, 1);
-        assertEquals(subject.file.firstNumber, first);
-        subject.file.beginSegment();
+        subject.file.rotation.deleteBefore(4, 1);
+        assertEquals(subject.file.segments.firstNumber, first);
+        subject.file.rotation.beginSegment();
       }
     }
     await using subject = open(path, "full");
@@ -237,11 +240,11 @@ Deno.test("DataFile.maintain() notices that the file was deleted", async () => {
     await using subject = open(path);
     subject.write("first");
     subject.file.maintain(0);
-    assertEquals([subject.file.isFull, subject.file.problem], [false, undefined]);
+    assertEquals([subject.file.condition.isFull, subject.file.condition.problem], [false, undefined]);
     Deno.removeSync(path);
     subject.file.maintain(10_000);
-    assertEquals(subject.file.isFull, true);
-    assertStringIncludes(subject.file.problem!, `${path} was deleted or replaced`);
+    assertEquals(subject.file.condition.isFull, true);
+    assertStringIncludes(subject.file.condition.problem!, `${path} was deleted or replaced`);
   });
 });
 
@@ -257,12 +260,16 @@ Deno.test("DataFile keeps changes that can't be written, and writes them with th
         throw new Error("Input/output error");
       };
       assertThrows(() => subject.write("second;"), Error, "Input/output error");
-      assertEquals([subject.file.isFull, subject.file.isBehind], [true, true]);
+      assertEquals([subject.file.condition.isFull, subject.file.condition.isBehind], [true, true]);
       subject.file.maintain(0);
-      assertEquals(subject.file.problem, "Input/output error");
+      assertEquals(subject.file.condition.problem, "Input/output error");
       Deno.FsFile.prototype.writeSync = writeSync;
       subject.file.maintain(10_000);
-      assertEquals([subject.file.isFull, subject.file.isBehind, subject.file.problem], [false, false, undefined]);
+      assertEquals([subject.file.condition.isFull, subject.file.condition.isBehind, subject.file.condition.problem], [
+        false,
+        false,
+        undefined,
+      ]);
       subject.write("third;");
     } finally {
       Deno.FsFile.prototype.writeSync = writeSync;

@@ -74,7 +74,7 @@ Deno.test("the file of an engine doesn't grow without end", async () => {
           await finishCompaction(redis.engine);
         }
       }
-      assertGreater(60_000_000, redis.engine.file!.bytes);
+      assertGreater(60_000_000, redis.engine.file!.segments.bytes);
       await until("the old segments are deleted", () => sizeOf(path) < 60_000_000);
     }
     await using redis = new EmbeddedRedis(path);

@@ -14,12 +14,12 @@ function open({ files }: SimDisk) {
   const buffer = new ChangeBuffer();
   const file = new DataFile(files, PATH, "normal", buffer);
   const texts: string[] = [];
-  file.load((bytes, start, end) => void texts.push(decode(bytes.subarray(start, end))));
+  file.loader.load((bytes, start, end) => void texts.push(decode(bytes.subarray(start, end))));
   const write = () => {
     buffer.out.copy(encode(texts[texts.length] = `batch ${texts.length}`));
-    file.commit();
+    file.writer.commit();
   };
-  return { file, texts, write, provenance: file.checkSeal() };
+  return { file, texts, write, provenance: file.loader.checkSeal() };
 }
 
 /** A sealed file with an unsynced batch. Its background fsyncs end only with `endFlush`. */
@@ -28,7 +28,7 @@ function create() {
   const waiting: (() => void)[] = [];
   disk.delay = () => new Promise((resolve) => waiting.push(resolve));
   const opened = open(disk);
-  opened.file.sealTick();
+  opened.file.writer.sealTick();
   opened.write();
   opened.write();
   const endFlush = () => {
@@ -42,10 +42,10 @@ function create() {
 async function* interruptedRotations() {
   for (let count = 0, isBusy = true; isBusy; count++) {
     const subject = create();
-    subject.file.beginSegment();
+    subject.file.rotation.beginSegment();
     subject.write();
     for (let i = 0; i < count; i++, subject.write()) await subject.endFlush();
-    isBusy = subject.file.isBusy;
+    isBusy = subject.file.rotation.isBusy;
     assert(isBusy || count > 0, "the rotation has blocked");
     yield subject;
   }
@@ -55,8 +55,8 @@ Deno.test("DataFile begins and deletes a segment without a blocking fsync", asyn
   const { disk, file, write, endFlush } = create();
   let [flushes, inBackground] = [0, 0];
   disk.onStep = (step) => void (step.startsWith("flush") && flushes++);
-  file.beginSegment();
-  for (file.deleteBefore(2); file.firstNumber < 2; file.deleteBefore(2), inBackground++) {
+  file.rotation.beginSegment();
+  for (file.rotation.deleteBefore(2); file.segments.firstNumber < 2; file.rotation.deleteBefore(2), inBackground++) {
     write();
     await endFlush();
   }
@@ -84,9 +84,9 @@ Deno.test("DataFile has no gap in its writes after a power failure during a rota
   }
 });
 
-Deno.test("DataFile.flushTick() completes a rotation", async () => {
+Deno.test("BatchWriter.flushTick() completes a rotation", async () => {
   for await (const { disk, file, texts, write } of interruptedRotations()) {
-    file.flushTick();
+    file.writer.flushTick();
     write();
     assertEquals(open(disk.afterPowerFailure(0)).texts, texts);
   }
@@ -94,7 +94,7 @@ Deno.test("DataFile.flushTick() completes a rotation", async () => {
 
 Deno.test("the seal shows that a segment is missing which didn't have its name yet", () => {
   const { disk, file, write } = create();
-  file.beginSegment();
+  file.rotation.beginSegment();
   write();
   disk.kill();
   disk.putFile(`${PATH}.next`, undefined);
@@ -103,7 +103,7 @@ Deno.test("the seal shows that a segment is missing which didn't have its name y
 
 Deno.test("salvageFile() includes a segment that didn't have its name yet", () => {
   const { disk, file, texts, write } = create();
-  file.beginSegment();
+  file.rotation.beginSegment();
   write();
   disk.kill();
   salvageFile(disk.files, PATH);
@@ -119,8 +119,8 @@ Deno.test("a copy of the whole folder has all writes at any point of a rotation"
 
 Deno.test("an old copy named node.db.next doesn't replace a missing node.db", () => {
   const { disk, file, write } = create();
-  file.beginSegment();
-  file.flushTick();
+  file.rotation.beginSegment();
+  file.writer.flushTick();
   write();
   const copy = disk.copyFiles().get(PATH)!;
   write();
@@ -132,7 +132,7 @@ Deno.test("an old copy named node.db.next doesn't replace a missing node.db", ()
 });
 
 Deno.test("DataFile.close() keeps the files locked until its background work has ended", async () => {
-  for (const begin of [(file: DataFile) => file.beginSegment(), (file: DataFile) => file.maintain(0)]) {
+  for (const begin of [(file: DataFile) => file.rotation.beginSegment(), (file: DataFile) => file.maintain(0)]) {
     const { disk, file, texts, endFlush } = create();
     begin(file);
     const closing = file.close();

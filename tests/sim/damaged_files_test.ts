@@ -149,7 +149,7 @@ Deno.test("an engine with replicas writes nothing after it has met an unreadable
   file.repair.host = { hasReplicas: () => true, onAbandoned: ({ path }) => void reported.push(path) };
   disk.flipByte(`${PATH}.2`, 500);
   missing();
-  assertEquals([reported, file.isBehind], [[`${PATH}.2`], true]);
+  assertEquals([reported, file.condition.isBehind], [[`${PATH}.2`], true]);
   assertThrows(() => set("later"), FileDamage);
 });
 

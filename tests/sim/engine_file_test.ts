@@ -14,7 +14,7 @@
 import { assert, assertEquals, assertGreater, assertStringIncludes } from "@std/assert";
 import type { ReplicaState } from "../../core/effects/replica_datastore.ts";
 import { ByteWriter, decode, encode } from "../../core/lib/bytes.ts";
-import { type Synchronous, synchronousLevels } from "../../core/storage/embedded/file/data_file.ts";
+import { type Synchronous, synchronousLevels } from "../../core/storage/embedded/file/batch_writer.ts";
 import { Engine } from "../../core/storage/embedded/mod.ts";
 import { KeyType } from "../../core/storage/embedded/schema.ts";
 import { readValue, writeValue } from "../../core/storage/embedded/values.ts";
@@ -201,7 +201,7 @@ class Run {
   async #stop(): Promise<void> {
     this.#tick(() => {});
     const fault = this.#fault;
-    const isOrderly = this.#engine.file!.problem === undefined;
+    const isOrderly = this.#engine.file!.condition.problem === undefined;
     await this.#engine.close();
     this.#hasEnded = true;
     if (!isOrderly || fault !== this.#fault) return;
@@ -236,7 +236,7 @@ class Run {
     const index = this.#history.push(textOf(this.#model)) - 1;
     const { hasChanges } = this.#engine;
     this.#engine.commit();
-    if (this.#hasEnded || this.#engine.file!.isBehind) return;
+    if (this.#hasEnded || this.#engine.file!.condition.isBehind) return;
     this.#acknowledged = index;
     if (this.#level !== "full") return;
     if (hasChanges) this.#flushed = index;
@@ -463,7 +463,7 @@ Deno.test("compaction bounds the file of a busy replica, and hardly copies its l
     clock.advance(1000);
     engine.maintain();
     await settled();
-    assertGreater(3 * (log.bytes + engine.dataBytes), file.bytes);
+    assertGreater(3 * (log.bytes + engine.dataBytes), file.segments.bytes);
   }
   assertGreater(count / 10, copied);
 });

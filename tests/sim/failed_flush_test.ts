@@ -13,11 +13,11 @@ function open(disk: SimDisk) {
   const buffer = new ChangeBuffer();
   const file = new DataFile(disk.files, PATH, "normal", buffer);
   const found: string[] = [];
-  file.load((bytes, start, end) => void found.push(decode(bytes, start, end)));
+  file.loader.load((bytes, start, end) => void found.push(decode(bytes, start, end)));
   let now = 0;
   const write = (text: string) => {
     buffer.out.copy(encode(text));
-    file.commit();
+    file.writer.commit();
   };
   const maintain = () => {
     file.maintain(now += 1_000);
@@ -36,12 +36,12 @@ for (const where of ["in the background", "at the end of a tick"]) {
       write("second");
       await maintain();
     } else {
-      file.flushTick();
+      file.writer.flushTick();
       assertThrows(() => write("second"));
     }
-    assertEquals(file.problem, "Input/output error");
+    assertEquals(file.condition.problem, "Input/output error");
     await maintain();
-    assertEquals(file.problem, undefined);
+    assertEquals(file.condition.problem, undefined);
     disk.losePower(0);
     assertEquals(open(disk).found, ["first", "second"]);
   });
@@ -55,7 +55,7 @@ Deno.test("DataFile doesn't call itself good if the writes of a failed flush hav
   write("second");
   disk.failNextFlush(PATH, true);
   for (let i = 0; i < 3; i++) await maintain();
-  assertStringIncludes(file.problem!, "the disk has lost writes to /node.db");
+  assertStringIncludes(file.condition.problem!, "the disk has lost writes to /node.db");
   disk.kill();
   assertEquals(open(disk).found, ["first"]);
 });

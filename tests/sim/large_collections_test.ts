@@ -171,7 +171,7 @@ Deno.test("compaction allows for data that is larger in the file than in memory"
     for (let i = 0; i < 50; i++, await settled()) file.maintain();
   };
   for (let i = 0; i < 4000; i++) redis.run(`XADD x${Math.floor(i / 100)} * temperature ${i % 9} humidity 1 pressure 2`);
-  const { bytes } = file;
+  const { bytes } = file.segments;
   assertGreater(bytes, 4 * redis.engine.dataBytes);
   await maintain();
   const segments = completeSegments(disk.files, DATA_FILE);
@@ -179,7 +179,7 @@ Deno.test("compaction allows for data that is larger in the file than in memory"
   assertEquals(completeSegments(disk.files, DATA_FILE), segments, "nothing is left to gain");
   for (let i = 0; i < 40; i++) if (i % 10 !== 0) redis.run(`DEL x${i}`);
   await maintain();
-  assertLess(file.bytes, bytes / 3);
+  assertLess(file.segments.bytes, bytes / 3);
 });
 
 Deno.test("a snapshot has large collections as they were at its start", () => {

@@ -16,7 +16,7 @@ export function usageOf(engine: Engine): DataUsage {
     usedBytes,
     limitBytes: settings.values.maxmemory,
     unevictableBytes: Math.min(usedBytes, estimateUnevictable(engine)),
-    ...file && { coldBytes: parts.records.coldBytes, fileBytes: file.bytes },
+    ...file && { coldBytes: parts.records.coldBytes, fileBytes: file.segments.bytes },
     hits,
     misses,
     evicted,

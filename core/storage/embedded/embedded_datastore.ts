@@ -249,7 +249,7 @@ export class EmbeddedDataStore implements DataStore {
   }
   get diskIsFull(): boolean {
     const { file } = this.#parts.engine;
-    return file?.isFull === true && file.problem === undefined;
+    return file?.condition.isFull === true && file.condition.problem === undefined;
   }
   memoryRefusal(): string | undefined {
     const { eviction } = this.#parts.engine;
@@ -265,7 +265,7 @@ export class EmbeddedDataStore implements DataStore {
   /** The failure of a request that adds data while the disk is full or fails. */
   #refusal(): Failure {
     const { executor, engine } = this.#parts;
-    return new Failure(FailureKind.Unavailable, "Storage", executor.refusalText(engine.file?.problem));
+    return new Failure(FailureKind.Unavailable, "Storage", executor.refusalText(engine.file?.condition.problem));
   }
 
   start(): Promise<void> {
@@ -593,7 +593,7 @@ export class EmbeddedDataStore implements DataStore {
   #reportDisk(): void {
     const { logger, engine: { file } } = this.#parts;
     if (file === undefined) return;
-    const { path, problem, isFull } = file;
+    const { path, condition: { problem, isFull } } = file;
     const state = !isFull ? DiskState.Normal : problem === undefined ? DiskState.Full : DiskState.Failing;
     if (state === this.#diskState) return;
     const fields = { file: path, problem: problem ?? "" };

@@ -7,13 +7,13 @@ import type { FileSystem } from "../../system/file_system.ts";
 import { type Logger, messageOf, silentLogger } from "../../system/logger.ts";
 import type { Random } from "../../system/random.ts";
 import { Items } from "./data_types/items.ts";
+import type { Synchronous } from "./file/batch_writer.ts";
 import { Libraries } from "./libraries.ts";
 import { Dataset } from "./dataset.ts";
 import { Defragmentation } from "./defragmentation.ts";
 import { Eviction, type SoftLimit } from "./eviction.ts";
 import { Expiry } from "./expiry.ts";
 import { ChangeBuffer } from "./file/change_buffer.ts";
-import type { Synchronous } from "./file/data_file.ts";
 import { EngineFile } from "./file/engine_file.ts";
 import { NodeChanges } from "./file/node_changes.ts";
 import type { KeyspaceParts } from "./keyspace.ts";
@@ -120,7 +120,7 @@ export class Engine {
       softLimit: options.softLimit,
       datasets: () => this.datasets,
       changes: this.changes,
-      canMakeCold: () => this.file?.isFull === false,
+      canMakeCold: () => this.file?.condition.isFull === false,
     });
     this.parts = {
       usage: this.usage,
@@ -221,9 +221,9 @@ export class Engine {
   get savedAt(): number {
     return this.file?.syncs.savedAt ?? this.#startedAt;
   }
-  /** Commands that add data must be refused: the disk is full, or fails (`file.problem`). */
+  /** Commands that add data must be refused: the disk is full, or fails (`file.condition.problem`). */
   get isFull(): boolean {
-    return this.file !== undefined && this.file.isFull;
+    return this.file !== undefined && this.file.condition.isFull;
   }
   /** The size of the clients' writes that the disk has room for. */
   get room(): number {
@@ -234,18 +234,19 @@ export class Engine {
   }
   /** True if a client's command of this size must be refused in case it adds data. */
   lacksRoom(bytes: number): boolean {
-    if (this.eviction.isExempt) return this.file?.problem !== undefined;
+    if (this.eviction.isExempt) return this.file?.condition.problem !== undefined;
     return this.isFull || bytes >= this.followerRoom || WRITE_FACTOR * bytes > this.#usableBytes;
   }
   /** Like `lacksRoom`, for writes that a primary has accepted. They may use the margin of a full disk. */
   lacksMargin(bytes: number, followerRoom: number): boolean {
     const { file } = this;
     if (file === undefined) return false;
-    return file.problem !== undefined || file.isBehind || bytes >= Math.min(followerRoom, this.#usableBytes);
+    return file.condition.problem !== undefined || file.condition.isBehind ||
+      bytes >= Math.min(followerRoom, this.#usableBytes);
   }
   /** There are changes that `commit` has to write. */
   get hasChanges(): boolean {
-    return this.file !== undefined && this.file.hasChanges;
+    return this.file !== undefined && this.file.writer.hasChanges;
   }
   /** Ends a tick: writes its changes to the file. If that throws, they stay buffered for the next commit. */
   commit(): void {

@@ -113,7 +113,7 @@ class ItemReplica extends EngineReplica {
     items.raiseCas(Math.floor(now) * 1000 + random.below(1000));
     const bytes = write.end - write.start;
     const isRefused = (bytes >= this.followerRoom || engine.lacksRoom(bytes)) && executor.refuse(write);
-    const reply = isRefused ? this.#refuse(executor.refusalText(engine.file?.problem)) : this.#run(write);
+    const reply = isRefused ? this.#refuse(executor.refusalText(engine.file?.condition.problem)) : this.#run(write);
     // Whether the item has become stale depends on its CAS value, and a failure may have removed it.
     if (write.command.name === "ms" && (reply.kind === ReplyKind.Error || hasFlag(write, "I"))) this.#addCopy(write);
     else {

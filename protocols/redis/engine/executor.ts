@@ -184,7 +184,7 @@ export class RedisExecutor implements Executor {
       },
       timeMax: () => settings.values["lua-time-limit"] || Infinity,
       isMemoryFull: () => engine.eviction.isFull,
-      diskRefusal: () => engine.lacksRoom(0) ? this.refusalText(engine.file?.problem) : undefined,
+      diskRefusal: () => engine.lacksRoom(0) ? this.refusalText(engine.file?.condition.problem) : undefined,
       allowsDenied: () => settings.allowsDeniedCommands,
       nextSeed: () => this.scriptHooks?.nextSeed(),
       callers: new Callers(table),

@@ -76,7 +76,7 @@ export class EnginePair implements Subject, AsyncDisposable {
   }
   /** Background work isn't counted: compaction, and the freeing of removed values. */
   #count(engine: Engine, run: () => void): { steps: number; bytes: number } {
-    const fileBytes = () => engine.file!.bytes + engine.changes.out.length;
+    const fileBytes = () => engine.file!.segments.bytes + engine.changes.out.length;
     const [bytes, { steps }] = [fileBytes(), this.#counter];
     run();
     const counts = { steps: Math.round(this.#counter.steps - steps), bytes: fileBytes() - bytes };

@@ -94,7 +94,7 @@ export class ChangeBuffer {
   isRecording = false;
   /** The encoded batch, which begins with room for its header. */
   out = new ByteWriter(INITIAL_BYTES);
-  /** The slot of the segment that receives the changes, from 1 to 255 (data_file.ts). */
+  /** The slot of the segment that receives the changes, from 1 to 255 (segment_chain.ts). */
   segment = 1;
   /** The values of this batch that replication log entries can refer to. */
   readonly values = new SharedValues();

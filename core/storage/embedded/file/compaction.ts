@@ -16,9 +16,15 @@ import type { Dataset } from "../dataset.ts";
 import { type LiveCopy, startLiveCopy } from "../large/live_copy.ts";
 import { isLarge } from "../large/stepped_reader.ts";
 import { KeyType } from "../schema.ts";
+import type { BatchWriter } from "./batch_writer.ts";
 import type { Contents } from "./contents.ts";
+import type { DiskSpace } from "./disk_space.ts";
+import type { FileAddresses } from "./file_addresses.ts";
+import type { FileCondition } from "./file_condition.ts";
+import type { Rotation } from "./rotation.ts";
+import { type SegmentChain, slotOfSegment } from "./segment_chain.ts";
 import type { StoredLogs } from "./stored_logs.ts";
-import { type DataFile, slotOfSegment } from "./data_file.ts";
+import type { DataFile } from "./data_file.ts";
 import { UnreadableValue } from "./damage.ts";
 import { recordKey } from "./key_state.ts";
 import type { Repair } from "./repair.ts";
@@ -65,7 +71,13 @@ type ColdKeys = Map<number, number[]>;
 
 export class Compaction {
   readonly #engine: Contents;
-  readonly #file: DataFile;
+  readonly #unitBytes: number;
+  readonly #space: DiskSpace;
+  readonly #segments: SegmentChain;
+  readonly #condition: FileCondition;
+  readonly #addresses: FileAddresses;
+  readonly #writer: BatchWriter;
+  readonly #rotation: Rotation;
   readonly #logs: StoredLogs;
   readonly #repair: Repair;
   /** Copies what is still needed of some segments. Undefined between rounds. */
@@ -96,20 +108,25 @@ export class Compaction {
 
   constructor(engine: Contents, file: DataFile, logs: StoredLogs, repair: Repair) {
     this.#engine = engine;
-    this.#file = file;
+    this.#unitBytes = file.unitBytes;
+    this.#space = file.space;
+    this.#segments = file.segments;
+    this.#condition = file.condition;
+    this.#addresses = file.addresses;
+    this.#writer = file.writer;
+    this.#rotation = file.rotation;
     this.#logs = logs;
     this.#repair = repair;
   }
 
   /** To be called when a tick has written its changes. On a full disk, writers pay for the space that they use. */
   afterWrite(): void {
-    if (this.#file.isSegmentOverdue) this.#file.beginSegment();
-    const { space } = this.#file;
-    if (space.isFull) this.run(space.usableBytes < space.marginBytes / 2 ? URGENT_MS_MAX : SLICE_MS);
+    if (this.#rotation.isSegmentOverdue) this.#rotation.beginSegment();
+    if (this.#space.isFull) this.run(this.#space.usableBytes < this.#space.marginBytes / 2 ? URGENT_MS_MAX : SLICE_MS);
   }
   /** Works for some milliseconds. Must be called between ticks. Throws if the file can't be written. */
   run(ms = SLICE_MS): void {
-    if (this.#file.isBehind) return;
+    if (this.#condition.isBehind) return;
     this.#deleteDead();
     if (this.#copying === undefined && (this.#hasDead || !this.#begin())) return;
     this.#isIdle = this.#activity === this.#lastActivity;
@@ -120,8 +137,8 @@ export class Compaction {
   /** Before the engine stops: replaces damaged segments if it can, because the next start would refuse them. */
   finishRepair(): void {
     this.#retryAt = -Infinity;
-    for (let first = 0; this.#file.damage !== undefined && first < this.#file.firstNumber;) {
-      first = this.#file.firstNumber;
+    for (let first = 0; this.#segments.damage !== undefined && first < this.#segments.firstNumber;) {
+      first = this.#segments.firstNumber;
       // The first call may only begin a segment, or end a round that has missed renamed keys.
       this.run(Infinity);
       this.run(Infinity);
@@ -129,26 +146,24 @@ export class Compaction {
   }
   /** Returns false at the end of the round. */
   #step(): boolean {
-    const { space, unitBytes } = this.#file;
     // Leave the remaining space for deletions.
-    if (space.availableBytes < unitBytes) {
-      this.#giveUp(space.segmentBytes);
+    if (this.#space.availableBytes < this.#unitBytes) {
+      this.#giveUp(this.#space.segmentBytes);
       return false;
     }
     const { done } = this.#copying!.next();
     if (done) this.#copying = undefined;
-    if (done || space.isFull || this.#engine.changes.out.length > WRITTEN_UNITS * unitBytes) this.#write();
+    if (done || this.#space.isFull || this.#engine.changes.out.length > WRITTEN_UNITS * this.#unitBytes) this.#write();
     // Keys that were renamed or moved in the meantime may be left: then another round follows.
     if (done) this.#deleteDead();
     return this.#copying !== undefined;
   }
   #write(): void {
-    const file = this.#file;
-    const { bytes } = file;
-    if (file.hasChanges) file.space.copiedBytes += this.#engine.changes.out.length;
-    file.commit();
-    if (file.isSegmentOverdue) file.beginSegment();
-    this.#writtenBytes += file.bytes - bytes;
+    const { bytes } = this.#segments;
+    if (this.#writer.hasChanges) this.#space.copiedBytes += this.#engine.changes.out.length;
+    this.#writer.commit();
+    if (this.#rotation.isSegmentOverdue) this.#rotation.beginSegment();
+    this.#writtenBytes += this.#segments.bytes - bytes;
   }
   /** Rewrites a key. Commits early after large values, so that the segment doesn't outgrow the workspace. */
   #copyKey({ keyspace, number }: Dataset, id: number): void {
@@ -159,14 +174,14 @@ export class Compaction {
       this.#repair.noteUnreadable(number, keyspace.records.nameOf(id));
       this.#retryAt = this.#engine.clock.now() + UNREADABLE_PAUSE_MS;
     }
-    if (this.#engine.changes.out.length > this.#file.unitBytes) this.#write();
+    if (this.#engine.changes.out.length > this.#unitBytes) this.#write();
   }
   /** Aborts compaction until the given space is available, or more data has been deleted. */
   #giveUp(requiredBytes: number): void {
     this.#requiredBytes = requiredBytes;
     this.#large?.close();
     this.#copying = undefined;
-    this.#end = this.#file.space.copiedBytes = 0;
+    this.#end = this.#space.copiedBytes = 0;
   }
   /** Grows with each read and each change of a key. */
   get #activity(): number {
@@ -176,7 +191,7 @@ export class Compaction {
 
   /** The estimated file size after compaction. */
   get #neededBytes(): number {
-    const logBytes = this.#file.space.isAmple ? this.#logs.bytes : 0;
+    const logBytes = this.#space.isAmple ? this.#logs.bytes : 0;
     const { dataBytes } = this.#engine;
     const savedBytes = this.#packing.savedBytes * Math.min(1, dataBytes / this.#packing.dataBytes);
     return dataBytes + savedBytes + Math.max(this.#otherBytes, logBytes);
@@ -184,13 +199,16 @@ export class Compaction {
 
   /** The time until the next slice; undefined if no work is left. */
   get pauseMs(): number | undefined {
-    const file = this.#file;
-    if (this.#hasDead && !file.isFull && !file.isBehind) return DELETION_PAUSE_MS;
-    if (file.firstNumber >= this.#end) return undefined;
-    if (file.problem !== undefined || file.isBehind || this.#isWaiting) return PAUSE_MS_MAX;
-    if (this.#isIdle || file.isFull) return PAUSE_MS_MIN;
-    const pauseMs = PAUSE_MS_MAX * (3 - file.bytes / Math.max(this.#neededBytes, FILE_UNITS_MIN * file.unitBytes));
-    return Math.max(PAUSE_MS_MIN, Math.min(pauseMs, this.#isRequested || file.damage ? SLICE_MS : PAUSE_MS_MAX));
+    if (this.#hasDead && !this.#condition.isFull && !this.#condition.isBehind) return DELETION_PAUSE_MS;
+    if (this.#segments.firstNumber >= this.#end) return undefined;
+    if (this.#condition.problem !== undefined || this.#condition.isBehind || this.#isWaiting) return PAUSE_MS_MAX;
+    if (this.#isIdle || this.#condition.isFull) return PAUSE_MS_MIN;
+    const pauseMs = PAUSE_MS_MAX *
+      (3 - this.#segments.bytes / Math.max(this.#neededBytes, FILE_UNITS_MIN * this.#unitBytes));
+    return Math.max(
+      PAUSE_MS_MIN,
+      Math.min(pauseMs, this.#isRequested || this.#segments.damage ? SLICE_MS : PAUSE_MS_MAX),
+    );
   }
 
   get #isWaiting(): boolean {
@@ -202,30 +220,30 @@ export class Compaction {
     this.#isRequested = isRequested;
     this.#requiredBytes = 0;
     this.#dataBytesMax = this.#engine.dataBytes;
-    const { bytes } = this.#file;
-    if (this.#file.hasFreeSlot) this.#file.beginSegment();
-    this.#writtenBytes = this.#file.bytes - bytes;
-    this.#end = this.#file.lastNumber;
-    this.#roundSize = Math.ceil((this.#end - this.#file.firstNumber) * ROUND_PART);
+    const { bytes } = this.#segments;
+    if (this.#segments.hasFreeSlot) this.#rotation.beginSegment();
+    this.#writtenBytes = this.#segments.bytes - bytes;
+    this.#end = this.#segments.lastNumber;
+    this.#roundSize = Math.ceil((this.#end - this.#segments.firstNumber) * ROUND_PART);
   }
 
   get #hasDead(): boolean {
-    const { firstNumber, lastNumber } = this.#file;
+    const { firstNumber, lastNumber } = this.#segments;
     return firstNumber < lastNumber && this.#liveIn(firstNumber) === 0;
   }
   /** Deletes the leading segments that hold no live data. */
   #deleteDead(): void {
-    const file = this.#file;
-    let first = file.firstNumber;
-    while (first < file.lastNumber && this.#liveIn(first) === 0) first++;
-    const isWorthRotating = first === file.lastNumber && file.lastBytes > DEAD_UNITS_MIN * file.unitBytes;
-    if (isWorthRotating && file.hasFreeSlot && !file.isBusy && this.#liveIn(first) === 0) {
-      file.beginSegment();
+    let first = this.#segments.firstNumber;
+    while (first < this.#segments.lastNumber && this.#liveIn(first) === 0) first++;
+    const isWorthRotating = first === this.#segments.lastNumber &&
+      this.#segments.lastBytes > DEAD_UNITS_MIN * this.#unitBytes;
+    if (isWorthRotating && this.#segments.hasFreeSlot && !this.#rotation.isBusy && this.#liveIn(first) === 0) {
+      this.#rotation.beginSegment();
       first++;
     }
-    if (first === file.firstNumber) return;
-    file.space.copiedBytes = 0;
-    file.deleteBefore(first, file.space.isAmple ? DELETED_BYTES_MAX : URGENT_DELETED_BYTES_MAX);
+    if (first === this.#segments.firstNumber) return;
+    this.#space.copiedBytes = 0;
+    this.#rotation.deleteBefore(first, this.#space.isAmple ? DELETED_BYTES_MAX : URGENT_DELETED_BYTES_MAX);
   }
   /** Number of keys and replication log entries that have their last full state in the segment. */
   #liveIn(number: number): number {
@@ -237,54 +255,54 @@ export class Compaction {
   /** Begins a round, unless there is nothing to gain. */
   #begin(): boolean {
     if (this.#isWaiting) return false;
-    const file = this.#file;
     const { dataBytes } = this.#engine;
     this.#dataBytesMax = Math.max(this.#dataBytesMax, dataBytes);
     if (this.#hasFreedEnough) this.#end = 0;
-    if (file.firstNumber >= this.#end) {
+    if (this.#segments.firstNumber >= this.#end) {
       this.#otherBytes = Math.max(0, this.#writtenBytes - this.#dataBytesMax - this.#packing.savedBytes);
-      if (file.isBusy || !this.#isWorthIt) return false;
+      if (this.#rotation.isBusy || !this.#isWorthIt) return false;
       this.start(false);
       // Let the replication logs be trimmed first, so that their entries needn't be copied.
-      if (file.isFull) return false;
+      if (this.#condition.isFull) return false;
     }
-    const last = Math.min(this.#end, file.firstNumber + this.#roundSize);
-    let end = file.firstNumber + 1;
+    const last = Math.min(this.#end, this.#segments.firstNumber + this.#roundSize);
+    let end = this.#segments.firstNumber + 1;
     // Leave half of the free space for concurrent client writes.
-    for (let room = file.space.freeBytes / 2; end < last && (room -= file.bytesOf(end)) > 0;) end++;
+    for (let room = this.#space.freeBytes / 2; end < last && (room -= this.#segments.bytesOf(end)) > 0;) end++;
     this.#copying = this.#copy(end);
     return true;
   }
   /** True if compaction can stop early. The log entries and hot keys in newer segments will soon be superseded. */
   get #hasFreedEnough(): boolean {
-    const { space, bytes, damage } = this.#file;
-    return !this.#isRequested && damage === undefined && space.isAmple && bytes < ENOUGH_FACTOR * this.#neededBytes;
+    const { bytes, damage } = this.#segments;
+    return !this.#isRequested && damage === undefined && this.#space.isAmple &&
+      bytes < ENOUGH_FACTOR * this.#neededBytes;
   }
   get #isWorthIt(): boolean {
-    const { space, bytes, unitBytes, problem } = this.#file;
+    const { bytes } = this.#segments;
+    const { problem } = this.#condition;
     if (problem !== undefined) return false;
-    const gainMin = space.marginBytes * FREED_PART;
+    const gainMin = this.#space.marginBytes * FREED_PART;
     const hasShrunk = this.#dataBytesMax - this.#engine.dataBytes > gainMin;
-    if (space.availableBytes < this.#requiredBytes && !hasShrunk) return false;
-    if (this.#file.damage !== undefined) return true;
-    if (space.isFull) return hasShrunk || bytes - this.#writtenBytes > gainMin;
-    return bytes > Math.max(2 * this.#neededBytes, FILE_UNITS_MIN * unitBytes);
+    if (this.#space.availableBytes < this.#requiredBytes && !hasShrunk) return false;
+    if (this.#segments.damage !== undefined) return true;
+    if (this.#space.isFull) return hasShrunk || bytes - this.#writtenBytes > gainMin;
+    return bytes > Math.max(2 * this.#neededBytes, FILE_UNITS_MIN * this.#unitBytes);
   }
 
   /** Replaces the segments before `end`. */
   *#copy(end: number): Generator<void> {
     const isCompacted = new Uint8Array(256);
-    for (let number = this.#file.firstNumber; number < end; number++) isCompacted[slotOfSegment(number)] = 1;
-    const { space, unitBytes } = this.#file;
+    for (let number = this.#segments.firstNumber; number < end; number++) isCompacted[slotOfSegment(number)] = 1;
     // A collection can be far larger than the segment in which it began.
-    if (space.freeBytes < this.#file.bytes) {
-      let bytes = unitBytes;
+    if (this.#space.freeBytes < this.#segments.bytes) {
+      let bytes = this.#unitBytes;
       yield* this.#visit(isCompacted, ({ encodings, keyspace }, id) => {
         const type = keyspace.records.typeOf(id);
         // The head of a list says little about the rest, and its chunks are few.
         bytes += encodings.bytesOf(id, type, type === KeyType.List ? 0 : SAMPLES) + encodings.savedBytesOf(id);
       });
-      if (bytes > space.availableBytes) return this.#giveUp(bytes);
+      if (bytes > this.#space.availableBytes) return this.#giveUp(bytes);
     }
     const cold: ColdKeys = new Map();
     const large: [Dataset, Uint8Array][] = [];
@@ -333,7 +351,7 @@ export class Compaction {
           if (isCompacted[records.segmentOf(id)] !== 1) return;
           if (records.isCold(id)) {
             if (Math.floor(records.addressOf(id) / REGION_BYTES) !== region) return;
-            if (!isFetched) this.#file.prefetch(region * REGION_BYTES, REGION_BYTES);
+            if (!isFetched) this.#addresses.prefetch(region * REGION_BYTES, REGION_BYTES);
             isFetched = true;
           }
           this.#copyKey(dataset, id);

@@ -1,20 +1,23 @@
 /**
  * Manages the data file: loads it at startup, writes the changes of each tick, and keeps it small.
  *
- *     data types -- Changes --> ChangeBuffer -- commit --> DataFile            while the engine runs
- *     data types <-- ChangeReader <-- load ---------------- DataFile           at the start
+ *     data types -- Changes --> ChangeBuffer -- commit --> BatchWriter         while the engine runs
+ *     data types <-- ChangeReader <-- load ---------------- FileLoader         at the start
  *
  * A file of an earlier version is copied to the current form, and kept as `FILE.backup`.
  */
 import type { DiskHealth } from "../../../effects/replica_datastore.ts";
 import type { FileSystem } from "../../../system/file_system.ts";
 import { type Logger, messageOf } from "../../../system/logger.ts";
+import type { BatchWriter, Synchronous } from "./batch_writer.ts";
 import type { Contents } from "./contents.ts";
+import type { FileCondition } from "./file_condition.ts";
+import type { SegmentChain } from "./segment_chain.ts";
 import { StoredLogs } from "./stored_logs.ts";
 import type { ChangeBuffer } from "./change_buffer.ts";
 import { ChangeReader } from "./change_reader.ts";
 import { Compaction } from "./compaction.ts";
-import { DataFile, type Synchronous } from "./data_file.ts";
+import { DataFile } from "./data_file.ts";
 import type { DiskSpace } from "./disk_space.ts";
 import { OldDatabase } from "./migration.ts";
 import type { NodeChanges } from "./node_changes.ts";
@@ -38,6 +41,11 @@ export interface EngineFileOptions {
 }
 
 export class EngineFile {
+  readonly path: string;
+  readonly space: DiskSpace;
+  readonly segments: Pick<SegmentChain, "bytes" | "firstNumber" | "lastNumber">;
+  readonly condition: Readonly<Pick<FileCondition, "isFull" | "isBehind" | "problem">>;
+  readonly writer: Pick<BatchWriter, "hasChanges">;
   readonly logs: StoredLogs;
   readonly repair: Repair;
   readonly syncs: RequestedSyncs;
@@ -64,16 +72,22 @@ export class EngineFile {
       const startedAt = engine.clock.now();
       return () => this.fsyncUs.record(1000 * (engine.clock.now() - startedAt));
     });
+    this.path = this.#data.path;
+    this.space = this.#data.space;
+    this.segments = this.#data.segments;
+    this.condition = this.#data.condition;
+    this.writer = this.#data.writer;
     const { records } = engine.parts;
-    records.file = this.#data;
+    records.file = this.#data.addresses;
     records.addElements = (database, id, state) => this.#addElements(database, id, state);
-    records.lacksRoom = (bytes) => this.#changes.isRecording && !this.isFull && engine.eviction.keepsValuesCold(bytes);
+    records.lacksRoom = (bytes) =>
+      this.#changes.isRecording && !this.condition.isFull && engine.eviction.keepsValuesCold(bytes);
     this.logs = new StoredLogs(nodeChanges, this.#data);
     this.repair = new Repair(this.#data, options.logger);
-    this.syncs = new RequestedSyncs(this.#data, engine.clock);
+    this.syncs = new RequestedSyncs(this.#data.writer, engine.clock);
     this.#compaction = new Compaction(engine, this.#data, this.logs, this.repair);
-    this.#data.onSegment = () => this.#recordNode();
-    this.#data.countKeys = () => engine.keyCount;
+    this.#data.rotation.onSegment = () => this.#recordNode();
+    this.#data.rotation.countKeys = () => engine.keyCount;
   }
   /** Reads back the elements of a value that was only in the file. Changes nothing that clients see. */
   #addElements(database: number, id: number, state: Uint8Array): void {
@@ -97,36 +111,14 @@ export class EngineFile {
 
   /** When writes are fsynced (`data_store_sync`). */
   get synchronous(): Synchronous {
-    return this.#data.synchronous;
+    return this.#data.writer.synchronous;
   }
   set synchronous(level: Synchronous) {
-    this.#data.synchronous = level;
+    this.#data.writer.synchronous = level;
     this.logs.setDurable(level === "full");
   }
-  get path(): string {
-    return this.#data.path;
-  }
-  get bytes(): number {
-    return this.#data.bytes;
-  }
-  get isFull(): boolean {
-    return this.#data.isFull;
-  }
-  get space(): DiskSpace {
-    return this.#data.space;
-  }
-  get problem(): string | undefined {
-    return this.#data.problem;
-  }
-  get hasChanges(): boolean {
-    return this.#data.hasChanges;
-  }
-  /** Changes of an earlier tick aren't in the file yet. */
-  get isBehind(): boolean {
-    return this.#data.isBehind;
-  }
   get health(): DiskHealth {
-    const { problem, isBehind, syncingSince } = this.#data;
+    const { condition: { problem, isBehind }, syncingSince } = this.#data;
     return {
       failure: problem ?? (isBehind ? "it has no space left" : undefined),
       writes: this.#writes,
@@ -139,8 +131,8 @@ export class EngineFile {
   /** Fills the engine. Throws if the file is damaged. */
   load(): void {
     this.#fill();
-    this.#loadedBytes = this.bytes;
-    const reason = this.logs.revokeUnsafeVotes(this.#data.checkSeal());
+    this.#loadedBytes = this.segments.bytes;
+    const reason = this.logs.revokeUnsafeVotes(this.#data.loader.checkSeal());
     if (reason !== undefined) {
       this.#logger.notice(
         "{file} may be missing recent writes: {doubt}. This node has no vote until it has caught up with the other racks",
@@ -150,9 +142,9 @@ export class EngineFile {
     this.logs.setDurable(this.synchronous === "full");
     // An earlier version may have stopped before it had written the beginning of the last segment. Files of such
     // versions have no cluster map.
-    if (this.#data.firstNumber < this.#data.lastNumber && this.logs.map.length === 0) this.#recordNode();
+    if (this.segments.firstNumber < this.segments.lastNumber && this.logs.map.length === 0) this.#recordNode();
     try {
-      this.#data.commit();
+      this.#data.writer.commit();
     } catch {
       // The changes wait, as those of any tick do, and nothing is acknowledged meanwhile.
     }
@@ -171,7 +163,7 @@ export class EngineFile {
         megabytes: Math.ceil(all / MB),
       });
     };
-    if (this.#data.isOld) this.#migrate();
+    if (this.#data.loader.isOld) this.#migrate();
     else this.#read(report);
     // Copies that were interrupted start over.
     this.#engine.staging?.removal.clear();
@@ -187,18 +179,18 @@ export class EngineFile {
   }
   /** Empties the engine, and fills it again. */
   reload(): void {
-    this.#data.commit();
+    this.#data.writer.commit();
     this.#changes.isRecording = false;
     this.#engine.clear();
     this.#fill();
   }
   #read(report: (done: number, all: number) => void): void {
     const reader = new ChangeReader(this.#engine, this.logs);
-    const { fileBytes, expectedKeys } = this.#data;
+    const { fileBytes, expectedKeys } = this.#data.loader;
     this.#engine.dataset(0).index.reserve(expectedKeys);
     let done = 0;
     const cut = this.#engine.expiry.ignoreDuring(() =>
-      this.#data.load((batch, start, end, place) => {
+      this.#data.loader.load((batch, start, end, place) => {
         reader.read(batch, start, end, place);
         while (this.#engine.defragmentation.step());
         report(done += end - start, fileBytes);
@@ -214,23 +206,23 @@ export class EngineFile {
       // SQLite removes its other files when it is closed, unless the database was renamed.
       using old = new OldDatabase(this.path);
       old.copyTo(this.#engine, this.logs, () => {
-        if (this.#changes.out.length > MIGRATED_BYTES) this.#data.commit();
+        if (this.#changes.out.length > MIGRATED_BYTES) this.#data.writer.commit();
       });
     });
-    this.#data.commit();
-    const backup = this.#data.replaceOld();
+    this.#data.writer.commit();
+    const backup = this.#data.loader.replaceOld();
     this.#logger.notice("converted {file}; the old file is {backup}", { file: this.path, backup });
   }
 
   // ---- Ticks
   /** Writes the changes of the tick. If it throws, they stay buffered for the next commit. */
   commit(): void {
-    if (!this.hasChanges) return;
+    if (!this.writer.hasChanges) return;
     this.logs.use();
     const { clock } = this.#engine;
     const dueAt = clock.now() + this.#changes.out.length / WRITE_RATE_MIN;
     try {
-      this.#data.commit();
+      this.#data.writer.commit();
     } finally {
       this.syncs.resume();
     }
@@ -247,7 +239,7 @@ export class EngineFile {
     const now = this.#engine.clock.now();
     this.#data.maintain(now);
     this.syncs.resume();
-    if (this.problem === undefined) this.repair.run(now);
+    if (this.condition.problem === undefined) this.repair.run(now);
     this.#compaction.run();
   }
   /** While old segments are replaced: the time until `maintain` should continue, in ms. */
@@ -257,7 +249,7 @@ export class EngineFile {
   /** Starts a compaction of all segments, regardless of how much space it frees. */
   compact(): void {
     this.logs.use();
-    this.#data.commit();
+    this.#data.writer.commit();
     this.#compaction.start(true);
   }
   close(): Promise<void> {
@@ -269,12 +261,12 @@ export class EngineFile {
     return this.#data.close();
   }
   #finish(): void {
-    if (this.problem !== undefined) return;
+    if (this.condition.problem !== undefined) return;
     if (this.#changes.isEmpty) {
       this.#compaction.finishRepair();
       this.logs.setDurable(true);
-      this.#data.commit();
+      this.#data.writer.commit();
     }
-    this.#data.finish(this.bytes !== this.#loadedBytes);
+    this.#data.finish(this.segments.bytes !== this.#loadedBytes);
   }
 }

@@ -13,6 +13,8 @@ import { damagedPath } from "../../../system/data_file_names.ts";
 import type { Logger } from "../../../system/logger.ts";
 import type { FileDamage } from "./damage.ts";
 import type { DataFile } from "./data_file.ts";
+import type { FileCondition } from "./file_condition.ts";
+import type { SegmentChain } from "./segment_chain.ts";
 
 /** The scrub reads this much (`FileSystem.unitBytes`) at a time: about 1 MB a second. */
 const STEP_UNITS = 1 / 4;
@@ -30,7 +32,10 @@ export interface RepairHost {
 
 export class Repair {
   host: RepairHost | undefined;
-  readonly #file: DataFile;
+  readonly #path: string;
+  readonly #unitBytes: number;
+  readonly #segments: SegmentChain;
+  readonly #condition: FileCondition;
   readonly #logger: Logger;
   #scrub: Generator<void> | undefined;
   /** When the next scrub step is due, in monotonic ms. Undefined at startup, when all files have just been read. */
@@ -39,18 +44,21 @@ export class Repair {
   readonly #unreadableKeys = new Set<string>();
 
   constructor(file: DataFile, logger: Logger) {
-    this.#file = file;
+    this.#path = file.path;
+    this.#unitBytes = file.unitBytes;
+    this.#segments = file.segments;
+    this.#condition = file.condition;
     this.#logger = logger;
-    file.onLoss = (damage, isFatal) => {
-      if (file.isAbandoned || !(isFatal || this.host?.hasReplicas())) return;
-      file.abandon(damage);
+    this.#condition.onLoss = (damage, isFatal) => {
+      if (this.#condition.isAbandoned || !(isFatal || this.host?.hasReplicas())) return;
+      this.#condition.abandon(damage);
       this.host?.onAbandoned(damage);
     };
   }
 
   /** What an operator should know; undefined while no damage is known. */
   get status(): string | undefined {
-    const { damage } = this.#file;
+    const { damage } = this.#segments;
     if (damage === undefined) return undefined;
     return this.#unreadableKeys.size === 0
       ? `${damage.message}; rewriting it from memory`
@@ -61,11 +69,11 @@ export class Repair {
   run(now: number): void {
     this.#scrubAt ??= now + PASS_PAUSE_MS;
     if (now >= this.#scrubAt) {
-      this.#scrub ??= this.#file.scrub(STEP_UNITS * this.#file.unitBytes);
+      this.#scrub ??= this.#segments.scrub(STEP_UNITS * this.#unitBytes);
       if (this.#scrub.next().done) this.#scrub = undefined;
       this.#scrubAt = now + (this.#scrub === undefined ? PASS_PAUSE_MS : STEP_PAUSE_MS);
     }
-    const { damage, path: file } = this.#file;
+    const [{ damage }, file] = [this.#segments, this.#path];
     if (damage === this.#reported) return;
     this.#reported = damage;
     if (damage !== undefined) return this.#logger.error("{status}", { status: this.status! });
@@ -77,7 +85,7 @@ export class Repair {
   noteUnreadable(database: number, name: Uint8Array): void {
     const key = JSON.stringify(decode(name));
     const keys = this.#unreadableKeys;
-    if (this.#file.isAbandoned || keys.size === LOGGED_KEYS_MAX || keys.has(database + key)) return;
+    if (this.#condition.isAbandoned || keys.size === LOGGED_KEYS_MAX || keys.has(database + key)) return;
     keys.add(database + key);
     this.#logger.error("the value of {key} in database {database} is unreadable: overwrite or delete the key", {
       key,

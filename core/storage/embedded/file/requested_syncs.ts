@@ -2,9 +2,9 @@
  * The fsyncs that clients ask for. They run in the background, one at a time, and those that wait share the next one.
  */
 import type { Clock } from "../../../system/clock.ts";
-import type { DataFile } from "./data_file.ts";
+import type { BatchWriter } from "./batch_writer.ts";
 
-type SyncedFile = Pick<DataFile, "hasChanges" | "syncWritten">;
+type SyncedFile = Pick<BatchWriter, "hasChanges" | "syncWritten">;
 
 export class RequestedSyncs {
   /** When the last successful save ended, in Unix ms. */

@@ -20,8 +20,11 @@ import {
   type StoredReplica,
   WITHOUT_VOTE,
 } from "../../../effects/replica_datastore.ts";
+import type { BatchWriter } from "./batch_writer.ts";
 import { FileDamage } from "./damage.ts";
-import { type DataFile, slotOfAddress } from "./data_file.ts";
+import type { DataFile } from "./data_file.ts";
+import { type FileAddresses, slotOfAddress } from "./file_addresses.ts";
+import type { FileCondition } from "./file_condition.ts";
 import type { NodeChanges } from "./node_changes.ts";
 import type { Provenance } from "./seal.ts";
 import { joinEntry } from "./shared_values.ts";
@@ -94,7 +97,9 @@ export class StoredLogs {
   /** The logs that running replicas have in memory. Compaction copies their entries from there. */
   readonly #inMemory = new Map<number, LogPosition>();
   readonly #changes: NodeChanges;
-  readonly #file: DataFile;
+  readonly #writer: BatchWriter;
+  readonly #addresses: FileAddresses;
+  readonly #condition: FileCondition;
   readonly #out = new ByteWriter(1024);
   /** Number of entries in each segment of the file, by its slot. */
   readonly #live = new Int32Array(256);
@@ -106,7 +111,9 @@ export class StoredLogs {
 
   constructor(changes: NodeChanges, file: DataFile) {
     this.#changes = changes;
-    this.#file = file;
+    this.#writer = file.writer;
+    this.#addresses = file.addresses;
+    this.#condition = file.condition;
   }
 
   /** The replica sets that have a log. */
@@ -120,7 +127,7 @@ export class StoredLogs {
   set map(map: Uint8Array) {
     if (map.length > 0) this.create(MAP, this.#isMapCopied ? MapMark.Copied : MapMark.Sealed, map);
     else this.delete(MAP);
-    this.#file.flushTick();
+    this.#writer.flushTick();
   }
   /** False if the map comes from copied files, so that its vote may be outdated (`MapStore.isDurable`). */
   get isMapDurable(): boolean {
@@ -147,7 +154,7 @@ export class StoredLogs {
       return { state: readState(log.state).state, after: log.after, entries };
     } catch (error) {
       if (!(error instanceof FileDamage)) throw error;
-      this.#file.onLoss?.(error, true);
+      this.#condition.onLoss?.(error, true);
       return undefined;
     }
   }
@@ -159,21 +166,21 @@ export class StoredLogs {
       const bytes = this.#read(address);
       return { bytes, start: 0, end: bytes.length };
     } catch (error) {
-      if (error instanceof FileDamage) this.#file.onLoss?.(error, true);
+      if (error instanceof FileDamage) this.#condition.onLoss?.(error, true);
       throw error;
     }
   }
   #read(address: number): Uint8Array {
-    const bytes = this.#file.readBytes(Math.abs(address));
+    const bytes = this.#addresses.readBytes(Math.abs(address));
     return address > 0
       ? bytes
-      : joinEntry(bytes, (distance, length) => this.#file.readShared(-address - distance, length));
+      : joinEntry(bytes, (distance, length) => this.#addresses.readShared(-address - distance, length));
   }
 
   saveState(replicaSet: number, state: ReplicaState): void {
     const log = this.#logs.get(replicaSet);
     // Others rely on the keys that a log begins with. Without its first state, the replica would seem to have none.
-    if (log === undefined) this.#file.flushTick();
+    if (log === undefined) this.#writer.flushTick();
     this.create(replicaSet, log?.after ?? 0, this.#encode(state));
   }
   #encode(state: ReplicaState): Uint8Array {
@@ -212,7 +219,7 @@ export class StoredLogs {
     for (const stored of this.#states()) {
       if (stored.isDurable === isDurable) continue;
       this.saveState(stored.replicaSet, stored.state);
-      this.#file.flushTick();
+      this.#writer.flushTick();
     }
   }
   /** To be called before changes are committed. */
@@ -232,12 +239,12 @@ export class StoredLogs {
     this.#changes.logState(replicaSet, after, state);
     if (!this.#isInUse || this.#isSealed) return;
     this.#isSealed = true;
-    this.#file.sealTick();
+    this.#writer.sealTick();
   }
   /** Appends the entry `bytes[start, end)`, or replaces the entry at `position`. */
   saveEntry(replicaSet: number, position: number, bytes: Uint8Array, start = 0, end: number = bytes.length): void {
     const index = this.#changes.logEntry(replicaSet, position, bytes, start, end);
-    this.restoreEntry(replicaSet, position, this.#file.addressOf(Math.abs(index)), index < 0);
+    this.restoreEntry(replicaSet, position, this.#addresses.addressOf(Math.abs(index)), index < 0);
   }
   /** Keeps only the entries at positions `(after, end]`. */
   trim(replicaSet: number, after: number, end: number): void {

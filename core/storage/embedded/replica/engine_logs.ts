@@ -101,7 +101,7 @@ export abstract class EngineLogs implements EmbeddedReplicas {
 
   commit(): boolean {
     this.#parts.commit();
-    return this.#parts.engine.file?.isBehind !== true;
+    return this.#parts.engine.file?.condition.isBehind !== true;
   }
 
   deleteLogs(except?: ReadonlySet<number>): void {

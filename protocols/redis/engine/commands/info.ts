@@ -33,7 +33,7 @@ const sections: Readonly<Record<string, (engine: Engine, call: Call) => readonly
     `rdb_last_bgsave_status:${file?.syncs.hasSaveFailed ? "err" : "ok"}`,
     `aof_enabled:${file === undefined ? 0 : 1}`,
     `aof_rewrite_in_progress:${file?.compactionPauseMs === undefined ? 0 : 1}`,
-    ...file === undefined ? [] : [`aof_current_size:${file.bytes}`],
+    ...file === undefined ? [] : [`aof_current_size:${file.segments.bytes}`],
   ],
   Keyspace: ({ datasets }) =>
     datasets.filter(({ index }) => index.size() > 0).map(({ number, index }) =>

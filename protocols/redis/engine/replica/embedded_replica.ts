@@ -374,7 +374,7 @@ export class EmbeddedReplica extends EngineReplica {
   #refusalOf(request: Request): string | undefined {
     const { engine, executor } = this.#parts;
     const isRefused = engine.lacksRoom(request.end - request.start) && executor.refuse(request);
-    if (isRefused) return executor.refusalText(engine.file?.problem);
+    if (isRefused) return executor.refusalText(engine.file?.condition.problem);
     return databasesRefusal(request, this.#range);
   }
   /** Sets the reply to this error, or to OK. */

@@ -60,6 +60,8 @@ testDataStore("EmbeddedDataStore", () => makeStore(new SimClock(), silentLogger,
 /** In place of the file of an engine. */
 class StubFile {
   readonly path = "node.db";
+  readonly condition = this;
+  readonly writer = this;
   readonly space = { usableBytes: Infinity };
   isFull = false;
   problem: string | undefined;

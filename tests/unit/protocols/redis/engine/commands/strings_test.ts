@@ -59,9 +59,9 @@ Deno.test("a small change of a long string adds little to the file, and survives
   for (const line of ["SETRANGE b 99999 x", "BITOP NOT t b", `PFADD p ${elements(0, 5000)}`]) redis.run(line);
   for (let i = 0; i < 1500; i++) redis.run(`PFADD sparse ${i}`);
   for (const line of ["BITFIELD b INCRBY i13 77 5 SET u8 #100005 1", "BITOP NOT t b", "PFADD q a b", "PFMERGE p q"]) {
-    const before = redis.engine.file!.bytes;
+    const before = redis.engine.file!.segments.bytes;
     redis.run(line);
-    assert(redis.engine.file!.bytes - before < 600, line);
+    assert(redis.engine.file!.segments.bytes - before < 600, line);
   }
   const read = (redis: EmbeddedRedis) => ["b", "t", "p", "sparse"].map((key) => valueOf(redis, key));
   const expected = read(redis);

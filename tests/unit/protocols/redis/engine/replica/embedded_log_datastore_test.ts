@@ -19,15 +19,16 @@ Deno.test("commit() returns false while the changes wait to be written", async (
   const { engine, logDatastore } = subject;
   const replica = logDatastore.openReplica(range);
   const space = { usableBytes: Infinity };
-  const file = { space, isBehind: false, isFull: false, hasChanges: true, commit() {}, close() {} };
+  const condition = { isBehind: false, isFull: false };
+  const file = { space, condition, writer: { hasChanges: true }, commit() {}, close() {} };
   Object.defineProperty(engine, "file", { value: file });
   assertEquals([run(replica, "SET", "a", 1), logDatastore.commit()], ["+OK", true]);
   file.commit = () => {
-    file.isBehind = true;
+    condition.isBehind = true;
     throw new Error("disk I/O error");
   };
   assertEquals([run(replica, "SET", "a", 2), logDatastore.commit(), logDatastore.commit()], ["+OK", false, false]);
-  file.commit = () => void (file.isBehind = false);
+  file.commit = () => void (condition.isBehind = false);
   assertEquals([run(replica, "GET", "a"), logDatastore.commit()], ["$1\r\n2", true]);
 });
 
