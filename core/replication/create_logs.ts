@@ -13,7 +13,8 @@ import type { LogLinks } from "./messages/log_links.ts";
 import type { ReplicationOptions, ReplicationParts } from "./replication_parts.ts";
 import { reportClock, reportDiscarded } from "./reports/log_reports.ts";
 import { ProtocolLevel } from "./messages/protocol_level.ts";
-import { RunningLogs, type RunningLogsOptions } from "./running_logs.ts";
+import { RunningLogs } from "./running_logs.ts";
+import type { RunningLogsOptions } from "./running/options.ts";
 
 /** What the running logs need from their owner. The results of the methods change with the ring. */
 export interface LogsOwner extends Pick<RunningLogsOptions, "sourceOf">, Pick<KeyRange, "logsEvent"> {
@@ -80,7 +81,7 @@ export function createRunningLogs(
         logsEvent: owner.logsEvent,
         dropsEvent() {
           parts.messages?.onEvent();
-          return logs.coordinatorOf(id)?.replica?.isPrimary !== true;
+          return logs.table.coordinatorOf(id)?.replica?.isPrimary !== true;
         },
       }),
     timings,
@@ -107,10 +108,12 @@ export function createRunningLogs(
     onDiscarded: (ids) => reportDiscarded(ids, parts.logger),
     onMayDiffer: parts.onMayDiffer,
     onClockChange: (peer, ms, isFar) => reportClock(peers.describe(peer).name, ms, isFar, parts.logger),
-    isError: (bytes, start, end) => protocol.isError(bytes, start, end),
-    lateForm: (effect) => protocol.lateEffects?.lateForm(effect) ?? effect,
-    keysOf: (effect) => protocol.lateEffects?.keysOf(effect) ?? [],
-    isFull: (error) => protocol.readOutage(error)?.kinds === Kinds.Writes,
+    protocol: {
+      isError: (bytes, start, end) => protocol.isError(bytes, start, end),
+      lateForm: (effect) => protocol.lateEffects?.lateForm(effect) ?? effect,
+      keysOf: (effect) => protocol.lateEffects?.keysOf(effect) ?? [],
+      isFull: (error) => protocol.readOutage(error)?.kinds === Kinds.Writes,
+    },
   });
   return logs;
 }

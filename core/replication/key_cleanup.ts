@@ -86,7 +86,7 @@ export class KeyCleanup {
     const logOf = this.#routing.logOfName;
     const { commands, hasMore } = findRemovals(
       this.#parts.datastore!,
-      (key) => runningLogs.coordinatorOf(logOf(key))?.replica,
+      (key) => runningLogs.table.coordinatorOf(logOf(key))?.replica,
     );
     // If more keys have expired, submit the next batch shortly after this one is answered, instead of waiting for the
     // next periodic call. Only the latest batch schedules a successor, so that the chains of batches don't multiply.
@@ -94,7 +94,7 @@ export class KeyCleanup {
     const next = () => void (batch === this.#removalBatches && this.logRemovedKeys(runningLogs));
     let unanswered = commands.length;
     const sink = {
-      replied: () => void (--unanswered === 0 && hasMore && runningLogs.after(SLICE_MS, next)),
+      replied: () => void (--unanswered === 0 && hasMore && runningLogs.node.after(SLICE_MS, next)),
       failed() {},
     };
     for (const [key, command] of commands) this.#router.submit(logOf(key), command, 0, sink);

@@ -156,7 +156,7 @@ export class LogManager {
   // ---- The steps of a ring change, in order
   /** Holds new client requests, except those for the logs `kept`. Undefined resumes all requests. */
   pause(kept: readonly number[] | undefined): void {
-    if (this.running !== undefined) this.running.isChangingRing = kept !== undefined;
+    if (this.running !== undefined) this.running.node.isChangingRing = kept !== undefined;
     if (kept === this.#exempt || (kept?.length === 0 && this.#exempt?.length === 0)) return;
     this.#exempt = kept;
     const ids = new Set(kept);
@@ -172,13 +172,13 @@ export class LogManager {
     const peers = new Set(participants.map((identity) => this.#links.numberOf(identity)));
     const promotes = promotesLearners(this.#reconfigurator.config, config);
     const needs = (peer: number, isLearner: boolean) => peers.has(peer) && (promotes || !isLearner);
-    return this.running.findEnds(config.kept ?? [], { needs, isForced });
+    return this.running.ending.findEnds(config.kept ?? [], { needs, isForced });
   }
   /** Freezes the logs that await a decision, or unfreezes them if the change was aborted. */
   freeze(): void {
     const { frozenLogs } = this.#reconfigurator;
     if (this.running === undefined) return;
-    this.running.freeze(frozenLogs ?? []);
+    this.running.ending.freeze(frozenLogs ?? []);
     this.#restartsAtFreeze = frozenLogs && this.#parts.datastore!.restarts;
     if (frozenLogs !== undefined) return;
     this.#parts.datastore!.deleteLogs(new Set(this.#routing.ids));
@@ -196,9 +196,9 @@ export class LogManager {
     // cancellation. Those logs have dropped messages, so the links are reset below.
     const wasThawed = transition.complete?.some(({ id }) => ids.includes(id));
     this.#keepLastEntries(transition, ids);
-    this.moved.add(this.running?.keep(new Set(ids)) ?? []);
+    this.moved.add(this.running?.table.keep(new Set(ids)) ?? []);
     this.#movesBy = undefined;
-    this.running?.freeze([]);
+    this.running?.ending.freeze([]);
     this.#restartsAtFreeze = undefined;
     this.#routing.enter(config, transition.last, topology, ids);
     this.#peers.update([this.#reconfigurator.desired.listed, topology], true);
@@ -242,14 +242,14 @@ export class LogManager {
     }
     const [logs, ids, { restarts }] = [this.running, this.#routing.ids, this.#parts.datastore!];
     const hasSameData = restarts === (this.#restartsAtFreeze ?? restarts) ||
-      complete?.every((end) => logs!.endsAt(end));
+      complete?.every((end) => logs!.ending.endsAt(end));
     if (!isPrepared || !hasSameData) return () => undefined;
     return findInitialKeys(topology, {
       phase: last.phase,
       topology: before,
       isComplete: (set) =>
-        logs === undefined || (complete?.some(({ id }) => id === ids[set]) ?? logs.isComplete(ids[set]!)),
-      changedKeys: (set) => logs!.changedKeys(ids[set]!),
+        logs === undefined || (complete?.some(({ id }) => id === ids[set]) ?? logs.table.isComplete(ids[set]!)),
+      changedKeys: (set) => logs!.table.changedKeys(ids[set]!),
     });
   }
   /** Keeps what WATCH and feeds need of the logs that end, if this node has frozen them for this very change. */
@@ -257,13 +257,13 @@ export class LogManager {
     const [logs, { number }, { ids }] = [this.running, this.#reconfigurator.config, this.#routing];
     // A forced change skips a number, and may lose writes.
     if (logs === undefined || !isPrepared || number !== last.number + 1) return;
-    const ended = complete.filter((end) => !next.includes(end.id) && logs.endsAt(end)).map(({ id }) => ({
+    const ended = complete.filter((end) => !next.includes(end.id) && logs.ending.endsAt(end)).map(({ id }) => ({
       id,
-      log: logs.coordinatorOf(id)!.replica!.log,
+      log: logs.table.coordinatorOf(id)!.replica!.log,
       keys: KeySelection.of(this.#parts.partitioner, before.replicaSets, (set) => ids[set.id] === id),
     }));
     this.ended!.add(number, ended, { from: ids, to: next });
-    logs.after(ENDED_LOGS_MS, () => this.ended!.forget(number));
+    logs.node.after(ENDED_LOGS_MS, () => this.ended!.forget(number));
   }
   #startLogs(
     config: ClusterConfig,
@@ -288,7 +288,7 @@ export class LogManager {
       this.running.usePeers(this.#routing.homePeers);
       this.running.use(logs, keys);
     }
-    for (const peer of this.#peers.refusing) this.running.closed(peer);
+    for (const peer of this.#peers.refusing) this.running.input.closed(peer);
     this.#peers.askForStatuses(new Set(logs.map(membersOf).filter((peers) => !peers.includes(this.#self)).flat()));
     if (isMerging) this.#merge(new Map(logs.map(({ id, replicas }) => [id, replicas[0]!])));
   }
@@ -323,7 +323,7 @@ export class LogManager {
           return node && `${encodeURI(node.rack)} ${node.tokens[0]}`;
         },
         hasChanged: (watch, id, isIgnored) => {
-          const log = this.running?.coordinatorOf(id)?.replica?.log;
+          const log = this.running?.table.coordinatorOf(id)?.replica?.log;
           return log === undefined || ended.hasChanged(watch, id, log, isIgnored);
         },
         logOf: (token) => this.#routing.ids[this.#routing.topology.replicaSetOf(token).id]!,

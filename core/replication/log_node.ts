@@ -1,7 +1,7 @@
 /**
  * The types through which a replication log sees its node. A node runs one log for each key range, and all of them
- * share its clock, peer links, limits and counters. `LogNode` is the interface to these, and running_logs.ts implements
- * it.
+ * share its clock, peer links, limits and counters. `LogNode` is the interface to these, and running/log_host.ts
+ * implements it.
  *
  * Terms used in this file:
  * - A `peer` is a number by which this process refers to a node. Other nodes use different numbers.
@@ -25,6 +25,7 @@ import type { Reply } from "../pipeline/reply.ts";
 import type { KeyNames } from "./log/key_names.ts";
 import type { LogSizes } from "./log_sizes.ts";
 import type { Message } from "./messages/messages.ts";
+import type { RunningLogsLinks } from "./running_logs_links.ts";
 
 /** The replicas of one range. The replicas in each datacenter share a replication log. */
 export interface LogReplicaSet {
@@ -161,6 +162,18 @@ export interface ElectionHealth {
   bridges(peer: number, other: number): boolean;
 }
 
+/** What the logs need to know of the clients' protocol. */
+export interface LogProtocol {
+  /** True if the reply `bytes[start, end)` is an error. */
+  isError(bytes: Uint8Array, start: number, end: number): boolean;
+  /** Returns a form of the effect that doesn't fail when it arrives after newer changes of its keys. */
+  lateForm(effect: Effect): Effect;
+  /** Returns the keys that an effect reads or changes. */
+  keysOf(effect: Effect): readonly KeyName[];
+  /** True if the error means that the datastore was full, and so didn't execute the write. */
+  isFull(error: Reply): boolean;
+}
+
 /** The node-wide services that all replication logs of a node share: time, peers, limits and counters. */
 export interface LogNode {
   /** This node's number among its peers. */
@@ -176,6 +189,7 @@ export interface LogNode {
   readonly counters: LogCounters;
   readonly resyncThrottle: ResyncThrottle;
   readonly keys: KeyNames;
+  readonly protocol: LogProtocol;
   readonly datastoreMemory: DatastoreMemory | undefined;
   /** The time that all primaries of the node share for a backlog of evictions. */
   readonly evictionSlices: SpacedSlices;
@@ -200,12 +214,9 @@ export interface LogNode {
   understands(peer: number, level: number): boolean;
   /** Names a peer in errors. */
   describe(peer: number): Pick<Replica, "name" | "rack">;
-  /** Bytes queued for the peer. */
-  unsentBytes(peer: number): number;
-  /** Bytes written to the peer's link since startup. */
-  sentBytes(peer: number): number;
-  /** True while a large message to or from this peer delays all other messages. */
-  isTransferring(peer: number): boolean;
+  readonly links: Pick<RunningLogsLinks, "unsentBytes" | "sentBytes">;
+  /** The peers to or from which a large message delays all other messages. */
+  readonly transfers: { has(peer: number): boolean };
   /** True while the peer runs a long script that it has announced. */
   isPaused(peer: number): boolean;
   /** Lets a peer that is up be silent for `ms` without counting as down. */
@@ -225,12 +236,4 @@ export interface LogNode {
   readonly batchedOrigin: number;
   /** The total size of the client requests that await a reply, excluding blocked ones. */
   requestBytes: number;
-  /** True if the reply `bytes[start, end)` is an error. */
-  isError(bytes: Uint8Array, start: number, end: number): boolean;
-  /** Returns a form of the effect that doesn't fail when it arrives after newer changes of its keys. */
-  lateForm(effect: Effect): Effect;
-  /** Returns the keys that an effect reads or changes. */
-  keysOf(effect: Effect): readonly KeyName[];
-  /** True if the error means that the datastore was full, and so didn't execute the write. */
-  isFull(error: Reply): boolean;
 }

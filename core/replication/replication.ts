@@ -156,8 +156,8 @@ export class Replication {
       logEnds: (plan) => this.#logs.logEnds(plan),
       onFrozen: () => this.#logs.freeze(),
       pauseClients: (kept) => this.#logs.pause(kept),
-      isIdle: (kept) => kept.length > 0 ? this.#logs.running!.isIdle(kept) : parts.isIdle(),
-      hasPrimaries: (kept) => this.#logs.running?.hasPrimaries(kept) !== false,
+      isIdle: (kept) => kept.length > 0 ? this.#logs.running!.ending.isIdle(kept) : parts.isIdle(),
+      hasPrimaries: (kept) => this.#logs.running?.ending.hasPrimaries(kept) !== false,
       drain: async () => this.#isDatastoreStarted && await datastore!.scanKeys(undefined, 1),
       update: () => this.update(),
       enter: (transition) => this.#logs.enter(transition),
@@ -208,7 +208,8 @@ export class Replication {
     datastore.onAnswers = () => this.#logs.running?.wake();
     datastore.onExpired = () => void (this.#logs.running && this.#cleanup.logRemovedKeys(this.#logs.running));
     datastore.onMayDiffer = parts.onMayDiffer;
-    datastore.onPause = (ms, run) => this.#logs.running === undefined ? run() : this.#logs.running.pause(ms, run);
+    datastore.onPause = (ms, run) =>
+      this.#logs.running === undefined ? run() : this.#logs.running.heartbeats.pause(ms, run);
   }
 
   get version(): ClusterVersion {
@@ -406,7 +407,7 @@ export class Replication {
       hasAllKeys: this.#logs.running !== undefined && this.status.hasAllKeys,
       // Report the node as incomplete while it starts. Otherwise a ring change could begin, and would keep all clients
       // paused until the startup has finished.
-      isComplete: this.#hasStarted && isServing && this.#logs.running?.areComplete !== false,
+      isComplete: this.#hasStarted && isServing && this.#logs.running?.table.areComplete !== false,
       hasVotes: this.status.replicas.every(({ isLearner, log }) => isLearner || log.canVote),
       canLock: this.routing.canLock,
       hasRollback: this.#parts.datastore?.hasRollback === true,

@@ -77,7 +77,7 @@ export class RequestRouter {
   ): void {
     const logs = this.#logsFor(id);
     if (logs instanceof Failure) return sink.onFailure(target, logs);
-    const since = logs.coordinatorOf(id)!.lastWrite ?? { epoch: 0, position: 0 };
+    const since = logs.table.coordinatorOf(id)!.lastWrite ?? { epoch: 0, position: 0 };
     logs.submitBatched(id, this.#command.borrow(request, { since, hashes }), level, sink, target);
   }
   /** Runs a command in the log `id`, and calls `sink` exactly once. Returns the request id for `cancel`. */
@@ -89,16 +89,16 @@ export class RequestRouter {
   /** Fails if the log has ended since the request was planned, or is frozen for a ring change. */
   #logsFor(id: number): RunningLogs | Failure {
     const runningLogs = this.#logs.running;
-    const coordinator = runningLogs?.coordinatorOf(id);
+    const coordinator = runningLogs?.table.coordinatorOf(id);
     if (runningLogs === undefined || coordinator === undefined) return noLog;
     if (coordinator.isFrozen) return frozen;
     this.#links.scheduleFlush();
-    if (runningLogs.requestBytes > this.#options.requestBytesMax) this.#parts.onBusy(this);
+    if (runningLogs.node.requestBytes > this.#options.requestBytesMax) this.#parts.onBusy(this);
     return runningLogs;
   }
   /** True while too many bytes of requests await their replies, so that clients should be held back. */
   throttles(): boolean {
-    return this.#logs.running !== undefined && this.#logs.running.requestBytes > this.#options.requestBytesMax / 2;
+    return this.#logs.running !== undefined && this.#logs.running.node.requestBytes > this.#options.requestBytesMax / 2;
   }
   /** Unblocks a blocked command, even if a ring change has moved it to another log. */
   cancel(id: number, request: RequestId): void {
@@ -108,11 +108,11 @@ export class RequestRouter {
   }
   /** True if the local datastore can answer `dc_one` reads for this log. */
   readsHere(id: number): boolean {
-    return this.#logs.running?.coordinatorOf(id)?.readsHere === true;
+    return this.#logs.running?.table.coordinatorOf(id)?.readsHere === true;
   }
   /** True if this node has no replica of the log, and can reach its primary without waiting. */
   readsAtPrimary(id: number): boolean {
-    return this.#logs.running?.coordinatorOf(id)?.readsAtPrimary === true;
+    return this.#logs.running?.table.coordinatorOf(id)?.readsAtPrimary === true;
   }
   /** Calls `done` when `nodes` have all writes that were acknowledged before this call. */
   awaitLatestWrites(nodes: readonly number[], level: Consistency, done: (failure: Failure | undefined) => void): void {
@@ -120,7 +120,7 @@ export class RequestRouter {
     if (this.#logs.running === undefined) return done(noLog);
     if (this.#ring.isFrozen) return done(frozen);
     awaitLatestWrites(
-      this.#logs.running,
+      this.#logs.running.table,
       this.#routing.ids,
       this.#routing.topology,
       this.#peers.numberOf,
@@ -178,7 +178,7 @@ export class RequestRouter {
   /** Tells the peers that this node may be silent for `ms`, and then calls `run`. */
   pause(ms: number, run: () => void): void {
     if (this.#logs.running === undefined) run();
-    else this.#logs.running.pause(ms, run);
+    else this.#logs.running.heartbeats.pause(ms, run);
   }
   get canHandOver(): boolean {
     return this.#ring.canHandOver;

@@ -5,7 +5,7 @@ import type { Heartbeat, Message } from "./messages/messages.ts";
  * sockets; messages/log_links.ts implements it.
  *
  * Messages on one connection keep their order. When a connection between two nodes is replaced, in either direction,
- * both nodes call `RunningLogs.opened` before anything is sent or received on the new connection. Messages that were
+ * both nodes call `PeerInput.opened` before anything is sent or received on the new connection. Messages that were
  * still in flight on the old connection are lost or dropped.
  *
  * A peer is known by the number that this node gave it.

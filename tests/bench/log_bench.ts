@@ -70,9 +70,9 @@ const nodes: readonly RunningLogs[] = IDS.map((id) =>
     tick: { schedule: (item: Flushable) => void waiting.push(() => item.flush()) },
     random: new SeededRandom(id + 1),
     links: {
-      send: (to, replicaSet, message) => void waiting.push(() => nodes[to]!.receive(id, replicaSet, message)),
+      send: (to, replicaSet, message) => void waiting.push(() => nodes[to]!.input.receive(id, replicaSet, message)),
       sendPause: () => {},
-      sendHeartbeat: (to, heartbeat) => void waiting.push(() => nodes[to]!.onHeartbeat(id, heartbeat)),
+      sendHeartbeat: (to, heartbeat) => void waiting.push(() => nodes[to]!.input.onHeartbeat(id, heartbeat)),
       unsentBytes: () => 0,
       sentBytes: () => 0,
     },
@@ -88,8 +88,7 @@ const nodes: readonly RunningLogs[] = IDS.map((id) =>
     },
     sizes: logSizes(64 * 2 ** 20),
     keys: noKeys,
-    isError: () => false,
-    isFull: () => false,
+    protocol: { isError: () => false, isFull: () => false, lateForm: (effect) => effect, keysOf: () => [] },
   })
 );
 function deliver(): void {
@@ -125,9 +124,9 @@ function sample(node: RunningLogs, level: Consistency): number {
 }
 
 for (const id of IDS) nodes[id]!.start(id, IDS.filter((peer) => peer !== id), [REPLICA_SET]);
-for (const a of IDS) for (const b of IDS) if (a !== b) nodes[a]!.opened(b);
+for (const a of IDS) for (const b of IDS) if (a !== b) nodes[a]!.input.opened(b);
 advance(2000);
-const primary = nodes[0]!.primaryOf(REPLICA_SET.id)!;
+const primary = nodes[0]!.table.primaryOf(REPLICA_SET.id)!;
 for (const [name, level] of [["dc_one", Consistency.One], ["dc_quorum", Consistency.Quorum]] as const) {
   for (const [client, node] of [["primary", primary], ["follower", (primary + 1) % 3]] as const) {
     for (let i = 0; i < 3; i++) sample(nodes[node]!, level);

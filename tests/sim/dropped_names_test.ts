@@ -1,6 +1,5 @@
 /** The names of keys whose entries have left the log are kept only while a replica may lack these entries. */
 import { assert, assertEquals } from "@std/assert";
-import { RunningLogs } from "../../core/replication/running_logs.ts";
 import { racks, SimCluster } from "../support/sim_cluster.ts";
 
 Deno.test("a replica that was cut off gets only the changed keys, whose names no log keeps before or after", async () => {
@@ -44,10 +43,11 @@ Deno.test("the primary finds many changed keys in slices, while clients write an
   const primary = logs.findIndex((node) => node.status.leads(node.routing.ids[0]!));
   const [follower, absent] = [(primary + 1) % 3, (primary + 2) % 3];
   // The simulated clock stands still within a slice. Here each has one step, and takes 1 ms.
-  const node = logs[primary]!.status.replicas[0]!.node as RunningLogs;
+  const node = logs[primary]!.status.replicas[0]!.node;
+  const { after } = node;
   let slices = 0;
   node.runSlice = (step) => ++slices > 0 && step();
-  node.after = (ms, task) => RunningLogs.prototype.after.call(node, Math.max(1, ms), task);
+  node.after = (ms, task) => after(Math.max(1, ms), task);
   const client = await cluster.connect(primary);
   const keys = Array.from({ length: 7000 }, (_, i) => `key${i}`);
 

@@ -43,7 +43,7 @@ export class LogCluster implements Disposable {
     this.replicaSet = { id: 1, replicas: ids, datacenter: 0, remote: [] };
     this.nodes = ids.map((id) => this.#createNode(id));
     for (const id of ids) this.nodes[id]!.start(id, ids.filter((peer) => peer !== id), [this.replicaSet]);
-    for (const a of ids) for (const b of ids) if (a !== b) this.nodes[a]!.opened(b);
+    for (const a of ids) for (const b of ids) if (a !== b) this.nodes[a]!.input.opened(b);
     for (let i = 0; i < 10 * HEARTBEAT_MS; i++) this.clock.advance(1);
   }
   #createNode(id: number): RunningLogs {
@@ -86,10 +86,10 @@ export class LogCluster implements Disposable {
       links: {
         send: (to, replicaSet, message) => {
           this.sent.push(`${id} ${message.type}`);
-          deliver(to, () => this.nodes[to]!.receive(id, replicaSet, structuredClone(message)));
+          deliver(to, () => this.nodes[to]!.input.receive(id, replicaSet, structuredClone(message)));
         },
-        sendPause: (to, ms) => deliver(to, () => this.nodes[to]!.onPause(id, ms)),
-        sendHeartbeat: (to, heartbeat) => deliver(to, () => this.nodes[to]!.onHeartbeat(id, heartbeat)),
+        sendPause: (to, ms) => deliver(to, () => this.nodes[to]!.input.onPause(id, ms)),
+        sendHeartbeat: (to, heartbeat) => deliver(to, () => this.nodes[to]!.input.onHeartbeat(id, heartbeat)),
         unsentBytes: () => 0,
         sentBytes: () => 0,
       },
@@ -113,12 +113,11 @@ export class LogCluster implements Disposable {
         moves: SLOW_MOVES,
       },
       keys: noKeys,
-      isError: () => false,
-      isFull: () => true,
+      protocol: { isError: () => false, isFull: () => true, lateForm: (effect) => effect, keysOf: () => [] },
     });
   }
   get primary(): number {
-    return this.nodes[0]!.primaryOf(this.replicaSet.id)!;
+    return this.nodes[0]!.table.primaryOf(this.replicaSet.id)!;
   }
 
   /** Sends `count` commands at once. Returns how long they take, ms. */

@@ -72,7 +72,7 @@ export interface LogPeersParts {
   /** Called for each announcement from a peer. */
   onAnnouncement(announcement: Announcement): void;
   /** Undefined while there are no logs. */
-  runningLogs(): RunningLogs | undefined;
+  runningLogs(): Pick<RunningLogs, "input" | "node"> | undefined;
   /** Undefined if the protocol has no messages. */
   streams(): { opened(peer: number): void; receive(peer: number, packet: Packet): void } | undefined;
 }
@@ -227,7 +227,7 @@ export class LogPeers {
       this.#parts.now() - this.#parts.links.heardAt(number) < SILENCE_MS_MAX;
   }
   #isPaused(peer: number): boolean {
-    return this.#parts.runningLogs()?.isPaused(peer) === true;
+    return this.#parts.runningLogs()?.node.isPaused(peer) === true;
   }
   /**
    * True if a connection from `sender` is meant for a member at another address, as happens when a name is out of date.
@@ -243,7 +243,7 @@ export class LogPeers {
     return true;
   }
   #onMisdirected(location: string): void {
-    this.#parts.runningLogs()?.health.onMisdirected(this.#parts.links.numberOf(location));
+    this.#parts.runningLogs()?.node.health.onMisdirected(this.#parts.links.numberOf(location));
   }
   /** The member that is running in this place, unless that is the node with this address or id. */
   findRunningHolder(member: TopologyNode, address: string, id: string): TopologyNode | undefined {
@@ -330,13 +330,13 @@ export class LogPeers {
       opened: (isInbound) => {
         this.#refusing.delete(peer);
         reports.forget(peer);
-        runningLogs()?.opened(peer, isInbound);
+        runningLogs()?.input.opened(peer, isInbound);
         streams()?.opened(peer);
       },
       refused: () => {
         this.#refusing.add(peer);
         reports.forget(peer);
-        runningLogs()?.closed(peer);
+        runningLogs()?.input.closed(peer);
       },
       onHandshake: ({ announcement, address }) => {
         if (!this.#byNumber.has(peer)) this.#nonMembers.set(peer, address);
@@ -345,10 +345,10 @@ export class LogPeers {
         announced(announcement);
       },
       heard: (message) => {
-        if (message.type === "heartbeat") runningLogs()?.onHeartbeat(peer, message);
+        if (message.type === "heartbeat") runningLogs()?.input.onHeartbeat(peer, message);
         else if (message.type === "packet") streams()?.receive(peer, message.packet);
         else if (message.type === "causes") links.addCauses(peer, message.causes);
-        else if (message.type === "pause") runningLogs()?.onPause(peer, Math.min(message.ms, PAUSE_MS_MAX));
+        else if (message.type === "pause") runningLogs()?.input.onPause(peer, Math.min(message.ms, PAUSE_MS_MAX));
         else if (message.type === "misdirected") this.#onMisdirected(message.location);
         else if (message.type === "progress") reports.receive(peer, message);
         else if (message.type === "leave") this.#parts.onAskedToLeave();
@@ -356,11 +356,11 @@ export class LogPeers {
           const last = this.#announcements.get(peer);
           const value = message.type === "abridged" ? restore(message, last) : message.value;
           announced(value);
-          if (value.config.number !== last?.config.number) runningLogs()?.begun(peer);
+          if (value.config.number !== last?.config.number) runningLogs()?.input.begun(peer);
         }
       },
-      receive: (replicaSet, message) => runningLogs()?.receive(peer, replicaSet, message),
-      heardPart: () => runningLogs()?.onPart(peer),
+      receive: (replicaSet, message) => runningLogs()?.input.receive(peer, replicaSet, message),
+      heardPart: () => runningLogs()?.input.onPart(peer),
     };
   }
 

@@ -158,7 +158,7 @@ export class CopiedKeys {
       if (lead === 0 ? !givesWay && keepsValue(isChanged, isChangedThere, isFirst) : lead > 0) continue;
       const changes = missing.changesOf(name, version, message.overwrittenAt[i]!);
       operations.push(copy);
-      for (const effect of changes) operations.push(node.lateForm(effect));
+      for (const effect of changes) operations.push(node.protocol.lateForm(effect));
       const lacksCopied = !this.includedIn(name).every((id) => version.has(id));
       if (changes.length > 0 || lacksThird || lacksCopied || givesWay) datacenters.conflicts.settle(name);
       else datacenters.conflicts.copied(name, datacenter);

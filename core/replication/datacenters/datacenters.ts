@@ -108,8 +108,8 @@ export class Datacenters {
       expiredPart: (removal, wallMs) => replica.datastore.expiredPart(removal, wallMs),
       onUnnoticed: (name) => this.conflicts.settle(name),
       onAllDiffer: () => replica.node.after(0, () => this.conflicts.settleAll()),
-      lateForm: (effect) => replica.node.lateForm(effect),
-      keysOf: (effect) => replica.node.keysOf(effect),
+      lateForm: (effect) => replica.node.protocol.lateForm(effect),
+      keysOf: (effect) => replica.node.protocol.keysOf(effect),
       deleteCommand: (key) => replica.node.keys.deleteCommand?.(key),
       now: () => replica.node.now,
     });

@@ -275,7 +275,7 @@ export class LogStreams {
     return datacenterOf(epoch) === this.#replica.replicaSet.datacenter;
   }
   #hasRoom({ peer }: LogStream): boolean {
-    return this.#replica.node.unsentBytes(peer) <= UNSENT_BYTES_MAX;
+    return this.#replica.node.links.unsentBytes(peer) <= UNSENT_BYTES_MAX;
   }
   /** Continues sending after a short delay, so that client requests go first. */
   #continue(): void {

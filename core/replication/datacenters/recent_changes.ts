@@ -35,7 +35,7 @@ import { nameOf, toKeyName } from "../log/entry_log.ts";
 import type { KeyNames } from "../log/key_names.ts";
 import { PLACEHOLDER_TIMESTAMP, TIMESTAMPS_PER_MS, wallTimeOf } from "../log/hybrid_clock.ts";
 import { type Expiration, isNewer, KeyChanges, NEVER, newer, type Time, timeOf } from "../log/key_changes.ts";
-import type { LogNode, LogReplicaSet } from "../log_node.ts";
+import type { LogProtocol, LogReplicaSet } from "../log_node.ts";
 import { datacenterOf } from "../epochs.ts";
 import {
   type Change,
@@ -67,7 +67,7 @@ const NAMES_MAX = 300_000;
 const SKEW_MS = 10_000;
 const SKEW = SKEW_MS * TIMESTAMPS_PER_MS;
 
-export interface RecentChangesParts extends Pick<LogNode, "lateForm" | "keysOf">, Pick<KeyNames, "deleteCommand"> {
+export interface RecentChangesParts extends Pick<LogProtocol, "lateForm" | "keysOf">, Pick<KeyNames, "deleteCommand"> {
   now(): number;
   /** Returns the log entries that `datacenter` has received, according to its latest acknowledgement. */
   receivedFrom(datacenter: number): VersionVector;

@@ -53,19 +53,19 @@ export class FeedSource {
   answer(query: LogQuery): LogAnswer {
     const { running, ended } = this.#parts.logs;
     if (ended !== undefined) ended.hasReaders = true;
-    return answerLogQuery(query, (id) => running?.coordinatorOf(id)?.replica?.log, ended);
+    return answerLogQuery(query, (id) => running?.table.coordinatorOf(id)?.replica?.log, ended);
   }
   /** The other nodes of the datacenter that are up, beginning with the log's primary. */
   peersFor(query: LogQuery): readonly TopologyNode[] {
     const { routing: { topology }, logs, peers } = this.#parts;
     const home = topology.homeOf(topology.local.datacenter);
-    const primary = query.type === "entries" ? logs.running?.primaryOf(query.after.log) : undefined;
+    const primary = query.type === "entries" ? logs.running?.table.primaryOf(query.after.log) : undefined;
     const rankOf = (node: TopologyNode) => peers.numberOf(node) === primary ? 0 : 1;
     return topology.nodes.filter((node) => node.index > 0 && topology.homeOf(node.datacenter) === home)
       .filter((node) => !this.isDown(node)).sort((a, b) => rankOf(a) - rankOf(b));
   }
   isDown(node: TopologyNode): boolean {
-    return this.#parts.logs.running?.isDown(this.#parts.peers.numberOf(node)) !== false;
+    return this.#parts.logs.running?.node.isDown(this.#parts.peers.numberOf(node)) !== false;
   }
 
   suspend(): ReturnType<FeedLogs["suspend"]> {
@@ -80,7 +80,7 @@ export class FeedSource {
           resolve({ log: replicaSet.id, epoch: log.epoch.epoch, position: log.end });
         }, failed));
       });
-    const replicas = running?.replicas.filter(({ isLearner }) => !isLearner) ?? [];
+    const replicas = running?.table.replicas.filter(({ isLearner }) => !isLearner) ?? [];
     running?.wake();
     return {
       prefixes: Promise.all(replicas.map(suspend)),

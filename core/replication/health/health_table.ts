@@ -42,7 +42,11 @@ export interface HealthNode {
   readonly pace: Pick<HeartbeatPace, "restsUntil" | "neighbors">;
   /** A number for the peer that is the same on all nodes. */
   idOf(peer: number): number;
-  sentBytes(peer: number): number;
+  readonly links: { sentBytes(peer: number): number };
+}
+
+/** What the table needs of the node's logs. */
+interface HealthLogs {
   /** True if a majority has elected this node as the primary of a log. */
   readonly isPrimary: boolean;
   /** True if a primary on this node has stopped waiting for the peer. */
@@ -77,6 +81,7 @@ export class HealthTable {
   /** True if this node is sick because its links are slow or unstable. */
   hasBadNetwork = false;
   readonly #node: HealthNode;
+  readonly #logs: HealthLogs;
   readonly #own = new SelfCheck();
   /** Indexed by peer number. */
   readonly #rows: (Row | undefined)[] = [];
@@ -89,8 +94,9 @@ export class HealthTable {
   #cutOffTicks = 0;
   #period: { readonly startedAt: number; readonly sentBytes: number };
 
-  constructor(node: HealthNode) {
+  constructor(node: HealthNode, logs: HealthLogs) {
     this.#node = node;
+    this.#logs = logs;
     this.contacts = new Contacts(node.timings, node.pace);
     this.#period = { startedAt: node.now, sentBytes: 0 };
     this.report = {
@@ -276,7 +282,7 @@ export class HealthTable {
   #endPeriod(): void {
     const node = this.#node;
     const ms = node.now - this.#period.startedAt;
-    const sentBytes = this.#members.reduce((sum, peer) => sum + node.sentBytes(peer), 0);
+    const sentBytes = this.#members.reduce((sum, peer) => sum + node.links.sentBytes(peer), 0);
     const rate = Math.max(0, Math.round((sentBytes - this.#period.sentBytes) / ms));
     this.#period = { startedAt: node.now, sentBytes };
     const others = this.#members.filter((peer) =>
@@ -296,8 +302,8 @@ export class HealthTable {
       rate,
       slowLinks: this.#slowLinks,
       unstableLinks: this.#idsOf((peer) => this.#isUnstable(peer)),
-      leftBehind: this.#idsOf((peer) => node.leavesBehind(peer)),
-      isPrimary: node.isPrimary,
+      leftBehind: this.#idsOf((peer) => this.#logs.leavesBehind(peer)),
+      isPrimary: this.#logs.isPrimary,
     };
   }
   #isReachedByOthers(id: number): boolean {

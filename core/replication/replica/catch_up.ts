@@ -269,7 +269,7 @@ export class CatchUp {
         return { ...entry, effects: [], operations: [], request: undefined, reply: NO_BYTES };
       }
       counters.divergentMerged++;
-      const merged = { ...entry, operations: changes.merge(entry).map((effect) => node.lateForm(effect)) };
+      const merged = { ...entry, operations: changes.merge(entry).map((effect) => node.protocol.lateForm(effect)) };
       changes.add(merged);
       return merged;
     });

@@ -59,7 +59,7 @@ export class FlowControl {
   }
   #hasRoom(to: number, share: number): boolean {
     const { node } = this.#replica;
-    const unsentBytes = to === node.self ? 0 : node.unsentBytes(to);
+    const unsentBytes = to === node.self ? 0 : node.links.unsentBytes(to);
     return this.#replies.bytesTo(to) + unsentBytes <= share * node.sizes.inFlight;
   }
   #checkLater(): void {

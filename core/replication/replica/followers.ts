@@ -150,7 +150,7 @@ export class Followers {
     if (this.isLeftBehind(peer)) this.#paces.get(peer)!.rejoined();
     else this.#paces.set(peer, new FollowerPace(node.sizes, node.timings));
     const follower = new FollowerProgress(peer, sent, copy, this.#paces.get(peer)!);
-    follower.notedBytes = node.sentBytes(peer);
+    follower.notedBytes = node.links.sentBytes(peer);
     this.#followers.push(follower);
     if (sent >= log.end) return;
     follower.allowance = log.bytesBetween(Math.max(sent, log.after), log.end);
@@ -399,7 +399,7 @@ export class Followers {
     if (follower.inFlight > window) {
       follower.inFlight = this.#bytesBetween(follower.end, follower.sent);
     }
-    return follower.inFlight <= window && node.unsentBytes(follower.peer) <= inFlight;
+    return follower.inFlight <= window && node.links.unsentBytes(follower.peer) <= inFlight;
   }
   get #sizes(): LogSizes {
     return this.#replica.node.sizes;
@@ -430,10 +430,10 @@ export class Followers {
     const { node, log } = this.#replica;
     const { peer, pace, notedEnd, hasUnsent, copy } = follower;
     const end = Math.max(follower.end, notedEnd);
-    const linkBytes = Math.max(0, node.sentBytes(peer) - follower.notedBytes);
+    const linkBytes = Math.max(0, node.links.sentBytes(peer) - follower.notedBytes);
     if (end > notedEnd || linkBytes > IDLE_BYTES) follower.movedAt = node.now;
     follower.notedEnd = end;
-    follower.notedBytes = node.sentBytes(peer);
+    follower.notedBytes = node.links.sentBytes(peer);
     // A follower announces a pause while it applies a slow command.
     if ((end === log.end && pace.isAtRest) || node.isPaused(peer)) return;
     const wasSlow = pace.isSlow;

@@ -466,7 +466,7 @@ export class Primary {
     }
     if (isBlocking(kind)) this.blocked.remove(id);
     if (
-      reply.kind === ReplyKind.Error && effects.isEmpty && !isFinal && node.isFull(reply) &&
+      reply.kind === ReplyKind.Error && effects.isEmpty && !isFinal && node.protocol.isFull(reply) &&
       this.#fitsElsewhere(request)
     ) {
       replica.noteFull();

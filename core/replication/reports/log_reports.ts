@@ -20,12 +20,13 @@ import {
 } from "../membership/cluster_config.ts";
 import { dataOf, memberAt } from "../membership/roster.ts";
 import { locationOf } from "../cluster/locations.ts";
-import { membersOf } from "../log_node.ts";
+import { type ElectionHealth, membersOf } from "../log_node.ts";
 import type { RunningLogs } from "../running_logs.ts";
 import type { ResyncReports } from "./resync_reports.ts";
 import type { Progress, ReplicaSetProgress } from "../messages/messages.ts";
 import { progressOf } from "./progress.ts";
 import type { VoteReports } from "./vote_reports.ts";
+import type { LogTable } from "../running/log_table.ts";
 
 /** The maximum number of entry ids in one log line. */
 const IDS_SHOWN = 20;
@@ -69,18 +70,18 @@ export class LogReports {
   }
 
   /** Sends the lag of this node's followers to all `peers`. Call it a few times per second. */
-  share(runningLogs: RunningLogs, ids: readonly number[], peers: readonly number[]): void {
-    if (runningLogs.now - this.#sentAt < INTERVAL) return;
-    this.#sentAt = runningLogs.now;
-    const replicaSets = this.#led(runningLogs, ids);
-    const led = ids.filter((id) => runningLogs.coordinatorOf(id)?.replica?.isPrimary);
+  share({ table, node: { now } }: RunningLogs, ids: readonly number[], peers: readonly number[]): void {
+    if (now - this.#sentAt < INTERVAL) return;
+    this.#sentAt = now;
+    const replicaSets = this.#led(table, ids);
+    const led = ids.filter((id) => table.coordinatorOf(id)?.replica?.isPrimary);
     this.resyncs.update(
       replicaSets,
-      (id) => membersOf(runningLogs.coordinatorOf(id)!.replicaSet),
-      (peer) => led.some((id) => runningLogs.coordinatorOf(id)!.replica!.primary.followers.has(peer)),
-      runningLogs.now,
+      (id) => membersOf(table.coordinatorOf(id)!.replicaSet),
+      (peer) => led.some((id) => table.coordinatorOf(id)!.replica!.primary.followers.has(peer)),
+      now,
     );
-    this.votes.update(led.map((id) => runningLogs.coordinatorOf(id)!.replica!), runningLogs.now);
+    this.votes.update(led.map((id) => table.coordinatorOf(id)!.replica!), now);
     const isKnown = led.join() === this.#sentLed;
     // When the last follower has caught up, one empty list is still sent to clear the previous report.
     if (replicaSets.length === 0 && !this.#hasSentLag && isKnown) return;
@@ -88,15 +89,15 @@ export class LogReports {
     this.#sentLed = led.join();
     for (const peer of peers) this.send(peer, { type: "progress", led: isKnown ? undefined : led, replicaSets });
   }
-  #led(runningLogs: RunningLogs, ids: readonly number[]): ReplicaSetProgress[] {
+  #led(table: LogTable, ids: readonly number[]): ReplicaSetProgress[] {
     return ids.flatMap((id) => {
-      const replica = runningLogs.coordinatorOf(id)?.replica;
+      const replica = table.coordinatorOf(id)?.replica;
       return (replica?.isPrimary && progressOf(replica)) || [];
     });
   }
 
   /** A replica that was cut off may still claim the role, so the claim of a healthy one takes precedence. */
-  #findRemotePrimary(peers: readonly number[], id: number, { health }: RunningLogs): number | undefined {
+  #findRemotePrimary(peers: readonly number[], id: number, health: ElectionHealth): number | undefined {
     const claiming = peers.filter((peer) => this.#received.get(peer)?.led.has(id));
     return claiming.find((peer) =>
       health.isReachable(peer) && !health.isOnProbation(peer) && !this.lacksMajority(peer, id)
@@ -105,24 +106,24 @@ export class LogReports {
 
   /** Builds the status of all replica sets. `ids` has the log ids, indexed by `ReplicaSet.id`. */
   report(
-    runningLogs: RunningLogs,
+    { table, heartbeats, node: { self, counters, health } }: RunningLogs,
     ids: readonly number[],
     { nodes, groups }: Topology,
     numberOf: (node: TopologyNode) => number,
   ): LogReport {
     const indexes = new Map(nodes.map((node) => [numberOf(node), node.index]));
-    const replicas = ids.map((id) => runningLogs.coordinatorOf(id)?.replica).filter((replica) => replica !== undefined);
-    const own = this.#led(runningLogs, ids);
+    const replicas = ids.map((id) => table.coordinatorOf(id)?.replica).filter((replica) => replica !== undefined);
+    const own = this.#led(table, ids);
     const lags = own.flatMap(({ followers }) => followers);
     const sum = (values: readonly number[]) => values.reduce((total, value) => total + value, 0);
     return {
-      ...runningLogs.counters,
+      ...counters,
       replicaSetsLed: replicas.filter(({ isPrimary }) => isPrimary).length,
       replicaSetsDegraded: own.filter(({ isDegraded }) => isDegraded).length,
       entryBytes: sum(replicas.map(({ log }) => log.bytes)),
       keyNames: sum(replicas.map(({ log }) => log.nameCount)),
       openTransactions: sum(replicas.map(({ primary }) => primary.transactions.count)),
-      clockOffsetMs: runningLogs.clockOffsetMs,
+      clockOffsetMs: heartbeats.clockOffsetMs,
       lagEntries: Math.max(0, ...lags.map(({ entries }) => entries)),
       lagMs: Math.max(0, ...lags.map(({ ms }) => ms)),
       datacenterLagMs: Math.max(
@@ -130,10 +131,10 @@ export class LogReports {
         ...replicas.map(({ isPrimary, datacenters }) => isPrimary ? datacenters.streams.lagMs : 0),
       ),
       replicaSets: ids.flatMap((id, replicaSet) => {
-        const log = runningLogs.coordinatorOf(id)!.replicaSet;
+        const log = table.coordinatorOf(id)!.replicaSet;
         const datacenters = Map.groupBy(log.remote, ({ datacenter }) => datacenter);
         const report = (peers: readonly number[], primary: number | undefined): ReplicaSetReport => {
-          const known = primary === runningLogs.self ? own : this.#received.get(primary ?? -1)?.replicaSets;
+          const known = primary === self ? own : this.#received.get(primary ?? -1)?.replicaSets;
           const progress = known?.find((progress) => progress.replicaSet === id);
           return {
             replicaSet,
@@ -148,8 +149,8 @@ export class LogReports {
         const others = [...datacenters.values()].map((replicas) => replicas.map(({ peer }) => peer));
         return [
           // The learners of a regrouping would look like replicas that have lost their keys.
-          report(groups?.nextAutomatic ? log.replicas : membersOf(log), runningLogs.primaryOf(id)),
-          ...others.map((peers) => report(peers, this.#findRemotePrimary(peers, id, runningLogs))),
+          report(groups?.nextAutomatic ? log.replicas : membersOf(log), table.primaryOf(id)),
+          ...others.map((peers) => report(peers, this.#findRemotePrimary(peers, id, health))),
         ];
       }),
     };

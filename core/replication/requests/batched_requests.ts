@@ -277,7 +277,7 @@ export class BatchedRequests implements Flushable {
     this.#peers[index] = DONE;
     this.#sinks[index] = noSink;
     this.#sentCount--;
-    const kind = this.#node.isError(bytes, start, end) ? ReplyKind.Error : ReplyKind.Value;
+    const kind = this.#node.protocol.isError(bytes, start, end) ? ReplyKind.Error : ReplyKind.Value;
     sink.onReply(this.#targets[index]!, this.#sentReply.set(bytes, start, end, kind));
   }
   #removeReplied(): void {

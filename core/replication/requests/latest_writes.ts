@@ -6,8 +6,8 @@ import { Consistency } from "../../pipeline/consistency.ts";
 import { CommandKind, emptyCommand, NO_CLIENT } from "../../effects/effect.ts";
 import type { Failure } from "../../pipeline/reply.ts";
 import type { Topology, TopologyNode } from "../../ring/topology.ts";
-import type { RunningLogs } from "../running_logs.ts";
 import type { LogCoordinator } from "./log_coordinator.ts";
+import type { LogTable } from "../running/log_table.ts";
 
 const readEnd = { ...emptyCommand(CommandKind.Watch), client: NO_CLIENT };
 const checkEnd = emptyCommand(CommandKind.Read);
@@ -21,7 +21,7 @@ type Done = (failure: Failure | undefined) => void;
  * `ReplicaSet.id` to log ids.
  */
 export function awaitLatestWrites(
-  runningLogs: RunningLogs,
+  table: LogTable,
   ids: readonly number[],
   { nodes: all, replicaSets: { replicaSets } }: Topology,
   numberOf: (node: TopologyNode) => number,
@@ -39,7 +39,7 @@ export function awaitLatestWrites(
     const node = local.find((node) => nodes.includes(node));
     if (node === undefined) continue;
     waiting++;
-    awaitLog(runningLogs.coordinatorOf(ids[id]!)!, numberOf(all[node]!), level, finish);
+    awaitLog(table.coordinatorOf(ids[id]!)!, numberOf(all[node]!), level, finish);
   }
   finish(undefined);
 }

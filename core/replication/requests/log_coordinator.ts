@@ -250,7 +250,7 @@ export class LogCoordinator {
       id,
       command,
       level,
-      new LogReply(this.#node, command.condition === undefined ? sink : unvalidated(sink), target),
+      new LogReply(this.#node.protocol, command.condition === undefined ? sink : unvalidated(sink), target),
       false,
       this.#node,
     );
@@ -384,7 +384,7 @@ export class LogCoordinator {
     if (known.live !== undefined) known.relay = undefined;
     const relay = this.#relayPeer = known.relay;
     const peer = relay ?? known.peer;
-    if (peer !== undefined && (node.isTransferring(peer) || node.isPaused(peer))) this.onBusy();
+    if (peer !== undefined && (node.transfers.has(peer) || node.isPaused(peer))) this.onBusy();
     // A paused follower delays quorums, and the reads that were sent to it.
     else if (
       !this.isIdle && this.#replicaSet.replicas.some((replica) => replica !== node.self && node.isPaused(replica))

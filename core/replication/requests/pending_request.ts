@@ -9,7 +9,7 @@ import { type ClientCommand, type EntryId, isBlocking } from "../../effects/effe
 import { extraMsOf } from "../../effects/locks.ts";
 import type { RequestId } from "../../effects/log_entry.ts";
 import { type Failure, Reply, ReplyKind, type ReplySink } from "../../pipeline/reply.ts";
-import type { LogNode } from "../log_node.ts";
+import type { LogNode, LogProtocol } from "../log_node.ts";
 
 export interface LogRequestSink {
   /** Delivers the reply. `entry` is the log entry of the command, if it has one. */
@@ -84,7 +84,7 @@ export class PendingRequest {
 
 /** Passes the outcome of a command to a `ReplySink`. */
 export class LogReply implements LogRequestSink {
-  constructor(readonly errors: Pick<LogNode, "isError">, readonly sink: ReplySink, readonly target: number) {}
+  constructor(readonly errors: Pick<LogProtocol, "isError">, readonly sink: ReplySink, readonly target: number) {}
   replied(reply: Uint8Array): void {
     const kind = this.errors.isError(reply, 0, reply.length) ? ReplyKind.Error : ReplyKind.Value;
     this.sink.onReply(this.target, Reply.of(reply, kind));

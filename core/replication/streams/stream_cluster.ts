@@ -11,11 +11,11 @@ import type { Reconfigurator } from "../membership/reconfigurator.ts";
 import type { LogHandshake, LogLinks } from "../messages/log_links.ts";
 import type { ReplicationOptions, ReplicationParts } from "../replication_parts.ts";
 import type { RoutingState } from "../routing_state.ts";
-import type { RunningLogs } from "../running_logs.ts";
 import type { Packet } from "./packets.ts";
 import type { KnownLog, PeerCondition, StreamCluster } from "./stream_node.ts";
 import type { MessageRoute } from "../../contracts/message_streams.ts";
 import { includesPlace, isAgreed } from "../membership/cluster_config.ts";
+import type { HealthTable } from "../health/health_table.ts";
 
 const SLOW: ReadonlySet<FaultKind> = new Set(
   ["slow-disk", "slow-process", "slow-network", "unstable", "lagging"] as const,
@@ -110,21 +110,21 @@ export class ReplicatedCluster implements StreamCluster {
   }
 
   // ---- Health
-  /** The running logs, if their table of health has the peer. */
-  #watcherOf(peer: number): RunningLogs | undefined {
-    const { running } = this.#of.logs;
-    return running?.pace.neighbors.has(peer) || running?.peers.includes(peer) ? running : undefined;
+  /** The table of health, if it has the peer. */
+  #healthOf(peer: number): HealthTable | undefined {
+    const host = this.#of.logs.running?.node;
+    return host?.pace.neighbors.has(peer) || host?.peers.includes(peer) ? host.health : undefined;
   }
   #isReachable(peer: number): boolean {
     const node = this.#of.peers.nodeOf(peer);
-    return this.#watcherOf(peer)?.health.isReachable(peer) ??
+    return this.#healthOf(peer)?.isReachable(peer) ??
       (node === undefined ? this.#of.links.handshakeOf(peer) !== undefined : this.#of.parts.isUp(node));
   }
   #isDown(peer: number): boolean {
     if (this.#isReachable(peer)) return false;
-    const { running } = this.#of.logs;
-    return running === undefined || !running.peers.includes(peer) ||
-      !running.peers.some((relay) => running.health.isReachable(relay) && running.health.areConnected(relay, peer));
+    const host = this.#of.logs.running?.node;
+    return host === undefined || !host.peers.includes(peer) ||
+      !host.peers.some((relay) => host.health.isReachable(relay) && host.health.areConnected(relay, peer));
   }
   get needsQuorum(): boolean {
     return this.#of.parts.messages!.needsQuorum();
@@ -132,26 +132,28 @@ export class ReplicatedCluster implements StreamCluster {
   get isCutOff(): boolean {
     const { logs: { running }, routing: { topology } } = this.#of;
     if (running === undefined || topology.localRacks.length < 2 || !this.needsQuorum) return false;
-    const silent = running.peers.filter((peer) => this.#isDown(peer) && !this.#hasStopped(peer, running));
-    return 2 * silent.length > running.peers.length;
+    const silent = running.node.peers.filter((peer) =>
+      this.#isDown(peer) && !this.#hasStopped(peer, running.node.health)
+    );
+    return 2 * silent.length > running.node.peers.length;
   }
   /** Such a node has no subscribers. */
-  #hasStopped(peer: number, { health }: RunningLogs): boolean {
+  #hasStopped(peer: number, health: HealthTable): boolean {
     const node = this.#of.peers.nodeOf(peer);
     return node === undefined || health.contacts.hasStopped(peer) || this.#of.parts.refusesConnections(node);
   }
   isPaused(peer: number): boolean {
-    return this.#of.logs.running?.isPaused(peer) === true;
+    return this.#of.logs.running?.node.isPaused(peer) === true;
   }
   isOnProbation(peer: number): boolean {
-    return this.#of.logs.running?.health.isOnProbation(peer) === true;
+    return this.#of.logs.running?.node.health.isOnProbation(peer) === true;
   }
   conditionOf(peer: number): PeerCondition {
     const { logs: { running }, parts: { clock } } = this.#of;
     running?.wake();
     if (this.#isDown(peer)) return "down";
     if (clock.now() - this.#slow.at > VERDICT_MS) {
-      const faults = [...running?.health.findFaults(String) ?? []].filter(([, { kind }]) => SLOW.has(kind));
+      const faults = [...running?.node.health.findFaults(String) ?? []].filter(([, { kind }]) => SLOW.has(kind));
       this.#slow = { at: clock.now(), peers: new Set(faults.map(([peer]) => peer)) };
     }
     return this.#slow.peers.has(peer) || this.isPaused(peer) ? "sick" : "healthy";
@@ -165,7 +167,7 @@ export class ReplicatedCluster implements StreamCluster {
 
   // ---- Logs
   findLog(id: number): KnownLog | undefined {
-    const log = this.#of.logs.running?.coordinatorOf(id);
+    const log = this.#of.logs.running?.table.coordinatorOf(id);
     return log && { replicas: log.replicaSet.replicas, primary: log.known.live, epoch: log.known.epoch };
   }
   wants(peer: number, message: Request): boolean {
@@ -173,7 +175,7 @@ export class ReplicatedCluster implements StreamCluster {
     return node === undefined || this.#of.parts.messages!.wants(node, message);
   }
   readAfter(log: number, entry: EntryId): void {
-    this.#of.logs.running?.coordinatorOf(log)?.readAfter(entry);
+    this.#of.logs.running?.table.coordinatorOf(log)?.readAfter(entry);
   }
 
   // ---- Links
@@ -189,7 +191,7 @@ export class ReplicatedCluster implements StreamCluster {
   }
   resetLink(peer: number): void {
     const now = this.#of.parts.clock.now();
-    if (this.#watcherOf(peer) !== undefined || now - (this.#resetAt.get(peer) ?? -Infinity) < RESET_MS) return;
+    if (this.#healthOf(peer) !== undefined || now - (this.#resetAt.get(peer) ?? -Infinity) < RESET_MS) return;
     this.#resetAt.set(peer, now);
     this.#of.links.reset(peer, "the other node acknowledges no messages");
   }

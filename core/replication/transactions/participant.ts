@@ -327,7 +327,7 @@ export class Participant {
     if (node.peers.some((peer) => node.isPaused(peer))) this.prolong();
     for (const part of this.#parts.values()) {
       // The next step, or a renewal, may be queued behind a large message.
-      if (part.state.type === "locked" && node.isTransferring(part.state.from)) part.since = node.now;
+      if (part.state.type === "locked" && node.transfers.has(part.state.from)) part.since = node.now;
     }
     this.#dropLocked((part) => this.#isOlder(part, STEP_TIMEOUTS));
     for (const part of [...this.#parts.values()]) if (this.#isAbandoned(part)) this.#recover(part);
@@ -369,7 +369,7 @@ export class Participant {
       codec,
       own: runAt(replicaSet.id),
       rangeOf: (token) => runAt(logOf(token)),
-      isError: (reply) => node.isError(reply, 0, reply.length),
+      isError: (reply) => node.protocol.isError(reply, 0, reply.length),
     }).then(() => part.askedAt = node.now);
   }
 

@@ -39,7 +39,7 @@ export const bugs: readonly MembershipBug[] = [
   {
     description: "a learner gets its vote before it has all keys",
     edits: [
-      ["running_logs.ts", "this.#replicas.every(({ replicaSet }) => this.isComplete(replicaSet.id))", "true"],
+      ["running/log_table.ts", "this.replicas.every(({ replicaSet }) => this.isComplete(replicaSet.id))", "true"],
       ["log_manager.ts", "(promotes || !isLearner)", "!isLearner"],
     ],
     scenario: "datacenter-joins",

@@ -23,7 +23,7 @@ function interruptDatastore(seed: number, level: Consistency): readonly number[]
   datastore.kill();
   // The answer to a read that was in flight: its follower doesn't know yet that the primary has stepped down.
   const node = nodes.get(PRIMARY)!;
-  const id = node.runningLogs.nextRequestId();
+  const id = node.runningLogs.node.nextRequestId();
   const message = { type: "reply", id, attempt: 1, outcome: { type: "retry" }, primary: PRIMARY } as const;
   cluster.event(PRIMARY, () => node.receive(1, { replicaSet: REPLICA_SET, message }));
   datastore.state = "ready";

@@ -26,7 +26,7 @@ Deno.test("an interrupted copy goes on where it was, also after a takeover, and 
   run(500);
   cluster.start(empty);
   const keyCount = () => cluster.datastoreOf(empty).storedOf(REPLICA_SET).data.size;
-  const copied = () => replicas.reduce((sum, id) => sum + nodes.get(id)!.runningLogs.counters.keysCopied, 0);
+  const copied = () => replicas.reduce((sum, id) => sum + nodes.get(id)!.runningLogs.node.counters.keysCopied, 0);
   const before = copied();
   let cuts = 0;
   for (let i = 0; keyCount() < KEYS; i++) {

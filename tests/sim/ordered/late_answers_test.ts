@@ -110,11 +110,11 @@ for (const isForgotten of [false, true]) {
     const { cluster, network, nodes, run, increment, replies, counters } = start();
     // It has no replica.
     const { runningLogs } = nodes.get(4)!;
-    const coordinator = runningLogs.coordinatorOf(REPLICA_SET)!;
+    const coordinator = runningLogs.table.coordinatorOf(REPLICA_SET)!;
     // The reply is behind a large message, which takes three timeouts and never arrives.
     coordinator.onReplies = () => {};
     increment(4);
-    for (let ms = 0; ms < 3 * runningLogs.timings.requestTimeout; ms += 50) {
+    for (let ms = 0; ms < 3 * runningLogs.node.timings.requestTimeout; ms += 50) {
       cluster.event(4, () => coordinator.onBusy());
       run(50);
     }

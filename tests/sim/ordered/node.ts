@@ -120,10 +120,12 @@ export class SimNode implements Process<Packet> {
         },
         existsCommand: ({ key }) => ({ ...toClientCommand({ name: "exists", key }), kind: CommandKind.Read }),
       },
-      isError: () => false,
-      isFull: ({ bytes, start, end }) => isFull(bytes.subarray(start, end)),
-      lateForm,
-      keysOf: (effect) => keysOfEffect(effect).map((key) => ({ database: 0, key })),
+      protocol: {
+        isError: () => false,
+        isFull: ({ bytes, start, end }) => isFull(bytes.subarray(start, end)),
+        lateForm,
+        keysOf: (effect) => keysOfEffect(effect).map((key) => ({ database: 0, key })),
+      },
     });
     this.runningLogs.start(id, nodes.filter((node) => node !== id), replicaSets);
     if (!hasExpiry) return;
@@ -146,7 +148,7 @@ export class SimNode implements Process<Packet> {
   #logExpired(): void {
     for (const [replicaSet, { reported }] of this.#datastores) {
       const key = reported?.unlogged;
-      if (key === undefined || this.runningLogs.primaryOf(replicaSet) !== this.#options.id) continue;
+      if (key === undefined || this.runningLogs.table.primaryOf(replicaSet) !== this.#options.id) continue;
       const command = toClientCommand({ name: "exists", key: key.key });
       this.runningLogs.submit(replicaSet, command, Consistency.One, { replied() {}, failed() {} });
     }
@@ -188,7 +190,7 @@ export class SimNode implements Process<Packet> {
         isDone = true;
       };
       this.#datastores.get(replicaSet)!.read(clientCommand, { executed, failed: retry });
-      if (!isDone) this.runningLogs.after(TIMINGS.primaryTimeout / 2, retry);
+      if (!isDone) this.runningLogs.node.after(TIMINGS.primaryTimeout / 2, retry);
       return undefined;
     }
     return this.runningLogs.submit(replicaSet, clientCommand, level, {
@@ -197,22 +199,22 @@ export class SimNode implements Process<Packet> {
     });
   }
   receive(from: number, packet: Packet): void {
-    if (!("type" in packet)) this.runningLogs.receive(from, packet.replicaSet, packet.message);
-    else if (packet.type === "pause") this.runningLogs.onPause(from, packet.ms);
-    else this.runningLogs.onHeartbeat(from, packet);
+    if (!("type" in packet)) this.runningLogs.input.receive(from, packet.replicaSet, packet.message);
+    else if (packet.type === "pause") this.runningLogs.input.onPause(from, packet.ms);
+    else this.runningLogs.input.onHeartbeat(from, packet);
   }
   receivePart(from: number): void {
-    this.runningLogs.onPart(from);
+    this.runningLogs.input.onPart(from);
   }
   opened(peer: number): void {
-    this.runningLogs.opened(peer);
+    this.runningLogs.input.opened(peer);
   }
   closed(peer: number): void {
-    this.runningLogs.closed(peer);
+    this.runningLogs.input.closed(peer);
   }
 
   coordinatorOf(replicaSet: number): LogCoordinator {
-    return this.runningLogs.coordinatorOf(replicaSet)!;
+    return this.runningLogs.table.coordinatorOf(replicaSet)!;
   }
   replicaOf(replicaSet: number): LogReplica {
     return this.coordinatorOf(replicaSet).replica!;

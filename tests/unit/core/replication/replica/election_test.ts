@@ -8,7 +8,10 @@ Deno.test("a primary sends what it has run before it asks for another epoch", ()
   const { clock, primary, nodes, replicaSet, sent } = cluster;
   sent.length = 0;
   // Between the answer of the datastore and the end of the tick.
-  clock.after(0, () => clock.after(1, () => nodes[primary]!.coordinatorOf(replicaSet.id)!.replica!.election.start()));
+  clock.after(
+    0,
+    () => clock.after(1, () => nodes[primary]!.table.coordinatorOf(replicaSet.id)!.replica!.election.start()),
+  );
   cluster.call(primary, CommandKind.Write, Consistency.One);
   const order = sent.filter((message) => [`${primary} append`, `${primary} prepare`].includes(message));
   assertEquals(order.slice(0, 2), [`${primary} append`, `${primary} prepare`]);
@@ -27,7 +30,7 @@ Deno.test("clients get no error while a datastore has room, whenever the others 
     for (const full of [[0], [0, 1], [0, 2]]) {
       using cluster = new LogCluster(3);
       const { clock, primary, nodes, replicaSet } = cluster;
-      nodes[primary]!.coordinatorOf(replicaSet.id)!.replica!.election.start();
+      nodes[primary]!.table.coordinatorOf(replicaSet.id)!.replica!.election.start();
       for (let ms = 0; ms < delay; ms++) clock.advance(1);
       for (const node of full) cluster.room[node] = 0;
       cluster.call(primary, CommandKind.Write, Consistency.Quorum, 3);
@@ -47,9 +50,9 @@ Deno.test("the preferred replica takes over only after a change of the ring", ()
   using cluster = new LogCluster(3);
   const { clock, primary, nodes, replicaSet } = cluster;
   const preferred = (primary + 1) % 3;
-  nodes[primary]!.coordinatorOf(replicaSet.id)!.replica!.sources.begin(clock.now(), preferred);
+  nodes[primary]!.table.coordinatorOf(replicaSet.id)!.replica!.sources.begin(clock.now(), preferred);
   const primaries = [true, false].map((isChangingRing) => {
-    nodes[primary]!.isChangingRing = isChangingRing;
+    nodes[primary]!.node.isChangingRing = isChangingRing;
     for (let ms = 0; ms < 1000; ms++) clock.advance(1);
     return cluster.primary;
   });
@@ -60,13 +63,13 @@ Deno.test("a follower that is too busy to hear the others doesn't take over", ()
   using cluster = new LogCluster(3);
   const { clock, primary, nodes, replicaSet, sent } = cluster;
   const follower = nodes[(primary + 1) % 3]!;
-  const { primaryTimeout } = follower.timings;
+  const { primaryTimeout } = follower.node.timings;
   sent.length = 0;
   // Requests follow each other closely, so no node seems to have paused.
   for (let i = 0; i < 30; i++) {
     clock.spend(primaryTimeout / 10);
     for (const node of nodes) node.wake();
-    assertEquals(follower.primaryOf(replicaSet.id), primary);
+    assertEquals(follower.table.primaryOf(replicaSet.id), primary);
   }
   clock.advance(primaryTimeout);
   assertEquals(sent.filter((message) => message.endsWith("prepare")), []);
@@ -75,7 +78,7 @@ Deno.test("a follower that is too busy to hear the others doesn't take over", ()
 Deno.test("a primary that is too busy to hear its datastore doesn't step down", () => {
   using cluster = new LogCluster(3);
   const { clock, primary, nodes, sent } = cluster;
-  const { primaryTimeout } = nodes[primary]!.timings;
+  const { primaryTimeout } = nodes[primary]!.node.timings;
   sent.length = 0;
   // The answer is read behind the next timer.
   cluster.executeMs = primaryTimeout / 5;

@@ -20,7 +20,7 @@ function start() {
     timestamps: { wall: 0 },
     understands: () => true,
     isDown: () => false,
-    isTransferring: () => false,
+    transfers: new Set(),
     isPaused: () => false,
     send: (_to: number, _log: LogReplicaSet, request: LogRequest) => sent.push(request),
   };

@@ -1,0 +1,64 @@
+/** Brings the logs that a ring change replaces to a common end. `kept` are the ids of the logs that continue. */
+import type { LogCoordinator } from "../requests/log_coordinator.ts";
+import type { LogNode } from "../log_node.ts";
+import type { LogEnd } from "../membership/announcement.ts";
+import { type Ending, findLogEnd } from "../replica/log_end.ts";
+import type { LogTable } from "./log_table.ts";
+
+/** True if the log's primary was elected without a majority. */
+function isDegraded({ known, replica, statuses }: LogCoordinator): boolean {
+  return replica?.isPrimary ? replica.log.epoch.isDegraded : statuses.isDegraded(known.peer);
+}
+
+export class EndingLogs {
+  readonly #node: Pick<LogNode, "self" | "isDown">;
+  readonly #table: LogTable;
+  readonly #loop: { wake(): void };
+
+  constructor(node: Pick<LogNode, "self" | "isDown">, table: LogTable, loop: { wake(): void }) {
+    this.#node = node;
+    this.#table = table;
+    this.#loop = loop;
+  }
+
+  /** True if no request is in flight, apart from blocked requests and those in the logs `kept`. */
+  isIdle(kept: readonly number[]): boolean {
+    return this.#others(kept).every(({ isIdle }) => isIdle);
+  }
+  /** The last entries of the local logs that a ring change ends; undefined until their replicas are in sync. */
+  findEnds(kept: readonly number[], ending: Ending): readonly LogEnd[] | undefined {
+    this.#loop.wake();
+    const canTransactionsEnd = [...this.#table.coordinators()].every((log) => {
+      const { replicas } = log.replicaSet;
+      return !isDegraded(log) && 2 * replicas.filter((peer) => !this.#node.isDown(peer)).length > replicas.length;
+    });
+    const ends = this.#others(kept).flatMap(({ replica }) => replica ?? [])
+      .filter(({ isLearner }) => ending.needs(this.#node.self, isLearner))
+      .map((replica) => findLogEnd(replica, ending, canTransactionsEnd));
+    return ends.every((end) => end !== undefined) ? ends : undefined;
+  }
+  /** Freezes exactly these logs: they drop messages and ignore the timer. After unfreezing a log, reset all links. */
+  freeze(ids: readonly number[]): void {
+    for (const coordinator of this.#table.coordinators()) {
+      coordinator.isFrozen = ids.includes(coordinator.replicaSet.id);
+      const log = coordinator.replica?.log;
+      // The log position that is stored in a Redis server (its journal) lags behind the log in memory. Store it now,
+      // because `endsAt` relies on it after a restart.
+      if (coordinator.isFrozen && log?.isConsistent) log.confirmApplied();
+    }
+  }
+  /** True if the data of this node is exactly that of the log up to this entry. */
+  endsAt({ id, epoch, end }: LogEnd): boolean {
+    this.#loop.wake();
+    const log = this.#table.coordinatorOf(id)?.replica?.log;
+    return log?.isConsistent === true && log.uncertainKeys.length === 0 && log.epoch.epoch === epoch && log.end === end;
+  }
+  /** True if all logs other than `kept` have a live primary. */
+  hasPrimaries(kept: readonly number[]): boolean {
+    return this.#others(kept).every(({ known }) => known.live !== undefined);
+  }
+  #others(kept: readonly number[]): LogCoordinator[] {
+    const ids = new Set(kept);
+    return [...this.#table.coordinators()].filter(({ replicaSet }) => !ids.has(replicaSet.id));
+  }
+}

@@ -1,0 +1,135 @@
+/** The state and the services that all replication logs of a node share. */
+import { HybridClock } from "../log/hybrid_clock.ts";
+import type { RequestId } from "../../effects/log_entry.ts";
+import type { Random } from "../../system/random.ts";
+import { runSlice, SpacedSlices, type Step } from "../../system/slices.ts";
+import type { DatastoreMemory } from "../../effects/replica_memory.ts";
+import type { Replica } from "../../contracts/replica.ts";
+import type { RunningLogsLinks } from "../running_logs_links.ts";
+import type { KeyNames } from "../log/key_names.ts";
+import { ClockOffsets } from "../clock_offsets.ts";
+import { ResyncThrottle } from "../resync_throttle.ts";
+import {
+  createCounters,
+  type LockHost,
+  type LogCounters,
+  type LogNode,
+  type LogProtocol,
+  type LogReplicaSet,
+  type LogTimings,
+} from "../log_node.ts";
+import { checkSizes, type LogSizes } from "../log_sizes.ts";
+import type { Message } from "../messages/messages.ts";
+import { HeartbeatPace } from "../messages/heartbeat_pace.ts";
+import type { Contacts } from "../health/contacts.ts";
+import { HealthTable } from "../health/health_table.ts";
+import { Transfers } from "../messages/large_messages.ts";
+import type { LogTable } from "./log_table.ts";
+import type { RunningLogsOptions } from "./options.ts";
+
+export class LogHost implements LogNode {
+  readonly timings: LogTimings;
+  readonly sizes: LogSizes;
+  readonly random: Random;
+  readonly timestamps: HybridClock;
+  readonly clocks: ClockOffsets;
+  readonly resyncThrottle: ResyncThrottle;
+  readonly keys: KeyNames;
+  readonly locks: LockHost | undefined;
+  readonly protocol: LogProtocol;
+  readonly links: RunningLogsLinks;
+  readonly transfers: Transfers;
+  readonly health: HealthTable;
+  readonly pace: HeartbeatPace;
+  readonly datastoreMemory: DatastoreMemory | undefined;
+  readonly evictionSlices: SpacedSlices;
+  readonly counters: LogCounters = createCounters();
+  readonly origin: number;
+  readonly batchedOrigin: number;
+  readonly after: LogNode["after"];
+  readonly schedule: LogNode["schedule"];
+  readonly onDiscarded: LogNode["onDiscarded"];
+  readonly onMayDiffer: LogNode["onMayDiffer"];
+  requestBytes = 0;
+  self = -1;
+  peers: readonly number[] = [];
+  /** Nodes of other datacenters that have replicas of the same replica sets. */
+  remotePeers: readonly number[] = [];
+  now: number;
+  isDatastoreDown = false;
+  isChangingRing = false;
+
+  readonly #options: RunningLogsOptions;
+  readonly #contacts: Contacts;
+  #requestCount = 0;
+
+  constructor(options: RunningLogsOptions, table: LogTable, { after, schedule }: Pick<LogNode, "after" | "schedule">) {
+    const { clock, random, timings, sizes, datastore } = options;
+    this.#options = options;
+    this.timings = timings;
+    this.sizes = checkSizes(sizes);
+    this.keys = options.keys;
+    this.locks = options.locks;
+    this.protocol = options.protocol;
+    this.links = options.links;
+    this.after = after;
+    this.schedule = schedule;
+    this.onDiscarded = options.onDiscarded ?? (() => {});
+    this.onMayDiffer = options.onMayDiffer ?? (() => {});
+    this.resyncThrottle = options.resyncThrottle ?? new ResyncThrottle();
+    this.pace = new HeartbeatPace(timings);
+    this.transfers = new Transfers(options.links);
+    this.random = random;
+    this.timestamps = new HybridClock(clock);
+    this.clocks = new ClockOffsets((peer, offsetMs, isFar) => {
+      for (const replica of table.replicas) replica.checkClock();
+      options.onClockChange?.(peer, offsetMs, isFar);
+    });
+    this.datastoreMemory = datastore.memory;
+    this.evictionSlices = new SpacedSlices(clock);
+    this.now = clock.now();
+    this.health = new HealthTable(this, table);
+    this.#contacts = this.health.contacts;
+    // 52 random bits: no two processes have the same.
+    this.origin = random.below(2 ** 20) * 2 ** 32 + 2 * random.below(2 ** 31);
+    this.batchedOrigin = this.origin + 1;
+  }
+
+  nextRequestId(): RequestId {
+    return { origin: this.origin, number: this.#requestCount++ };
+  }
+  measure(task: () => void): number {
+    const startedAt = this.#options.clock.now();
+    task();
+    return this.#options.clock.now() - startedAt;
+  }
+  runSlice(step: Step): boolean {
+    return runSlice(step, this.#options.clock);
+  }
+
+  // ---- Peers
+  isDown(peer: number): boolean {
+    return peer === this.self ? this.isDatastoreDown : this.#contacts.isDown(peer, this.now);
+  }
+  isPaused(peer: number): boolean {
+    return this.#contacts.isPaused(peer, this.now);
+  }
+  expectSilence(peer: number, ms: number): void {
+    this.#contacts.expectSilence(peer, this.now, ms);
+  }
+  understands(peer: number, level: number): boolean {
+    return this.#options.levelOf === undefined || (this.#options.levelOf(peer) ?? 0) >= level;
+  }
+  describe(peer: number): Pick<Replica, "name" | "rack"> {
+    return this.#options.describe?.(peer) ?? { name: `node ${peer}` };
+  }
+  idOf(peer: number): number {
+    return this.#options.idOf?.(peer) ?? peer;
+  }
+  send(peer: number, replicaSet: LogReplicaSet, message: Message): void {
+    // Sending a message means that this node depends on the peer, so both exchange heartbeats at the full rate for a
+    // while. A status is the exception: it is broadcast to all nodes, and needs no answer.
+    if (message.type !== "status") this.pace.watch(peer, this.now);
+    this.links.send(peer, replicaSet.id, message);
+  }
+}

@@ -1,0 +1,77 @@
+/** The running logs of a node by their ids, and the replicas that the node has of them. */
+import { IdMap } from "../../lib/id_map.ts";
+import type { DatastoreMemory } from "../../effects/replica_memory.ts";
+import type { LogCoordinator } from "../requests/log_coordinator.ts";
+import { MemoryKeeper } from "../memory/memory_keeper.ts";
+import type { LogReplica } from "../replica/log_replica.ts";
+import type { WaitingCommand } from "../requests/pending_request.ts";
+
+export class LogTable {
+  /** The replicas of this node. */
+  replicas: readonly LogReplica[] = [];
+  /** Undefined if the datastore doesn't report its memory. */
+  readonly keeper: MemoryKeeper | undefined;
+  readonly #replicaSets = new IdMap<LogCoordinator>();
+
+  constructor(memory: DatastoreMemory | undefined) {
+    this.keeper = memory && new MemoryKeeper(memory);
+  }
+
+  add(coordinator: LogCoordinator): void {
+    this.#replicaSets.set(coordinator.replicaSet.id, coordinator);
+  }
+  addReplica(replica: LogReplica): void {
+    this.#setReplicas([...this.replicas, replica]);
+  }
+  /** Ends all logs except `ids`. Returns the requests that were blocked in the ended logs. */
+  keep(ids: ReadonlySet<number>): WaitingCommand[] {
+    const ending = [...this.#replicaSets.values()].filter(({ replicaSet }) => !ids.has(replicaSet.id));
+    const waiting = ending.flatMap((coordinator) => coordinator.takeWaiting());
+    for (const coordinator of ending) {
+      coordinator.stop();
+      coordinator.replica?.end();
+      this.#replicaSets.delete(coordinator.replicaSet.id);
+    }
+    this.#setReplicas(this.replicas.filter(({ replicaSet }) => ids.has(replicaSet.id)));
+    return waiting;
+  }
+  #setReplicas(replicas: readonly LogReplica[]): void {
+    this.replicas = replicas;
+    if (this.keeper !== undefined) this.keeper.shards = replicas.flatMap(({ memory }) => memory ?? []);
+  }
+
+  coordinators(): MapIterator<LogCoordinator> {
+    return this.#replicaSets.values();
+  }
+  /** The object that routes a replica set's requests to its primary; undefined if the set has no log. */
+  coordinatorOf(replicaSet: number): LogCoordinator | undefined {
+    return this.#replicaSets.get(replicaSet);
+  }
+  /** The peer that is the primary of a replica set; undefined if it is unknown or down. */
+  primaryOf(replicaSet: number): number | undefined {
+    return this.#replicaSets.get(replicaSet)?.known.live;
+  }
+  /** The longest time for which the datastore has left a replica without an answer, ms. */
+  get datastoreSilence(): number {
+    return this.replicas.reduce((silence, { datastore }) => Math.max(silence, datastore.silence), 0);
+  }
+  get isPrimary(): boolean {
+    return this.replicas.some(({ isPrimary, log }) => isPrimary && !log.epoch.isDegraded);
+  }
+  leavesBehind(peer: number): boolean {
+    return this.replicas.some(({ primary }) => primary.followers.isLeftBehind(peer));
+  }
+  /** This node has all keys of the replica set. */
+  isComplete(replicaSet: number): boolean {
+    const replica = this.#replicaSets.get(replicaSet)?.replica;
+    return replica !== undefined && !replica.node.isDatastoreDown && !replica.log.isCopying &&
+      (replica.isPrimary || (replica.role.joinedEpoch >= 0 && replica.log.canVote));
+  }
+  get areComplete(): boolean {
+    return this.replicas.every(({ replicaSet }) => this.isComplete(replicaSet.id));
+  }
+  /** The names of the keys that changed since the log of the replica set began; undefined if they aren't known. */
+  changedKeys(replicaSet: number): ReadonlySet<string> | undefined {
+    return this.#replicaSets.get(replicaSet)?.replica?.log.changedKeys(0);
+  }
+}

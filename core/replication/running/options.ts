@@ -1,0 +1,47 @@
+/** What the replication logs of a node are given. The simulator has its own implementation of each part. */
+import type { Clock, Tick } from "../../system/clock.ts";
+import type { EntryId } from "../../effects/effect.ts";
+import type { LogArchive } from "../../system/log_archive.ts";
+import type { Random } from "../../system/random.ts";
+import type { DatastoreStatus, ReplicaDatastore } from "../../effects/replica_datastore.ts";
+import type { Replica } from "../../contracts/replica.ts";
+import type { RunningLogsLinks } from "../running_logs_links.ts";
+import type { KeyNames } from "../log/key_names.ts";
+import type { ResyncThrottle } from "../resync_throttle.ts";
+import type { LockHost, LogProtocol, LogReplicaSet, LogTimings } from "../log_node.ts";
+import type { LogReplica } from "../replica/log_replica.ts";
+import type { LogSizes } from "../log_sizes.ts";
+import type { ReplicaMessages } from "../replica/shared.ts";
+
+export interface RunningLogsOptions {
+  readonly clock: Pick<Clock, "now" | "wall" | "after" | "cpuMs">;
+  readonly tick: Pick<Tick, "schedule">;
+  readonly random: Random;
+  readonly links: RunningLogsLinks;
+  readonly datastore: DatastoreStatus;
+  /** Called once for each replica set of which this node has a replica. */
+  datastoreOf(replicaSet: LogReplicaSet): ReplicaDatastore;
+  /** Called once for each replica. */
+  sourceOf?(replica: LogReplica): ReplicaMessages | undefined;
+  readonly timings: LogTimings;
+  readonly sizes: LogSizes;
+  /** Retains dropped entries for other datacenters. Without it, a lagging datacenter needs a resync. */
+  readonly archive?: LogArchive | undefined;
+  readonly resyncThrottle?: ResyncThrottle;
+  readonly keys: KeyNames;
+  readonly locks?: LockHost | undefined;
+  readonly protocol: LogProtocol;
+  /** Names a peer in errors. */
+  describe?(peer: number): Pick<Replica, "name" | "rack">;
+  /** The `ProtocolLevel` that a peer has announced. By default, all peers are assumed to run this version. */
+  levelOf?(peer: number): number | undefined;
+  /** A number for a peer that is the same on all nodes. By default, the peer numbers are. */
+  idOf?(peer: number): number;
+  /** False while the datastore is out of service on purpose, which is no fault. */
+  isInService?(): boolean;
+  onDiscarded?(ids: readonly EntryId[]): void;
+  /** Called when replicas may differ in unknown keys, so that a full repair is needed. */
+  onMayDiffer?(reason: string): void;
+  /** Called when a peer's clock offset exceeds the limit (`isFar`), or has recovered. */
+  onClockChange?(peer: number, offsetMs: number, isFar: boolean): void;
+}

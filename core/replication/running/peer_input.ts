@@ -1,0 +1,130 @@
+/** Passes the messages and connection events of peers to the logs, and to the table of health. */
+import type { Heartbeat, Message } from "../messages/messages.ts";
+import type { Contacts } from "../health/contacts.ts";
+import type { Heartbeats } from "./heartbeats.ts";
+import type { LogHost } from "./log_host.ts";
+import type { LogTable } from "./log_table.ts";
+
+interface Loop {
+  readonly isStopped: boolean;
+  wake(): void;
+}
+
+export class PeerInput {
+  readonly #node: LogHost;
+  readonly #table: LogTable;
+  readonly #heartbeats: Pick<Heartbeats, "send">;
+  readonly #loop: Loop;
+  readonly #contacts: Contacts;
+
+  constructor(node: LogHost, table: LogTable, heartbeats: Pick<Heartbeats, "send">, loop: Loop) {
+    this.#node = node;
+    this.#table = table;
+    this.#heartbeats = heartbeats;
+    this.#loop = loop;
+    this.#contacts = node.health.contacts;
+  }
+
+  /**
+   * Handles a new connection to or from the peer. Messages in flight on the old one, in either direction, are lost. An
+   * outbound connection is no sign of life: the kernel of a frozen node accepts it, and so may another node.
+   */
+  opened(peer: number, isInbound = true): void {
+    if (this.#loop.isStopped) return;
+    this.#loop.wake();
+    this.#node.health.opened(peer, isInbound);
+    if (isInbound) this.#heard(peer);
+    this.#node.transfers.onMessage(peer);
+    this.#node.pace.forget(peer);
+    if (this.#node.peers.includes(peer)) {
+      for (const coordinator of this.#table.coordinators()) coordinator.opened(peer);
+    } else for (const { datacenters } of this.#table.replicas) datacenters.opened(peer);
+  }
+  /** Resends the primaries' statuses to a peer that has just started its logs, and dropped the earlier ones. */
+  begun(peer: number): void {
+    if (this.#loop.isStopped || !this.#node.peers.includes(peer)) return;
+    for (const replica of this.#table.replicas) if (replica.isPrimary) replica.sendStatus(peer);
+  }
+  /** Marks a peer as down because it refuses connections. Everything that it sent has been received. */
+  closed(peer: number): void {
+    if (this.#loop.isStopped) return;
+    this.#loop.wake();
+    this.#contacts.refused(peer, this.#node.now);
+    this.#node.pace.forget(peer);
+    this.#lost(peer);
+  }
+  #lost(peer: number): void {
+    for (const replica of this.#table.replicas) replica.lost(peer);
+    for (const coordinator of this.#table.coordinators()) coordinator.resend((node) => node === peer);
+  }
+  #heard(peer: number): void {
+    this.#loop.wake();
+    if (this.#contacts.heard(peer, this.#node.now)) this.#heartbeats.send(peer, true);
+  }
+  /** Counts a chunk of a large message as a sign of life, because heartbeats are queued after that message. */
+  onPart(peer: number): void {
+    if (this.#loop.isStopped) return;
+    this.#heard(peer);
+    this.#node.transfers.onPart(peer, this.#node.now);
+  }
+  onHeartbeat(peer: number, heartbeat: Heartbeat): void {
+    if (this.#loop.isStopped) return;
+    const { clock, pace } = heartbeat;
+    this.#heard(peer);
+    this.#node.transfers.onMessage(peer);
+    if (this.#node.pace.receive(peer, pace, this.#node.now)) this.#heartbeats.send(peer, true);
+    if (clock !== undefined) this.#node.clocks.receive(peer, clock, this.#node.timestamps.wall);
+    const hadDatastore = this.#contacts.hasDatastore(peer);
+    this.#node.health.onHeartbeat(peer, heartbeat);
+    if (hadDatastore && heartbeat.isDatastoreDown) this.#lost(peer);
+    for (const { statuses, isFrozen } of this.#table.coordinators()) if (!isFrozen) statuses.consider(peer);
+  }
+  onPause(peer: number, ms: number): void {
+    if (this.#loop.isStopped) return;
+    this.#heard(peer);
+    this.#contacts.pauses(peer, this.#node.now, ms);
+  }
+  receive(peer: number, replicaSet: number, message: Message): void {
+    if (this.#loop.isStopped) return;
+    this.#heard(peer);
+    this.#node.transfers.onMessage(peer);
+    const coordinator = this.#table.coordinatorOf(replicaSet);
+    if (coordinator === undefined || coordinator.isFrozen) return;
+    if (!this.#node.peers.includes(peer)) return coordinator.replica?.datacenters.receive(peer, message);
+    switch (message.type) {
+      case "request":
+        return coordinator.onRequest(peer, message);
+      case "retry":
+        return coordinator.onRequest(peer, { ...message, type: "request" });
+      case "recorded": {
+        const command = { ...message.command, isRecorded: true };
+        return coordinator.onRequest(peer, { ...message, type: "request", command });
+      }
+      case "detailed": {
+        const { isRecorded, client, deadline } = message;
+        const command = { ...message.command, isRecorded, client, deadline };
+        return coordinator.onRequest(peer, { ...message, type: "request", command });
+      }
+      case "requests":
+        return coordinator.onRequests(peer, message);
+      case "reply":
+        return coordinator.onReply(peer, message);
+      case "replies":
+        return coordinator.onReplies(peer, message);
+      case "appendOwn":
+        return coordinator.onAppendOwn(peer, message);
+      case "readOwn":
+        return coordinator.onReadOwn(peer, message);
+      case "read":
+        return coordinator.onRead(peer, message);
+      case "busy":
+        return coordinator.onBusy();
+      case "status":
+        coordinator.replica?.memory?.onStatus(peer, message.memory);
+        this.#table.keeper?.usePeerLimits();
+        return coordinator.statuses.receive(peer, message);
+      default:
+        coordinator.replica?.receive(peer, message);
+    }
+  }
+}
