@@ -53,7 +53,7 @@ export function openGossip(
         onState: (address, state) => nodeOf().peers.setState(address, state),
         onRing: (local, others, contacts) => {
           const node = nodeOf();
-          node.changeTopology(buildTopology(node.latestTopology.version + 1, local, others), contacts);
+          node.ring.change(buildTopology(node.ring.latest.version + 1, local, others), contacts);
         },
       },
     },

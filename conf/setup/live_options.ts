@@ -97,20 +97,20 @@ export class LiveOptions implements OptionControl {
       case "writeConsistency":
         return node.levels.write = conf.writeConsistency;
       case "timeoutMs":
-        return node.timeoutScale = conf.timeoutMs / this.#firstTimeoutMs;
+        return node.timeouts.scale = conf.timeoutMs / this.#firstTimeoutMs;
       case "clientConnections":
-        return node.clientsMax = conf.clientConnections;
+        return node.clients.max = conf.clientConnections;
       case "clientIdleTimeoutMs":
-        return node.clientIdleMsMax = conf.clientIdleTimeoutMs;
+        return node.clients.idleMsMax = conf.clientIdleTimeoutMs;
       case "clientOutputLimits":
-        return node.outputLimits = conf.clientOutputLimits;
+        return node.clients.outputLimits = conf.clientOutputLimits;
       case "clientRateLimit":
       case "clientIdentity":
       case "logAdminCommands":
-        return node.watchClients(conf);
+        return node.clients.watch(conf);
       case "maxMemoryBytes":
         if (engine !== undefined) engine.settings.values.maxmemory = conf.maxMemoryBytes;
-        return node.serving && engine?.eviction.makeRoom();
+        return node.ports.serving && engine?.eviction.makeRoom();
       case "maxMemoryPolicy":
         return engine?.setEvictionPolicy(conf.maxMemoryPolicy);
       case "dataStoreSync":
@@ -118,11 +118,11 @@ export class LiveOptions implements OptionControl {
       case "copyRate":
         return node.logs.resyncThrottle.rateMax = conf.copyRate;
       case "slowlogSlowerThanUs":
-        return node.slowLog.slowerThanUs = conf.slowlogSlowerThanUs;
+        return node.metrics.slowLog.slowerThanUs = conf.slowlogSlowerThanUs;
       case "slowlogLengthMax":
-        return node.slowLog.lengthMax = conf.slowlogLengthMax;
+        return node.metrics.slowLog.lengthMax = conf.slowlogLengthMax;
       case "hotkeysSampleEvery":
-        return node.hotKeys.sampleEvery = conf.hotkeysSampleEvery;
+        return node.metrics.hotKeys.sampleEvery = conf.hotkeysSampleEvery;
       case "traceSampleEvery":
         return node.tracing.sampleEvery = conf.traceSampleEvery;
       default:
@@ -190,7 +190,7 @@ export class LiveOptions implements OptionControl {
     const value = formatValue(field, this.#effective[field]) ?? "";
     if (secret) {
       const change = settings.credentials?.all.find(({ name }) => name === key);
-      const isSet = field === "requirepass" ? this.#node.password : change?.value ?? value;
+      const isSet = field === "requirepass" ? this.#node.auth.password : change?.value ?? value;
       return { value: isSet ? "(hidden)" : "", source: change ? describeCommand(change.madeAt) : source };
     }
     if (!isSettable(field)) return { value, source };

@@ -49,7 +49,7 @@ export class Reloader {
     const kept: string[] = credentialNames.filter((name, i) => credentials && credentials.get(name) === before[i]);
     const applied = [...plan.applied.filter((key) => !kept.includes(key)), ...hasNewUsers ? ["aclfile"] : []];
     if (plan.fields.includes("dynSeeds")) useSeeds!(plan.conf.dynSeeds);
-    node.protectedPorts = protectedPortsOf(plan.conf);
+    node.auth.protectedPorts = protectedPortsOf(plan.conf);
     if (hasNewUsers) this.#loadUsers();
     if (applied.length > 0) node.eventLog.record("settings", `changed ${applied.join(", ")}`, "a reload");
     node.tellPeers();
@@ -59,7 +59,7 @@ export class Reloader {
 
   /** True if the ACL file has changed. Throws if it has an error. */
   #checkUsers(): boolean {
-    const { options: { aclFile }, parts: { protocol }, password } = this.#parts.node;
+    const { options: { aclFile }, parts: { protocol }, auth: { password } } = this.#parts.node;
     try {
       const content = aclFile?.readIfChanged?.();
       if (content === undefined) return false;
@@ -73,7 +73,7 @@ export class Reloader {
   /** Does what ACL LOAD does. */
   #loadUsers(): void {
     const { node } = this.#parts;
-    node.users!.load(node.options.aclFile!.read(), this.#mayLearn);
+    node.auth.users!.load(node.options.aclFile!.read(), this.#mayLearn);
     node.settings.users.loaded();
     node.parts.protocol.users?.closeFormerUsers(node);
   }

@@ -65,9 +65,9 @@ export async function startNode(configured: Conf, overrides: Overrides = {}): Pr
   const clock = overrides.clock ?? new SystemClock();
   const random = overrides.random ?? systemRandom();
   /** Set when the node is created. */
-  let ring: Pick<Node, "latestTopology"> | undefined = undefined;
+  let ring: Node["ring"] | undefined = undefined;
   const locate = (address: string) =>
-    [...ring?.latestTopology.nodes ?? [], ...conf.dynSeeds].find((other) => addressOf(other) === address);
+    [...ring?.latest.nodes ?? [], ...conf.dynSeeds].find((other) => addressOf(other) === address);
   const logger = new RepeatLimiter(withPeerPlaces(overrides.logger ?? silentLogger, locate), clock);
   const remoteOutages = new RemoteOutages(logger, clock, conf.datacenter);
   const transport = withNameCache(overrides.transport ?? new DenoTransport(), clock);
@@ -184,13 +184,13 @@ export async function startNode(configured: Conf, overrides: Overrides = {}): Pr
       onRefused: () => void started.promise.then(() => stop()),
     },
   );
-  ring = node;
-  node.watchClients(conf);
+  ring = node.ring;
+  node.clients.watch(conf);
   const gossipSeeds = gossip && new GossipSeeds(gossip.membership, node.map, withFields(logger, { category: "seeds" }));
   const useSeeds = (nodes: readonly NodeDescription[]) => {
     if (gossipSeeds !== undefined) return gossipSeeds.update(nodes);
     const members = nodes.filter((node) => !isContact(node));
-    node.changeTopology(buildTopology(node.latestTopology.version + 1, self, members));
+    node.ring.change(buildTopology(node.ring.latest.version + 1, self, members));
   };
   const options = node.settings.options = new LiveOptions(node, configured, machine);
   const reloader = new Reloader(configured, {
@@ -206,7 +206,7 @@ export async function startNode(configured: Conf, overrides: Overrides = {}): Pr
       responderOf({
         node,
         host: statsListen.host,
-        token: () => node.adminToken,
+        token: () => node.auth.adminToken,
         logLevel: overrides.logLevel,
         reload: overrides.reload,
         joined: joined && joinedRoutes(joined, conf),
@@ -237,7 +237,7 @@ export async function startNode(configured: Conf, overrides: Overrides = {}): Pr
         // The stored map may have other tokens for the workers of this machine.
         const others = found.filter((node) => !siblings.some((sibling) => addressOf(sibling) === addressOf(node)));
         const members = [...siblings, ...others].filter((node) => !isContact(node));
-        return [buildTopology(node.latestTopology.version + 1, self, members), found.filter(isContact)];
+        return [buildTopology(node.ring.latest.version + 1, self, members), found.filter(isContact)];
       },
     });
   } catch (error) {
@@ -247,7 +247,7 @@ export async function startNode(configured: Conf, overrides: Overrides = {}): Pr
   seeds?.start(useSeeds);
   options.logChanges();
   const isReachable = [conf.listen, conf.listenTls].some((address) => address !== undefined && !isLocal(address));
-  if (isReachable && node.protectedPorts !== "none" && node.users?.isOpen) {
+  if (isReachable && node.auth.protectedPorts !== "none" && node.auth.users?.isOpen) {
     logger.warn(PROTECTED_MODE, { category: "clients" });
   }
   const stopParts = async () => {
@@ -261,22 +261,22 @@ export async function startNode(configured: Conf, overrides: Overrides = {}): Pr
   started.resolve();
   if (node.map.refusal !== undefined) void stop();
   const addressOfPort = (name: ClientPortName) => {
-    const address = node.clientPort!.addresses[name];
+    const address = node.ports.addresses[name];
     return address && formatAddress(address);
   };
   return {
     addresses: {
-      listen: formatAddress(node.listenAddress),
+      listen: formatAddress(node.ports.listenAddress),
       listenTls: addressOfPort("tls"),
       cluster: addressOfPort("cluster"),
       clusterTls: addressOfPort("clusterTls"),
-      dynListen: node.peerAddress,
+      dynListen: node.ports.peerAddress,
       stats: admin?.address ?? "",
     },
     node,
     subscribe: (listener) => node.subscribe(listener),
     setState(state) {
-      const problem = node.setState(state);
+      const problem = node.states.set(state);
       if (problem !== undefined) throw new Error(problem);
     },
     get conf() {
@@ -287,7 +287,7 @@ export async function startNode(configured: Conf, overrides: Overrides = {}): Pr
     stop,
     async leave() {
       // Until the others know, they still send requests.
-      if (node.setState("LEAVING") === undefined) await sleep(LEAVE_MS, clock);
+      if (node.states.set("LEAVING") === undefined) await sleep(LEAVE_MS, clock);
       await node.logs.ring.handOver(Infinity);
       await stop();
     },
@@ -334,7 +334,7 @@ function dataFolderOf({ server }: Conf): string | undefined {
 }
 
 /** Throws if the ACL file can't be read, or has an error. */
-function loadUsers({ users, settings, options, dataStore, logger }: Node, path: string | undefined): void {
+function loadUsers({ auth: { users }, settings, options, dataStore, logger }: Node, path: string | undefined): void {
   if (options.aclFile === undefined) return;
   if (users === undefined) throw new Error("aclfile: requires data_store: redis");
   // Only a server can have commands that this program doesn't know.

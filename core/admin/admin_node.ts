@@ -119,15 +119,36 @@ export interface AdminNode extends NodeView {
     readonly gossip?: GossipPort | undefined;
     readonly readCapacity?: (() => Capacity) | undefined;
   };
-  readonly state: NodeState;
-  /** The client port is open, and the node isn't stopping. */
-  readonly serving: boolean;
+  readonly states: {
+    readonly own: NodeState;
+    /** The state of a node by the `host:port` of its peer port. */
+    of(address: string): NodeState;
+    /** Returns why the state can't be set, or undefined. */
+    set(state: NodeState): string | undefined;
+    setPeer(address: string, order: PeerAction): void;
+  };
+  readonly ring: NodeView["ring"] & {
+    /** The latest ring, as the seeds describe it. Requests may still use the previous one. */
+    readonly latest: Topology;
+  };
+  readonly ports: NodeView["ports"] & {
+    /** Connections from peers. */
+    inboundPeers(): readonly { queues(): QueueGauges }[];
+  };
+  readonly clients: NodeView["clients"] & {
+    /** The resource usage of each client. */
+    listUsage(): readonly ClientUsageJson[];
+  };
+  readonly metrics: NodeView["metrics"] & {
+    /** Counters of requests from peers. */
+    readonly peerStats: Stats;
+  };
+  readonly timeouts: {
+    /** Multiplies the timeouts for replies of the datastore and of peers. */
+    factor: number;
+  };
 
   readonly topology: Topology;
-  /** The latest ring, as the seeds describe it. Requests may still use the previous one. */
-  readonly latestTopology: Topology;
-  /** The state of a node by the `host:port` of its peer port. */
-  stateOf(address: string): NodeState;
   readonly peers: {
     list(): readonly PeerView[];
     find(address: string): PeerView | undefined;
@@ -166,12 +187,6 @@ export interface AdminNode extends NodeView {
     findMemory(isWanted?: (node: string) => boolean, limitMs?: number): Promise<ReadonlyMap<string, Memory>>;
   };
   readonly autoRepair: RepairStatus;
-  readonly clusterVersion: {
-    readonly current: Version;
-    readonly status: UpgradeStatus;
-    /** Starts to raise the version despite holds. Returns why that isn't possible, or undefined. */
-    finish(): string | undefined;
-  };
   readonly map: { readonly cluster: string | undefined; readonly dataId: string | undefined };
   readonly eventLog: NodeView["eventLog"] & { readonly events: readonly ClusterEvent[] };
   readonly datacenterView: DatacenterInsight;
@@ -220,6 +235,12 @@ export interface AdminNode extends NodeView {
   /** Describes the problem if peers can't connect to this node. */
   readonly reachability: { readonly problem: string | undefined };
   readonly logs: {
+    readonly version: {
+      readonly current: Version;
+      readonly status: UpgradeStatus;
+      /** Starts to raise the version despite holds. Returns why that isn't possible, or undefined. */
+      finish(): string | undefined;
+    };
     /** The state of the replication logs; undefined while there are none. */
     report(): LogReport | undefined;
     /** Why transactions don't work yet, in a new cluster. */
@@ -238,12 +259,6 @@ export interface AdminNode extends NodeView {
     };
   };
   readonly missedWrites: { totalOf(replica: string): number };
-  /** The resource usage of each client. */
-  listClients(): readonly ClientUsageJson[];
-  /** Counters of requests from peers. */
-  readonly peerStats: Stats;
-  /** Connections from peers. */
-  inboundPeers(): readonly { queues(): QueueGauges }[];
   readonly coordinator: {
     /** `replicas` are by node index. */
     readonly cluster: { readonly replicas: readonly Replica[] };
@@ -252,10 +267,4 @@ export interface AdminNode extends NodeView {
     /** Pooled objects: created since the start, and free for reuse. */
     readonly pooled: { readonly created: number; readonly idle: number };
   };
-
-  /** Multiplies the timeouts for replies of the datastore and of peers. */
-  timeoutFactor: number;
-  /** Returns why the state can't be set, or undefined. */
-  setState(state: NodeState): string | undefined;
-  setPeer(address: string, order: PeerAction): void;
 }

@@ -61,9 +61,9 @@ export function writeCapacity({ dataStore, parts }: AdminNode, usage: DataUsage 
 }
 
 /** True if a node refuses writes for lack of room. Peers don't report the memory of their servers. */
-export function isFull({ topology, insight, stateOf, dataStore }: AdminNode, usage: DataUsage | undefined): boolean {
+export function isFull({ topology, insight, states, dataStore }: AdminNode, usage: DataUsage | undefined): boolean {
   if (dataStore.usage === undefined && usage?.limitBytes && usage.unevictableBytes >= usage.limitBytes) return true;
-  return topology.nodes.map(addressOf).filter((node) => stateOf(node) !== "DOWN").some((node) => {
+  return topology.nodes.map(addressOf).filter((node) => states.of(node) !== "DOWN").some((node) => {
     const { memory, disk } = insight.reportOf(node)?.capacity ?? {};
     return memory?.isFull || disk?.isFull;
   });

@@ -100,7 +100,7 @@ export function ringOf(node: AdminNode, joinNotices: readonly Notice[] = []): Ri
       ...noticesOfFormation(node.logs.formation.whyUnformed),
       ...node.ringChanges.candidateNotices,
       ...joinNotices,
-      ...noticesOfUpgrade(node.clusterVersion.status),
+      ...noticesOfUpgrade(node.logs.version.status),
     ],
     reportOf: (one) => node.insight.reportOf(addressOf(one)),
     get clientProblems() {
@@ -112,9 +112,9 @@ export function ringOf(node: AdminNode, joinNotices: readonly Notice[] = []): Ri
     unsentTo: (name) => datacenters.unsentTo(name),
     isCutOff: (one) => datacenters.isCutOff(addressOf(one)),
     stateOf(one) {
-      if (one === topology.local) return statusOf(node.state, outageOf(one));
+      if (one === topology.local) return statusOf(node.states.own, outageOf(one));
       // The links to a node in an unreachable datacenter notice that only when a reply is due.
-      return datacenters.isCutOff(addressOf(one)) ? "DOWN" : statusOf(node.stateOf(addressOf(one)), outageOf(one));
+      return datacenters.isCutOff(addressOf(one)) ? "DOWN" : statusOf(node.states.of(addressOf(one)), outageOf(one));
     },
     problemOf(one) {
       if (datacenters.isCutOff(addressOf(one))) return `${one.datacenter} can't be reached`;

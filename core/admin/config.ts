@@ -57,14 +57,14 @@ export async function confirm(
   const { clock, insight } = node;
   const outcomeAt = (address: string) => {
     const report = insight.reportOf(address);
-    return node.stateOf(address) === "DOWN"
+    return node.states.of(address) === "DOWN"
       ? "down"
       : report !== undefined && hasChange(report)
       ? "changed"
       : "unconfirmed";
   };
   for (const deadline = clock.now() + CONFIRM_MS;; await sleep(CHECK_MS, clock)) {
-    const nodes = new Set([...node.topology.nodes, ...node.latestTopology.nodes].map(addressOf));
+    const nodes = new Set([...node.topology.nodes, ...node.ring.latest.nodes].map(addressOf));
     const { changed = [], down = [], unconfirmed = [] } = Object.groupBy(nodes, outcomeAt);
     if (unconfirmed.length === 0 || clock.now() >= deadline) return { changed, down, unconfirmed };
   }

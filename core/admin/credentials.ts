@@ -38,7 +38,7 @@ async function advanceSecret(
   wanted: string,
   client: string,
 ): Promise<Response> {
-  if (node.clusterVersion.current < Feature.SecretRotation) {
+  if (node.logs.version.current < Feature.SecretRotation) {
     return text("the secret can change once the upgrade is finished; see dynomite status\n", 409);
   }
   const step = credentials.changeOf("secret");

@@ -13,7 +13,7 @@ export function topologyOf({ node, joined }: AdminCall): TopologyBody {
   return {
     protocol: node.parts.protocol.name,
     copies: joined?.copies,
-    cluster_version: formatVersion(node.clusterVersion.current),
+    cluster_version: formatVersion(node.logs.version.current),
     backup_age_ms: node.settings.backup.ageMs ?? null,
     ...describeTopology(ringOf(node, joined?.notices()), node.options.hash, node.options.hashTag),
   };

@@ -91,8 +91,8 @@ export const tableMetrics: readonly TableMetric[] = [
   ...serverFields.filter(isExported).map((field) => metricOf(field, "server_")),
 ];
 
-function writeUpgrade({ clusterVersion }: AdminNode, out: MetricsText): void {
-  const { version, outdated, holding } = clusterVersion.status;
+function writeUpgrade({ logs }: AdminNode, out: MetricsText): void {
+  const { version, outdated, holding } = logs.version.status;
   out.family("dynomite_cluster_version_info", "gauge", "Always 1; the label is the cluster version.")
     .add(1, { version: formatVersion(version) });
   out.family("dynomite_upgrade_outdated_nodes", "gauge", "Nodes that run an earlier release than this one.")
@@ -108,7 +108,7 @@ function writeBackup({ settings: { backup: { ageMs } } }: AdminNode, out: Metric
 }
 
 function writeProcess(node: AdminNode, { memory }: StatsSnapshot, out: MetricsText): void {
-  const { processInfo, dataStore, buffers, options: { rack, datacenter } } = node;
+  const { processInfo, dataStore, metrics: { buffers }, options: { rack, datacenter } } = node;
   const { userSeconds, systemSeconds } = processInfo.cpu();
   out.family("dynomite_node_info", "gauge", "Always 1; the labels describe this node.")
     .add(1, { version: node.version, rack, datacenter, datastore: dataStore.name, runtime: processInfo.runtime });
@@ -133,7 +133,7 @@ function writeProcess(node: AdminNode, { memory }: StatsSnapshot, out: MetricsTe
 function writeRequests(node: AdminNode, out: MetricsText): void {
   const classOf = new Map(node.parts.protocol.commands.map(({ name, access }) => [name, classNames[access]]));
   const counts = new Map(Object.values(classNames).map((name) => [name, { ok: 0, failed: 0, rejected: 0 }]));
-  for (const { name, calls, failed, rejected } of node.commandStats.list()) {
+  for (const { name, calls, failed, rejected } of node.metrics.commandStats.list()) {
     const count = counts.get(classOf.get(name)!)!;
     count.ok += calls - failed;
     count.failed += failed;
@@ -147,7 +147,7 @@ function writeRequests(node: AdminNode, out: MetricsText): void {
   for (const [name, outcomes] of counts) {
     for (const [outcome, count] of Object.entries(outcomes)) out.add(count, { class: name, outcome });
   }
-  const { clients, inboundPeers } = node.measures;
+  const { clients, inboundPeers } = node.metrics.measures;
   out.family(
     "dynomite_request_failures_total",
     "counter",
@@ -164,7 +164,7 @@ function writeRequests(node: AdminNode, out: MetricsText): void {
 export const CLIENT_USAGE = "dynomite_client_usage_";
 
 function writeClients(node: AdminNode, out: MetricsText): void {
-  const clients = node.listClients();
+  const clients = node.clients.listUsage();
   out.family(`${CLIENT_USAGE}connections`, "gauge", "Open connections of each client (client_identity).");
   for (const { client, connections } of clients) out.add(connections, { client });
   for (const field of usageFields) {
@@ -217,7 +217,7 @@ function writeCluster(node: AdminNode, usage: DataUsage | undefined, out: Metric
     out.add(fails ? 1 : 0, { class: name });
   }
   out.family("dynomite_node_state", "gauge", "Always 1; the label is the state of this node.")
-    .add(1, { state: node.state });
+    .add(1, { state: node.states.own });
   out.family("dynomite_topology_version", "gauge", "Rises with every change of the ring.").add(topology.version);
   const peers = topology.nodes.filter((one) => one !== topology.local).map((one) => ({
     labels: { peer: addressOf(one), rack: one.rack, datacenter: one.datacenter },

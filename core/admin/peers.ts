@@ -42,12 +42,12 @@ export function describePeers(node: AdminNode): PeersBody {
 const actions: readonly PeerAction[] = ["up", "down", "reset"];
 
 /** `/peer/<action>/<name|all>`. C Dynomite treated every action for `all` as `reset`. */
-export function controlPeer(node: Pick<AdminNode, "topology" | "peers" | "setPeer">, action: string, name: string) {
+export function controlPeer(node: Pick<AdminNode, "topology" | "peers" | "states">, action: string, name: string) {
   const known = actions.find((one) => one === action);
   if (known === undefined) return badValue("action", action, `one of ${actions.join(", ")}`);
   const addresses = name === "all" ? node.peers.list().map((peer) => peer.name) : findPeer(node, name);
   if (addresses instanceof Response) return addresses;
-  for (const address of addresses) node.setPeer(address, known);
+  for (const address of addresses) node.states.setPeer(address, known);
   return text(OK);
 }
 

@@ -29,8 +29,8 @@ export async function showCapacity(node: AdminNode): Promise<Response> {
   return json(await findCapacity(node));
 }
 
-export async function findCapacity({ topology, insight, verifier, clock, stateOf }: AdminNode): Promise<CapacityBody> {
-  const nodes = topology.nodes.map(addressOf).filter((node) => stateOf(node) !== "DOWN");
+export async function findCapacity({ topology, insight, verifier, clock, states }: AdminNode): Promise<CapacityBody> {
+  const nodes = topology.nodes.map(addressOf).filter((node) => states.of(node) !== "DOWN");
   const reported = new Map(nodes.map((node) => [node, insight.reportOf(node)?.capacity]));
   const asked = await verifier.findMemory((node) => reported.get(node)?.memory === undefined, ASK_MS);
   return nodes.map((node) => {

@@ -102,7 +102,7 @@ export const routes: readonly Route[] = [
     path: "/REST/v1/admin/get_seeds",
     access: "anyone",
     doc: "The nodes in the format of `florida_provider`, so that other nodes can get their seeds here.",
-    handle: ({ node }) => showSeeds(node.latestTopology),
+    handle: ({ node }) => showSeeds(node.ring.latest),
   },
   {
     path: "/topology",
@@ -188,7 +188,7 @@ export const routes: readonly Route[] = [
     path: "/history",
     doc: "This node's statistics of the last hour, sampled every 5 seconds. `?after=T` returns only the samples " +
       "after a time in milliseconds.",
-    handle: ({ node, query }) => json(node.measures.history.after(Number(query.get("after") ?? 0))),
+    handle: ({ node, query }) => json(node.metrics.measures.history.after(Number(query.get("after") ?? 0))),
   },
   {
     path: "/slowlog",
@@ -219,7 +219,7 @@ export const routes: readonly Route[] = [
   {
     path: "/clients",
     doc: "Requests, bytes, errors and slow requests of each client (`client_identity`), the busiest first.",
-    handle: ({ node }) => json(node.listClients()),
+    handle: ({ node }) => json(node.clients.listUsage()),
   },
   {
     path: "/reload",
@@ -316,14 +316,14 @@ export const routes: readonly Route[] = [
     changes: true,
     doc: "Resets the latencies and percentiles in `/info`. They are also reset every 5 minutes.",
     handle: ({ node }) => {
-      node.measures.resetWindows();
+      node.metrics.measures.resetWindows();
       return text(OK);
     },
   },
   {
     path: "/state/get_state",
     doc: "The state of this node, such as `State: NORMAL`.",
-    handle: ({ node }) => showState(node.state),
+    handle: ({ node }) => showState(node.states.own),
   },
   {
     path: "/state/<standby|writes_only|resuming|normal|leaving>",

@@ -24,15 +24,15 @@ export function setLevel(levels: Levels, side: string, name: string): Response {
 const FACTOR_MAX = 10;
 
 /** `/get_timeout_factor` */
-export function showTimeoutFactor({ timeoutFactor }: Pick<AdminNode, "timeoutFactor">): Response {
-  return text(`Timeout factor: ${timeoutFactor}\n`);
+export function showTimeoutFactor({ timeouts }: Pick<AdminNode, "timeouts">): Response {
+  return text(`Timeout factor: ${timeouts.factor}\n`);
 }
 
 /** `/set_timeout_factor/<1-10>` */
-export function setTimeoutFactor(node: Pick<AdminNode, "timeoutFactor">, value: string): Response {
+export function setTimeoutFactor(node: Pick<AdminNode, "timeouts">, value: string): Response {
   const factor = parseInteger("timeout factor", value, 1, FACTOR_MAX);
   if (factor instanceof Response) return factor;
-  node.timeoutFactor = factor;
+  node.timeouts.factor = factor;
   return text(OK);
 }
 

@@ -9,9 +9,9 @@ export function showState(state: NodeState): Response {
 }
 
 /** `/state/<name>` */
-export function setState(node: Pick<AdminNode, "setState">, name: string): Response {
+export function setState(node: { readonly states: Pick<AdminNode["states"], "set"> }, name: string): Response {
   if (!Object.hasOwn(stateByPath, name)) {
     return badValue("state", name, `one of ${Object.keys(stateByPath).join(", ")}`);
   }
-  return okUnless(node.setState(stateByPath[name]!), 409);
+  return okUnless(node.states.set(stateByPath[name]!), 409);
 }

@@ -11,12 +11,12 @@ export function takeSnapshot(node: AdminNode) {
     node,
     /** The time of the snapshot, in wall-clock ms. */
     now: node.clock.wall(),
-    measures: node.measures,
+    measures: node.metrics.measures,
     memory: node.processInfo.memory(),
     /** Requests from clients, and from peers. */
-    clients: node.stats,
-    inboundPeers: node.peerStats,
-    inboundPeerQueues: sumQueues(node.inboundPeers().map((peer) => peer.queues())),
+    clients: node.metrics.stats,
+    inboundPeers: node.metrics.peerStats,
+    inboundPeerQueues: sumQueues(node.ports.inboundPeers().map((peer) => peer.queues())),
     /** Requests to the datastore. */
     datastore: dataStore.stats,
     datastoreQueues: node.localStore.queues(),

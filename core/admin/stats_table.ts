@@ -154,11 +154,11 @@ export const nodeFields: readonly StatField[] = [
   ),
   gauge("alloc_msgs", "# request objects allocated since the start", ({ node }) => node.coordinator.pooled.created),
   gauge("free_msgs", "# request objects free for reuse", ({ node }) => node.coordinator.pooled.idle),
-  gauge("alloc_mbufs", "# buffers allocated since the start", ({ node }) => node.buffers.allocated),
-  gauge("free_mbufs", "# buffers free for reuse", ({ node }) => node.buffers.free),
+  gauge("alloc_mbufs", "# buffers allocated since the start", ({ node }) => node.metrics.buffers.allocated),
+  gauge("free_mbufs", "# buffers free for reuse", ({ node }) => node.metrics.buffers.free),
   gauge("dyn_memory", "peak resident memory in KB", ({ memory }) => Math.round(memory.peakRssBytes / 1024), "KB"),
   ...added(
-    text("state", "state of this node, NORMAL in service", ({ node }) => node.state),
+    text("state", "state of this node, NORMAL in service", ({ node }) => node.states.own),
     percentile(50, "latency_50th", "median of client requests in usec", latency),
     gauge("resident_memory", "resident memory in KB", ({ memory }) => Math.round(memory.rssBytes / 1024), "KB"),
     percentile(99, "event_loop_lag_99", "99th percentile in usec by which timers fire late", (m) => m.loopLagUs),
@@ -337,7 +337,7 @@ export const serverFields: readonly StatField[] = [
 
 /** The body of `/info`. Each call counts as a stats request. */
 export function statsInfo(node: AdminNode): Record<string, unknown> {
-  node.stats.stats_count++;
+  node.metrics.stats.stats_count++;
   const from = takeSnapshot(node);
   const read = (fields: readonly StatField[]) => Object.fromEntries(fields.map(({ name, get }) => [name, get(from)]));
   return {

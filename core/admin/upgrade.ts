@@ -37,10 +37,10 @@ export function noticesOfUpgrade({ version, outdated, unready, holding, isAlone 
   }];
 }
 
-export async function finishUpgrade({ clusterVersion, clock }: AdminNode): Promise<Response> {
-  const refusal = clusterVersion.finish();
+export async function finishUpgrade({ logs, clock }: AdminNode): Promise<Response> {
+  const refusal = logs.version.finish();
   if (refusal !== undefined) return okUnless(refusal, 409);
-  for (const deadline = clock.now() + AGREE_MS; clusterVersion.current < OWN_VERSION; await sleep(CHECK_MS, clock)) {
+  for (const deadline = clock.now() + AGREE_MS; logs.version.current < OWN_VERSION; await sleep(CHECK_MS, clock)) {
     if (clock.now() >= deadline) return text("the members haven't agreed yet; check with dynomite status\n", 503);
   }
   return text(`the cluster version is ${formatVersion(OWN_VERSION)}\n`);

@@ -55,7 +55,7 @@ export function labelOf(names: readonly string[]): string {
   return names.map((name) => decode(encodeLatin1(name))).join(", ");
 }
 
-/** The error for a client that protected mode refuses (node/protected_mode.ts). */
+/** The error for a client that protected mode refuses (node/auth.ts). */
 export const PROTECTED_MODE: string =
   "protected mode: clients on other machines need a password, and the default user has none. " +
   "Set one (--password), or start the node with --insecure";

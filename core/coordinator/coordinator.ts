@@ -150,7 +150,7 @@ export class Coordinator implements RequestSink {
       tags: parts.logs.partitioner,
       hasOneKeyspace: () => this.cluster.keyspace !== "private",
       refusesPrivateCopies: () =>
-        parts.privateCopies === "refused" || (parts.privateCopies !== "allowed" && parts.node.hasLegacyPeers),
+        parts.privateCopies === "refused" || (parts.privateCopies !== "allowed" && parts.node.ring.hasLegacyPeers),
       sendToAll: (request, onSuccess) => sendToAll(request, this.cluster, this.#logs!.router, onSuccess),
     };
     this.#logs = parts.logs && {

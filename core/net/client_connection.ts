@@ -278,7 +278,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
     this.unwatch();
     this.queuedBytes = 0;
     this.#parts.stats.client_dropped_requests += this.replies.count;
-    if (this.kind === "client") this.#parts.node.clientUsage?.count(this);
+    if (this.kind === "client") this.#parts.node.clients.usage?.count(this);
     this.#connection.close();
     this.replies.close();
     this.#in.close();
@@ -507,7 +507,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
 
 /** Closes a client that doesn't keep up with its replies or messages. */
 export function limitOutput(client: ClientConnection, node: NodeView, now: number): void {
-  const { normal, pubsub } = node.outputLimits;
+  const { normal, pubsub } = node.clients.outputLimits;
   const limit = node.pubsub.isSubscriber(client) ? pubsub : normal;
   const bytes = client.output.waitingBytes + client.replies.messageBytes;
   if (!client.output.exceeds(limit, bytes, now)) return;

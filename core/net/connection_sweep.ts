@@ -10,7 +10,7 @@ const PEER_STUCK_MS_MAX = 15_000;
 export function sweepClient(client: ClientConnection, node: NodeView, now: number): void {
   client.output.sweep(now);
   if (client.outputBytes > 0) limitOutput(client, node, now);
-  const idleMsMax = node.clientIdleMsMax;
+  const idleMsMax = node.clients.idleMsMax;
   if (idleMsMax === 0 || now - client.lastRequestAt <= idleMsMax || !client.isIdle) return;
   // Subscribers and replicas only listen.
   if (!node.pubsub.isSubscriber(client) && !client.session.isReplica) client.close();

@@ -94,8 +94,8 @@ export interface ClientParts {
 /** Creates the role of a client's connection. `requestStats` record its requests. */
 export function clientRole(requestStats: RequestStats, node: NodeView, limits: ParserLimits, ends?: Ends): InboundRole {
   const { protocol } = requestStats;
-  const isOpen = node.users?.isOpen ?? node.password === undefined;
-  const session = protocol.createSession(isOpen && !(ends && node.deniesAnonymous?.(ends)), node.users);
+  const isOpen = node.auth.users?.isOpen ?? node.auth.password === undefined;
+  const session = protocol.createSession(isOpen && !(ends && node.auth.deniesAnonymous?.(ends)), node.auth.users);
   const parser = protocol.createRequestParser(limits, session);
   return {
     kind: "client",

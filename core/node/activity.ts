@@ -6,13 +6,13 @@ import type { NodeView } from "../reports/node_view.ts";
 import type { Activity } from "../stats/history.ts";
 import { type QueueGauges, sumQueues } from "../stats/upstream_stats.ts";
 
-interface ActiveNode extends Pick<NodeView, "stats" | "measures" | "processInfo"> {
+interface ActiveNode extends Pick<NodeView, "metrics" | "processInfo"> {
   readonly localStore: { queues(): QueueGauges };
   readonly peers: {
     queues(sameDatacenter: boolean): QueueGauges;
     list(): readonly { readonly up: boolean; readonly report: NodeReport | undefined }[];
   };
-  inboundPeers(): readonly { queues(): QueueGauges }[];
+  readonly ports: { inboundPeers(): readonly { queues(): QueueGauges }[] };
 }
 
 interface WorkingNode {
@@ -31,7 +31,7 @@ export function countClientWork({ parts, coordinator: { commandCounts }, logs }:
 }
 
 export function readActivity(node: ActiveNode): Activity {
-  const { stats, measures, processInfo, localStore, peers } = node;
+  const { metrics: { stats, measures }, processInfo, localStore, peers } = node;
   const countQueued = ({ in_queue, out_queue }: QueueGauges) => in_queue + out_queue;
   const reports = peers.list().filter(({ up }) => up).map(({ report }) => report);
   const sumOf = (name: "requests" | "errors") => reports.reduce((sum, report) => sum + (report?.[name] ?? 0), 0);
@@ -54,7 +54,7 @@ export function readActivity(node: ActiveNode): Activity {
       datastore_queue: countQueued(localStore.queues()),
       local_peer_queue: countQueued(peers.queues(true)),
       remote_peer_queue: countQueued(peers.queues(false)),
-      inbound_peer_queue: countQueued(sumQueues(node.inboundPeers().map((peer) => peer.queues()))),
+      inbound_peer_queue: countQueued(sumQueues(node.ports.inboundPeers().map((peer) => peer.queues()))),
     },
   };
 }

@@ -11,7 +11,7 @@ import { identityOf } from "../replication/cluster/locations.ts";
 import type { TopologyNode } from "../ring/topology.ts";
 import { type Address, addressOf, isLocal, isWildcard } from "../system/transport.ts";
 import type { PeersNode } from "./peers.ts";
-import type { ClientPort, ClientPortName } from "./ports.ts";
+import type { ClientPortName, Ports } from "./ports.ts";
 
 /** A node that can't serve clients for this time counts as lost. */
 const LOST_MS = 1_000;
@@ -26,11 +26,10 @@ export interface ClientEnd {
 }
 
 /** The parts of a node that `ClientAddresses` uses. */
-type AddressedNode = Pick<NodeView, "pubsub" | "clientOutage" | "clients"> & Omit<PeersNode, "clientAddresses"> & {
-  readonly state: NodeState;
-  readonly serving: boolean;
+type AddressedNode = Pick<NodeView, "pubsub" | "ring" | "clients"> & Omit<PeersNode, "clientAddresses"> & {
+  readonly states: { readonly own: NodeState };
   readonly dataStore: Pick<DataStore, "outage">;
-  readonly clientPort: ClientPort | undefined;
+  readonly ports: Pick<Ports, "addresses">;
   tellPeers(): void;
 };
 
@@ -50,7 +49,7 @@ export class ClientAddresses {
   /** This node's client addresses, for its report to peers. */
   get reported(): ReportedClientPorts {
     const { options: { listen, listenTls, announcedListen, announcedListenTls, redisCluster } } = this.#node;
-    const portOf = (name: ClientPortName) => tcpOf(this.#node.clientPort?.addresses[name])?.port ?? null;
+    const portOf = (name: ClientPortName) => tcpOf(this.#node.ports.addresses[name])?.port ?? null;
     const plain = listen?.kind === "tcp" ? tcpOf(announcedListen)?.port ?? portOf("plain") : null;
     const tls = listenTls === undefined ? null : tcpOf(announcedListenTls)?.port ?? portOf("tls");
     const shifted = (name: "cluster" | "sentinel", offset: number) => ({
@@ -73,7 +72,7 @@ export class ClientAddresses {
   endOf(local: string): ClientEnd {
     const [, host, port] = /^\[?([^/]+?)\]?:(\d+)$/.exec(local) ?? [];
     const is = (name: ClientPortName) => {
-      const address = tcpOf(this.#node.clientPort?.addresses[name]);
+      const address = tcpOf(this.#node.ports.addresses[name]);
       return address !== undefined && address.port === Number(port);
     };
     const kind = (["cluster", "sentinel"] as const).find((kind) => is(kind) || is(`${kind}Tls`));
@@ -82,10 +81,10 @@ export class ClientAddresses {
 
   /** Whether a node of the topology serves all requests, as far as this one knows. Its replicas needn't be complete. */
   isReady(other: TopologyNode): boolean {
-    const { topology: { local }, serving, state, dataStore, clientOutage, peers, datacenters, logs } = this.#node;
+    const { topology: { local }, ports, states, dataStore, ring, peers, datacenters, logs } = this.#node;
     if (other === local) {
-      return serving && state === "NORMAL" && dataStore.up && dataStore.outage === undefined &&
-        clientOutage === undefined && logs.status.ownFault === undefined;
+      return ports.serving && states.own === "NORMAL" && dataStore.up && dataStore.outage === undefined &&
+        ring.clientOutage === undefined && logs.status.ownFault === undefined;
     }
     const name = addressOf(other);
     const peer = peers.find(name);
@@ -136,7 +135,7 @@ export class ClientAddresses {
   }
   /** True if clients are sent here when no node is ready. If all nodes are full, they can still read and delete. */
   get isLastResort(): boolean {
-    const { serving, clientOutage } = this.#node;
+    const { ports: { serving }, ring: { clientOutage } } = this.#node;
     return serving && ((clientOutage?.kinds ?? Kinds.None) & Kinds.Reads) === 0;
   }
 
@@ -166,7 +165,7 @@ export class ClientAddresses {
       const isShared = [...this.#seen.values()].some((other) => addressOf(other.address) === addressOf(address));
       if (isShared && isWorker) continue;
       // A message is the same for all subscribers, so it uses the address that suits the newest subscriber.
-      const subscriber = [...this.#node.clients()].findLast((client) => pubsub.isSubscriber(client));
+      const subscriber = [...this.#node.clients.list()].findLast((client) => pubsub.isSubscriber(client));
       const [next] = subscriber === undefined
         ? this.#readyFor({ host: local.host, usesTls })
         : this.find(subscriber.local);

@@ -1,8 +1,6 @@
 /** Client ids that are unique in a cluster, so that CLIENT LIST and CLIENT KILL can cover several nodes. */
 import { createHash } from "node:crypto";
-import type { Peer } from "../net/peer.ts";
 import { locationOf } from "../replication/cluster/locations.ts";
-import { addressOf } from "../system/transport.ts";
 import type { PeersNode } from "./peers.ts";
 
 /** A node counts from a random number of this many bytes, so that even busy nodes are unlikely to overlap. */
@@ -18,11 +16,4 @@ export function clientIds(node: PeersNode): (n: number) => number {
     const isAlone = node.parts.gossip === undefined && node.topology.nodes.length <= count;
     return (node.workers?.clientId(n) ?? n) + (isAlone ? 0 : offset);
   };
-}
-
-/** See `NodeView.otherMachines`. Versions that don't report their options count from 1. */
-export function otherMachines({ topology: { nodes, local }, peers, workers }: PeersNode): Peer[] {
-  return nodes.filter(({ datacenter }) => datacenter === local.datacenter).map(addressOf)
-    .flatMap((address) => workers?.has(address) ? [] : peers.find(address) ?? [])
-    .filter(({ up, report }) => up && report?.options !== undefined);
 }

@@ -50,7 +50,7 @@ export interface WatchingNode<N extends RingNode = RingNode> {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly parts: { readonly remoteOutages?: RemoteOutages | undefined };
-  readonly latestTopology: { readonly nodes: readonly N[]; readonly local: N };
+  readonly ring: { readonly latest: { readonly nodes: readonly N[]; readonly local: N } };
   readonly peers: { find(address: string): WatchedPeer | undefined };
   readonly logs: {
     readonly status: {
@@ -99,7 +99,7 @@ export class DatacenterWatches<N extends RingNode> {
 
   /** To be called a few times per second. */
   update(): void {
-    const { clock, latestTopology: { nodes, local } } = this.#node;
+    const { clock, ring: { latest: { nodes, local } } } = this.#node;
     const now = clock.now();
     if (now - this.#updatedAt > PAUSE_MS) this.#resumedAt = now;
     this.#updatedAt = now;
@@ -184,7 +184,7 @@ export class DatacenterWatches<N extends RingNode> {
   }
   /** A datacenter's backlog, summed over the live local nodes; undefined unless all of them report theirs. */
   unsentTo(name: string): Unsent | undefined {
-    const { nodes, local } = this.#node.latestTopology;
+    const { nodes, local } = this.#node.ring.latest;
     const others = nodes.filter((node) =>
       node !== local && node.datacenter === local.datacenter && this.#peerOf(node)?.up
     );
@@ -207,7 +207,7 @@ export class DatacenterWatches<N extends RingNode> {
     return datacenterStatus({ name, here, there, outageMs: phase === "recovering" ? backAt - cutAt : undefined });
   }
   #linksWith(name: string, watch: Watch) {
-    const { latestTopology: { nodes, local } } = this.#node;
+    const { nodes, local } = this.#node.ring.latest;
     const linkTo = (node: N, datacenter: string) =>
       this.#peerOf(node)?.report?.links.find((link) => link.datacenter === datacenter);
     const others = nodes.filter((node) => node !== local && this.#peerOf(node)?.up);
@@ -251,7 +251,7 @@ export class DatacenterWatches<N extends RingNode> {
     this.#tell(now);
     // Without replication logs, nothing brings the datacenters back in sync.
     if (watch.logged === "nothing" || backlogs.length === 0) return;
-    const [first, second] = [this.#node.latestTopology.local.datacenter, name].sort();
+    const [first, second] = [this.#node.ring.latest.local.datacenter, name].sort();
     const fields = { category: "peers", datacenter: name, first, second };
     this.#node.logger.notice("{first} and {second} are in sync again", fields);
   }

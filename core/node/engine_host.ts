@@ -7,7 +7,7 @@ import type { PubSub } from "../pubsub/pubsub.ts";
 import type { RackData } from "../contracts/rack_data.ts";
 
 interface HostNode {
-  readonly clusterVersion: VersionGate;
+  readonly logs: { readonly version: VersionGate };
   readonly pubsub: PubSub;
   readonly rackData: Pick<RackData, "openSpool">;
   readonly datacenterView: { readonly slowCommands: ExecutionTimer | undefined };
@@ -23,7 +23,7 @@ export function engineHostOf(node: HostNode): EngineHost {
     isUpgraded() {
       const { logs, hasPrimaries } = node.coordinator.cluster;
       const isOnlyReplica = logs.length === 0 && hasPrimaries;
-      return isOnlyReplica || node.clusterVersion.allows(Feature.Redis8Results);
+      return isOnlyReplica || node.logs.version.allows(Feature.Redis8Results);
     },
     isLeaderless() {
       const { logs, hasPrimaries } = node.coordinator.cluster;

@@ -38,7 +38,7 @@ interface LoggedNode {
   readonly peers: { list(): readonly Peer[]; find(address: string): Peer | undefined };
   readonly workers: { readonly number: number; has(address: string): boolean } | undefined;
   readonly datacenters: { isCutOff(address: string): boolean };
-  stateOf(address: string): string;
+  readonly states: { of(address: string): string };
 }
 
 export function changesBetween(before: RingSnapshot, after: RingSnapshot): Omit<ClusterEvent, "time">[] {
@@ -191,11 +191,11 @@ export class EventLog implements EventRecorder {
     return replicas.map(({ node }) => addressOf(this.#node.topology.nodes[node]!)).sort().join();
   }
   #read(): RingSnapshot {
-    const { topology, logs, datacenters, stateOf } = this.#node;
+    const { topology, logs, datacenters, states } = this.#node;
     const addresses = topology.nodes.map(addressOf);
     const nodes = topology.owners.map(({ index, datacenter, rack }) => {
       const address = addresses[index]!;
-      const isDown = stateOf(address) === "DOWN" || datacenters.isCutOff(address);
+      const isDown = states.of(address) === "DOWN" || datacenters.isCutOff(address);
       return [address, { place: `${datacenter}/${rack}`, isDown }] as const;
     });
     const primaries = logs.report()?.replicaSets.map(({ primary, replicas }) => {

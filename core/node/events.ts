@@ -32,10 +32,9 @@ interface RingNode {
 /** What a node knows of the cluster. */
 export interface ObservedNode {
   readonly topology: { readonly version: number; readonly nodes: readonly RingNode[]; readonly local: RingNode };
-  readonly peerAddress: string | undefined;
-  readonly state: NodeState;
-  readonly stats: { readonly missed_writes: number };
-  stateOf(address: string): NodeState;
+  readonly ports: { readonly peerAddress: string | undefined };
+  readonly metrics: { readonly stats: { readonly missed_writes: number } };
+  readonly states: { readonly own: NodeState; of(address: string): NodeState };
 }
 
 export function takeSnapshot(node: ObservedNode): NodeSnapshot {
@@ -43,10 +42,10 @@ export function takeSnapshot(node: ObservedNode): NodeSnapshot {
   const states = new Map<string, NodeState>();
   for (const one of nodes) {
     const address = addressOf(one);
-    if (one === local) states.set(node.peerAddress ?? address, node.state);
-    else states.set(address, node.stateOf(address));
+    if (one === local) states.set(node.ports.peerAddress ?? address, node.states.own);
+    else states.set(address, node.states.of(address));
   }
-  return { version, states, missedWrites: node.stats.missed_writes };
+  return { version, states, missedWrites: node.metrics.stats.missed_writes };
 }
 
 /**

@@ -17,7 +17,7 @@ export interface SubscribedNode extends MessageNode {
   readonly peers: Peers;
   readonly levels: Levels;
   readonly logger: Logger;
-  clients(): readonly ClientConnection[];
+  readonly clients: { list(): readonly ClientConnection[] };
 }
 
 /** Undefined if the protocol has no messages. */
@@ -76,7 +76,7 @@ function disconnect(node: SubscribedNode, loss: Loss, reason: string): void {
     [ChannelKind.Channel, ChannelKind.Pattern].some((kind) =>
       pubsub.subscriptionsOf(client, kind).values().some(({ name }) => protocol.pubsub!.mayMatchEvents(name, kind))
     );
-  const concerned = node.clients().filter((client) =>
+  const concerned = node.clients.list().filter((client) =>
     pubsub.isSubscriber(client) && !client.session.isAtSentinel && (loss === Loss.Any || wantsEvents(client))
   );
   if (concerned.length === 0) return;

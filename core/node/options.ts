@@ -58,7 +58,7 @@ export interface NodeOptions extends FixedOptions {
   readonly outputLimits: OutputLimits;
   readonly password: string | undefined;
   readonly adminToken?: string | undefined;
-  /** The ports that refuse remote clients while no password is set (protected_mode.ts). Default: none. */
+  /** The ports that refuse remote clients while no password is set (auth.ts). Default: none. */
   readonly protectedPorts?: ProtectedPorts;
   readonly levels: Levels;
   /** The options that must be equal on all nodes, by name. */
@@ -128,7 +128,7 @@ export interface PeerLinkOptions {
   readonly replyBytesMax: number;
 }
 
-/** The options for `Node.watchClients`. */
+/** The options for `Clients.watch`. */
 export interface ClientWatch {
   /** The maximum requests per second of one client identity; 0 for no limit. */
   readonly clientRateLimit: number;

@@ -27,20 +27,19 @@ import type { Workers } from "./workers.ts";
 import { sleep } from "../system/clock.ts";
 
 /** What these functions need of their node. */
-export interface PeersNode
-  extends Pick<NodeView, "clock" | "logger" | "measures" | "dataStore" | "pubsub" | "users" | "password"> {
-  readonly adminToken: string | undefined;
+export interface PeersNode extends Pick<NodeView, "clock" | "logger" | "metrics" | "dataStore" | "pubsub"> {
+  readonly auth: NodeView["auth"] & { readonly adminToken: string | undefined };
   readonly options: NodeOptions;
   readonly parts: NodeParts;
   readonly topology: Topology;
-  readonly latestTopology: Topology;
+  readonly ring: { readonly latest: Topology };
   readonly peers: Peers;
   readonly workers: Workers | undefined;
-  readonly timeoutMultiplier: number;
+  readonly timeouts: { readonly multiplier: number };
   readonly autoGrouping: Pick<AutoGrouping, "report" | "receive" | "advice">;
   readonly logs: Pick<Replication, "hasLogs" | "routing" | "ring" | "members" | "status" | "update">;
   readonly map: ClusterMapManager;
-  readonly serving: boolean;
+  readonly ports: { readonly serving: boolean };
   readonly datacenterView: DatacenterView;
   readonly eventLog: EventLog;
   readonly keyChanges: { update(): void };
@@ -55,7 +54,7 @@ export interface PeersNode
 const CHECK_MS = 10;
 
 export function createPeer(node: PeersNode, { host, port, rack, datacenter }: PeerNode): Peer {
-  const { parts, options, measures } = node;
+  const { parts, options, metrics: { measures } } = node;
   const sameDatacenter = datacenter === options.datacenter;
   const peer: Peer = new Peer(
     {
@@ -84,12 +83,12 @@ export function createPeer(node: PeersNode, { host, port, rack, datacenter }: Pe
     { ...parts, logger: withFields(parts.remoteOutages ?? node.logger, { category: "peers", rack, datacenter }) },
     parts.gossip,
   );
-  peer.pool.scaleTimeout(node.timeoutMultiplier);
+  peer.pool.scaleTimeout(node.timeouts.multiplier);
   return peer;
 }
 
 export function createOwnReport(node: PeersNode, isFirst = false): NodeReport {
-  const { topology, options, dataStore, measures, datacenters, clientAddresses } = node;
+  const { topology, options, dataStore, metrics: { measures }, datacenters, clientAddresses } = node;
   const { datacenter, rack, tokens, claimed = tokens } = topology.local;
   const { requests = null, errors = null, p99 = null } = measures.history.latest ?? {};
   const { map, memberId } = node.map;
@@ -100,8 +99,8 @@ export function createOwnReport(node: PeersNode, isFirst = false): NodeReport {
     hashing: describeHashing(options),
     options: {
       ...options.commonOptions,
-      requirepass: fingerprintOf(node.users?.defaultPasswords ?? node.password),
-      admin_token: fingerprintOf(node.adminToken),
+      requirepass: fingerprintOf(node.auth.users?.defaultPasswords ?? node.auth.password),
+      admin_token: fingerprintOf(node.auth.adminToken),
     },
     cluster: map?.cluster,
     member: map && memberId !== undefined ? { id: memberId, address: map.node.address } : undefined,
@@ -120,7 +119,7 @@ export function createOwnReport(node: PeersNode, isFirst = false): NodeReport {
     ...node.settings.reported,
     repair: node.autoRepair.requestId,
     isCutOff: node.reachability.isCutOff || undefined,
-    capacity: node.serving ? node.parts.readCapacity?.() : undefined,
+    capacity: node.ports.serving ? node.parts.readCapacity?.() : undefined,
     oldLocks: node.logs.status.oldLocks,
     clients: clientAddresses.reported,
   };
@@ -138,7 +137,7 @@ export function sendReports(node: PeersNode): void {
 export function receiveReport(node: PeersNode, bytes: Uint8Array, start: number, end: number): Uint8Array | undefined {
   const report = readReport(bytes, start, end);
   const sender = report &&
-    node.latestTopology.nodes.find(({ datacenter, rack, tokens }) =>
+    node.ring.latest.nodes.find(({ datacenter, rack, tokens }) =>
       datacenter === report.datacenter && rack === report.rack && tokens.includes(report.token)
     );
   const peer = sender && node.peers.find(addressOf(sender));
@@ -181,9 +180,9 @@ function onForeign(node: PeersNode, { name, foreignCluster }: Peer): void {
   countForeign(node);
 }
 function countForeign(node: PeersNode): void {
-  const foreign = node.latestTopology.nodes.map((other) => ({ ...other, name: addressOf(other) }))
+  const foreign = node.ring.latest.nodes.map((other) => ({ ...other, name: addressOf(other) }))
     .filter(({ name }) => node.peers.find(name)?.foreignCluster !== undefined);
-  node.map.countForeign(foreign, !node.serving);
+  node.map.countForeign(foreign, !node.ports.serving);
 }
 /** Applies a peer's report. The peer has connected to this node, so the links to it are retried immediately. */
 function useReport(node: PeersNode, peer: Peer | undefined, report: NodeReport | undefined): void {

@@ -12,15 +12,16 @@ import { type PeersNode, receiveReport } from "./peers.ts";
 import type { DataStore } from "../contracts/datastore.ts";
 import type { InboundMeasures } from "../stats/measures.ts";
 import type { Stats } from "../stats/stats.ts";
-import { type Address, bind, type Listener } from "../system/transport.ts";
+import { type Address, bind, formatAddress, type Listener } from "../system/transport.ts";
 import type { Ends } from "../reports/client_view.ts";
 import { RequestCoalescer } from "../net/request_coalescer.ts";
+import type { ClientConnection } from "../net/client_connection.ts";
 
 /** What the ports need of their node. */
 type PortsNode = NodeView & PeersNode & {
   readonly coordinator: Coordinator;
   readonly logs: Pick<Replication, "openInput" | "routing">;
-  readonly peerStats: Stats;
+  readonly metrics: { readonly peerStats: Stats };
   readonly dataStore: DataStore;
   readonly clusterClients: RequestSink | undefined;
 };
@@ -29,7 +30,7 @@ type PortsNode = NodeView & PeersNode & {
 export type ClientPortName = "plain" | "tls" | "cluster" | "clusterTls" | "sentinel" | "sentinelTls";
 
 /** The ports for clients, as one listener. */
-export interface ClientPort {
+interface ClientPort {
   readonly listener: Listener;
   /** The addresses, with the real port where the options have port 0. */
   readonly addresses: Readonly<Partial<Record<ClientPortName, Address>>>;
@@ -42,7 +43,58 @@ export function shifted(address: Address | undefined, offset: number): Address |
     : undefined;
 }
 
-export async function bindClients({ options, parts }: PortsNode): Promise<ClientPort> {
+export class Ports {
+  /** The connections of clients and of peers; undefined until their port is served. */
+  clients: ClientListener | undefined;
+  peers: ClientListener | undefined;
+  isStopping = false;
+  readonly #node: PortsNode;
+  #clientPort: ClientPort | undefined;
+  #peerListener: Listener | undefined;
+
+  constructor(node: PortsNode) {
+    this.#node = node;
+  }
+
+  async bind(): Promise<void> {
+    const { options: { dynListen, backlog }, parts: { transport } } = this.#node;
+    this.#clientPort = await bindClients(this.#node);
+    this.#peerListener = dynListen && await bind(transport, "dyn_listen", dynListen, backlog);
+  }
+  servePeers(): void {
+    this.peers = this.#peerListener && servePeers(this.#node, this.#peerListener);
+  }
+  serveClients(): void {
+    this.clients = serveClients(this.#node, this.#clientPort!.listener);
+  }
+  /** Closes the ports that aren't served yet, after a failed start. */
+  unbind(): void {
+    this.#clientPort?.listener.close();
+    if (this.peers === undefined) this.#peerListener?.close();
+  }
+
+  /** The client port is open, and the node isn't stopping. */
+  get serving(): boolean {
+    return this.clients !== undefined && !this.isStopping;
+  }
+  /** The addresses of the client ports that are bound. */
+  get addresses(): ClientPort["addresses"] {
+    return this.#clientPort?.addresses ?? {};
+  }
+  get listenAddress(): Address {
+    return this.#clientPort?.listener.address ?? this.#node.options.listen ?? this.#node.options.listenTls!;
+  }
+  /** The address that peers connect to, with the port that was actually bound; undefined without a peer port. */
+  get peerAddress(): string | undefined {
+    const address = this.#peerListener?.address ?? this.#node.options.dynListen;
+    return address && formatAddress(address);
+  }
+  inboundPeers(): readonly ClientConnection[] {
+    return this.peers?.clients ?? [];
+  }
+}
+
+async function bindClients({ options, parts }: PortsNode): Promise<ClientPort> {
   const { listen, listenTls, backlog, sentinelPortOffset = 0, redisCluster: { portOffset = 0 } = {} } = options;
   const { plain, tls } = parts.clientNetworks ?? { plain: parts.transport };
   const wanted = [
@@ -68,23 +120,18 @@ export async function bindClients({ options, parts }: PortsNode): Promise<Client
   return { listener: listeners.length === 1 ? listeners[0]! : new JoinedListener(listeners), addresses };
 }
 
-export async function bindPeers({ options, parts: { transport } }: PortsNode): Promise<Listener | undefined> {
-  const { dynListen, backlog } = options;
-  return dynListen && await bind(transport, "dyn_listen", dynListen, backlog);
-}
-
-export function serveClients(node: PortsNode, listener: Listener): ClientListener {
-  const { commandStats, slowLog, hotKeys, stats, measures } = node;
+function serveClients(node: PortsNode, listener: Listener): ClientListener {
+  const { commandStats, slowLog, hotKeys, stats, measures } = node.metrics;
   const { maxRequestBytes, clientPendingMax: pendingMax } = node.options;
   const { workers } = node;
-  const connectionsMax = () => Math.ceil(node.clientsMax / (workers?.count ?? 1));
+  const connectionsMax = () => Math.ceil(node.clients.max / (workers?.count ?? 1));
   const limits = { kind: "client", connectionsMax, pendingMax, idOf: clientIds(node) } as const;
   const requestStats = { protocol: node.parts.protocol, commandStats, slowLog, hotKeys };
   const createRole = (ends: Ends) => clientRole(requestStats, node, { maxRequestBytes }, ends);
   return serve(node, listener, limits, createRole, stats, measures.clients);
 }
 
-export function servePeers(node: PortsNode, listener: Listener): ClientListener {
+function servePeers(node: PortsNode, listener: Listener): ClientListener {
   const { protocol, peerCodec, gossip } = node.parts;
   const { peers, maxRequestBytes } = node.options;
   const connectionsMax = () => inboundPeersMax(peers, node.topology.nodes.length);
@@ -103,7 +150,7 @@ export function servePeers(node: PortsNode, listener: Listener): ClientListener 
       node.logs.routing.handsOver,
       node.datacenterView,
     );
-  return serve(node, listener, limits, createRole, node.peerStats, node.measures.inboundPeers);
+  return serve(node, listener, limits, createRole, node.metrics.peerStats, node.metrics.measures.inboundPeers);
 }
 
 function serve(

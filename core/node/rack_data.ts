@@ -27,7 +27,7 @@ interface RackNode extends FeedNode {
   readonly logs: FeedNode["logs"] & Pick<Replication, "status">;
   readonly groupedKeys: Pick<GroupedKeys, "statuses">;
   readonly clientAddresses: Pick<ClientAddresses, "isReady">;
-  stateOf(address: string): string;
+  readonly states: { of(address: string): string };
 }
 
 export function rackDataOf(node: RackNode): RackData {
@@ -42,7 +42,7 @@ export function rackDataOf(node: RackNode): RackData {
       ...node.topology.groups?.automatic ? [digestOf(automaticText(node.topology.groups.automatic))] : [],
     ]);
   const isUsable = (owner: TopologyNode) =>
-    node.stateOf(addressOf(owner)) === "NORMAL" && node.logs.status.hasAllKeysAt(owner) !== false &&
+    node.states.of(addressOf(owner)) === "NORMAL" && node.logs.status.hasAllKeysAt(owner) !== false &&
     (owner.index === 0 ? node.logs.status.hasCaughtUp : !node.peers.find(addressOf(owner))!.legacy);
   const isCutOff = (owner: TopologyNode) =>
     (node.reachability.isCutOff && (owner.index === 0 || !node.clientAddresses.isReady(owner))) ||

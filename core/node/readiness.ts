@@ -13,9 +13,9 @@ import type { Replication } from "../replication/replication.ts";
 import type { Topology } from "../ring/topology.ts";
 import { sleep } from "../system/clock.ts";
 
-export interface ReadinessNode extends Pick<NodeView, "clientOutage" | "levels" | "clock" | "logger"> {
-  readonly serving: boolean;
-  readonly state: NodeState;
+export interface ReadinessNode extends Pick<NodeView, "ring" | "levels" | "clock" | "logger"> {
+  readonly ports: { readonly serving: boolean };
+  readonly states: { readonly own: NodeState };
   readonly dataStore: Pick<DataStore, "name" | "up" | "outage" | "keyCount" | "isVolatile">;
   readonly insight: { findClientProblems(): readonly ClientProblem[] };
   readonly coordinator: { readonly cluster: { readonly topology: Topology; readonly replicas: readonly Replica[] } };
@@ -26,7 +26,7 @@ const CHECK_MS = 20;
 
 /** Why the node isn't ready; undefined if its replicas are complete and it serves all kinds of request for all keys. */
 export function whyNotReady(node: ReadinessNode): string | undefined {
-  const { serving, state, dataStore, clientOutage, logs } = node;
+  const { ports: { serving }, states: { own: state }, dataStore, ring: { clientOutage }, logs } = node;
   if (!serving) return "the client port is closed: the node is starting or stopping";
   if (state !== "NORMAL") return `the state is ${state}; only a node in state NORMAL serves all requests`;
   if (logs.members.isCandidate) {

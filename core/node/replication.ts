@@ -17,18 +17,20 @@ import type { ClientView } from "../reports/client_view.ts";
 import type { Stats } from "../stats/stats.ts";
 import type { TopologyNode } from "../ring/topology.ts";
 import { addressOf } from "../system/transport.ts";
-import type { ReplyQueue } from "../pipeline/reply_queue.ts";
 import type { Verifier } from "../verify/verifier.ts";
 import { stepBytesMaxOf } from "../effects/locks.ts";
 import { withFields } from "../system/logger.ts";
 import { heapBudgetOf } from "../system/process_info.ts";
 import type { MessageParts, RangeHold } from "../replication/replication_parts.ts";
+import type { Timeouts } from "./timeouts.ts";
+import type { Clients } from "./clients.ts";
 
 /** The share of the heap that replication log entries may use, and the absolute limit. */
 const HEAP_SHARE = 1 / 8;
 const LOG_BYTES_MAX = 64 * 1024 * 1024;
 /** The maximum bytes of client requests that wait for their primary. Above it, clients are throttled. */
 const REQUEST_BYTES_MAX = 16 * 1024 * 1024;
+const REPAIRED_KEYS_PER_SECOND = 20_000;
 
 const PRIMARY_TIMEOUT_MS = 1000;
 const HEARTBEAT_MS = 100;
@@ -43,20 +45,15 @@ export interface ReplicationOwner {
   readonly map: ClusterMapManager;
   readonly autoGrouping: { readonly sampler: KeySampler | undefined };
   readonly gate: RequestGate;
-  /** Called when the ring has changed, or replication logs were started or stopped. */
-  useTopology(): void;
-  closeClients(): void;
-  inboundPeers(): readonly unknown[];
-  setState(state: "LEAVING"): unknown;
-  readonly isIdle: boolean;
-  /** The option timeout, as a multiple of its value at the start. */
-  readonly timeoutScale: number;
-  readonly stats: Pick<Stats, "missed_writes">;
-  /** Repairs all keys across their replicas. Returns false on failure. */
-  repairReplicas(): Promise<boolean>;
+  readonly ring: { reroute(): void };
+  readonly ports: { inboundPeers(): readonly unknown[] };
+  readonly states: { set(state: "LEAVING"): unknown };
+  readonly timeouts: Pick<Timeouts, "scale">;
+  readonly metrics: { readonly stats: Pick<Stats, "missed_writes"> };
   readonly autoRepair: { request(reason: string): void };
-  readonly verifier: Pick<Verifier, "movePrivateCopies">;
-  clients(): readonly { readonly replies: Pick<ReplyQueue, "order" | "isBlocked"> }[];
+  readonly verifier: Pick<Verifier, "repair" | "movePrivateCopies">;
+  readonly clients: Pick<Clients, "list">;
+  readonly logs: Pick<Replication, "hasLogs">;
 }
 
 export function createReplication(
@@ -76,7 +73,7 @@ export function createReplication(
     heartbeatInterval: Math.min(HEARTBEAT_MS, Math.round(primaryTimeout / 4)),
     electionTimeout: ELECTION_MS,
     get requestTimeout() {
-      return options.peers.localTimeoutMs * owner.timeoutScale || Infinity;
+      return options.peers.localTimeoutMs * owner.timeouts.scale || Infinity;
     },
     readWait: READ_WAIT_MS,
     outageWait: OUTAGE_TIMEOUTS * primaryTimeout,
@@ -115,24 +112,36 @@ export function createReplication(
     connect: ({ host, port }, link) =>
       new LogLink({ kind: "tcp", host, port }, peerCodec, { ...parts, logger }, link, primaryTimeout),
     onHandshake: (address) => peerOf(address)?.pool.reconnectNow(),
-    onAskedToLeave: () => void owner.setState("LEAVING"),
+    onAskedToLeave: () => void owner.states.set("LEAVING"),
     partitioner,
     sampler: owner.autoGrouping.sampler,
     onBusy: (busy) => void (backpressure.busyLink = busy),
     holdRequests: (hold) => owner.gate.hold(hold && holdsRequest(hold, parts.protocol, partitioner)),
-    isContacted: () => owner.inboundPeers().length > 0,
-    isIdle: () => owner.isIdle,
-    missedWrites: () => owner.stats.missed_writes,
-    repair: () => owner.repairReplicas(),
+    isContacted: () => owner.ports.inboundPeers().length > 0,
+    isIdle: () => isIdle(owner, parts),
+    missedWrites: () => owner.metrics.stats.missed_writes,
+    repair: () => owner.verifier.repair(REPAIRED_KEYS_PER_SECOND),
     onMayDiffer: (reason) => owner.autoRepair.request(reason),
     movePrivateCopies: () => owner.verifier.movePrivateCopies(),
     markWrites() {
-      const marks = new Map(owner.clients().map((client) => [client, client.replies.order.markWrites()]));
-      return () => owner.clients().every((client) => client.replies.isBlocked || marks.get(client)?.() !== false);
+      const marks = new Map(owner.clients.list().map((client) => [client, client.replies.order.markWrites()]));
+      return () => owner.clients.list().every((client) => client.replies.isBlocked || marks.get(client)?.() !== false);
     },
-    onChange: () => owner.useTopology(),
-    onUnwritten: () => owner.closeClients(),
+    onChange: () => owner.ring.reroute(),
+    onUnwritten: () => owner.clients.list().forEach((client) => client.close()),
   }, options.topology);
+}
+
+/** No request of a client is in flight, except for those that wait for a key or for a cluster change. */
+function isIdle({ clients, logs, peers }: ReplicationOwner, { dataStore }: NodeParts): boolean {
+  const isBusy = clients.list().some(({ replies }) =>
+    replies.count > 0 && !replies.order.awaitsCluster && !replies.isBlocked
+  );
+  if (isBusy) return false;
+  // A write has a reply as soon as the consistency level is met.
+  const isWriting = !logs.hasLogs && peers.list().some(({ pool }) => pool.busyLinks.length > 0);
+  const { in_queue, out_queue } = dataStore.queues();
+  return !isWriting && in_queue + out_queue === 0;
 }
 
 /** Returns a predicate for the requests that may concern a range that is changing. */

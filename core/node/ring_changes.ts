@@ -22,9 +22,9 @@ interface ChangingNode {
   readonly topology: Topology;
   readonly peers: Peers;
   readonly logs: Replication;
-  readonly measures: Measures;
+  readonly metrics: { readonly measures: Measures };
   readonly verifier: Verifier;
-  setState(state: NodeState): string | undefined;
+  readonly states: { set(state: NodeState): string | undefined };
 }
 
 /** The backoff between attempts to copy function libraries. All attempts fail if the datastore has no functions. */
@@ -85,7 +85,7 @@ export class RingChanges {
   #removeNode(node: TopologyNode, losesKeys: boolean): string | undefined {
     const { logs, peers, parts: { gossip } } = this.#node;
     const address = addressOf(node);
-    if (node.index === 0) return this.#node.setState("LEAVING");
+    if (node.index === 0) return this.#node.states.set("LEAVING");
     const isForceRemoved = this.#isMissing(node) && logs.members.forceRemove(node, losesKeys);
     if (peers.find(address)?.up === true) {
       return logs.ring.askToLeave(node)
@@ -147,7 +147,7 @@ export class RingChanges {
 
   /** Adapts the rate of resyncs to the latency of clients. To be called every few seconds. */
   adaptCopyRate(): void {
-    const { measures, peers, logs, clock } = this.#node;
+    const { metrics: { measures }, peers, logs, clock } = this.#node;
     const others = peers.list().filter(({ up, sameDatacenter }) => up && sameDatacenter).map(({ report }) => report);
     logs.resyncThrottle.adapt(latencyOfClients([measures.history.latest, ...others]), clock.now());
   }

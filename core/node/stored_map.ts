@@ -18,8 +18,8 @@ interface MapNode {
   readonly options: NodeOptions;
   readonly parts: NodeParts;
   readonly dataStore: DataStore;
-  readonly latestTopology: Topology;
-  readonly serving: boolean;
+  readonly ring: { readonly latest: Topology };
+  readonly ports: { readonly serving: boolean };
   readonly localStore: { isChecked: boolean };
   readonly logs: {
     readonly routing: { readonly topology: Topology; readonly isAgreed: boolean };
@@ -56,7 +56,7 @@ export class StoredMap {
       logger: withFields(parts.logger, { category: "log" }),
       // The replication logs may be in the middle of a change, so the callback is deferred until they have returned.
       onChange: () => queueMicrotask(() => this.#onChange()),
-      onRefused: (reason) => queueMicrotask(() => node.serving && parts.onRefused?.(reason)),
+      onRefused: (reason) => queueMicrotask(() => node.ports.serving && parts.onRefused?.(reason)),
     });
   }
 
@@ -80,7 +80,7 @@ export class StoredMap {
 
   /** To be called a few times per second. */
   update(): void {
-    const { latestTopology, dataStore: { up, sessions = 0 } } = this.#node;
+    const { ring: { latest: latestTopology }, dataStore: { up, sessions = 0 } } = this.#node;
     const hasCompany = latestTopology.nodes.length > 1 || this.#node.logs.routing.topology.nodes.length > 1;
     if (this.#use === "yes" || hasCompany) void this.keeper.check();
     else if (up && sessions > 0) void this.#findUse();

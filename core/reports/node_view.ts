@@ -166,11 +166,17 @@ export interface WorkersView {
 }
 
 /** A node as its protocols and the stats port see it, with one interface for each feature. */
-export interface NodeView
-  extends ProcessView, StorageView, RingStatusView, ConnectionsView, AuthView, SettingsView, PubSubView, StatsView {
+export interface NodeView extends ProcessView, StorageView, ConnectionsView, SettingsView, PubSubView {
   readonly options: FixedOptions;
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly auth: AuthView;
+  readonly ring: RingStatusView;
+  readonly metrics: MetricsView;
+  /** `cluster` is undefined or empty until the cluster has an id. */
+  readonly map?: { readonly cluster: string | undefined };
+  readonly datacenterView?: DatacenterInsight;
+  readonly eventLog: EventRecorder;
 }
 
 /** The process that runs a node. */
@@ -200,18 +206,12 @@ interface StorageView {
   >;
   /** The local datastore, restricted by the node's state. */
   readonly localStore: { readonly outage: Outage | undefined };
-  /** The error for a command that adds data, if it is known in advance. */
-  readonly memoryRefusal?: string | undefined;
   readonly rackData?: RackData;
   readonly refetch?: { answer(name: KeyName, starts: boolean): RefetchState };
-  /** True if the datastores of all nodes can check the permissions of a script's user. */
-  readonly enginesCheckUsers?: boolean;
 }
 
 /** What the current ring allows a node to serve. */
-interface RingStatusView {
-  /** `cluster` is undefined or empty until the cluster has an id. */
-  readonly map?: { readonly cluster: string | undefined };
+export interface RingStatusView {
   /** Every key has a primary (coordinator/quorum/key_primary.ts), which transactions need. */
   readonly hasPrimaries: boolean;
   /** Why there are no primaries yet, while the cluster is forming. */
@@ -222,20 +222,37 @@ interface RingStatusView {
   readonly hasLegacyPeers: boolean;
   /** The client requests that this node can't serve, even with the help of its peers. */
   readonly clientOutage: Outage | undefined;
-}
-
-/** A node's client connections, and the addresses that it announces to clients. */
-interface ConnectionsView {
-  /** The address that clients connect to, with the port that was actually bound. */
-  readonly listenAddress: Address;
-  /** Takes time for each client, so it isn't for commands that clients send when they connect. */
-  clients(): Iterable<ClientView>;
-  readonly clientCount: number;
-  findClient(id: number): ClientView | undefined;
-  /** The most unread bytes that a client had at the last periodic check. */
-  readonly recentOutputBytesMax: number;
+  /** The error for a command that adds data, if it is known in advance. */
+  readonly memoryRefusal?: string | undefined;
+  /** True if the datastores of all nodes can check the permissions of a script's user. */
+  readonly enginesCheckUsers?: boolean;
   /** The nodes on the datacenter's other machines that are up, and whose client ids are unique. */
   otherMachines?(): readonly Pick<Replica, "send">[];
+}
+
+/** A node's client connections and their limits. Changes apply to the next request or connection. */
+export interface ClientsView {
+  /** Takes time for each client, so it isn't for commands that clients send when they connect. */
+  list(): Iterable<ClientView>;
+  readonly count: number;
+  find(id: number): ClientView | undefined;
+  /** The most unread bytes that a client had at the last periodic check. */
+  readonly recentOutputBytesMax: number;
+  /** Maximum number of clients; 0 for no limit. */
+  max: number;
+  /** Time after which an idle client is closed; 0 for never. */
+  idleMsMax: number;
+  outputLimits: OutputLimits;
+  readonly usage?: ClientUsage;
+}
+
+/** How clients reach a node. */
+interface ConnectionsView {
+  readonly ports: {
+    /** The address that clients connect to, with the port that was actually bound. */
+    readonly listenAddress: Address;
+  };
+  readonly clients: ClientsView;
   readonly gate: RequestGate;
   readonly clientAddresses: {
     /** The sentinel addresses of the other nodes, for a client that is connected to the address `local`. */
@@ -251,22 +268,17 @@ interface ConnectionsView {
 }
 
 /** Authentication. Changes apply to the next request or connection. */
-interface AuthView {
+export interface AuthView {
   /** The password that clients must give, or undefined. */
   password: string | undefined;
   /** Undefined for protocols without users. */
   readonly users: UserDirectory | undefined;
-  /** True if no password is set, and this client isn't served without one (node/protected_mode.ts). */
+  /** True if no password is set, and this client isn't served without one (node/auth.ts). */
   deniesAnonymous?(client: Ends): boolean;
 }
 
 /** The settings that can be changed while a node runs. Changes apply to the next request or connection. */
 interface SettingsView {
-  /** Maximum number of clients; 0 for no limit. */
-  clientsMax: number;
-  /** Time after which an idle client is closed; 0 for never. */
-  clientIdleMsMax: number;
-  outputLimits: OutputLimits;
   readonly levels: Levels;
   readonly tracing: { sampleEvery: number };
   readonly settings: SettingSharing;
@@ -281,21 +293,18 @@ interface PubSubView {
 }
 
 /** A node's counters, histograms and memory usage. */
-interface StatsView {
+export interface MetricsView {
   /** Counters of client requests. */
   readonly stats: Stats;
   readonly measures: Measures;
   readonly commandStats: CommandStats;
-  readonly clientUsage?: ClientUsage;
   readonly slowLog: SlowLog;
   readonly hotKeys: HotKeys;
-  readonly datacenterView?: DatacenterInsight;
-  readonly eventLog: EventRecorder;
   readonly buffers: BufferUsage;
   /** The memory of the replication logs. */
   readonly logBytes: number;
   /** Sets all counters and histograms to zero. */
-  resetStats(): void;
+  reset(): void;
 }
 
 /**
@@ -306,7 +315,7 @@ interface StatsView {
  * serve everything from its own datastore.
  */
 export function healthFailure(request: Request, node: NodeView): Failure | undefined {
-  const outage = request.scope === Scope.Ring ? node.clientOutage : node.localStore.outage;
+  const outage = request.scope === Scope.Ring ? node.ring.clientOutage : node.localStore.outage;
   if (outage === undefined || outage.kinds === Kinds.Writes && request.scope === Scope.Ring) return undefined;
   return outage.failure;
 }

@@ -46,11 +46,11 @@ export function logIn(request: Request, client: ClientView, node: NodeView, out:
   if (request.command === httpRequest) return After.Drop;
   if (name === "quit") return After.Close;
   if (name === "mn") writeLine(out, "MN");
-  else if (node.deniesAnonymous?.(client)) writeLine(out, `CLIENT_ERROR unauthenticated in ${PROTECTED_MODE}`);
+  else if (node.auth.deniesAnonymous?.(client)) writeLine(out, `CLIENT_ERROR unauthenticated in ${PROTECTED_MODE}`);
   else if (name !== "set") writeLine(out, "CLIENT_ERROR unauthenticated");
   else {
     const given = decode(request.arg(request.argCount - 1)).split(" ")[1] ?? "";
-    session.authenticated = isPassword(node.password ?? "", given);
+    session.authenticated = isPassword(node.auth.password ?? "", given);
     writeLine(out, session.authenticated ? "STORED" : "CLIENT_ERROR authentication failure");
   }
   return After.Continue;
@@ -71,7 +71,7 @@ type StatEntry = readonly [name: string, value: string | number];
 /** Writes the statistics of this node and its embedded engine, not those of a server behind it. */
 function writeStats(subject: string, node: NodeView, out: ByteWriter): void {
   if (subject === "reset") {
-    node.resetStats();
+    node.metrics.reset();
     return writeLine(out, "RESET");
   }
   if (datastoreSubjects.has(subject)) {
@@ -91,7 +91,7 @@ function writeStats(subject: string, node: NodeView, out: ByteWriter): void {
 const datastoreSubjects = new Set(["detail", "cachedump", "extstore", "proxy"]);
 
 const statsBySubject: Readonly<Record<string, (node: NodeView) => StatEntry[]>> = {
-  settings: ({ clientsMax, levels, options }) => {
+  settings: ({ clients: { max: clientsMax }, levels, options }) => {
     // The configuration holds the consistency levels at startup; they can be changed through the stats port.
     const changeable = new Map<string, string>([
       ["read_consistency", consistencyNames[levels.read]],
@@ -104,7 +104,7 @@ const statsBySubject: Readonly<Record<string, (node: NodeView) => StatEntry[]>> 
     return [["maxconns", clientsMax], ...configured];
   },
   conns: (node) =>
-    [...node.clients()].flatMap((client): StatEntry[] => [
+    [...node.clients.list()].flatMap((client): StatEntry[] => [
       [`${client.id}:addr`, client.remote],
       [`${client.id}:listen_addr`, client.local],
       [`${client.id}:last_command`, client.lastCommand],
@@ -126,10 +126,10 @@ const statsBySubject: Readonly<Record<string, (node: NodeView) => StatEntry[]>> 
 
 /** The entries of `stats` without arguments, under memcached's names. */
 function generalStats(node: NodeView): StatEntry[] {
-  const { clock, processInfo, stats } = node;
+  const { clock, processInfo, metrics: { stats } } = node;
   const { userSeconds, systemSeconds } = processInfo.cpu();
   const cache = node.dataStore.cacheFigures?.();
-  const called = node.commandStats.list();
+  const called = node.metrics.commandStats.list();
   const calls = (names: string) =>
     called.reduce((sum, { name, calls }) => names.split(" ").includes(name) ? sum + calls : sum, 0);
   return [
@@ -141,7 +141,7 @@ function generalStats(node: NodeView): StatEntry[] {
     ["pointer_size", 64],
     ["rusage_user", userSeconds.toFixed(6)],
     ["rusage_system", systemSeconds.toFixed(6)],
-    ["max_connections", node.clientsMax],
+    ["max_connections", node.clients.max],
     ["curr_connections", stats.client_connections],
     ["total_connections", stats.client_accepted],
     ["rejected_connections", stats.client_rejected],

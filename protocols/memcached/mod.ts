@@ -75,7 +75,7 @@ export class MemcachedProtocol implements Protocol {
   }
   adaptConnection(connection: Connection, node: NodeView): Connection {
     const { maxRequestBytes } = node.options;
-    return new DetectingConnection(connection, { maxRequestBytes, needsLogin: () => node.password !== undefined });
+    return new DetectingConnection(connection, { maxRequestBytes, needsLogin: () => node.auth.password !== undefined });
   }
   answer(request: Request, client: ClientView, node: NodeView, out: ByteWriter) {
     return client.session.authenticated ? answer(request, node, out) : logIn(request, client, node, out);

@@ -123,7 +123,7 @@ function countCalls(
   { commands }: QueuedTransaction,
   { bytes, start }: Reply,
   durationUs: number,
-  { commandStats }: NodeView,
+  { metrics: { commandStats } }: NodeView,
 ): void {
   let element = firstElement(bytes, start);
   for (let i = 0; i < commands.length; i++) {

@@ -49,9 +49,12 @@ testWith(["redis-server", ...libraries], "a Celery worker goes on when Redis has
   const args = [...worker.args, "--without-heartbeat", "--without-gossip", "--without-mingle"];
   await using app = await startScriptApp("python", "celery_app", [url, url], [{ ...worker, args }]);
   await app.call("set_up");
-  await until("the worker waits for tasks", () => node.running.node.clients().some(({ replies }) => replies.isBlocked));
+  await until(
+    "the worker waits for tasks",
+    () => node.running.node.clients.list().some(({ replies }) => replies.isBlocked),
+  );
   await first.stop();
-  const { failures } = node.running.node.measures.clients;
+  const { failures } = node.running.node.metrics.measures.clients;
   await until("the worker has got an error", () => failures[FailureKind.NotConnected]! > 0);
   await using _second = await startRedis({ port: first.port });
   await app.call("run_task_after_restart");

@@ -16,7 +16,7 @@ const settings: Partial<Conf> = {
 };
 
 function portOf({ running }: TestNode, name: "cluster" | "sentinel"): number {
-  return (running.node.clientPort!.addresses[name] as { port: number }).port;
+  return (running.node.ports.addresses[name] as { port: number }).port;
 }
 async function call(port: number, ...args: Arg[]) {
   using client = await RespClient.connect(port);

@@ -19,7 +19,7 @@ Deno.test("CLIENT LIST, /clients and /metrics show what each client uses, also a
   }
   using other = await RespClient.connect(node.port);
   await other.call("PING");
-  await until("the first two are closed", () => node.running.node.clients().length === 1);
+  await until("the first two are closed", () => node.running.node.clients.list().length === 1);
   const clients: ClientUsageJson[] = JSON.parse(await get("/clients"));
   assertEquals(clients.map(({ client, connections, requests, errors }) => [client, connections, requests, errors]), [
     ['sh"op', 0, 8, 2],

@@ -182,7 +182,7 @@ Deno.test("three racks of two nodes with hash: redis_slots", async (test) => {
   await test.step("a node that isn't ready leaves the map, and its clients are led back when it returns", async () => {
     const subscriber = await RespClient.connect(master.port);
     await subscriber.call("SUBSCRIBE", "+switch-master");
-    master.running.node.setState("STANDBY");
+    master.running.node.states.set("STANDBY");
     await nodes.ownersOfKey(5);
     const [message] = await subscriber.replies(1);
     subscriber.close();
@@ -198,7 +198,7 @@ Deno.test("three racks of two nodes with hash: redis_slots", async (test) => {
     }
     const [next] = await nodes.ownersOfKey(5);
     await untilMoved(master, next!, "SET", KEY, 1);
-    master.running.node.setState("NORMAL");
+    master.running.node.states.set("NORMAL");
     await untilMoved(next!, master, "SET", KEY, 1);
   });
 });
@@ -239,7 +239,7 @@ Deno.test("a node that can only read names itself if no other one is ready", asy
   await nodes.ownersOfKey();
   const [left, stopped] = nodes.all as [TestNode, TestNode];
   await stopped.running.stop();
-  await until("writes fail", () => left.running.node.clientOutage !== undefined);
+  await until("writes fail", () => left.running.node.ring.clientOutage !== undefined);
   assertEquals(await portsBySlots(left), [[clusterPortOf(left)]]);
   const address = await call(left.port, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "any");
   assertEquals(address.items![1]!.text, String(left.port));
@@ -254,7 +254,7 @@ Deno.test("after a change of the ring, the former owner of a slot names the new 
     const [self, ...others] = node.topology.nodes.map((one) =>
       one.tokens[0] === 0 ? one : { ...one, tokens: [7 * 2 ** 29] }
     );
-    node.changeTopology(buildTopology(2, self!, others));
+    node.ring.change(buildTopology(2, self!, others));
   }
   await untilMoved(first, second, "GET", KEY);
   assertEquals((await call(clusterPortOf(second), "SET", KEY, 1)).text, "OK");

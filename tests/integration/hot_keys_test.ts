@@ -8,7 +8,7 @@ import { startEmbeddedNode, startEngineNode } from "../support/test_node.ts";
 
 Deno.test("hot keys are counted for all kinds of requests, and the sampling rate can be changed at run time", async () => {
   await using node = await startEmbeddedNode();
-  const { hotKeys } = node.running.node;
+  const { hotKeys } = node.running.node.metrics;
   assertEquals(hotKeys.sampleEvery, 256);
   using client = await RespClient.connect(node.port);
   assertEquals((await client.call("CONFIG", "SET", "hotkeys_sample_every", "1")).text, "OK");

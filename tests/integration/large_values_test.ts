@@ -127,7 +127,7 @@ async function exchange(running: RunningNode, port: number, clients: number, val
   }
   const { backpressure } = running.node.parts;
   await until("all buffers are released", () => backpressure.usedBytes === 0);
-  assertEquals([running.node.stats.client_err, backpressure.evictions], [0, 0]);
+  assertEquals([running.node.metrics.stats.client_err, backpressure.evictions], [0, 0]);
 }
 
 const smallBudget: Partial<Conf> = { bufferBudgetBytes: 64 * MEGABYTE, maxRequestBytes: 16 * MEGABYTE };

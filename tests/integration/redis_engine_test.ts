@@ -239,7 +239,7 @@ testWith(
     const { server_eof, server_err, server_dropped_requests } = node.engineStats();
     assert(server_eof + server_err > 0);
     assert(server_dropped_requests > 0);
-    assertEquals(node.running.node.stats.client_err, 0);
+    assertEquals(node.running.node.metrics.stats.client_err, 0);
   },
 );
 
@@ -356,9 +356,9 @@ testWith(
     assertEquals((await first.call("CONFIG", "SET", "maxclients", "3")).text, "OK");
     using third = await RespClient.connect(node.port);
     assertEquals((await third.call("PING")).text, "PONG");
-    assertEquals(node.running.node.stats.client_rejected, 1);
+    assertEquals(node.running.node.metrics.stats.client_rejected, 1);
     second.close();
-    await until("its connection is closed", () => node.running.node.stats.client_connections === 2);
+    await until("its connection is closed", () => node.running.node.metrics.stats.client_connections === 2);
     using fourth = await RespClient.connect(node.port);
     assertEquals((await fourth.call("PING")).text, "PONG");
   },

@@ -150,7 +150,7 @@ testWith(["memcached"], "the slow log works with Memcached", async () => {
   using client = await MemcachedClient.connect(node.port);
   const replies = await client.call("set k 0 0 3\r\nabc\r\nget k other\r\nnonsense\r\nincr k 1\r\n");
   assertEquals(replies.length, 4);
-  const { slowLog, commandStats } = node.running.node;
+  const { slowLog, commandStats } = node.running.node.metrics;
   const commands = slowLog.list().map(({ command }) => command.join(" ")).filter((command) => command !== "mn");
   assertEquals(commands, ["incr k 1", "get k other", "set k 0 0 3 abc"]);
   assertEquals(

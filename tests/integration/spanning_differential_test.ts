@@ -115,7 +115,7 @@ for (const hasServers of [false, true]) {
     await using cluster = await startTwoPerRack(hasServers, { hashTag: "{}" });
     using client = await RespClient.connect(cluster.ports[0]!);
     using subscriber = await RespClient.connect(cluster.ports[3]!);
-    const { stats } = cluster.nodes[0]!.running.node;
+    const { stats } = cluster.nodes[0]!.running.node.metrics;
     await client.call("CONFIG", "SET", "notify-keyspace-events", "KEA");
     const script = "redis.call('INCR', KEYS[1]) redis.call('PUBLISH', ARGV[1], ARGV[2])\nreturn redis.call(ARGV[2])";
     const { text: hash } = await client.call("SCRIPT", "LOAD", script);

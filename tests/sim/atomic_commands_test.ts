@@ -41,7 +41,7 @@ async function whileFrozen(cluster: SimCluster, work: () => Promise<void>): Prom
 Deno.test("MGET is repeated only if one of its keys has changed, and leaves dc_one reads local", async () => {
   await using cluster = await start();
   const { a, a2, b } = keysOf(cluster);
-  const { stats, coordinator } = cluster.nodes[0]!.running.node;
+  const { metrics: { stats }, coordinator } = cluster.nodes[0]!.running.node;
   await cluster.call(0, "MSET", a, 1, b, 1);
   await cluster.call(1, "SET", a2, 1);
   assertEquals([await cluster.call(0, "MGET", a, b), stats.repeated_reads], ["[1 1]", 0]);
@@ -64,7 +64,7 @@ Deno.test("a pipeline's reads of a key that changes all the time finish, and nev
   }
   const seen = reader.arrived.map((reply) => Number((reply.items?.[0] ?? reply).text));
   assertEquals([seen.length, seen], [20, seen.toSorted((x, y) => x - y)]);
-  assertGreater(cluster.nodes[0]!.running.node.stats.locked_commands, 1);
+  assertGreater(cluster.nodes[0]!.running.node.metrics.stats.locked_commands, 1);
 });
 
 Deno.test("commands that share a transaction get their own replies, in order", async () => {

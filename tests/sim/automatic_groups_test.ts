@@ -47,9 +47,9 @@ async function assertGrouped(cluster: SimCluster, rounds: number): Promise<void>
   for (const [pattern, holders] of [["q:*", 3], ["limit:*", 4], ["cache:*", 4]] as const) {
     assertEquals(await countHolders(cluster, pattern), holders, pattern);
   }
-  const before = nodeOf(cluster, 1).stats.spanning_requests;
+  const before = nodeOf(cluster, 1).metrics.stats.spanning_requests;
   await runUntil(cluster, (rounds) => rounds === 10, 0, false);
-  assertEquals(nodeOf(cluster, 1).stats.spanning_requests, before);
+  assertEquals(nodeOf(cluster, 1).metrics.stats.spanning_requests, before);
 }
 async function fill(cluster: SimCluster, from: number, count: number, bytes: number): Promise<string[]> {
   const keys = Array.from({ length: count }, (_, i) => `q:${from + i}`);
@@ -71,7 +71,7 @@ Deno.test("three nodes learn groups without a ring change, keep them over a rest
   await cluster.add({ ...racks(1)[0]!, tokens: [2 ** 31] }, [0]);
   await assertGrouped(cluster, rounds);
 
-  nodeOf(cluster, 3).setState("LEAVING");
+  nodeOf(cluster, 3).states.set("LEAVING");
   await untilGrouped(cluster);
   assertEquals([groupsIn(cluster, "learned"), nodeOf(cluster, 0).map.map!.format], [BOTH, 1]);
   assertEquals(await cluster.engine(0, "DBSIZE"), String(4 * rounds + 2));
@@ -115,7 +115,7 @@ for (const command of ["remove", "keep-together"]) {
       assertEquals(nodeOf(cluster, node).insight.whyNotReady(), undefined);
       assertEquals(statusAt(cluster, node).filter(({ level }) => level !== "healthy"), []);
     }
-    if (command === "remove") nodeOf(cluster, 1).setState("LEAVING");
+    if (command === "remove") nodeOf(cluster, 1).states.set("LEAVING");
     else nodeOf(cluster, 1).groupedKeys.change("q:1", true);
     await cluster.clock.run(1_000);
     assertEquals([groupsIn(cluster, "gathering"), groupsIn(cluster, "together")], [[], []]);
@@ -217,7 +217,7 @@ Deno.test("a file system's database becomes a group, which survives a restart", 
   await next.call("SELECT", 1);
   const inodes = Array.from({ length: files }, (_, i) => `i${i + 1}`);
   assertEquals(await exec(next, ["EXISTS", ...inodes]), `[${files}]`);
-  assertEquals(nodeOf(cluster, 1).stats.spanning_requests, 0);
+  assertEquals(nodeOf(cluster, 1).metrics.stats.spanning_requests, 0);
   for (const key of inodes) assertEquals(await next.call("MOVE", key, 0), "1");
   assertEquals(await cluster.call(2, "EXISTS", ...inodes), `${files}`);
 });
@@ -228,7 +228,7 @@ Deno.test("a database's group doesn't slow down SWAPDB of others, and ends with 
   nodeOf(cluster, 0).logs.ring.requestRegrouping([{ names: [], prefixes: [], place: 5, database: 1 }]);
   await untilGrouped(cluster);
   const copiesKeys = async (...databases: number[]) => {
-    const { stats, stats: { spanning_requests: before } } = nodeOf(cluster, 3);
+    const { stats, stats: { spanning_requests: before } } = nodeOf(cluster, 3).metrics;
     assertEquals(await cluster.call(3, "SWAPDB", ...databases), "OK");
     return stats.spanning_requests > before;
   };

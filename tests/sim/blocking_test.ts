@@ -9,7 +9,7 @@ import { racks, show, SimCluster } from "../support/sim_cluster.ts";
 import { simRuns } from "../support/sim_seeds.ts";
 
 const blockedCount = (cluster: SimCluster, index: number) =>
-  [...cluster.nodes[index]!.running.node.clients()].filter(({ replies }) => replies.isBlocked).length;
+  [...cluster.nodes[index]!.running.node.clients.list()].filter(({ replies }) => replies.isBlocked).length;
 
 Deno.test("where a key has several copies a blocking command is refused, and nothing is popped", async () => {
   for (const locations of [racks(2), [...racks(1), ...racks(1, 1, "dc2")]]) {

@@ -43,7 +43,7 @@ async function start(hasRedis: boolean, others = ["dc2"]) {
   await cluster.clock.run(1000);
   const nodes = cluster.nodes.map(({ running }) => running.node);
   const links = [0, 1, 2].flatMap((a) => [...nodes.keys()].slice(3).map((b) => [a, b] as const));
-  nodes[2]!.setState("LEAVING");
+  nodes[2]!.states.set("LEAVING");
   return { cluster, nodes, links, [Symbol.asyncDispose]: () => cluster[Symbol.asyncDispose]() };
 }
 
@@ -102,14 +102,14 @@ Deno.test("a datacenter that has decided alone, and was then given up, learns th
   await clock.until(() => nodes[3]!.logs.ring.isFrozen);
   await clock.until(() => !nodes[3]!.logs.ring.isFrozen);
   for (const link of links) cluster.cut(...link);
-  nodes[2]!.setState("NORMAL");
+  nodes[2]!.states.set("NORMAL");
   await clock.run(15_000);
   assert(nodes[1]!.logs.ring.isFrozen);
   for (const host of [4, 5]) assertEquals(nodes[0]!.ringChanges.remove(`10.0.0.${host}:8101`, true), undefined);
   await clock.until(() => nodes[0]!.topology.owners.length === 3);
   assertEquals(await cluster.call(0, "SET", "key", "value"), "OK");
   // Otherwise they would join again.
-  for (const node of [3, 4]) nodes[node]!.setState("LEAVING");
+  for (const node of [3, 4]) nodes[node]!.states.set("LEAVING");
   for (const link of links) cluster.heal(...link);
   await clock.run(15_000);
   for (const node of nodes.keys()) assertEquals(await cluster.call(node, "GET", "key"), "value", `node ${node}`);

@@ -78,7 +78,7 @@ for (const [name, store] of Object.entries(stores)) {
 
   Deno.test(`a removed node stays removed although the seeds list it, until it joins again (${name})`, async () => {
     await using cluster = await filled(racks(3), { ...store, conf: gossip });
-    nodeOf(cluster, 2).setState("LEAVING");
+    nodeOf(cluster, 2).states.set("LEAVING");
     await cluster.clock.until(() => ownersAt(cluster, 0).length === 2 && ownersAt(cluster, 1).length === 2);
     await stopAll(cluster);
     for (const index of [0, 1]) await cluster.restart(index);
@@ -139,7 +139,7 @@ for (const [name, store] of Object.entries(stores)) {
     await cluster.stop(2);
     assertEquals(await cluster.call(0, "CONFIG", "SET", "read_consistency", "dc_one", "maxclients", "77"), "OK");
     assertEquals(await cluster.call(1, "ACL", "SETUSER", "ann", "on", ">secret", "+@all"), "OK");
-    assertEquals([nodeOf(cluster, 1).levels.read, nodeOf(cluster, 1).clientsMax === 77], [Consistency.One, true]);
+    assertEquals([nodeOf(cluster, 1).levels.read, nodeOf(cluster, 1).clients.max === 77], [Consistency.One, true]);
     await cluster.clock.run(100);
     await restartAll(cluster);
     await cluster.add({ datacenter: "dc1", rack: "rack4", tokens: [0] }, [0]);

@@ -9,7 +9,7 @@ import { nodeOf } from "../support/state_cluster.ts";
 const HELD = { holdUpgrade: true };
 const versionsOf = (
   { nodes }: SimCluster,
-) => [...new Set(nodes.map(({ running }) => running.node.clusterVersion.current))];
+) => [...new Set(nodes.map(({ running }) => running.node.logs.version.current))];
 const formatsOf = ({ nodes }: SimCluster) => nodes.map(({ running }) => running.node.map.map!.format);
 const untilRaised = (cluster: SimCluster) => cluster.clock.until(() => versionsOf(cluster).join() === `${OWN_VERSION}`);
 
@@ -43,12 +43,12 @@ Deno.test("finish() is refused while a node is down, and isn't remembered", asyn
   await cluster.ready();
   await cluster.crash(2);
   await cluster.clock.run(500);
-  assertStringIncludes(nodeOf(cluster, 0).clusterVersion.finish()!, "waiting for 10.0.0.3:8101");
+  assertStringIncludes(nodeOf(cluster, 0).logs.version.finish()!, "waiting for 10.0.0.3:8101");
   await cluster.restart(2);
   await cluster.clock.run(3_000);
   const metrics = () => renderMetrics(nodeOf(cluster, 1)).match(/^dynomite_(cluster_version|upgrade_holding).*/gm);
   assertEquals(metrics(), ['dynomite_cluster_version_info{version="0.5"} 1', "dynomite_upgrade_holding_nodes 3"]);
-  assertEquals(nodeOf(cluster, 0).clusterVersion.finish(), undefined);
+  assertEquals(nodeOf(cluster, 0).logs.version.finish(), undefined);
   await untilRaised(cluster);
   assertEquals(metrics(), ['dynomite_cluster_version_info{version="0.6"} 1', "dynomite_upgrade_holding_nodes 0"]);
 });
@@ -58,7 +58,7 @@ Deno.test("a version that was in use survives a crash of all nodes at any moment
   for (let ms = 0; ms <= 12; ms += 2) {
     await using cluster = await SimCluster.start(racks(3), { seed: ms + 1, hasDisks: true, delayMs: 3, conf: HELD });
     await cluster.ready();
-    await cluster.clock.until(() => nodeOf(cluster, 0).clusterVersion.finish() === undefined);
+    await cluster.clock.until(() => nodeOf(cluster, 0).logs.version.finish() === undefined);
     await cluster.clock.run(ms);
     const wasUsed = versionsOf(cluster).includes(OWN_VERSION);
     outcomes.add(wasUsed);
@@ -94,9 +94,9 @@ Deno.test("without an agreed ring, only a single node without a hold has its own
   assertEquals(versionsOf(single), [OWN_VERSION]);
   await single.reconfigure(0, HELD);
   assertEquals(versionsOf(single), [BASE_VERSION]);
-  assertStringIncludes(nodeOf(single, 0).clusterVersion.finish()!, "restart it with hold_upgrade: false");
+  assertStringIncludes(nodeOf(single, 0).logs.version.finish()!, "restart it with hold_upgrade: false");
   await using leaderless = await SimCluster.leaderless(racks(2));
   await leaderless.clock.run(3_000);
   assertEquals(versionsOf(leaderless), [BASE_VERSION]);
-  assertStringIncludes(nodeOf(leaderless, 0).clusterVersion.finish()!, "leaderless");
+  assertStringIncludes(nodeOf(leaderless, 0).logs.version.finish()!, "leaderless");
 });

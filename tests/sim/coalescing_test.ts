@@ -29,7 +29,7 @@ for (const isOn of [true, false]) {
   Deno.test(`with coalesce_requests: ${isOn}, a request under load ${isOn ? "waits" : "begins at once"}`, async () => {
     await using cluster = await start(isOn);
     const [client] = await load(cluster);
-    const { stats } = cluster.nodes[0]!.running.node;
+    const { stats } = cluster.nodes[0]!.running.node.metrics;
     const before = stats.client_requests;
     client!.send([["INCR", "n"]]);
     await cluster.clock.run(0.5);

@@ -10,9 +10,9 @@ Deno.test("The commands of a connecting client visit no other client, and INFO's
   await cluster.clock.run(10);
 
   const { node } = cluster.nodes[0]!.running;
-  const { clients } = node;
+  const clients = node.clients.list.bind(node.clients);
   let visits = 0;
-  Object.assign(node, { clients: () => (visits++, clients()) });
+  node.clients.list = () => (visits++, clients());
   const client = await cluster.connect(0);
   const commands = "HELLO 2,AUTH x,CLIENT ID,CLIENT INFO,CLIENT SETNAME a,CLIENT SETINFO LIB-NAME a,COMMAND COUNT," +
     `CLUSTER SLOTS,SENTINEL MASTERS,ROLE,INFO,CLIENT TRACKING ON REDIRECT ${clients()[1]!.id}`;

@@ -115,7 +115,7 @@ Deno.test("DC_ONE uses the nearest other replica for reads and writes if the loc
   }
   assertEquals(await cluster.call(0, "MGET", ...keys), `[${keys.map(() => "2").join(" ")}]`);
   assertEquals(await cluster.call(0, "DBSIZE"), "30");
-  assert(cluster.nodes[0]!.running.node.stats.missed_writes > 0);
+  assert(cluster.nodes[0]!.running.node.metrics.stats.missed_writes > 0);
 });
 
 Deno.test("DC_ONE retries reads on another replica if theirs crashes before it replies", async () => {
@@ -128,7 +128,7 @@ Deno.test("DC_ONE retries reads on another replica if theirs crashes before it r
   await cluster.crash(1);
   await cluster.clock.until(() => client.arrived.length === 30);
   assertEquals(client.arrived.map(({ text }) => text), keys.map(() => "1"));
-  assert(cluster.nodes[0]!.running.node.stats.retried_reads > 0, "no read was in flight");
+  assert(cluster.nodes[0]!.running.node.metrics.stats.retried_reads > 0, "no read was in flight");
   client.close();
 });
 

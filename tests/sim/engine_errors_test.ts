@@ -23,7 +23,7 @@ for (const [name, conf] of [["DC_ONE", {}], ["DC_QUORUM", quorum]] as const) {
       const replies = [await client.call("SET", "k", "new"), await other.call("SET", "l", "new")];
       await cluster.clock.run(50);
       assertEquals(replies, ["OK", "OK"], condition);
-      const missed = () => cluster.nodes.map(({ running }) => running.node.stats.missed_writes);
+      const missed = () => cluster.nodes.map(({ running }) => running.node.metrics.stats.missed_writes);
       assertEquals(missed(), [1, 1, 0], condition);
       // It serves what it can: the old value at DC_ONE.
       const servesReads = condition !== "LOADING" && condition !== "MASTERDOWN";
@@ -50,7 +50,7 @@ Deno.test("a client gets the error of the server if no replica can serve", async
       assertEquals(await client.call("SET", "k", "v"), `-${refusals[condition].text}`);
       assertEquals(await client.call("MSET", "k", "v", "l", "v"), `-${refusals[condition].text}`);
     }
-    assertEquals(cluster.nodes[0]!.running.node.stats.missed_writes, 0, "no replica took them");
+    assertEquals(cluster.nodes[0]!.running.node.metrics.stats.missed_writes, 0, "no replica took them");
     if (conf !== atOne) continue;
     // The error that clients know comes first.
     engines[0]!.condition = "LOADING";

@@ -99,7 +99,7 @@ Deno.test("a DC_ONE write returns the reply of another rack if the local one is 
   // Half of the timeout, and the interval of the checks.
   assert(cluster.clock.now() - before <= 900, `the replies took ${cluster.clock.now() - before} ms`);
   await cluster.clock.run(1000);
-  const missed = cluster.nodes[0]!.running.node.stats.missed_writes;
+  const missed = cluster.nodes[0]!.running.node.metrics.stats.missed_writes;
   assert(missed > 0 && missed < 20, `${missed}`);
   // The link stays open, and the writes in flight run once.
   cluster.nodes[1]!.host.thaw();
@@ -133,7 +133,7 @@ Deno.test("no request waits for an ejected peer, which is used again after its f
 
     assertEquals(frozen.pool.stats.write_requests, 5);
   }
-  assertEquals(own.stats.missed_writes, 15);
+  assertEquals(own.metrics.stats.missed_writes, 15);
   cluster.nodes[1]!.host.thaw();
   await cluster.clock.run(100);
   assertEquals(frozen.up, true);
@@ -179,7 +179,7 @@ Deno.test("a read that is retried late keeps its original deadline", async () =>
 
 Deno.test("links from an unreachable node are closed, idle ones are not", async () => {
   await using cluster = await SimCluster.leaderless(racks(3));
-  const inboundLinks = () => cluster.nodes.map(({ running }) => running.node.peerStats.client_connections);
+  const inboundLinks = () => cluster.nodes.map(({ running }) => running.node.metrics.peerStats.client_connections);
   const { connects } = cluster.network;
   await cluster.clock.run(200_000);
   assertEquals([inboundLinks(), cluster.network.connects], [[2, 2, 2], connects]);

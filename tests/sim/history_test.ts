@@ -90,7 +90,7 @@ async function stopAll(cluster: SimCluster): Promise<void> {
   for (const { node } of cluster.started) {
     assertEquals(node.parts.backpressure.usedBytes, 0, "buffer memory was not released");
     assertEquals(node.parts.backpressure.isCongested("client"), false);
-    assertEquals(node.stats.client_connections, 0);
+    assertEquals(node.metrics.stats.client_connections, 0);
   }
   assertEquals(cluster.clock.timerCount, 0, "a timer is left");
 }

@@ -13,13 +13,13 @@ Deno.test("Idle connections to the peer port are bounded, and keep no node out",
     await settled();
   };
   await flood();
-  assertEquals(node.inboundPeers().length, 256);
-  assert(node.inboundPeers().some(({ isIdentified }) => isIdentified), "the link of the other node was closed");
+  assertEquals(node.ports.inboundPeers().length, 256);
+  assert(node.ports.inboundPeers().some(({ isIdentified }) => isIdentified), "the link of the other node was closed");
   await cluster.crash(1);
   await flood();
   await cluster.restart(1);
   assertEquals(await cluster.call(1, "SET", "a", "1"), "OK");
-  assertEquals(node.inboundPeers().length, 256);
+  assertEquals(node.ports.inboundPeers().length, 256);
 });
 
 Deno.test("client_idle_timeout closes idle clients, and CONFIG SET timeout changes it", async () => {
@@ -29,8 +29,8 @@ Deno.test("client_idle_timeout closes idle clients, and CONFIG SET timeout chang
   await cluster.clock.run(4_000);
   assertEquals(await client.call("CONFIG", "SET", "timeout", "60"), "OK");
   await cluster.clock.run(59_000);
-  assertEquals([...node.clients()].length, 1);
+  assertEquals([...node.clients.list()].length, 1);
   await cluster.clock.run(2_000);
-  assertEquals([...node.clients()].length, 0);
+  assertEquals([...node.clients.list()].length, 0);
   client.close();
 });

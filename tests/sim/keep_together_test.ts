@@ -10,7 +10,7 @@ const INCR_ALL = "for _, key in ipairs(ARGV) do redis.call('INCR', key) end retu
 const SLOW = { conf: { copyRate: 2048 } };
 
 const nodeOf = (cluster: SimCluster, index: number) => cluster.nodes[index]!.running.node;
-const spanningRequests = (cluster: SimCluster) => nodeOf(cluster, 0).stats.spanning_requests;
+const spanningRequests = (cluster: SimCluster) => nodeOf(cluster, 0).metrics.stats.spanning_requests;
 /** For each node that has such keys, their number. */
 async function counts(cluster: SimCluster, pattern: string): Promise<number[]> {
   return (await cluster.engines("KEYS", pattern)).filter((keys) => keys !== "[]").map((keys) => keys.split(" ").length);

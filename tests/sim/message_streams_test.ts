@@ -167,7 +167,7 @@ for (const fault of ["its replica is frozen", "the link to its replica is cut", 
 Deno.test("a node that leaves the ring serves its subscribers until it stops", async () => {
   await using cluster = await start(racks(2, 2), { conf: { ...conf, enableGossip: true, gossipIntervalMs: 200 } });
   const [subscriber, publisher] = [await subscribe(cluster, 3), await cluster.connect(0)];
-  assertEquals(cluster.nodes[3]!.running.node.setState("LEAVING"), undefined);
+  assertEquals(cluster.nodes[3]!.running.node.states.set("LEAVING"), undefined);
   const texts = Array.from({ length: 60 }, (_, i) => String(i));
   for (const [i, text] of texts.entries()) {
     await publisher.call(...i % 2 === 0 ? ["PUBLISH", "news", text] : ["EVAL", SCRIPT, 1, text, text]);

@@ -34,7 +34,7 @@ Deno.test("/metrics counts requests by class and outcome, and latencies by hop",
   assertEquals(valueOf(families, "dynomite_client_write_size_bytes_count"), 21);
   assertGreater(valueOf(families, "dynomite_event_loop_lag_seconds_count")!, 0);
 
-  node.measures.resetWindows();
+  node.metrics.measures.resetWindows();
   const later = parseMetrics(renderMetrics(node));
   assertEquals(valueOf(later, "dynomite_latency_seconds_count", { hop: "client" }), 43, "windows don't affect totals");
   client.close();
@@ -73,7 +73,7 @@ Deno.test("/metrics shows peers, states, the ring, and errors by reason", async 
   const { node } = cluster.nodes[0]!.running;
   await cluster.crash(1);
   await cluster.clock.until(() => !node.peers.find("10.0.0.2:8101")!.up);
-  assertEquals(cluster.nodes[0]!.running.node.setState("STANDBY"), undefined);
+  assertEquals(cluster.nodes[0]!.running.node.states.set("STANDBY"), undefined);
   const families = parseMetrics(renderMetrics(node));
   const labels = (peer: string, rack: string, datacenter = "dc1") => ({ peer, rack, datacenter });
   assertEquals(valueOf(families, "dynomite_peer_up", labels("10.0.0.2:8101", "rack1")), 0);

@@ -17,7 +17,7 @@ Deno.test("RunningNode.subscribe() reports a node that goes down, the writes it 
   await cluster.clock.until(() => reported("DOWN"));
   await cluster.clock.until(() => events.some(({ type }) => type === "missed_writes"));
   const missed = () => events.reduce((sum, event) => sum + (event.type === "missed_writes" ? event.count : 0), 0);
-  assertEquals(missed(), cluster.nodes[0]!.running.node.stats.missed_writes);
+  assertEquals(missed(), cluster.nodes[0]!.running.node.metrics.stats.missed_writes);
 
   await cluster.restart(1);
   await cluster.clock.until(() => reported("NORMAL"));

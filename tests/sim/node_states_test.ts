@@ -36,7 +36,7 @@ for (const [name, levels] of [["DC_ONE", {}], ["DC_QUORUM", quorum]] as const) {
     await using cluster = await startGossiping(racks(3), levels);
     await writeAndRead(cluster, 0, "first");
     requestsSent(cluster, 0, 1);
-    const missed = () => nodeOf(cluster, 0).stats.missed_writes;
+    const missed = () => nodeOf(cluster, 0).metrics.stats.missed_writes;
 
     assert(await enter(cluster, 1, "STANDBY") < INTERVAL_MS / 10, "the new state was not announced at once");
     await writeAndRead(cluster, 0, "second");
@@ -134,34 +134,34 @@ Deno.test("a deferred write doesn't count for a quorum: with two racks, DC_QUORU
   await enter(cluster, 1, "NORMAL");
   await cluster.clock.run(10);
   assertEquals(await cluster.engines("GET", "n"), ["2", "2"]);
-  assertEquals([0, 1].map((index) => nodeOf(cluster, index).stats.missed_writes), [0, 0]);
+  assertEquals([0, 1].map((index) => nodeOf(cluster, index).metrics.stats.missed_writes), [0, 0]);
 });
 
 Deno.test("a single node refuses and defers requests of its clients, up to the limit of the queue", async () => {
   await using cluster = await SimCluster.leaderless(racks(1), { conf: { timeoutMs: 500, maxHeldWrites: 3 } });
   const node = nodeOf(cluster, 0);
   const client = await cluster.connect(0);
-  assertEquals(node.setState("STANDBY"), undefined);
+  assertEquals(node.states.set("STANDBY"), undefined);
   assertEquals(await client.call("SET", "k", "v"), REFUSED);
   assertEquals(await client.call("MSET", "k", "v", "l", "w"), REFUSED);
   assertEquals(await client.call("GET", "k"), REFUSED);
   assertEquals(await client.call("DBSIZE"), REFUSED);
   assertEquals(await client.call("PING"), `${REFUSED} (the node is STANDBY)`);
-  node.setState("WRITES_ONLY");
+  node.states.set("WRITES_ONLY");
   client.send(["1", "2", "3", "4"].map((value) => ["RPUSH", "l", value]));
   await cluster.clock.run(10_000);
   assertEquals([client.arrived.length, node.localStore.deferred.count], [0, 3]);
-  node.setState("NORMAL");
+  node.states.set("NORMAL");
   await cluster.clock.until(() => client.arrived.length === 4);
   const answers = client.arrived.splice(0).map(show);
   assertEquals(answers.slice(0, 3), ["1", "2", "3"]);
   assertMatch(answers[3]!, /^-LOADING Dynomite: The queue of deferred writes is full \(limit: 3 writes, \d+ bytes\)$/);
-  assertEquals([await client.call("LRANGE", "l", "0", "-1"), node.state], ["[1 2 3]", "NORMAL"]);
+  assertEquals([await client.call("LRANGE", "l", "0", "-1"), node.states.own], ["[1 2 3]", "NORMAL"]);
 
-  assertMatch(String(node.setState("JOINING")), /can't be set by an operator/);
-  assertMatch(String(node.setState("DOWN")), /can't be set by an operator/);
-  assertMatch(String(node.setState("LEAVING")), /enable_gossip is false/);
-  assertEquals(node.state, "NORMAL");
+  assertMatch(String(node.states.set("JOINING")), /can't be set by an operator/);
+  assertMatch(String(node.states.set("DOWN")), /can't be set by an operator/);
+  assertMatch(String(node.states.set("LEAVING")), /enable_gossip is false/);
+  assertEquals(node.states.own, "NORMAL");
   client.close();
 });
 
@@ -170,8 +170,8 @@ Deno.test("without gossip a node learns the state of a peer that refuses a reque
   const locations = [...racks(1, 2), { datacenter: "dc1", rack: "rack2", tokens: [0] }];
   await using cluster = await SimCluster.leaderless(locations, { delayMs: 1 });
   await writeAndRead(cluster, 0, "first");
-  const { stats } = nodeOf(cluster, 0);
-  nodeOf(cluster, 1).setState("STANDBY");
+  const { stats } = nodeOf(cluster, 0).metrics;
+  nodeOf(cluster, 1).states.set("STANDBY");
   requestsSent(cluster, 0, 1);
   const client = await cluster.connect(0);
   for (const key of keys) assertEquals(await client.call("GET", key), "first");
@@ -186,12 +186,12 @@ Deno.test("without gossip a node learns the state of a peer that refuses a reque
   await cluster.clock.run(50);
   const { writes } = requestsSent(cluster, 0, 1);
   assertEquals(stats.missed_writes, writes, "refused writes are missed");
-  nodeOf(cluster, 1).setState("WRITES_ONLY");
+  nodeOf(cluster, 1).states.set("WRITES_ONLY");
   for (const key of keys) assertEquals(await client.call("SET", key, "third"), "OK");
   await cluster.clock.run(50);
   assertEquals([stats.missed_writes, nodeOf(cluster, 1).localStore.deferred.count], [writes, writes]);
   await cluster.clock.until(() => stateSeen(cluster, 0, 1) === "WRITES_ONLY", 1_500);
-  nodeOf(cluster, 1).setState("NORMAL");
+  nodeOf(cluster, 1).states.set("NORMAL");
   await cluster.clock.until(() => stateSeen(cluster, 0, 1) === "NORMAL", 1_500);
   requestsSent(cluster, 0, 1);
   for (const key of keys) assertEquals(await client.call("GET", key), "third");
@@ -204,11 +204,11 @@ Deno.test("a write reaches another datacenter through a node whose state allows 
   for (const state of ["STANDBY", "WRITES_ONLY"] as const) {
     // Node 0 would send its writes for dc2 to this node.
     await enter(cluster, 2, state);
-    const failovers = nodeOf(cluster, 0).stats.remote_peer_failover_requests;
+    const failovers = nodeOf(cluster, 0).metrics.stats.remote_peer_failover_requests;
     await writeAndRead(cluster, 0, state);
     await cluster.clock.run(100);
     assertEquals(await cluster.engines("GET", "k3"), [state, state, "nil", state, state]);
-    assertEquals(nodeOf(cluster, 0).stats.remote_peer_failover_requests, failovers + keys.length);
+    assertEquals(nodeOf(cluster, 0).metrics.stats.remote_peer_failover_requests, failovers + keys.length);
     assertEquals(requestsSent(cluster, 0, 2), { reads: 0, writes: 0 });
   }
   await enter(cluster, 2, "NORMAL");
@@ -237,10 +237,10 @@ Deno.test("reads without a key use a rack whose nodes all allow reads", async ()
   } while (cursor !== "0");
   assertEquals([found, requestsSent(cluster, 0, 1).reads], [keys.length, 0]);
   await enter(cluster, 1, "WRITES_ONLY");
-  const { missed_writes } = nodeOf(cluster, 0).stats;
+  const { missed_writes } = nodeOf(cluster, 0).metrics.stats;
   assertEquals(await client.call("FLUSHALL"), "OK");
   await cluster.clock.run(50);
-  assertEquals([nodeOf(cluster, 1).localStore.deferred.count, nodeOf(cluster, 0).stats.missed_writes], [
+  assertEquals([nodeOf(cluster, 1).localStore.deferred.count, nodeOf(cluster, 0).metrics.stats.missed_writes], [
     1,
     missed_writes,
   ]);
@@ -251,14 +251,14 @@ Deno.test("reads without a key use a rack whose nodes all allow reads", async ()
 
 Deno.test("JOINING ends at once for the first node, and after a few seconds if all seeds are down", async () => {
   await using first = await SimCluster.leaderless(racks(1), { conf: withGossip });
-  assertEquals(nodeOf(first, 0).state, "NORMAL");
+  assertEquals(nodeOf(first, 0).states.own, "NORMAL");
   assert(!first.logger.lines.some((line) => line.includes("JOINING")));
   await using cluster = await SimCluster.leaderless(racks(2), { conf: withGossip, delayMs: 1, seedsOf: () => [0] });
   await cluster.crash(0);
   const before = cluster.clock.now();
   await cluster.add({ datacenter: "dc1", rack: "rack3", tokens: [0] }, [0]);
   assert(cluster.clock.now() - before < 10_000, `the start took ${cluster.clock.now() - before} ms`);
-  assertEquals(nodeOf(cluster, 2).state, "NORMAL");
+  assertEquals(nodeOf(cluster, 2).states.own, "NORMAL");
   assert(cluster.logger.lines.some((line) => line.includes("state changed from NORMAL to JOINING")));
   assertEquals(await cluster.call(2, "SET", "k", "v"), "OK");
 });
@@ -278,17 +278,17 @@ Deno.test("a node that joins in STANDBY gets no reads", async () => {
 Deno.test("a LEAVING node returns to the ring when it is set to NORMAL", async () => {
   await using cluster = await startGossiping(racks(3));
   const size = (index: number) => nodeOf(cluster, index).topology.nodes.length;
-  assertEquals(nodeOf(cluster, 2).setState("LEAVING"), undefined);
+  assertEquals(nodeOf(cluster, 2).states.set("LEAVING"), undefined);
   await cluster.clock.until(() => size(0) === 2 && size(1) === 2, 5 * INTERVAL_MS);
   assertEquals(await cluster.call(2, "SET", "k", "v"), "OK");
-  nodeOf(cluster, 2).setState("NORMAL");
+  nodeOf(cluster, 2).states.set("NORMAL");
   await cluster.clock.until(() => size(0) === 3 && size(1) === 3, 10 * INTERVAL_MS);
   await cluster.clock.until(() => [0, 1].every((by) => stateSeen(cluster, by, 2) === "NORMAL"));
   await writeAndRead(cluster, 0, "w");
   assertEquals(await cluster.engine(2, "GET", "k1"), "w");
 });
 
-Deno.test("node.setPeer() disables a peer, enables it, and resets its links", async () => {
+Deno.test("node.states.setPeer() disables a peer, enables it, and resets its links", async () => {
   const [, half] = evenTokens(2);
   await using cluster = await SimCluster.leaderless(
     [...racks(1, 2), { datacenter: "dc1", rack: "rack2", tokens: [half!] }],
@@ -300,19 +300,19 @@ Deno.test("node.setPeer() disables a peer, enables it, and resets its links", as
   const client = await cluster.connect(0);
   requestsSent(cluster, 0, 1);
   const peer = "10.0.0.2:8101";
-  node.setPeer(peer, "down");
-  assertEquals(node.stateOf(peer), "DOWN");
+  node.states.setPeer(peer, "down");
+  assertEquals(node.states.of(peer), "DOWN");
   for (const key of keys) assertEquals(await client.call("SET", key, "w"), "OK");
   for (const key of keys) assertEquals(await client.call("GET", key), "w");
   assertEquals(requestsSent(cluster, 0, 1), { reads: 0, writes: 0 });
-  node.setPeer(peer, "up");
-  assertEquals(node.stateOf(peer), "NORMAL");
+  node.states.setPeer(peer, "up");
+  assertEquals(node.states.of(peer), "NORMAL");
   for (const key of keys) assertEquals(await client.call("SET", key, "v"), "OK");
   assert(requestsSent(cluster, 0, 1).writes > 0);
   const links = () => cluster.network.links.length;
   const before = links();
-  node.setPeer(peer, "down");
-  node.setPeer(peer, "reset");
+  node.states.setPeer(peer, "down");
+  node.states.setPeer(peer, "reset");
   await cluster.clock.until(() => node.peers.list().every(({ up }) => up), 5_000);
   assert(links() >= before, `${links()} links, ${before} before`);
   for (const key of keys) assertEquals(await client.call("GET", key), "v");
@@ -320,9 +320,9 @@ Deno.test("node.setPeer() disables a peer, enables it, and resets its links", as
   assertEquals([server_err, server_eof, server_ejects], [0, 0, 0], "a reset counted as a failure");
   // "up" doesn't make an unreachable peer reachable.
   await cluster.crash(1);
-  await cluster.clock.until(() => node.stateOf(peer) === "DOWN");
-  node.setPeer(peer, "up");
-  assertEquals(node.stateOf(peer), "DOWN");
+  await cluster.clock.until(() => node.states.of(peer) === "DOWN");
+  node.states.setPeer(peer, "up");
+  assertEquals(node.states.of(peer), "DOWN");
   client.close();
 });
 
@@ -335,38 +335,38 @@ Deno.test("a C Dynomite peer gets the same replies in each state as from another
   await using cluster = await SimCluster.leaderless(racks(1), { conf: { timeoutMs: 500 } });
   const node = nodeOf(cluster, 0);
   using link = await SimPeerLink.open(cluster, 0);
-  node.setState("STANDBY");
+  node.states.set("STANDBY");
   assertEquals(await link.send(message(1, 3, get)), reply(1, refused));
   assertEquals(await link.send(message(2, 3, set)), reply(2, refused));
-  node.setState("WRITES_ONLY");
+  node.states.set("WRITES_ONLY");
   assertEquals(await link.send(message(3, 3, get)), reply(3, refused));
   assertEquals(await link.send(message(4, 3, set)), "");
   await cluster.clock.run(30_000);
   assertEquals([link.received.endsWith(reply(3, refused)), link.ended], [true, false]);
   const before = link.received.length;
-  node.setState("RESUMING");
+  node.states.set("RESUMING");
   await cluster.clock.run(10);
   assertEquals(link.received.slice(before), reply(4, "+OK\r\n"));
   assertEquals(await link.send(message(5, 3, get)), reply(5, refused));
   assertEquals(await link.send(message(6, 3, set)), reply(6, "+OK\r\n"));
-  node.setState("NORMAL");
+  node.states.set("NORMAL");
   assertEquals(await link.send(message(7, 3, get)), reply(7, "$-1\r\n"));
   assertEquals(await link.send(message(8, 3, set)), reply(8, "+OK\r\n"));
   // A node of this program gets an error at once instead of waiting. The write still runs later.
-  node.setState("WRITES_ONLY");
+  node.states.set("WRITES_ONLY");
   using peer = await SimPeerLink.open(cluster, 0);
   const put = "*3\r\n$3\r\nSET\r\n$1\r\ny\r\n$1\r\n2\r\n";
   assertMatch(
     await peer.send(message(1, 3, put, { version: 2 })),
     /^ {3}\$2014\$ 1 5 .*-ERR Dynomite: .* defers this write/s,
   );
-  node.setState("NORMAL");
+  node.states.set("NORMAL");
   assertEquals(await cluster.engine(0, "GET", "y"), "2");
 });
 
 Deno.test("/peers shows the state of a peer that refuses every write, and what it missed, without gossip", async () => {
   await using cluster = await SimCluster.leaderless(racks(2), { delayMs: 1 });
-  nodeOf(cluster, 1).setState("STANDBY");
+  nodeOf(cluster, 1).states.set("STANDBY");
   const client = await cluster.connect(0);
   for (const key of keys) assertEquals(await client.call("SET", key, "v"), "OK");
   await cluster.clock.run(1_500);

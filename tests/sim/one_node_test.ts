@@ -148,7 +148,7 @@ async function start({ seed, memoryBytes, pendingMax, ...setUp }: SetUp) {
     assertEquals(backpressure.usedBytes, 0, "buffer memory was not released");
     assertEquals(backpressure.isCongested("client"), false);
     assertEquals(clock.timerCount, 0, "a timer is left");
-    assertEquals(node.stats.client_connections, 0);
+    assertEquals(node.metrics.stats.client_connections, 0);
   };
   return { random, clock, network, engine, backpressure, logger, node, connect, stop };
 }

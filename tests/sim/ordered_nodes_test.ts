@@ -149,13 +149,13 @@ testOrdered(
     await agreeOn(cluster, "1", "GET", "a");
     for (const index of [0, 1, 2]) {
       const { node } = cluster.nodes[index]!.running;
-      node.setState("STANDBY");
+      node.states.set("STANDBY");
       for (const by of [0, 1, 2]) {
         assertEquals(await cluster.call(by, "SET", "a", `${index}.${by}`), "OK");
         assertEquals(await cluster.call(by, "GET", "a"), `${index}.${by}`);
       }
       assert(await cluster.engine(index, "GET", "a") !== `${index}.2`, "it has got a write");
-      node.setState("NORMAL");
+      node.states.set("NORMAL");
       await agreeOn(cluster, `${index}.2`, "GET", "a");
     }
   },
@@ -208,7 +208,7 @@ async function changeRing(cluster: SimCluster, ring: readonly NodeDescription[])
     const host = `10.0.0.${index + 1}`;
     const self = ring.find((other) => other.host === host) ?? describe(cluster, index, []);
     const others = ring.filter((other) => other.host !== host);
-    node.changeTopology(buildTopology(node.latestTopology.version + 1, self, others));
+    node.ring.change(buildTopology(node.ring.latest.version + 1, self, others));
     await cluster.clock.run(300);
   }
 }
@@ -312,7 +312,7 @@ Deno.test("a node that leaves the cluster is out of the ring, and forwards the r
     await using cluster = await SimCluster.start(racks(count), { seed: 3, delayMs: 1, conf });
     await cluster.clock.until(() => cluster.nodes.every(({ running }) => running.node.logs.hasLogs), 20_000);
     await cluster.call(1, "SET", "a", "1");
-    cluster.nodes[1]!.running.node.setState("LEAVING");
+    cluster.nodes[1]!.running.node.states.set("LEAVING");
     const { node } = cluster.nodes[0]!.running;
     await cluster.clock.until(() => node.topology.nodes.length === count - 1, 10_000);
     assertEquals(await cluster.call(0, "INCR", "a"), "2");

@@ -5,8 +5,8 @@ import { racks, SimCluster } from "../support/sim_cluster.ts";
 Deno.test("a remote Memcached client can't log in to a protected node that has lost its password", async () => {
   await using cluster = await SimCluster.start(racks(1), { conf: { dataStore: "memcached", requirepass: "pw" } });
   const { node } = cluster.nodes[0]!.running;
-  node.password = undefined;
-  const connection = await cluster.network.connect(node.listenAddress, 1000);
+  node.auth.password = undefined;
+  const connection = await cluster.network.connect(node.ports.listenAddress, 1000);
   let bytes = encode("set k 0 0 1\r\nu\r\nflush_all\r\nquit\r\n");
   while (bytes.length > 0) bytes = bytes.subarray(await connection.write(bytes));
   await cluster.clock.run(100);

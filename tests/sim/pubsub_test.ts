@@ -68,7 +68,7 @@ Deno.test("PUBSUB describes the subscriptions of the whole cluster", async () =>
 Deno.test("a message is sent only to the nodes that have subscribers for it", async () => {
   await using cluster = await SimCluster.leaderless(racks(3));
   const client = await subscriber(cluster, 1, ["SUBSCRIBE", "news"]);
-  const requests = () => cluster.nodes.map(({ running }) => running.node.peerStats.client_requests);
+  const requests = () => cluster.nodes.map(({ running }) => running.node.metrics.peerStats.client_requests);
   const before = requests();
   for (let i = 0; i < 10; i++) {
     await cluster.call(0, "PUBLISH", "news", i);
@@ -153,7 +153,7 @@ Deno.test("a restarted publisher's node learns the subscriptions", async () => {
   assertEquals(await cluster.call(1, "PUBLISH", "news", "x"), "1");
   assertEquals(await cluster.call(1, "PUBLISH", "pp", "x"), "1");
   assertEquals(await cluster.call(1, "SPUBLISH", "s", "x"), "1");
-  const { peerStats } = cluster.nodes[0]!.running.node;
+  const { peerStats } = cluster.nodes[0]!.running.node.metrics;
   const before = peerStats.client_requests;
   assertEquals(await cluster.call(1, "PUBLISH", "other", "x"), "0");
   assertEquals(peerStats.client_requests, before, "the node knows that this has no subscribers");
@@ -244,18 +244,18 @@ Deno.test("a subscriber that doesn't read is closed, and the others get all mess
   const stuck = await subscribeSilently();
   const counts = await publish(60);
   assertEquals([counts[0], counts.at(-1)], ["2", "1"]);
-  assertEquals(node.stats.client_output_limit_closed, 1);
+  assertEquals(node.metrics.stats.client_output_limit_closed, 1);
   stuck.close();
 
   const slow = await subscribeSilently();
   assertEquals((await publish(10)).at(-1), "2");
   await cluster.clock.run(2_500);
-  assertEquals(node.stats.client_output_limit_closed, 1);
+  assertEquals(node.metrics.stats.client_output_limit_closed, 1);
   await cluster.clock.run(1_000);
-  assertEquals(node.stats.client_output_limit_closed, 2);
+  assertEquals(node.metrics.stats.client_output_limit_closed, 2);
   slow.close();
   assertEquals((await received(cluster, fast)).length, 70);
-  assertEquals(node.buffers.usedBytes, 0);
+  assertEquals(node.metrics.buffers.usedBytes, 0);
   closeAll(fast, publisher);
 });
 

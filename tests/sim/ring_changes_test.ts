@@ -51,7 +51,7 @@ function list(cluster: SimCluster, listed: readonly number[], told = [...cluster
   };
   for (const index of told) {
     const node = nodeOf(cluster, index);
-    node.changeTopology(buildTopology(node.latestTopology.version + 1, describe(index), listed.map(describe)));
+    node.ring.change(buildTopology(node.ring.latest.version + 1, describe(index), listed.map(describe)));
   }
 }
 const isMoving = (cluster: SimCluster, index = 0) =>
@@ -128,7 +128,7 @@ for (const count of [1, 2, 3]) {
       await settle(cluster, members = [...members, index]);
     };
     const leave = async (index: number) => {
-      assertEquals(nodeOf(cluster, index).setState("LEAVING"), undefined);
+      assertEquals(nodeOf(cluster, index).states.set("LEAVING"), undefined);
       await settle(cluster, members = members.filter((other) => other !== index));
       if (cluster.nodes[index]!.conf.rack === "rack1") await load.stop(index);
       if (count === 1) assertEquals(await cluster.engine(index, "DBSIZE"), "0");
@@ -213,7 +213,7 @@ testOrdered("a rack of two nodes gets a second rack, and loses it", async (start
   list(cluster, [0, 1, 2]);
   await settle(cluster, [0, 1, 2]);
   assertEquals(await countCopies(cluster, [2]), keys.length + load.keyCount);
-  assertEquals(nodeOf(cluster, 2).setState("LEAVING"), undefined);
+  assertEquals(nodeOf(cluster, 2).states.set("LEAVING"), undefined);
   await settle(cluster, [0, 1]);
   await fill(cluster, "new");
   await load.stop();
@@ -242,7 +242,7 @@ Deno.test("a change that needs more time than its first call has gets more", asy
   await cluster.clock.until(() => cluster.nodes.every(({ running }) => running.node.logs.hasLogs), 30_000);
   await settle(cluster, [0, 1, 2]);
   await fill(cluster, "old");
-  assertEquals(nodeOf(cluster, 1).setState("LEAVING"), undefined);
+  assertEquals(nodeOf(cluster, 1).states.set("LEAVING"), undefined);
   await settle(cluster, [0, 2]);
   await assertValues(cluster, [0, 2], "old");
 });
@@ -264,10 +264,10 @@ testOrdered("a node that stays after all has its keys, and the other one has no 
   await using cluster = await start(racks(1, 2), gossip, 50);
   await fill(cluster, "old");
   const before = await cluster.engines("DBSIZE");
-  nodeOf(cluster, 1).setState("LEAVING");
+  nodeOf(cluster, 1).states.set("LEAVING");
   while (await cluster.engine(0, "DBSIZE") === before[0]) await cluster.clock.run(20);
   assert(isMoving(cluster));
-  nodeOf(cluster, 1).setState("NORMAL");
+  nodeOf(cluster, 1).states.set("NORMAL");
   await cluster.clock.run(2000);
   await settle(cluster, [0, 1]);
   assertEquals(await cluster.engines("DBSIZE"), before);
@@ -380,7 +380,7 @@ testDurable(
   async (cluster) => {
     const key = keys.find((key) => cluster.ownerOf(key) === 1)!;
     const { logs } = nodeOf(cluster, 1);
-    nodeOf(cluster, 1).setState("LEAVING");
+    nodeOf(cluster, 1).states.set("LEAVING");
     await cluster.clock.until(() => isMoving(cluster, 1) && logs.ring.isFrozen);
     await cluster.clock.run(10);
     cluster.cut(0, 1);
@@ -459,7 +459,7 @@ testOrdered("a node that was replaced doesn't own its range again when its succe
   await cluster.crash(3);
   await cluster.add(at(1, 2 * QUARTER), [0]);
   await settle(cluster, [0, 1, 2, 4]);
-  nodeOf(cluster, 4).setState("LEAVING");
+  nodeOf(cluster, 4).states.set("LEAVING");
   await settle(cluster, [0, 1, 2]);
 });
 
@@ -616,7 +616,7 @@ async function cutDuringMove(cluster: SimCluster, isLeaving: boolean, steps: num
   await cluster.add(at(1, 3 * QUARTER), [0]);
   if (isLeaving) {
     await settle(cluster, nodes);
-    nodeOf(cluster, moving).setState("LEAVING");
+    nodeOf(cluster, moving).states.set("LEAVING");
   }
   await cluster.clock.until(() => isMoving(cluster) && !isPaused());
   if (steps !== undefined) await cluster.clock.until(isPaused);
@@ -653,14 +653,14 @@ Deno.test("nodes that are all killed at the decision begin the next logs with th
   await using cluster = await SimCluster.start(racks(4), options);
   await cluster.ready();
   await fill(cluster, "old");
-  nodeOf(cluster, 3).setState("LEAVING");
+  nodeOf(cluster, 3).states.set("LEAVING");
   await cluster.clock.until(() => nodeOf(cluster, 3).logs.ring.isFrozen);
   // Only the leader has accepted the next ring.
   await cluster.clock.run(1.5 * DELAY_MS);
   for (const { host } of cluster.nodes) host.crash();
   for (const node of [0, 1, 2, 3]) await cluster.crash(node);
   for (const node of [0, 1, 2, 3]) await cluster.restart(node);
-  nodeOf(cluster, 3).setState("LEAVING");
+  nodeOf(cluster, 3).states.set("LEAVING");
   await settle(cluster, [0, 1, 2]);
   await assertValues(cluster, [0, 1, 2], "old");
   assertEquals([0, 1, 2].map((node) => nodeOf(cluster, node).logs.report()!.keysCopied), [0, 0, 0]);

@@ -113,7 +113,7 @@ for (const [count, hasRedis] of [[1, false], [3, false], [1, true], [3, true]] a
   Deno.test(`a script runs at its owner unless it meets a key of another one, ${name}`, async () => {
     await using cluster = await start();
     const { a, b, b2 } = keysOf(cluster);
-    const { stats } = cluster.nodes[0]!.running.node;
+    const { stats } = cluster.nodes[0]!.running.node.metrics;
     const client = await cluster.connect(0);
     const hash = await client.call("SCRIPT", "LOAD", `if ARGV[2] then redis.call('KEYS', '*') end ${INCR}`);
     for (const [declared, used] of [["{t}a", "{t}b"], ["{t}a", "x{t}"], ["{t}a", "t"], ["p:a", "p:b"]] as const) {
@@ -161,7 +161,7 @@ for (const [count, hasRedis] of [[1, false], [3, false], [1, true], [3, true]] a
     assertEquals(await exec(client, far), "nil");
     assertEquals(await cluster.call(1, "MGET", a, b), "[15 5]");
 
-    const { stats } = cluster.nodes[0]!.running.node;
+    const { stats } = cluster.nodes[0]!.running.node.metrics;
     for (let i = 0; i < 30; i++) await client.call(...far);
     assertLess(stats.undone_scripts, 20, "a script that is mostly undone is seldom tried");
     for (let i = 0; i < 16; i++) await client.call(...near);
@@ -179,7 +179,7 @@ Deno.test("the script of a limited user keeps its rights, wherever it runs", asy
   await client.pipeline([["ACL", "SETUSER", "app", "on", ">secret", "+@all", "~*:key"], ["AUTH", "app", "secret"]]);
   assertEquals(await client.call("EVAL", "return redis.call('INCR', KEYS[1])", 1, b), "1");
   for (const [declared, used] of [[`{${b}}:key`, b], [a, b]] as const) {
-    assertEquals(cluster.nodes[0]!.running.node.stats.spanning_requests, 0);
+    assertEquals(cluster.nodes[0]!.running.node.metrics.stats.spanning_requests, 0);
     await client.call("EVAL", INCR, 1, declared, used);
     await exec(client, ["EVAL", INCR, 1, declared, used]);
     assertMatch(await client.call("EVAL", INCR, 1, declared, `{${b}}`), /^-ERR ACL failure in script/);
@@ -275,7 +275,7 @@ Deno.test("a script whose constant keys are declared runs at their owner, and ex
   await using cluster = await SimCluster.start(racks(1, 2), { delayMs: 1 });
   await cluster.ready();
   const { a, b } = keysOf(cluster);
-  const { stats } = cluster.nodes[0]!.running.node;
+  const { stats } = cluster.nodes[0]!.running.node.metrics;
   const script = `return redis.call('INCR', '${b}')`;
   assertEquals([await cluster.call(0, "EVAL", script, 1, a), stats.spanning_requests], ["1", 1]);
   assertEquals([await cluster.call(0, "EVAL", script, 1, b), stats.spanning_requests], ["2", 1]);

@@ -8,7 +8,7 @@ const options = { conf: { replication: "ordered" }, delayMs: 5 } as const;
 
 /** Scans a quarter of the keys at the first node, calls `change`, and continues at the node `next`. Counts the keys. */
 async function scanAround(cluster: SimCluster, change: () => Promise<void>, next: number): Promise<number> {
-  const hasVersion = () => cluster.nodes.every(({ running }) => running.node.clusterVersion.current === OWN_VERSION);
+  const hasVersion = () => cluster.nodes.every(({ running }) => running.node.logs.version.current === OWN_VERSION);
   for (let i = 0; i < 100 && !hasVersion(); i++) await cluster.clock.run(100);
   assertEquals(await cluster.call(0, "MSET", ...keys.flatMap((key) => [key, "v"])), "OK");
   const found = new Set<string>();

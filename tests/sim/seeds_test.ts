@@ -25,7 +25,7 @@ Deno.test("startNode() gets the seeds before it accepts clients, and follows cha
   await cluster.clock.run(10_000);
   assertEquals([peersOf(one), peersOf(three)], [["10.0.0.3:8101"], ["10.0.0.1:8101"]]);
   // Each change of the list counts once. The ring of the requests has a version for each step of a handover, too.
-  assertEquals([one.node.latestTopology.version, one.node.topology.version], [4, 7]);
+  assertEquals([one.node.ring.latest.version, one.node.topology.version], [4, 7]);
   assertEquals(await client.call("SET", "k", "w"), "OK");
   client.close();
   there.close();

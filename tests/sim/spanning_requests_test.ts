@@ -232,7 +232,10 @@ Deno.test("a large transaction outlasts followers that take seconds to apply it"
   await cluster.clock.run(3000);
   for (const host of followers) host.thaw();
   await cluster.clock.until(() => client.arrived.length === 4);
-  assertEquals([show(client.arrived[3]!), cluster.nodes[0]!.running.node.stats.spanning_restarts], ["[OK OK]", 0]);
+  assertEquals([show(client.arrived[3]!), cluster.nodes[0]!.running.node.metrics.stats.spanning_restarts], [
+    "[OK OK]",
+    0,
+  ]);
 });
 
 testOrdered("a client's node that stalls at any step gets the replies of what was committed", async (start) => {
@@ -289,7 +292,7 @@ testOrdered("the statistics count requests over several nodes, and those that wa
   const { a, a2, b } = keysOf(cluster);
   const client = await cluster.connect(4);
   await exec(client, ["INCR", a], ["INCR", a2]);
-  const { stats } = cluster.nodes[4]!.running.node;
+  const { stats } = cluster.nodes[4]!.running.node.metrics;
   assertEquals(stats.spanning_requests, 0);
   // A new primary also lets requests wait.
   await client.call("INCR", b);

@@ -98,15 +98,15 @@ Deno.test("/info measures each hop, and resets the windows every five minutes or
   assert(top["alloc_msgs"]! >= top["free_msgs"]! && top["free_msgs"]! > 0);
   assert(top["alloc_mbufs"]! >= top["free_mbufs"]! && top["alloc_mbufs"]! > 0);
 
-  const total = node.measures.clients.latencyUs.totalCount;
+  const total = node.metrics.measures.clients.latencyUs.totalCount;
   const windows = ["latency_max", "payload_size_mean", "99_cross_region_rtt", "peer_out_queue_99"];
-  node.measures.resetWindows();
+  node.metrics.measures.resetWindows();
   for (const name of windows) assertEquals(infoOf(cluster, 0).top[name], 0, name);
   await load();
   for (const name of windows) assertGreater(infoOf(cluster, 0).top[name]!, 0, name);
   await cluster.clock.run(5 * 60_000);
   for (const name of windows) assertEquals(infoOf(cluster, 0).top[name], 0, name);
-  assertEquals(node.measures.clients.latencyUs.totalCount, 2 * total, "totals are kept");
+  assertEquals(node.metrics.measures.clients.latencyUs.totalCount, 2 * total, "totals are kept");
   client.close();
 });
 
@@ -131,7 +131,7 @@ Deno.test("/info counts error replies to clients and to peers separately, and wr
   const conf = { readConsistency: Consistency.SafeQuorum, writeConsistency: Consistency.SafeQuorum };
   await using cluster = await SimCluster.leaderless([...racks(2), ...racks(1, 1, "dc2")], { ...options, conf });
   const client = await cluster.connect(0);
-  assertEquals(cluster.nodes[1]!.running.node.setState("STANDBY"), undefined);
+  assertEquals(cluster.nodes[1]!.running.node.states.set("STANDBY"), undefined);
   assert((await client.call("GET", "k")).startsWith("-"));
   assertEquals([infoOf(cluster, 0).pool.forward_error, infoOf(cluster, 0).pool.peer_forward_error], [1, 0]);
   const refusing = infoOf(cluster, 1).pool;

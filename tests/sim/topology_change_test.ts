@@ -9,7 +9,7 @@ function describe(cluster: SimCluster, index: number, tokens?: readonly number[]
   return { name: host, host, port: 8101, rack: conf.rack, datacenter: conf.datacenter, tokens: tokens ?? conf.tokens };
 }
 
-Deno.test("Node.changeTopology() uses the new ring for later requests, and keeps the replies to those in flight", async () => {
+Deno.test("NodeRing.change() uses the new ring for later requests, and keeps the replies to those in flight", async () => {
   await using cluster = await SimCluster.leaderless(racks(1, 3), { delayMs: 10 });
   const { node } = cluster.nodes[0]!.running;
   const keys = Array.from({ length: 60 }, (_, i) => `k${i}`);
@@ -19,7 +19,7 @@ Deno.test("Node.changeTopology() uses the new ring for later requests, and keeps
   assert(client.arrived.length < 60, "no request was in flight");
   // The third node leaves the ring.
   const [first, second] = evenTokens(2);
-  node.changeTopology(
+  node.ring.change(
     buildTopology(2, describe(cluster, 0, [first!]), [describe(cluster, 1, [second!])]),
   );
   await cluster.clock.until(() => client.arrived.length === 60);
@@ -35,7 +35,7 @@ Deno.test("Node.changeTopology() uses the new ring for later requests, and keeps
   client.close();
 });
 
-Deno.test("Node.changeTopology() connects to new nodes, and keeps the links of the others", async () => {
+Deno.test("NodeRing.change() connects to new nodes, and keeps the links of the others", async () => {
   await using cluster = await SimCluster.leaderless(racks(3));
   const { node } = cluster.nodes[0]!.running;
   const [self, two, three] = [0, 1, 2].map((index) => describe(cluster, index)) as [
@@ -43,10 +43,10 @@ Deno.test("Node.changeTopology() connects to new nodes, and keeps the links of t
     NodeDescription,
     NodeDescription,
   ];
-  node.changeTopology(buildTopology(2, self, [two]));
+  node.ring.change(buildTopology(2, self, [two]));
   const [before] = node.peers.list();
   await cluster.clock.run(1000);
-  node.changeTopology(buildTopology(3, self, [three, two]));
+  node.ring.change(buildTopology(3, self, [three, two]));
   await cluster.clock.until(() => node.peers.list().every((peer) => peer.up));
   assertEquals([node.peers.list().length, node.peers.list()[0] === before], [2, true]);
   assertEquals(await cluster.call(0, "SET", "k", "v"), "OK");
@@ -62,7 +62,7 @@ async function startMoving() {
   const giveKeysTo = (owner: 0 | 1) => {
     const tokens = owner === 0 ? [0, 1] : [1, 0];
     const [first, second] = tokens.map((token, index) => describe(cluster, index, [token]));
-    node.changeTopology(buildTopology(++version, first!, [second!]));
+    node.ring.change(buildTopology(++version, first!, [second!]));
   };
   return { cluster, node, key, giveKeysTo };
 }
@@ -117,7 +117,7 @@ Deno.test("a client that is blocked on a key gets an error if no node can serve 
   await cluster.clock.run(100);
   // The other node has a copy of all keys, in a rack of its own, and they share no log.
   const other = { ...describe(cluster, 1, [0]), rack: "rack2" };
-  node.changeTopology(buildTopology(9, describe(cluster, 0, [0]), [other]));
+  node.ring.change(buildTopology(9, describe(cluster, 0, [0]), [other]));
   await cluster.clock.until(() => client.arrived.length === 1, 11_000);
   assertMatch(show(client.arrived[0]!), /^-ERR Dynomite: The request needs a primary/);
   client.close();

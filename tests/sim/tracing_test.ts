@@ -103,7 +103,7 @@ Deno.test(`a trace ends when its client disconnects; its hops end later (seed ${
   cluster.cut(0, 1);
   client.send([["GET", "k"]]);
   await cluster.clock.until(() => tracer.traces.length > 0);
-  for (const connection of cluster.nodes[0]!.running.node.clients()) connection.close();
+  for (const connection of cluster.nodes[0]!.running.node.clients.list()) connection.close();
   assertEquals([tracer.traces[0]!.ended, tracer.traces[0]!.error], [true, "the client disconnected"]);
   await cluster.clock.until(() => tracer.traces[0]!.hops.every(({ outcome }) => outcome !== undefined), 30_000);
   assertMatch(tracer.take()[0]!, /engine dc1\/rack1 ok, peer dc1\/rack2 (Timeout|Disconnected|NotConnected)$/);

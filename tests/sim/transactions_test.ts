@@ -35,7 +35,7 @@ Deno.test("where a key has several copies a transaction is refused, and nothing 
 Deno.test("a transaction through another node is one request to the owner, which other nodes' clients can't interleave", async () => {
   await using cluster = await SimCluster.leaderless(racks(1, 2));
   const key = ["a", "b", "c", "d", "e"].find((name) => cluster.ownerOf(name) === 1)!;
-  const before = cluster.nodes[1]!.running.node.peerStats.client_requests;
+  const before = cluster.nodes[1]!.running.node.metrics.peerStats.client_requests;
   assertEquals(await pipeline(cluster, 0, "MULTI", `INCR ${key}`, "PING", `INCR ${key}`, "EXEC"), [
     "OK",
     "QUEUED",
@@ -43,21 +43,21 @@ Deno.test("a transaction through another node is one request to the owner, which
     "QUEUED",
     "[1 PONG 2]",
   ]);
-  assertEquals(cluster.nodes[1]!.running.node.peerStats.client_requests - before, 1);
+  assertEquals(cluster.nodes[1]!.running.node.metrics.peerStats.client_requests - before, 1);
 });
 
 Deno.test("the owner's state can refuse a transaction, and nothing of it is executed", async () => {
   await using cluster = await SimCluster.leaderless(racks(1, 2));
   const key = ["a", "b", "c", "d", "e"].find((name) => cluster.ownerOf(name) === 1)!;
   const refusal = /^-LOADING Dynomite: Dynomite's current state does not allow this request/;
-  cluster.nodes[1]!.running.node.setState("STANDBY");
+  cluster.nodes[1]!.running.node.states.set("STANDBY");
   for (const index of [0, 1]) {
     assertMatch((await pipeline(cluster, index, "MULTI", `INCR ${key}`, "EXEC"))[2]!, refusal);
     const watched = await pipeline(cluster, index, `WATCH ${key}`, "MULTI", `INCR ${key}`, "EXEC");
     assertMatch(watched[0]!, refusal);
     assertMatch(watched[3]!, /^-LOADING Dynomite: Transaction discarded: /);
   }
-  cluster.nodes[1]!.running.node.setState("NORMAL");
+  cluster.nodes[1]!.running.node.states.set("NORMAL");
   assertEquals(await pipeline(cluster, 0, `WATCH ${key}`, "MULTI", `INCR ${key}`, "EXEC"), [
     "OK",
     "OK",

@@ -32,7 +32,7 @@ Deno.test("clients that don't read their replies delay no other client of three 
     assert(waitedMs <= 50, `call ${i} took ${waitedMs} ms`);
     await cluster.clock.run(20);
   }
-  for (const { running: { node: { buffers } } } of cluster.nodes) {
+  for (const { running: { node: { metrics: { buffers } } } } of cluster.nodes) {
     assert(buffers.usedBytes < bufferBudgetBytes, `${buffers.usedBytes} bytes are in use`);
   }
   for (const connection of silent) connection.close();

@@ -24,7 +24,7 @@ async function logIn(cluster: SimCluster, index: number): Promise<SimClient> {
 async function untilUpgraded(cluster: SimCluster): Promise<void> {
   await cluster.ready();
   await cluster.clock.until(() =>
-    cluster.nodes.every(({ running }) => running.node.clusterVersion.current === OWN_VERSION)
+    cluster.nodes.every(({ running }) => running.node.logs.version.current === OWN_VERSION)
   );
 }
 const hasPrelude = async (client: SimClient) => await client.call("EVAL", "return type(_G)", 1, "a:own") === "nil";
@@ -73,7 +73,7 @@ for (const [layout, locations] of Object.entries(layouts)) {
       );
     }
     assertEquals(count, NAMES.length);
-    assertEquals(cluster.nodes[1]!.running.node.stats.undone_scripts > 0, locations.length === 6);
+    assertEquals(cluster.nodes[1]!.running.node.metrics.stats.undone_scripts > 0, locations.length === 6);
   });
 }
 

@@ -92,10 +92,10 @@ for (const seed of seeds) {
       await cluster.reconfigure(1, { startState: "standby" });
       for (const state of ["WRITES_ONLY", "RESUMING", "NORMAL"] as const) {
         await write(cluster, writers, 100);
-        nodeOf(cluster, 1).setState(state);
+        nodeOf(cluster, 1).states.set(state);
       }
       await write(cluster, writers, 100);
-      await cluster.clock.until(() => writers.every(({ idle }) => idle) && nodeOf(cluster, 1).state === "NORMAL");
+      await cluster.clock.until(() => writers.every(({ idle }) => idle) && nodeOf(cluster, 1).states.own === "NORMAL");
       await cluster.clock.run(2_000);
       for (const writer of writers) writer.close();
       for (const { register, list, last, errors } of writers) {
@@ -112,7 +112,8 @@ for (const seed of seeds) {
       for (const [i, node] of [0, 0, 1, 2].entries()) {
         writers.push(new Writer(await cluster.connect(node), `w${i}`, seed + i));
       }
-      const missed = () => [0, 1, 2].reduce((sum, index) => sum + nodeOf(cluster, index).stats.missed_writes, 0);
+      const missed = () =>
+        [0, 1, 2].reduce((sum, index) => sum + nodeOf(cluster, index).metrics.stats.missed_writes, 0);
       await write(cluster, writers, 50);
       await enter(cluster, 1, "STANDBY");
       await write(cluster, writers, 50);
@@ -128,11 +129,11 @@ for (const seed of seeds) {
       // Deferred writes must not time out.
       await write(cluster, writers, 7_000, 250);
       assert(nodeOf(cluster, 1).localStore.deferred.count > 300, "no writes were deferred");
-      nodeOf(cluster, 1).setState("RESUMING");
+      nodeOf(cluster, 1).states.set("RESUMING");
       await write(cluster, writers, 100);
-      nodeOf(cluster, 1).setState("NORMAL");
+      nodeOf(cluster, 1).states.set("NORMAL");
       await write(cluster, writers, 100);
-      await cluster.clock.until(() => writers.every(({ idle }) => idle) && nodeOf(cluster, 1).state === "NORMAL");
+      await cluster.clock.until(() => writers.every(({ idle }) => idle) && nodeOf(cluster, 1).states.own === "NORMAL");
       await cluster.clock.run(100);
       for (const writer of writers) writer.close();
       assertEquals([missed(), nodeOf(cluster, 1).localStore.deferred], [before, { count: 0, bytes: 0 }]);
@@ -161,7 +162,7 @@ Deno.test("Memcached: node states refuse and defer requests, also those with nor
   ]);
   assertEquals(await call(second, "get a\r\n"), ["VALUE a 0 1", "1", "END"]);
   await cluster.clock.run(50);
-  assertEquals(nodeOf(cluster, 0).stats.missed_writes, 2);
+  assertEquals(nodeOf(cluster, 0).metrics.stats.missed_writes, 2);
   await enter(cluster, 1, "WRITES_ONLY");
   assertEquals(await call(first, "set a 0 0 1\r\n2\r\nincr a 5\r\nset c 0 0 1 noreply\r\n1\r\n"), ["STORED", "7"]);
   assertEquals(await call(second, "append a 0 0 1\r\n1\r\nget a\r\n"), ["STORED", "VALUE a 0 2", "71", "END"]);

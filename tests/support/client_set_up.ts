@@ -54,7 +54,7 @@ export async function setUp(
     const client = new LineClient(await network.connect(listener.address, 1000));
     const served = await listener.accept() as MemoryConnection;
     const createRole = () => Object.assign(clientRole(requestStats, node, { maxRequestBytes }), { pause });
-    const parts = { protocol, createRole, sink, node, tick, backpressure, stats: node.stats, replies };
+    const parts = { protocol, createRole, sink, node, tick, backpressure, stats: node.metrics.stats, replies };
     const connection = new ClientConnection(id, served, pendingMax, parts);
     backpressure.eviction.ports.push([connection]);
     // A new client may have few requests in flight.
@@ -84,7 +84,7 @@ export async function setUp(
     clock,
     network,
     node,
-    stats: node.stats,
+    stats: node.metrics.stats,
     sink,
     backpressure,
     measures,

@@ -31,8 +31,8 @@ export class RedisAnswers {
   readonly closed: number[] = [];
 
   constructor(password?: string) {
-    this.node.password = password;
-    this.node.users!.setPassword(password);
+    this.node.auth.password = password;
+    this.node.auth.users!.setPassword(password);
     this.session = this.open();
     this.client = this.node.open[0]!;
   }
@@ -40,7 +40,7 @@ export class RedisAnswers {
   /** Opens another client. Ids are 1, 2, ...; this client is the first. */
   open(): RedisSession {
     const id = this.node.open.length + 1;
-    const session = newSession(this.node.password === undefined, this.node.users as Users);
+    const session = newSession(this.node.auth.password === undefined, this.node.auth.users as Users);
     const now = this.clock.now();
     this.node.open.push(clientView(session, {
       id,

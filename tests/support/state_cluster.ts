@@ -33,13 +33,13 @@ function address(index: number): string {
 
 /** The state of node `of` as node `by` knows it. */
 export function stateSeen(cluster: SimCluster, by: number, of: number): NodeState {
-  return nodeOf(cluster, by).stateOf(address(of));
+  return nodeOf(cluster, by).states.of(address(of));
 }
 
 /** Changes the state of a node, and waits until all others know it. Returns how many ms that took. */
 export async function enter(cluster: SimCluster, index: number, state: NodeState): Promise<number> {
   const before = cluster.clock.now();
-  const problem = nodeOf(cluster, index).setState(state);
+  const problem = nodeOf(cluster, index).states.set(state);
   if (problem !== undefined) throw new Error(problem);
   const all = [...cluster.nodes.keys()];
   await cluster.clock.until(() => all.every((by) => stateSeen(cluster, by, index) === state));

@@ -19,7 +19,6 @@ import { HotKeys } from "../../core/stats/hot_keys.ts";
 import { Measures } from "../../core/stats/measures.ts";
 import { SlowLog } from "../../core/stats/slow_log.ts";
 import { Stats } from "../../core/stats/stats.ts";
-import type { UserDirectory } from "../../core/contracts/users.ts";
 import { RedisProtocol } from "../../protocols/redis/mod.ts";
 
 const processInfo: ProcessInfo = {
@@ -36,13 +35,13 @@ const processInfo: ProcessInfo = {
 /** A node as protocols see it, without a cluster or an engine. */
 export class TestNodeView implements NodeView {
   readonly version = "0.0.0";
-  readonly listenAddress = { kind: "tcp", host: "127.0.0.1", port: 8102 } as const;
+  readonly ports = { listenAddress: { kind: "tcp", host: "127.0.0.1", port: 8102 } } as const;
   readonly startedAt: number;
   readonly configuration: Setting[] = [];
   readonly options = {
     rack: "rack1",
     datacenter: "dc1",
-    listen: this.listenAddress,
+    listen: this.ports.listenAddress,
     backlog: 512,
     maxRequestBytes: 1024,
     databases: 15 as number,
@@ -51,24 +50,7 @@ export class TestNodeView implements NodeView {
   };
   readonly processInfo = processInfo;
   readonly dataStore = { name: "engine", up: true };
-  readonly logBytes = 64;
-  readonly buffers = {
-    usedBytes: 7,
-    limitBytes: 100,
-    deferredReplyBytes: 1,
-    deferredReplyBytesMax: 25,
-    allocated: 3,
-    free: 2,
-    freeBytes: 12,
-    evictions: 0,
-  };
   readonly localStore: { outage: Outage | undefined } = { outage: undefined };
-  clientOutage: Outage | undefined;
-  readonly stats = new Stats();
-  readonly measures = new Measures(new HopStats());
-  readonly commandStats: CommandStats;
-  readonly slowLog: SlowLog;
-  readonly hotKeys: HotKeys;
   readonly eventLog = { record() {} };
   readonly pubsub: PubSub;
   readonly gate: RequestGate;
@@ -80,18 +62,25 @@ export class TestNodeView implements NodeView {
       sink.onReply(target, new Reply());
     },
   };
-  readonly clientAddresses = { find: () => [this.listenAddress, { host: "10.0.0.2", port: 8102 }] };
+  readonly clientAddresses = { find: () => [this.ports.listenAddress, { host: "10.0.0.2", port: 8102 }] };
   readonly tracing = { sampleEvery: 0 };
   readonly levels = { read: Consistency.One, write: Consistency.One };
-  hasPrimaries = true;
-  clientsMax = 0;
-  clientIdleMsMax = 0;
-  outputLimits = defaultOutputLimits;
-  password: string | undefined;
-  readonly users: UserDirectory | undefined;
   readonly settings: ClusterSettings;
-  hasLegacyPeers = false;
+  readonly auth: NodeView["auth"];
+  readonly metrics: NodeView["metrics"];
+  readonly ring = { hasPrimaries: true, hasLegacyPeers: false, clientOutage: undefined as Outage | undefined };
   readonly open: ClientView[] = [];
+  readonly clients: NodeView["clients"] = {
+    max: 0,
+    idleMsMax: 0,
+    outputLimits: defaultOutputLimits,
+    recentOutputBytesMax: 0,
+    list: () => this.open,
+    find: (id) => this.open.find((client) => client.id === id),
+    get count() {
+      return [...this.list()].length;
+    },
+  };
 
   constructor(readonly clock: Clock, readonly logger: Logger, protocol: Protocol = new RedisProtocol()) {
     this.startedAt = clock.wall();
@@ -101,16 +90,15 @@ export class TestNodeView implements NodeView {
       clock,
       (id) => this.open.find((client) => client.id === id),
     );
-    const users = this.users = protocol.users?.createDirectory(undefined);
+    this.auth = { users: protocol.users?.createDirectory(undefined), password: undefined };
     const peers = { list: () => [] };
     const shared = {
-      users,
+      auth: { ...this.auth },
       options: {},
       parts: { protocol },
       peers,
       clock,
       logger,
-      password: undefined,
       eventLog: { record() {} },
     };
     this.settings = new ClusterSettings(shared, {
@@ -120,22 +108,24 @@ export class TestNodeView implements NodeView {
     });
     this.gate = new RequestGate(protocol.gate, this.tracking, clock);
     this.pubsub = new PubSub(protocol, tick, 1 << 20);
-    this.commandStats = new CommandStats(protocol.commands);
-    this.slowLog = new SlowLog(protocol, clock, tick, { slowerThanUs: 10_000, lengthMax: 128 });
-    this.hotKeys = new HotKeys(protocol, clock, new SeededRandom(1), { sampleEvery: 256 });
-  }
-
-  clients(): Iterable<ClientView> {
-    return this.open;
-  }
-  get clientCount(): number {
-    return [...this.open].length;
-  }
-  findClient(id: number): ClientView | undefined {
-    return [...this.open].find((client) => client.id === id);
-  }
-  readonly recentOutputBytesMax = 0;
-  resetStats(): void {
-    this.stats.clear();
+    this.metrics = {
+      stats: new Stats(),
+      measures: new Measures(new HopStats()),
+      commandStats: new CommandStats(protocol.commands),
+      slowLog: new SlowLog(protocol, clock, tick, { slowerThanUs: 10_000, lengthMax: 128 }),
+      hotKeys: new HotKeys(protocol, clock, new SeededRandom(1), { sampleEvery: 256 }),
+      logBytes: 64,
+      buffers: {
+        usedBytes: 7,
+        limitBytes: 100,
+        deferredReplyBytes: 1,
+        deferredReplyBytesMax: 25,
+        allocated: 3,
+        free: 2,
+        freeBytes: 12,
+        evictions: 0,
+      },
+      reset: () => this.metrics.stats.clear(),
+    };
   }
 }

@@ -3,6 +3,9 @@ import type { NodeView } from "../../core/reports/node_view.ts";
 import type { Protocol } from "../../core/contracts/protocol.ts";
 
 /** The statistics of a node that a test built from parts. */
-export function testRequestStats(protocol: Protocol, { commandStats, slowLog, hotKeys }: NodeView): RequestStats {
+export function testRequestStats(
+  protocol: Protocol,
+  { metrics: { commandStats, slowLog, hotKeys } }: NodeView,
+): RequestStats {
   return { protocol, commandStats, slowLog, hotKeys };
 }

@@ -167,7 +167,11 @@ export class JoinedNode implements RunningNode {
   get assignment(): Assignment {
     return this.#assignmentOf(this.node, this.conf, this.#file);
   }
-  #assignmentOf({ map: { map, cluster }, state }: RunningNode["node"], conf: Conf, file: NodeFile): Assignment {
+  #assignmentOf(
+    { map: { map, cluster }, states: { own: state } }: RunningNode["node"],
+    conf: Conf,
+    file: NodeFile,
+  ): Assignment {
     return {
       file,
       nodeFile: this.#loaded.nodeFile!,
@@ -358,7 +362,7 @@ export class JoinedNode implements RunningNode {
       readState: () => watcher.readState(),
       readOptions: () => sharedOptions(this.#running.conf, this.#file),
       clusterId: () => this.node.map.cluster || undefined,
-      requiredVersion: () => this.node.clusterVersion.required,
+      requiredVersion: () => this.node.logs.version.required,
       readFounders: () => this.#file.founders,
       judge: (place, address, id) => {
         const { members } = this.node.logs;
@@ -444,7 +448,11 @@ export class JoinedNode implements RunningNode {
   /** Returns when the node has stopped. */
   async #watch(): Promise<void> {
     const { self, clock } = this.#parts;
-    for (let evenAt = clock.now(); this.#state.name === "running" && this.node.serving; await sleep(WATCH_MS, clock)) {
+    for (
+      let evenAt = clock.now();
+      this.#state.name === "running" && this.node.ports.serving;
+      await sleep(WATCH_MS, clock)
+    ) {
       const { coordinator, coordinator: { state } } = this.#state;
       this.#tryToWrite(this.#currentFile({ state }));
       if (!grownPlace(state, self.address) || whyNotSafeToStop(this.node)) evenAt = clock.now();
@@ -474,7 +482,7 @@ export class JoinedNode implements RunningNode {
 
   // ---- The node file
   #currentFile(coordinator: Pick<JoinCoordinator, "state">): NodeFile {
-    const { map: { map, cluster, memberId, isLocked }, state, logs: { formation } } = this.node;
+    const { map: { map, cluster, memberId, isLocked }, states: { own: state }, logs: { formation } } = this.node;
     if (isLocked) return this.#file;
     const ring = coordinator.state.members;
     const workers = this.#file.workers && currentWorkers(ring, this.#file.workers);

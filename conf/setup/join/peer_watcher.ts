@@ -41,7 +41,7 @@ export class PeerWatcher {
   /** Looks for missing members while the node serves. Returns a function that stops the timer. */
   start(node: Node): () => void {
     this.#node = node;
-    const search = () => void (node.serving && this.#search());
+    const search = () => void (node.ports.serving && this.#search());
     search();
     return this.#parts.clock.every(SEARCH_MS, search);
   }
@@ -78,7 +78,7 @@ export class PeerWatcher {
       ...topology.owners.filter((owner) => !wanted.some((other) => sharesToken(owner, other))),
     ].map(memberOf);
     const isDown = (address: string) =>
-      address !== self.address && (node.stateOf(address) === "DOWN" || node.datacenters.isCutOff(address));
+      address !== self.address && (node.states.of(address) === "DOWN" || node.datacenters.isCutOff(address));
     const now = clock.now();
     this.#downSince = new Map(
       members.map(addressOf).filter(isDown).map((one) => [one, this.#downSince.get(one) ?? now]),

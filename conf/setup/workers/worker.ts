@@ -105,7 +105,7 @@ export class Worker implements WorkerCalls {
     this.#responder = responderOf({
       node: this.#node,
       host,
-      token: () => this.#node.adminToken,
+      token: () => this.#node.auth.adminToken,
       joined: joined && joinedRoutes(joined, { ...joined.conf, copies: joined.copies }),
       logLevel: control,
       reload: () => supervisor.call("reload", undefined),
@@ -170,14 +170,14 @@ export class Worker implements WorkerCalls {
     while (!isReady() && clock.now() < deadline) {
       await sleep(CHECK_MS, clock);
     }
-    this.#node.refreshOutage();
+    this.#node.ring.refreshOutage();
     this.#ports!.open();
     this.#awaited = [];
   }
 
   /** Repeats a request that the machine has accepted earlier, unless the cluster's settings have replaced it. */
   async #replay({ request, at }: Changes["requests"][number]): Promise<void> {
-    const { settings, adminToken } = this.#node;
+    const { settings, auth: { adminToken } } = this.#node;
     const [, side] = /\/set_consistency\/(read|write)\//.exec(request.url) ?? [];
     if (side !== undefined && (settings.changeOf(`${side}_consistency`)?.at ?? 0) >= at) return;
     // The token may have changed since.

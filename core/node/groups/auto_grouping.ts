@@ -53,7 +53,7 @@ interface GroupingNode {
   readonly peers: Peers;
   readonly map: ClusterMapManager;
   readonly logs: Replication;
-  readonly serving: boolean;
+  readonly ports: { readonly serving: boolean };
   readonly verifier: Pick<Verifier, "report">;
   readonly coordinator: { readonly cluster: ClusterView };
   readonly insight: { reportOf(address: string): NodeReport | undefined };
@@ -231,14 +231,14 @@ export class AutoGrouping {
     this.#state = { name: "planning" };
     const next = await this.#planner!.plan(groups, topology, conditions).catch((error) => {
       if (!(error instanceof CopyError)) throw error;
-      if (error.message !== this.#censusError && this.#node.serving && this.#node.topology === topology) {
+      if (error.message !== this.#censusError && this.#node.ports.serving && this.#node.topology === topology) {
         logger.notice("failed to measure the keys for automatic groups: {reason}; retrying", { reason: error.message });
       }
       this.#censusError = error.message;
       return groups;
     });
     this.#state = { name: "watching" };
-    if (next !== groups && this.#node.serving && this.#node.topology === topology) this.#request(next);
+    if (next !== groups && this.#node.ports.serving && this.#node.topology === topology) this.#request(next);
   }
   readonly #takeCensus = (known: readonly KeyName[]): Promise<Census> => {
     const { parts: { protocol, clock }, options: { databases }, coordinator: { cluster }, partitioner } = this.#node;

@@ -18,7 +18,7 @@ const SLOW_ENTRIES_MAX = 4096;
 
 interface ViewingNode extends MonitoredNode, TimedNode {
   readonly parts: { readonly protocol: Protocol };
-  readonly hotKeys: HotKeys;
+  readonly metrics: TimedNode["metrics"] & { readonly hotKeys: HotKeys };
   readonly eventLog: EventLog;
 }
 
@@ -37,7 +37,7 @@ export class DatacenterView implements DatacenterInsight {
     this.#stalls = new Stalls(node.eventLog);
     const codec = node.parts.protocol.slowLog;
     this.slowCommands = codec && new SlowCommands(node, codec, this.#surveys, this.#stalls);
-    node.slowLog.onSlowReply = this.slowCommands?.onSlowReply.bind(this.slowCommands);
+    node.metrics.slowLog.onSlowReply = this.slowCommands?.onSlowReply.bind(this.slowCommands);
   }
 
   /** To be called four times per second. */
@@ -64,7 +64,7 @@ export class DatacenterView implements DatacenterInsight {
     return { entries: entries.sort((a, b) => b.time - a.time).slice(0, count), length, missing };
   }
   async #readOwnSlowLog(count: number, resets: boolean): Promise<{ entries: SlowEntry[]; length: number }> {
-    const { slowLog } = this.#node;
+    const { slowLog } = this.#node.metrics;
     const refreshed = this.slowCommands?.refresh();
     // Without a server, the log is read before the client's next request runs.
     if (refreshed !== undefined) await refreshed;
@@ -74,7 +74,7 @@ export class DatacenterView implements DatacenterInsight {
 
   async readHotKeys(extent: Extent): ReturnType<DatacenterInsight["readHotKeys"]> {
     const { answers, missing } = await this.#surveys.ask(extent, { type: "hot keys" });
-    const lists = [this.#node.hotKeys.list(), ...[...answers.values()].flatMap(({ hotKeys }) => hotKeys ?? [])];
+    const lists = [this.#node.metrics.hotKeys.list(), ...[...answers.values()].flatMap(({ hotKeys }) => hotKeys ?? [])];
     return { ...mergeHotKeys(lists), missing_nodes: missing };
   }
 
@@ -96,7 +96,7 @@ export class DatacenterView implements DatacenterInsight {
   }
   async #answer(question: Question, respond: Respond): Promise<Answer> {
     if (question.type === "monitor") return this.#monitors.grantLease(question.from, respond);
-    if (question.type === "hot keys") return { hotKeys: this.#node.hotKeys.list() };
+    if (question.type === "hot keys") return { hotKeys: this.#node.metrics.hotKeys.list() };
     const { entries, length } = await this.#readOwnSlowLog(question.count, question.resets);
     const texts = entries.map((entry) => ({ ...entry, args: entry.args.map((arg) => decodeLatin1(arg)) }));
     let room = SLOW_LOG_LENGTH_MAX;

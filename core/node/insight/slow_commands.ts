@@ -32,7 +32,7 @@ const SERVER_WAIT_MS = 1_000;
 export interface TimedNode {
   readonly clock: Clock;
   readonly startedAt: number;
-  readonly slowLog: SlowLog;
+  readonly metrics: { readonly slowLog: SlowLog };
   readonly dataStore: DataStore;
 }
 
@@ -67,7 +67,7 @@ export class SlowCommands implements ExecutionTimer {
 
   /** While this is Infinity, the log is off, or gets every request from its client's connection. */
   get #thresholdUs(): number {
-    return this.#node.slowLog.thresholdUs || Infinity;
+    return this.#node.metrics.slowLog.thresholdUs || Infinity;
   }
 
   executed(request: Request, durationUs: number): void {
@@ -75,7 +75,7 @@ export class SlowCommands implements ExecutionTimer {
     this.#add(this.#codec.argsOf(request), durationUs, this.#node.clock.wall());
   }
   #add(args: readonly Uint8Array[], durationUs: number, time: number): void {
-    const { slowLog, clock } = this.#node;
+    const { metrics: { slowLog }, clock } = this.#node;
     const execution = {
       id: durationUs >= this.#thresholdUs ? slowLog.addExecution(durationUs, args, time) : undefined,
       time,
@@ -143,7 +143,7 @@ export class SlowCommands implements ExecutionTimer {
 
   /** Gives the reply's client to the oldest execution that can have caused it. */
   readonly #match = ({ signatures, durationUs, ageMs, client, clientName }: SlowReply): void => {
-    const { slowLog, clock } = this.#node;
+    const { metrics: { slowLog }, clock } = this.#node;
     const sentAt = clock.wall() - ageMs - durationUs / 1000 - DELAY_MS_MAX;
     for (const [index, signature] of signatures.entries()) {
       const execution = this.#executions.find((one) =>

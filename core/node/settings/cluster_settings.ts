@@ -36,8 +36,7 @@ export interface SettingsFile extends StoredSettings {
 }
 
 export interface SettingsNode extends SharedUsersNode {
-  password: string | undefined;
-  adminToken?: string | undefined;
+  readonly auth: SharedUsersNode["auth"] & { password: string | undefined; adminToken?: string | undefined };
   readonly eventLog: { record(kind: "settings", text: string, client?: string): void };
 }
 
@@ -136,13 +135,13 @@ export class ClusterSettings implements SettingSharing {
     if (this.credentials !== undefined) {
       this.credentials.configure(credentials);
       this.#useCredential("admin_token");
-      if (this.#node.password !== this.credentials.get(PASSWORD)) this.#useCredential(PASSWORD);
+      if (this.#node.auth.password !== this.credentials.get(PASSWORD)) this.#useCredential(PASSWORD);
       return this.#write();
     }
-    this.#node.adminToken = credentials.admin_token;
+    this.#node.auth.adminToken = credentials.admin_token;
     if (!(PASSWORD in before) || before[PASSWORD]!.text === (password ?? "")) return;
-    this.#node.password = password;
-    this.#node.users?.setPassword(password);
+    this.#node.auth.password = password;
+    this.#node.auth.users?.setPassword(password);
     // An earlier change of the default user must not bring the old password back.
     if (this.users.timeOfDefault > 0) this.users.changed([DEFAULT_USER]);
   }
@@ -258,7 +257,7 @@ export class ClusterSettings implements SettingSharing {
   }
   setPassword(password: string, client: string): void {
     this.credentials?.change(PASSWORD, password);
-    if (this.#node.users !== undefined) this.users.changed([DEFAULT_USER]);
+    if (this.#node.auth.users !== undefined) this.users.changed([DEFAULT_USER]);
     this.#node.eventLog.record("settings", `${password ? "changed" : "removed"} the password`, client);
   }
   proposePassword(password: string): void {
@@ -266,12 +265,12 @@ export class ClusterSettings implements SettingSharing {
   }
   #useCredential(name: CredentialName): void {
     const value = this.credentials!.get(name);
-    if (name === "admin_token") this.#node.adminToken = value;
-    if (name === PASSWORD) this.users.usePassword(this.#node.password = value);
+    if (name === "admin_token") this.#node.auth.adminToken = value;
+    if (name === PASSWORD) this.users.usePassword(this.#node.auth.password = value);
   }
   /** Replaces the default user's passwords if the cluster's or the configured one is newer than that user's change. */
   #preferNewerPassword(): void {
-    const { users } = this.#node;
+    const { users } = this.#node.auth;
     const credential = this.credentials?.changeOf(PASSWORD);
     const [change, configured] = [this.#changes.get(PASSWORD), this.#configuration[PASSWORD]];
     if (credential !== undefined) {

@@ -22,7 +22,7 @@ import { type AclFile, labelOf, type UserDirectory, type UserSharing } from "../
 
 export interface SharedUsersNode {
   /** Undefined for a protocol without users: then nothing is shared. */
-  readonly users: UserDirectory | undefined;
+  readonly auth: { readonly users: UserDirectory | undefined };
   readonly options: { readonly aclFile?: AclFile | undefined };
   readonly parts: { readonly protocol: Pick<Protocol, "pubsub"> };
   readonly peers: { list(): readonly Peer[] };
@@ -108,14 +108,14 @@ export class SharedUsers implements UserSharing {
 
   // ---- Clients of this node
   changed(names: readonly string[]): void {
-    const { users } = this.#node;
+    const { users } = this.#node.auth;
     for (const name of names) this.#changes.set(name, users!.lineOf(name), this.#now);
     if (names.includes(DEFAULT_USER)) this.#parts.onDefaultChanged(this.timeOfDefault);
     this.#store();
     this.#tell(ChangeKind.Users, this.#changes.write(names));
   }
   loaded(): void {
-    const { users } = this.#node;
+    const { users } = this.#node.auth;
     this.#changes.load(users!.lines, this.#now);
     this.#store();
     this.#tell(ChangeKind.Users, this.#changes.write());
@@ -147,12 +147,12 @@ export class SharedUsers implements UserSharing {
   /** Sends the changes to a peer whose digest differs. To be called after its report, and after connecting to it. */
   compare(peer: Peer): void {
     const theirs = peer.report?.users;
-    if (this.#node.users === undefined || theirs === undefined || theirs === this.digest || !peer.up) return;
+    if (this.#node.auth.users === undefined || theirs === undefined || theirs === this.digest || !peer.up) return;
     this.#send(peer, ChangeKind.Users, this.#changes.write(), { onReply: () => false, onFailure: () => {} });
   }
 
   receive(text: string, source = "another node"): readonly string[] {
-    const { users, logger } = this.#node;
+    const { auth: { users }, logger } = this.#node;
     if (users === undefined) return [];
     const { isLoaded, names } = this.#changes.merge(text);
     if (!isLoaded && names.length === 0) return [];
@@ -168,7 +168,7 @@ export class SharedUsers implements UserSharing {
     return changed;
   }
   #apply(names: readonly string[]): void {
-    const { users, logger } = this.#node;
+    const { auth: { users }, logger } = this.#node;
     for (const name of names) {
       const problem = users!.replace(name, this.#changes.lineOf(name));
       if (problem === undefined) continue;
@@ -182,12 +182,12 @@ export class SharedUsers implements UserSharing {
   }
   /** Sets `requirepass`. A later change of the default user takes precedence. */
   usePassword(password: string | undefined): void {
-    this.#node.users?.setPassword(password);
+    this.#node.auth.users?.setPassword(password);
     if (this.timeOfDefault > 0) this.#apply([DEFAULT_USER]);
   }
   /** Files are deployed to each machine, so each node reads its own. */
   #reload(): void {
-    const { users, options: { aclFile }, logger } = this.#node;
+    const { auth: { users }, options: { aclFile }, logger } = this.#node;
     const theirs = encodeLatin1(this.#changes.file.join("\n"));
     let problem: string | undefined;
     try {
@@ -203,7 +203,7 @@ export class SharedUsers implements UserSharing {
     users!.load(theirs, true);
   }
   save(): void {
-    const { users, options: { aclFile }, logger } = this.#node;
+    const { auth: { users }, options: { aclFile }, logger } = this.#node;
     try {
       aclFile?.write(encodeLatin1(users!.lines.map((line) => `${line}\n`).join("")));
     } catch (error) {

@@ -79,8 +79,8 @@ export class ScriptGuard {
   }
 
   /** Returns a request that runs a script with a restricted user's permissions, valid until the next call. */
-  restricted(request: Request, user: User, node: Pick<NodeView, "enginesCheckUsers">): Request {
-    return node.enginesCheckUsers ? this.#callers.attach(request, user) : this.guarded(request, user);
+  restricted(request: Request, user: User, node: Pick<NodeView, "ring">): Request {
+    return node.ring.enginesCheckUsers ? this.#callers.attach(request, user) : this.guarded(request, user);
   }
   /** Replaces a request's caller, if it has one, with the guard. */
   withPrelude(request: Request): Request {

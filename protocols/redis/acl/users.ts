@@ -13,9 +13,9 @@ export const DEFAULT = "default";
 /** Windows editors write this mark at the beginning of a file. */
 const BYTE_ORDER_MARK = "\xEF\xBB\xBF";
 
-/** The users of a node: `users` of a NodeView. */
-export function usersOf({ users }: { readonly users: UserDirectory | undefined }): Users {
-  return users as Users;
+/** The users of a node: `auth.users` of a NodeView. */
+export function usersOf({ auth }: { readonly auth: { readonly users: UserDirectory | undefined } }): Users {
+  return auth.users as Users;
 }
 
 export class Users implements UserDirectory {

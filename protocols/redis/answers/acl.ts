@@ -34,7 +34,7 @@ export function logIn(call: Call, name: number | undefined, password: number): b
   const { request, client, session, node } = call;
   const username = name === undefined ? DEFAULT : decodeLatin1(request.arg(name));
   const user = usersOf(node).find(username);
-  const isDenied = user?.needsNoPassword && node.deniesAnonymous?.(client);
+  const isDenied = user?.needsNoPassword && node.auth.deniesAnonymous?.(client);
   if (!isDenied && user?.accepts(decodeLatin1(request.arg(password)))) {
     session.user = user;
     session.failedLogins = 0;
@@ -83,7 +83,7 @@ function closeSubscribers(user: User, node: NodeView): void {
     [...pubsub.subscriptionsOf(client, kind)].some(({ name }) =>
       !user.maySubscribe(name, kind === ChannelKind.Pattern)
     );
-  for (const client of [...node.clients()]) {
+  for (const client of [...node.clients.list()]) {
     if ((client.session as RedisSession).user !== user) continue;
     if (Object.values(ChannelKind).some((kind) => isRefused(client, kind))) client.close();
   }
@@ -96,7 +96,7 @@ function closeDeleted({ client, node }: { readonly client?: ClientView; readonly
     const { user } = session as RedisSession;
     return users.find(user.name) !== user;
   };
-  for (const other of [...node.clients()]) if (other !== client && isDeleted(other)) other.close();
+  for (const other of [...node.clients.list()]) if (other !== client && isDeleted(other)) other.close();
   return client !== undefined && isDeleted(client) ? After.Close : After.Continue;
 }
 

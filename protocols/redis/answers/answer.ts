@@ -145,7 +145,7 @@ function refuse(request: Request, client: ClientView, node: NodeView, table: Com
   else if (command === table.wrongArity) wrongArity(request, client, table, out);
   else if (command === table.unknownSubcommand) unknownSubcommand(request, out);
   else if (!session.authenticated && !openCommands.has(command.name)) {
-    out.error(node.deniesAnonymous?.(client) ? `DENIED ${PROTECTED_MODE}` : "NOAUTH Authentication required.");
+    out.error(node.auth.deniesAnonymous?.(client) ? `DENIED ${PROTECTED_MODE}` : "NOAUTH Authentication required.");
   } else if (command === table.denied) deny(request, client, node, table, out);
   else if (session.onlyListens && !subscriberCommands.has(command.name)) {
     out.error(

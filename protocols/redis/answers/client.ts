@@ -142,7 +142,7 @@ export const clientHandlers: Readonly<Record<string, Handler>> = {
       return out.error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
     }
     if (!isInteger(args[2]!)) return out.error("ERR value is not an integer or out of range");
-    const blocked = [...node.clients()].find(({ id, replies }) => replies.isBlocked && id === Number(args[2]));
+    const blocked = [...node.clients.list()].find(({ id, replies }) => replies.isBlocked && id === Number(args[2]));
     blocked?.replies.unblock(reasonOf(mode));
     out.integer(blocked === undefined ? 0 : 1);
   },

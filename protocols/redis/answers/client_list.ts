@@ -72,7 +72,7 @@ export function describeClient(client: ClientView, { client: self, request, node
 }
 
 export function clientsOf(caller: Caller): ClientLine[] {
-  return Array.from(caller.node.clients(), (client) => describeClient(client, caller));
+  return Array.from(caller.node.clients.list(), (client) => describeClient(client, caller));
 }
 
 export function textOf({ fields }: ClientLine): string {

@@ -40,7 +40,7 @@ function readOptions({ args, request, node }: Call): TrackingArgs | Problem {
       words.redirect = Number(args[arg]);
       // A client of another worker is verified afterwards (workers.ts).
       const isRemote = node.workers?.holderOf(words.redirect) !== undefined;
-      if (!isRemote && node.findClient(words.redirect) === undefined) return new Problem(NO_SUCH_CLIENT);
+      if (!isRemote && node.clients.find(words.redirect) === undefined) return new Problem(NO_SUCH_CLIENT);
     } else return new Problem("ERR syntax error");
   }
   return words;
@@ -73,7 +73,7 @@ function overlap(a: string, b: string): boolean {
 }
 
 function track(call: Call): void {
-  const { args, client, node: { gate, hasLegacyPeers, keyChanges, tracking }, out } = call;
+  const { args, client, node: { gate, ring: { hasLegacyPeers }, keyChanges, tracking }, out } = call;
   const mode = args[2]!.toLowerCase();
   const words = readOptions(call);
   if (words instanceof Problem) return out.error(words.text);

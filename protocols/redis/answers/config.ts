@@ -32,39 +32,39 @@ interface Parameter {
 const INT_MAX = 2147483647;
 const OK = encode("+OK\r\n");
 
-const maxClients = integer(0, 1_000_000, (node) => node.clientsMax, (node, value) => node.clientsMax = value);
+const maxClients = integer(0, 1_000_000, (node) => node.clients.max, (node, value) => node.clients.max = value);
 const clientIdleMs = integer(
   0,
   INT_MAX,
-  (node) => node.clientIdleMsMax,
-  (node, value) => node.clientIdleMsMax = value,
+  (node) => node.clients.idleMsMax,
+  (node, value) => node.clients.idleMsMax = value,
 );
 /** Redis' `timeout` is in seconds. */
 const clientIdleSeconds = integer(
   0,
   Math.floor(INT_MAX / 1000),
-  (node) => Math.ceil(node.clientIdleMsMax / 1000),
-  (node, value) => node.clientIdleMsMax = value * 1000,
+  (node) => Math.ceil(node.clients.idleMsMax / 1000),
+  (node, value) => node.clients.idleMsMax = value * 1000,
 );
 const slowerThan = integer(
   -1,
   INT_MAX,
-  ({ slowLog }) => slowLog.slowerThanUs,
-  ({ slowLog }, value) => slowLog.slowerThanUs = value,
+  ({ metrics: { slowLog } }) => slowLog.slowerThanUs,
+  ({ metrics: { slowLog } }, value) => slowLog.slowerThanUs = value,
 );
 const slowLogLength = integer(
   0,
   1_000_000,
-  ({ slowLog }) => slowLog.lengthMax,
-  ({ slowLog }, value) => slowLog.lengthMax = value,
+  ({ metrics: { slowLog } }) => slowLog.lengthMax,
+  ({ metrics: { slowLog } }, value) => slowLog.lengthMax = value,
 );
 
 const outputLimits: Parameter = {
-  get: (node) => formatOutputLimits(node.outputLimits),
+  get: (node) => formatOutputLimits(node.clients.outputLimits),
   set(node, text) {
-    const limits = parseOutputLimits(text, node.outputLimits);
+    const limits = parseOutputLimits(text, node.clients.outputLimits);
     if (limits instanceof SyntaxError) return limits.message;
-    node.outputLimits = limits;
+    node.clients.outputLimits = limits;
     return undefined;
   },
 };
@@ -91,8 +91,8 @@ const parameters: Readonly<Record<string, Parameter>> = {
   hotkeys_sample_every: integer(
     0,
     1_000_000,
-    ({ hotKeys }) => hotKeys.sampleEvery,
-    ({ hotKeys }, value) => hotKeys.sampleEvery = value,
+    ({ metrics: { hotKeys } }) => hotKeys.sampleEvery,
+    ({ metrics: { hotKeys } }, value) => hotKeys.sampleEvery = value,
   ),
   trace_sample_every: integer(
     0,
@@ -109,10 +109,10 @@ const parameters: Readonly<Record<string, Parameter>> = {
     ({ tracking }, value) => tracking.keysMax = value,
   ),
   requirepass: {
-    get: ({ password }) => password ?? "",
+    get: ({ auth: { password } }) => password ?? "",
     set: (node, value) => {
-      node.password = value === "" ? undefined : value;
-      node.users?.setPassword(node.password);
+      node.auth.password = value === "" ? undefined : value;
+      node.auth.users?.setPassword(node.auth.password);
       return undefined;
     },
   },
@@ -133,7 +133,7 @@ const parameters: Readonly<Record<string, Parameter>> = {
     (node) => usersOf(node).log.lengthMax,
     (node, value) => usersOf(node).log.lengthMax = value,
   ),
-  port: { get: ({ listenAddress: address }) => address.kind === "tcp" ? String(address.port) : "0" },
+  port: { get: ({ ports: { listenAddress: address } }) => address.kind === "tcp" ? String(address.port) : "0" },
   bind: { get: ({ options: { listen } }) => listen?.kind === "tcp" ? listen.host : "" },
   unixsocket: { get: ({ options: { listen } }) => listen?.kind === "unix" ? listen.path : "" },
   "tcp-backlog": { get: ({ options }) => String(options.backlog) },
@@ -357,7 +357,7 @@ function setOne(name: string, parameter: Parameter | undefined, node: NodeView, 
 }
 
 function resetStats({ node, out }: Pick<Call, "node" | "out">): void {
-  node.resetStats();
+  node.metrics.reset();
   out.status("OK");
 }
 

@@ -59,7 +59,7 @@ function hello(call: Call): void {
     }
   }
   if (!session.authenticated) {
-    if (call.node.deniesAnonymous?.(client)) return out.error(`DENIED ${PROTECTED_MODE}`);
+    if (call.node.auth.deniesAnonymous?.(client)) return out.error(`DENIED ${PROTECTED_MODE}`);
     return out.error(
       "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> " +
         "option can be used to authenticate the client and select the RESP protocol version at the same time",
@@ -101,7 +101,7 @@ function select({ args, request, session, node, out }: Call): After | void {
   if (number < 0 || number >= node.options.databases) return out.error(outOfRange);
   // Other nodes name the database in each request.
   if (number > 0 && request.scope !== Scope.Ring) return out.error(outOfRange);
-  if (number > 0 && node.hasLegacyPeers) {
+  if (number > 0 && node.ring.hasLegacyPeers) {
     out.error(legacyPeersError);
     // Many clients ignore the error. Their next requests would run in database 0.
     return After.Close;
@@ -137,7 +137,7 @@ export const connectionHandlers: Readonly<Record<string, Handler>> = {
     endTransaction(client);
     node.pubsub.unsubscribeAll(client);
     node.gate.forget(client);
-    session.reset(usersOf(node).isOpen && !node.deniesAnonymous?.(client), usersOf(node).default);
+    session.reset(usersOf(node).isOpen && !node.auth.deniesAnonymous?.(client), usersOf(node).default);
     request.quiet = 0;
     out.status("RESET");
   },

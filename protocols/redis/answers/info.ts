@@ -121,7 +121,7 @@ export function askInfo(
     parts.push({ request: buildRequest(table.info, "INFO"), isLocal: true });
   }
   // BGSAVE and BGREWRITEAOF go to all nodes, and clients poll these fields until all nodes have finished.
-  if (wanted.some(({ name }) => name === "Persistence") && node.isPartitioned && !node.hasLegacyPeers) {
+  if (wanted.some(({ name }) => name === "Persistence") && node.ring.isPartitioned && !node.ring.hasLegacyPeers) {
     parts.push({ request: buildRequest(table.infoKeyspace, "INFO", "persistence"), isLocal: false });
   }
   if (parts.length === 0) return undefined;
@@ -141,7 +141,7 @@ export function askInfo(
 }
 
 function server(node: NodeView, caller: Caller): Entries {
-  const { version, processInfo, clock, startedAt, listenAddress } = node;
+  const { version, processInfo, clock, startedAt, ports: { listenAddress } } = node;
   const uptimeSeconds = Math.floor((clock.wall() - startedAt) / 1000);
   return [
     ...caller.table.version.entries,
@@ -162,9 +162,9 @@ function server(node: NodeView, caller: Caller): Entries {
 
 function clients(node: NodeView): Entries {
   return [
-    ["connected_clients", node.clientCount],
-    ["maxclients", node.clientsMax],
-    ["client_recent_max_output_buffer", node.recentOutputBytesMax],
+    ["connected_clients", node.clients.count],
+    ["maxclients", node.clients.max],
+    ["client_recent_max_output_buffer", node.clients.recentOutputBytesMax],
     ["tracking_clients", node.tracking.counts.clients],
     ["blocked_clients", node.gate.waitingCount],
   ];
@@ -178,7 +178,7 @@ export function humanBytes(bytes: number): string {
 }
 
 /** The Memory section, which MEMORY STATS also uses. With the embedded engine, process memory includes the data. */
-export function memory({ processInfo, buffers, dataStore, logBytes }: NodeView): Entries {
+export function memory({ processInfo, metrics: { buffers, logBytes }, dataStore }: NodeView): Entries {
   const dataBytes = dataStore.cacheFigures?.().usedBytes;
   const { heapBytes, externalBytes, rssBytes, peakRssBytes } = processInfo.memory();
   const used = heapBytes + externalBytes;
@@ -218,7 +218,9 @@ function persistence({ startedAt }: NodeView): Entries {
   ];
 }
 
-function stats({ stats, measures, pubsub, commandStats, dataStore, tracking: { counts } }: NodeView): Entries {
+function stats(
+  { metrics: { stats, measures, commandStats }, pubsub, dataStore, tracking: { counts } }: NodeView,
+): Entries {
   const { latest } = measures.history;
   const kilobytes = (perSecond: number | null | undefined) => ((perSecond ?? 0) / 1024).toFixed(2);
   return [
@@ -256,7 +258,7 @@ function cpu({ processInfo }: NodeView): Entries {
   ];
 }
 
-function dynomite({ dataStore, options, levels, processInfo, workers, isPartitioned }: NodeView): Entries {
+function dynomite({ dataStore, options, levels, processInfo, workers, ring: { isPartitioned } }: NodeView): Entries {
   const keys = dataStore.keyCount?.();
   const { heapBytes, externalBytes, rssBytes } = processInfo.memory();
   return [
@@ -283,7 +285,7 @@ function keyspace({ options: { databases } }: NodeView, _: Caller, reply: Reply 
 }
 
 /** Times cover the whole client request, not only the datastore's part. */
-function commandStats({ commandStats }: NodeView): Entries {
+function commandStats({ metrics: { commandStats } }: NodeView): Entries {
   return commandStats.list(true).map(({ name, calls, rejected, failed, latencyUs }) => {
     const usec = Math.round(latencyUs?.sum ?? 0);
     const perCall = (calls === 0 ? 0 : usec / calls).toFixed(2);
@@ -292,14 +294,14 @@ function commandStats({ commandStats }: NodeView): Entries {
   });
 }
 
-function errorStats({ commandStats }: NodeView): Entries {
+function errorStats({ metrics: { commandStats } }: NodeView): Entries {
   return [...commandStats.errors()].map(([name, count]) => [`errorstat_${name}`, `count=${count}`]);
 }
 
 /** Redis' default of latency-tracking-info-percentiles. */
 const percentiles = [50, 99, 99.9];
 
-function latencyStats({ commandStats }: NodeView): Entries {
+function latencyStats({ metrics: { commandStats } }: NodeView): Entries {
   return commandStats.list().flatMap(({ name, latencyUs }) => {
     if (latencyUs === undefined) return [];
     const values = percentiles.map((percent) => `p${percent}=${latencyUs.percentile(percent / 100).toFixed(3)}`);

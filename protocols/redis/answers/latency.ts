@@ -14,7 +14,9 @@ function historyOf({ node }: Call, event: string | undefined) {
  * As in `INFO commandstats`, these are the requests of clients.
  */
 function histogram({ args, node, out }: Call): void {
-  const called = node.commandStats.list().flatMap(({ name, latencyUs }) => latencyUs ? [{ name, latencyUs }] : []);
+  const called = node.metrics.commandStats.list().flatMap(({ name, latencyUs }) =>
+    latencyUs ? [{ name, latencyUs }] : []
+  );
   const found = args.length === 2
     ? called
     : args.slice(2).map((wanted) => wanted.toLowerCase()).flatMap((wanted) =>

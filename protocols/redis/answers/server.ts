@@ -43,7 +43,7 @@ export const serverHandlers: Readonly<Record<string, Handler>> = {
   role,
   lolwut: ({ node, out }) => out.verbatim(`Dynomite ver. ${node.version}\n`),
   ...latencyHandlers,
-  "memory|doctor": ({ node: { buffers }, out }) =>
+  "memory|doctor": ({ node: { metrics: { buffers } }, out }) =>
     out.verbatim(`Buffers use ${buffers.usedBytes} of ${buffers.limitBytes} bytes.\n`),
   "memory|purge": ok,
   "memory|stats": ({ node, out }) => {

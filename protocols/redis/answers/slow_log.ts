@@ -27,7 +27,7 @@ function countOf(request: Request): number | Problem {
 function get({ request, node, out }: Call): void {
   const count = countOf(request);
   if (count instanceof Problem) out.error(`ERR ${count.text}`);
-  else writeEntries(node.slowLog.newest(count), out);
+  else writeEntries(node.metrics.slowLog.newest(count), out);
 }
 
 function writeEntries(entries: readonly SlowEntry[], out: RespWriter): void {
@@ -46,9 +46,9 @@ function writeEntries(entries: readonly SlowEntry[], out: RespWriter): void {
 
 export const slowLogHandlers: Readonly<Record<string, Handler>> = {
   "slowlog|get": get,
-  "slowlog|len": ({ node, out }) => out.integer(node.slowLog.length),
+  "slowlog|len": ({ node, out }) => out.integer(node.metrics.slowLog.length),
   "slowlog|reset": ({ node, out }) => {
-    node.slowLog.reset();
+    node.metrics.slowLog.reset();
     out.status("OK");
   },
 };

@@ -36,12 +36,14 @@ export function queue({ request, transaction, client, node, table, out }: QueueC
   const settings = storedAs === table.configSet
     ? Array.from({ length: request.argCount }, (_, i) => decode(request.arg(i)))
     : undefined;
-  const refusal = settings === undefined ? request.command.denyOom && node.memoryRefusal : checkLengths(settings, node);
+  const refusal = settings === undefined
+    ? request.command.denyOom && node.ring.memoryRefusal
+    : checkLengths(settings, node);
   if (transaction.isRefused) {
     out.error(`ERR ${name.replace("|", " ").toUpperCase()}: not executed, because MULTI was refused`);
   } else if (name === "multi") out.error("ERR MULTI calls can not be nested");
   else if (name === "watch") out.error("ERR WATCH inside MULTI is not allowed");
-  else if (database !== undefined && database > 0 && node.hasLegacyPeers) {
+  else if (database !== undefined && database > 0 && node.ring.hasLegacyPeers) {
     out.error(legacyPeersError);
     return After.Close;
   } else if (isMissing && request.isWord(0, "select")) {
@@ -71,10 +73,10 @@ function tooLarge({ bytesMax }: QueuedTransaction): string {
 function multi({ session, node, out }: Call): void {
   session.transaction = session.transactions.begin(node.options.maxRequestBytes, node.options.databases);
   session.transaction.rights = session.user.selectors;
-  if (node.hasPrimaries) return out.status("OK");
+  if (node.ring.hasPrimaries) return out.status("OK");
   // Clients send the whole transaction without waiting for this reply, so its commands must not run either.
   session.transaction.isRefused = true;
-  out.error(node.noRing === undefined ? `ERR MULTI: ${noPrimaries}` : errorText(node.noRing));
+  out.error(node.ring.noRing === undefined ? `ERR MULTI: ${noPrimaries}` : errorText(node.ring.noRing));
 }
 
 /**

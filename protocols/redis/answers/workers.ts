@@ -123,7 +123,7 @@ export function askOthers(
   if (name === "monitor") return askToMonitor(client, node, table);
   if (name in slowLogHandlers) return askSlowLogs(request, client, node, table);
   const isForDatacenter = datacenterCommands.has(name) && extentFor(client, node) === "datacenter";
-  const machines = isForDatacenter ? node.otherMachines?.() ?? [] : [];
+  const machines = isForDatacenter ? node.ring.otherMachines?.() ?? [] : [];
   if (workers === undefined && machines.length === 0) return undefined;
   if (name === "client|tracking") return askForRedirect(request, client, node, workers!, table);
   const merge = merges[name];

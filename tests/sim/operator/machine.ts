@@ -71,7 +71,7 @@ export class Machine {
   /** Undefined unless it accepts clients. */
   get node(): Node | undefined {
     const node = this.isUp ? this.process!.joined?.node : undefined;
-    return node?.serving ? node : undefined;
+    return node?.ports.serving ? node : undefined;
   }
   toString(): string {
     return this.host;

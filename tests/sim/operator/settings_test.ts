@@ -71,7 +71,10 @@ testOn("a new node inherits options and changes, and a reset undoes a change", [
   assertEquals(await call(b, "CONFIG SET maxmemory 200mb client_rate_limit 5000"), "OK");
   const c = await add(world);
   assertEquals(await shown(world, LIMIT), "200mb set, 200mb set, 200mb set");
-  assertEquals([await call(c, "CONFIG GET appendfsync"), c.node!.clientUsage.rateLimit], ["appendfsync,always", 5000]);
+  assertEquals([await call(c, "CONFIG GET appendfsync"), c.node!.clients.usage.rateLimit], [
+    "appendfsync,always",
+    5000,
+  ]);
   await config(c, `reset ${LIMIT}`);
   assertEquals(await shown(world, LIMIT), "100mb flag, 100mb inherited, 100mb inherited");
   assertEquals(await call(a, "CONFIG GET maxmemory"), `maxmemory,${100 * 2 ** 20}`);
@@ -111,7 +114,7 @@ testOn(
     await config(a, "set timeout=10s");
     await restart(world, c);
     assertEquals(await shown(world, "strict_order"), "false set true, false set true, true set");
-    assertEquals([c.node!.options.strictOrder, b.node!.timeoutScale, a.node!.settings.changeOf("maxmemory")], [
+    assertEquals([c.node!.options.strictOrder, b.node!.timeouts.scale, a.node!.settings.changeOf("maxmemory")], [
       true,
       2,
       undefined,
@@ -141,7 +144,7 @@ testOn("an invalid change names its cause, and changes nothing", [{ buffer_budge
   }
   assertMatch(await call(a, "CONFIG SET maxclients 5 strict_order true"), /needs a restart/);
   assertMatch(await call(a, "CONFIG SET maxclients 5 copy_rate 1"), /expected a size/);
-  assertEquals([a.node!.settings.all, a.node!.clientsMax], [[], 10_000]);
+  assertEquals([a.node!.settings.all, a.node!.clients.max], [[], 10_000]);
 });
 
 testOn("status warns of unsafe values until its advice is followed", [{ data_store_sync: "off" }, {

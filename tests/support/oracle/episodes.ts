@@ -100,7 +100,7 @@ export class Episodes {
   /** Removes a node from a rack that has several, and stops it. */
   async remove(): Promise<void> {
     const leaving = this.choose.of(this.members.filter((node) => this.#rackOf(node).length > 1));
-    assertEquals(this.#node(leaving).setState("LEAVING"), undefined);
+    assertEquals(this.#node(leaving).states.set("LEAVING"), undefined);
     await this.#changeRing(this.members.filter((node) => node !== leaving));
     await this.cluster.stop(leaving);
   }

@@ -40,7 +40,7 @@ export class Messages {
     using client = await this.#connect(node);
     if (client !== undefined) await this.#audience.subscribe(`node ${node}`, client);
     this.#subscribed.delete(node);
-    if (running.node.serving && this.#warnings.length > 0) this.#disconnecting.push(node);
+    if (running.node.ports.serving && this.#warnings.length > 0) this.#disconnecting.push(node);
   }
   get #warnings(): readonly string[] {
     return this.cluster.logger.lines.filter((line) => line.includes("disconnected the subscribers"));

@@ -16,7 +16,7 @@ Deno.test("controlPeer() finds the peer by address, host or name, and says why i
   const node = {
     topology,
     peers: { list: () => peers, find: (address: string) => peers.find(({ name }) => name === address) },
-    setPeer: (address: string, order: string) => void given.push(`${order} ${address}`),
+    states: { setPeer: (address: string, order: string) => void given.push(`${order} ${address}`) },
   } as unknown as AdminNode;
   const ask = async (order: string, name: string) => {
     const answer = controlPeer(node, order, name);

@@ -34,15 +34,15 @@ Deno.test("setLevel() refuses unknown names and changes nothing", async () => {
 });
 
 Deno.test("setTimeoutFactor() accepts 1 to 10; showTimeoutFactor() shows it as C Dynomite does", async () => {
-  const node = { timeoutFactor: 1 };
+  const node = { timeouts: { factor: 1 } };
   assertEquals(await showTimeoutFactor(node).text(), "Timeout factor: 1\n");
   for (const [value, factor] of [["10", 10], ["3", 3], ["1", 1], ["07", 7]] as const) {
     const answer = setTimeoutFactor(node, value);
-    assertEquals([answer.status, await answer.text(), node.timeoutFactor], [200, "OK\r\n", factor]);
+    assertEquals([answer.status, await answer.text(), node.timeouts.factor], [200, "OK\r\n", factor]);
   }
   for (const value of ["0", "11", "-1", "2.5", "fast", ""]) {
     const answer = setTimeoutFactor(node, value);
-    assertEquals([answer.status, (await answer.text()).includes("from 1 to 10"), node.timeoutFactor], [400, true, 7]);
+    assertEquals([answer.status, (await answer.text()).includes("from 1 to 10"), node.timeouts.factor], [400, true, 7]);
   }
 });
 

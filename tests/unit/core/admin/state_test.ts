@@ -13,7 +13,7 @@ Deno.test("showState() has C Dynomite's format", async () => {
 
 Deno.test("setState() puts the node in the state of the path, or says why that failed", async () => {
   const set: string[] = [];
-  const node = { setState: (state: string) => void set.push(state) as undefined };
+  const node = { states: { set: (state: string) => void set.push(state) as undefined } };
   for (const name of ["standby", "writes_only", "resuming", "normal", "leaving"]) {
     const answer = setState(node, name);
     assertEquals([answer.status, await answer.text()], [200, "OK\r\n"]);
@@ -25,6 +25,6 @@ Deno.test("setState() puts the node in the state of the path, or says why that f
     const expected = `expected one of standby, writes_only, resuming, normal, leaving, got "${name}"\n`;
     assertStringIncludes(await answer.text(), expected);
   }
-  const failed = setState({ setState: () => "gossip is off" }, "leaving");
+  const failed = setState({ states: { set: () => "gossip is off" } }, "leaving");
   assertEquals([failed.status, await failed.text(), set.length], [409, "gossip is off\n", 5]);
 });

@@ -203,7 +203,10 @@ Deno.test("ClientConnection has the facts for CLIENT LIST", async () => {
 Deno.test("ClientConnection.push() closes a subscriber whose unread messages exceed the limit", async () => {
   const { client, connection, node, stats, logger, state, leave } = await setUp();
   node.pubsub.subscribe(connection, ChannelKind.Channel, new Uint8Array(3));
-  node.outputLimits = { ...node.outputLimits, pubsub: { hardBytes: 300_000, softBytes: 0, softSeconds: 0 } };
+  node.clients.outputLimits = {
+    ...node.clients.outputLimits,
+    pubsub: { hardBytes: 300_000, softBytes: 0, softSeconds: 0 },
+  };
   const message = new Uint8Array(100_000).fill(120);
   client.hold();
   for (let i = 0; i < 3; i++) connection.push(message, message.length);

@@ -38,13 +38,13 @@ function setUp({ clientsMax = 0, network: given }: { clientsMax?: number; networ
       node,
       tick,
       backpressure,
-      stats: node.stats,
+      stats: node.metrics.stats,
       replies: queueParts(protocol, { time: tick }),
     },
     { clock, logger, descriptors },
   );
   const connect = async () => new LineClient(await network.connect(listener.address, 1000));
-  return { clock, network, listener, logger, stats: node.stats, sink, clients, connect, descriptors };
+  return { clock, network, listener, logger, stats: node.metrics.stats, sink, clients, connect, descriptors };
 }
 
 Deno.test("ClientListener lists open clients by unique ids", async () => {

@@ -20,7 +20,7 @@ import { testRequestStats } from "../../../support/test_request_stats.ts";
 /** The queue of one client. `ask` adds a request; `here` answers one at once. */
 function setUp(protocol: Protocol = new RedisProtocol()) {
   const node = new TestNodeView(new SimClock(), new RecordingLogger(), protocol);
-  node.slowLog.slowerThanUs = 1000;
+  node.metrics.slowLog.slowerThanUs = 1000;
   const requestStats = testRequestStats(protocol, node);
   const session: Session = protocol.createSession(true);
   const parser = protocol.createRequestParser({ maxRequestBytes: 1 << 20 }, session);

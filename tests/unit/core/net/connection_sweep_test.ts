@@ -8,7 +8,7 @@ Deno.test("sweepClient() closes a client that waits for no reply, half-sent requ
   const { client, clock, connection, node, sink, state, leave } = await setUp();
   const idleFor = async (ms: number, idleMsMax: number) => {
     clock.advance(ms);
-    node.clientIdleMsMax = idleMsMax;
+    node.clients.idleMsMax = idleMsMax;
     sweepClient(connection, node, clock.now());
     await settled();
   };
@@ -31,7 +31,7 @@ Deno.test("sweepClient() spares idle subscribers, and a closed client has no sub
   const { client, clock, connection, node, state, leave } = await setUp();
   node.pubsub.subscribe(connection, ChannelKind.Channel, new Uint8Array(3));
   clock.advance(10_000);
-  node.clientIdleMsMax = 1_000;
+  node.clients.idleMsMax = 1_000;
   sweepClient(connection, node, clock.now());
   await settled();
   assertEquals([client.ended, node.pubsub.channels.all.size], [false, 1]);
@@ -44,7 +44,7 @@ Deno.test("sweepClient() spares idle subscribers, and a closed client has no sub
 Deno.test("sweepClient() closes a client with more unread replies than client_output_buffer_limit", async () => {
   const { client, clock, connection, node, sink, stats, logger, leave } = await setUp();
   const limit = { hardBytes: 1_000_000, softBytes: 300_000, softSeconds: 2 };
-  node.outputLimits = { ...node.outputLimits, normal: limit };
+  node.clients.outputLimits = { ...node.clients.outputLimits, normal: limit };
   const sweepAfter = (ms: number) => {
     clock.advance(ms);
     sweepClient(connection, node, clock.now());

@@ -94,7 +94,7 @@ Deno.test(`PeerReplyQueue matches ids and replies in any order of settling (seed
 Deno.test("peerRole() needs no password, and takes the reply format from each request", () => {
   const redis = protocols.redis!().protocol;
   const node = new TestNodeView(new SimClock(), silentLogger);
-  node.users!.setPassword("secret");
+  node.auth.users!.setPassword("secret");
   const limits = { maxRequestBytes: 4096 };
   const { session, parser, kind } = peerRole(redis, codec, limits, node.pubsub.announcer);
   assertEquals([kind, session.authenticated, session.replyFormat], ["peer", true, 0]);

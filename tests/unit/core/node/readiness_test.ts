@@ -17,7 +17,8 @@ Deno.test("whyNotReady() returns the reason until the node serves all requests",
     const dataStore = { name: "127.0.0.1:6379", up, outage } as DataStore;
     const logs = { formation: {}, members: {}, ring: {}, status: { hasCaughtUp: true } };
     const others = { logs, insight: { findClientProblems: () => [] }, levels: { read: 0, write: 0 } };
-    return whyNotReady({ ...others, serving, state, dataStore, clientOutage } as unknown as ReadinessNode);
+    const parts = { ports: { serving }, states: { own: state }, ring: { clientOutage } };
+    return whyNotReady({ ...others, ...parts, dataStore } as unknown as ReadinessNode);
   };
   const failure = new Failure(FailureKind.Unavailable, "Storage", "LOADING the dataset");
   assertEquals(show({}), undefined);

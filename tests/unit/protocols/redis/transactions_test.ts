@@ -93,7 +93,7 @@ Deno.test("DISCARD and RESET end a transaction, and forget the watched keys", ()
 
 Deno.test("without primaries MULTI and everything up to EXEC or DISCARD is refused", () => {
   const client = new RedisAnswers();
-  client.node.hasPrimaries = false;
+  client.node.ring.hasPrimaries = false;
   assertMatch(client.line("MULTI"), /^-ERR MULTI: transactions aren't supported with leaderless replication/);
   assertEquals(client.line("INCR n"), "-ERR INCR: not executed, because MULTI was refused\r\n");
   assertEquals(words(client, "PING", "SELECT 0", "MULTI"), ["-ERR", "-ERR", "-ERR"]);

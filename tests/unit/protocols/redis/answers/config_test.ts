@@ -31,10 +31,10 @@ Deno.test("CONFIG GET shows the settings of the datastore that concern its data"
 Deno.test("CONFIG SET sets parameters of the node and of its datastore, or none", () => {
   const client = new RedisAnswers();
   assertEquals(client.askDatastore("CONFIG SET maxclients 5 MaxMemory 9", "+OK\r\n"), "+OK\r\n");
-  assertEquals([client.asked, client.node.clientsMax], [bulks("CONFIG", "SET", "MaxMemory", "9"), 5]);
+  assertEquals([client.asked, client.node.clients.max], [bulks("CONFIG", "SET", "MaxMemory", "9"), 5]);
   const error = "-ERR CONFIG SET failed\r\n";
   assertEquals(client.askDatastore("CONFIG SET maxclients 7 maxmemory x", error), error);
-  assertEquals(client.node.clientsMax, 5);
+  assertEquals(client.node.clients.max, 5);
   for (const line of ["maxmemory 9 maxclients x", "maxmemory 9 dir /tmp", "maxmemory 9 port 1", "maxmemory"]) {
     assertEquals(client.askDatastore(`CONFIG SET ${line}`, "+OK\r\n"), undefined, line);
     assertMatch(client.line(`CONFIG SET ${line}`), /^-ERR/);
@@ -59,17 +59,22 @@ Deno.test("CONFIG SET changes the node", () => {
     "trace_sample_every 9 read_consistency DC_QUORUM requirepass secret";
   assertEquals(client.line(line), "+OK\r\n");
   assertEquals(
-    [node.clientsMax, node.slowLog.slowerThanUs, node.slowLog.lengthMax, node.hotKeys.sampleEvery],
+    [
+      node.clients.max,
+      node.metrics.slowLog.slowerThanUs,
+      node.metrics.slowLog.lengthMax,
+      node.metrics.hotKeys.sampleEvery,
+    ],
     [5, -1, 7, 0],
   );
-  assertEquals([node.tracing.sampleEvery, node.levels, node.password], [9, { read: 1, write: 0 }, "secret"]);
+  assertEquals([node.tracing.sampleEvery, node.levels, node.auth.password], [9, { read: 1, write: 0 }, "secret"]);
   assertEquals(client.line("CONFIG GET client_connections"), bulks("client_connections", "5"));
   assertEquals(client.line("CONFIG SET timeout 300"), "+OK\r\n");
-  assertEquals([node.clientIdleMsMax, client.line("CONFIG GET timeout")], [300_000, bulks("timeout", "300")]);
+  assertEquals([node.clients.idleMsMax, client.line("CONFIG GET timeout")], [300_000, bulks("timeout", "300")]);
   assertEquals(client.line("CONFIG SET client_idle_timeout 1500"), "+OK\r\n");
-  assertEquals([node.clientIdleMsMax, client.line("CONFIG GET timeout")], [1500, bulks("timeout", "2")]);
+  assertEquals([node.clients.idleMsMax, client.line("CONFIG GET timeout")], [1500, bulks("timeout", "2")]);
   client.ask("CONFIG", "SET", "requirepass", "");
-  assertEquals(node.password, undefined);
+  assertEquals(node.auth.password, undefined);
 });
 
 Deno.test("CONFIG SET sets all parameters or none, and answers with Redis' errors", () => {
@@ -88,16 +93,16 @@ Deno.test("CONFIG SET sets all parameters or none, and answers with Redis' error
     ] as const
   ) {
     assertEquals(client.line(`CONFIG SET ${line}`), `${error}\r\n`);
-    assertEquals(client.node.clientsMax, 0, line);
+    assertEquals(client.node.clients.max, 0, line);
   }
   assertMatch(client.line("CONFIG SET write_consistency none"), /argument must be one of dc_one, dc_quorum/);
 });
 
 Deno.test("CONFIG RESETSTAT zeroes the counters", () => {
   const client = new RedisAnswers();
-  client.node.stats.client_requests = 9;
+  client.node.metrics.stats.client_requests = 9;
   assertEquals(client.line("CONFIG RESETSTAT"), "+OK\r\n");
-  assertEquals(client.node.stats.client_requests, 0);
+  assertEquals(client.node.metrics.stats.client_requests, 0);
 });
 
 Deno.test("CONFIG SET client-output-buffer-limit changes the limits of the named classes", () => {

@@ -79,7 +79,7 @@ Deno.test("SELECT accepts the databases that the option allows", () => {
 
 Deno.test("SELECT of another database than 0 closes the connection if the ring has a node of C Dynomite", () => {
   const client = new RedisAnswers();
-  client.node.hasLegacyPeers = true;
+  client.node.ring.hasLegacyPeers = true;
   assertEquals(client.line("SELECT 0"), "+OK\r\n");
   assertEquals(client.after, After.Continue);
   assertStringIncludes(client.line("SELECT 1"), "-ERR SELECT: only database 0 can be used");

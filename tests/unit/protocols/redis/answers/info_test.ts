@@ -27,15 +27,20 @@ Deno.test("INFO shows the default sections, the requested ones, or all", () => {
 
 Deno.test("INFO shows the figures of the node", () => {
   const client = new RedisAnswers();
-  const { stats, measures } = client.node;
+  const { stats, measures } = client.node.metrics;
   stats.client_requests = 2;
   stats.client_accepted = 4;
   const queues = noQueues;
-  const node = { ...client.node, localStore: { queues }, peers: { queues, list: () => [] }, inboundPeers: () => [] };
+  const node = {
+    ...client.node,
+    localStore: { queues },
+    peers: { queues, list: () => [] },
+    ports: { inboundPeers: () => [] },
+  };
   measures.start(client.clock, () => readActivity(node));
   stats.client_requests = 9;
   client.clock.advance(5_000);
-  client.node.clientsMax = 100;
+  client.node.clients.max = 100;
   const info = client.line("INFO");
   for (
     const line of [
@@ -73,7 +78,7 @@ Deno.test("INFO asks the datastores for its section Keyspace", () => {
 
 Deno.test("INFO shows what the datastore says of its data, and the rest of the node", () => {
   const client = new RedisAnswers();
-  client.node.stats.client_requests = 9;
+  client.node.metrics.stats.client_requests = 9;
   const own = "# Server\r\nused_memory:1\r\n\r\n# Memory\r\nused_memory:5\r\nmaxmemory_policy:allkeys-lru\r\n\r\n" +
     "# Stats\r\ntotal_commands_processed:77\r\nkeyspace_hits:3\r\n";
   const info = client.askDatastore("INFO memory stats", bulk(own))!;
@@ -101,7 +106,7 @@ Deno.test("INFO counts the keys of a single database, whatever its number in the
 
 Deno.test("INFO has Redis' lines for commands, errors and latencies", () => {
   const client = new RedisAnswers();
-  const { commandStats } = client.node;
+  const { commandStats } = client.node.metrics;
   const { id } = client.commands.find(({ name }) => name === "get")!;
   for (const durationUs of [10, 20, 33]) commandStats.call(id, durationUs);
   commandStats.fail(id);
@@ -130,8 +135,8 @@ Deno.test("INFO has Redis' lines for commands, errors and latencies", () => {
 Deno.test("LATENCY HISTOGRAM counts the calls of clients by powers of two", () => {
   const client = new RedisAnswers();
   const idOf = (command: string) => client.commands.find(({ name }) => name === command)!.id;
-  for (const durationUs of [10, 20, 33]) client.node.commandStats.call(idOf("get"), durationUs);
-  client.node.commandStats.call(idOf("client|id"), 1);
+  for (const durationUs of [10, 20, 33]) client.node.metrics.commandStats.call(idOf("get"), durationUs);
+  client.node.metrics.commandStats.call(idOf("client|id"), 1);
   const get = "*4 $5 calls :3 $14 histogram_usec *6 :16 :1 :32 :2 :64 :3 ";
   const id = "*4 $5 calls :1 $14 histogram_usec *2 :1 :1 ";
   const cases = {

@@ -5,7 +5,7 @@ import { bulk, bulks, RedisAnswers } from "../../../../support/redis_answers.ts"
 function withEntries(count: number): RedisAnswers {
   const client = new RedisAnswers();
   for (let i = 0; i < count; i++) {
-    logSlow(client.node.slowLog, 12_345, ["GET", `key ${i}`], "10.0.0.1:5000", "worker");
+    logSlow(client.node.metrics.slowLog, 12_345, ["GET", `key ${i}`], "10.0.0.1:5000", "worker");
   }
   return client;
 }

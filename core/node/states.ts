@@ -1,0 +1,78 @@
+/** The states of a node and its peers (reports/node_state.ts), and an operator's changes to them. */
+import type { Logger } from "../system/logger.ts";
+import type { Peers } from "../net/peers.ts";
+import type { NodeOptions, NodeParts } from "./options.ts";
+import type { Ports } from "./ports.ts";
+import type { NodeState } from "../reports/node_state.ts";
+import type { PeerAction } from "../reports/node_view.ts";
+import type { Replication } from "../replication/replication.ts";
+import type { Topology } from "../ring/topology.ts";
+import type { DeferringDataStore } from "../storage/deferring_datastore.ts";
+import { addressOf } from "../system/transport.ts";
+import type { NodeRing } from "./ring.ts";
+
+interface StatefulNode {
+  readonly options: NodeOptions;
+  readonly parts: NodeParts;
+  readonly logger: Logger;
+  readonly topology: Topology;
+  readonly localStore: DeferringDataStore;
+  readonly peers: Peers;
+  readonly ports: Pick<Ports, "peerAddress">;
+  readonly ring: Pick<NodeRing, "latest" | "reroute" | "updateClientOutage">;
+  readonly logs: Pick<Replication, "ring" | "nodeState">;
+}
+
+export class NodeStates {
+  readonly #node: StatefulNode;
+  #announcedState: NodeState = "NORMAL";
+
+  constructor(node: StatefulNode) {
+    this.#node = node;
+  }
+
+  get own(): NodeState {
+    return this.#node.localStore.state;
+  }
+  /** The state of this node or of a peer by its `host:port`, as far as this node knows. */
+  of(address: string): NodeState {
+    return this.isOwn(address) ? this.own : this.#node.peers.find(address)?.state ?? "DOWN";
+  }
+  isOwn(address: string): boolean {
+    return address === this.#node.ports.peerAddress || address === addressOf(this.#node.topology.local);
+  }
+
+  /**
+   * Puts this node in a state (core/reports/node_state.ts). It becomes NORMAL when the deferred writes are done.
+   * LEAVING removes it from the ring, when others have its keys; it continues to serve until it is stopped. Returns why
+   * that isn't possible, or undefined.
+   */
+  set(state: NodeState): string | undefined {
+    if (state === "JOINING" || state === "DOWN") return `the state ${state} can't be set by an operator`;
+    const canHandOver = this.#node.logs.ring.canHandOver && this.#node.ring.latest.nodes.length > 1 &&
+      !this.#node.options.hasLoneWorkers;
+    if (state === "LEAVING" && this.#node.parts.gossip === undefined && !canHandOver) {
+      return "the state LEAVING needs gossip, or other nodes, all with replication: ordered; enable_gossip is false";
+    }
+    this.#node.localStore.enter(state);
+    return undefined;
+  }
+  /** To be called when the local datastore has entered a state. */
+  onChange(): void {
+    this.#node.ring.reroute();
+    this.#node.logs.nodeState = this.own;
+    this.#node.ring.updateClientOutage();
+    const state = this.own;
+    if (state === this.#announcedState) return;
+    this.#node.logger.notice("state changed from {before} to {state}", { state, before: this.#announcedState });
+    this.#announcedState = state;
+    this.#node.parts.gossip?.announceState(state);
+  }
+
+  /** Applies an operator's action to the peer at `host:port`. Other nodes are not affected. */
+  setPeer(address: string, action: PeerAction): void {
+    this.#node.peers.setDisabled(address, action === "down");
+    if (action === "reset") this.#node.peers.find(address)?.reset();
+    this.#node.logger.notice("peer {peer} set to {order} by an operator", { peer: address, order: action });
+  }
+}
