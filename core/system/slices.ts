@@ -10,17 +10,17 @@ import { type Clock, sleep } from "./clock.ts";
 export const SLICE_MS = 5;
 
 /** Does a little work. Returns false if none is left. */
-export type Step = () => boolean;
+export type SliceStep = () => boolean;
 
 /** Runs one slice of at least one step, for a caller that has its own pace. Returns false if no work is left. */
-export function runSlice(step: Step, clock: Pick<Clock, "now">, ms = SLICE_MS): boolean {
+export function runSlice(step: SliceStep, clock: Pick<Clock, "now">, ms = SLICE_MS): boolean {
   const end = clock.now() + ms;
   while (step()) if (clock.now() >= end) return true;
   return false;
 }
 
 /** Runs slices until no work is left. */
-export async function runInSlices(step: Step, clock: Pick<Clock, "now" | "after">): Promise<void> {
+export async function runInSlices(step: SliceStep, clock: Pick<Clock, "now" | "after">): Promise<void> {
   while (runSlice(step, clock)) await sleep(0, clock);
 }
 
@@ -34,7 +34,7 @@ export class SpacedSlices {
   }
 
   /** Runs a slice, unless the last one is too recent. */
-  run(step: Step): void {
+  run(step: SliceStep): void {
     const startedAt = this.#clock.now();
     if (startedAt < this.#notBefore) return;
     runSlice(step, this.#clock);

@@ -9,7 +9,7 @@ import { Choose } from "../../conf/cli/torture/oracle/generators/choose.ts";
 import { Commands, LOAD_SCRIPTS } from "../../conf/cli/torture/oracle/commands.ts";
 import { EngineReference } from "../../conf/cli/torture/oracle/reference.ts";
 import { findViolation } from "../../conf/cli/torture/oracle/oracle.ts";
-import { outcomeOf, Session } from "../../conf/cli/torture/oracle/session.ts";
+import { OracleSession, outcomeOf } from "../../conf/cli/torture/oracle/session.ts";
 import { seed } from "../support/seed.ts";
 
 const SESSIONS_PER_KILL = 60;
@@ -19,14 +19,14 @@ Deno.test(`the checklist's cluster replies like one engine while each node is ki
   await using machines = await startChecklistCluster();
   const choose = new Choose(new SeededRandom(seed));
   const clock = new SystemClock();
-  const sessions: Session[] = [];
+  const sessions: OracleSession[] = [];
   await machines.explain(async () => {
     using loader = await machines.get("a").connect();
     await loader.pipeline(LOAD_SCRIPTS);
     for (const victim of machines.all) {
       const added = Array.from(
         { length: SESSIONS_PER_KILL },
-        (_, i) => new Session(victim.name + i, choose, mix, clock),
+        (_, i) => new OracleSession(victim.name + i, choose, mix, clock),
       );
       sessions.push(...added);
       const clients = await Promise.all(added.map(() => choose.of(machines.all).connect()));

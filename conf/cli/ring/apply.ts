@@ -7,7 +7,7 @@ import { LOG_INTERVAL_MS, showStatus } from "../shared/progress.ts";
 import { describeLag } from "../shared/replicas.ts";
 import { printable } from "../shared/text_table.ts";
 import { tcpAddress } from "../../value_types.ts";
-import { losesKeys, type Plan, racksOf, type Step, tokensOf } from "./plan.ts";
+import { losesKeys, type Plan, racksOf, type RingStep, tokensOf } from "./plan.ts";
 import { type Action, actionsOf, describeAction, describeSeeds, removePath, retirePath } from "./plan_text.ts";
 import { type Removal, seedsActionOf } from "./removal.ts";
 import { changeSeedsFile } from "./seeds_file.ts";
@@ -89,7 +89,7 @@ export async function remove(client: AdminClient, machines: readonly string[], l
 }
 
 /** Waits until the new node listens. If it were added to the seeds earlier, it would count as a failed replica. */
-async function awaitStart(client: AdminClient, actions: readonly Action[], { joining }: Step): Promise<void> {
+async function awaitStart(client: AdminClient, actions: readonly Action[], { joining }: RingStep): Promise<void> {
   if (!actions.some(({ type }) => type === "start")) return;
   const address = tcpAddress.parse(joining!) as TcpAddress;
   await showWhile(client, async () => {
@@ -100,7 +100,7 @@ async function awaitStart(client: AdminClient, actions: readonly Action[], { joi
 }
 
 /** What the step waits for; undefined if it is done. */
-export function findPending(topology: TopologyBody, plan: Plan, { after, joining }: Step): string | undefined {
+export function findPending(topology: TopologyBody, plan: Plan, { after, joining }: RingStep): string | undefined {
   const pending = findCopying(topology) ?? findNotice(topology);
   if (pending !== undefined) return pending;
   const rack = racksOf(topology).find(({ datacenter, name }) => datacenter === plan.datacenter && name === plan.rack);

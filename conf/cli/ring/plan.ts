@@ -24,7 +24,7 @@ export type Change =
   | { readonly type: "rebalance"; readonly rack: string };
 
 /** One ring change. If both machines are set, `joining` takes the place of `leaving`; if equal, it is a restart. */
-export interface Step {
+export interface RingStep {
   readonly leaving: string | undefined;
   readonly joining: string | undefined;
   /** Workers that leave without their machine. */
@@ -37,7 +37,7 @@ export interface Step {
 export interface Plan {
   readonly datacenter: string;
   readonly rack: string;
-  readonly steps: readonly Step[];
+  readonly steps: readonly RingStep[];
   /** The nodes of each machine, before or after the steps. */
   readonly machines: Machines;
   /** The node that leaves is down. */
@@ -129,8 +129,8 @@ function machinesFor(change: Change, { workers }: Rack): Machines {
 }
 
 /** Computes the steps of a change. `mayStop` is true if a machine can be stopped while it is in the ring. */
-function stepsOf(change: Change, machines: Machines, start: RackTokens, mayStop: boolean): Step[] {
-  const steps: Step[] = [];
+function stepsOf(change: Change, machines: Machines, start: RackTokens, mayStop: boolean): RingStep[] {
+  const steps: RingStep[] = [];
   const without = (rack: RackTokens, nodes: readonly string[]) =>
     new Map([...rack].filter(([one]) => !nodes.includes(one)));
   const last = () => steps.at(-1)?.after ?? start;

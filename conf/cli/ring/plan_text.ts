@@ -1,7 +1,7 @@
 /** Renders a plan as text: which keys move, and what the operator must do. */
 import type { RingBody } from "../../../core/reports/admin_bodies.ts";
 import { amount, bytes, percent } from "../shared/format.ts";
-import { hasWorkers, losesKeys, type Plan, type Step, workerTokensOf } from "./plan.ts";
+import { hasWorkers, losesKeys, type Plan, type RingStep, workerTokensOf } from "./plan.ts";
 import { type Move, movesOf, RING_SIZE, sizeOf } from "../../../core/ring/rack_tokens.ts";
 
 /** One action of a step. `--apply` performs those that it can, and prints the others for the operator. */
@@ -11,10 +11,10 @@ export type Action =
   | { readonly type: "seeds"; readonly removed: readonly string[]; readonly added: readonly string[] };
 
 /** The actions of a step, in order. A running node hands over its keys before it is removed from the seeds. */
-export function actionsOf(plan: Plan, step: Step, { gossip }: RingBody): Action[] {
+export function actionsOf(plan: Plan, step: RingStep, { gossip }: RingBody): Action[] {
   const { leaving, joining, retired } = step;
   if (retired !== undefined) return [{ type: "retire", workers: retired }];
-  const recordOf = (node: string | undefined, rack: Step["before"]) =>
+  const recordOf = (node: string | undefined, rack: RingStep["before"]) =>
     node === undefined ? [] : [`${node}:${plan.rack}:${plan.datacenter}:${rack.get(node)}`];
   const seeds: Action[] = gossip
     ? []
@@ -57,7 +57,7 @@ export function describePlan(plan: Plan, ring: RingBody): string[] {
   ];
 }
 
-export function describeMoves(plan: Plan, { before, after, leaving, joining }: Step, ring: RingBody): string[] {
+export function describeMoves(plan: Plan, { before, after, leaving, joining }: RingStep, ring: RingBody): string[] {
   const sizeOfShare = (size: number) => describeSize(size / RING_SIZE, ring);
   if (before.size === 0) return [`all tokens${sizeOfShare(RING_SIZE)}: an additional replica at ${joining}`];
   if (after.size === 0) return ["all tokens: one replica fewer"];
@@ -89,14 +89,14 @@ export function retirePath(worker: string): string {
 }
 
 /** The options that give a machine its place in the rack. */
-function describeTokens(plan: Plan, rack: Step["after"], machine: string): string[] {
+function describeTokens(plan: Plan, rack: RingStep["after"], machine: string): string[] {
   const tokens = workerTokensOf(plan, rack, machine);
   const own = `  tokens: ${tokens[0]}`;
   if (!hasWorkers(plan)) return [own];
   return [own, `  workers: ${tokens.length}`, `  worker_tokens: [${tokens.map((list) => `"${list}"`).join(", ")}]`];
 }
 
-export function describeAction(action: Action, plan: Plan, { after }: Step, ring: RingBody): string[] {
+export function describeAction(action: Action, plan: Plan, { after }: RingStep, ring: RingBody): string[] {
   switch (action.type) {
     case "retire":
       return [

@@ -29,7 +29,7 @@ export interface Rate {
   readonly perSecond: number;
 }
 
-export interface Step {
+export interface ProgressStep {
   readonly name: string;
   readonly keys: number;
   /** The expected number of keys; 0 if unknown. */
@@ -39,7 +39,7 @@ export interface Step {
 }
 
 /** `importing: 12,300 of 50,000 keys, 40.0 MB, 4,100 keys/s, 13.3 MB/s, 9.2 s left` */
-export function describeStep({ name, keys, total, bytes: size, elapsedMs }: Step, skipped = 0): string {
+export function describeStep({ name, keys, total, bytes: size, elapsedMs }: ProgressStep, skipped = 0): string {
   const perSecond = (value: number) => value * 1000 / Math.max(1, elapsedMs);
   const done = keys + skipped;
   return `${name}: ` + [

@@ -3,7 +3,7 @@
 /** A request that succeeds within this time counts as served. */
 export const SERVED_MS = 1_000;
 
-export interface Attempt {
+export interface TimedRequest {
   readonly startMs: number;
   /** When it succeeded; Infinity if it failed or is still in flight. */
   successMs: number;
@@ -20,7 +20,11 @@ export interface Availability {
  * Covers the requests that began from `fromMs` until `toMs`. Each client's attempts are in the order of their start. A
  * gap that no success has ended counts until `toMs`.
  */
-export function availabilityOf(clients: readonly (readonly Attempt[])[], fromMs: number, toMs: number): Availability {
+export function availabilityOf(
+  clients: readonly (readonly TimedRequest[])[],
+  fromMs: number,
+  toMs: number,
+): Availability {
   let [requests, served, gapMs] = [0, 0, 0];
   for (const attempts of clients) {
     let nextSuccessMs = Infinity;

@@ -8,7 +8,7 @@
  */
 import type { Random } from "../../../core/system/random.ts";
 import { type Outcome, outcomeOf } from "./ledger.ts";
-import { PRESENT, type Step, type Value } from "./linearizability.ts";
+import { PRESENT, type ReadsAndWrites, type Value } from "./linearizability.ts";
 import { ErrorReply } from "../../../protocols/redis/client/resp.ts";
 import type { Reply } from "./client.ts";
 
@@ -27,7 +27,7 @@ export interface RequestContext {
   readonly random: Random;
 }
 
-export interface Attempt extends Step {
+export interface RecordedRequest extends ReadsAndWrites {
   /** Unless it is `acknowledged`, the step is what the request would have done, and the connection must be closed. */
   readonly outcome: Outcome;
   /** The commands and their replies. */
@@ -46,11 +46,11 @@ const scripts = {
     "redis.call('SET', KEYS[2], ARGV[1]) redis.call('SET', KEYS[3], ARGV[1]) return old",
 } as const;
 
-const NO_STEP: Step = { reads: {}, writes: {} };
+const NO_STEP: ReadsAndWrites = { reads: {}, writes: {} };
 
 /** Ends a request at the first command that fails. */
 class Failure extends Error {
-  constructor(readonly outcome: Outcome, readonly step: Step) {
+  constructor(readonly outcome: Outcome, readonly step: ReadsAndWrites) {
     super(outcome);
   }
 }
@@ -73,12 +73,12 @@ class Exchange {
     if (outcome !== "acknowledged") throw new Failure(outcome, step);
     return reply!;
   }
-  async script(name: keyof typeof scripts, keys: readonly string[], args: readonly Value[], step: Step) {
+  async script(name: keyof typeof scripts, keys: readonly string[], args: readonly Value[], step: ReadsAndWrites) {
     const rest = [String(keys.length), ...keys, ...args.map((arg) => arg ?? "")];
     const shown = ["EVAL", `<${name}>`, ...rest.map((arg) => arg || '""')];
     return valueOf(await this.call(["EVAL", scripts[name], ...rest], step, shown));
   }
-  async transaction(commands: readonly (readonly string[])[], step: Step): Promise<Reply> {
+  async transaction(commands: readonly (readonly string[])[], step: ReadsAndWrites): Promise<Reply> {
     for (const command of [["MULTI"], ...commands]) await this.call(command);
     return await this.call(["EXEC"], step);
   }
@@ -94,12 +94,12 @@ function describeReply(reply: Reply | undefined): string {
 function valueOf(reply: Reply | undefined): Value {
   return reply === null ? null : describeReply(reply);
 }
-function valuesOf(keys: readonly string[], reply: Reply): Step["reads"] {
+function valuesOf(keys: readonly string[], reply: Reply): ReadsAndWrites["reads"] {
   return Object.fromEntries(keys.map((key, i) => [key, valueOf(Array.isArray(reply) ? reply[i] : undefined)]));
 }
 
 /** Sends one request, and returns what it read and wrote. */
-type Request = (exchange: Exchange, context: RequestContext) => Promise<Step>;
+type Request = (exchange: Exchange, context: RequestContext) => Promise<ReadsAndWrites>;
 
 const get: Request = async (exchange, { keys }) => {
   const reply = keys.length === 1 ? [await exchange.call(["GET", ...keys])] : await exchange.call(["MGET", ...keys]);
@@ -194,7 +194,7 @@ export async function attempt(
   isWrite: boolean,
   context: RequestContext,
   send: Send,
-): Promise<Attempt> {
+): Promise<RecordedRequest> {
   const requests = isWrite ? writeRequests[kind] : [get];
   const exchange = new Exchange(send);
   try {

@@ -18,13 +18,13 @@ export type Value = string | null;
 export const PRESENT = Symbol("present");
 
 /** What an operation does in one step, by key. */
-export interface Step {
+export interface ReadsAndWrites {
   /** The values that the keys had just before. For an unknown outcome, the condition of the writes. */
   readonly reads: Readonly<Record<string, Value | typeof PRESENT>>;
   readonly writes: Readonly<Record<string, Value>>;
 }
 
-export interface Operation extends Step {
+export interface Operation extends ReadsAndWrites {
   /** A time before the request was sent. Operations that meet in one instant count as concurrent. */
   readonly startMs: number;
   /** A time after the reply arrived. `Infinity` if the outcome is unknown: it takes effect at any time, or never. */
@@ -40,7 +40,7 @@ export function isLinearizable(history: readonly Operation[]): boolean {
   const failed = new Set<string>();
 
   /** True if the operations that aren't done can follow. `done` has a bit for each of the others. */
-  const search = (done: bigint, values: Step["writes"]): boolean => {
+  const search = (done: bigint, values: ReadsAndWrites["writes"]): boolean => {
     const first = isDone.indexOf(false);
     if (first < 0 || !isAcknowledged(operations[first]!)) return true;
     const state = JSON.stringify([done.toString(32), keys.map((key) => values[key] ?? null)]);

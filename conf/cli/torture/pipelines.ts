@@ -13,7 +13,7 @@ import { Choose } from "./oracle/generators/choose.ts";
 import { findViolation } from "./oracle/oracle.ts";
 import { EngineReference, serverReference } from "./oracle/reference.ts";
 import { RespClient } from "./oracle/resp_client.ts";
-import { outcomeOf, Session } from "./oracle/session.ts";
+import { OracleSession, outcomeOf } from "./oracle/session.ts";
 
 /** Longer than a frozen node or a cut link can hold back a request. */
 const WAIT_MS = 15_000;
@@ -35,7 +35,7 @@ export interface PipelineResults {
 }
 
 interface Waiting {
-  readonly session: Session;
+  readonly session: OracleSession;
   readonly datacenter: string;
   readonly requests: number;
   readonly dueAt: number;
@@ -106,7 +106,7 @@ export class Pipelines implements Disposable {
       bytesMax,
     };
     await this.#withClient(datacenter, async (client) => {
-      const session = new Session(`session${++this.#lastSession}`, choose, mix, this.#clock, kind);
+      const session = new OracleSession(`session${++this.#lastSession}`, choose, mix, this.#clock, kind);
       await session.run(client);
       const requests = session.exchanges.filter((exchange) => outcomeOf(exchange) === "done").length;
       this.#waiting.push({ session, datacenter, requests, dueAt: this.#clock.now() + WAIT_MS });
@@ -139,7 +139,7 @@ export class Pipelines implements Disposable {
     }
   }
 
-  #findViolation(session: Session): Promise<string | undefined> {
+  #findViolation(session: OracleSession): Promise<string | undefined> {
     // Only the engine's clock can be set. Sessions that need it use commands that are the same in all versions.
     const server = session.expiresAt === undefined ? this.#server : undefined;
     return findViolation(session, server === undefined ? this.#engine : serverReference(server));

@@ -1,6 +1,6 @@
 /** A client that measures availability: it stays at one node, and sends at a fixed rate, whatever the replies do. */
 import type { Connection } from "../../../protocols/redis/client/connection.ts";
-import type { Attempt } from "./availability.ts";
+import type { TimedRequest } from "./availability.ts";
 import { call } from "./client.ts";
 import { outcomeOf } from "./ledger.ts";
 import { REQUEST_MS_MAX } from "./waits.ts";
@@ -12,7 +12,7 @@ const KEYS = 16;
 const IN_FLIGHT_MAX = 2 * REQUEST_MS_MAX / INTERVAL_MS;
 
 export class Probe {
-  readonly attempts: Attempt[] = [];
+  readonly attempts: TimedRequest[] = [];
   readonly #connect: () => Promise<Connection | undefined>;
   readonly #idle: Connection[] = [];
   readonly #inFlight = new Set<Promise<unknown>>();
@@ -38,7 +38,7 @@ export class Probe {
       .finally(() => this.#inFlight.delete(request));
     this.#inFlight.add(request);
   }
-  async #send(command: readonly string[], attempt: Attempt): Promise<void> {
+  async #send(command: readonly string[], attempt: TimedRequest): Promise<void> {
     const client = this.#idle.pop() ?? await this.#connect();
     if (client === undefined) return;
     if (outcomeOf(await call(client, command, REQUEST_MS_MAX)) !== "acknowledged") return client.close();

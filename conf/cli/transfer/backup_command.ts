@@ -8,7 +8,7 @@ import { integer } from "../../value_types.ts";
 import { writeBackup } from "../../../protocols/redis/transfer/backup.ts";
 import { localNodesOf } from "./cluster.ts";
 import { Unavailable } from "../../../protocols/redis/client/errors.ts";
-import { openSession, type Session, sessionFlags } from "./session.ts";
+import { openSession, sessionFlags, type TransferSession } from "./session.ts";
 import { follow, type FollowFlags, followFlags } from "./follow.ts";
 import { endpointFlag, findRemoteFile } from "./locations.ts";
 import { onStopSignal } from "./signals.ts";
@@ -110,7 +110,12 @@ async function saveElsewhere(
 }
 
 /** Returns the number of keys. */
-async function save(path: string, given: Partial<BackupFlags>, admin: AdminClient, session: Session): Promise<number> {
+async function save(
+  path: string,
+  given: Partial<BackupFlags>,
+  admin: AdminClient,
+  session: TransferSession,
+): Promise<number> {
   const { client, progress, retries } = session;
   const topology = await admin.getObject("/topology", topologyBody);
   const nodes = localNodesOf(topology);

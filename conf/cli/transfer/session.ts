@@ -104,7 +104,7 @@ async function readIdentity({ certFile, keyFile }: Partial<SessionFlags>, conf: 
   return cert === undefined ? undefined : { cert, key: key! };
 }
 
-export interface Session extends Cluster, Disposable {
+export interface TransferSession extends Cluster, Disposable {
   readonly progress: Progress;
   readonly retries: Retries;
 }
@@ -121,7 +121,7 @@ export async function readAccess(given: Partial<SessionFlags>): Promise<ClusterA
   return { addresses, level, usesTls, ca, identity, user, password };
 }
 
-export async function openSession(given: Partial<SessionFlags>, admin: AdminClient): Promise<Session> {
+export async function openSession(given: Partial<SessionFlags>, admin: AdminClient): Promise<TransferSession> {
   const access = await readAccess(given);
   const progress = new Progress(given.maxRate);
   const retries = new Retries(1000 * (given.retrySeconds ?? DEFAULT_RETRY_SECONDS), progress.notice);

@@ -36,7 +36,7 @@ export interface TimedNode {
   readonly dataStore: DataStore;
 }
 
-interface Execution extends Stall {
+interface SlowExecution extends Stall {
   /** The id of its entry in the slow log, if it has one. */
   readonly id: number | undefined;
   readonly signatures: readonly string[];
@@ -51,7 +51,7 @@ export class SlowCommands implements ExecutionTimer {
   readonly #surveys: Pick<Surveys, "tell">;
   readonly #stalls: Stalls;
   readonly #server: ServerSlowLog | undefined;
-  readonly #executions: Execution[] = [];
+  readonly #executions: SlowExecution[] = [];
   /** The slow replies to this node's clients since the last update. */
   readonly #ownReplies: (Omit<SlowReply, "ageMs"> & { readonly at: number })[] = [];
   /** The slow replies that wait for the next reading of the server's log. */

@@ -15,12 +15,12 @@ export interface LanePosition extends LogPrefix {
 }
 
 /** An entry's part in a cross-shard transaction. The commit knows how many ranges finish it. */
-export type Step =
+export type TransactionMark =
   | { readonly type: "prepare" | "finish"; readonly transaction: string }
   | { readonly type: "commit"; readonly transaction: string; readonly finishes: number };
 
 export class Change {
-  step: Step | undefined;
+  step: TransactionMark | undefined;
   /** Describes its effects on whole databases. */
   flushes: string | undefined;
   #names: ReadonlySet<string> | undefined;
@@ -140,7 +140,7 @@ export class LogLane {
   }
 }
 
-function stepOf(change: ReturnType<FeedCodec["readRecord"]>): Step | undefined {
+function stepOf(change: ReturnType<FeedCodec["readRecord"]>): TransactionMark | undefined {
   if (change === undefined) return undefined;
   const { name: transaction, value } = change;
   if (value === "finished") return { type: "finish", transaction };

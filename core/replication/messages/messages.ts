@@ -231,15 +231,15 @@ export type Message =
     /** Undefined if all its fields would be 0, and from versions before 0.6. */
     readonly memory?: MemoryStatus | undefined;
   }
-  | Attempt & { readonly type: "request" }
+  | RequestAttempt & { readonly type: "request" }
   /**
    * A request that may already have been executed, at any time after `since` (the coordinator's `HybridClock.wall`).
    */
-  | Attempt & { readonly type: "retry"; readonly since: number }
+  | RequestAttempt & { readonly type: "retry"; readonly since: number }
   /** A `request` or `retry` whose reply is logged even if the command changes nothing (`ClientCommand.isRecorded`). */
-  | Attempt & { readonly type: "recorded"; readonly since: number | undefined }
+  | RequestAttempt & { readonly type: "recorded"; readonly since: number | undefined }
   /** A `request`, `retry` or `recorded` that also carries the command's client and deadline. */
-  | Attempt & {
+  | RequestAttempt & {
     readonly type: "detailed";
     readonly since: number | undefined;
     readonly isRecorded: boolean;
@@ -496,7 +496,7 @@ export type Message =
     readonly entries: readonly Entry[];
   };
 
-interface Attempt {
+interface RequestAttempt {
   readonly id: RequestId;
   /** Echoed in the reply: only the reply to the latest attempt counts. */
   readonly attempt: number;
@@ -508,7 +508,7 @@ interface Attempt {
   readonly command: ClientCommand;
 }
 /** A `request`, or a `retry`. */
-export type LogRequest = Attempt & { readonly type: "request"; readonly since?: number | undefined };
+export type LogRequest = RequestAttempt & { readonly type: "request"; readonly since?: number | undefined };
 
 /** The outcome of one attempt of a request. */
 export type Outcome =

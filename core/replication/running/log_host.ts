@@ -2,7 +2,7 @@
 import { HybridClock } from "../log/hybrid_clock.ts";
 import type { RequestId } from "../../effects/log_entry.ts";
 import type { Random } from "../../system/random.ts";
-import { runSlice, SpacedSlices, type Step } from "../../system/slices.ts";
+import { runSlice, type SliceStep, SpacedSlices } from "../../system/slices.ts";
 import type { DatastoreMemory } from "../../effects/replica_memory.ts";
 import type { Replica } from "../../contracts/replica.ts";
 import type { RunningLogsLinks } from "../running_logs_links.ts";
@@ -103,7 +103,7 @@ export class LogHost implements LogNode {
     task();
     return this.#options.clock.now() - startedAt;
   }
-  runSlice(step: Step): boolean {
+  runSlice(step: SliceStep): boolean {
     return runSlice(step, this.#options.clock);
   }
 

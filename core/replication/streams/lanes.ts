@@ -7,14 +7,14 @@ import { isAfter } from "./causes.ts";
 import { ALL_NODES, type Cause } from "./packets.ts";
 import { TICK_MS } from "./stream_node.ts";
 
-export interface Step {
+export interface LaneTask {
   readonly causes: readonly Cause[];
   readonly bytes: number;
   run(): void;
 }
 
 export class Lane {
-  readonly steps: Deque<Step> = new Deque();
+  readonly steps: Deque<LaneTask> = new Deque();
 }
 
 export class Lanes {
@@ -58,7 +58,7 @@ export class Lanes {
     return excused === undefined || isAfter(cause, excused);
   };
 
-  add(lane: Lane, step: Step): void {
+  add(lane: Lane, step: LaneTask): void {
     if (lane.steps.length === 0 && !step.causes.some(this.isMissing)) return step.run();
     lane.steps.push(step);
     this.bytes += step.bytes;

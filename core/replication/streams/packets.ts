@@ -41,7 +41,7 @@ export type StreamRecord =
    * Accepts an offer, and asks for the messages that `cursor` lacks. Without a cursor, it asks for those since this
    * time of the primary, and after the entry `known`.
    */
-  | Session & {
+  | LogSession & {
     readonly type: "follow";
     readonly epoch: number;
     readonly cursor: readonly EntryId[] | undefined;
@@ -49,18 +49,18 @@ export type StreamRecord =
     readonly known: EntryId | undefined;
   }
   /** The sender doesn't have the messages of `version`, although the cursor lacks some. */
-  | Session & { readonly type: "lacking"; readonly version: readonly EntryId[] }
+  | LogSession & { readonly type: "lacking"; readonly version: readonly EntryId[] }
   /** Asks any replica for those messages. */
-  | Session & { readonly type: "recall"; readonly cursor: readonly EntryId[]; readonly version: readonly EntryId[] }
-  | Session & { readonly type: "unfollow" }
-  | Session & {
+  | LogSession & { readonly type: "recall"; readonly cursor: readonly EntryId[]; readonly version: readonly EntryId[] }
+  | LogSession & { readonly type: "unfollow" }
+  | LogSession & {
     readonly type: "entry";
     readonly id: EntryId;
     readonly causes: readonly Cause[];
     readonly frames: readonly Uint8Array[];
   }
   /** All messages of `version` have been sent. With `isCaughtUp`, so have all that remain of earlier epochs. */
-  | Session & {
+  | LogSession & {
     readonly type: "progress";
     readonly version: readonly EntryId[];
     readonly isCaughtUp: boolean;
@@ -70,7 +70,7 @@ export type StreamRecord =
   };
 export type RecordOf<Type extends StreamRecord["type"]> = StreamRecord & { readonly type: Type };
 
-interface Session {
+interface LogSession {
   readonly log: number;
   readonly session: number;
 }

@@ -32,12 +32,12 @@ import { Call, type Handler } from "./call.ts";
 import { KeyspaceEvents } from "./keyspace_events.ts";
 import { refuseLaterWrite } from "./later_writes.ts";
 import { findUpcomingKeys } from "./look_ahead.ts";
-import { Scripts } from "./scripts/eval.ts";
+import { EvalScripts } from "./scripts/eval.ts";
 import { Functions } from "./scripts/functions.ts";
 import { RecordedReply } from "./scripts/recorded_reply.ts";
 import type { ScriptHost } from "./scripts/redis_library.ts";
 import { ReplyFormat, RespWriter } from "../wire/encode.ts";
-import { Attempt } from "./scripts/attempt.ts";
+import { ScriptAttempt } from "./scripts/attempt.ts";
 import { countRequests, FLAGS_ARG, isTry, TryFlag, undoneError } from "../try_codec.ts";
 import { readOutage } from "../failures.ts";
 import { type Dialect, dialectOf } from "../dialect.ts";
@@ -135,7 +135,7 @@ export class RedisExecutor implements Executor {
   #isTimed = false;
   readonly #timedKeys = new KeyList();
   readonly #costs: CostEstimator;
-  readonly #attempt = new Attempt();
+  readonly #attempt = new ScriptAttempt();
   /** Set by `executeWithin`. */
   #limitMs = Infinity;
 
@@ -198,7 +198,7 @@ export class RedisExecutor implements Executor {
       execute: (request, out) => this.#executeOfScript(request, out),
     };
     const others: Readonly<Record<string, Handler>> = {
-      ...new Scripts(host, engine).commands,
+      ...new EvalScripts(host, engine).commands,
       ...new Functions(host, engine).commands,
       [SNAPSHOT]: (call) => {
         if (this.snapshots === undefined) throw new CommandError("ERR this datastore has no snapshots");

@@ -22,7 +22,7 @@ export function copyReply(reply: Reply): Reply {
 
 /** What calls need of their replica. */
 export interface CallOwner {
-  executed(execution: Execution, reply: Reply, state: Reply | undefined): void;
+  executed(execution: UnbatchedWrite, reply: Reply, state: Reply | undefined): void;
   wasRead(reading: Reading, reply: Reply): void;
   /** Called when the server has answered all effects. `reply` is the last reply. */
   applied(isRefused: boolean, reply: Reply, applying: Applying): void;
@@ -34,7 +34,7 @@ export interface CallOwner {
 }
 
 /** A write that isn't batched: a transaction, a command that may have to wait, or one whose effects need a query. */
-export class Execution implements ReplySink {
+export class UnbatchedWrite implements ReplySink {
   /** The command's reply, held until the reply to the state query arrives. */
   #reply: Reply | undefined;
   #hasFailed = false;

@@ -32,7 +32,7 @@ import { SequentialReplica } from "../../../core/effects/sequential_replica.ts";
 import { noSink, Reply, ReplyKind, type ReplySink } from "../../../core/pipeline/reply.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import { NO_TOUCH } from "../../../core/pipeline/session.ts";
-import { Applying, type CallOwner, Execution, Reading, sinkOf } from "./datastore_calls.ts";
+import { Applying, type CallOwner, Reading, sinkOf, UnbatchedWrite } from "./datastore_calls.ts";
 import type { Memory } from "../../../core/reports/capacity.ts";
 import { sendBefore } from "./deadlines.ts";
 import { type ExpiringKeys, LoggedWithValues } from "./expiring_keys.ts";
@@ -262,12 +262,12 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     write: Request,
     now: number,
     { kind, deadline }: ClientCommand,
-    query: Execution["query"],
+    query: UnbatchedWrite["query"],
     task: ExecuteTask,
   ): void {
     const { link, effects, protocol, transactions } = this.parts;
     if (write.end - write.start > LARGE_BYTES) task = new SlowCall(link, task);
-    const execution = new Execution(this, write.copy(), now, kind, query, task);
+    const execution = new UnbatchedWrite(this, write.copy(), now, kind, query, task);
     // The server must not block: the primary tracks blocked requests itself.
     const sent = write.command.byPrimary === "block" ? protocol.blocking!.copy(write) : write;
     this.sendBefore(deadline, () => this.#send(typeof query === "object" ? query.sent : sent, execution));
@@ -335,7 +335,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
   }
 
   /** Handles the replies to an unbatched write and to its state query. */
-  executed({ write, now, kind, query, task }: Execution, reply: Reply, state: Reply | undefined): void {
+  executed({ write, now, kind, query, task }: UnbatchedWrite, reply: Reply, state: Reply | undefined): void {
     const { effects, protocol } = this.parts;
     if (this.refuses(reply)) return this.failed(task);
     if (state !== undefined && this.#isUnanswered(state)) {

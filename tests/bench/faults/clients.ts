@@ -1,5 +1,5 @@
 /** The clients of the benchmark. */
-import type { Attempt } from "../../../conf/cli/torture/availability.ts";
+import type { TimedRequest } from "../../../conf/cli/torture/availability.ts";
 import { type Args, RespClient } from "../../support/resp_client.ts";
 import type { RespReply } from "../../support/resp_value.ts";
 
@@ -46,7 +46,7 @@ export async function fetchJson<T>(url: string, body?: object, headers: HeadersI
 
 /** An open-loop load: it sends at a fixed rate, whatever the replies do. */
 export class Load implements Disposable {
-  readonly attempts: Attempt[] = [];
+  readonly attempts: TimedRequest[] = [];
   readonly #timer: ReturnType<typeof setInterval>;
 
   constructor(perSecond: number, send: (index: number) => Promise<unknown>) {

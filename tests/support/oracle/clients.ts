@@ -2,7 +2,7 @@
 import { assert } from "@std/assert";
 import type { Choose } from "../../../conf/cli/torture/oracle/generators/choose.ts";
 import type { Mix } from "../../../conf/cli/torture/oracle/requests.ts";
-import { Session, type SessionKind } from "../../../conf/cli/torture/oracle/session.ts";
+import { OracleSession, type SessionKind } from "../../../conf/cli/torture/oracle/session.ts";
 import { RespClient } from "../resp_client.ts";
 import type { SimCluster } from "../sim_cluster.ts";
 import type { Messages } from "./messages.ts";
@@ -10,7 +10,7 @@ import type { Messages } from "./messages.ts";
 const RUNNING_MAX = 30;
 
 export class Clients {
-  readonly sessions: Session[] = [];
+  readonly sessions: OracleSession[] = [];
   #running = 0;
 
   constructor(readonly cluster: SimCluster, readonly choose: Choose, readonly messages: Messages, readonly mix: Mix) {}
@@ -25,7 +25,7 @@ export class Clients {
     this.messages.begin(nodes);
     for (let i = 0; i < count && this.#running < RUNNING_MAX; i++) {
       const client = await this.#connect(choose.of(nodes));
-      const session = new Session(String(sessions.length), choose, mix, cluster.clock, kind);
+      const session = new OracleSession(String(sessions.length), choose, mix, cluster.clock, kind);
       sessions.push(session);
       this.#running++;
       void session.run(client).finally(() => {

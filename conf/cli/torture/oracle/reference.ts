@@ -8,7 +8,7 @@ import { type Commands, LOAD_SCRIPTS } from "./commands.ts";
 import type { Args, RespClient } from "./resp_client.ts";
 import { parseReply, type RespValue } from "./resp_value.ts";
 
-export interface Step {
+export interface TimedCommand {
   readonly command: Args;
   /** Unix time. */
   readonly wallMs: number;
@@ -16,7 +16,7 @@ export interface Step {
 
 export interface Reference {
   /** Deletes all keys, runs the steps, and returns their replies. Calls must not overlap. */
-  replay(steps: readonly Step[]): Iterable<RespValue> | Promise<Iterable<RespValue>>;
+  replay(steps: readonly TimedCommand[]): Iterable<RespValue> | Promise<Iterable<RespValue>>;
   /** The current Unix time, if the steps run at that time instead of their own. */
   wall?(): number;
 }
@@ -43,7 +43,7 @@ export class EngineReference implements Reference, Disposable {
     for (const command of LOAD_SCRIPTS) this.#execute(command);
   }
 
-  *replay(steps: readonly Step[]): Iterable<RespValue> {
+  *replay(steps: readonly TimedCommand[]): Iterable<RespValue> {
     this.#execute(["FLUSHALL"]);
     for (const { command, wallMs } of steps) {
       this.#wallMs = wallMs;

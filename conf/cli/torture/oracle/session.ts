@@ -54,7 +54,7 @@ const readOfType: Readonly<Record<string, (key: Uint8Array) => Args>> = {
 /** `mixed` sends random pipelines. Each other kind sends one, built by the `Requests` method of that name. */
 export type SessionKind = "mixed" | "write" | "appends" | "bulk";
 
-export class Session implements History {
+export class OracleSession implements History {
   readonly exchanges: Exchange[] = [];
   readonly expiresAt: number | undefined;
   readonly #clock: Pick<Clock, "wall">;

@@ -24,7 +24,7 @@ export function pauseMsOf(engine: Engine | undefined): number {
 
 type Owns = (key: Uint8Array, database: number) => boolean;
 
-export class Attempt {
+export class ScriptAttempt {
   /** `foreign`: a try has met `cause`. `slow`: the short limit has passed. */
   state: "idle" | "running" | "foreign" | "slow" = "idle";
   /** A key, or the name of a command. */

@@ -22,7 +22,7 @@ const HASH_LENGTH = 40;
 const COMPARED_BYTES_MAX = 2048;
 const noScript = "NOSCRIPT No matching script. Please use EVAL.";
 
-export class Scripts {
+export class EvalScripts {
   readonly #engine: Engine;
   readonly #runner: ScriptRunner;
   /** The scripts by their SHA-1. */

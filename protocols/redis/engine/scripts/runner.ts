@@ -32,7 +32,7 @@ const COLLECTION_PERIOD = 50;
 const DENIALS_MAX = 128;
 const needsMemory = "OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'";
 
-export interface Execution {
+export interface ScriptInvocation {
   /** The name in errors: the SHA-1 of a script, or the name of a function. */
   readonly name: string;
   /** The number of keys among the arguments of the command. The values follow them. */
@@ -122,7 +122,7 @@ export class ScriptRunner {
    * Calls a function, and replies with its result. `hasGlobals`: it gets KEYS and ARGV as global variables, as scripts
    * do; otherwise as its two arguments.
    */
-  run(reference: number, call: Call, execution: Execution, hasGlobals: boolean): void {
+  run(reference: number, call: Call, execution: ScriptInvocation, hasGlobals: boolean): void {
     const { name, keyCount, isReadOnly, flags } = execution;
     this.#allowsFullMemory = flags?.has("allow-oom") === true;
     if (flags !== undefined && !this.#allowsFullMemory && !isReadOnly && this.host.isMemoryFull()) {

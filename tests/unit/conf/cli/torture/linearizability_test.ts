@@ -4,14 +4,19 @@ import {
   isLinearizable,
   type Operation,
   PRESENT,
-  type Step,
+  type ReadsAndWrites,
   type Value,
 } from "../../../../../conf/cli/torture/linearizability.ts";
 import { type Random, SeededRandom } from "../../../../../core/system/random.ts";
 
 const UNKNOWN = Infinity;
 
-function at(startMs: number, endMs: number, reads: Step["reads"], writes: Step["writes"] = {}): Operation {
+function at(
+  startMs: number,
+  endMs: number,
+  reads: ReadsAndWrites["reads"],
+  writes: ReadsAndWrites["writes"] = {},
+): Operation {
   return { startMs, endMs, reads, writes };
 }
 const set = (startMs: number, endMs: number, x: Value) => at(startMs, endMs, {}, { x });
@@ -44,7 +49,7 @@ Deno.test("isLinearizable() judges registers, locks and transactions", () => {
 });
 
 /** The definition: tries every order of the acknowledged operations and of any of the others. */
-function bruteForce(rest: readonly Operation[], values: Step["writes"] = {}): boolean {
+function bruteForce(rest: readonly Operation[], values: ReadsAndWrites["writes"] = {}): boolean {
   return rest.every(({ endMs }) => endMs === UNKNOWN) ||
     rest.some((next, i) =>
       rest.every(({ endMs }) => endMs >= next.startMs) &&
