@@ -7,7 +7,7 @@
  * So the rules stay with the request in transactions, relays and retries, and the node that runs it needn't know the
  * user. A server or an earlier release doesn't know such a command, and runs nothing. Clients can't send it.
  *
- * Code that rewrites a script's command must keep the caller (`renamed`), or apply it (`ScriptGuard.withPrelude`).
+ * Code that rewrites a script's command must keep the caller (`renamed`), or apply it (`ScriptPermissions.withPrelude`).
  */
 import { concatBytes, encode } from "../../core/lib/bytes.ts";
 import type { Request } from "../../core/pipeline/request.ts";

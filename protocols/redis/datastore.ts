@@ -34,9 +34,9 @@ export function createRedis(): NodeProtocol {
     protocol,
     forEngine(engine, parts) {
       embedded = engine;
-      protocol.guard.libraries = () => engine.libraries.codes();
+      protocol.scriptPermissions.libraries = () => engine.libraries.codes();
       const executor: RedisExecutor = new RedisExecutor(engine, protocol, parts.logger);
-      executor.onCaughtDenial = (denial) => protocol.guard.noteCaught(denial, engine.clock.now());
+      executor.onCaughtDenial = (denial) => protocol.scriptPermissions.noteCaught(denial, engine.clock.now());
       executor.snapshots = new Snapshots(snapshotCommand, () => new EngineSnapshot(engine, executor), parts);
       protocol.feeds = new Feeds(new EngineChanges(engine, executor, table), parts);
       return { executor, replication: (host) => new EmbeddedLogDatastore({ ...host, effects }) };

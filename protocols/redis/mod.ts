@@ -21,7 +21,7 @@ import type { Replica } from "../../core/contracts/replica.ts";
 import { NO_TOUCH, type Session } from "../../core/pipeline/session.ts";
 import type { SpanningCodec } from "../../core/contracts/spanning.ts";
 import type { UserDirectory } from "../../core/contracts/users.ts";
-import { ScriptGuard } from "./acl/script_guard.ts";
+import { ScriptPermissions } from "./acl/script_permissions.ts";
 import { Users } from "./acl/users.ts";
 import { answer } from "./answers/answer.ts";
 import { explainScriptError } from "./answers/denials.ts";
@@ -118,9 +118,9 @@ export class RedisProtocol implements Protocol {
   };
   readonly expiry = new RedisExpiry(this.table);
   readonly effects = new LoggedEffects(this.table);
-  readonly guard = new ScriptGuard(this.table, this.effects.scripts);
+  readonly scriptPermissions = new ScriptPermissions(this.table, this.effects.scripts);
   /** The permissions of connections from other nodes, on which no user logs in. */
-  readonly #unrestricted = new Users(this.table, this.guard);
+  readonly #unrestricted = new Users(this.table, this.scriptPermissions);
   readonly blocking = blockingCodec(this.table);
   /** Set for the protocol of a node (datastore.ts). */
   spanning: SpanningCodec | undefined;
@@ -139,7 +139,7 @@ export class RedisProtocol implements Protocol {
   readonly gate = gateCodec(this.table, secretArgs, this.effects.scripts);
   readonly copies = copyCodec(this.table, portablePayload);
   readonly lateEffects = new LateEffects(this.table);
-  readonly server = serverCodec(this.table, this.guard);
+  readonly server = serverCodec(this.table, this.scriptPermissions);
   readonly split: SplitCodec = {
     writePart,
     mergesByKey: false,
@@ -157,7 +157,7 @@ export class RedisProtocol implements Protocol {
   };
   readonly users = {
     createDirectory: (password) => {
-      const users = new Users(this.table, this.guard);
+      const users = new Users(this.table, this.scriptPermissions);
       users.setPassword(password);
       return users;
     },
@@ -210,7 +210,7 @@ export class RedisProtocol implements Protocol {
     else if (request.command.name === "eval") this.effects.scripts.learn(request, 1);
     return user.isUnrestricted || request.command.scripts !== "run"
       ? request
-      : this.guard.restricted(request, user, node);
+      : this.scriptPermissions.restricted(request, user, node);
   }
   #mayPublish(request: Request): boolean {
     if (request.command.access !== Access.Write) return false;

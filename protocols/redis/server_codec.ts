@@ -3,7 +3,7 @@ import { concatBytes, decode } from "../../core/lib/bytes.ts";
 import type { Credentials, Handshake, ServerCodec } from "../../core/contracts/protocol.ts";
 import { type Reply, ReplyKind } from "../../core/pipeline/reply.ts";
 import { NO_TOUCH } from "../../core/pipeline/session.ts";
-import type { ScriptGuard } from "./acl/script_guard.ts";
+import type { ScriptPermissions } from "./acl/script_permissions.ts";
 import type { CommandTable } from "./commands/command_table.ts";
 import { readCommands } from "./commands/datastore_commands.ts";
 import { baseVersion, readVersion } from "./datastore_version.ts";
@@ -12,7 +12,7 @@ import { buildRequest, commandOf } from "./wire/build_request.ts";
 import { isResp3, ReplyFormat } from "./wire/encode.ts";
 import type { DataUsage } from "../../core/reports/capacity.ts";
 
-export function serverCodec(table: CommandTable, guard: ScriptGuard): ServerCodec {
+export function serverCodec(table: CommandTable, scriptPermissions: ScriptPermissions): ServerCodec {
   const query = (...words: string[]) => buildRequest(table.passedOn, ...words);
   return {
     handshake,
@@ -24,7 +24,7 @@ export function serverCodec(table: CommandTable, guard: ScriptGuard): ServerCode
         learn: (reply) => reply.kind === ReplyKind.Error || table.learn(readCommands(reply)),
       },
       { request: query("INFO", "server"), learn: (reply) => table.version = readVersion(reply) ?? baseVersion },
-      { request: query("FUNCTION", "LIST", "WITHCODE"), learn: (reply) => guard.learnLibraries(reply) },
+      { request: query("FUNCTION", "LIST", "WITHCODE"), learn: (reply) => scriptPermissions.learnLibraries(reply) },
     ],
     settingsCommand: table.configSet,
     usage: { query: () => query("INFO"), read: readUsage },

@@ -381,7 +381,10 @@ testWith(["redis-server"], "a comment or a restricted user doesn't change how a 
   const users = protocol.users.createDirectory(undefined);
   users.set("app", ["~*", "+@all", "-flushall"]);
   const code = "-- safe under load\nreturn redis.call('RPUSH', KEYS[1], #redis.sha1hex(''))";
-  const guarded = protocol.guard.guarded(resolvedRequest(protocol.table, ["EVAL", code, "0"]), users.find("app")!);
+  const guarded = protocol.scriptPermissions.wrapped(
+    resolvedRequest(protocol.table, ["EVAL", code, "0"]),
+    users.find("app")!,
+  );
   await withReplicas(async ({ run }) => {
     for (const text of [code, guarded.arg(1)]) assertEquals((await run("EVAL", text, 1, "jobs"))[1], ["RPUSH jobs 40"]);
   });

@@ -1,6 +1,6 @@
 /** Redis requests for tests of the parsers. */
 import fc from "./properties.ts";
-import { ScriptGuard } from "../../protocols/redis/acl/script_guard.ts";
+import { ScriptPermissions } from "../../protocols/redis/acl/script_permissions.ts";
 import { Users } from "../../protocols/redis/acl/users.ts";
 import { Scripts } from "../../protocols/redis/effects/scripts.ts";
 import { RedisRequestParser } from "../../protocols/redis/wire/request_parser.ts";
@@ -16,7 +16,7 @@ const transactions = new TransactionPool(table);
 /** The state of a new client. */
 export function newSession(
   authenticated: boolean,
-  users: Users = new Users(table, new ScriptGuard(table, new Scripts(table))),
+  users: Users = new Users(table, new ScriptPermissions(table, new Scripts(table))),
 ): RedisSession {
   return new RedisSession(authenticated, transactions, users.default);
 }

@@ -6,7 +6,7 @@ import { KeyAccesses } from "./key_accesses.ts";
 import type { AclLog } from "./log.ts";
 import { problems } from "./problems.ts";
 import { joinSelectors, wordsOf } from "./rule_words.ts";
-import type { ScriptGuard } from "./script_guard.ts";
+import type { ScriptPermissions } from "./script_permissions.ts";
 import { User, type UserContext } from "./user.ts";
 
 export const DEFAULT = "default";
@@ -20,14 +20,14 @@ export function usersOf({ auth }: { readonly auth: { readonly users: UserDirecto
 
 export class Users implements UserDirectory {
   readonly log: AclLog;
-  readonly guard: ScriptGuard;
+  readonly scriptPermissions: ScriptPermissions;
   readonly #context: UserContext;
   readonly #users = new Map<string, User>();
   #password: string | undefined;
 
-  constructor(table: CommandTable, guard: ScriptGuard) {
-    this.guard = guard;
-    this.log = guard.log;
+  constructor(table: CommandTable, scriptPermissions: ScriptPermissions) {
+    this.scriptPermissions = scriptPermissions;
+    this.log = scriptPermissions.log;
     this.#context = { table, keys: new KeyAccesses(), allowsChannels: false };
     this.#users.set(DEFAULT, this.#createDefault());
   }

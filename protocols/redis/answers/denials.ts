@@ -76,11 +76,11 @@ export function denyQueued(request: Request, client: ClientView, node: NodeView)
 
 /** Rewrites the error of a restricted user's script for the client. Adds an ACL LOG entry if a command was denied. */
 export function explainScriptError(error: Reply, client: ClientView, node: NodeView, table: CommandTable): Reply {
-  const { guard } = usersOf(node);
+  const { scriptPermissions } = usersOf(node);
   const { user } = client.session as RedisSession;
   const text = takeMarker(
     decodeLatin1(error.bytes, error.start, error.end),
     (reason, object) => note(reason, object, user.name, { request: new Request(table.unknown), client, node }, "lua"),
   );
-  return Reply.of(encodeLatin1(guard.explain(text)), error.kind);
+  return Reply.of(encodeLatin1(scriptPermissions.explain(text)), error.kind);
 }

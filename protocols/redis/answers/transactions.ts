@@ -108,7 +108,7 @@ function recheck(
     else {
       let request = standalone(part, client.id);
       if (command.scripts === "run" && !user.isUnrestricted) {
-        request = usersOf(node).guard.restricted(request, user, node);
+        request = usersOf(node).scriptPermissions.restricted(request, user, node);
         checked.hasRestrictedScripts = true;
       }
       checked.add(request, queued.selected.get(i), command);

@@ -9,7 +9,7 @@ import { decode, decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import type { KeyTags, PeerQuery, ScriptContext } from "../../../core/contracts/spanning.ts";
-import { type ScriptGuard, UNKNOWN_HASH } from "../acl/script_guard.ts";
+import { type ScriptPermissions, UNKNOWN_HASH } from "../acl/script_permissions.ts";
 import { renamed } from "../caller_codec.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { hasValidKeys, type Script, type Scripts } from "../effects/scripts.ts";
@@ -41,7 +41,7 @@ const GUARDS_MAX = 256;
 export class KnownScripts {
   readonly #table: CommandTable;
   readonly #scripts: Scripts;
-  readonly #guard: ScriptGuard;
+  readonly #permissions: ScriptPermissions;
   #loads = new WeakMap<Script, { readonly at: number; isDone: boolean }>();
   /** The guards by the hashes of their scripts, and the first script of each. */
   readonly #guards = new Map<string, Script>();
@@ -49,15 +49,15 @@ export class KnownScripts {
   /** Scripts of which the log has said that they can make private copies. */
   readonly #reported = new WeakSet<Script>();
 
-  constructor(table: CommandTable, scripts: Scripts, guard: ScriptGuard) {
+  constructor(table: CommandTable, scripts: Scripts, permissions: ScriptPermissions) {
     this.#table = table;
     this.#scripts = scripts;
-    this.#guard = guard;
+    this.#permissions = permissions;
   }
 
   /** The script or library that a command runs, if this node knows it. */
   find(command: Request): Script | undefined {
-    return this.#guard.find(command);
+    return this.#permissions.find(command);
   }
   /** Takes the libraries that a function needs, from FUNCTION DUMP. Its next call may then need no transaction. */
   learnLibraries(command: Request, dump: Uint8Array): void {
@@ -166,7 +166,7 @@ export class KnownScripts {
     context: ScriptContext,
     mayUseHash: boolean,
   ): Request {
-    commands = commands.map((command) => this.#guard.withPrelude(command));
+    commands = commands.map((command) => this.#permissions.withPrelude(command));
     const calls = new Map(commands.filter(({ command }) => command.scripts).map((call) => [call, this.find(call)!]));
     const scripts = [...new Set(calls.values())].sort((a, b) => a.hash < b.hash ? -1 : 1);
     const guard = this.#guardOf(scripts);

@@ -40,7 +40,7 @@ export function spanningCodec(
     scratch = { engine: new Scratch(own, table, context), generation: table.generation, version: table.version };
     return scratch.engine;
   };
-  const scripts = new KnownScripts(table, effects.scripts, protocol.guard);
+  const scripts = new KnownScripts(table, effects.scripts, protocol.scriptPermissions);
   const part = new Request(table.unknown);
   return {
     forAnyOwner: (request, session, context) => scripts.forAnyOwner(request, session as RedisSession, context),
@@ -86,7 +86,7 @@ export function spanningCodec(
         scripts,
         context,
         limitMs: limitMs(),
-        onCaughtDenial: (denial) => protocol.guard.noteCaught(denial, context.clock.now()),
+        onCaughtDenial: (denial) => protocol.scriptPermissions.noteCaught(denial, context.clock.now()),
         runOnCopies: (work, ms) => scratchFor(context).run(work, ms, protocol.allowsDeniedCommands),
       }),
     splitProgramOf,

@@ -1,7 +1,7 @@
 /**
  * Scripts and functions run with their caller's permissions. The embedded engine checks those itself, and gets them
- * with the request (caller_codec.ts). A server knows only the node's user, so it gets the script with a prelude, the
- * guard, that checks each command (guard_runtime.ts). There, EVALSHA and FCALL become EVAL: the node remembers the
+ * with the request (caller_codec.ts). A server knows only the node's user, so it gets the script with a prelude
+ * that checks each command (prelude_runtime.ts). There, EVALSHA and FCALL become EVAL: the node remembers the
  * source code from SCRIPT LOAD and FUNCTION LOAD.
  */
 import { ByteWriter, concatBytes, encode, encodeLatin1 } from "../../../core/lib/bytes.ts";
@@ -17,7 +17,7 @@ import type { NodeView } from "../../../core/reports/node_view.ts";
 import { Callers } from "./callers.ts";
 import { AclLog, unknownClient } from "./log.ts";
 import { denialText, reasons, type ScriptDenial } from "./script_denials.ts";
-import { GUARD } from "./guard_runtime.ts";
+import { PRELUDE } from "./prelude_runtime.ts";
 import { isFullyDescribed } from "./key_accesses.ts";
 import { luaPattern, luaText } from "../lua/literals.ts";
 import type { Selector } from "./selector.ts";
@@ -31,21 +31,21 @@ const UNKNOWN_FUNCTION =
 const APPLY_FLAGS = "for _,flag in ipairs(flags) do if string.lower(flag)=='no-writes' then forbid_writes() end end";
 
 /** The prelude for a user's scripts. It is cached until the user's permissions change. */
-interface Guard {
+interface Prelude {
   readonly code: Uint8Array;
   readonly generation: number;
-  /** The hashes of the guarded forms of each script or library, by the name of the function, if any. */
+  /** The hashes of the wrapped forms of each script or library, by the name of the function, if any. */
   readonly hashes: WeakMap<Script, Map<string | undefined, string>>;
 }
 
-export class ScriptGuard {
+export class ScriptPermissions {
   readonly log = new AclLog();
   readonly #callers: Callers;
   readonly #table: CommandTable;
   readonly #scripts: Scripts;
-  /** The guards by `User.selectors`. */
-  readonly #guards = new WeakMap<readonly Selector[], Guard>();
-  /** What the errors of a guarded script should name: the hash of the original, or a function. */
+  /** The preludes by `User.selectors`. */
+  readonly #preludes = new WeakMap<readonly Selector[], Prelude>();
+  /** What the errors of a wrapped script should name: the hash of the original, or a function. */
   readonly #origins = new WeakMap<Script, { readonly hash: string; readonly name: string | undefined }>();
 
   /** Returns the function libraries of the embedded engine, including their shebang lines. */
@@ -80,15 +80,15 @@ export class ScriptGuard {
 
   /** Returns a request that runs a script with a restricted user's permissions, valid until the next call. */
   restricted(request: Request, user: User, node: Pick<NodeView, "ring">): Request {
-    return node.ring.enginesCheckUsers ? this.#callers.attach(request, user) : this.guarded(request, user);
+    return node.ring.enginesCheckUsers ? this.#callers.attach(request, user) : this.wrapped(request, user);
   }
-  /** Replaces a request's caller, if it has one, with the guard. */
+  /** Replaces a request's caller, if it has one, with the prelude. */
   withPrelude(request: Request): Request {
     const caller = this.#callers.of(request);
-    return caller === undefined ? request : this.guarded(request, caller);
+    return caller === undefined ? request : this.wrapped(request, caller);
   }
-  /** Rewrites a restricted user's EVAL, EVALSHA, FCALL or read-only variant so that it runs with the guard. */
-  guarded(request: Request, user: User): Request {
+  /** Rewrites a restricted user's EVAL, EVALSHA, FCALL or read-only variant so that it runs with the prelude. */
+  wrapped(request: Request, user: User): Request {
     const { name } = request.command;
     const isReadOnly = name.endsWith("_ro");
     const args = Array.from({ length: request.argCount - 2 }, (_, i) => request.arg(i + 2));
@@ -97,15 +97,15 @@ export class ScriptGuard {
       writeRequest([row.name.toUpperCase(), code, ...args], new Request(row), new ByteWriter());
     const called = name.startsWith("fcall") ? functionNameOf(request) : undefined;
     const script = this.find(request);
-    const guarded = script !== undefined
+    const wrapped = script !== undefined
       ? build(this.#wrap(script, called, user).text)
       : called === undefined
       ? build(UNKNOWN_HASH, request.command)
       : build(UNKNOWN_FUNCTION);
-    guarded.copyOrigin(request);
-    guarded.quiet = request.quiet;
-    guarded.keyArg = guarded.command === command ? 0 : request.keyArg;
-    return guarded;
+    wrapped.copyOrigin(request);
+    wrapped.quiet = request.quiet;
+    wrapped.keyArg = wrapped.command === command ? 0 : request.keyArg;
+    return wrapped;
   }
   /** The script or library that a request runs, if this node knows it. */
   find(request: Request): Script | undefined {
@@ -117,9 +117,9 @@ export class ScriptGuard {
     }
     return this.#scripts.findFunction(request);
   }
-  /** Returns the guarded form of a script, or of the function `name` of a library. */
+  /** Returns the wrapped form of a script, or of the function `name` of a library. */
   #wrap(original: Script, name: string | undefined, user: User): Script {
-    const { code, hashes } = this.#guardOf(user);
+    const { code, hashes } = this.#preludeOf(user);
     let script = this.#scripts.get(hashes.get(original)?.get(name) ?? "");
     if (script !== undefined && this.#origins.has(script)) return script;
     const { facts, hash } = original;
@@ -128,20 +128,20 @@ export class ScriptGuard {
       : functionScript(original.text, name, facts.functions.get(name), APPLY_FLAGS);
     const start = startOfCode(text);
     script = this.#scripts.add(concatBytes(text.subarray(0, start), code, text.subarray(start)));
-    // The guard calls no commands of its own, which its text doesn't show.
+    // The prelude calls no commands of its own, which its text doesn't show.
     script.facts = { ...facts, listsLibrary: true, isGuard: false };
     this.#origins.set(script, { hash, name });
     hashes.set(original, (hashes.get(original) ?? new Map()).set(name, script.hash));
     return script;
   }
-  #guardOf({ name, selectors }: User): Guard {
+  #preludeOf({ name, selectors }: User): Prelude {
     const { generation } = this.#table;
-    let guard = this.#guards.get(selectors);
-    if (guard?.generation !== generation) {
-      guard = { code: this.#write(name, selectors), generation, hashes: new WeakMap() };
-      this.#guards.set(selectors, guard);
+    let prelude = this.#preludes.get(selectors);
+    if (prelude?.generation !== generation) {
+      prelude = { code: this.#write(name, selectors), generation, hashes: new WeakMap() };
+      this.#preludes.set(selectors, prelude);
     }
-    return guard;
+    return prelude;
   }
 
   #write(username: string, selectors: readonly Selector[]): Uint8Array {
@@ -154,10 +154,10 @@ export class ScriptGuard {
       REASONS: `{${errors.map((parts) => `{${parts.map((part) => luaText(encode(part)))}}`)}}`,
       SELECTORS: `{${selectors.map((selector) => writeSelector(selector, rows)).join(",")}}`,
     };
-    return encode(GUARD.replace(/\b(?:SPECS|REASONS|SELECTORS)\b/g, (name) => parts[name]!));
+    return encode(PRELUDE.replace(/\b(?:SPECS|REASONS|SELECTORS)\b/g, (name) => parts[name]!));
   }
 
-  /** Makes the error of a guarded script name the script or function that the client has called. */
+  /** Makes the error of a wrapped script name the script or function that the client has called. */
   explain(text: string): string {
     const script = this.#scripts.get(text.match(/\b[0-9a-f]{40}\b/g)?.at(-1) ?? "");
     const origin = script && this.#origins.get(script);

@@ -5,7 +5,7 @@
  * The script can't reach the original library: the names that lead to it, such as `_G`, are shadowed by local
  * variables, and all of the script's code is in their scope.
  *
- * script_guard.ts fills in these placeholders:
+ * script_permissions.ts fills in these placeholders:
  *
  *     SPECS        the functions that find the keys of commands (lua/key_specs.ts)
  *     REASONS      the error for each reason of a denial, in parts that its object joins
@@ -14,7 +14,7 @@
  * After `forbid_writes()`, the script can only read.
  */
 
-export const GUARD = String.raw`
+export const PRELUDE = String.raw`
 local redis,server,forbid_writes,_G,load,loadstring,getfenv,setfenv=(function(redis)
   local find,lower,upper,format,gsub,byte=string.find,string.lower,string.upper,string.format,string.gsub,string.byte
   local type,unpack,ipairs,select,tonumber=type,unpack,ipairs,select,tonumber
