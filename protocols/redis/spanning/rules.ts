@@ -74,7 +74,7 @@ const msetnx: Rule = {
 
 /** The command that counts the elements which a blocking pop or move waits for. */
 export function counterOf({ command }: Request): string {
-  return command.name.includes("z") ? "ZCARD" : "LLEN";
+  return (command as RedisCommand).metadata.categories.includes("sortedset") ? "ZCARD" : "LLEN";
 }
 
 /** BLPOP, LMPOP and the like run with the first key that exists. The datastore checks their other arguments. */
