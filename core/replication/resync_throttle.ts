@@ -2,6 +2,7 @@
  * Limits the rate at which a node sends keys in resyncs, so that they don't slow down its clients. The limit is
  * `copy_rate`. It is halved repeatedly while client latency is elevated, and doubled again when latency recovers.
  */
+import { Pacer } from "../lib/pacer.ts";
 
 /** The default of `copy_rate`, bytes per second. */
 const RATE = 32 * 2 ** 20;
@@ -37,7 +38,7 @@ export class ResyncThrottle {
   rateMax: number;
   /** The fraction of `rateMax` that is currently allowed. */
   #share = 1;
-  #freeAt = 0;
+  #pacer = new Pacer(READ_MS_MAX);
   #sentAt = -Infinity;
   /** The baseline: client latency while no resync was running. */
   #usualUs = 0;
@@ -56,14 +57,13 @@ export class ResyncThrottle {
   /** Stops throttling, so that resyncs finish as fast as possible. */
   removeLimit(): void {
     this.rateMax = Infinity;
-    this.#freeAt = 0;
+    this.#pacer = new Pacer(READ_MS_MAX);
   }
   /** Records that `bytes` were sent, and returns how many ms to wait before sending more. */
   delayAfter(bytes: number, now: number): number {
     this.#sentAt = now;
     this.#bytes += bytes;
-    this.#freeAt = Math.max(this.#freeAt, now - READ_MS_MAX) + 1000 * bytes / this.rate;
-    return Math.max(0, this.#freeAt - now);
+    return this.#pacer.charge(bytes, this.rate, now);
   }
   /** Adjusts the rate. Call it every few seconds with the clients' latency, or undefined if there are no clients. */
   adapt(latencyUs: number | undefined, now: number): void {

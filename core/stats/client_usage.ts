@@ -4,6 +4,7 @@
  */
 import type { Session } from "../pipeline/session.ts";
 import type { Clock } from "../system/clock.ts";
+import { Pacer } from "../lib/pacer.ts";
 
 /** Clients beyond this number are counted together, as `OTHERS`. */
 export const CLIENTS_MAX = 100;
@@ -51,8 +52,7 @@ export class ClientUsage {
   /** The clients by name, least recently active first. */
   readonly #clients = new Map<string, { readonly usage: ClientUsageJson; activeAt: number }>();
   readonly #others = noUsage(OTHERS);
-  /** For each client, the time up to which its requests have used its rate. */
-  readonly #usedUntil = new Map<string, number>();
+  readonly #pacers = new Map<string, Pacer>();
   #ratesMax = RATES_MIN;
 
   constructor(clock: Pick<Clock, "now">) {
@@ -103,12 +103,13 @@ export class ClientUsage {
   waitMs(connection: Pick<CountedConnection, "session" | "remote">): number {
     const now = this.#clock.now();
     const name = this.#nameOf(connection);
-    const until = Math.max(this.#usedUntil.get(name) ?? -Infinity, now - BURST_MS) + 1000 / this.rateLimit;
-    if (until > now) return Math.ceil(until - now);
-    this.#usedUntil.set(name, until);
-    if (this.#usedUntil.size > this.#ratesMax) {
-      for (const [other, time] of this.#usedUntil) if (time <= now - BURST_MS) this.#usedUntil.delete(other);
-      this.#ratesMax = Math.max(RATES_MIN, 2 * this.#usedUntil.size);
+    const pacer = this.#pacers.get(name) ?? new Pacer(BURST_MS, -Infinity);
+    const ms = pacer.admit(1, this.rateLimit, now);
+    if (ms > 0) return Math.ceil(ms);
+    this.#pacers.set(name, pacer);
+    if (this.#pacers.size > this.#ratesMax) {
+      for (const [other, itsPacer] of this.#pacers) if (itsPacer.isIdle(now)) this.#pacers.delete(other);
+      this.#ratesMax = Math.max(RATES_MIN, 2 * this.#pacers.size);
     }
     return 0;
   }

@@ -23,6 +23,7 @@ import {
 } from "../reports/verify_report.ts";
 import { areEqual, type ClusterCopies, type Copy, CopyError } from "./cluster_copies.ts";
 import type { Repair } from "./repair.ts";
+import { Pacer } from "../lib/pacer.ts";
 
 const PAGE_KEYS = 1024;
 const REQUEST_KEYS = 64;
@@ -80,8 +81,7 @@ export class Verification {
   readonly #orphans = new Map<number, OrphanedKeys>();
   readonly #examples: DifferentKey[] = [];
   readonly #suspects: Suspect[] = [];
-  /** The rate limiter's clock: when the work so far would be finished at the configured rate. */
-  #paidUntil = 0;
+  readonly #pacer = new Pacer(0);
   /** Keys in the next request. It follows the sizes of the values that were read last. */
   #requestKeys = 1;
   readonly #pauses = new Set<() => void>();
@@ -158,9 +158,8 @@ export class Verification {
   };
   /** Charges `keys` to the rate limit, and sleeps if necessary. */
   async #pay(keys: number): Promise<void> {
-    const now = this.#parts.copies.clock.now();
-    this.#paidUntil = Math.max(now, this.#paidUntil) + 1000 * keys / this.#options.keysPerSecond;
-    if (this.#paidUntil - now >= 1) await this.#sleep(this.#paidUntil - now);
+    const ms = this.#pacer.charge(keys, this.#options.keysPerSecond, this.#parts.copies.clock.now());
+    if (ms >= 1) await this.#sleep(ms);
   }
 
   /** Queries a node, with retries. Returns undefined if it doesn't answer, and leaves it out from then on. */

@@ -4,6 +4,7 @@ import { amount, bytes, count, duration } from "./format.ts";
 import { printable } from "./text_table.ts";
 import { sleep } from "../../../core/system/clock.ts";
 import type { Progress as TransferProgress } from "../../../protocols/redis/transfer/progress.ts";
+import { Pacer } from "../../../core/lib/pacer.ts";
 
 const TERMINAL_INTERVAL_MS = 250;
 /** Without a terminal, each report is a line of its own. */
@@ -59,7 +60,7 @@ export class Progress implements TransferProgress, Disposable {
   readonly #isTerminal = Deno.stderr.isTerminal();
   readonly #timer = setInterval(() => this.#show(), this.#isTerminal ? TERMINAL_INTERVAL_MS : LOG_INTERVAL_MS);
   readonly #limit: Rate | undefined;
-  #freeAt = 0;
+  readonly #pacer = new Pacer(BURST_MS);
 
   constructor(limit?: Rate) {
     this.#limit = limit;
@@ -85,9 +86,8 @@ export class Progress implements TransferProgress, Disposable {
   async throttle(keys: number, bytes: number): Promise<void> {
     if (this.#limit === undefined) return;
     const { unit, perSecond } = this.#limit;
-    const now = performance.now();
-    this.#freeAt = Math.max(this.#freeAt, now - BURST_MS) + 1000 * (unit === "keys" ? keys : bytes) / perSecond;
-    if (this.#freeAt > now) await sleep(this.#freeAt - now);
+    const ms = this.#pacer.charge(unit === "keys" ? keys : bytes, perSecond, performance.now());
+    if (ms > 0) await sleep(ms);
   }
 
   readonly notice = notice;
