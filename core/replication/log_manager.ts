@@ -3,9 +3,7 @@
  * logs of the ranges that it affects, and each new log starts with the keys that the old ones left in the datastore. A
  * single rack has logs only while keys move, or while it has cross-shard requests.
  *
- * Terms used in this file:
- * - A log is *frozen* while the members decide on a ring change that would end it. It accepts no requests or entries.
- * - A *blocked* request is a command such as BLPOP that is waiting for a key to change.
+ * A *blocked* request is a command such as BLPOP that is waiting for a key to change.
  */
 import type { Consistency } from "../pipeline/consistency.ts";
 import type { ClientCommand } from "../effects/effect.ts";

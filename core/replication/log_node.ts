@@ -3,10 +3,7 @@
  * share its clock, peer links, limits and counters. `LogNode` is the interface to these, and running/log_host.ts
  * implements it.
  *
- * Terms used in this file:
- * - A `peer` is a number by which this process refers to a node. Other nodes use different numbers.
- * - An *effect* is a write in the deterministic form in which it is logged: a successful `SET k v NX` becomes
- *   `SET k v`.
+ * A `peer` is a number by which this process refers to a node. Other nodes use different numbers.
  */
 import type { Flushable } from "../system/clock.ts";
 import type { ClockOffsets } from "./clock_offsets.ts";

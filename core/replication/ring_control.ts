@@ -1,11 +1,6 @@
 /**
  * Lets the rest of the node query and request ring changes, such as a node joining or leaving. The change itself is
  * carried out by membership/reconfigurator.ts.
- *
- * Terms used in this file:
- * - The *desired* ring is the one that the seeds or gossip describe. It replaces the current ring once the members
- *   agree.
- * - A key *group* is a key prefix or a database whose keys an operator has put into one range with `keep-together`.
  */
 import type { AutomaticGroups } from "../contracts/automatic_groups.ts";
 import { type GroupRequest, isGranted } from "../contracts/key_groups.ts";

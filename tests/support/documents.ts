@@ -65,6 +65,7 @@ import clientsScripts from "../../docs/clients/scripts.md" with { type: "text" }
 import internalsTransactions from "../../docs/internals/transactions.md" with { type: "text" };
 import internalsBenchmarking from "../../docs/internals/benchmarking.md" with { type: "text" };
 import coreReadme from "../../core/README.md" with { type: "text" };
+import replicationReadme from "../../core/replication/README.md" with { type: "text" };
 import protocolsRedisReadme from "../../protocols/redis/README.md" with { type: "text" };
 import testsRedisSuiteReadme from "../redis_suite/README.md" with { type: "text" };
 
@@ -136,6 +137,7 @@ export const documents: Readonly<Record<string, string>> = {
   "docs/internals/transactions.md": internalsTransactions,
   "docs/internals/benchmarking.md": internalsBenchmarking,
   "core/README.md": coreReadme,
+  "core/replication/README.md": replicationReadme,
   "protocols/redis/README.md": protocolsRedisReadme,
   "tests/redis_suite/README.md": testsRedisSuiteReadme,
 };

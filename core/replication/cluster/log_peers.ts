@@ -1,12 +1,6 @@
 /**
  * Maintains the replication link to each peer, and remembers each peer's last announcement (its membership status).
  * Peers are identified by numbers that are local to this process.
- *
- * Terms used in this file:
- * - A node's *place* is its position in the ring: its datacenter, rack and tokens, regardless of its address.
- * - The *roster* records the id of each member's data, which tells the member from another node with the same tokens.
- * - A *candidate* is a node with a member's tokens but other data, such as an empty disk. It waits to replace the
- *   member.
  */
 import type { Standing } from "../../contracts/gossip_port.ts";
 import { memoized } from "../../lib/memoized.ts";

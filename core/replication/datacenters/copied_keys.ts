@@ -18,10 +18,7 @@
  * A value carries no modification time, so other changes can't be merged with it in timestamp order. A key that has
  * such changes is treated as a conflict, and settled afterwards (conflicted_keys.ts).
  *
- * Terms used in this file:
- * - A *placeholder* is a log entry without commands. It stands in for writes that are in the data but not in the log,
- *   for example because their entries were lost in a restart.
- * - A `version` (version vector) describes which entries a log has, by the last position of each primary's epoch.
+ * A `version` (version vector) describes which entries a log has, by the last position of each primary's epoch.
  */
 import { NO_BYTES } from "../../lib/bytes.ts";
 import { type Effect, type EntryId, type KeyName } from "../../effects/effect.ts";

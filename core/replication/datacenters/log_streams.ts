@@ -7,12 +7,6 @@
  *                     entries of a third    to send now   may still be discarded
  *                     datacenter, which
  *                     normally sends them
- *
- * Terms used in this file:
- * - An epoch (the term of one primary) is *full* if a majority elected the primary. Otherwise it is *degraded*, and
- *   serves only `dc_one`.
- * - A *placeholder* is a log entry without commands. It stands in for writes that are in the data but not in the log,
- *   for example because their entries were lost in a restart.
  */
 import type { EntryId } from "../../effects/effect.ts";
 import type { Entry, EntryHead } from "../../effects/log_entry.ts";

@@ -15,7 +15,7 @@
  * In the last case, the two datacenters now have the elements in different orders. This file only detects that.
  * conflicted_keys.ts then *settles* the key: one datacenter sends its value, a *snapshot*, and the others adopt it.
  *
- * Terms used in this file:
+ * Terms beyond those of core/replication/README.md:
  * - The *effects* of a log entry are the deterministic commands that describe what a write did in its own datacenter.
  *   Its *operations* are the commands that are applied here: the third column above.
  * - An *overwrite* is an effect that doesn't depend on the key's previous value, such as SET or DEL.

@@ -6,10 +6,7 @@
  * For example, during a partition the former primary runs `SET k 1`, and the new primary later runs `INCR k`. Merging
  * the SET yields `SET k 1` followed by `INCR k`. If the new primary had run `SET k 2` instead, it would yield nothing.
  *
- * Terms used in this file:
- * - An entry's *effects* are the deterministic commands that describe what a write did on its original primary. Its
- *   *operations* are the commands that this log's replicas apply. They differ if the entry was merged into newer data.
- * - A *snapshot* is the value of one key, which a datacenter sends to the others to resolve a conflict.
+ * A *snapshot* is the value of one key, which a datacenter sends to the others to resolve a conflict.
  */
 import { type Effect, EffectKind, isExpired } from "../../effects/effect.ts";
 import type { Entry } from "../../effects/log_entry.ts";

@@ -4,10 +4,6 @@
  * The log is bounded (log_memory.ts): the oldest entries are dropped first, and later the names of their keys. A
  * replica that has missed dropped entries needs a partial resync, or a full resync once the names are gone. Another
  * datacenter receives dropped entries from the archive, if there is one.
- *
- * Terms used in this file:
- * - A replica *promises* an epoch when it votes in an election. From then on, it helps no older epoch reach a quorum.
- * - A replica's entries are *divergent* if the current primary's log doesn't have them, as can happen after a failover.
  */
 import type { ByteRange } from "../../lib/bytes.ts";
 import type { Effect, EntryId, KeyName, WatchedKeys } from "../../effects/effect.ts";

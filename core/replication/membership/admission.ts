@@ -7,9 +7,7 @@
  * acknowledged write can be lost (loss.ts), or if an operator has accepted the loss. The replication logs keep running:
  * to them, the replica has restarted without its data.
  *
- * Terms used in this file:
- * - A node's *place* is its position in the ring: its datacenter, rack and tokens, regardless of its address.
- * - A *data id* is a random id that a node stores with its data, so a node that has lost its disk has a new one.
+ * A *data id* is a random id that a node stores with its data, so a node that has lost its disk has a new one.
  */
 import { assert } from "../../lib/assert.ts";
 import type { TopologyNode } from "../../ring/topology.ts";

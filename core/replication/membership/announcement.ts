@@ -2,12 +2,6 @@
  * The announcement, and its binary encoding. An announcement is a node's complete membership status: its cluster
  * configuration, its vote, its progress in a ring change, and its capabilities. A node sends it to all peers on each
  * new connection and whenever it changes. Ring changes need no other messages.
- *
- * Terms used in this file:
- * - The *desired* ring is the one that the seeds or gossip describe. It replaces the current ring once the members
- *   agree.
- * - A log is *frozen* while the members decide on a ring change that would end it. It accepts no requests or entries.
- * - The *roster* records the id of each member's data, which tells the member from another node with the same tokens.
  */
 import {
   added,

@@ -8,11 +8,6 @@
  *     in several racks       all nodes, after their keys are merged, or copied from the only node that had data
  *
  * Bootstrapping needs all listed nodes, because a missing node may have a stored configuration, or the keys.
- *
- * Terms used in this file:
- * - The *desired* ring is the one that the seeds or gossip describe. It replaces the current ring once the members
- *   agree.
- * - An *announcement* is the membership status that each node sends to its peers, including its cluster configuration.
  */
 import { assert } from "../../lib/assert.ts";
 import type { Place, TopologyNode } from "../../ring/topology.ts";

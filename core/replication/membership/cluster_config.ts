@@ -8,11 +8,6 @@
  *        '----------------------------'
  *
  * Only an agreed configuration is stored and takes precedence over the seeds. bootstrap.ts plans the other transitions.
- *
- * Terms used in this file:
- * - A node's *place* is its position in the ring: its datacenter, rack and tokens, regardless of its address.
- * - A *learner* is a node to which a range is moving. It receives the range's keys and writes, but doesn't vote.
- * - A key *group* is a key prefix or a database whose keys an operator has put into one range with `keep-together`.
  */
 import { memoized } from "../../lib/memoized.ts";
 import { groupsText, type KeyGroups, settled } from "../../contracts/key_groups.ts";

@@ -4,10 +4,6 @@
  * and the pure functions on it.
  *
  * The map is stored as JSON. A newer version may add fields; one that changes the meaning of a field raises `format`.
- *
- * Terms used in this file:
- * - A node's *place* is its position in the ring: its datacenter, rack and tokens, regardless of its address.
- * - The *roster* records the id of each member's data, which tells the member from another node with the same tokens.
  */
 import {
   array,

@@ -14,10 +14,6 @@
  *
  * Nodes with different cluster ids ignore each other. A node with `host` has its cluster id before it starts. Any other
  * node derives the id from `ClusterConfig.origin` once it has keys, or learns it from a peer.
- *
- * Terms used in this file:
- * - A node's *place* is its position in the ring: its datacenter, rack and tokens, regardless of its address.
- * - The *roster* records the id of each member's data, which tells the member from another node with the same tokens.
  */
 import type { LearnedGroups } from "../../contracts/automatic_groups.ts";
 import { describeOutdated, OWN_VERSION } from "../../contracts/cluster_version.ts";

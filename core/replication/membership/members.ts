@@ -1,11 +1,5 @@
 /**
  * Queries about the members of the cluster, and the operator's commands to force-remove or replace one.
- *
- * Terms used in this file:
- * - A node's *place* is its position in the ring: its datacenter, rack and tokens, regardless of its address.
- * - The *roster* records the id of each member's data, which tells the member from another node with the same tokens.
- * - A *candidate* is a node with a member's tokens but other data, such as an empty disk. It waits to replace the
- *   member.
  */
 import type { Standing } from "../../contracts/gossip_port.ts";
 import type { Rejection } from "../../reports/node_report.ts";

@@ -1,11 +1,7 @@
 /**
  * A snapshot of what a node knows about all nodes, from which it plans the next cluster configuration.
  *
- * Terms used in this file:
- * - An *announcement* is the membership status that each node sends to its peers, including its cluster configuration.
- * - A node's *identity* is its datacenter, rack and configured tokens as a string, such as `dc1/rack1/100`.
- * - A *candidate* is a node with a member's tokens but other data, such as an empty disk. It waits to replace the
- *   member.
+ * A node's *identity* is its datacenter, rack and configured tokens as a string, such as `dc1/rack1/100`.
  */
 import type { AutomaticGroups } from "../../contracts/automatic_groups.ts";
 import { memoized } from "../../lib/memoized.ts";

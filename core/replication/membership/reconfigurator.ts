@@ -5,13 +5,6 @@
  * stores votes, and switches to new configurations.
  *
  * Invariant: in an agreed configuration, a vote or a frozen log is announced only after it has been stored.
- *
- * Terms used in this file:
- * - An *announcement* is the membership status that each node sends to its peers, including its cluster configuration.
- * - A log is *frozen* while the members decide on a ring change that would end it. It accepts no requests or entries.
- * - A node's *place* is its position in the ring: its datacenter, rack and tokens, regardless of its address.
- * - The *desired* ring is the one that the seeds or gossip describe. It replaces the current ring once the members
- *   agree.
  */
 import { Feature } from "../../contracts/cluster_version.ts";
 import type { Standing } from "../../contracts/gossip_port.ts";

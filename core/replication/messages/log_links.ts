@@ -11,10 +11,6 @@
  * A tick ends in this order: the logs prepare their messages, the datastore commits, the messages are sent, and then
  * the replies to clients. So nothing is promised or acknowledged that a crash could undo, and an entry is in flight
  * before its client receives the reply.
- *
- * Terms used in this file:
- * - A *tick* is one turn of the event loop. Outgoing messages are collected during a tick, and sent at its end.
- * - An *announcement* is the membership status that each node sends to its peers, including its cluster configuration.
  */
 import { BinaryError, BinaryReader, integer, latin1, struct, text } from "../../lib/binary_codec.ts";
 import type { ByteWriter } from "../../lib/bytes.ts";

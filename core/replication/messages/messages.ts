@@ -5,12 +5,6 @@
  * *degraded*.
  *
  * Numbers are integers below 2 ** 53. `message_codec.ts` defines the wire format.
- *
- * Terms used in this file:
- * - An *effect* is a write in the deterministic form in which it is logged: a successful `SET k v NX` becomes
- *   `SET k v`.
- * - A request id consists of an *origin*, a random number that identifies the sending process, and a sequence number.
- * - A replica *promises* an epoch when it votes in an election. From then on, it helps no older epoch reach a quorum.
  */
 import type { ByteRange } from "../../lib/bytes.ts";
 import type { Consistency } from "../../pipeline/consistency.ts";

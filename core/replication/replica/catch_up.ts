@@ -6,14 +6,6 @@
  * acknowledged. The primary answers with a `catchup`: the entries that the replica is missing, and the current values
  * of all keys that the divergent entries touched. If the log no longer has the missing entries, a partial or full
  * resync follows.
- *
- * Terms used in this file:
- * - An epoch (the term of one primary) is *full* if a majority elected the primary. Otherwise it is *degraded*, and
- *   serves only `dc_one`.
- * - A *placeholder* is a log entry without commands. It stands in for writes that are in the data but not in the log,
- *   for example because their entries were lost in a restart.
- * - An entry's *effects* are the deterministic commands that describe what a write did on its original primary. Its
- *   *operations* are the commands that this log's replicas apply. They differ if the entry was merged into newer data.
  */
 import { type Effect, EffectKind, type EntryId } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";

@@ -4,12 +4,6 @@
  * A follower acknowledges entries as soon as it has passed them to its datastore. They enter the log only when the
  * datastore answers. That is safe because elections wait for the answer, and a replica whose datastore fails can't
  * vote.
- *
- * Terms used in this file:
- * - A *tick* is one turn of the event loop. Outgoing messages are collected during a tick, and sent at its end.
- * - A replica *promises* an epoch when it votes in an election. From then on, it helps no older epoch reach a quorum.
- * - An epoch (the term of one primary) is *full* if a majority elected the primary. Otherwise it is *degraded*, and
- *   serves only `dc_one`.
  */
 import { ByteWriter } from "../../lib/bytes.ts";
 import { EffectList } from "../../effects/effect_list.ts";

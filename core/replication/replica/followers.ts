@@ -9,11 +9,6 @@
  *
  * All requests wait while a majority lags. For a minority only bulk loads wait, and for a slow follower nothing does
  * (follower_pace.ts).
- *
- * Terms used in this file:
- * - An epoch (the term of one primary) is *full* if a majority elected the primary. Otherwise it is *degraded*, and
- *   serves only `dc_one`.
- * - A *learner* is a node to which a range is moving. It receives the range's keys and writes, but doesn't vote.
  */
 import { Consistency } from "../../pipeline/consistency.ts";
 import { CommandKind } from "../../effects/effect.ts";

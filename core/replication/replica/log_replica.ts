@@ -17,12 +17,6 @@
  *     datacenters/          the primary pulls the entries of other datacenters, and sends them its own
  *
  * None of these parts uses a socket, a clock or a promise: running_logs.ts calls them with messages and time.
- *
- * Terms used in this file:
- * - An *effect* is a write in the deterministic form in which it is logged: a successful `SET k v NX` becomes
- *   `SET k v`.
- * - A replica's entries are *divergent* if the current primary's log doesn't have them, as can happen after a failover.
- * - A *tick* is one turn of the event loop. Outgoing messages are collected during a tick, and sent at its end.
  */
 import type { ReplicaDatastore } from "../../effects/replica_datastore.ts";
 import { assert } from "../../lib/assert.ts";

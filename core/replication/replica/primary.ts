@@ -4,14 +4,6 @@
  *
  * The entries of a tick are sent to each follower in one message, a *round*. All replies wait for the round, so an
  * entry is always sent before its client receives the reply.
- *
- * Terms used in this file:
- * - An *effect* is a write in the deterministic form in which it is logged: a successful `SET k v NX` becomes
- *   `SET k v`.
- * - A *tick* is one turn of the event loop. Outgoing messages are collected during a tick, and sent at its end.
- * - An epoch (the term of one primary) is *full* if a majority elected the primary. Otherwise it is *degraded*, and
- *   serves only `dc_one`.
- * - A request id consists of an *origin*, a random number that identifies the sending process, and a sequence number.
  */
 import { encode, NO_BYTES } from "../../lib/bytes.ts";
 import { Consistency } from "../../pipeline/consistency.ts";

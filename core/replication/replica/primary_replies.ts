@@ -2,11 +2,6 @@
  * A primary's pending replies, grouped by coordinator. Replies at `dc_one` wait for the end of the tick, so that an
  * entry is sent to the followers before its client receives the reply. Replies at the quorum levels wait for a
  * majority.
- *
- * Terms used in this file:
- * - A *tick* is one turn of the event loop. Outgoing messages are collected during a tick, and sent at its end.
- * - A *round* is one numbered broadcast to the followers. By acknowledging it, they confirm that they still follow this
- *   primary.
  */
 import { Consistency } from "../../pipeline/consistency.ts";
 import type { Reply } from "../../pipeline/reply.ts";

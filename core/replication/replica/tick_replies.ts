@@ -1,11 +1,6 @@
 /**
  * A primary's `dc_one` replies to one coordinator. They are sent at the end of the tick, after the log entries. The
  * replies to batched requests are sent as one range of bytes (requests/batched_reply.ts).
- *
- * Terms used in this file:
- * - A *tick* is one turn of the event loop. Outgoing messages are collected during a tick, and sent at its end.
- * - A *batched* request is the first attempt of a non-blocking command. Such requests share one message to the primary.
- * - A request id consists of an *origin*, a random number that identifies the sending process, and a sequence number.
  */
 import { ByteWriter } from "../../lib/bytes.ts";
 import type { Reply } from "../../pipeline/reply.ts";

@@ -1,11 +1,6 @@
 /**
  * A FIFO queue of a primary's replies to one coordinator that are waiting for a quorum. Replies to batched requests
  * that become ready together are sent in one message (requests/batched_reply.ts).
- *
- * Terms used in this file:
- * - A *batched* request is the first attempt of a non-blocking command. Such requests share one message to the primary.
- * - A *round* is one numbered broadcast to the followers. By acknowledging it, they confirm that they still follow this
- *   primary.
  */
 import type { EntryId } from "../../effects/effect.ts";
 import { ByteQueue } from "../../lib/byte_queue.ts";

@@ -6,10 +6,6 @@
  *     request      flags | database, reply format (if not 0) | condition (if any) | length | frame
  *     flags        level (2 bits) | is a write | has database and reply format | its node can repeat it | is recorded
  *                  | has a condition
- *
- * Terms used in this file:
- * - A *tick* is one turn of the event loop. Outgoing messages are collected during a tick, and sent at its end.
- * - A request id consists of an *origin*, a random number that identifies the sending process, and a sequence number.
  */
 import { type BinaryReader, integer, list } from "../../lib/binary_codec.ts";
 import { type ByteWriter, NO_BYTES } from "../../lib/bytes.ts";

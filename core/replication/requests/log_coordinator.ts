@@ -5,10 +5,6 @@
  * Pipelined commands must run in order. A single link preserves that order, but retries and route changes don't. Such
  * requests are marked as *ordered*, and a later request is *deferred* while an ordered one is on another route or has
  * been refused. An ordered request that is waiting for a lock defers only the requests of its own client.
- *
- * Terms used in this file:
- * - A *batched* request is the first attempt of a non-blocking command. Such requests share one message to the primary.
- * - A request id consists of an *origin*, a random number that identifies the sending process, and a sequence number.
  */
 import { BinaryReader } from "../../lib/binary_codec.ts";
 import { copyRange, NO_BYTES } from "../../lib/bytes.ts";

@@ -5,10 +5,6 @@
  *
  * So for each coordinator, this node remembers the last batched request that it has *returned*: refused, or asked to be
  * retried. It also returns all requests that the coordinator sent before learning of that.
- *
- * Terms used in this file:
- * - A *batched* request is the first attempt of a non-blocking command. Such requests share one message to the primary.
- * - A request id consists of an *origin*, a random number that identifies the sending process, and a sequence number.
  */
 import type { RequestId } from "../../effects/log_entry.ts";
 
