@@ -14,7 +14,6 @@ import type { Reachability } from "./reachability.ts";
 import { findClientOutage } from "../coordinator/quorum/availability.ts";
 import type { Replication } from "../replication/replication.ts";
 import type { NodeDescription, Topology } from "../ring/topology.ts";
-import type { BlockingStore } from "../storage/blocking_store.ts";
 import type { Workers } from "./workers.ts";
 import { addressOf } from "../system/transport.ts";
 import type { Clients } from "./clients.ts";
@@ -37,11 +36,11 @@ export class NodeRing implements RingStatusView {
   latest: Topology;
   clientOutage: Outage | undefined;
   readonly #node: RoutingNode;
-  readonly #blockingStore: Pick<BlockingStore, "isStale">;
+  readonly #blockingStore: { isStale: boolean };
   readonly #onReroute: () => void;
   #contacts: readonly NodeDescription[] = [];
 
-  constructor(node: RoutingNode, blockingStore: Pick<BlockingStore, "isStale">, onReroute: () => void) {
+  constructor(node: RoutingNode, blockingStore: { isStale: boolean }, onReroute: () => void) {
     this.latest = node.options.topology;
     this.#node = node;
     this.#blockingStore = blockingStore;
