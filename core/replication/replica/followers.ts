@@ -15,6 +15,7 @@ import { CommandKind } from "../../effects/effect.ts";
 import { noEntries } from "../../effects/entry_codec.ts";
 import type { Entry } from "../../effects/log_entry.ts";
 import { FollowerPace } from "./follower_pace.ts";
+import { Delivery, FollowerProgress, Standing } from "./follower_progress.ts";
 import type { Resync } from "./resync.ts";
 import { withoutOwn } from "./own_values.ts";
 import type { SharedReplica } from "./shared.ts";
@@ -36,59 +37,6 @@ const CROWDED_BYTES = 2048;
 const HEDGE_MS = 4;
 /** A special position that makes a follower see a gap in its log, and join again. */
 export const GAP = Number.MAX_SAFE_INTEGER;
-
-class FollowerProgress {
-  readonly peer: number;
-  /** The last entry that was sent. */
-  sent: number;
-  /** When it was last sent a round. */
-  sentAt = -Infinity;
-  isSkipped = false;
-  /** True if it has coordinated a request of the next round. */
-  isCoordinator = false;
-  /** Upper bound on the bytes of unacknowledged entries. It is recomputed when it reaches the limit. */
-  inFlight = 0;
-  /** True if its window was too full for the last round, even if that had no entries. */
-  isOwedRound = false;
-  /** True if its window was too full for the entries of the last round. */
-  hasUnsent = false;
-  /** True if it lags by more than the largest window and one message, or unsent entries hold up its resync. */
-  isBehind = false;
-  /**
-   * The bytes by which the follower may be behind without throttling writes. It starts at what the follower missed
-   * before it joined, and shrinks by half of all that is sent. So clients can write at half of its speed meanwhile.
-   */
-  allowance = 0;
-  /** Its unsent bytes when it began to throttle writes; Infinity if it doesn't throttle them. */
-  throttlesFrom = Infinity;
-  /** True if it needs a resync, which is postponed. It is sent nothing meanwhile. */
-  isPostponed = false;
-  /** When the follower last received or acknowledged data. Sampled at each heartbeat. */
-  movedAt = 0;
-  /** At the last heartbeat: its position, and the total sent on its link. */
-  notedEnd: number;
-  notedBytes = 0;
-  // The last position that the follower has acknowledged.
-  end = 0;
-  round = -1;
-  canVote = false;
-  /** True if the follower has all keys. It then has a vote, unless it is a learner. */
-  isComplete = false;
-  remembersRequests = false;
-  /** Positions of unsent entries with large requests that the follower's own node coordinated, and so already has. */
-  readonly own = new Set<number>();
-  /** The follower's resync, if it needed one. */
-  readonly copy: Resync | undefined;
-
-  readonly pace: FollowerPace;
-
-  constructor(peer: number, sent: number, copy: Resync | undefined, pace: FollowerPace) {
-    this.peer = peer;
-    this.sent = this.notedEnd = sent;
-    this.copy = copy;
-    this.pace = pace;
-  }
-}
 
 export class Followers {
   readonly #replica: SharedReplica;
@@ -202,7 +150,8 @@ export class Followers {
     const follower = this.#find(peer);
     const end = follower?.end || (this.#lastEnds.get(peer) ?? start);
     // A replica reports that it is complete by voting, but it can't regain its vote in a degraded epoch.
-    const isComplete = follower?.isComplete === true || (isDegraded && follower?.copy?.isDone === true);
+    const isComplete = follower !== undefined &&
+      (follower.standing !== Standing.Incomplete || (isDegraded && follower.copy?.isDone === true));
     const copy = follower === undefined ? this.#lastCopies.get(peer) : isComplete ? undefined : follower.copy;
     return { end: Math.min(end, logEnd), copy };
   }
@@ -255,7 +204,8 @@ export class Followers {
     const { end } = this.#replica.log;
     // A full window alone is no reason: the others would acknowledge each round, and so cause the next one.
     if (follower.isOwedRound) return this.#roundEnd < end || this.#hasRoom(follower);
-    return follower.sent < end && !follower.isPostponed && (isForAll || !follower.isSkipped);
+    return follower.sent < end &&
+      (follower.delivery === Delivery.Sent || (isForAll && follower.delivery === Delivery.Skipped));
   }
   get #hasLargeNewEntry(): boolean {
     const { log } = this.#replica;
@@ -280,13 +230,12 @@ export class Followers {
     // Followers that have the same entries get the same message.
     let message: Append | undefined;
     for (const follower of this.#followers) {
-      follower.isOwedRound = false;
       if (follower.sent < log.after) {
-        if (!follower.isPostponed) this.#needsResync(follower);
+        if (follower.delivery !== Delivery.Postponed) this.#needsResync(follower);
         continue;
       }
-      follower.isSkipped = missingVotes <= 0 && this.#canSkip(follower);
-      if (follower.isSkipped) {
+      if (missingVotes <= 0 && this.#canSkip(follower)) {
+        follower.delivery = Delivery.Skipped;
         log.neededAfter = Math.min(log.neededAfter, follower.sent);
         this.#watchSkipped();
         continue;
@@ -294,9 +243,7 @@ export class Followers {
       message = this.#sendTo(follower, isAwaited, message);
       follower.sentAt = replica.node.now;
       follower.isCoordinator = false;
-      follower.isBehind = false;
-      follower.hasUnsent = follower.sent < log.end;
-      if (follower.hasUnsent) this.#noteUnsent(follower);
+      if (follower.sent < log.end) this.#noteUnsent(follower);
       else {
         follower.allowance = 0;
         follower.throttlesFrom = Infinity;
@@ -323,8 +270,7 @@ export class Followers {
   #needsResync(follower: FollowerProgress): void {
     const { now, timings: { primaryTimeout } } = this.#replica.node;
     if (!follower.pace.isLeftBehind || now - follower.movedAt > primaryTimeout) return this.restart(follower.peer);
-    follower.isPostponed = follower.hasUnsent = follower.isBehind = true;
-    follower.isSkipped = false;
+    follower.delivery = Delivery.Postponed;
     follower.pace.postponeResync();
   }
   #canSkip({ canVote, isCoordinator, hasUnsent, sent, sentAt }: FollowerProgress): boolean {
@@ -339,7 +285,7 @@ export class Followers {
     const [{ round }, awaited] = [this.#replica, this.#awaitedRound];
     this.#replica.node.after(HEDGE_MS, () => {
       this.#isWatchingSkipped = false;
-      if (!this.#followers.some(({ isSkipped }) => isSkipped)) return;
+      if (!this.#followers.some(({ delivery }) => delivery === Delivery.Skipped)) return;
       if (this.#replica.round === round || !this.hasMajority(0, awaited)) this.requestRound();
       else this.#watchSkipped();
     });
@@ -352,7 +298,7 @@ export class Followers {
     if (own.size > 0) own.clear();
     const unsent = log.bytesBetween(sent, log.end);
     const excess = unsent - sizes.portion - Math.max(0, sizes.inFlight - Math.max(pace.window, follower.inFlight));
-    follower.isBehind = copy?.isStarved === true || excess > 0;
+    follower.delivery = copy?.isStarved === true || excess > 0 ? Delivery.Behind : Delivery.Lagging;
     if (unsent - follower.throttlesFrom > OVERRUN_SHARE * sizes.log && this.#isMajority(keepsUp)) pace.leaveBehind();
     const throttles = !pace.isSlow && (allowance === 0 ? follower.isBehind : excess > allowance);
     follower.throttlesFrom = throttles ? Math.min(follower.throttlesFrom, unsent) : Infinity;
@@ -371,7 +317,7 @@ export class Followers {
     const portion = isShrunk ? Math.min(this.#sizes.portion, window / 4) : this.#sizes.portion;
     do {
       if (!this.#hasRoom(follower)) {
-        follower.isOwedRound = true;
+        follower.delivery = Delivery.Blocked;
         return message;
       }
       // Ask for an acknowledgement before the window fills up.
@@ -385,6 +331,7 @@ export class Followers {
       follower.inFlight += bytes;
       if (follower.allowance > 0) follower.allowance = Math.max(0, follower.allowance - Math.ceil(bytes / 2));
     } while (follower.sent < log.end);
+    follower.delivery = Delivery.Sent;
     return message;
   }
   #hasRoom(follower: FollowerProgress): boolean {
@@ -413,8 +360,8 @@ export class Followers {
     for (const follower of this.#followers) {
       this.#sample(follower);
       this.#roundIsDue ||= follower.isOwedRound;
-      if (!follower.isPostponed) continue;
-      if (follower.pace.isResyncDue || !this.#isMajority(({ isPostponed }) => !isPostponed)) {
+      if (follower.delivery !== Delivery.Postponed) continue;
+      if (follower.pace.isResyncDue || !this.#isMajority(({ delivery }) => delivery !== Delivery.Postponed)) {
         this.restart(follower.peer);
       }
     }
@@ -474,8 +421,7 @@ export class Followers {
     if (!isPrimary || follower === undefined || epoch !== log.epoch.epoch) return false;
     follower.end = end;
     follower.round = round;
-    follower.isComplete = canVote;
-    follower.canVote = canVote && learners?.includes(from) !== true;
+    follower.standing = !canVote ? Standing.Incomplete : learners?.includes(from) ? Standing.Learner : Standing.Voter;
     follower.remembersRequests = remembersRequests;
     if (end === follower.sent) follower.inFlight = 0;
     if (follower.isOwedRound) this.requestRound();
