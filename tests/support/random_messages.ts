@@ -327,10 +327,11 @@ export class RandomMessages {
       missingVote: this.optional(this.entryId),
       replies: this.range(),
     }),
+    rejoin: () => ({ type: "rejoin", epoch: this.integer(), round: this.integer() }),
     append: () => ({
       type: "append",
       epoch: this.integer(),
-      after: this.integer(),
+      after: this.integer() % Number.MAX_SAFE_INTEGER,
       entries: rangeOf(this.list(this.entry)),
       round: this.integer(),
       isAwaited: this.flag(),

@@ -31,7 +31,7 @@ import {
 } from "../../lib/binary_codec.ts";
 import type { ByteWriter } from "../../lib/bytes.ts";
 import { Consistency } from "../../pipeline/consistency.ts";
-import { entry } from "../../effects/entry_codec.ts";
+import { entry, noEntries } from "../../effects/entry_codec.ts";
 import { clientCommand, effect, entryId, epochStart, keyName, logBase, requestId } from "../../effects/log_codec.ts";
 import type { ValuePart } from "../../effects/replica_datastore.ts";
 import type { SampledKey } from "../../effects/replica_memory.ts";
@@ -164,7 +164,7 @@ const attempt = {
  * The messages that concern one replica set. Add new types only at the end, because a message's type on the wire is its
  * index in this list.
  */
-const message: UnionCodec<Message> = union<Message>({
+const message: UnionCodec<WrittenMessage> = union<WrittenMessage>({
   status: {
     promised: integer,
     canVote: flag,
@@ -279,10 +279,24 @@ const message: UnionCodec<Message> = union<Message>({
 
 /** Appends a message to the payload in `out`. */
 export function writeMessage(replicaSet: number, value: Message, out: ByteWriter): void {
-  write(replicaSet, message, value, out);
+  write(replicaSet, message, toWrittenMessage(value), out);
 }
 export function writeNodeMessage(value: NodeMessage, out: ByteWriter): void {
   write(NO_REPLICA_SET, nodeMessage, toWritten(value), out);
+}
+
+/** All releases encode `rejoin` as an empty `append` with this value in place of its position. */
+const REJOIN = Number.MAX_SAFE_INTEGER;
+type WrittenMessage = Exclude<Message, { type: "rejoin" }>;
+
+function toWrittenMessage(value: Message): WrittenMessage {
+  if (value.type !== "rejoin") return value;
+  return { type: "append", epoch: value.epoch, after: REJOIN, entries: noEntries, round: value.round, isAwaited: true };
+}
+function fromWrittenMessage(value: WrittenMessage): Message {
+  return value.type === "append" && value.after === REJOIN
+    ? { type: "rejoin", epoch: value.epoch, round: value.round }
+    : value;
 }
 
 function write<T>(replicaSet: number, codec: Codec<T>, value: T, out: ByteWriter): void {
@@ -311,7 +325,7 @@ export function readMessages(bytes: Uint8Array, start: number, end: number, rece
     const input = new BinaryReader(bytes, fields, next);
     if (replicaSet === NO_REPLICA_SET) {
       if (nodeMessage.knows(bytes[fields]!)) receiver.heard(fromWritten(nodeMessage.read(input)));
-    } else if (message.knows(bytes[fields]!)) receiver.receive(replicaSet, message.read(input));
+    } else if (message.knows(bytes[fields]!)) receiver.receive(replicaSet, fromWrittenMessage(message.read(input)));
     offset = next;
   }
 }

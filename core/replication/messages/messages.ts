@@ -299,6 +299,8 @@ export type Message =
      */
     readonly isAwaited: boolean;
   }
+  /** The primary can't continue the receiver's log, so the receiver has to join again. */
+  | { readonly type: "rejoin"; readonly epoch: number; readonly round: number }
   /** An `append` without the large requests that the receiver has sent itself (replica/own_values.ts). */
   | {
     readonly type: "appendOwn";

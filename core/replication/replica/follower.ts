@@ -93,6 +93,15 @@ export class Follower {
     // The refusal tells an old primary that it was replaced, even if it can't reach the new one.
     else if (this.#isOutdated(message.epoch)) this.#refuse(from, message.epoch);
   }
+  /** Leaves the epoch after the entries that have arrived before. The replica joins again at the next heartbeat. */
+  onRejoin(from: number, epoch: number): void {
+    const { datastore } = this.#replica;
+    datastore.release();
+    datastore.inOrder(() => {
+      if (this.#isOutdated(epoch)) this.#refuse(from, epoch);
+      else if (this.#follows(from, epoch)) this.#replica.leaveEpoch();
+    });
+  }
   /** Batches small entries that nothing is waiting for, to save round trips to the server. */
   #collect({ isAwaited, entries: { count, start, end } }: Append, isAccepted: boolean): void {
     const { datastore, node } = this.#replica;
@@ -153,8 +162,7 @@ export class Follower {
     // Another primary may have continued this log while the message was waiting.
     if (!isFollower && !(isAccepted && log.epoch.epoch === epoch)) return undefined;
     if (this.#isOutdated(epoch)) return void this.#refuse(from, epoch);
-    // The primary no longer has the entries that this replica is missing. The replica joins again at the next
-    // heartbeat.
+    // This replica has missed entries. It joins again at the next heartbeat.
     if (after !== log.end) return void (isFollower && replica.leaveEpoch());
     if (entries.count === 0) return void (isFollower && this.#accept(message));
     const applying = new Applying(this, from, message);

@@ -35,8 +35,6 @@ const SKIP_SHARE = 1 / 4;
 const CROWDED_BYTES = 2048;
 /** The skipped followers are asked, too, if a round has had no majority for this long. */
 const HEDGE_MS = 4;
-/** A special position that makes a follower see a gap in its log, and join again. */
-export const GAP = Number.MAX_SAFE_INTEGER;
 
 export class Followers {
   readonly #replica: SharedReplica;
@@ -108,18 +106,11 @@ export class Followers {
     if (copy !== undefined) this.#lastCopies.set(peer, copy);
     this.#followers = this.#followers.filter((follower) => follower.peer !== peer);
   }
-  /** Makes a follower join again: it sees a gap in the log. */
+  /** Makes a follower join again. */
   restart(peer: number): void {
     const { log, round } = this.#replica;
     this.remove(peer);
-    this.#replica.send(peer, {
-      type: "append",
-      epoch: log.epoch.epoch,
-      after: GAP,
-      entries: noEntries,
-      round,
-      isAwaited: true,
-    });
+    this.#replica.send(peer, { type: "rejoin", epoch: log.epoch.epoch, round });
   }
   #find(peer: number): FollowerProgress | undefined {
     for (const follower of this.#followers) if (follower.peer === peer) return follower;

@@ -293,6 +293,8 @@ export class LogReplica implements SharedReplica {
     switch (message.type) {
       case "append":
         return this.follower.onAppend(from, message);
+      case "rejoin":
+        return this.follower.onRejoin(from, message.epoch);
       case "ack":
         return this.primary.onAck(from, message);
       case "prepare":

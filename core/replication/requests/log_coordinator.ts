@@ -17,10 +17,8 @@ import {
   isBlocking,
   NO_CLIENT,
 } from "../../effects/effect.ts";
-import { noEntries } from "../../effects/entry_codec.ts";
 import type { RequestId } from "../../effects/log_entry.ts";
 import { textOf } from "../log/entry_log.ts";
-import { GAP } from "../replica/followers.ts";
 import { withOwn } from "../replica/own_values.ts";
 import { KnownPrimary } from "../replica/known_primary.ts";
 import type { LogNode, LogReplicaSet } from "../log_node.ts";
@@ -563,21 +561,16 @@ export class LogCoordinator {
     this.#noteWrite(replies.entry);
     this.batched.onReplies(from, replies);
   }
-  /**
-   * Reinserts this node's own requests into an `append`. If one is gone, the replica is shown a gap in the log, and
-   * joins again.
-   */
+  /** Reinserts this node's own requests into an `append`. If one is gone, the replica joins again. */
   onAppendOwn(from: number, message: Message & { type: "appendOwn" }): void {
-    const { origin, epoch, round } = message;
+    const { origin, epoch } = message;
     const find = (number: number) =>
       origin !== this.#node.batchedOrigin
         ? undefined
         : this.batched.commandOf(number, from) ?? this.#pending.get(this.#keyOf({ origin, number }))?.command;
     const append = withOwn(message, find);
-    this.replica?.follower.onAppend(
-      from,
-      append ?? { type: "append", epoch, after: GAP, entries: noEntries, round, isAwaited: true },
-    );
+    if (append === undefined) this.replica?.follower.onRejoin(from, epoch);
+    else this.replica?.follower.onAppend(from, append);
   }
   onReadOwn(from: number, { id, end, at }: Message & { type: "readOwn" }): void {
     if (id.origin !== this.#node.batchedOrigin) return;

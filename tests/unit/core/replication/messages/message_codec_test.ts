@@ -57,6 +57,17 @@ Deno.test("readMessages() returns what was written, in order", () => {
   }
 });
 
+Deno.test("writeMessage() encodes a rejoin as earlier releases do", () => {
+  const [current, earlier] = [new ByteWriter(), new ByteWriter()];
+  writeMessage(7, { type: "rejoin", epoch: 3, round: 5 }, current);
+  writeMessage(
+    7,
+    { type: "append", epoch: 3, after: 2 ** 53 - 1, entries: noEntries, round: 5, isAwaited: true },
+    earlier,
+  );
+  assertEquals(current.take(), earlier.take());
+});
+
 Deno.test("readMessages() owns the memory of its messages", () => {
   const out = new ByteWriter();
   const command = {
