@@ -1,8 +1,20 @@
+/** One of this program's own invariants is broken. */
+export class InvariantError extends Error {
+  constructor(invariant: string) {
+    super(`invariant violated: ${invariant}`);
+  }
+}
+
 /**
  * Throws when one of this program's own invariants is broken. Never used for what a client, a peer or an operator sent.
  * Asserts stay on in production, so `invariant` is a constant: a string built for each call would cost more than the
  * check.
  */
 export function assert(condition: boolean, invariant: string): asserts condition {
-  if (!condition) throw new Error(`invariant violated: ${invariant}`);
+  if (!condition) throw new InvariantError(invariant);
+}
+
+/** For code that recovers from the errors of a disk: a failed assert must still stop the node. */
+export function rethrowIfBug(error: unknown): void {
+  if (error instanceof InvariantError) throw error;
 }

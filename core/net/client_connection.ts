@@ -7,6 +7,7 @@
  * While too many requests have no reply, or too many replies are unread, the connection stops reading
  * (backpressure.ts).
  */
+import { InvariantError } from "../lib/assert.ts";
 import type { NodeView } from "../reports/node_view.ts";
 import type { Clock } from "../system/clock.ts";
 import { CHECK_UNITS } from "../system/time_budget.ts";
@@ -237,7 +238,14 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
       }
       await this.#sendRest();
       if (!this.#hasFailed) stats.client_eof++;
-    } catch {
+    } catch (error) {
+      if (error instanceof InvariantError) {
+        // Only the connection ends: neither a client nor a peer must be able to stop the node.
+        this.#parts.node.logger.error("internal error, closing a {kind} connection: {reason}", {
+          kind: this.kind,
+          reason: error.stack ?? error.message,
+        });
+      }
       if (this.#state !== State.Closed) stats.client_err++;
     }
     this.close();

@@ -1,5 +1,6 @@
 /** A data file on a disk that drops the writes of a flush that has failed. */
 import { assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
+import { assert, InvariantError } from "../../core/lib/assert.ts";
 import { decode, encode } from "../../core/lib/bytes.ts";
 import { ChangeBuffer } from "../../core/storage/embedded/file/change_buffer.ts";
 import { DataFile } from "../../core/storage/embedded/file/data_file.ts";
@@ -58,4 +59,14 @@ Deno.test("DataFile doesn't call itself good if the writes of a failed flush hav
   assertStringIncludes(file.condition.problem!, "the disk has lost writes to /node.db");
   disk.kill();
   assertEquals(open(disk).found, ["first"]);
+});
+
+Deno.test("DataFile.maintain() doesn't take a failed assert for an error of the disk", () => {
+  const disk = new SimDisk(new SeededRandom(1));
+  const { file, write } = open(disk);
+  file.writer.flushTick();
+  write("first");
+  disk.onStep = () => assert(false, "an example");
+  assertThrows(() => file.maintain(0), InvariantError);
+  assertEquals(file.condition.problem, undefined);
 });

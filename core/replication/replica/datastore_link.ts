@@ -7,7 +7,7 @@
  *
  * An *effect* is a write in the deterministic form in which it is logged: a successful `SET k v NX` becomes `SET k v`.
  */
-import { assert } from "../../lib/assert.ts";
+import { assert, InvariantError } from "../../lib/assert.ts";
 import { Deque } from "../../lib/deque.ts";
 import type { ClientCommand, Effect, KeyName } from "../../effects/effect.ts";
 import type { EffectList } from "../../effects/effect_list.ts";
@@ -27,13 +27,13 @@ export abstract class DatastoreCall {
   isLate = false;
   abstract failed(): void;
   executed(_reply: Reply | undefined, _effects: EffectList): void {
-    throw new Error("invariant violated: the datastore answers the call that it got");
+    throw new InvariantError("the datastore answers the call that it got");
   }
   applied(_isRefused: boolean): void {
-    throw new Error("invariant violated: the datastore answers the call that it got");
+    throw new InvariantError("the datastore answers the call that it got");
   }
   copied(_values: readonly Effect[], _cursor: string | undefined): void {
-    throw new Error("invariant violated: the datastore answers the call that it got");
+    throw new InvariantError("the datastore answers the call that it got");
   }
 }
 

@@ -9,6 +9,7 @@
  * requests since the first change of the tick fail. Their changes stay, and are written as soon as that is possible:
  * for the client, the result is unknown, as after a lost connection.
  */
+import { rethrowIfBug } from "../../lib/assert.ts";
 import { type ByteWriter, decodeLatin1 } from "../../lib/bytes.ts";
 import { type Clock, everyTogether, type Tick } from "../../system/clock.ts";
 import { type CacheStats, ChangeKind, type DataStore, type SnapshotService } from "../../contracts/datastore.ts";
@@ -492,6 +493,7 @@ export class EmbeddedDataStore implements DataStore {
       this.#reportDisk();
       return true;
     } catch (error) {
+      rethrowIfBug(error);
       const first = batch.firstWrite < 0 ? batch.count : batch.firstWrite;
       const failure = this.#refusal();
       for (let i = first; i < batch.count; i++) batch.failures[i] = failure;
@@ -547,6 +549,7 @@ export class EmbeddedDataStore implements DataStore {
       this.#deliverMessages();
       engine.maintain();
     } catch (error) {
+      rethrowIfBug(error);
       this.#reportFailure(0, error);
     }
     this.#reportDisk();
@@ -582,6 +585,7 @@ export class EmbeddedDataStore implements DataStore {
       try {
         if (this.#batch.count === 0) this.#parts.engine.file!.maintain();
       } catch (error) {
+        rethrowIfBug(error);
         this.#reportFailure(0, error);
       }
       this.#stopCompaction = undefined;

@@ -7,6 +7,7 @@
  * A file of an earlier version is copied to the current form, and kept as `FILE.backup`.
  */
 import type { DiskHealth } from "../../../effects/replica_datastore.ts";
+import { rethrowIfBug } from "../../../lib/assert.ts";
 import type { FileSystem } from "../../../system/file_system.ts";
 import { type Logger, messageOf } from "../../../system/logger.ts";
 import type { BatchWriter, Synchronous } from "./batch_writer.ts";
@@ -145,7 +146,8 @@ export class EngineFile {
     if (this.segments.firstNumber < this.segments.lastNumber && this.logs.map.length === 0) this.#recordNode();
     try {
       this.#data.writer.commit();
-    } catch {
+    } catch (error) {
+      rethrowIfBug(error);
       // The changes wait, as those of any tick do, and nothing is acknowledged meanwhile.
     }
   }
@@ -230,7 +232,8 @@ export class EngineFile {
     this.#waitedMs += Math.max(0, clock.now() - dueAt);
     try {
       this.#compaction.afterWrite();
-    } catch {
+    } catch (error) {
+      rethrowIfBug(error);
       // The changes of the tick are in the file. `maintain` tries again and reports the error.
     }
   }
@@ -256,6 +259,7 @@ export class EngineFile {
     try {
       if (this.#changes.isRecording) this.#finish();
     } catch (error) {
+      rethrowIfBug(error);
       this.#logger.error("failed to fsync {file}: {reason}", { file: this.path, reason: messageOf(error) });
     }
     return this.#data.close();

@@ -2,6 +2,7 @@
  * Whether a data file can be written. While the disk is full (disk_space.ts) or fails, the engine refuses commands that
  * add data (`Command.denyOom`).
  */
+import { rethrowIfBug } from "../../../lib/assert.ts";
 import { messageOf } from "../../../system/logger.ts";
 import { isNoSpace } from "./allocated_file.ts";
 import { FileDamage } from "./damage.ts";
@@ -36,6 +37,7 @@ export class FileCondition {
 
   /** To be called with the error of a write or an fsync. */
   fail(error: unknown): void {
+    rethrowIfBug(error);
     if (isNoSpace(error)) this.#space.noteNoSpace(this.failedLength);
     this.problem = isNoSpace(error) ? undefined : messageOf(error);
     if (!(error instanceof FileDamage)) return;

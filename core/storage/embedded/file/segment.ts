@@ -6,6 +6,7 @@
  * machine has stopped before the batch was complete, and the rest of the file is cut off.
  */
 import { randomInt } from "node:crypto";
+import { rethrowIfBug } from "../../../lib/assert.ts";
 import { BinaryReader, integer } from "../../../lib/binary_codec.ts";
 import { NO_BYTES } from "../../../lib/bytes.ts";
 import type { FileStatus, FileSystem, OpenFile } from "../../../system/file_system.ts";
@@ -309,7 +310,8 @@ export class Segment {
     this.onLostWrites?.();
     try {
       this.#rewrite();
-    } catch {
+    } catch (error) {
+      rethrowIfBug(error);
       // The next fsync tries again, and fails with the reason.
     }
   }

@@ -1,5 +1,6 @@
 /** How a connection ends. */
 import { assert, assertEquals } from "@std/assert";
+import { InvariantError } from "../../../../core/lib/assert.ts";
 import { setUp } from "../../../support/client_set_up.ts";
 import { settled } from "../../../support/settled.ts";
 
@@ -180,4 +181,15 @@ Deno.test("ClientConnection.drain() drops requests that were read but not accept
   await settled();
   assertEquals([client.lines, sink.lines.length, client.ended, state.finished], [["1", "2"], 2, true, true]);
   await leave();
+});
+
+Deno.test("ClientConnection logs a failed assert, and closes", async () => {
+  const { client, sink, state, logger } = await setUp();
+  sink.answer = () => {
+    throw new InvariantError("an example");
+  };
+  await client.send("get a\n");
+  await settled();
+  assertEquals([client.ended, state.finished], [true, true]);
+  assert(logger.lines.some((line) => /^error: .*invariant violated: an example/.test(line)));
 });
