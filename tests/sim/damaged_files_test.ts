@@ -187,3 +187,14 @@ Deno.test("discardFile() works on a full disk, and deleteIntactSegments() leaves
   assertEquals(deleteIntactSegments(disk.files, PATH), [`${folder}/intact`]);
   assertEquals(disk.files.list(folder), ["node.db.2"]);
 });
+
+Deno.test("an engine that finds damage while it reloads its files leaves them as they are", async () => {
+  const disk = await filledDisk();
+  const { file, pass } = open(disk);
+  const segments = segmentsOf(disk);
+  disk.flipByte(segments[0]!, 200);
+  assertThrows(() => file.reload(), FileDamage);
+  await pass(3_000);
+  assertEquals(segmentsOf(disk), segments);
+  assertStringIncludes(file.condition.problem!, "is damaged");
+});

@@ -12,6 +12,7 @@ import type { FileSystem } from "../../../system/file_system.ts";
 import { type Logger, messageOf } from "../../../system/logger.ts";
 import type { BatchWriter, Synchronous } from "./batch_writer.ts";
 import type { Contents } from "./contents.ts";
+import { FileDamage } from "./damage.ts";
 import type { FileCondition } from "./file_condition.ts";
 import type { SegmentChain } from "./segment_chain.ts";
 import { StoredLogs } from "./stored_logs.ts";
@@ -184,7 +185,13 @@ export class EngineFile {
     this.#data.writer.commit();
     this.#changes.isRecording = false;
     this.#engine.clear();
-    this.#fill();
+    try {
+      this.#fill();
+    } catch (error) {
+      // Compaction would delete the segments whose keys weren't loaded.
+      this.#data.condition.onLoss?.(FileDamage.causing(error) ?? new FileDamage(this.path, messageOf(error)), true);
+      throw error;
+    }
   }
   #read(report: (done: number, all: number) => void): void {
     const reader = new ChangeReader(this.#engine, this.logs);

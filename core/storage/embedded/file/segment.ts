@@ -195,7 +195,7 @@ export class Segment {
     }
     const { extension, first, number, keys } = this.header;
     const lacksKeys = keys > 0 && first === number && this.isEmpty;
-    if (lacksKeys || this.size < (extension?.flushed ?? 0)) throw this.#damageAt(this.size);
+    if (lacksKeys || this.size < Math.max(this.synced, extension?.flushed ?? 0)) throw this.#damageAt(this.size);
     const rest = fileBytes - this.size;
     if (rest > 0) {
       if (!mayEndEarly || this.#isDamaged(rest)) throw this.#damageAt(this.size);
