@@ -130,6 +130,7 @@ export class EntryStore {
    * Moves the entries up to `after` from memory to the archive. They are lost if there is no archive, or if it is full.
    */
   drop(after: number, archive: LogArchive | undefined): void {
+    assert(after >= this.after && after <= this.end, "entries are dropped once, oldest first");
     this.after = after;
     for (const segment of this.#segments) {
       if (segment.end > after || segment === this.#last) break;
@@ -140,6 +141,7 @@ export class EntryStore {
   }
   /** Removes the entries up to `oldest` for good. */
   release(oldest: number): void {
+    assert(oldest <= this.after, "only dropped entries are released");
     this.oldest = oldest;
     let count = 0;
     while (count < this.#segments.length - 1 && this.#segments[count]!.end <= oldest) count++;
@@ -190,8 +192,9 @@ export class EntryStore {
     archived.delete();
   }
 
-  /** Removes the entries after `end`, which must be at least `this.after`. */
+  /** Removes the entries after `end`. */
   truncate(end: number): void {
+    assert(end >= this.after, "dropped entries are never truncated");
     this.end = end;
     while (this.#segments.length > 1 && this.#segments.at(-1)!.after >= end) this.#segments.pop();
     const last = this.#last = this.#segments.at(-1)!;

@@ -5,6 +5,7 @@
  * replica that has missed dropped entries needs a partial resync, or a full resync once the names are gone. Another
  * datacenter receives dropped entries from the archive, if there is one.
  */
+import { assert } from "../../lib/assert.ts";
 import type { ByteRange } from "../../lib/bytes.ts";
 import type { Effect, EntryId, KeyName, WatchedKeys } from "../../effects/effect.ts";
 import type { EffectList } from "../../effects/effect_list.ts";
@@ -178,6 +179,7 @@ export class StoredLog extends EntryLog implements LogPosition {
     return this.#epoch;
   }
   #setState(state: ReplicaState): void {
+    assert(state.promised >= this.#state.promised, "a replica never withdraws a promise");
     this.#state = state;
     this.#epoch = state.epochs.at(-1)!;
   }
@@ -325,6 +327,7 @@ export class StoredLog extends EntryLog implements LogPosition {
   }
   /** Drops the oldest `count` entries. */
   drop(count: number): void {
+    assert(this.after + count <= this.neededAfter, "entries that another replica is about to get are kept");
     const base = this.removeOldest(count, this.base);
     this.#setState({ ...this.#state, base, epochs: withoutDropped(this.epochs, this.namesAfter) });
     this.#datastore.saveState(this.#state);

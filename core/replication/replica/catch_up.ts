@@ -12,6 +12,8 @@ import { EffectList } from "../../effects/effect_list.ts";
 import { recordsOf } from "../../effects/locks.ts";
 import type { Entry, LogBase } from "../../effects/log_entry.ts";
 import { LATE_MS } from "../../effects/replica_datastore.ts";
+import { assert } from "../../lib/assert.ts";
+import { BinaryError } from "../../lib/binary_codec.ts";
 import { Applying, Copying } from "./datastore_link.ts";
 import { isDerived, nameOf, textOf, toKeyName } from "../log/entry_log.ts";
 import { portionAfter } from "./followers.ts";
@@ -206,9 +208,15 @@ export class CatchUp {
   }
 
   // ---- On the primary
+  /** To be called on arrival, when an error still closes the sender's link. */
+  checkJoin({ epoch, shared }: Join): void {
+    const { log, role } = this.#replica;
+    if (!role.is(RoleKind.Primary, epoch) || shared <= log.end) return;
+    throw new BinaryError(`a join at position ${shared} of a log that ends at ${log.end}`);
+  }
   onJoin(from: number, join: Join): void {
     const { log, isPrimary, primary, datastore } = this.#replica;
-    if (!isPrimary || join.epoch !== log.epoch.epoch) return;
+    if (!isPrimary || join.epoch !== log.epoch.epoch || join.shared > log.end) return;
     const merged = this.merge(join.divergent);
     const operations = merged.flatMap((entry) => entry.operations);
     for (const { id } of merged) log.willApply(id.epoch, id.position);
@@ -346,6 +354,14 @@ export class CatchUp {
     const { known, role } = this.#replica;
     return known.peer === primary && role.is(RoleKind.Joining, epoch);
   }
+  /** Like `checkJoin`, for its answer. */
+  checkCatchup(from: number, { number, epoch, epochs, after, base }: Catchup): void {
+    const { log } = this.#replica;
+    if (epochs.at(-1)?.epoch !== epoch) throw new BinaryError(`a catchup whose epochs don't end with ${epoch}`);
+    if (!this.#joins(from, epoch) || number !== this.#joinCount || base !== undefined) return;
+    if (after >= log.after && after <= log.end) return;
+    throw new BinaryError(`a catchup at position ${after} of a log from ${log.after} to ${log.end}`);
+  }
   onCatchup(from: number, message: Catchup): void {
     const { log, datastore } = this.#replica;
     const { epoch, epochs, entries, copies, after } = message;
@@ -385,8 +401,10 @@ export class CatchUp {
   ): void {
     const replica = this.#replica;
     const { log, node, follower } = replica;
+    assert(!replica.isPrimary, "a primary never adopts another log");
     if (base === undefined) log.truncate(after);
     else log.replaceAfter(after, base);
+    assert(log.end === after, "entries keep the positions that their primary gave them");
     log.neededAfter = Infinity;
     for (const entry of entries) {
       log.append(entry);

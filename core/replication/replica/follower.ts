@@ -5,6 +5,7 @@
  * datastore answers. That is safe because elections wait for the answer, and a replica whose datastore fails can't
  * vote.
  */
+import { assert } from "../../lib/assert.ts";
 import { ByteWriter } from "../../lib/bytes.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import { addOperations, endOfEntry, epochOf, positionOf, storeEntries } from "../../effects/entry_codec.ts";
@@ -165,6 +166,7 @@ export class Follower {
     // This replica has missed entries. It joins again at the next heartbeat.
     if (after !== log.end) return void (isFollower && replica.leaveEpoch());
     if (entries.count === 0) return void (isFollower && this.#accept(message));
+    assert(this.#sentEnd === 0, "a follower applies one batch at a time");
     const applying = new Applying(this, from, message);
     if (replica.replicaSet.remote.length > 0) this.#noteSent(message);
     if (!this.#isLarge(message)) log.willApply(epoch, after + entries.count);
@@ -221,6 +223,7 @@ export class Follower {
     }
     if (after !== log.end) return;
     log.appendRange(entries);
+    assert(log.end === after + entries.count, "a follower logs every entry that it acknowledges");
     if (this.#isLarge(append)) log.confirmApplied();
     replica.catchUp.onAppended();
     node.timestamps.observe(log.newestTimestamp);
@@ -299,6 +302,8 @@ export class Follower {
     }
     const { remembersRequests } = replica;
     const { canVote } = log;
+    assert(joinedEpoch === log.epoch.epoch, "a follower acknowledges only the epoch of its log");
+    assert(!canVote || log.partial === undefined, "a replica has no vote during a resync");
     replica.send(known.peer, { type: "ack", epoch: joinedEpoch, end: this.end, round, canVote, remembersRequests });
   }
   /**

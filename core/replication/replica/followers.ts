@@ -10,6 +10,8 @@
  * All requests wait while a majority lags. For a minority only bulk loads wait, and for a slow follower nothing does
  * (follower_pace.ts).
  */
+import { assert } from "../../lib/assert.ts";
+import { BinaryError } from "../../lib/binary_codec.ts";
 import { Consistency } from "../../pipeline/consistency.ts";
 import { CommandKind } from "../../effects/effect.ts";
 import { noEntries } from "../../effects/entry_codec.ts";
@@ -221,6 +223,7 @@ export class Followers {
     // Followers that have the same entries get the same message.
     let message: Append | undefined;
     for (const follower of this.#followers) {
+      assert(follower.sent <= log.end, "a primary never takes back an entry that it has sent");
       if (follower.sent < log.after) {
         if (follower.delivery !== Delivery.Postponed) this.#needsResync(follower);
         continue;
@@ -410,6 +413,7 @@ export class Followers {
     const { log, isPrimary, replicaSet: { learners } } = this.#replica;
     const follower = this.#find(from);
     if (!isPrimary || follower === undefined || epoch !== log.epoch.epoch) return false;
+    if (end > log.end) throw new BinaryError(`an ack for position ${end} of a log that ends at ${log.end}`);
     follower.end = end;
     follower.round = round;
     follower.standing = !canVote ? Standing.Incomplete : learners?.includes(from) ? Standing.Learner : Standing.Voter;

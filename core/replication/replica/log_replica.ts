@@ -306,8 +306,10 @@ export class LogReplica implements SharedReplica {
       case "elected":
         return this.election.onElected(message);
       case "join":
+        this.catchUp.checkJoin(message);
         return this.datastore.whenAnswered(() => this.catchUp.onJoin(from, message));
       case "catchup":
+        this.catchUp.checkCatchup(from, message);
         return this.datastore.whenAnswered(() => this.catchUp.onCatchup(from, message));
       case "evict":
         return this.memory?.evictor.request(from, message);

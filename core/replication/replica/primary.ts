@@ -5,6 +5,7 @@
  * The entries of a tick are sent to each follower in one message, a *round*. All replies wait for the round, so an
  * entry is always sent before its client receives the reply.
  */
+import { assert } from "../../lib/assert.ts";
 import { encode, NO_BYTES } from "../../lib/bytes.ts";
 import { Consistency } from "../../pipeline/consistency.ts";
 import { Deque } from "../../lib/deque.ts";
@@ -127,6 +128,7 @@ export class Primary {
     if (log.dataEnd > log.end || hasUnknownData) log.lostRequestsAt = node.timestamps.next();
     else log.lostRequestsAt = Math.max(log.lostRequestsAt, timeOfPlaceholders(log));
     addPlaceholders(log);
+    assert(log.dataEnd === log.end, "an epoch begins after every write that may have been acknowledged");
     // In a full epoch, the election has shown that this replica has the best log, so its data is authoritative from now
     // on.
     const trusted = isDegraded ? {} : { isConsistent: true, knowsPromises: true, canVote: true, isCopying: false };

@@ -3,6 +3,7 @@
  * entry is sent to the followers before its client receives the reply. Replies at the quorum levels wait for a
  * majority.
  */
+import { assert } from "../../lib/assert.ts";
 import { Consistency } from "../../pipeline/consistency.ts";
 import type { Reply } from "../../pipeline/reply.ts";
 import type { Followers } from "./followers.ts";
@@ -94,6 +95,7 @@ export class PrimaryReplies {
     const count = this.#countReady(waiting, voter);
     if (count === 0) return;
     const position = waiting.positionAt(count - 1);
+    assert(position <= this.#replica.log.end, "a write is logged before it is acknowledged");
     const hasMajority = this.#followers.hasMajority(position, waiting.roundAt(count - 1));
     this.acknowledged = Math.max(this.acknowledged, position);
     this.#send(from, waiting, count, hasMajority ? undefined : position);

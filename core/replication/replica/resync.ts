@@ -13,6 +13,7 @@
  */
 import type { Effect, KeyName } from "../../effects/effect.ts";
 import type { KeyPage, LargeValues } from "../../effects/replica_datastore.ts";
+import { assert } from "../../lib/assert.ts";
 import type { CopyRate } from "../../reports/node_view.ts";
 import { isDerived, nameOf } from "../log/entry_log.ts";
 import { KeyWalk } from "./key_walk.ts";
@@ -236,6 +237,7 @@ export class Resync {
   }
   #send(copies: readonly Effect[], isLast: boolean): void {
     const { log, round } = this.#replica;
+    assert(this.#followers.isCurrent(this.#peer), "values are sent after the entries that they include");
     const parts = isLast ? this.#large?.finish() : this.#large?.read();
     const { sentBytes } = this.#walk;
     const delay = this.#walk.sent(copies, parts);

@@ -12,6 +12,7 @@
  *
  * A *tick* is one turn of the event loop. Outgoing messages are collected during a tick, and sent at its end.
  */
+import { assert } from "../../lib/assert.ts";
 import { BinaryReader } from "../../lib/binary_codec.ts";
 import { ByteQueue } from "../../lib/byte_queue.ts";
 import { type ByteRange, copyRange } from "../../lib/bytes.ts";
@@ -181,6 +182,7 @@ export class BatchedRequests implements Flushable {
       for (const request of this.takeUnsent()) coordinator.sendAlone(request);
       return;
     }
+    assert(this.#peers[ring.indexAt(ring.count - count)] === UNSENT, "a batched request is sent once");
     this.#unsentCount = 0;
     const first = this.#first + ring.count - count;
     for (let i = ring.count - count; i < ring.count; i++) this.#peers[ring.indexAt(i)] = target;
@@ -294,6 +296,7 @@ export class BatchedRequests implements Flushable {
       ring.removeHead();
       this.#first++;
     }
+    assert(this.#sentCount >= 0 && this.#sentCount <= ring.count, "a request stays queued until its one reply");
     this.#node.requestBytes -= end - start + (count - ring.count) * REQUEST_OVERHEAD_BYTES;
     this.#bytes.removeTo(end);
   }
@@ -310,6 +313,7 @@ export class BatchedRequests implements Flushable {
     const peer = this.#peers[index]!;
     if (peer === DONE || (from !== undefined && peer !== from)) return undefined;
     if (peer === UNSENT && this.#unsentCount > 0) {
+      assert(offset === ring.count - this.#unsentCount, "unsent requests leave the queue in order");
       this.#unsentCount--;
       this.#unsentStart = this.#ends[index]!;
     } else if (peer !== UNSENT) this.#sentCount--;

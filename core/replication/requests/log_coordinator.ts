@@ -6,6 +6,7 @@
  * requests are marked as *ordered*, and a later request is *deferred* while an ordered one is on another route or has
  * been refused. An ordered request that is waiting for a lock defers only the requests of its own client.
  */
+import { assert } from "../../lib/assert.ts";
 import { BinaryReader } from "../../lib/binary_codec.ts";
 import { copyRange, NO_BYTES } from "../../lib/bytes.ts";
 import { Consistency } from "../../pipeline/consistency.ts";
@@ -221,11 +222,14 @@ export class LogCoordinator {
     this.#queued.delete(pending);
     if (pending.isDeferred) this.#deferredCount--;
     pending.isOrdered = pending.isDeferred = false;
+    assert(this.orderedCount > 0 && this.#deferredCount >= 0, "an ordered request is released once");
     if (--this.orderedCount === 0) this.batched.resume();
     else this.#sendDeferred();
   }
   #add(pending: PendingRequest): void {
-    this.#pending.set(this.#keyOf(pending.id), pending);
+    const key = this.#keyOf(pending.id);
+    assert(!this.#pending.has(key), "no two requests share an id");
+    this.#pending.set(key, pending);
     pending.bytes = pending.command.bytes.length + REQUEST_OVERHEAD_BYTES;
     this.#node.requestBytes += pending.bytes;
   }
@@ -270,6 +274,8 @@ export class LogCoordinator {
   }
 
   #send(pending: PendingRequest, silent?: number): void {
+    const isUnanswered = pending.target !== undefined && !pending.isBlocked && !pending.isLocalRead;
+    assert(!isUnanswered || pending.isRetry, "a request that may have run is sent again only as a retry");
     if (!pending.isRetry || pending.isBlocked) pending.openSince = this.#node.now;
     pending.isBlocked = false;
     this.#queued.delete(pending);

@@ -1,7 +1,11 @@
-import { assertEquals, assertLess } from "@std/assert";
+import { assertEquals, assertLess, assertThrows } from "@std/assert";
 import { CommandKind } from "../../../../../core/effects/effect.ts";
+import { BinaryError } from "../../../../../core/lib/binary_codec.ts";
 import { Consistency } from "../../../../../core/pipeline/consistency.ts";
+import type { LogReplica } from "../../../../../core/replication/replica/log_replica.ts";
+import { SeededRandom } from "../../../../../core/system/random.ts";
 import { LogCluster } from "../../../../support/log_cluster.ts";
+import { RandomMessages } from "../../../../support/random_messages.ts";
 
 for (const level of ["Quorum", "One"] as const) {
   Deno.test(`Followers lets clients write while a replica catches up: ${level}`, () => {
@@ -40,4 +44,19 @@ Deno.test("Followers stops holding replies at dc_one for a silent follower whose
   cluster.delays[2] = Infinity;
   for (let i = 0; i < 20; i++) cluster.call(0, CommandKind.Write, Consistency.One, 500);
   assertLess(cluster.call(0, CommandKind.Write, Consistency.One), 5);
+});
+
+Deno.test("LogReplica.receive() rejects positions that its log doesn't have as malformed", () => {
+  using cluster = new LogCluster(3);
+  const [primary, follower] = cluster.nodes.map(({ table }) => table.replicas[0]!) as [LogReplica, LogReplica];
+  const { epoch: { epoch }, end } = primary.log;
+  const messages = new RandomMessages(new SeededRandom(1));
+  const samples = Array.from({ length: 300 }, () => messages.message());
+  const ack = { ...samples.find((message) => message.type === "ack")!, epoch, end: end + 1 };
+  const join = { ...samples.find((message) => message.type === "join")!, epoch, shared: end + 1 };
+  const catchup = { ...samples.find((message) => message.type === "catchup")!, epoch, epochs: [] };
+  assertThrows(() => primary.receive(1, ack), BinaryError);
+  assertThrows(() => primary.receive(1, join), BinaryError);
+  assertThrows(() => follower.receive(0, catchup), BinaryError);
+  assertLess(cluster.call(0, CommandKind.Write, Consistency.Quorum), 10);
 });
