@@ -2,6 +2,7 @@
  * Appends the changes of each tick to the last segment, as one batch. Changes that can't be written wait in memory, and
  * are written with the next ones.
  */
+import { assert } from "../../../lib/assert.ts";
 import type { BackgroundWork } from "./background_work.ts";
 import type { ChangeBuffer } from "./change_buffer.ts";
 import type { DiskSpace } from "./disk_space.ts";
@@ -9,7 +10,7 @@ import type { FileCondition } from "./file_condition.ts";
 import type { FileParts } from "./file_parts.ts";
 import type { OrderedSteps } from "./ordered_steps.ts";
 import type { Seal } from "./seal.ts";
-import type { SegmentChain } from "./segment_chain.ts";
+import { type SegmentChain, slotOfSegment } from "./segment_chain.ts";
 
 /** Values of the option `data_store_sync`; see the table in mod.ts. */
 export const synchronousLevels = ["full", "normal", "off"] as const;
@@ -57,10 +58,14 @@ export class BatchWriter {
     this.#isFlushDue = this.#isSealDue = true;
   }
   #write(): void {
-    const { out } = this.#buffer;
+    const { out, segment } = this.#buffer;
     const isSynced = this.#isFlushDue || this.synchronous === "full";
     try {
       if (this.#condition.abandonedFor !== undefined) throw this.#condition.abandonedFor;
+      assert(
+        segment === slotOfSegment(this.#segments.lastNumber),
+        "changes go to the segment that counts them as live",
+      );
       if (isSynced) this.#steps.finish();
       this.#space.use(out.length, () => this.#segments.last.append(out.bytes.subarray(0, out.length), isSynced));
     } catch (error) {

@@ -11,6 +11,7 @@
  * with their writes. On a full disk it begins as soon as there is something to gain, and copies one segment at a time
  * (disk_space.ts). The segments are read in their order at the next start, so the process can stop at any point.
  */
+import { assert } from "../../../lib/assert.ts";
 import { runSlice, SLICE_MS } from "../../../system/slices.ts";
 import type { Dataset } from "../dataset.ts";
 import { type LiveCopy, startLiveCopy } from "../large/live_copy.ts";
@@ -249,7 +250,12 @@ export class Compaction {
   #liveIn(number: number): number {
     const slot = slotOfSegment(number);
     const datasets = this.#engine.storedDatasets;
-    return datasets.reduce((sum, { keyspace }) => sum + keyspace.changes.liveKeys[slot]!, this.#logs.liveIn(slot));
+    const count = datasets.reduce(
+      (sum, { keyspace }) => sum + keyspace.changes.liveKeys[slot]!,
+      this.#logs.liveIn(slot),
+    );
+    assert(count >= 0, "a key or an entry leaves its segment once");
+    return count;
   }
 
   /** Begins a round, unless there is nothing to gain. */

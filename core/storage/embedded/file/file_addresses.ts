@@ -1,4 +1,5 @@
 /** Reads values and log entries back by their address: from a segment, or from the batch that isn't written yet. */
+import { assert } from "../../../lib/assert.ts";
 import { BinaryReader, byteString } from "../../../lib/binary_codec.ts";
 import type { ChangeBuffer } from "./change_buffer.ts";
 import { FileDamage, UnreadableValue } from "./damage.ts";
@@ -64,6 +65,8 @@ export class FileAddresses {
     this.#segmentAt(address).check(address % ADDRESS_FACTOR, length);
   }
   #segmentAt(address: number): Segment {
-    return this.#segments.all.find(({ number }) => slotOfSegment(number) === slotOfAddress(address))!;
+    const segment = this.#segments.all.find(({ number }) => slotOfSegment(number) === slotOfAddress(address));
+    assert(segment !== undefined, "no address outlives its segment");
+    return segment;
   }
 }

@@ -2,6 +2,7 @@
  * Begins and deletes segments. That takes several fsyncs. They run in the background (ordered_steps.ts), unless a write
  * has to be fsynced, or the space is needed soon.
  */
+import { assert } from "../../../lib/assert.ts";
 import type { FileSystem } from "../../../system/file_system.ts";
 import type { BackgroundWork } from "./background_work.ts";
 import type { BatchWriter } from "./batch_writer.ts";
@@ -70,8 +71,10 @@ export class Rotation {
   }
   /** Rotates to a new segment. Must not be called within a tick that has made changes. */
   beginSegment(): void {
+    assert(this.#segments.hasFreeSlot, "no two segments share a slot");
     this.#writer.writeAll();
     this.#steps.finish();
+    assert(this.#buffer.isEmpty, "addresses in the buffer belong to the segment that ends");
     try {
       this.onSegment?.();
       this.#segments.all.push(this.#space.use(this.#buffer.out.length, () => this.#createSegment()));
@@ -101,6 +104,7 @@ export class Rotation {
   planRotation(): void {
     const [former, last] = [this.#segments.all.at(-2)!, this.#segments.last];
     const renaming = renamingSteps(this.#files, this.#path, () => {
+      assert(former.synced >= former.size, "a segment is fsynced before its successor takes its name");
       // It may have been deleted.
       if (former.exists()) giveNumber(this.#files, former);
     }, () => {
@@ -116,15 +120,19 @@ export class Rotation {
    * would wait for the first one.
    */
   deleteBefore(first: number, bytesMax = Infinity): void {
+    assert(first <= this.#segments.lastNumber, "the last segment is never deleted");
     if (this.#firstPlanned <= this.#segments.firstNumber) {
       this.#writer.writeAll();
       this.#firstPlanned = first;
       const [syncChanges, writeHeader, syncHeader] = this.#segments.last.headerSteps({ first, keys: this.countKeys() });
+      const { last, last: { size } } = this.#segments;
+      const checkSynced = () => assert(last.synced >= size, "copies are fsynced before their originals are given up");
       const renewSeal = () => this.#seal.renew(this.#segments.last);
-      this.#steps.add(syncChanges, writeHeader, renewSeal, syncHeader, () => this.#firstNeeded = first);
+      this.#steps.add(syncChanges, checkSynced, writeHeader, renewSeal, syncHeader, () => this.#firstNeeded = first);
     }
     this.runSteps();
     for (let bytes = 0; bytes < bytesMax && this.#segments.firstNumber < this.#firstNeeded;) {
+      assert(this.#segments.firstNumber < this.#segments.last.header.first, "the next start needs no deleted segment");
       bytes += this.#segments.all[0]!.size;
       this.#background.add(retire(this.#files, this.#path, this.#segments.all.shift()!, this.#space.isAmple));
     }

@@ -14,6 +14,7 @@
 import { createHash } from "node:crypto";
 import { dirname } from "node:path";
 import { crc32 } from "node:zlib";
+import { assert } from "../../../lib/assert.ts";
 import { FIXED_BYTES, readFixed, readLength, writeFixed, writeLength } from "../../../lib/binary_codec.ts";
 import { decodeLatin1, encode } from "../../../lib/bytes.ts";
 import { sealPath } from "../../../system/data_file_names.ts";
@@ -104,6 +105,7 @@ export class Seal implements Syncable {
   }
   /** Starts a new seal. The files must no longer contain a vote that `check` couldn't confirm. */
   begin(last: Sealed): void {
+    assert(last.synced === last.size, "revoked votes are fsynced before a new seal begins");
     this.#write(this.#describe(last, this.#mayHaveLostWrites ? NO_CACHE : this.#cache), true);
   }
   /** To be called several times a second. */
@@ -130,6 +132,7 @@ export class Seal implements Syncable {
   }
   /** Closes the seal. The segment must be fsynced, and must not change any more. */
   finish(last: Sealed): void {
+    assert(last.synced === last.size, "all writes are fsynced before the seal is closed");
     if (this.#record) this.#write({ ...this.#describe(last, this.#record.cache), until: CLOSED }, true);
   }
   /** The page cache may have dropped writes, as it does after a failed fsync. */

@@ -6,7 +6,7 @@
  * machine has stopped before the batch was complete, and the rest of the file is cut off.
  */
 import { randomInt } from "node:crypto";
-import { rethrowIfBug } from "../../../lib/assert.ts";
+import { assert, rethrowIfBug } from "../../../lib/assert.ts";
 import { BinaryReader, integer } from "../../../lib/binary_codec.ts";
 import { NO_BYTES } from "../../../lib/bytes.ts";
 import type { FileStatus, FileSystem, OpenFile } from "../../../system/file_system.ts";
@@ -249,6 +249,7 @@ export class Segment {
   }
   /** Throws `FileDamage` unless the pages with these bytes are intact. */
   readRange(offset: number, length: number): Uint8Array {
+    assert(offset + length <= this.size, "only complete batches are read");
     const [start, end] = this.#pages.widen(offset, offset + length);
     const bytes = new Uint8Array(end - start);
     const count = readPart(this.#file, bytes, start);
@@ -274,6 +275,7 @@ export class Segment {
    * isn't in the file, and can be appended later.
    */
   append(bytes: Uint8Array, isSynced: boolean): void {
+    assert(this.synced <= this.size, "fsynced bytes are never overwritten");
     if (this.#isTorn) this.#removeTorn();
     writeBatchHead(bytes, this.size, this.synced);
     this.#isTorn = true;
