@@ -5,6 +5,7 @@
 import { equalBytes } from "../lib/bytes.ts";
 import { Glob } from "../lib/glob.ts";
 import { ChannelKind } from "../pipeline/request.ts";
+import { fnv1a } from "../lib/fnv1a.ts";
 
 /** A client that can subscribe. */
 export interface Subscriber {
@@ -82,7 +83,6 @@ export class ChannelTable<C extends Channel = Channel> {
 
 /** FNV-1a, cut to 30 bits: V8 keeps such an integer out of the heap. Nodes compare hashes, so it must not change. */
 export function hashName(bytes: Uint8Array, start: number, end: number): number {
-  let hash = 0x811c9dc5;
-  for (let i = start; i < end; i++) hash = Math.imul(hash ^ bytes[i]!, 0x01000193);
+  const hash = fnv1a(bytes, start, end);
   return (hash ^ (hash >>> 15)) & 0x3fffffff;
 }

@@ -6,6 +6,7 @@
  */
 import { equalBytes } from "../lib/bytes.ts";
 import type { KeyList, Request } from "../pipeline/request.ts";
+import { fnv1a } from "../lib/fnv1a.ts";
 
 /** One queue of requests that wait for a key, oldest first. */
 export class BlockedKey<T> {
@@ -32,7 +33,7 @@ export class BlockedKeys<T> {
   add(blocked: T, request: Request, arg: number, queue: string): BlockedKey<T> {
     const { bytes, database } = request;
     const [start, end] = [request.argStart(arg), request.argEnd(arg)];
-    const hash = hashKey(bytes, start, end);
+    const hash = fnv1a(bytes, start, end);
     let bucket = this.#byHash.get(hash);
     if (bucket === undefined) this.#byHash.set(hash, bucket = []);
     let key = bucket.find((key) =>
@@ -63,16 +64,9 @@ export class BlockedKeys<T> {
     const { bytes } = request;
     for (let i = 0; i < keys.count; i++) {
       const [start, end] = [request.argStart(keys.args[i]!), request.argEnd(keys.args[i]!)];
-      const bucket = this.#byHash.get(hashKey(bytes, start, end));
+      const bucket = this.#byHash.get(fnv1a(bytes, start, end));
       if (bucket === undefined) continue;
       for (const key of bucket) if (equalBytes(bytes, start, end, key.key)) found.push(key);
     }
   }
-}
-
-/** FNV-1a. */
-function hashKey(bytes: Uint8Array, start: number, end: number): number {
-  let hash = 0x811c9dc5;
-  for (let i = start; i < end; i++) hash = Math.imul(hash ^ bytes[i]!, 0x01000193);
-  return hash;
 }

@@ -10,6 +10,7 @@
  */
 import { FIXED_BYTES, readFixed, readLength, writeFixed, writeLength } from "../../lib/binary_codec.ts";
 import { copyBytes, decodeLatin1, equalBytes, NO_BYTES } from "../../lib/bytes.ts";
+import { fnv1a } from "../../lib/fnv1a.ts";
 
 const DATABASE = FIXED_BYTES;
 const LENGTH = DATABASE + 4;
@@ -256,9 +257,7 @@ function endOf(records: Uint8Array, record: number): number {
   return record + NAME + readLength(records, record + LENGTH);
 }
 
-/** FNV-1a. */
 function hashOf(database: number, bytes: Uint8Array, start: number, end: number): number {
-  let hash = 0x811c9dc5 ^ database;
-  for (let i = start; i < end; i++) hash = Math.imul(hash ^ bytes[i]!, 0x01000193);
+  const hash = fnv1a(bytes, start, end, database);
   return hash ^ (hash >>> 15);
 }

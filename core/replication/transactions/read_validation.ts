@@ -6,6 +6,7 @@ import type { ReadCondition } from "../../effects/effect.ts";
 import type { EffectList } from "../../effects/effect_list.ts";
 import { Reply, type ReplySink } from "../../pipeline/reply.ts";
 import { Answer, replyOf } from "./steps.ts";
+import { fnv1a } from "../../lib/fnv1a.ts";
 
 /** The reply to a read whose condition doesn't hold, or wasn't checked. */
 export const CHANGED = Reply.of(replyOf(Answer.Changed));
@@ -20,8 +21,7 @@ export function isChanged({ bytes, start }: Reply): boolean {
 
 /** A key's hash in a `ReadCondition`. It is part of the protocol between nodes. A collision only repeats a read. */
 export function conditionHashOf(bytes: Uint8Array, start: number, end: number): number {
-  let hash = 0x811c9dc5 | 0;
-  for (let i = start; i < end; i++) hash = Math.imul(hash ^ bytes[i]!, 0x01000193);
+  const hash = fnv1a(bytes, start, end);
   return (hash ^ hash >>> 28) & 0xfffffff;
 }
 

@@ -20,6 +20,7 @@ import { type Entry, entryOf, moduleName, payloadOf } from "../../engine/dump/rd
 import { resolvedRequest } from "../../wire/build_request.ts";
 import { Replay } from "../files/replay.ts";
 import type { Selection } from "../keys.ts";
+import { fnv1a } from "../../../../core/lib/fnv1a.ts";
 
 /** The names of the used keys set one of 2 ** 28 bits (32 MB) each. A collision only loads another key. */
 const FILTER_BITS = 28;
@@ -27,10 +28,9 @@ const FILTER_BITS = 28;
 const OF_INDEXES = /^ft\._?(create|alter|alias|syn|dict|config|dropindex)/;
 const TIME_SERIES = "TSDB-TYPE";
 
-/** FNV-1a. The database is left out, because keys can move between databases. */
+/** The database is left out, because keys can move between databases. */
 function bitOf(key: Uint8Array): number {
-  let hash = 0x811c9dc5;
-  for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key[i]!, 0x01000193);
+  const hash = fnv1a(key, 0, key.length);
   return hash & (2 ** FILTER_BITS - 1);
 }
 
