@@ -131,7 +131,7 @@ export async function loadProgramConf(flags: Settings, known?: NodeFile): Promis
     }
     // Without `host`, a limit that the operator hasn't set only moves values to the file.
     const keepsAllKeys = embeddedPathOf(textOf("servers")) !== undefined &&
-      (textOf("data_store_maxmemory_policy") ?? "noeviction") === "noeviction";
+      (textOf("data_store_maxmemory_policy")?.toLowerCase() ?? "noeviction") === "noeviction";
     if (entries.has("host") ? isEmbedded(textOf("servers")!) : keepsAllKeys) {
       override(entries, unset(memoryDefaults(memoryLimit(), textOf("workers"))), () => source);
     }

@@ -29,6 +29,7 @@ for (
   const [name, prefix, flags, keyMb] of [
     ["in a container of cgroup v1", container, "--data node.db", 168],
     ["under the limit of a parent group", slice, "--data node.db", 168],
+    ["with a policy in capitals", slice, "--data node.db --set data_store_maxmemory_policy=NOEVICTION", 168],
     ["if the option is 0", slice, "--data node.db --set data_store_maxmemory=0", 0],
     ["without a data file", slice, "--set servers=embedded", 0],
     ["if keys would be evicted", slice, "--data node.db --set data_store_maxmemory_policy=allkeys-lru", 0],
