@@ -151,8 +151,8 @@ dyn_o_mite:
   #data_store_maxmemory: 0
 
   # Which keys the embedded engine evicts at data_store_maxmemory, as in Redis. With noeviction and a
-  # data file, the least recently used values become cold: they are kept only in the file. When no
-  # more memory can be freed, commands that add data are refused.
+  # data file, the least recently used Redis values become cold: they are kept only in the file. When
+  # no more memory can be freed, commands that add data are refused.
   #data_store_maxmemory_policy: noeviction
 
   # ---- Ring ----

@@ -47,7 +47,7 @@ export const top: Command<{ intervalMs: number; once: true; statsPort: number }>
   ],
   details:
     "Press q or Ctrl-C to quit. Rates cover the time since the last update. Nodes whose stats port can't be reached " +
-    "are shown without statistics.",
+    "are shown with fewer statistics.",
   async run({ intervalMs = DEFAULT_INTERVAL_MS, once, statsPort }, client) {
     const sampler = new ClusterSampler(client, { statsPort, now: () => performance.now() });
     const first = await sampler.sample();
