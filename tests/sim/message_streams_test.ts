@@ -3,7 +3,7 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Consistency } from "../../core/pipeline/consistency.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { ALL_FORMS, Audience, ENABLE_EVENTS, type Form } from "../support/audience.ts";
-import { racks, show, type SimClient, SimCluster, type SimClusterOptions } from "../support/sim_cluster.ts";
+import { hostOf, racks, show, type SimClient, SimCluster, type SimClusterOptions } from "../support/sim_cluster.ts";
 import { Client } from "./membership/client.ts";
 
 const conf = { readConsistency: Consistency.Quorum, writeConsistency: Consistency.Quorum };
@@ -119,6 +119,23 @@ Deno.test("a node that is cut off acknowledges no message, and lets its subscrib
   assertMatch(show(replies[2]!), /^\[-ERR .* is cut off/);
   await cluster.clock.run(11_000);
   assertEquals([own.ended, other.ended], [true, false]);
+});
+
+Deno.test("a subscriber that returns to a deaf node sees no gap when the old messages arrive", async () => {
+  await using cluster = await start();
+  const [primary, deaf, other] = rolesOf(cluster);
+  let subscriber = await subscribe(cluster, deaf);
+  const publisher = await cluster.connect(primary);
+  const texts = Array.from({ length: 40 }, (_, i) => String(i));
+  for (const node of [primary, other]) cluster.nodes[node]!.host.cut(hostOf(deaf));
+  for (const text of texts) {
+    await publisher.call("PUBLISH", "news", text);
+    await cluster.clock.run(400);
+    if (subscriber.ended) subscriber = await subscribe(cluster, deaf);
+  }
+  for (const node of [primary, other]) cluster.heal(node, deaf);
+  await cluster.clock.run(5_000);
+  assertEquals(textsOf(subscriber), texts.slice(-subscriber.arrived.length));
 });
 
 Deno.test("the last node publishes while the others are stopped", async () => {

@@ -116,7 +116,7 @@ export class Applications {
         const [, , channel, text] = elementsOf((await connection.receive(1))[0]).map(textOf);
         const number = Number(text);
         if (number !== (expected.get(channel!) ?? number)) {
-          this.problems.add(`a subscriber of ${node.name} missed a message, or got it twice`);
+          this.problems.add(`a subscriber of ${node.name} got message ${number} instead of ${expected.get(channel!)}`);
         }
         expected.set(channel!, number + 1);
         this.counts.messages++;

@@ -310,7 +310,7 @@ function confOf(
   };
 }
 
-function hostOf(index: number): string {
+export function hostOf(index: number): string {
   return `10.0.0.${index + 1}`;
 }
 

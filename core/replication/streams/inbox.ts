@@ -23,6 +23,8 @@ export class Inbox extends Lane {
   readonly #process: number;
   readonly #node: InboxNode;
   #received = 0;
+  /** When the last wanted message arrived. */
+  #acceptedAt = -Infinity;
   /** The numbers of the records in `steps`. */
   readonly #waiting = new Deque<number>();
   #counts: number[] = [];
@@ -48,7 +50,7 @@ export class Inbox extends Lane {
     const node = this.#node;
     this.heardAt = node.clock.now();
     if (base > this.#received) {
-      node.onGap(this.peer, lost !== undefined && lost.number > this.#received && lost.ageMs <= node.listenedMs);
+      node.onGap(this.peer, lost !== undefined && lost.number > this.#received && this.#isWanted(lost.ageMs));
       this.#received = base;
     }
     if (probe > 0) return this.#acknowledge(route, probe);
@@ -65,16 +67,24 @@ export class Inbox extends Lane {
       this.#waiting.push(number);
       node.lanes.add(this, { causes: record.causes, bytes: OVERHEAD_BYTES, run: () => this.#waiting.shift() });
     } else if (record.type === "message") {
-      // If it is older than all subscriptions, an earlier process may have delivered it.
-      const receivers = record.ageMs > node.listenedMs ? 0 : this.#accept(number, record.frame);
+      const receivers = this.#isWanted(record.ageMs) ? this.#accept(number, record.frame) : 0;
       if (receivers !== 1 && this.#process !== node.process) this.#counts.push(number, receivers);
     } else node.dispatch(this.peer, record);
+  }
+  /**
+   * A message that is older than all subscriptions isn't wanted: an earlier process may have delivered it. But an age
+   * omits the time in transit, so one can slip through. All later ones must then follow, or there would be a gap.
+   */
+  #isWanted(ageMs: number): boolean {
+    const node = this.#node;
+    return ageMs <= node.listenedMs || node.clock.now() - this.#acceptedAt <= node.listenedMs;
   }
   /** Delivers a message now, or after those that wait. Returns the number of its receivers. */
   #accept(number: number, frame: Uint8Array): number {
     const { codec, subscribers, lanes, bytesMax } = this.#node;
     const message = codec.read(frame);
     if (message === undefined) return 0;
+    this.#acceptedAt = this.heardAt;
     if (this.steps.length === 0) return subscribers.deliver(message);
     this.#waiting.push(number);
     const run = () => {
