@@ -177,9 +177,11 @@ testWith(
     const lines = (await program.ended()).stderr.split("\n").filter((line) => line.includes("dc2"));
     // The nodes started one after the other, which the first lines tell.
     const since = lines.slice(lines.findIndex((line) => line.includes("can't be reached")));
-    assertEquals(since.map((line) => line.replace(/^\[.*?\] /, "").replace(/\d+(\.\d+)? s/, "N s")), [
+    // The exchange can still be running when the second line is logged.
+    const masked = since.map((line) => line.replace(/^\[.*?\] /, "").replace(/[\d.,]+ (s\b|of )/g, "N $1"));
+    assertEquals(masked, [
       "warn: dc2 can't be reached; 1,200 writes wait (N s)",
-      "notice: dc2 is reachable again after N s; 1,200 of 1,200 writes exchanged",
+      "notice: dc2 is reachable again after N s; N of 1,200 writes exchanged",
       "notice: dc1 and dc2 are in sync again",
     ]);
   },
