@@ -5,7 +5,7 @@ import { startRedis, testWith } from "../support/real_servers.ts";
 import { RecordingLogger } from "../support/recording_logger.ts";
 import { RespClient } from "../support/resp_client.ts";
 import { startStubEngine } from "../support/stub_engine.ts";
-import { startEngineNode } from "../support/test_node.ts";
+import { startEngineNode, type TestNode } from "../support/test_node.ts";
 
 const redis = ["redis-server"];
 
@@ -16,17 +16,22 @@ async function connectionsTo(port: number): Promise<number> {
   return text.trim().split("\n").length - 1;
 }
 
-/** The first timeout doesn't count if the reply to a probe has arrived during it. */
+/**
+ * The node's own requests time out too, so the client may see fewer timeouts than the limit. It sees one more if the
+ * reply to a probe has arrived during the first.
+ */
 async function timeOutUntilEjected(
+  node: TestNode,
   client: RespClient,
   { timeoutMs, serverFailureLimit }: { timeoutMs: number; serverFailureLimit: number },
 ): Promise<void> {
-  for (let i = 0; i <= serverFailureLimit; i++) {
+  for (let timeouts = 0;; timeouts++) {
     const { text } = await client.call("GET", "k");
-    if (i === serverFailureLimit && text.includes("ejected")) return;
+    if (text.includes("ejected")) break;
     assertMatch(text, new RegExp(`^ERR Storage: Datastore did not answer within ${timeoutMs} ms`));
+    assert(timeouts <= serverFailureLimit, "the server was ejected too late");
   }
-  assertMatch((await client.call("GET", "k")).text, /ejected/);
+  assert(node.engineStats().server_timedout_requests >= serverFailureLimit, "the server was ejected too early");
 }
 
 testWith(
@@ -253,7 +258,7 @@ testWith(
     using client = await RespClient.connect(node.port);
     await client.call("SET", "k", "v");
     server.kill("SIGSTOP");
-    await timeOutUntilEjected(client, settings);
+    await timeOutUntilEjected(node, client, settings);
     const timeouts = node.engineStats().server_timedout_requests;
     for (let i = 0; i < 20; i++) {
       assertMatch(
@@ -288,7 +293,7 @@ for (const autoEjectHosts of [true, false]) {
     await until("the node serves", async () => await get() === "fine");
     isSilent = true;
     if (autoEjectHosts) {
-      await timeOutUntilEjected(client, settings);
+      await timeOutUntilEjected(node, client, settings);
       const sent = engine.commands.length;
       const probe = ["GET dynomite:alive?", "SETRANGE dynomite:alive? 0 "];
       await until("it was probed", async () => {
