@@ -68,6 +68,8 @@ func main() {
 		SentinelAddrs: os.Args[2:],
 		ReadTimeout:   time.Minute,
 	})
+	// The test pauses this process while it kills the node.
+	expect(nil, nil, client.Set("go:pid", os.Getpid(), 0).Err())
 	runOperations(client, name)
 	getMessage(client, name)
 	written, pause := writeNumbers(client, name)

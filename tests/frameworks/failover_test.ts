@@ -17,6 +17,7 @@ import { ProcessCluster } from "../support/process_cluster.ts";
 import { freePort, until } from "../support/program.ts";
 import { isInstalled, LOOPBACK_ADDRESSES, startOnFreePort, testWith } from "../support/real_servers.ts";
 import { seesPreferredPrimaries } from "../support/redis_racks.ts";
+import type { RespClient } from "../support/resp_client.ts";
 import { runTool } from "../support/run_tool.ts";
 
 /** Keeps the ports below those that the system chooses for connections. */
@@ -64,6 +65,18 @@ function startBalancer(nodes: readonly Node[], folder: string) {
     Deno.writeTextFileSync(path, `${[...lines, ...servers].join("\n").replace(/bind .*/, `bind 127.0.0.1:${port}`)}\n`);
     return { program: "haproxy", args: ["-db", "-f", path], endSignal: "SIGKILL" };
   });
+}
+
+/**
+ * Pauses the Go application. go-redis 5 panics if the connection that it has just opened to resubscribe
+ * is reset, which can happen while the system closes the sockets of any killed server.
+ */
+async function pauseGoApp(observer: RespClient): Promise<Disposable> {
+  const pid = Number((await observer.call("GET", "go:pid")).text);
+  assert(pid > 0, "the Go application has stored its process ID");
+  Deno.kill(pid, "SIGSTOP");
+  await until("the Go application is paused", () => /^State:\s+T/m.test(Deno.readTextFileSync(`/proc/${pid}/status`)));
+  return { [Symbol.dispose]: () => Deno.kill(pid, "SIGCONT") };
 }
 
 async function checkTools({ host, port }: Address): Promise<void> {
@@ -126,10 +139,11 @@ testWith(
     const victim = await findMaster(cluster);
     const nodes = [0, 1, 2].map((i) => cluster.nodes[(victim + i) % cluster.nodes.length]!);
     const balancer = stack.use(await startBalancer(nodes, folder));
+    const goApp = programApp("go-redis 5 sentinel", GO_NEEDS, `${folder}/app`);
     const apps = [
       ...clusterApps,
       ...sentinelApps,
-      programApp("go-redis 5 sentinel", GO_NEEDS, `${folder}/app`),
+      goApp,
       pythonApp("redis-py 4 with DNS", "dns"),
       balancedApp,
     ];
@@ -154,7 +168,10 @@ testWith(
       }
     };
     await untilAllHaveWritten();
-    await cluster.crash(victim);
+    {
+      using _paused = running.has(goApp) ? await pauseGoApp(observer) : undefined;
+      await cluster.crash(victim);
+    }
     await untilAllHaveWritten();
     assertEquals((await observer.call("SET", "{foo}stop", 1)).text, "OK");
     for (const app of apps) {
