@@ -146,6 +146,21 @@ testOrdered("all replicas get a move that is the only change of a transaction", 
   await agreeOn(cluster, "[a]", "LRANGE", "to", "0", "-1");
 });
 
+testOrdered("a command that names no valid database fails alone in its transaction", async (start) => {
+  const failing = [["MOVE", "k", "99"], ["COPY", "k", "l", "DB", "99"], ["SELECT", "-1"], ["SELECT", "first"]];
+  await using cluster = await start(racks(3), quorum);
+  const client = await cluster.connect(0);
+  await client.call("SET", "k", "v");
+  for (const [index, command] of failing.entries()) {
+    const replies = await client.pipeline([["MULTI"], ["INCR", "before"], command, ["INCR", "after"], ["EXEC"]]);
+    const [before, error, after] = replies.at(-1)!.items!.map(({ text }) => text);
+    const count = String(index + 1);
+    assertEquals([before, after], [count, count], String(command));
+    assertMatch(error!, /^ERR (DB index is|value is not an integer or) out of range$/);
+    await agreeOn(cluster, `[v ${count} ${count}]`, "MGET", "k", "before", "after");
+  }
+});
+
 testOrdered("transactions run over several replica sets, without a key, and over all keys", async (start) => {
   await using cluster = await start(racks(3, 2));
   const client = await cluster.connect(3);

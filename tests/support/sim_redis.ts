@@ -12,6 +12,7 @@ import { RedisExecutor } from "../../protocols/redis/engine/executor.ts";
 import type { Request } from "../../core/pipeline/request.ts";
 import type { Address, Connection, Listener } from "../../core/system/transport.ts";
 import { ReplyFormat, RespWriter } from "../../protocols/redis/wire/encode.ts";
+import { isInteger } from "../../protocols/redis/wire/integers.ts";
 import { RedisProtocol } from "../../protocols/redis/mod.ts";
 import commands from "../../protocols/redis/commands/commands.json" with { type: "json" };
 import type { MemoryNetwork } from "./memory_transport.ts";
@@ -64,6 +65,7 @@ export class SimRedis {
   readonly #executor: RedisExecutor;
   readonly #network: MemoryNetwork;
   readonly #address: Address;
+  readonly #databases: number;
   readonly #connections = new Set<ServedConnection>();
   #listener: Listener | undefined;
   #runs = 0;
@@ -86,6 +88,7 @@ export class SimRedis {
     this.#clock = clock;
     this.#network = network;
     this.#address = address;
+    this.#databases = databases;
     this.start();
   }
 
@@ -189,11 +192,15 @@ export class SimRedis {
       served.shardChannels.add(decode(request.arg(1)));
       out.ascii(">3\r\n$10\r\nssubscribe\r\n+channel\r\n:1\r\n");
     } else if (name === "config|set") out.ascii("+OK\r\n");
-    else if (name === "select") {
-      served.database = Number(decode(request.arg(1)));
-      out.ascii("+OK\r\n");
-    } else if (name === "config|get") out.ascii("*2\r\n$22\r\nnotify-keyspace-events\r\n$2\r\nAE\r\n");
+    else if (name === "select") out.ascii(this.#select(decode(request.arg(1)), served));
+    else if (name === "config|get") out.ascii("*2\r\n$22\r\nnotify-keyspace-events\r\n$2\r\nAE\r\n");
     else this.#run(request, served);
+  }
+  #select(index: string, served: ServedConnection): string {
+    if (!isInteger(index)) return "-ERR value is not an integer or out of range\r\n";
+    if (Number(index) < 0 || Number(index) >= this.#databases) return "-ERR DB index is out of range\r\n";
+    served.database = Number(index);
+    return "+OK\r\n";
   }
   #run(request: Request, { replyFormat, out, watch }: ServedConnection): void {
     // An event comes before the reply.

@@ -335,10 +335,12 @@ export class RedisEffects {
       arg = readCommand(this.#table, transaction, arg, part);
       cursor.goTo(replies.offset);
       replies.next().skip();
+      // A SELECT that has failed leaves the database as it was, so it has no effect either.
+      if (cursor.next().isError) continue;
       if (part.command.name === "select") {
         selectCount++;
         out.copy(part);
-      } else if (!cursor.next().isError) {
+      } else {
         const fixed = this.#effectTimes.withAbsoluteTimes(part, nowMs);
         if (this.#writeOne(fixed, cursor, nowMs, isRemote, out) === Outcome.AsIs) out.copy(fixed);
       }
