@@ -8,7 +8,7 @@
 import type { DatacenterLayout } from "./conf/cluster/layout.ts";
 import { ClusterError } from "./conf/cluster/plan.ts";
 import { readHosts, writeCluster } from "./conf/cluster/write.ts";
-import { isCommand } from "./conf/cli/shared/command.ts";
+import { type CommandName, isCommand } from "./conf/cli/shared/command.ts";
 import { ConfError } from "./conf/conf_error.ts";
 import { describeBriefly, describeUsage, shortUsage } from "./conf/cli/help.ts";
 import { FlagError, type Flags, parseFlags } from "./conf/cli/flags.ts";
@@ -83,7 +83,7 @@ function describeCheck(source: string, result: "valid" | "invalid"): string {
 /** Runs the program with these command-line arguments, and returns its exit code. */
 export async function main(args: readonly string[]): Promise<number> {
   const [first, ...others] = args;
-  if (isCommand(first)) return await (await import("./conf/cli/mod.ts")).runCommand(first, others);
+  if (isCommand(first)) return await loadAndRun(first, others);
   let flags: Flags;
   try {
     flags = parseFlags(args);
@@ -123,6 +123,12 @@ export async function main(args: readonly string[]): Promise<number> {
   if (!flags.daemonize || flags.daemonChild) return await runNode(flags, named);
   if (flags.output === undefined) printError("the daemon will have no log; set a log file with -o");
   return await startDaemon(args, [...seedVariables, confVariables]);
+}
+
+async function loadAndRun(name: CommandName, args: readonly string[]): Promise<number> {
+  const { implementations, runCommand } = await import("./conf/cli/mod.ts");
+  const command = name === "torture" ? (await import("./conf/cli/torture/command.ts")).torture : implementations[name];
+  return await runCommand(name, command, args);
 }
 
 async function generateCluster(flags: Flags, datacenters: readonly DatacenterLayout[]): Promise<number> {

@@ -3,7 +3,6 @@ import { ConfError } from "../conf_error.ts";
 import { FlagError } from "./shared/getopt.ts";
 import { ring } from "./ring/command.ts";
 import { keepTogether } from "./ring/keep_together.ts";
-import { torture } from "./torture/command.ts";
 import { backupCommand } from "./transfer/backup_command.ts";
 import { UrlError } from "../../protocols/redis/client/endpoint.ts";
 import { isSystemError, TransferError } from "../../protocols/redis/client/errors.ts";
@@ -23,8 +22,8 @@ import { top } from "./status/top/mod.ts";
 import { verify } from "./status/verify.ts";
 import { restoreCommand } from "./transfer/restore_command.ts";
 
-/** The commands by name. */
-export const implementations: Readonly<Record<CommandName, Command | LocalCommand>> = {
+/** The commands by name. `torture` is one of the tools, which build on these commands. */
+export const implementations: Readonly<Record<Exclude<CommandName, "torture">, Command | LocalCommand>> = {
   status,
   remove: removeCommand,
   replace: replaceCommand,
@@ -41,13 +40,15 @@ export const implementations: Readonly<Record<CommandName, Command | LocalComman
   ring,
   "keep-together": keepTogether,
   healthcheck,
-  torture,
 };
 
 /** Runs a command and returns the exit code of the process: 1 if it fails, with the reason on stderr. */
-export async function runCommand(name: CommandName, args: readonly string[]): Promise<number> {
+export async function runCommand(
+  name: CommandName,
+  command: Command | LocalCommand,
+  args: readonly string[],
+): Promise<number> {
   const fail = (text: string) => console.error(`dynomite ${name}: ${text}`);
-  const command = implementations[name];
   try {
     const given = readCommand(args, command);
     if (given.help) {

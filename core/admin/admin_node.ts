@@ -5,7 +5,7 @@
 import type { Fault } from "../reports/health.ts";
 import type { BigKeysBody, DatacenterInsight } from "../reports/insight.ts";
 import type { Notice } from "../reports/admin_bodies.ts";
-import type { ClientAddress } from "../reports/client_view.ts";
+import type { ClientAddress } from "../pipeline/slots.ts";
 import type { UpgradeStatus, Version } from "../contracts/cluster_version.ts";
 import type { DataStore } from "../contracts/datastore.ts";
 import type { DatacenterStatus, Unsent } from "../reports/datacenter_status.ts";

@@ -2,7 +2,7 @@
 import { amount, duration } from "../lib/amounts.ts";
 import { FailureKind } from "../pipeline/reply.ts";
 import type { AutomaticBody, NodeReplicas, Notice, TopologyBody } from "../reports/admin_bodies.ts";
-import type { ClientAddress } from "../reports/client_view.ts";
+import type { ClientAddress } from "../pipeline/slots.ts";
 import type { DatacenterStatus, Unsent } from "../reports/datacenter_status.ts";
 import { describeGroupStatus } from "../reports/grouping_report.ts";
 import { type Fault, faultRemedies } from "../reports/health.ts";

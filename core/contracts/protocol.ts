@@ -7,7 +7,8 @@
  * payload bytes without scanning them.
  */
 import type { BlockingCodec } from "../pipeline/blocked_request.ts";
-import type { ClientAddress, ClientView } from "../reports/client_view.ts";
+import type { ClientView } from "../reports/client_view.ts";
+import type { ClientAddress, SlotCodec } from "../pipeline/slots.ts";
 import type { ByteWriter } from "../lib/bytes.ts";
 import type { CopyCodec } from "./copy_codec.ts";
 import type { Effect, KeyName } from "../effects/effect.ts";
@@ -22,7 +23,6 @@ import type { Failure, Reply } from "../pipeline/reply.ts";
 import type { ChannelKind, Command, KeyCopies, KeyList, Merge, Request } from "../pipeline/request.ts";
 import type { GateCodec } from "../pipeline/request_gate.ts";
 import type { Session } from "../pipeline/session.ts";
-import type { SlotCodec } from "../pipeline/slots.ts";
 import type { SpanningCodec } from "./spanning.ts";
 import type { Connection } from "../system/transport.ts";
 import type { UserDirectory } from "./users.ts";

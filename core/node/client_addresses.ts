@@ -4,7 +4,7 @@
  */
 import type { DataStore } from "../contracts/datastore.ts";
 import { Kinds, type NodeState } from "../reports/node_state.ts";
-import type { ClientAddress } from "../reports/client_view.ts";
+import type { ClientAddress } from "../pipeline/slots.ts";
 import type { NodeView } from "../reports/node_view.ts";
 import type { ReportedClientPorts } from "../reports/node_report.ts";
 import { identityOf } from "../replication/cluster/locations.ts";

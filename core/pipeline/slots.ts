@@ -7,7 +7,6 @@
 import type { Reply } from "./reply.ts";
 import type { ByteWriter } from "../lib/bytes.ts";
 import { crc16Table } from "../lib/crc16_table.ts";
-import type { ClientAddress } from "../reports/client_view.ts";
 import type { Command } from "./request.ts";
 
 export const SLOT_COUNT = 16_384;
@@ -40,6 +39,12 @@ export function slotOfKey(bytes: Uint8Array, start: number, end: number): number
   let close = open + 1;
   while (close < end && bytes[close] !== CLOSE_BRACE) close++;
   return close < end && close > open + 1 ? hashSlot(bytes, open + 1, close) : hashSlot(bytes, start, end);
+}
+
+/** Where clients can connect to a node. */
+export interface ClientAddress {
+  readonly host: string;
+  readonly port: number;
 }
 
 /** A node that is ready for cluster clients. */

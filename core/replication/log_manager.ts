@@ -19,7 +19,7 @@ import { logReplicaSetOf, ownShares, startOf } from "./cluster/log_replica_sets.
 import { MovedRequests } from "./cluster/moved_requests.ts";
 import type { ResyncThrottle } from "./resync_throttle.ts";
 import { createRunningLogs, type LogsOwner } from "./create_logs.ts";
-import { type InitialKeys, type LogReplicaSet, membersOf } from "./log_node.ts";
+import { type InitialKeys, type LogReplicaSet, membersOf } from "./cluster/log_types.ts";
 import type { ChangePlan, LogEnd } from "./membership/announcement.ts";
 import {
   type ClusterConfig,

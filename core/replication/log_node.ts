@@ -2,8 +2,6 @@
  * The types through which a replication log sees its node. A node runs one log for each key range, and all of them
  * share its clock, peer links, limits and counters. `LogNode` is the interface to these, and running/log_host.ts
  * implements it.
- *
- * A `peer` is a number by which this process refers to a node. Other nodes use different numbers.
  */
 import type { Flushable } from "../system/clock.ts";
 import type { ClockOffsets } from "./clock_offsets.ts";
@@ -12,6 +10,7 @@ import type { Consistency } from "../pipeline/consistency.ts";
 import type { ClientCommand, Effect, EntryId, KeyName, LogWatch } from "../effects/effect.ts";
 import type { EffectList } from "../effects/effect_list.ts";
 import type { LockCodec } from "../effects/locks.ts";
+import type { LogReplicaSet, LogTimings } from "./cluster/log_types.ts";
 import type { HybridClock } from "./log/hybrid_clock.ts";
 import type { RequestId } from "../effects/log_entry.ts";
 import type { DatastoreMemory } from "../effects/replica_memory.ts";
@@ -23,59 +22,6 @@ import type { KeyNames } from "./log/key_names.ts";
 import type { LogSizes } from "./log_sizes.ts";
 import type { Message } from "./messages/messages.ts";
 import type { RunningLogsLinks } from "./running_logs_links.ts";
-
-/** The replicas of one range. The replicas in each datacenter share a replication log. */
-export interface LogReplicaSet {
-  /** The 48-bit log id, derived from the replicas' locations and the configuration in which the log began. */
-  readonly id: number;
-  /**
-   * The peer numbers of the replicas in this datacenter, which may include this node. The order is the same on all
-   * nodes, and the first is the preferred primary.
-   */
-  readonly replicas: readonly number[];
-  /** Peers that follow the log because the range is moving to them. They don't vote, and never become primary. */
-  readonly learners?: readonly number[];
-  /** The number of this datacenter: its index among all that have replicas, by name. */
-  readonly datacenter: number;
-  /** The replicas in the other datacenters. */
-  readonly remote: readonly RemoteReplica[];
-}
-/** The peers that have a replica in this datacenter: those with a vote, then the learners. */
-export function membersOf({ replicas, learners }: LogReplicaSet): readonly number[] {
-  return learners === undefined ? replicas : [...replicas, ...learners];
-}
-
-export interface RemoteReplica {
-  readonly peer: number;
-  readonly datacenter: number;
-}
-
-/**
- * The keys that a replica has when its log begins. If this is unknown, the log may have begun earlier, and the replica
- * needs a full resync.
- * - `none`: no keys.
- * - `shared`: all keys, like other replicas.
- * - `only`: all keys, unlike any other replica. `changed` names the keys written during the merge, if they are known.
- * - `merged`: keys from leaderless replication, which were merged into the `only` replica (cluster/key_merge.ts).
- */
-export type InitialKeys =
-  | { readonly type: "none" | "shared" | "merged" }
-  | { readonly type: "only"; readonly changed: ReadonlySet<string> | undefined };
-
-/** The timeouts and intervals of replication, in ms. */
-export interface LogTimings {
-  /** A peer that sent nothing for this long is down. */
-  readonly primaryTimeout: number;
-  readonly heartbeatInterval: number;
-  /** How long an election waits for votes, unless earlier elections have timed out. */
-  readonly electionTimeout: number;
-  /** A client's request fails after this time. After a fifth of it, the request is sent again. */
-  readonly requestTimeout: number;
-  /** How long a `dc_one` read waits for an entry that is still in transit. */
-  readonly readWait: number;
-  /** For this long after losing the quorum, requests wait for a replica to restart. After that, they fail at once. */
-  readonly outageWait: number;
-}
 
 /** Replication counters, since the start of the node. */
 export interface LogCounters {

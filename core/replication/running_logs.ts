@@ -10,7 +10,7 @@ import type { RequestId } from "../effects/log_entry.ts";
 import type { ReplySink } from "../pipeline/reply.ts";
 import { LogCoordinator } from "./requests/log_coordinator.ts";
 import { LogMemory } from "./log/log_memory.ts";
-import { type InitialKeys, type LogReplicaSet, membersOf } from "./log_node.ts";
+import { type InitialKeys, type LogReplicaSet, membersOf } from "./cluster/log_types.ts";
 import { LogReplica } from "./replica/log_replica.ts";
 import type { LogRequestSink } from "./requests/pending_request.ts";
 import { EndingLogs } from "./running/ending_logs.ts";

@@ -36,11 +36,5 @@ export interface ClientView {
   close(): void;
 }
 
-/** Where clients can connect to a node. */
-export interface ClientAddress {
-  readonly host: string;
-  readonly port: number;
-}
-
 /** The two addresses of a client's connection. */
 export type Ends = Pick<ClientView, "remote" | "local">;

@@ -3,7 +3,8 @@
  * names or formats of one protocol.
  */
 import type { RackData } from "../contracts/rack_data.ts";
-import type { ClientAddress, ClientView, Ends } from "./client_view.ts";
+import type { ClientView, Ends } from "./client_view.ts";
+import type { ClientAddress, ClusterClientsView } from "../pipeline/slots.ts";
 import type { Clock } from "../system/clock.ts";
 import type { Levels } from "../pipeline/consistency.ts";
 import type { DataStore } from "../contracts/datastore.ts";
@@ -20,7 +21,6 @@ import type { Replica } from "../contracts/replica.ts";
 import type { Failure } from "../pipeline/reply.ts";
 import { type Request, Scope } from "../pipeline/request.ts";
 import type { RequestGate } from "../pipeline/request_gate.ts";
-import type { ClusterClientsView } from "../pipeline/slots.ts";
 import type { ClientUsage } from "../stats/client_usage.ts";
 import type { CommandStats } from "../stats/command_stats.ts";
 import type { HotKeys } from "../stats/hot_keys.ts";

@@ -8,6 +8,7 @@ import { implementations } from "../mod.ts";
 import { commonFlags, describePurpose } from "../shared/arguments.ts";
 import { commands } from "../shared/command.ts";
 import { describeFlagRows, type HelpEntry } from "../shared/getopt.ts";
+import { torture } from "../torture/command.ts";
 import { sessionFlags } from "../transfer/session.ts";
 import { describeCommands } from "./describe_commands.ts";
 import { markdownTable } from "./markdown.ts";
@@ -34,7 +35,7 @@ export function describeOptionsMarkdown(): string {
 /** A section for each command of the program, with what its `--help` prints, except for shared flags. */
 function describeProgramCommands(): string {
   const sections = commands.map(({ name, usage }) => {
-    const command = implementations[name];
+    const command = { ...implementations, torture }[name];
     const synopsis = ["```text", `dynomite ${name} ${usage}`, "```"].join("\n");
     const flags = describeFlagRows(command.flags.filter((flag) => !sessionFlags.includes(flag)));
     const table = flags.length === 0 ? [] : [flagTable(flags)];

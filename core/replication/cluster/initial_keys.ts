@@ -5,7 +5,7 @@
  */
 import type { ReplicaSet } from "../../ring/replica_set.ts";
 import { pairReplicaSets, type Topology } from "../../ring/topology.ts";
-import type { InitialKeys } from "../log_node.ts";
+import type { InitialKeys } from "./log_types.ts";
 import { Phase, ringId } from "../membership/cluster_config.ts";
 
 /**

@@ -7,7 +7,6 @@ import { memoized } from "../../lib/memoized.ts";
 import type { Replica } from "../../contracts/replica.ts";
 import { isSamePlace, type Place, type Topology, type TopologyNode } from "../../ring/topology.ts";
 import { addressOf } from "../../system/transport.ts";
-import type { RunningLogs } from "../running_logs.ts";
 import {
   HandshakeRefusal,
   type LogHandshake,
@@ -22,7 +21,7 @@ import type { Announcement } from "../membership/announcement.ts";
 import { type ClusterConfig, compareConfigs, haveSameOrigin } from "../membership/cluster_config.ts";
 import { isAdmitted, memberAt, type Roster, standingOf } from "../membership/roster.ts";
 import { identityOf, locationOf } from "./locations.ts";
-import type { LogReports } from "../reports/log_reports.ts";
+import type { Heartbeat, Message, Progress } from "../messages/messages.ts";
 import { BASE_VERSION, type Version } from "../../contracts/cluster_version.ts";
 import type { Packet } from "../streams/packets.ts";
 
@@ -40,9 +39,27 @@ export interface LinkOwner {
   isPaused(): boolean;
 }
 
+/** The running logs, which get the events of the links. */
+interface PeerListener {
+  readonly input: {
+    opened(peer: number, isInbound: boolean): void;
+    begun(peer: number): void;
+    closed(peer: number): void;
+    onPart(peer: number): void;
+    onHeartbeat(peer: number, heartbeat: Heartbeat): void;
+    onPause(peer: number, ms: number): void;
+    receive(peer: number, replicaSet: number, message: Message): void;
+  };
+  readonly node: {
+    isPaused(peer: number): boolean;
+    readonly health: { onMisdirected(peer: number): void };
+  };
+}
+
 export interface LogPeersParts {
   readonly links: LogLinks;
-  readonly reports: LogReports;
+  /** Keeps the peers' reports of their followers' lag. */
+  readonly reports: { receive(peer: number, progress: Progress): void; forget(peer: number): void };
   now(): number;
   /** The member ids of this node's cluster configuration. */
   roster(): Roster | undefined;
@@ -66,7 +83,7 @@ export interface LogPeersParts {
   /** Called for each announcement from a peer. */
   onAnnouncement(announcement: Announcement): void;
   /** Undefined while there are no logs. */
-  runningLogs(): Pick<RunningLogs, "input" | "node"> | undefined;
+  runningLogs(): PeerListener | undefined;
   /** Undefined if the protocol has no messages. */
   streams(): { opened(peer: number): void; receive(peer: number, packet: Packet): void } | undefined;
 }

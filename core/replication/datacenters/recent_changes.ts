@@ -35,7 +35,8 @@ import { nameOf, toKeyName } from "../log/entry_log.ts";
 import type { KeyNames } from "../log/key_names.ts";
 import { PLACEHOLDER_TIMESTAMP, TIMESTAMPS_PER_MS, wallTimeOf } from "../log/hybrid_clock.ts";
 import { type Expiration, isNewer, KeyChanges, NEVER, newer, type Time, timeOf } from "../log/key_changes.ts";
-import type { LogProtocol, LogReplicaSet } from "../log_node.ts";
+import type { LogProtocol } from "../log_node.ts";
+import type { LogReplicaSet } from "../cluster/log_types.ts";
 import { datacenterOf } from "../epochs.ts";
 import {
   type Change,

@@ -5,7 +5,7 @@
  * Silence is never held against a peer while it has announced a pause or a rest (heartbeat_pace.ts), or while this
  * node's own process is stalled.
  */
-import type { LogTimings } from "../log_node.ts";
+import type { LogTimings } from "../cluster/log_types.ts";
 import type { HeartbeatPace } from "../messages/heartbeat_pace.ts";
 import type { Echo } from "../messages/messages.ts";
 

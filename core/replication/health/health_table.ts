@@ -10,7 +10,7 @@
  * Health decides which replica leads, and never what is committed: only acknowledgements do.
  */
 import type { Fault } from "../../reports/health.ts";
-import type { LogTimings } from "../log_node.ts";
+import type { LogTimings } from "../cluster/log_types.ts";
 import type { HeartbeatPace } from "../messages/heartbeat_pace.ts";
 import type { HealthReport, Heartbeat } from "../messages/messages.ts";
 import { Contacts } from "./contacts.ts";

@@ -23,7 +23,7 @@ import type { Reply } from "../../pipeline/reply.ts";
 import { EntryLog } from "./entry_log.ts";
 import type { PartialCopy } from "../messages/messages.ts";
 import { type LogMemory, sizeOf } from "./log_memory.ts";
-import type { InitialKeys } from "../log_node.ts";
+import type { InitialKeys } from "../cluster/log_types.ts";
 import { PLACEHOLDER_TIMESTAMP } from "./hybrid_clock.ts";
 import { VersionVector } from "./version_vector.ts";
 

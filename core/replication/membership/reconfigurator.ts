@@ -21,7 +21,7 @@ import { hash48, identityOf, isInDatacenter } from "../cluster/locations.ts";
 import { type LogPeers, SILENCE_MS_MAX } from "../cluster/log_peers.ts";
 import { nextEpoch, REPLICAS_MAX } from "../epochs.ts";
 import { OWN_LEVEL } from "../messages/protocol_level.ts";
-import { reportRoster, warnOfLeaderless } from "../reports/log_reports.ts";
+import { reportRoster, warnOfLeaderless } from "./roster_reports.ts";
 import { type Candidate, consentTo, nextRoster } from "./admission.ts";
 import {
   type Announcement,

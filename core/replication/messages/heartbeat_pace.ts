@@ -7,7 +7,7 @@
  * rate. A node that loses a watched peer raises an *alarm*, which makes all nodes watch each other. A failure is
  * therefore known everywhere within twice `primary_timeout`.
  */
-import type { LogTimings } from "../log_node.ts";
+import type { LogTimings } from "../cluster/log_types.ts";
 import { Attention, type Pace } from "./messages.ts";
 
 /** With up to this many peers in the datacenter, all of them receive heartbeats at the full rate. */

@@ -2,7 +2,7 @@
  * Decides whether a replica's log can end, so that the logs of the next cluster configuration can take over its keys
  * (membership/ring_change.ts).
  */
-import { membersOf } from "../log_node.ts";
+import { membersOf } from "../cluster/log_types.ts";
 import type { LogEnd } from "../membership/announcement.ts";
 import type { LogReplica } from "./log_replica.ts";
 

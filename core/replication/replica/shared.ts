@@ -4,7 +4,8 @@
  */
 import type { RequestId } from "../../effects/log_entry.ts";
 import type { LogObserver, StoredLog } from "../log/stored_log.ts";
-import type { LogNode, LogReplicaSet } from "../log_node.ts";
+import type { LogNode } from "../log_node.ts";
+import type { LogReplicaSet } from "../cluster/log_types.ts";
 import type { Message, Outcome } from "../messages/messages.ts";
 import type { DatastoreLink } from "./datastore_link.ts";
 import type { KnownPrimary } from "./known_primary.ts";

@@ -18,9 +18,9 @@ import {
   Phase,
   promotesLearners,
 } from "../membership/cluster_config.ts";
-import { dataOf, memberAt } from "../membership/roster.ts";
-import { locationOf } from "../cluster/locations.ts";
-import { type ElectionHealth, membersOf } from "../log_node.ts";
+import { warnOfLeaderless } from "../membership/roster_reports.ts";
+import type { ElectionHealth } from "../log_node.ts";
+import { membersOf } from "../cluster/log_types.ts";
 import type { RunningLogs } from "../running_logs.ts";
 import type { ResyncReports } from "./resync_reports.ts";
 import type { Progress, ReplicaSetProgress } from "../messages/messages.ts";
@@ -210,10 +210,6 @@ function reportAutomatic(config: ClusterConfig, last: ClusterConfig, logger: Log
   }
 }
 
-export function warnOfLeaderless(logger: Logger): void {
-  logger.warn("ring changes won't move keys: a node has an earlier version, or replication: leaderless", {});
-}
-
 export function reportDiscarded(ids: readonly EntryId[], logger: Logger): void {
   const shown = ids.slice(0, IDS_SHOWN).map(({ epoch, position }) => `${epoch}/${position}`).join(", ");
   logger.warn("discarded {count} writes of a former primary, which were never acknowledged: {ids}", {
@@ -229,14 +225,4 @@ export function reportClock(peer: string, offsetMs: number, isFar: boolean, logg
       "synchronize the clocks. A replica whose clock is far from the majority's won't be the primary",
     { peer, seconds: (Math.abs(offsetMs) / 1000).toFixed(1), side: offsetMs > 0 ? "ahead of" : "behind" },
   );
-}
-
-/** Logs the members that were replaced between two configurations. */
-export function reportRoster({ ring, roster }: ClusterConfig, last: ClusterConfig, logger: Logger): void {
-  if (roster === undefined || roster.replaced[0] === last.roster?.replaced[0]) return;
-  for (const node of ring) {
-    const former = memberAt(last.roster, locationOf(node));
-    if (former === undefined || !roster.replaced.includes(dataOf(former))) continue;
-    logger.notice("{peer} has replaced the member {former}", { peer: addressOf(node), former });
-  }
 }

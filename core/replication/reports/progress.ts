@@ -4,7 +4,7 @@
  */
 import type { ReplicaLag } from "../../reports/node_view.ts";
 import type { ReplicaSetProgress } from "../messages/messages.ts";
-import { membersOf } from "../log_node.ts";
+import { membersOf } from "../cluster/log_types.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
 
 /** The lag of the primary's followers; undefined if none lags and the primary has a majority. */

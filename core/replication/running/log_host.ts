@@ -9,15 +9,8 @@ import type { RunningLogsLinks } from "../running_logs_links.ts";
 import type { KeyNames } from "../log/key_names.ts";
 import { ClockOffsets } from "../clock_offsets.ts";
 import { ResyncThrottle } from "../resync_throttle.ts";
-import {
-  createCounters,
-  type LockHost,
-  type LogCounters,
-  type LogNode,
-  type LogProtocol,
-  type LogReplicaSet,
-  type LogTimings,
-} from "../log_node.ts";
+import { createCounters, type LockHost, type LogCounters, type LogNode, type LogProtocol } from "../log_node.ts";
+import type { LogReplicaSet, LogTimings } from "../cluster/log_types.ts";
 import { checkSizes, type LogSizes } from "../log_sizes.ts";
 import type { Message } from "../messages/messages.ts";
 import { HeartbeatPace } from "../messages/heartbeat_pace.ts";

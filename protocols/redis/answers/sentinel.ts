@@ -3,7 +3,7 @@
  * all requests, so the master is only a recommendation (core/node/client_addresses.ts).
  */
 import { createHash } from "node:crypto";
-import type { ClientAddress } from "../../../core/reports/client_view.ts";
+import type { ClientAddress } from "../../../core/pipeline/slots.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import { buildRequest } from "../wire/build_request.ts";
 import type { CommandTable } from "../commands/command_table.ts";

@@ -1,5 +1,5 @@
 /** The checks that random runs and scripts share. */
-import type { LogReplicaSet } from "../../../core/replication/log_node.ts";
+import type { LogReplicaSet } from "../../../core/replication/cluster/log_types.ts";
 import { textOf } from "../../../core/replication/log/entry_log.ts";
 import { datacenterOf } from "../../../core/replication/epochs.ts";
 import type { Count } from "./clients.ts";

@@ -11,7 +11,7 @@
 import { Consistency } from "../../../core/pipeline/consistency.ts";
 import type { Random } from "../../../core/system/random.ts";
 import { SLOW_MOVES } from "../../../core/replication/log_sizes.ts";
-import type { LogReplicaSet } from "../../../core/replication/log_node.ts";
+import type { LogReplicaSet } from "../../../core/replication/cluster/log_types.ts";
 import { DatastoreProcess, type LogStorage } from "./datastore.ts";
 import { Network } from "./network.ts";
 import { type Packet, SimNode } from "./node.ts";

@@ -1,5 +1,5 @@
 /** Injects the faults of a run, and repairs them in the end. */
-import type { LogReplicaSet } from "../../../core/replication/log_node.ts";
+import type { LogReplicaSet } from "../../../core/replication/cluster/log_types.ts";
 import type { Cluster } from "./cluster.ts";
 import type { DatastoreState } from "./datastore.ts";
 

@@ -6,7 +6,7 @@ import { CommandKind, type EntryId } from "../../../core/effects/effect.ts";
 import type { RequestId } from "../../../core/effects/log_entry.ts";
 import { RunningLogs } from "../../../core/replication/running_logs.ts";
 import type { LogCoordinator } from "../../../core/replication/requests/log_coordinator.ts";
-import type { LogReplicaSet, LogTimings } from "../../../core/replication/log_node.ts";
+import type { LogReplicaSet, LogTimings } from "../../../core/replication/cluster/log_types.ts";
 import type { LogReplica } from "../../../core/replication/replica/log_replica.ts";
 import type { LogSizes } from "../../../core/replication/log_sizes.ts";
 import { readMessages, writeMessage } from "../../../core/replication/messages/message_codec.ts";
