@@ -3,7 +3,7 @@ import { backupPath } from "../../core/system/data_file_names.ts";
 import { COMMON_DATABASES, configuredDatabases, databasesOf } from "../databases.ts";
 import type { Conf } from "../schema.ts";
 import { AUTO } from "../value_types.ts";
-import { readMap } from "../../core/replication/membership/cluster_map.ts";
+import { readMap } from "../../core/replication/cluster/cluster_map.ts";
 import type { DataStore } from "../../core/contracts/datastore.ts";
 import { CONNECT_TIMEOUT_MS } from "../../core/net/upstream_connection.ts";
 import { REQUEST_HEAD_BYTES } from "../../core/contracts/protocol.ts";

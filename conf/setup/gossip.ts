@@ -3,7 +3,7 @@ import type { Conf } from "../schema.ts";
 import { Gossip, type GossipOptions, type GossipParts } from "../../gossip/mod.ts";
 import { namesFromEnvironment, readEnvironment } from "../../gossip/seeds/mod.ts";
 import type { Membership } from "../../gossip/membership.ts";
-import { seedsOf } from "../../core/replication/membership/cluster_map.ts";
+import { seedsOf } from "../../core/replication/cluster/cluster_map.ts";
 import type { ClusterMapManager } from "../../core/replication/membership/cluster_map_manager.ts";
 import type { Logger } from "../../core/system/logger.ts";
 import { buildTopology, isContact, type NodeDescription } from "../../core/ring/topology.ts";

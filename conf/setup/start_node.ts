@@ -31,7 +31,7 @@ import { denoFileSystem } from "../../core/system/deno_file_system.ts";
 import { areReplicasUp, openOrReplace, watchFiles } from "./damaged_files.ts";
 import { openDataStore } from "./datastore.ts";
 import { withPeerPlaces } from "../../core/node/peer_places.ts";
-import { removeOrphanedKeys } from "../../core/replication/cluster/orphaned_keys.ts";
+import { removeOrphanedKeys } from "../../core/replication/control/orphaned_keys.ts";
 import { Reloader } from "./reload.ts";
 import type { ClientPortName } from "../../core/node/ports.ts";
 import { digestRackWorkers, OWN_TOKENS } from "../../core/ring/worker_tokens.ts";

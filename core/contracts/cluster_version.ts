@@ -1,6 +1,6 @@
 /**
  * The cluster version: the latest release whose formats a node may write and send. It follows the program's version
- * only once all members run that program (replication/membership/upgrade.ts), so that each can be downgraded until
+ * only once all members run that program (replication/cluster/upgrade.ts), so that each can be downgraded until
  * then.
  *
  * Anything that the previous release would refuse or misread, in a file or a message, gets a row in `Feature`, and its
@@ -23,7 +23,7 @@ export const Feature = {
   SecretRotation: 6,
   /** SCAN's cursors have 31 bits (core/coordinator/scan.ts). */
   ShortCursors: 6,
-  /** A batched read has a condition (replication/transactions/read_validation.ts). */
+  /** A batched read has a condition (replication/replica/transactions/read_validation.ts). */
   ValidatedReads: 6,
   /**
    * Results that each replica computes for itself follow Redis 8.8 instead of 7.0 (protocols/redis/engine/dialects.ts).
@@ -31,11 +31,11 @@ export const Feature = {
   Redis8Results: 6,
   /** An automatic group can be a database (automatic_groups.ts). */
   DatabaseGroups: 6,
-  /** A transaction names the ended logs in which its keys were watched (replication/cluster/ended_logs.ts). */
+  /** A transaction names the ended logs in which its keys were watched (replication/log/ended_logs.ts). */
   CarriedWatches: 6,
   /** A regrouping keeps the logs whose keys stay the same (replication/cluster/log_replica_sets.ts). */
   PartialRegrouping: 6,
-  /** Messages travel in numbered streams (replication/streams). Until then, each peer's release decides. */
+  /** Messages travel in numbered streams (replication/pubsub). Until then, each peer's release decides. */
   MessageStreams: 6,
   /** Effects use commands of Redis 8.8 in place of whole values (protocols/redis/effects/later_streams.ts). */
   LaterEffects: 6,

@@ -37,7 +37,7 @@ export interface GossipPort extends GossipReceiver {
 }
 
 /**
- * A node's status in the place that it claims, determined by the id of its data (replication/membership/roster.ts). A
+ * A node's status in the place that it claims, determined by the id of its data (replication/cluster/roster.ts). A
  * candidate asks to replace the member there. "unlisted": no id is recorded for that place, so the tokens alone
  * identify its node.
  */

@@ -31,7 +31,7 @@ export interface ClusterView {
   /** Every key has a primary. */
   readonly hasPrimaries: boolean;
   /**
-   * The id of each replica set's log, by `ReplicaSet.id` (replication/routing_state.ts). Empty if there are no logs:
+   * The id of each replica set's log, by `ReplicaSet.id` (replication/control/routing_state.ts). Empty if there are no logs:
    * then every replica gets each write.
    */
   readonly logs: readonly number[];
@@ -57,7 +57,7 @@ export interface ClusterView {
   readonly everywhere: ReplicaSet;
 }
 
-/** What replication adds to the ring (replication/routing_state.ts). */
+/** What replication adds to the ring (replication/control/routing_state.ts). */
 export interface ClusterMode {
   readonly ids: readonly number[];
   readonly ownership?: Ownership | undefined;

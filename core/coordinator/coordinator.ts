@@ -46,7 +46,7 @@ import { LatestRead, type Reader } from "./latest_read.ts";
 import { tellAll } from "./datastore_messages.ts";
 import { LogPrimary } from "./log_primary.ts";
 import { LocalReader } from "./local_reader.ts";
-import { commandOf } from "../replication/requests/batched_request.ts";
+import { commandOf } from "../replication/messages/batched_request.ts";
 import { LogReply } from "../replication/requests/pending_request.ts";
 import { countParts, MergedReply, type MergedReplyParts } from "./merged_reply.ts";
 import { PeerQueries } from "./peer_queries.ts";

@@ -13,7 +13,7 @@ import type { RequestId } from "../effects/log_entry.ts";
 import type { DedicatedLink, Replica } from "../contracts/replica.ts";
 import { type Failure, Reply, type ReplySink } from "../pipeline/reply.ts";
 import type { Request } from "../pipeline/request.ts";
-import { commandOf } from "../replication/requests/batched_request.ts";
+import { commandOf } from "../replication/messages/batched_request.ts";
 import { LogReply } from "../replication/requests/pending_request.ts";
 import type { LogParts } from "./log_router.ts";
 import { keysOf, LogWatches } from "./log_watches.ts";

@@ -1,4 +1,4 @@
-/** The contract between the coordinator and replica sets that have a log (core/replication/request_router.ts). */
+/** The contract between the coordinator and replica sets that have a log (core/replication/control/request_router.ts). */
 import type { Consistency } from "../pipeline/consistency.ts";
 import type { ClientCommand } from "../effects/effect.ts";
 import type { RequestId } from "../effects/log_entry.ts";
@@ -31,7 +31,7 @@ export interface LogRouter {
   send(log: number, request: Request, level: Consistency, sink: ReplySink, target: number): void;
   /**
    * Like `send`, for a read at a quorum level. Unless its values were already current at this call, the reply is
-   * `CHANGED` (replication/transactions/read_validation.ts). `hashes` are those of its keys.
+   * `CHANGED` (replication/replica/transactions/read_validation.ts). `hashes` are those of its keys.
    */
   sendValidated(
     log: number,

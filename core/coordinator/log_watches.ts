@@ -8,7 +8,7 @@ import { Consistency } from "../pipeline/consistency.ts";
 import { CommandKind, type EntryId, type KeyName } from "../effects/effect.ts";
 import { decodeLatin1 } from "../lib/bytes.ts";
 import type { DedicatedLink, Replica } from "../contracts/replica.ts";
-import { commandOf } from "../replication/requests/batched_request.ts";
+import { commandOf } from "../replication/messages/batched_request.ts";
 import { LogReply } from "../replication/requests/pending_request.ts";
 import { Failure, Reply, type ReplySink } from "../pipeline/reply.ts";
 import { KeyList, type Request } from "../pipeline/request.ts";

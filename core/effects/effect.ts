@@ -99,7 +99,7 @@ export interface ClientCommand {
   readonly condition?: ReadCondition | undefined;
 }
 
-/** The primary answers a read only if its keys haven't changed after `since` (transactions/read_validation.ts). */
+/** The primary answers a read only if its keys haven't changed after `since` (replica/transactions/read_validation.ts). */
 export interface ReadCondition {
   readonly since: EntryId;
   readonly hashes: readonly number[];
@@ -220,7 +220,7 @@ export const EffectKind = {
    * float, or what is left after the key expired. Merging and other datacenters ignore it.
    *
    * With `elements` it is a snapshot for other datacenters, which may have applied the key's changes in a different
-   * order. The elements list the entries that the value includes (replication/datacenters/conflicted_keys.ts).
+   * order. The elements list the entries that the value includes (replication/replica/datacenters/conflicted_keys.ts).
    */
   Exact: 5,
   /** Changes when its keys expire: PEXPIREAT, PERSIST. */

@@ -1,4 +1,4 @@
-/** Connects a node's subscribers and peers to the message streams (replication/streams). */
+/** Connects a node's subscribers and peers to the message streams (replication/pubsub). */
 import type { MessageIntake } from "../contracts/message_streams.ts";
 import { deliverInRack, type MessageNode } from "../coordinator/datastore_messages.ts";
 import { memoized } from "../lib/memoized.ts";
@@ -7,8 +7,8 @@ import type { Peers } from "../net/peers.ts";
 import { Consistency, type Levels } from "../pipeline/consistency.ts";
 import { ChannelKind, type Request } from "../pipeline/request.ts";
 import type { Replication } from "../replication/replication.ts";
-import type { MessageParts } from "../replication/replication_parts.ts";
-import { Loss } from "../replication/streams/packets.ts";
+import type { MessageParts } from "../replication/control/replication_parts.ts";
+import { Loss } from "../replication/messages/packets.ts";
 import type { TopologyNode } from "../ring/topology.ts";
 import type { Logger } from "../system/logger.ts";
 import { addressOf } from "../system/transport.ts";

@@ -3,7 +3,7 @@ import type { Notice } from "../reports/admin_bodies.ts";
 import type { GossipPort } from "../contracts/gossip_port.ts";
 import type { NodeState } from "../reports/node_state.ts";
 import type { Peers } from "../net/peers.ts";
-import { latencyOfClients } from "../replication/resync_throttle.ts";
+import { latencyOfClients } from "../replication/replica/base/resync_throttle.ts";
 import type { Replication } from "../replication/replication.ts";
 import type { Topology, TopologyNode } from "../ring/topology.ts";
 import { machineOf } from "../ring/worker_tokens.ts";

@@ -2,7 +2,7 @@
 import type { DataStore } from "../contracts/datastore.ts";
 import { describeHashing } from "../reports/node_report.ts";
 import { locationOf } from "../replication/cluster/locations.ts";
-import { placeOf } from "../replication/membership/cluster_map.ts";
+import { placeOf } from "../replication/cluster/cluster_map.ts";
 import { ClusterMapManager } from "../replication/membership/cluster_map_manager.ts";
 import type { Topology } from "../ring/topology.ts";
 import { within } from "../system/clock.ts";

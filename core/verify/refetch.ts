@@ -1,6 +1,6 @@
 /**
  * Repairs a large key without blocking any node. Instead of logging its value, each follower that differs fetches it in
- * a resync of that one key, which sends a collection in parts (replication/replica/large_copies.ts).
+ * a resync of that one key, which sends a collection in parts (replication/replica/primary/large_copies.ts).
  *
  * A follower has no vote during a resync. So followers take turns, and only while the others are a majority.
  */
@@ -8,7 +8,7 @@ import type { RefetchState } from "../contracts/copy_codec.ts";
 import type { KeyName } from "../effects/effect.ts";
 import { encodeLatin1 } from "../lib/bytes.ts";
 import type { LogReplica } from "../replication/replica/log_replica.ts";
-import { RoleKind } from "../replication/replica/role.ts";
+import { RoleKind } from "../replication/replica/base/role.ts";
 import { areEqual, type ClusterCopies, type Copy, CopyError } from "./cluster_copies.ts";
 
 /** A smaller value is logged in some tens of milliseconds. */

@@ -9,7 +9,7 @@
  * second.
  */
 import { usesAutomatic } from "../contracts/key_groups.ts";
-import { ringId } from "../replication/membership/cluster_config.ts";
+import { ringId } from "../replication/cluster/cluster_config.ts";
 import { decodeLatin1 } from "../lib/bytes.ts";
 import type { KeyName } from "../effects/effect.ts";
 import { messageOf } from "../system/logger.ts";

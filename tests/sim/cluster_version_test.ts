@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { renderMetrics } from "../../core/admin/metrics.ts";
 import { BASE_VERSION, OWN_VERSION } from "../../core/contracts/cluster_version.ts";
-import { writeMap } from "../../core/replication/membership/cluster_map.ts";
+import { writeMap } from "../../core/replication/cluster/cluster_map.ts";
 import { racks, SimCluster } from "../support/sim_cluster.ts";
 import { nodeOf } from "../support/state_cluster.ts";
 

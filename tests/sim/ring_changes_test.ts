@@ -3,7 +3,7 @@ import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import type { Conf } from "../../conf/schema.ts";
 import { Consistency } from "../../core/pipeline/consistency.ts";
 import { decode, encode } from "../../core/lib/bytes.ts";
-import { haveAllKeys } from "../../core/replication/cluster/orphaned_keys.ts";
+import { haveAllKeys } from "../../core/replication/control/orphaned_keys.ts";
 import { buildTopology } from "../../core/ring/topology.ts";
 import { testOrdered } from "../support/ordered_cluster.ts";
 import { redisRequest } from "../support/redis_request.ts";

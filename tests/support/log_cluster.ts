@@ -6,8 +6,8 @@ import { EffectList } from "../../core/effects/effect_list.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import type { ReplicaDatastore } from "../../core/effects/replica_datastore.ts";
 import { Reply, ReplyKind } from "../../core/pipeline/reply.ts";
-import { SLOW_MOVES } from "../../core/replication/log_sizes.ts";
-import { RunningLogs } from "../../core/replication/running_logs.ts";
+import { SLOW_MOVES } from "../../core/replication/cluster/log_sizes.ts";
+import { RunningLogs } from "../../core/replication/running/running_logs.ts";
 import type { KeyNames } from "../../core/replication/log/key_names.ts";
 import { SimClock } from "./sim_clock.ts";
 

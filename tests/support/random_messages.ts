@@ -7,9 +7,9 @@ import type { Entry, EpochStart, LogBase, RequestId } from "../../core/effects/l
 import type { Consistency } from "../../core/pipeline/consistency.ts";
 import type { CommandKind, EffectKind, StepKind } from "../../core/effects/effect.ts";
 import type { Random } from "../../core/system/random.ts";
-import { abridge } from "../../core/replication/membership/abridged.ts";
-import { type Announcement, Stage } from "../../core/replication/membership/announcement.ts";
-import { type ClusterConfig, Phase } from "../../core/replication/membership/cluster_config.ts";
+import { abridge } from "../../core/replication/cluster/abridged.ts";
+import { type Announcement, Stage } from "../../core/replication/cluster/announcement.ts";
+import { type ClusterConfig, Phase } from "../../core/replication/cluster/cluster_config.ts";
 import type { Message, NodeMessage, Outcome } from "../../core/replication/messages/messages.ts";
 
 function rangeOf(entries: readonly Entry[]): EntryRange {

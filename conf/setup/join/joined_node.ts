@@ -17,7 +17,7 @@ import { OWN_VERSION } from "../../../core/contracts/cluster_version.ts";
 import type { Notice } from "../../../core/reports/admin_bodies.ts";
 import type { NodeEvent } from "../../../core/node/events.ts";
 import { whyNotSafeToStop } from "../../../core/node/readiness.ts";
-import { type ClusterMap, isMember } from "../../../core/replication/membership/cluster_map.ts";
+import { type ClusterMap, isMember } from "../../../core/replication/cluster/cluster_map.ts";
 import { FileDamage } from "../../../core/storage/embedded/file/damage.ts";
 import { sleep, SystemClock } from "../../../core/system/clock.ts";
 import { workerNodeFile } from "../../../core/system/data_file_names.ts";

@@ -2,9 +2,9 @@
  * Pure functions that check whether the command line, the node file and the data of a node with `host` belong together.
  * An operator can lose, copy or mix up any of them.
  */
-import { type ClusterMap, isMember, placeOf } from "../../../core/replication/membership/cluster_map.ts";
+import { type ClusterMap, isMember, placeOf } from "../../../core/replication/cluster/cluster_map.ts";
 import { describeMissingClusterFile } from "../../../core/replication/membership/cluster_map_manager.ts";
-import { dataOf } from "../../../core/replication/membership/roster.ts";
+import { dataOf } from "../../../core/replication/cluster/roster.ts";
 import { isSamePlace, sharesToken } from "../../../core/ring/topology.ts";
 import { addressOf, formatAddress } from "../../../core/system/transport.ts";
 import { areOtherClusters } from "../../../gossip/join/calls.ts";

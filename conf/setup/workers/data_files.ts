@@ -17,7 +17,7 @@ import type { Conf } from "../../schema.ts";
 import type { DataStoreAddress } from "../../value_types.ts";
 import { ownWorkers } from "../../worker_conf.ts";
 import { describeHashing } from "../../../core/reports/node_report.ts";
-import { hasHandedOver, readMap } from "../../../core/replication/membership/cluster_map.ts";
+import { hasHandedOver, readMap } from "../../../core/replication/cluster/cluster_map.ts";
 import { AllocatedFile } from "../../../core/storage/embedded/file/allocated_file.ts";
 import { denoFileSystem } from "../../../core/system/deno_file_system.ts";
 import type { FileSystem } from "../../../core/system/file_system.ts";

@@ -2,7 +2,7 @@
 import { hashTagOf } from "../../own_node.ts";
 import type { Conf } from "../../schema.ts";
 import { LOCKS_DATABASE } from "../../../core/effects/locks.ts";
-import { findDependence, needsClusterFile, readMap } from "../../../core/replication/membership/cluster_map.ts";
+import { findDependence, needsClusterFile, readMap } from "../../../core/replication/cluster/cluster_map.ts";
 import { describeMissingClusterFile } from "../../../core/replication/membership/cluster_map_manager.ts";
 import { hashByName } from "../../../core/ring/hash/mod.ts";
 import { Partitioner } from "../../../core/ring/partitioner.ts";

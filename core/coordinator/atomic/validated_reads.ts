@@ -12,7 +12,7 @@ import type { Consistency } from "../../pipeline/consistency.ts";
 import type { Failure, Reply, ReplySink } from "../../pipeline/reply.ts";
 import type { ReplyQueue } from "../../pipeline/reply_queue.ts";
 import { Request } from "../../pipeline/request.ts";
-import { conditionHashOf, isChanged } from "../../replication/transactions/read_validation.ts";
+import { conditionHashOf, isChanged } from "../../replication/replica/transactions/read_validation.ts";
 import type { MergedReply } from "../merged_reply.ts";
 import { Plan, type Planner } from "../planner.ts";
 import type { SpanParts } from "../spanning/ranges.ts";

@@ -23,7 +23,7 @@ import {
 } from "../../effects/effect.ts";
 import { extraMsOf, LARGE_STEP_BYTES } from "../../effects/locks.ts";
 import { ANY_KEY } from "../../effects/replica_datastore.ts";
-import { Answer, answerOf, renewalOf, stepCommand } from "../../replication/transactions/steps.ts";
+import { Answer, answerOf, renewalOf, stepCommand } from "../../replication/replica/transactions/steps.ts";
 import { Failure, FailureKind, Reply, ReplyKind } from "../../pipeline/reply.ts";
 import { type ByRange, type Decision, type Program, SPANNED_KEYS_MAX as KEYS_MAX } from "../../contracts/spanning.ts";
 import { noLog } from "../../replication/requests/request_failures.ts";

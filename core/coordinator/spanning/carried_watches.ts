@@ -1,4 +1,4 @@
-/** Assigns watched keys to the logs that have them after a ring change (replication/cluster/ended_logs.ts). */
+/** Assigns watched keys to the logs that have them after a ring change (replication/log/ended_logs.ts). */
 import type { ByRange } from "../../contracts/spanning.ts";
 import type { RangeWatch } from "./attempt.ts";
 import type { Ranges } from "./ranges.ts";

@@ -10,7 +10,7 @@ import { type BlockedRequest, putBack, Unblock } from "../../pipeline/blocked_re
 import type { Consistency } from "../../pipeline/consistency.ts";
 import { StepKind } from "../../effects/effect.ts";
 import { ByteWriter } from "../../lib/bytes.ts";
-import { stepCommand } from "../../replication/transactions/steps.ts";
+import { stepCommand } from "../../replication/replica/transactions/steps.ts";
 import { Failure, Reply, ReplyKind, type ReplySink } from "../../pipeline/reply.ts";
 import type { Request } from "../../pipeline/request.ts";
 import { sleep } from "../../system/clock.ts";

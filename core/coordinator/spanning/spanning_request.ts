@@ -3,7 +3,7 @@ import type { Consistency } from "../../pipeline/consistency.ts";
 import { Failure, FailureKind, Reply, type ReplySink } from "../../pipeline/reply.ts";
 import { type Request, Routing } from "../../pipeline/request.ts";
 import type { ByRange, Program } from "../../contracts/spanning.ts";
-import { BLIND } from "../../replication/transactions/steps.ts";
+import { BLIND } from "../../replication/replica/transactions/steps.ts";
 import { sleep } from "../../system/clock.ts";
 import { Attempt, exceedsLimits, nameTransaction, type RangeWatch, Restart } from "./attempt.ts";
 import { carryWatches } from "./carried_watches.ts";

@@ -11,7 +11,7 @@ import type { EffectList } from "../../effects/effect_list.ts";
 import { decodeLatin1 } from "../../lib/bytes.ts";
 import type { PendingOrder } from "../../pipeline/pending_order.ts";
 import { KeyList, type Request, Routing } from "../../pipeline/request.ts";
-import type { KeySampler, RunningSample } from "../../replication/log_node.ts";
+import type { KeySampler, RunningSample } from "../../replication/replica/base/log_node.ts";
 import type { UsageSample } from "../../reports/grouping_report.ts";
 import { type Random, SeededRandom } from "../../system/random.ts";
 

@@ -1,6 +1,6 @@
 /** Says why a node has become a primary. */
 import type { Fault } from "../../reports/health.ts";
-import type { Victory } from "../../replication/replica/election.ts";
+import type { Victory } from "../../replication/replica/follower/election.ts";
 
 /** The previous primary of a replica set, as its successor sees it. */
 export interface FormerPrimary {

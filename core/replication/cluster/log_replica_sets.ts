@@ -8,7 +8,7 @@ import { groupsText, usesAutomatic } from "../../contracts/key_groups.ts";
 import type { ReplicaSet } from "../../ring/replica_set.ts";
 import { pairReplicaSets, type Topology, type TopologyNode } from "../../ring/topology.ts";
 import type { LogReplicaSet } from "./log_types.ts";
-import { RACKS_MAX } from "../epochs.ts";
+import { RACKS_MAX } from "./epochs.ts";
 import { hash48, identityOf, locationOf } from "./locations.ts";
 
 /**

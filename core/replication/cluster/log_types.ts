@@ -36,7 +36,7 @@ export interface RemoteReplica {
  * - `none`: no keys.
  * - `shared`: all keys, like other replicas.
  * - `only`: all keys, unlike any other replica. `changed` names the keys written during the merge, if they are known.
- * - `merged`: keys from leaderless replication, which were merged into the `only` replica (cluster/key_merge.ts).
+ * - `merged`: keys from leaderless replication, which were merged into the `only` replica (control/key_merge.ts).
  */
 export type InitialKeys =
   | { readonly type: "none" | "shared" | "merged" }

@@ -6,7 +6,7 @@ import { LOCKS_DATABASE } from "../../effects/locks.ts";
 import { Deque } from "../../lib/deque.ts";
 import { nameOf } from "../log/entry_log.ts";
 import { wallTimeOf } from "../log/hybrid_clock.ts";
-import { readRecord } from "../transactions/part.ts";
+import { readRecord } from "../replica/transactions/part.ts";
 import { assert } from "../../lib/assert.ts";
 
 /** A lane's part of a cursor. `taken` has the later positions that were passed on out of order. */

@@ -2,7 +2,7 @@
 import type { LogPrefix } from "../../contracts/change_feed.ts";
 import { byteString, type Codec, flag, integer, list, optional, struct, text, union } from "../../lib/binary_codec.ts";
 import { NO_BYTES } from "../../lib/bytes.ts";
-import type { EndedLogs, ReadableLog } from "../cluster/ended_logs.ts";
+import type { EndedLogs, ReadableLog } from "../log/ended_logs.ts";
 import { PLACEHOLDER_TIMESTAMP } from "../log/hybrid_clock.ts";
 
 export type LogQuery =

@@ -6,7 +6,7 @@
  * node's own process is stalled.
  */
 import type { LogTimings } from "../cluster/log_types.ts";
-import type { HeartbeatPace } from "../messages/heartbeat_pace.ts";
+import type { HeartbeatPace } from "./heartbeat_pace.ts";
 import type { Echo } from "../messages/messages.ts";
 
 // In units of `primaryTimeout`:

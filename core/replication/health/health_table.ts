@@ -11,7 +11,7 @@
  */
 import type { Fault } from "../../reports/health.ts";
 import type { LogTimings } from "../cluster/log_types.ts";
-import type { HeartbeatPace } from "../messages/heartbeat_pace.ts";
+import type { HeartbeatPace } from "./heartbeat_pace.ts";
 import type { HealthReport, Heartbeat } from "../messages/messages.ts";
 import { Contacts } from "./contacts.ts";
 import { LinkDelay } from "./link_delay.ts";

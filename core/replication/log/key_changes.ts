@@ -1,10 +1,10 @@
 /**
- * The record that datacenters/recent_changes.ts keeps for each recently changed key. When a write arrives from another
+ * The record that replica/datacenters/recent_changes.ts keeps for each recently changed key. When a write arrives from another
  * datacenter, the record shows whether the key has newer or concurrent changes, without a search of the log.
  */
 import { EffectKind, type EntryId } from "../../effects/effect.ts";
 import type { EntryHead } from "../../effects/log_entry.ts";
-import { datacenterOf } from "../epochs.ts";
+import { datacenterOf } from "../cluster/epochs.ts";
 
 /** When an entry was logged. Entries of different datacenters are merged in this order. */
 export interface Time {

@@ -6,7 +6,7 @@
  */
 import type { EntryId } from "../../effects/effect.ts";
 import type { EpochStart } from "../../effects/log_entry.ts";
-import { datacenterOf, REPLICAS_MAX } from "../epochs.ts";
+import { datacenterOf, REPLICAS_MAX } from "../cluster/epochs.ts";
 
 /** A special position: the log has all of this epoch, and all earlier epochs of the same datacenter. */
 const COMPLETE = 2 ** 48;

@@ -12,10 +12,10 @@
 import { assert } from "../../lib/assert.ts";
 import type { TopologyNode } from "../../ring/topology.ts";
 import { identityOf, locationOf } from "../cluster/locations.ts";
-import type { Announcement } from "./announcement.ts";
+import type { Announcement } from "../cluster/announcement.ts";
 import { findLoss, type Loss, type LossView } from "./loss.ts";
-import type { RingNode } from "./cluster_config.ts";
-import { dataOf, memberAt, NO_ID, type Roster } from "./roster.ts";
+import type { RingNode } from "../cluster/cluster_config.ts";
+import { dataOf, memberAt, NO_ID, type Roster } from "../cluster/roster.ts";
 
 /**
  * How many ids of replaced members the roster remembers. A member whose id has been forgotten still can't return as

@@ -14,8 +14,8 @@ import type { Place, TopologyNode } from "../../ring/topology.ts";
 import { addressOf } from "../../system/transport.ts";
 import { identityOf, locationOf } from "../cluster/locations.ts";
 import { canShareLogs } from "../cluster/log_replica_sets.ts";
-import { ProtocolLevel } from "../messages/protocol_level.ts";
-import type { Announcement, ChangePlan } from "./announcement.ts";
+import { ProtocolLevel } from "../cluster/protocol_level.ts";
+import type { Announcement, ChangePlan } from "../cluster/announcement.ts";
 import {
   includesPlace,
   isAgreed,
@@ -25,7 +25,7 @@ import {
   ringId,
   type RingNode,
   ringOf,
-} from "./cluster_config.ts";
+} from "../cluster/cluster_config.ts";
 import { BlockedReason, type MembershipView } from "./membership_view.ts";
 
 /** Plans the switch to leaderless replication; undefined if none is needed. */

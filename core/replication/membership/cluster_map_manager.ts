@@ -42,8 +42,8 @@ import {
   restoredAt,
   withMembers,
   writeMap,
-} from "./cluster_map.ts";
-import { dataOf, movedId, NO_ID } from "./roster.ts";
+} from "../cluster/cluster_map.ts";
+import { dataOf, movedId, NO_ID } from "../cluster/roster.ts";
 
 /** The cluster id that a node announces while it has none. */
 export const NO_CLUSTER = "";

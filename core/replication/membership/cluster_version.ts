@@ -17,9 +17,9 @@ import {
 import type { Topology, TopologyNode } from "../../ring/topology.ts";
 import { machineOf } from "../../ring/worker_tokens.ts";
 import type { Logger } from "../../system/logger.ts";
-import type { LogPeers } from "../cluster/log_peers.ts";
-import type { Announcement } from "./announcement.ts";
-import { type ClusterConfig, haveSameOrigin, includesPlace, isAgreed, Phase } from "./cluster_config.ts";
+import type { LogPeers } from "./log_peers.ts";
+import type { Announcement } from "../cluster/announcement.ts";
+import { type ClusterConfig, haveSameOrigin, includesPlace, isAgreed, Phase } from "../cluster/cluster_config.ts";
 import type { ClusterMapManager } from "./cluster_map_manager.ts";
 import {
   type AnnouncedVersion,
@@ -28,7 +28,7 @@ import {
   UNVERSIONED,
   type UpgradeNode,
   type VersionVote,
-} from "./upgrade.ts";
+} from "../cluster/upgrade.ts";
 
 interface Membership {
   readonly config: ClusterConfig;

@@ -14,9 +14,9 @@ import {
   type TopologyNode,
 } from "../../ring/topology.ts";
 import { identityOf } from "../cluster/locations.ts";
-import type { LogPeers } from "../cluster/log_peers.ts";
-import type { ForcedRemoval } from "./announcement.ts";
-import { withoutLeaving } from "./cluster_config.ts";
+import type { LogPeers } from "./log_peers.ts";
+import type { ForcedRemoval } from "../cluster/announcement.ts";
+import { withoutLeaving } from "../cluster/cluster_config.ts";
 
 export class DesiredState {
   /** The ring that the seeds or gossip currently describe. */

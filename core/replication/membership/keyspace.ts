@@ -8,7 +8,7 @@
  * No consensus is needed: once all members have reached `Moved`, no private copy reappears, so one node that announces
  * `Whole` is proof enough. During the migration, scripts that may use undeclared keys wait, and so do ring changes.
  */
-import { KeyspaceStage } from "./announcement.ts";
+import { KeyspaceStage } from "../cluster/announcement.ts";
 
 export interface KeyspaceView {
   /** The members have agreed on a ring, and all support cross-shard requests. */

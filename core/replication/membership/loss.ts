@@ -10,8 +10,8 @@ import { memoized } from "../../lib/memoized.ts";
 import type { ReplicaSet } from "../../ring/replica_set.ts";
 import type { Topology, TopologyNode } from "../../ring/topology.ts";
 import { addressOf } from "../../system/transport.ts";
-import type { Announcement } from "./announcement.ts";
-import { type ClusterConfig, Phase } from "./cluster_config.ts";
+import type { Announcement } from "../cluster/announcement.ts";
+import { type ClusterConfig, Phase } from "../cluster/cluster_config.ts";
 
 export interface Loss {
   /** "keys" if a range has no complete replica on any running node of any datacenter. */

@@ -6,12 +6,12 @@ import type { Rejection } from "../../reports/node_report.ts";
 import { type Place, sharesToken, type TopologyNode } from "../../ring/topology.ts";
 import { addressOf } from "../../system/transport.ts";
 import { identityOf } from "../cluster/locations.ts";
-import type { LogPeers } from "../cluster/log_peers.ts";
+import type { LogPeers } from "./log_peers.ts";
 import { type Candidate, consentTo } from "./admission.ts";
 import { describeLoss } from "./loss.ts";
-import { isAgreed } from "./cluster_config.ts";
+import { isAgreed } from "../cluster/cluster_config.ts";
 import type { Reconfigurator } from "./reconfigurator.ts";
-import { memberAt, standingOf } from "./roster.ts";
+import { memberAt, standingOf } from "../cluster/roster.ts";
 
 export class Members {
   readonly #reconfigurator: Reconfigurator;

@@ -8,10 +8,10 @@ import { memoized } from "../../lib/memoized.ts";
 import type { NodeDescription, Topology, TopologyNode } from "../../ring/topology.ts";
 import { addressOf } from "../../system/transport.ts";
 import { identityOf } from "../cluster/locations.ts";
-import type { LogPeers } from "../cluster/log_peers.ts";
+import type { LogPeers } from "./log_peers.ts";
 import { type Candidate, findCandidates } from "./admission.ts";
-import type { Announcement, ForcedRemoval } from "./announcement.ts";
-import type { Voter } from "./ballots.ts";
+import type { Announcement, ForcedRemoval } from "../cluster/announcement.ts";
+import type { Voter } from "../cluster/ballots.ts";
 import {
   type ClusterConfig,
   compareConfigs,
@@ -19,7 +19,7 @@ import {
   includesPlace,
   isAgreed,
   Phase,
-} from "./cluster_config.ts";
+} from "../cluster/cluster_config.ts";
 
 export interface MembershipView {
   readonly config: ClusterConfig;

@@ -30,8 +30,8 @@ import { addressOf } from "../../system/transport.ts";
 import { identityOf } from "../cluster/locations.ts";
 import { canShareLogs, findUnchanged, logIdOf } from "../cluster/log_replica_sets.ts";
 import { nextRoster } from "./admission.ts";
-import type { ChangePlan } from "./announcement.ts";
-import { isQuorum } from "./ballots.ts";
+import type { ChangePlan } from "../cluster/announcement.ts";
+import { isQuorum } from "../cluster/ballots.ts";
 import { hasToMove } from "./keyspace.ts";
 import { describeLoss, findLoss, hasKeys, replicasByRange } from "./loss.ts";
 import {
@@ -49,7 +49,7 @@ import {
   type RingNode,
   ringOf,
   topologyOf,
-} from "./cluster_config.ts";
+} from "../cluster/cluster_config.ts";
 import { BlockedReason, findAbstaining, type MembershipView } from "./membership_view.ts";
 
 /** Returns the next step, or why it is blocked. Undefined if nothing has to change, or while keys are moving. */

@@ -18,9 +18,9 @@ import type { Logger } from "../../system/logger.ts";
 import type { Random } from "../../system/random.ts";
 import { addressOf } from "../../system/transport.ts";
 import { hash48, identityOf, isInDatacenter } from "../cluster/locations.ts";
-import { type LogPeers, SILENCE_MS_MAX } from "../cluster/log_peers.ts";
-import { nextEpoch, REPLICAS_MAX } from "../epochs.ts";
-import { OWN_LEVEL } from "../messages/protocol_level.ts";
+import { type LogPeers, SILENCE_MS_MAX } from "./log_peers.ts";
+import { nextEpoch, REPLICAS_MAX } from "../cluster/epochs.ts";
+import { OWN_LEVEL } from "../cluster/protocol_level.ts";
 import { reportRoster, warnOfLeaderless } from "./roster_reports.ts";
 import { type Candidate, consentTo, nextRoster } from "./admission.ts";
 import {
@@ -30,8 +30,8 @@ import {
   type LogEnd,
   type PrepareRequest,
   Stage,
-} from "./announcement.ts";
-import type { Agreement } from "./cluster_map.ts";
+} from "../cluster/announcement.ts";
+import type { Agreement } from "../cluster/cluster_map.ts";
 import {
   findAwaited,
   findSource,
@@ -56,7 +56,7 @@ import {
   ringId,
   topologyOf,
   withAddresses,
-} from "./cluster_config.ts";
+} from "../cluster/cluster_config.ts";
 import { ClusterVersion } from "./cluster_version.ts";
 import { changingFor, planNext } from "./next_config.ts";
 import { OwnKeys } from "./own_keys.ts";
@@ -71,7 +71,7 @@ import {
   prepareRequestOf,
   stageOf,
 } from "./ring_change.ts";
-import { isAdmitted, standingOf } from "./roster.ts";
+import { isAdmitted, standingOf } from "../cluster/roster.ts";
 import { BlockedReason, createMembershipView, isLeader, type MembershipView } from "./membership_view.ts";
 import { DesiredState } from "./desired_state.ts";
 

@@ -30,10 +30,16 @@
  * The *roster* records the id of each member's data, which tells the member from another node with the same tokens.
  */
 import { assert } from "../../lib/assert.ts";
-import { type Announcement, type ChangePlan, type LogEnd, type PrepareRequest, Stage } from "./announcement.ts";
-import { findDecision, isQuorum, propose, updateVote, type Vote, type Voter } from "./ballots.ts";
-import { changeId, type ClusterConfig, isAgreed } from "./cluster_config.ts";
-import type { Roster } from "./roster.ts";
+import {
+  type Announcement,
+  type ChangePlan,
+  type LogEnd,
+  type PrepareRequest,
+  Stage,
+} from "../cluster/announcement.ts";
+import { findDecision, isQuorum, propose, updateVote, type Vote, type Voter } from "../cluster/ballots.ts";
+import { changeId, type ClusterConfig, isAgreed } from "../cluster/cluster_config.ts";
+import type { Roster } from "../cluster/roster.ts";
 
 /** The leader's timeout for preparing. It grows with each failure, or a slow cluster would never change. */
 const PREPARE_MS = { first: 2_000, step: 750, max: 3_500 };

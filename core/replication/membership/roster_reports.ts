@@ -2,8 +2,8 @@
 import type { Logger } from "../../system/logger.ts";
 import { addressOf } from "../../system/transport.ts";
 import { locationOf } from "../cluster/locations.ts";
-import type { ClusterConfig } from "./cluster_config.ts";
-import { dataOf, memberAt } from "./roster.ts";
+import type { ClusterConfig } from "../cluster/cluster_config.ts";
+import { dataOf, memberAt } from "../cluster/roster.ts";
 
 /** Logs the members that were replaced between two configurations. */
 export function reportRoster({ ring, roster }: ClusterConfig, last: ClusterConfig, logger: Logger): void {

@@ -2,7 +2,7 @@
  * Tracks the peers with which this node is exchanging a large message. Such a transfer can outlast every timeout. The
  * messages queued after it are delayed rather than lost, so requests to that peer keep waiting.
  */
-import type { RunningLogsLinks } from "../running_logs_links.ts";
+import type { RunningLogsLinks } from "./links.ts";
 
 /** A link that carries only heartbeats sends fewer bytes than this per heartbeat interval. */
 export const IDLE_BYTES = 1024;

@@ -16,14 +16,14 @@ import { BinaryError, BinaryReader, integer, latin1, struct, text } from "../../
 import type { ByteWriter } from "../../lib/bytes.ts";
 import { memoized } from "../../lib/memoized.ts";
 import { type Clock, type Flushable, sleep, type Tick } from "../../system/clock.ts";
-import type { RunningLogsLinks } from "../running_logs_links.ts";
+import type { RunningLogsLinks } from "./links.ts";
 import { hash48 } from "../cluster/locations.ts";
-import { abridge } from "../membership/abridged.ts";
-import { type Announcement, announcement } from "../membership/announcement.ts";
+import { abridge } from "../cluster/abridged.ts";
+import { type Announcement, announcement } from "../cluster/announcement.ts";
 import { type MessageReceiver, readMessages, writeMessage, writeNodeMessage } from "./message_codec.ts";
 import type { Heartbeat, Message, NodeMessage, Progress } from "./messages.ts";
-import { Causes } from "../streams/causes.ts";
-import type { Cause, Packet } from "../streams/packets.ts";
+import { Causes } from "./causes.ts";
+import type { Cause, Packet } from "./packets.ts";
 
 /** The first message on each connection, which identifies the sender. */
 export interface LogHandshake {

@@ -37,7 +37,7 @@ import type { ValuePart } from "../../effects/replica_datastore.ts";
 import type { SampledKey } from "../../effects/replica_memory.ts";
 import type { Fault, FaultKind } from "../../reports/health.ts";
 import type { CopyRate } from "../../reports/node_view.ts";
-import { announcement } from "../membership/announcement.ts";
+import { announcement } from "../cluster/announcement.ts";
 import * as frequent from "./frequent_messages.ts";
 import {
   Attention,
@@ -58,7 +58,7 @@ import {
   type ReplicaSetProgress,
   type Speed,
 } from "./messages.ts";
-import { causes, packet } from "../streams/packets.ts";
+import { causes, packet } from "./packets.ts";
 
 const LENGTH_BYTES = 4;
 const REPLICA_SET_BYTES = 6;

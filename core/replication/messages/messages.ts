@@ -15,9 +15,9 @@ import type { ValuePart } from "../../effects/replica_datastore.ts";
 import type { KeySample } from "../../effects/replica_memory.ts";
 import type { Fault } from "../../reports/health.ts";
 import type { ReplicaLag } from "../../reports/node_view.ts";
-import type { Abridged } from "../membership/abridged.ts";
-import type { Announcement } from "../membership/announcement.ts";
-import type { Cause, Packet } from "../streams/packets.ts";
+import type { Abridged } from "../cluster/abridged.ts";
+import type { Announcement } from "../cluster/announcement.ts";
+import type { Cause, Packet } from "./packets.ts";
 
 /** What a replica reports about its log in an election. */
 export interface LogSummary {
@@ -190,7 +190,7 @@ export type NodeMessage =
   | { readonly type: "misdirected"; readonly location: string }
   /** A part of a stream of published messages. */
   | { readonly type: "packet"; readonly packet: Packet }
-  /** Published messages that precede whatever follows on this link (streams/causes.ts). */
+  /** Published messages that precede whatever follows on this link (messages/causes.ts). */
   | { readonly type: "causes"; readonly causes: readonly Cause[] };
 
 /** A command that was cut out of an `appendOwn`: its offset in `rest`, its request number and its length. */
@@ -256,7 +256,7 @@ export type Message =
     /** The number of the replica that is the primary, if the sender knows it. */
     readonly primary: number | undefined;
   }
-  /** Batched requests (requests/batched_request.ts) of one tick, with the numbers `first`, `first + 1`, ... */
+  /** Batched requests (messages/batched_request.ts) of one tick, with the numbers `first`, `first + 1`, ... */
   | {
     readonly type: "requests";
     readonly origin: number;
@@ -270,7 +270,7 @@ export type Message =
     /** The `ClientCommand.client` of each request. Undefined from older versions, and unless clients may wait. */
     readonly clients: readonly number[] | undefined;
   }
-  /** Replies to batched requests (replica/waiting_replies.ts). */
+  /** Replies to batched requests (replica/primary/waiting_replies.ts). */
   | {
     readonly type: "replies";
     /** The origin of the requests. */
@@ -301,7 +301,7 @@ export type Message =
   }
   /** The primary can't continue the receiver's log, so the receiver has to join again. */
   | { readonly type: "rejoin"; readonly epoch: number; readonly round: number }
-  /** An `append` without the large requests that the receiver has sent itself (replica/own_values.ts). */
+  /** An `append` without the large requests that the receiver has sent itself (replica/base/own_values.ts). */
   | {
     readonly type: "appendOwn";
     readonly epoch: number;

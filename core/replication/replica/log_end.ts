@@ -3,7 +3,7 @@
  * (membership/ring_change.ts).
  */
 import { membersOf } from "../cluster/log_types.ts";
-import type { LogEnd } from "../membership/announcement.ts";
+import type { LogEnd } from "../cluster/announcement.ts";
 import type { LogReplica } from "./log_replica.ts";
 
 export interface Ending {

@@ -21,24 +21,24 @@
 import type { ReplicaDatastore } from "../../effects/replica_datastore.ts";
 import { assert } from "../../lib/assert.ts";
 import { majority } from "../../pipeline/consistency.ts";
-import { CatchUp } from "./catch_up.ts";
-import { Datacenters } from "../datacenters/datacenters.ts";
-import { Election } from "./election.ts";
-import { DatastoreLink } from "./datastore_link.ts";
-import { DiskRoom } from "./disk_room.ts";
-import { Follower } from "./follower.ts";
-import type { KnownPrimary } from "./known_primary.ts";
-import { LocalReads } from "./local_reads.ts";
+import { CatchUp } from "./follower/catch_up.ts";
+import { Datacenters } from "./datacenters/datacenters.ts";
+import { Election } from "./follower/election.ts";
+import { DatastoreLink } from "./base/datastore_link.ts";
+import { DiskRoom } from "./primary/disk_room.ts";
+import { Follower } from "./follower/follower.ts";
+import type { KnownPrimary } from "./base/known_primary.ts";
+import { LocalReads } from "./base/local_reads.ts";
 import type { LogMemory } from "../log/log_memory.ts";
-import type { LogNode } from "../log_node.ts";
+import type { LogNode } from "./base/log_node.ts";
 import { type LogReplicaSet, membersOf } from "../cluster/log_types.ts";
-import { ShardMemory } from "../memory/shard_memory.ts";
+import { ShardMemory } from "./eviction/shard_memory.ts";
 import type { Message } from "../messages/messages.ts";
 import { StoredLog } from "../log/stored_log.ts";
-import { Primary } from "./primary.ts";
-import { RequestSources } from "./request_sources.ts";
-import { Role, RoleKind } from "./role.ts";
-import type { ReplicaCoordinator, ReplicaMessages, SharedReplica } from "./shared.ts";
+import { Primary } from "./primary/primary.ts";
+import { RequestSources } from "./base/request_sources.ts";
+import { Role, RoleKind } from "./base/role.ts";
+import type { ReplicaCoordinator, ReplicaMessages, SharedReplica } from "./base/shared.ts";
 
 /** A datastore that was full counts as full for this long, in units of `primaryTimeout`. */
 const FULL_TIMEOUTS = 5;

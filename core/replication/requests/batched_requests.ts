@@ -22,11 +22,11 @@ import type { ClientCommand } from "../../effects/effect.ts";
 import { noSink, Reply, ReplyKind, type ReplySink } from "../../pipeline/reply.ts";
 import { RingBuffer } from "../../lib/ring_buffer.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
-import type { LogNode } from "../log_node.ts";
+import type { LogNode } from "../replica/base/log_node.ts";
 import type { LogRequest, Message } from "../messages/messages.ts";
-import { BatchedReply } from "./batched_reply.ts";
+import { BatchedReply } from "../messages/batched_reply.ts";
 import type { ReturnedRequests } from "./returned_requests.ts";
-import { BatchedRequest, writeBatchedRequest } from "./batched_request.ts";
+import { BatchedRequest, writeBatchedRequest } from "../messages/batched_request.ts";
 
 type Requests = Message & { readonly type: "requests" };
 type Replies = Message & { readonly type: "replies" };

@@ -7,7 +7,7 @@
  * the reply together, and this node passes the reply to its client once its own replica has the entry.
  */
 import type { EntryId } from "../../effects/effect.ts";
-import type { LogNode } from "../log_node.ts";
+import type { LogNode } from "../replica/base/log_node.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
 
 interface WaitingReply {

@@ -9,7 +9,7 @@ import { type ClientCommand, type EntryId, isBlocking } from "../../effects/effe
 import { extraMsOf } from "../../effects/locks.ts";
 import type { RequestId } from "../../effects/log_entry.ts";
 import { type Failure, Reply, ReplyKind, type ReplySink } from "../../pipeline/reply.ts";
-import type { LogNode, LogProtocol } from "../log_node.ts";
+import type { LogNode, LogProtocol } from "../replica/base/log_node.ts";
 
 export interface LogRequestSink {
   /** Delivers the reply. `entry` is the log entry of the command, if it has one. */

@@ -11,7 +11,7 @@ import { NO_BYTES } from "../../lib/bytes.ts";
 import { CommandKind, isBlocking } from "../../effects/effect.ts";
 import type { RequestId } from "../../effects/log_entry.ts";
 import { textOf } from "../log/entry_log.ts";
-import type { LogNode } from "../log_node.ts";
+import type { LogNode } from "../replica/base/log_node.ts";
 import type { LogTimings } from "../cluster/log_types.ts";
 import type { LogRequest, Message, Outcome } from "../messages/messages.ts";
 import type { OwnVote } from "./own_vote.ts";

@@ -3,8 +3,8 @@
  * primary.
  */
 import type { LogReplica } from "../replica/log_replica.ts";
-import type { ReplicaCoordinator } from "../replica/shared.ts";
-import type { LogNode } from "../log_node.ts";
+import type { ReplicaCoordinator } from "../replica/base/shared.ts";
+import type { LogNode } from "../replica/base/log_node.ts";
 import type { Message } from "../messages/messages.ts";
 
 type Owner = Pick<ReplicaCoordinator, "known" | "resend"> & { readonly replica: LogReplica | undefined };

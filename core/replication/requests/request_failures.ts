@@ -2,7 +2,7 @@
 import { Consistency, majority } from "../../pipeline/consistency.ts";
 import { type ClientCommand, CommandKind } from "../../effects/effect.ts";
 import { Failure, FailureKind } from "../../pipeline/reply.ts";
-import type { LogNode } from "../log_node.ts";
+import type { LogNode } from "../replica/base/log_node.ts";
 import type { LogReplicaSet } from "../cluster/log_types.ts";
 import { describeReplica, isDown, ReplicaFailures } from "./replica_failures.ts";
 

@@ -1,7 +1,7 @@
 /** Brings the logs that a ring change replaces to a common end. `kept` are the ids of the logs that continue. */
 import type { LogCoordinator } from "../requests/log_coordinator.ts";
-import type { LogNode } from "../log_node.ts";
-import type { LogEnd } from "../membership/announcement.ts";
+import type { LogNode } from "../replica/base/log_node.ts";
+import type { LogEnd } from "../cluster/announcement.ts";
 import { type Ending, findLogEnd } from "../replica/log_end.ts";
 import type { LogTable } from "./log_table.ts";
 

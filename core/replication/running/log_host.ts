@@ -5,15 +5,21 @@ import type { Random } from "../../system/random.ts";
 import { runSlice, type SliceStep, SpacedSlices } from "../../system/slices.ts";
 import type { DatastoreMemory } from "../../effects/replica_memory.ts";
 import type { Replica } from "../../contracts/replica.ts";
-import type { RunningLogsLinks } from "../running_logs_links.ts";
+import type { RunningLogsLinks } from "../messages/links.ts";
 import type { KeyNames } from "../log/key_names.ts";
-import { ClockOffsets } from "../clock_offsets.ts";
-import { ResyncThrottle } from "../resync_throttle.ts";
-import { createCounters, type LockHost, type LogCounters, type LogNode, type LogProtocol } from "../log_node.ts";
+import { ClockOffsets } from "../health/clock_offsets.ts";
+import { ResyncThrottle } from "../replica/base/resync_throttle.ts";
+import {
+  createCounters,
+  type LockHost,
+  type LogCounters,
+  type LogNode,
+  type LogProtocol,
+} from "../replica/base/log_node.ts";
 import type { LogReplicaSet, LogTimings } from "../cluster/log_types.ts";
-import { checkSizes, type LogSizes } from "../log_sizes.ts";
+import { checkSizes, type LogSizes } from "../cluster/log_sizes.ts";
 import type { Message } from "../messages/messages.ts";
-import { HeartbeatPace } from "../messages/heartbeat_pace.ts";
+import { HeartbeatPace } from "../health/heartbeat_pace.ts";
 import type { Contacts } from "../health/contacts.ts";
 import { HealthTable } from "../health/health_table.ts";
 import { Transfers } from "../messages/large_messages.ts";

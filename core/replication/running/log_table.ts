@@ -2,7 +2,7 @@
 import { IdMap } from "../../lib/id_map.ts";
 import type { DatastoreMemory } from "../../effects/replica_memory.ts";
 import type { LogCoordinator } from "../requests/log_coordinator.ts";
-import { MemoryKeeper } from "../memory/memory_keeper.ts";
+import { MemoryKeeper } from "../replica/eviction/memory_keeper.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
 import type { WaitingCommand } from "../requests/pending_request.ts";
 

@@ -5,14 +5,14 @@ import type { LogArchive } from "../../system/log_archive.ts";
 import type { Random } from "../../system/random.ts";
 import type { DatastoreStatus, ReplicaDatastore } from "../../effects/replica_datastore.ts";
 import type { Replica } from "../../contracts/replica.ts";
-import type { RunningLogsLinks } from "../running_logs_links.ts";
+import type { RunningLogsLinks } from "../messages/links.ts";
 import type { KeyNames } from "../log/key_names.ts";
-import type { ResyncThrottle } from "../resync_throttle.ts";
-import type { LockHost, LogProtocol } from "../log_node.ts";
+import type { ResyncThrottle } from "../replica/base/resync_throttle.ts";
+import type { LockHost, LogProtocol } from "../replica/base/log_node.ts";
 import type { LogReplicaSet, LogTimings } from "../cluster/log_types.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
-import type { LogSizes } from "../log_sizes.ts";
-import type { ReplicaMessages } from "../replica/shared.ts";
+import type { LogSizes } from "../cluster/log_sizes.ts";
+import type { ReplicaMessages } from "../replica/base/shared.ts";
 
 export interface RunningLogsOptions {
   readonly clock: Pick<Clock, "now" | "wall" | "after" | "cpuMs">;

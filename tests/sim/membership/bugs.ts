@@ -16,7 +16,7 @@ export const bugs: readonly MembershipBug[] = [
   {
     description: "a node changes the ring without the others",
     edits: [
-      ["membership/ballots.ts", "return durable.length >= majority(counted.length) ||", "return durable.length > 0 ||"],
+      ["cluster/ballots.ts", "return durable.length >= majority(counted.length) ||", "return durable.length > 0 ||"],
       [NEXT, "const absent = participants.find(", "const absent = [].find("],
       [NEXT, "participants: participants.map(", "participants: participants.filter(announcementOf).map("],
       [NEXT, "needsCompleteReplicas && !isForced &&", "false &&"],
@@ -40,7 +40,7 @@ export const bugs: readonly MembershipBug[] = [
     description: "a learner gets its vote before it has all keys",
     edits: [
       ["running/log_table.ts", "this.replicas.every(({ replicaSet }) => this.isComplete(replicaSet.id))", "true"],
-      ["log_manager.ts", "(promotes || !isLearner)", "!isLearner"],
+      ["control/log_manager.ts", "(promotes || !isLearner)", "!isLearner"],
     ],
     scenario: "datacenter-joins",
     check: "missing-key",
@@ -65,9 +65,9 @@ export const bugs: readonly MembershipBug[] = [
     description: "the old owner deletes its keys while they move",
     edits: [
       [RECONFIGURATOR, "this.hasOrphanedKeys ||= lost.length > 0 && mayDelete", "this.hasOrphanedKeys = true"],
-      ["key_cleanup.ts", "(this.#routing.hasLogs && !haveAllKeys(this.#owner.report()!))", "false"],
+      ["control/key_cleanup.ts", "(this.#routing.hasLogs && !haveAllKeys(this.#owner.report()!))", "false"],
       [
-        "key_cleanup.ts",
+        "control/key_cleanup.ts",
         "!hasCopy(this.#routing.replicaSetOf(key, database))",
         "!hasCopy(reconfigurator.desired.ring.replicaSetOf(this.#parts.partitioner.tokenOf(key, 0, key.length, 0)))",
       ],
@@ -85,7 +85,7 @@ export const bugs: readonly MembershipBug[] = [
     description: "empty nodes are a quorum without the one that has the keys",
     edits: [
       [RECONFIGURATOR, "this.awaited = config.number === 0 ?", "this.awaited = false ?"], // Clients only use nodes that are ready.
-      ["formation.ts", "return this.whyNoRing ??", "return undefined ??"],
+      ["control/formation.ts", "return this.whyNoRing ??", "return undefined ??"],
     ],
     scenario: "empty-majority-starts-first",
     check: "missing-key",

@@ -2,7 +2,7 @@
 import { decode, encode } from "../../../core/lib/bytes.ts";
 import { UnreadableValue } from "../../../core/storage/embedded/file/damage.ts";
 import type { EmbeddedDataStore } from "../../../core/storage/embedded/mod.ts";
-import { dataOf } from "../../../core/replication/membership/roster.ts";
+import { dataOf } from "../../../core/replication/cluster/roster.ts";
 import { addressOf } from "../../../core/system/transport.ts";
 import { describeReply } from "../membership/client.ts";
 import type { Machine } from "./machine.ts";

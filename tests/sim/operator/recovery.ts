@@ -3,7 +3,7 @@
  * member had, and accepts a loss only when no node is left to start.
  */
 import type { Finding } from "../../../conf/cli/status/status.ts";
-import { dataOf } from "../../../core/replication/membership/roster.ts";
+import { dataOf } from "../../../core/replication/cluster/roster.ts";
 import { addressOf } from "../../../core/system/transport.ts";
 import type { Checks } from "./checks.ts";
 import type { Machine } from "./machine.ts";

@@ -84,7 +84,7 @@ export const bugs: readonly OperatorBug[] = [
   },
   {
     description: "a candidate takes part in elections",
-    edits: [["log_manager.ts", " && !this.#isCandidate", ""]],
+    edits: [["control/log_manager.ts", " && !this.#isCandidate", ""]],
     scenario: "the two nodes with the last writes start in the wrong folder",
     check: "lost-write",
   },

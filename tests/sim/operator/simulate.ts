@@ -4,7 +4,7 @@
  *     found the cluster --> a few slips (slips.ts) --> follow the advice of status (recovery.ts) --> read all keys
  *                                  ^------------------------------------------------------------------------'
  */
-import { dataOf } from "../../../core/replication/membership/roster.ts";
+import { dataOf } from "../../../core/replication/cluster/roster.ts";
 import { SeededRandom } from "../../../core/system/random.ts";
 import { catchUncaught } from "../../support/catch_uncaught.ts";
 import { settled } from "../../support/settled.ts";

@@ -1,6 +1,6 @@
 /** What a careless operator does to a cluster, and what happens to its machines. */
 import type { Settings } from "../../../conf/settings.ts";
-import { dataOf } from "../../../core/replication/membership/roster.ts";
+import { dataOf } from "../../../core/replication/cluster/roster.ts";
 import type { Machine } from "./machine.ts";
 import type { Volume, World } from "./world.ts";
 

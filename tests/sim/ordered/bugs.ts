@@ -64,23 +64,23 @@ const restarts: Partial<Settings> = {
   isStorm: false,
 };
 
-const keepsLeading: Edit = ["replica/election.ts", "if (!isPrimary) return;", "return;"];
+const keepsLeading: Edit = ["replica/follower/election.ts", "if (!isPrimary) return;", "return;"];
 const beginsAtOnce: Edit = [
-  "replica/primary.ts",
+  "replica/primary/primary.ts",
   "datastore.whenAnswered(() => void (epoch >=",
   "return this.#begin(epoch, isDegraded); $&",
 ];
 const ignoresHealth: readonly Edit[] = [
   ["replica/log_replica.ts", "this.node.health.isSick", "false"],
-  ["replica/succession.ts", "all.filter((peer) => isTrusted(peer, replica))", "all"],
+  ["replica/base/succession.ts", "all.filter((peer) => isTrusted(peer, replica))", "all"],
 ];
-const mergesKnownEntries: readonly Edit[] = [["replica/catch_up.ts", "!log.has(id)", "true"], [
-  "replica/catch_up.ts",
+const mergesKnownEntries: readonly Edit[] = [["replica/follower/catch_up.ts", "!log.has(id)", "true"], [
+  "replica/follower/catch_up.ts",
   " || isDone",
   "",
-], ["datacenters/datacenters.ts", "!log.has(id)", "true"]];
-const ignoresTimestamps: readonly Edit[] = [["replica/catch_up.ts", "changes.merge(entry)", "entry.effects"], [
-  "datacenters/datacenters.ts",
+], ["replica/datacenters/datacenters.ts", "!log.has(id)", "true"]];
+const ignoresTimestamps: readonly Edit[] = [["replica/follower/catch_up.ts", "changes.merge(entry)", "entry.effects"], [
+  "replica/datacenters/datacenters.ts",
   "this.changes.merge(others)",
   "others",
 ]];
@@ -91,14 +91,14 @@ export const bugs: readonly LogBug[] = [
     description: "the primary counts its own vote twice",
     script: "isolated-primary-gets-a-write",
     check: "lost-write",
-    edits: [["replica/followers.ts", "log.canVote && log.promised <= log.epoch.epoch ? 1 : 0", "2"]],
+    edits: [["replica/primary/followers.ts", "log.canVote && log.promised <= log.epoch.epoch ? 1 : 0", "2"]],
   },
   {
     name: "replace-live-primary",
     description: "a replica promises a new epoch although it still hears its primary",
     script: "one-follower-loses-the-primary",
     check: "granted-twice",
-    edits: [["replica/election.ts", "isServed = hearsPrimary", "isServed = false"]],
+    edits: [["replica/follower/election.ts", "isServed = hearsPrimary", "isServed = false"]],
     settings: { level: Consistency.One, racks: 3, storage: "memory", faults: "one-pair", hasLargeValues: false },
   },
   {
@@ -107,8 +107,8 @@ export const bugs: readonly LogBug[] = [
     script: "logs-are-lost-during-a-copy",
     check: "lost-write",
     edits: [
-      ["replica/election.ts", "offersLog = !log.isCopying", "offersLog = true"],
-      ["replica/election.ts", "lacksKeys: log.isCopying ||", "lacksKeys:"],
+      ["replica/follower/election.ts", "offersLog = !log.isCopying", "offersLog = true"],
+      ["replica/follower/election.ts", "lacksKeys: log.isCopying ||", "lacksKeys:"],
     ],
     settings: { ...journalFaults, datacenters: 1, racks: 2, level: Consistency.One, hasShortLogs: true },
   },
@@ -117,7 +117,7 @@ export const bugs: readonly LogBug[] = [
     description: "a follower accepts entries of an epoch older than the one it promised",
     script: "entry-arrives-after-a-promise",
     check: "lost-write",
-    edits: [["replica/follower.ts", "epoch < log.promised && !log.epoch.isDegraded", "false"]],
+    edits: [["replica/follower/follower.ts", "epoch < log.promised && !log.epoch.isDegraded", "false"]],
     settings: slowStorm,
   },
   {
@@ -126,8 +126,8 @@ export const bugs: readonly LogBug[] = [
     script: "ack-arrives-after-a-handover",
     check: "lost-write",
     edits: [
-      ["replica/followers.ts", " && log.promised <= log.epoch.epoch ?", " ?"],
-      ["replica/election.ts", "this.#handOver();\n    this.#notBefore +=", "this.#notBefore +="],
+      ["replica/primary/followers.ts", " && log.promised <= log.epoch.epoch ?", " ?"],
+      ["replica/follower/election.ts", "this.#handOver();\n    this.#notBefore +=", "this.#notBefore +="],
     ],
     settings: slowStorm,
   },
@@ -155,7 +155,7 @@ export const bugs: readonly LogBug[] = [
     description: "epoch numbers start from 1, not from the clock",
     script: "datacenter-restarts-empty",
     check: "replicas-differ",
-    edits: [["epochs.ts", "+ 1, time)", "+ 1, 0)"]],
+    edits: [["cluster/epochs.ts", "+ 1, time)", "+ 1, 0)"]],
     settings: { level: Consistency.One, storage: "memory", faults: "all" },
   },
   {
@@ -164,7 +164,7 @@ export const bugs: readonly LogBug[] = [
     script: "degraded-primary-has-the-longest-log",
     check: "lost-write",
     edits: [[
-      "replica/election.ts",
+      "replica/follower/election.ts",
       "bestLog(promises, byPreference, replica.majority)",
       "[...promises].reduce((best, other) => other[1].end > best[1].end ? other : best)[0]",
     ]],
@@ -174,22 +174,22 @@ export const bugs: readonly LogBug[] = [
     description: "a replica joins a degraded primary that lacks acknowledged entries",
     script: "degraded-primary-has-the-longest-log",
     check: "lost-write",
-    edits: [["replica/catch_up.ts", "!this.#mayJoinDegraded(primary)", "false"]],
+    edits: [["replica/follower/catch_up.ts", "!this.#mayJoinDegraded(primary)", "false"]],
   },
   {
     name: "copy-before-voting",
     description: "a replica gives up its vote for a copy of keys, although the next election needs it",
     script: "voter-needs-keys-of-a-degraded-primary",
     check: "unavailable",
-    edits: [["replica/catch_up.ts", "log.canVote && primary.followers.canElectFull", "false"]],
+    edits: [["replica/follower/catch_up.ts", "log.canVote && primary.followers.canElectFull", "false"]],
   },
   {
     name: "run-retry-again",
     description: "the primary runs a retried request a second time",
     script: "reply-is-late",
     check: "repeated-write",
-    edits: [["replica/primary.ts", "needsLog || request.isRetry || wasRetried", "needsLog"], [
-      "replica/primary.ts",
+    edits: [["replica/primary/primary.ts", "needsLog || request.isRetry || wasRetried", "needsLog"], [
+      "replica/primary/primary.ts",
       "log.findRequest(id)",
       "undefined",
     ]],
@@ -206,7 +206,7 @@ export const bugs: readonly LogBug[] = [
     description: "a retry that changed nothing isn't logged",
     script: "retry-overtakes-the-request",
     check: "lost-write",
-    edits: [["replica/primary.ts", "(isRetry && kind !== CommandKind.Read)", "false"]],
+    edits: [["replica/primary/primary.ts", "(isRetry && kind !== CommandKind.Read)", "false"]],
     settings: slowStorm,
   },
   {
@@ -214,7 +214,7 @@ export const bugs: readonly LogBug[] = [
     description: "a quorum read doesn't ask whether the primary still is the primary",
     script: "replaced-primary-gets-a-read",
     check: "stale-read",
-    edits: [["replica/primary_replies.ts", "level === Consistency.One", "$& || !isLogged"]],
+    edits: [["replica/primary/primary_replies.ts", "level === Consistency.One", "$& || !isLogged"]],
     settings: quorumStorm,
   },
   {
@@ -223,7 +223,7 @@ export const bugs: readonly LogBug[] = [
     script: "primary-dies-with-its-reply",
     check: "lost-write",
     edits: [[
-      "replica/primary_replies.ts",
+      "replica/primary/primary_replies.ts",
       "return replies.add(request, reply, isLogged ? position : undefined)",
       "$&, this.sendAtOnce()",
     ]],
@@ -255,7 +255,7 @@ export const bugs: readonly LogBug[] = [
     script: "primary-hands-over",
     check: "granted-twice",
     edits: [
-      ["replica/primary.ts", "election.isRunning || (!epoch.isDegraded && promised > epoch.epoch)", "false"],
+      ["replica/primary/primary.ts", "election.isRunning || (!epoch.isDegraded && promised > epoch.epoch)", "false"],
       keepsLeading,
     ],
     settings: { level: Consistency.One, faults: "processes", storage: "memory", isStorm: true },
@@ -273,7 +273,7 @@ export const bugs: readonly LogBug[] = [
     description: "a replica accepts the answer to an earlier join",
     script: "replica-joins-twice",
     check: "replicas-differ",
-    edits: [["replica/catch_up.ts", "message.number !== this.#joinCount", "false"]],
+    edits: [["replica/follower/catch_up.ts", "message.number !== this.#joinCount", "false"]],
     settings: slowStorm,
   },
   {
@@ -281,7 +281,7 @@ export const bugs: readonly LogBug[] = [
     description: "a replica trusts a copy from a primary that had lost its own log",
     script: "majority-loses-its-logs",
     check: "replicas-differ",
-    edits: [["replica/catch_up.ts", "= copy.isConsistent", "= true"]],
+    edits: [["replica/follower/catch_up.ts", "= copy.isConsistent", "= true"]],
     settings: { ...quorumStorm, racks: 4, storage: "datastore" },
   },
   {
@@ -289,8 +289,12 @@ export const bugs: readonly LogBug[] = [
     description: "no datacenter settles what two of them changed in another order",
     script: "datacenters-push-to-one-list",
     check: "replicas-differ",
-    edits: [["datacenters/conflicted_keys.ts", "this.#replica.replicaSet.datacenter === FIRST_DATACENTER", "false"], [
-      "datacenters/conflicted_keys.ts",
+    edits: [[
+      "replica/datacenters/conflicted_keys.ts",
+      "this.#replica.replicaSet.datacenter === FIRST_DATACENTER",
+      "false",
+    ], [
+      "replica/datacenters/conflicted_keys.ts",
       "(datacenter === FIRST_DATACENTER) this.#gotValue",
       "(false) this.#gotValue",
     ]],
@@ -301,21 +305,21 @@ export const bugs: readonly LogBug[] = [
     description: "divergent entries are dropped",
     script: "both-sides-of-a-partition-write",
     check: "lost-write",
-    edits: [["replica/catch_up.ts", "!log.has(id)", "false"]],
+    edits: [["replica/follower/catch_up.ts", "!log.has(id)", "false"]],
   },
   {
     name: "keep-divergent-data",
     description: "the data that divergent entries changed isn't replaced",
     script: "isolated-primary-gets-a-write",
     check: "replicas-differ",
-    edits: [["replica/catch_up.ts", "of join.divergent)", "of [])"]],
+    edits: [["replica/follower/catch_up.ts", "of join.divergent)", "of [])"]],
   },
   {
     name: "merge-unacknowledged-entries",
     description: "divergent entries of a quorum level are merged, although no client got a reply",
     script: "isolated-primary-moves-an-element",
     check: "granted-twice",
-    edits: [["replica/catch_up.ts", "!areFinal && !entry.isRepliedEarly", "false"]],
+    edits: [["replica/follower/catch_up.ts", "!areFinal && !entry.isRepliedEarly", "false"]],
   },
   {
     name: "merge-twice",
@@ -337,7 +341,11 @@ export const bugs: readonly LogBug[] = [
     description: "the primary leaves the last vote to the coordinator even if there is a majority without it",
     script: "coordinator-lags",
     check: "unavailable",
-    edits: [["replica/primary_replies.ts", "hasMajority ? undefined", "voter === this.#replica.node.self && $&"]],
+    edits: [[
+      "replica/primary/primary_replies.ts",
+      "hasMajority ? undefined",
+      "voter === this.#replica.node.self && $&",
+    ]],
     settings: { ...datastoreFaults, level: Consistency.Quorum },
   },
   {
@@ -346,9 +354,9 @@ export const bugs: readonly LogBug[] = [
     script: "primary-loses-its-datastore",
     check: "unavailable",
     edits: [
-      ["replica/election.ts", "isPassedOver || node.isDatastoreDown", "isPassedOver"],
+      ["replica/follower/election.ts", "isPassedOver || node.isDatastoreDown", "isPassedOver"],
       [
-        "replica/election.ts",
+        "replica/follower/election.ts",
         " && !node.isDatastoreDown",
         "",
       ],
@@ -370,8 +378,8 @@ export const bugs: readonly LogBug[] = [
     description: "a restarted replica doesn't replace the keys that its engine may have changed behind the log",
     script: "follower-restarts-with-a-journal",
     check: "replicas-differ",
-    edits: [["replica/catch_up.ts", "hasUncertain ? log.uncertainKeys : []", "[]"], [
-      "replica/primary.ts",
+    edits: [["replica/follower/catch_up.ts", "hasUncertain ? log.uncertainKeys : []", "[]"], [
+      "replica/primary/primary.ts",
       "log.uncertainKeys.length > 0",
       "false",
     ]],
@@ -382,7 +390,7 @@ export const bugs: readonly LogBug[] = [
     description: "a follower logs and acknowledges an entry that its engine refused",
     script: "coordinator-has-no-room-for-its-write",
     check: "replicas-differ",
-    edits: [["replica/follower.ts", "if (isRefused) {", "if (isRefused) replica.noteFull(); if (false) {"]],
+    edits: [["replica/follower/follower.ts", "if (isRefused) {", "if (isRefused) replica.noteFull(); if (false) {"]],
     settings: datastoreFaults,
   },
   {
@@ -390,7 +398,7 @@ export const bugs: readonly LogBug[] = [
     description: "a follower keeps its vote although its engine refused an entry that it had acknowledged",
     script: "datastore-refuses-an-acknowledged-entry",
     check: "lost-write",
-    edits: [["replica/follower.ts", "if (isAcknowledged) {", "if (false) {"]],
+    edits: [["replica/follower/follower.ts", "if (isAcknowledged) {", "if (false) {"]],
     settings: datastoreFaults,
   },
   {
@@ -398,7 +406,7 @@ export const bugs: readonly LogBug[] = [
     description: "an old primary doesn't log what its engine ran after the handover",
     script: "datastore-runs-a-write-late",
     check: "replicas-differ",
-    edits: [["replica/primary.ts", "if (isLogged) {", "if (isLogged && isServed) {"]],
+    edits: [["replica/primary/primary.ts", "if (isLogged) {", "if (isLogged && isServed) {"]],
     settings: datastoreFaults,
   },
   {
@@ -406,7 +414,7 @@ export const bugs: readonly LogBug[] = [
     description: "late writes count in an election",
     script: "election-follows-a-late-write",
     check: "granted-twice",
-    edits: [["replica/election.ts", "log.end - log.lateEntries", "log.end"]],
+    edits: [["replica/follower/election.ts", "log.end - log.lateEntries", "log.end"]],
     settings: datastoreFaults,
   },
   {
@@ -414,7 +422,7 @@ export const bugs: readonly LogBug[] = [
     description: "late writes are merged, although no client got a reply",
     script: "datastore-runs-a-write-late",
     check: "granted-twice",
-    edits: [["replica/catch_up.ts", "{ ...entry, isRepliedEarly: false }", "entry"]],
+    edits: [["replica/follower/catch_up.ts", "{ ...entry, isRepliedEarly: false }", "entry"]],
     settings: { ...datastoreFaults, level: Consistency.One },
   },
   {
@@ -422,7 +430,7 @@ export const bugs: readonly LogBug[] = [
     description: "a replica whose engine restarted during an election becomes the primary",
     script: "winner-loses-its-data",
     check: "lost-write",
-    edits: [["replica/election.ts", " && log.candidateFor === epoch", ""]],
+    edits: [["replica/follower/election.ts", " && log.candidateFor === epoch", ""]],
     settings: { ...datastoreFaults, isStorm: true },
   },
   {
@@ -446,7 +454,7 @@ export const bugs: readonly LogBug[] = [
     description: "a restarted replica gets no earlier entries, so it can't send them to other datacenters",
     script: "restarted-replica-passes-on-a-deletion",
     check: "replicas-differ",
-    edits: [["replica/catch_up.ts", "shared === log.after", "false"]],
+    edits: [["replica/follower/catch_up.ts", "shared === log.after", "false"]],
     settings: restarts,
   },
   {
@@ -454,7 +462,7 @@ export const bugs: readonly LogBug[] = [
     description: "a restarted replica gets entries from another datacenter that its data already has",
     script: "datacenter-restarts-with-a-journal",
     check: "repeated-write",
-    edits: [["datacenters/datacenters.ts", "log.uncertainKeys.length > 0", "false"]],
+    edits: [["replica/datacenters/datacenters.ts", "log.uncertainKeys.length > 0", "false"]],
     settings: restarts,
   },
   {
@@ -462,8 +470,8 @@ export const bugs: readonly LogBug[] = [
     description: "other datacenters get entries that an election may still discard",
     script: "isolated-primary-reaches-another-datacenter",
     check: "replicas-differ",
-    edits: [["datacenters/log_streams.ts", "const isFinal = this.#finalEntries();", "$& end = log.end;"], [
-      "datacenters/log_streams.ts",
+    edits: [["replica/datacenters/log_streams.ts", "const isFinal = this.#finalEntries();", "$& end = log.end;"], [
+      "replica/datacenters/log_streams.ts",
       "const end = isDegraded",
       "let end = isDegraded",
     ]],
@@ -474,7 +482,11 @@ export const bugs: readonly LogBug[] = [
     description: "a degraded primary sends other datacenters entries that only a full epoch can confirm",
     script: "isolated-primary-reaches-another-datacenter",
     check: "replicas-differ",
-    edits: [["datacenters/log_streams.ts", "if (!this.#mayDiscardEntries) return () => true;", "return () => true;"]],
+    edits: [[
+      "replica/datacenters/log_streams.ts",
+      "if (!this.#mayDiscardEntries) return () => true;",
+      "return () => true;",
+    ]],
     settings: { ...datacenters, level: Consistency.One },
   },
   {
@@ -482,7 +494,7 @@ export const bugs: readonly LogBug[] = [
     description: "a primary accepts answers to an earlier pull",
     script: "entry-crosses-a-new-pull",
     check: "replicas-differ",
-    edits: [["datacenters/datacenters.ts", "number === source.number", "true"]],
+    edits: [["replica/datacenters/datacenters.ts", "number === source.number", "true"]],
     settings: { ...datacenters, level: Consistency.Quorum, isStorm: true },
   },
   {
@@ -506,7 +518,7 @@ export const bugs: readonly LogBug[] = [
     description: "a degraded primary that has lost its log pulls entries that its data already has",
     script: "isolated-replica-loses-its-log",
     check: "repeated-write",
-    edits: [["datacenters/datacenters.ts", "(log.epoch.isDegraded && !log.isConsistent)", "false"]],
+    edits: [["replica/datacenters/datacenters.ts", "(log.epoch.isDegraded && !log.isConsistent)", "false"]],
     settings: { ...datacenters, level: Consistency.One, storage: "datastore", faults: "processes" },
   },
   {
@@ -514,7 +526,7 @@ export const bugs: readonly LogBug[] = [
     description: "a degraded primary takes back entries that its datacenter has lost",
     script: "only-another-datacenter-has-a-write",
     check: "replicas-differ",
-    edits: [["datacenters/datacenters.ts", "log.epoch.isDegraded ? [] : ", ""]],
+    edits: [["replica/datacenters/datacenters.ts", "log.epoch.isDegraded ? [] : ", ""]],
     settings: { ...datacenters, level: Consistency.One },
   },
   {
@@ -522,7 +534,7 @@ export const bugs: readonly LogBug[] = [
     description: "a datacenter acknowledges entries that only its primary has",
     script: "remote-primary-is-isolated",
     check: "stale-read",
-    edits: [["datacenters/datacenters.ts", "followers.committed < position", "false"]],
+    edits: [["replica/datacenters/datacenters.ts", "followers.committed < position", "false"]],
     settings: { ...datacenters, level: Consistency.EachSafeQuorum, isStorm: true },
   },
   {
@@ -530,14 +542,14 @@ export const bugs: readonly LogBug[] = [
     description: "a replica becomes the primary although it has begun a copy since its promise",
     script: "winner-has-begun-a-copy",
     check: "repeated-write",
-    edits: [["replica/catch_up.ts", "canVote ? log.candidateFor : -1", "log.candidateFor"]],
+    edits: [["replica/follower/catch_up.ts", "canVote ? log.candidateFor : -1", "log.candidateFor"]],
   },
   {
     name: "pull-repeated-request",
     description: "a datacenter applies a request twice that both sides of a partition have run",
     script: "both-sides-of-a-partition-run-one-request",
     check: "repeated-write",
-    edits: [["datacenters/repeated_requests.ts", "!entries.some(mayRepeat)", "true"]],
+    edits: [["replica/datacenters/repeated_requests.ts", "!entries.some(mayRepeat)", "true"]],
   },
   {
     name: "skip-forgotten-epochs",
@@ -551,91 +563,95 @@ export const bugs: readonly LogBug[] = [
     description: "a new primary doesn't settle keys that are derived from others",
     script: "primary-restarts-before-it-settles-a-derived-key",
     check: "replicas-differ",
-    edits: [["datacenters/conflicted_keys.ts", "log.end - position < DERIVED_MAX", "false"]],
+    edits: [["replica/datacenters/conflicted_keys.ts", "log.end - position < DERIVED_MAX", "false"]],
   },
   {
     name: "never-ask-for-snapshot",
     description: "the second datacenter relies on the first one to remember a conflict",
     script: "first-datacenter-forgets-a-conflict",
     check: "replicas-differ",
-    edits: [["datacenters/conflicted_keys.ts", "this.settle(name, isNoticed", "if (!isNoticed) $&"]],
+    edits: [["replica/datacenters/conflicted_keys.ts", "this.settle(name, isNoticed", "if (!isNoticed) $&"]],
   },
   {
     name: "ask-for-snapshot-once",
     description: "a request for a snapshot isn't repeated",
     script: "first-datacenter-forgets-a-request-for-a-snapshot",
     check: "replicas-differ",
-    edits: [["datacenters/conflicted_keys.ts", "this.#remind();", ""]],
+    edits: [["replica/datacenters/conflicted_keys.ts", "this.#remind();", ""]],
   },
   {
     name: "ignore-overtaken-entry",
     description: "a key isn't settled although its entries have arrived in another order",
     script: "entry-is-overtaken",
     check: "replicas-differ",
-    edits: [["datacenters/recent_changes.ts", "if (isRecent) this.#checkOvertaken(effect, entry);", ""]],
+    edits: [["replica/datacenters/recent_changes.ts", "if (isRecent) this.#checkOvertaken(effect, entry);", ""]],
   },
   {
     name: "forget-overtaken-entry",
     description: "a new primary doesn't look for entries that were overtaken",
     script: "primary-restarts-after-an-overtaken-entry",
     check: "replicas-differ",
-    edits: [["datacenters/conflicted_keys.ts", "later.epoch < id.epoch", "false"]],
+    edits: [["replica/datacenters/conflicted_keys.ts", "later.epoch < id.epoch", "false"]],
   },
   {
     name: "ignore-overtaken-source",
     description: "a derived key isn't settled although it has overtaken a change of its source",
     script: "derived-key-overtakes-its-source",
     check: "replicas-differ",
-    edits: [["datacenters/recent_changes.ts", " || entry.id.epoch < this.#derivedEpoch", ""]],
+    edits: [["replica/datacenters/recent_changes.ts", " || entry.id.epoch < this.#derivedEpoch", ""]],
   },
   {
     name: "empty-archive-early",
     description: "the archive drops entries that are needed to merge older ones of another datacenter",
     script: "old-overwrite-meets-an-archived-one",
     check: "lost-write",
-    edits: [["datacenters/log_streams.ts", "sharedEnd(log, stream.known)", "sharedEnd(log, stream.received)"]],
+    edits: [["replica/datacenters/log_streams.ts", "sharedEnd(log, stream.known)", "sharedEnd(log, stream.received)"]],
   },
   {
     name: "take-incomplete-snapshot",
     description: "a datacenter takes a snapshot that lacks an entry which has left its log",
     script: "snapshot-lacks-a-dropped-entry",
     check: "replicas-differ",
-    edits: [["datacenters/recent_changes.ts", "!log.archiveBase.version.every((id) => version.has(id))", "false"]],
+    edits: [[
+      "replica/datacenters/recent_changes.ts",
+      "!log.archiveBase.version.every((id) => version.has(id))",
+      "false",
+    ]],
   },
   {
     name: "skip-entries-behind-copy",
     description: "entries are skipped that left the log while the end of a copy waited",
     script: "entries-are-dropped-behind-a-copy",
     check: "replicas-differ",
-    edits: [["datacenters/log_streams.ts", "position < log.oldest && this.#needsCopy(stream)", "false"]],
+    edits: [["replica/datacenters/log_streams.ts", "position < log.oldest && this.#needsCopy(stream)", "false"]],
   },
   {
     name: "merge-behind-gap",
     description: "a replica hands over divergent entries although it has dropped earlier ones",
     script: "divergent-entries-follow-a-gap",
     check: "replicas-differ",
-    edits: [["replica/catch_up.ts", "!incomplete.includes(id.epoch)", "true"]],
+    edits: [["replica/follower/catch_up.ts", "!incomplete.includes(id.epoch)", "true"]],
   },
   {
     name: "trust-changed-copy",
     description: "a copied key isn't settled although the receiver has changed it, too",
     script: "copy-has-increments-around-a-deletion",
     check: "replicas-differ",
-    edits: [["datacenters/copied_keys.ts", "changes.length > 0 || ", ""]],
+    edits: [["replica/datacenters/copied_keys.ts", "changes.length > 0 || ", ""]],
   },
   {
     name: "ignore-dropped-changes",
     description: "a key isn't settled although its newer changes have left the log",
     script: "overwrite-is-older-than-a-dropped-entry",
     check: "replicas-differ",
-    edits: [["datacenters/recent_changes.ts", "entry.timestamp < droppedAt", "false"]],
+    edits: [["replica/datacenters/recent_changes.ts", "entry.timestamp < droppedAt", "false"]],
   },
   {
     name: "lose-dropped-snapshot",
     description: "a key isn't copied when its snapshot has left the log",
     script: "snapshot-is-larger-than-the-log",
     check: "replicas-differ",
-    edits: [["datacenters/datacenters.ts", "this.#keysSince(position, this.#droppedSnapshots) ?? []", "[]"]],
+    edits: [["replica/datacenters/datacenters.ts", "this.#keysSince(position, this.#droppedSnapshots) ?? []", "[]"]],
   },
   {
     name: "claim-copied-values",
@@ -643,7 +659,7 @@ export const bugs: readonly LogBug[] = [
     script: "third-datacenter-has-an-old-copy",
     check: "lost-write",
     edits: [[
-      "datacenters/datacenters.ts",
+      "replica/datacenters/datacenters.ts",
       "(replica.log, changesOf)",
       "(replica.log, ({ operations }) => operations)",
     ]],
@@ -653,27 +669,27 @@ export const bugs: readonly LogBug[] = [
     description: "two datacenters both keep a value that is too large for their logs",
     script: "two-values-are-larger-than-the-logs",
     check: "replicas-differ",
-    edits: [["datacenters/copied_keys.ts", "isChangedTwice && !isFirst", "false"]],
+    edits: [["replica/datacenters/copied_keys.ts", "isChangedTwice && !isFirst", "false"]],
   },
   {
     name: "undo-snapshot-by-copy",
     description: "a copy from before a snapshot replaces the settled value for good",
     script: "copy-arrives-after-a-snapshot",
     check: "replicas-differ",
-    edits: [["datacenters/conflicted_keys.ts", "this.#settled.has(name)", "false"]],
+    edits: [["replica/datacenters/conflicted_keys.ts", "this.#settled.has(name)", "false"]],
   },
   {
     name: "retry-on-unknown-data",
     description: "a primary runs a retry although it has no log for the data of its server",
     script: "retry-reaches-a-server-without-a-journal",
     check: "repeated-write",
-    edits: [["replica/primary.ts", " || hasUnknownData", ""]],
+    edits: [["replica/primary/primary.ts", " || hasUnknownData", ""]],
   },
   {
     name: "retry-lost-entry",
     description: "a later primary runs a retry although a placeholder may stand for its first attempt",
     script: "retry-of-a-lost-entry-reaches-a-later-primary",
     check: "repeated-write",
-    edits: [["replica/primary.ts", "timeOfPlaceholders(log)", "0"]],
+    edits: [["replica/primary/primary.ts", "timeOfPlaceholders(log)", "0"]],
   },
 ];

@@ -1,7 +1,7 @@
 /** The checks that random runs and scripts share. */
 import type { LogReplicaSet } from "../../../core/replication/cluster/log_types.ts";
 import { textOf } from "../../../core/replication/log/entry_log.ts";
-import { datacenterOf } from "../../../core/replication/epochs.ts";
+import { datacenterOf } from "../../../core/replication/cluster/epochs.ts";
 import type { Count } from "./clients.ts";
 import type { Cluster } from "./cluster.ts";
 import { format } from "./data.ts";

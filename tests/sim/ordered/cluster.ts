@@ -10,7 +10,7 @@
  */
 import { Consistency } from "../../../core/pipeline/consistency.ts";
 import type { Random } from "../../../core/system/random.ts";
-import { SLOW_MOVES } from "../../../core/replication/log_sizes.ts";
+import { SLOW_MOVES } from "../../../core/replication/cluster/log_sizes.ts";
 import type { LogReplicaSet } from "../../../core/replication/cluster/log_types.ts";
 import { DatastoreProcess, type LogStorage } from "./datastore.ts";
 import { Network } from "./network.ts";

@@ -2,7 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { Consistency } from "../../../core/pipeline/consistency.ts";
 import { LogMemory } from "../../../core/replication/log/log_memory.ts";
-import { RoleKind } from "../../../core/replication/replica/role.ts";
+import { RoleKind } from "../../../core/replication/replica/base/role.ts";
 import { Cluster } from "./cluster.ts";
 import { type Command, countOf } from "./data.ts";
 import { type Settings, settingsOf } from "./settings.ts";

@@ -1,5 +1,5 @@
 /** Messages of the log as short lines that people read. Epochs are e1, e2, ... in the order in which they appear. */
-import { PRE_VOTE_EPOCH } from "../../../core/replication/replica/pre_vote.ts";
+import { PRE_VOTE_EPOCH } from "../../../core/replication/replica/follower/pre_vote.ts";
 import type { Effect, EntryId } from "../../../core/effects/effect.ts";
 import type { Entry } from "../../../core/effects/log_entry.ts";
 import { decode } from "../../../core/lib/bytes.ts";

@@ -4,11 +4,11 @@ import type { Flushable } from "../../../core/system/clock.ts";
 import { Consistency } from "../../../core/pipeline/consistency.ts";
 import { CommandKind, type EntryId } from "../../../core/effects/effect.ts";
 import type { RequestId } from "../../../core/effects/log_entry.ts";
-import { RunningLogs } from "../../../core/replication/running_logs.ts";
+import { RunningLogs } from "../../../core/replication/running/running_logs.ts";
 import type { LogCoordinator } from "../../../core/replication/requests/log_coordinator.ts";
 import type { LogReplicaSet, LogTimings } from "../../../core/replication/cluster/log_types.ts";
 import type { LogReplica } from "../../../core/replication/replica/log_replica.ts";
-import type { LogSizes } from "../../../core/replication/log_sizes.ts";
+import type { LogSizes } from "../../../core/replication/cluster/log_sizes.ts";
 import { readMessages, writeMessage } from "../../../core/replication/messages/message_codec.ts";
 import type { Heartbeat, Message } from "../../../core/replication/messages/messages.ts";
 import type { Reply as SentReply, ReplySink } from "../../../core/pipeline/reply.ts";
@@ -144,7 +144,7 @@ export class SimNode implements Process<Packet> {
   finishJournals(): void {
     for (const datastore of this.#datastores.values()) datastore.finish();
   }
-  /** As core/replication/log/removed_keys.ts does it. */
+  /** As core/replication/control/removed_keys.ts does it. */
   #logExpired(): void {
     for (const [replicaSet, { reported }] of this.#datastores) {
       const key = reported?.unlogged;

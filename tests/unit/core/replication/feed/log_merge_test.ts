@@ -6,7 +6,7 @@ import { LOCKS_DATABASE } from "../../../../../core/effects/locks.ts";
 import { ByteWriter, decode, encode, NO_BYTES } from "../../../../../core/lib/bytes.ts";
 import { LogMerge } from "../../../../../core/replication/feed/log_merge.ts";
 import { TIMESTAMPS_PER_MS, wallTimeOf } from "../../../../../core/replication/log/hybrid_clock.ts";
-import { writeRecord } from "../../../../../core/replication/transactions/part.ts";
+import { writeRecord } from "../../../../../core/replication/replica/transactions/part.ts";
 import { feedCodec, wordsOfEffect } from "../../../../../protocols/redis/feed/feed_codec.ts";
 import { RedisProtocol } from "../../../../../protocols/redis/mod.ts";
 import { commandOf } from "../../../../../protocols/redis/wire/build_request.ts";

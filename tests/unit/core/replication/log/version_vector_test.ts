@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { RACKS_MAX } from "../../../../../core/replication/epochs.ts";
+import { RACKS_MAX } from "../../../../../core/replication/cluster/epochs.ts";
 import { sharedEnd, VersionVector } from "../../../../../core/replication/log/version_vector.ts";
 
 Deno.test("VersionVector has all entries of an epoch up to the last one", () => {

@@ -2,7 +2,7 @@ import { assertEquals, assertStringIncludes } from "@std/assert";
 import { ByteWriter } from "../../../../../core/lib/bytes.ts";
 import { Tick } from "../../../../../core/system/clock.ts";
 import { type LogInput, LogLinks, type PeerLink } from "../../../../../core/replication/messages/log_links.ts";
-import { NO_CONFIG } from "../../../../../core/replication/membership/cluster_config.ts";
+import { NO_CONFIG } from "../../../../../core/replication/cluster/cluster_config.ts";
 import { writeMessage } from "../../../../../core/replication/messages/message_codec.ts";
 import { settled } from "../../../../support/settled.ts";
 import { SimClock } from "../../../../support/sim_clock.ts";

@@ -1,11 +1,11 @@
 import { assertEquals } from "@std/assert";
 import { Consistency } from "../../../../../core/pipeline/consistency.ts";
 import { CommandKind, emptyCommand, type Step, StepKind } from "../../../../../core/effects/effect.ts";
-import type { LogNode } from "../../../../../core/replication/log_node.ts";
+import type { LogNode } from "../../../../../core/replication/replica/base/log_node.ts";
 import type { LogReplicaSet } from "../../../../../core/replication/cluster/log_types.ts";
 import type { LogRequest } from "../../../../../core/replication/messages/messages.ts";
 import { LogCoordinator } from "../../../../../core/replication/requests/log_coordinator.ts";
-import { stepCommand } from "../../../../../core/replication/transactions/steps.ts";
+import { stepCommand } from "../../../../../core/replication/replica/transactions/steps.ts";
 
 const PRIMARY = 1;
 

@@ -1,0 +1,119 @@
+/**
+ * Creates a node's `RunningLogs`. The replication logs depend only on small interfaces, so that they also run in the
+ * simulator. This file implements those interfaces with the node's datastore, peer links and client protocol.
+ */
+import { CommandKind } from "../../effects/effect.ts";
+import type { KeyRange } from "../../effects/replica_datastore.ts";
+import { encodeLatin1 } from "../../lib/bytes.ts";
+import { Kinds } from "../../reports/node_state.ts";
+import type { LogPeers } from "../membership/log_peers.ts";
+import type { ResyncThrottle } from "../replica/base/resync_throttle.ts";
+import type { LockHost } from "../replica/base/log_node.ts";
+import type { LogLinks } from "../messages/log_links.ts";
+import type { ReplicationOptions, ReplicationParts } from "./replication_parts.ts";
+import { reportClock, reportDiscarded } from "../running/reports/log_reports.ts";
+import { ProtocolLevel } from "../cluster/protocol_level.ts";
+import { RunningLogs } from "../running/running_logs.ts";
+import type { RunningLogsOptions } from "../running/options.ts";
+
+/** What the running logs need from their owner. The results of the methods change with the ring. */
+export interface LogsOwner extends Pick<RunningLogsOptions, "sourceOf">, Pick<KeyRange, "logsEvent"> {
+  readonly links: LogLinks;
+  readonly peers: LogPeers;
+  readonly resyncThrottle: ResyncThrottle;
+  isInService(): boolean;
+  /** True if a single log covers all keys of the datastore. */
+  isWhole(): boolean;
+  shareOf(log: number): number | undefined;
+  logOf(key: Uint8Array, database: number): number;
+  select(log: number): ReturnType<Required<KeyRange>["select"]>;
+  readonly locks: Omit<LockHost, "codec">;
+}
+
+export function createRunningLogs(
+  { timings, sizes }: ReplicationOptions,
+  parts: ReplicationParts,
+  owner: LogsOwner,
+): RunningLogs {
+  const { clock, random, datastore, protocol } = parts;
+  const { links, peers, resyncThrottle, isInService, isWhole, shareOf, logOf } = owner;
+  // A script may have written a key on this node although the key belongs to another node. If one log covers the whole
+  // datastore, it replicates such keys, too.
+  const owns = (log: number, key: Uint8Array, database: number) => isWhole() || logOf(key, database) === log;
+  const status = {
+    get isServing() {
+      return datastore!.isServing && isInService() && !links.isUnwritten;
+    },
+    get disk() {
+      return datastore!.disk;
+    },
+    memory: datastore!.memory,
+    get restarts() {
+      return datastore!.restarts;
+    },
+    get patience() {
+      return datastore!.patience ?? 0;
+    },
+  };
+  const logs: RunningLogs = new RunningLogs({
+    clock,
+    tick: links,
+    random,
+    links,
+    datastore: status,
+    datastoreOf: ({ id, replicas, remote }) =>
+      datastore!.openReplica({
+        replicaSet: id,
+        get isWhole() {
+          return isWhole();
+        },
+        get share() {
+          return shareOf(id);
+        },
+        isShared: remote.length > 0,
+        get marksExpired() {
+          const understands = (peer: number) => (peers.levelOf(peer) ?? Infinity) >= ProtocolLevel.Detailed;
+          return remote.length > 0 && remote.every(({ peer }) => understands(peer)) && replicas.every(understands);
+        },
+        owns: (key, database) => owns(id, key, database),
+        contains: (key, database) => logOf(key, database) === id,
+        select: () => owner.select(id),
+        logsEvent: owner.logsEvent,
+        dropsEvent() {
+          parts.messages?.onEvent();
+          return logs.table.coordinatorOf(id)?.replica?.isPrimary !== true;
+        },
+      }),
+    timings,
+    sizes,
+    resyncThrottle,
+    archive: parts.archive,
+    sourceOf: owner.sourceOf,
+    keys: {
+      scan: async (replicaSet, cursor, count) => {
+        const { keys, cursor: next } = await datastore!.scanKeys(cursor, count);
+        return {
+          keys: keys.filter(({ key, database }) => owns(replicaSet, encodeLatin1(key), database)),
+          cursor: next,
+        };
+      },
+      existsCommand: (key) => ({ ...datastore!.existsCommand(key), kind: CommandKind.Read }),
+      deleteCommand: (key) => datastore!.deleteCommand?.(key),
+    },
+    locks: protocol.spanning && { ...owner.locks, codec: protocol.spanning.locks, sampler: parts.sampler },
+    describe: peers.describe,
+    idOf: (peer) => links.idOf(peer),
+    isInService,
+    levelOf: peers.levelOf,
+    onDiscarded: (ids) => reportDiscarded(ids, parts.logger),
+    onMayDiffer: parts.onMayDiffer,
+    onClockChange: (peer, ms, isFar) => reportClock(peers.describe(peer).name, ms, isFar, parts.logger),
+    protocol: {
+      isError: (bytes, start, end) => protocol.isError(bytes, start, end),
+      lateForm: (effect) => protocol.lateEffects?.lateForm(effect) ?? effect,
+      keysOf: (effect) => protocol.lateEffects?.keysOf(effect) ?? [],
+      isFull: (error) => protocol.readOutage(error)?.kinds === Kinds.Writes,
+    },
+  });
+  return logs;
+}

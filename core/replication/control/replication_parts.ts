@@ -1,0 +1,92 @@
+/** The options and dependencies of `Replication`. */
+import type { Clock, Tick } from "../../system/clock.ts";
+import type { LogArchive } from "../../system/log_archive.ts";
+import type { Logger } from "../../system/logger.ts";
+import type { Protocol } from "../../contracts/protocol.ts";
+import type { Random } from "../../system/random.ts";
+import type { LogDatastore } from "../../effects/replica_datastore.ts";
+import type { Partitioner } from "../../ring/partitioner.ts";
+import type { TopologyNode } from "../../ring/topology.ts";
+import type { ClusterMapManager } from "../membership/cluster_map_manager.ts";
+import type { KeySampler } from "../replica/base/log_node.ts";
+import type { LogTimings } from "../cluster/log_types.ts";
+import type { LogSizes } from "../cluster/log_sizes.ts";
+import type { LogPeersParts } from "../membership/log_peers.ts";
+import type { ReconfiguratorParts } from "../membership/reconfigurator.ts";
+import type { MessageCodec, MessageRoute } from "../../contracts/message_streams.ts";
+import type { Request } from "../../pipeline/request.ts";
+import type { Subscribers } from "../pubsub/stream_node.ts";
+
+export interface RangeHold {
+  /** True for the tokens whose requests continue during a ring change. Undefined if all requests are held. */
+  readonly spares: ((token: number) => boolean) | undefined;
+}
+
+export interface ReplicationOptions {
+  /** The node is configured with `replication: ordered`. */
+  readonly offersLog: boolean;
+  /** Keys can move between nodes. With workers on several machines, that needs gossip. */
+  readonly canChange: boolean;
+  readonly hasGossip: boolean;
+  /** The option `hold_upgrade`. */
+  readonly holdsUpgrade: boolean;
+  /** The nodes that found the cluster together, while it may still be forming (formation.ts). */
+  readonly founders: readonly string[];
+  /** The limit for resyncs to all peers together, in bytes per second. */
+  readonly copyRate: number | undefined;
+  readonly timings: LogTimings;
+  readonly sizes: LogSizes;
+  /** Memory for clients' requests that wait for their primary, bytes. */
+  readonly requestBytesMax: number;
+}
+
+/** What the streams of published messages need of their node. */
+export interface MessageParts {
+  readonly codec: MessageCodec;
+  readonly subscribers: Subscribers;
+  /** False if the node, which may be this one, has no subscriber for the message. */
+  wants(node: TopologyNode, message: Request): boolean;
+  /** Called for each keyspace event of a replica. */
+  onEvent(): void;
+  /** True if the node's writes need a quorum by default. */
+  needsQuorum(): boolean;
+  /** Sets the stream for the messages to a peer; undefined if the peer has none. */
+  useRoute(node: TopologyNode, route: MessageRoute | undefined): void;
+}
+
+export interface ReplicationParts extends
+  Pick<
+    LogPeersParts,
+    "isUp" | "isReady" | "isForeign" | "reportsMoves" | "willAnnounce" | "onAskedToLeave" | "connect" | "onHandshake"
+  >,
+  Pick<ReconfiguratorParts, "repair" | "isContacted" | "markWrites" | "movePrivateCopies"> {
+  /** Called when replicas may differ in unknown keys, so that a full repair is needed. */
+  onMayDiffer?(reason: string): void;
+  readonly clock: Clock;
+  readonly tick: Tick;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly map: ClusterMapManager;
+  /** The node's machine is reachable but refuses connections, so the node isn't running. */
+  refusesConnections(node: TopologyNode): boolean;
+  /** Retains the entries that another datacenter hasn't received yet. */
+  readonly archive?: LogArchive | undefined;
+  /** Undefined if this node's datastore can't be replicated by a log. */
+  readonly datastore: LogDatastore | undefined;
+  readonly partitioner: Pick<Partitioner, "tokenOf" | "useGroups" | "hashName" | "hashTag" | "rules" | "automatic">;
+  readonly messages?: MessageParts | undefined;
+  readonly sampler?: KeySampler | undefined;
+  readonly protocol: Pick<Protocol, "isError" | "readOutage" | "lateEffects" | "spanning">;
+  /** Applies backpressure: the current client's next request should wait while `busy.throttles` returns true. */
+  onBusy(busy: { throttles(): boolean }): void;
+  /** The number of client writes since startup that didn't reach every replica. */
+  missedWrites(): number;
+  /** No request of this node's clients is in flight, except for blocked ones such as BLPOP. */
+  isIdle(): boolean;
+  /** Holds new client requests during a ring change; undefined resumes them. */
+  holdRequests(hold: RangeHold | undefined): void;
+  /** Called when routing has changed, such as the topology or whether replica sets have logs. */
+  onChange(): void;
+  /** Called when this tick's writes failed to reach the disk, so their replies must not be sent. */
+  onUnwritten(): void;
+}

@@ -1,0 +1,201 @@
+/**
+ * Passes client requests from the coordinator to the replication log of their range. `send` and `readsHere` are on the
+ * hot path. It implements the coordinator's `LogRouter` interface.
+ */
+import { Feature } from "../../contracts/cluster_version.ts";
+import type { Consistency } from "../../pipeline/consistency.ts";
+import { type ClientCommand, NO_CLIENT } from "../../effects/effect.ts";
+import type { RequestId } from "../../effects/log_entry.ts";
+import { Failure, type ReplySink } from "../../pipeline/reply.ts";
+import type { Request } from "../../pipeline/request.ts";
+import type { TopologyNode } from "../../ring/topology.ts";
+import type { LogPeers } from "../membership/log_peers.ts";
+import type { LogManager } from "./log_manager.ts";
+import type { Reconfigurator } from "../membership/reconfigurator.ts";
+import type { LogLinks } from "../messages/log_links.ts";
+import type { ReplicationOptions, ReplicationParts } from "./replication_parts.ts";
+import { BorrowedCommand } from "../messages/batched_request.ts";
+import { awaitLatestWrites } from "../running/latest_writes.ts";
+import type { LogRequestSink } from "../requests/pending_request.ts";
+import { frozen, noLog } from "../requests/request_failures.ts";
+import type { RingControl } from "./ring_control.ts";
+import type { RoutingState } from "./routing_state.ts";
+import type { RunningLogs } from "../running/running_logs.ts";
+
+interface Dependencies {
+  readonly options: ReplicationOptions;
+  readonly parts: ReplicationParts;
+  readonly links: LogLinks;
+  readonly peers: LogPeers;
+  readonly reconfigurator: Reconfigurator;
+  readonly routing: RoutingState;
+  readonly ring: RingControl;
+  readonly logs: LogManager;
+}
+
+export class RequestRouter {
+  readonly #options: ReplicationOptions;
+  readonly #parts: ReplicationParts;
+  readonly #links: LogLinks;
+  readonly #peers: LogPeers;
+  readonly #reconfigurator: Reconfigurator;
+  readonly #routing: RoutingState;
+  readonly #ring: RingControl;
+  readonly #logs: LogManager;
+  readonly #updateSoon: () => void;
+  readonly #command = new BorrowedCommand();
+
+  constructor(
+    { options, parts, links, peers, reconfigurator, routing, ring, logs }: Dependencies,
+    updateSoon: () => void,
+  ) {
+    this.#options = options;
+    this.#parts = parts;
+    this.#links = links;
+    this.#peers = peers;
+    this.#reconfigurator = reconfigurator;
+    this.#routing = routing;
+    this.#ring = ring;
+    this.#logs = logs;
+    this.#updateSoon = updateSoon;
+  }
+
+  /** Sends a non-blocking request to the primary of the log `id`, in a batch. The request is borrowed. */
+  send(id: number, request: Request, level: Consistency, sink: ReplySink, target: number): void {
+    const logs = this.#logsFor(id);
+    if (logs instanceof Failure) sink.onFailure(target, logs);
+    else logs.submitBatched(id, this.#command.borrow(request), level, sink, target);
+  }
+  /** Like `send`, for a read whose keys must not have changed since the last position that this node has heard of. */
+  sendValidated(
+    id: number,
+    request: Request,
+    hashes: readonly number[],
+    level: Consistency,
+    sink: ReplySink,
+    target: number,
+  ): void {
+    const logs = this.#logsFor(id);
+    if (logs instanceof Failure) return sink.onFailure(target, logs);
+    const since = logs.table.coordinatorOf(id)!.lastWrite ?? { epoch: 0, position: 0 };
+    logs.submitBatched(id, this.#command.borrow(request, { since, hashes }), level, sink, target);
+  }
+  /** Runs a command in the log `id`, and calls `sink` exactly once. Returns the request id for `cancel`. */
+  submit(id: number, command: ClientCommand, level: Consistency, sink: LogRequestSink): RequestId | undefined {
+    const logs = this.#logsFor(id);
+    if (logs instanceof Failure) return void sink.failed(logs);
+    return logs.submit(id, command.client === undefined ? { ...command, client: NO_CLIENT } : command, level, sink);
+  }
+  /** Fails if the log has ended since the request was planned, or is frozen for a ring change. */
+  #logsFor(id: number): RunningLogs | Failure {
+    const runningLogs = this.#logs.running;
+    const coordinator = runningLogs?.table.coordinatorOf(id);
+    if (runningLogs === undefined || coordinator === undefined) return noLog;
+    if (coordinator.isFrozen) return frozen;
+    this.#links.scheduleFlush();
+    if (runningLogs.node.requestBytes > this.#options.requestBytesMax) this.#parts.onBusy(this);
+    return runningLogs;
+  }
+  /** True while too many bytes of requests await their replies, so that clients should be held back. */
+  throttles(): boolean {
+    return this.#logs.running !== undefined && this.#logs.running.node.requestBytes > this.#options.requestBytesMax / 2;
+  }
+  /** Unblocks a blocked command, even if a ring change has moved it to another log. */
+  cancel(id: number, request: RequestId): void {
+    this.#links.scheduleFlush();
+    const current = this.#logs.moved.cancel({ log: id, id: request });
+    if (current !== undefined) this.#logs.running?.cancel(current.log, current.id);
+  }
+  /** True if the local datastore can answer `dc_one` reads for this log. */
+  readsHere(id: number): boolean {
+    return this.#logs.running?.table.coordinatorOf(id)?.readsHere === true;
+  }
+  /** True if this node has no replica of the log, and can reach its primary without waiting. */
+  readsAtPrimary(id: number): boolean {
+    return this.#logs.running?.table.coordinatorOf(id)?.readsAtPrimary === true;
+  }
+  /** Calls `done` when `nodes` have all writes that were acknowledged before this call. */
+  awaitLatestWrites(nodes: readonly number[], level: Consistency, done: (failure: Failure | undefined) => void): void {
+    this.#links.scheduleFlush();
+    if (this.#logs.running === undefined) return done(noLog);
+    if (this.#ring.isFrozen) return done(frozen);
+    awaitLatestWrites(
+      this.#logs.running.table,
+      this.#routing.ids,
+      this.#routing.topology,
+      this.#peers.numberOf,
+      nodes,
+      level,
+      done,
+    );
+  }
+
+  // ---- Cross-shard requests
+  /**
+   * Returns a node of this datacenter that doesn't support the key locks of cross-shard requests, if there is one. A
+   * peer that has never connected is assumed to support them if the cluster configuration has a bootstrap id
+   * (`origin`), because older versions don't set that id.
+   */
+  findNodeWithoutLocks(): TopologyNode | undefined {
+    const { topology } = this.#routing;
+    const home = topology.homeOf(topology.local.datacenter);
+    const canLock = (node: TopologyNode) =>
+      node.index === 0
+        ? this.#routing.canLock
+        : this.#peers.canLock(this.#peers.numberOf(node)) ?? this.#reconfigurator.config.origin !== 0;
+    return topology.nodes.find((node) => topology.homeOf(node.datacenter) === home && !canLock(node));
+  }
+  /** False if a peer of this datacenter has announced a lower `ProtocolLevel`. */
+  allUnderstand(level: number): boolean {
+    return this.#routing.homePeers.every((peer) => (this.#peers.levelOf(peer) ?? level) >= level);
+  }
+  /** True if every datastore of this datacenter undoes tries by itself. */
+  allRollBack(): boolean {
+    return this.#parts.datastore?.hasRollback === true && this.#routing.homePeers.every(this.#peers.mayRollBack);
+  }
+  /** True if another node of any datacenter is known to have the embedded engine. */
+  hasEmbeddedPeer(): boolean {
+    return this.#routing.topology.nodes.some((node) =>
+      node.index !== 0 && this.#peers.lastAnnouncementOf(node)?.hasRollback
+    );
+  }
+  /** False if a node of any datacenter is known to have a server. Only the embedded engine announces a rollback. */
+  allAreEmbedded(): boolean {
+    if (this.#parts.datastore?.hasRollback !== true) return false;
+    for (const node of this.#routing.topology.nodes) {
+      if (node.index !== 0 && !this.#peers.mayRollBack(this.#peers.numberOf(node))) return false;
+    }
+    return true;
+  }
+  /**
+   * Records that a client has sent a cross-shard request. For a while afterwards, reads go to the primaries, which know
+   * the locks. A cluster with a single rack also starts replication logs, which it doesn't otherwise need.
+   */
+  noteSpanning(): void {
+    if (!this.#routing.isSpanning) this.#updateSoon();
+    this.#routing.noteSpanning();
+  }
+  /** Tells the peers that this node may be silent for `ms`, and then calls `run`. */
+  pause(ms: number, run: () => void): void {
+    if (this.#logs.running === undefined) run();
+    else this.#logs.running.heartbeats.pause(ms, run);
+  }
+  get canHandOver(): boolean {
+    return this.#ring.canHandOver;
+  }
+  get carriesWatches(): boolean {
+    return this.#reconfigurator.version.allows(Feature.CarriedWatches);
+  }
+  get hasPausedClients(): boolean {
+    return this.#logs.hasPausedClients;
+  }
+  isPausedAlone(id: number): boolean {
+    return this.#logs.isPausedAlone(id);
+  }
+  get blockedReason(): string | undefined {
+    return this.#reconfigurator.blockedReason;
+  }
+  get keyspaceBlockedReason(): string {
+    return this.#reconfigurator.keyspaceBlockedReason;
+  }
+}

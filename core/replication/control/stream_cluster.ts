@@ -1,0 +1,201 @@
+/** The cluster as the message streams see it, from the replication links, the ring and the table of health. */
+import { Feature } from "../../contracts/cluster_version.ts";
+import type { EntryId } from "../../effects/effect.ts";
+import type { Request } from "../../pipeline/request.ts";
+import type { FaultKind } from "../../reports/health.ts";
+import type { Flushable } from "../../system/clock.ts";
+import { hash48 } from "../cluster/locations.ts";
+import type { LogPeers } from "../membership/log_peers.ts";
+import type { LogManager } from "./log_manager.ts";
+import type { Reconfigurator } from "../membership/reconfigurator.ts";
+import type { LogHandshake, LogLinks } from "../messages/log_links.ts";
+import type { ReplicationOptions, ReplicationParts } from "./replication_parts.ts";
+import type { RoutingState } from "./routing_state.ts";
+import type { Packet } from "../messages/packets.ts";
+import type { KnownLog, PeerCondition, StreamCluster } from "../pubsub/stream_node.ts";
+import type { MessageRoute } from "../../contracts/message_streams.ts";
+import { includesPlace, isAgreed } from "../cluster/cluster_config.ts";
+import type { HealthTable } from "../health/health_table.ts";
+
+const SLOW: ReadonlySet<FaultKind> = new Set(
+  ["slow-disk", "slow-process", "slow-network", "unstable", "lagging"] as const,
+);
+/** How long the verdicts of the table of health are reused. */
+const VERDICT_MS = 500;
+const RESET_MS = 10_000;
+
+interface Dependencies {
+  readonly options: ReplicationOptions;
+  readonly parts: ReplicationParts;
+  readonly links: LogLinks;
+  readonly peers: LogPeers;
+  readonly reconfigurator: Reconfigurator;
+  readonly routing: RoutingState;
+  readonly logs: LogManager;
+}
+
+export function processOf({ location, startedAt }: Pick<LogHandshake, "location" | "startedAt">): number {
+  return 1 + hash48(`${location} ${startedAt}`);
+}
+
+export class ReplicatedCluster implements StreamCluster {
+  allHaveStreams = true;
+  readonly #of: Dependencies;
+  readonly #location: string;
+  #self: number | undefined;
+  #slow = { at: -Infinity, peers: new Set<number>() };
+  readonly #resetAt = new Map<number, number>();
+
+  constructor(dependencies: Dependencies, location: string) {
+    this.#of = dependencies;
+    this.#location = location;
+  }
+
+  /** To be called when a peer's version may have changed. A peer that has never connected isn't assumed to be old. */
+  update(streams: { routeTo(peer: number): MessageRoute; update(members: readonly number[]): void }): void {
+    const { peers, parts, routing, reconfigurator: { version } } = this.#of;
+    this.allHaveStreams = version.allows(Feature.MessageStreams) ||
+      routing.homePeers.every((peer) => (peers.programOf(peer) ?? Infinity) >= Feature.MessageStreams);
+    const members: number[] = [];
+    for (const node of routing.topology.nodes) {
+      const peer = peers.numberOf(node);
+      const hasStreams = node.index > 0 && peer !== this.self && this.hasStreams(peer);
+      if (hasStreams) members.push(peer);
+      parts.messages!.useRoute(node, hasStreams ? streams.routeTo(peer) : undefined);
+    }
+    streams.update(members);
+  }
+  /** A keyspace event is logged only if the datacenter may have a subscriber for it. */
+  logsEvent(event: Request): boolean {
+    const { parts, routing: { topology: { nodes, local } } } = this.#of;
+    parts.messages!.onEvent();
+    return this.allHaveStreams &&
+      nodes.some((node) => node.datacenter === local.datacenter && parts.messages!.wants(node, event));
+  }
+  hasStreams(peer: number): boolean {
+    const { peers, links, reconfigurator: { version } } = this.#of;
+    return version.required >= Feature.MessageStreams ||
+      (links.hasLink(peer) && (peers.programOf(peer) ?? 0) >= Feature.MessageStreams);
+  }
+
+  get self(): number {
+    return this.#self ??= this.#of.links.numberOf(this.#location);
+  }
+  get logs(): readonly number[] {
+    return this.#of.routing.ids;
+  }
+  get configNumber(): number {
+    return this.#of.reconfigurator.config.number;
+  }
+  idOf(peer: number): number {
+    return this.#of.links.idOf(peer);
+  }
+  peerWith(id: number): number | undefined {
+    return this.#of.peers.numbers.find((peer) => this.idOf(peer) === id);
+  }
+  processOf(peer: number): number | undefined {
+    const handshake = this.#of.links.handshakeOf(peer);
+    return handshake && processOf(handshake);
+  }
+  get isInRing(): boolean {
+    const { config, topology: { local } } = this.#of.reconfigurator;
+    return !isAgreed(config) || includesPlace(config.ring, local) || includesPlace(config.next ?? [], local);
+  }
+  isMember(peer: number): boolean {
+    return this.#of.peers.nodeOf(peer) !== undefined && this.hasStreams(peer);
+  }
+  isRemote(peer: number): boolean {
+    const { peers, routing: { topology: { local } } } = this.#of;
+    return (peers.nodeOf(peer) ?? local).datacenter !== local.datacenter;
+  }
+
+  // ---- Health
+  /** The table of health, if it has the peer. */
+  #healthOf(peer: number): HealthTable | undefined {
+    const host = this.#of.logs.running?.node;
+    return host?.pace.neighbors.has(peer) || host?.peers.includes(peer) ? host.health : undefined;
+  }
+  #isReachable(peer: number): boolean {
+    const node = this.#of.peers.nodeOf(peer);
+    return this.#healthOf(peer)?.isReachable(peer) ??
+      (node === undefined ? this.#of.links.handshakeOf(peer) !== undefined : this.#of.parts.isUp(node));
+  }
+  #isDown(peer: number): boolean {
+    if (this.#isReachable(peer)) return false;
+    const host = this.#of.logs.running?.node;
+    return host === undefined || !host.peers.includes(peer) ||
+      !host.peers.some((relay) => host.health.isReachable(relay) && host.health.areConnected(relay, peer));
+  }
+  get needsQuorum(): boolean {
+    return this.#of.parts.messages!.needsQuorum();
+  }
+  get isCutOff(): boolean {
+    const { logs: { running }, routing: { topology } } = this.#of;
+    if (running === undefined || topology.localRacks.length < 2 || !this.needsQuorum) return false;
+    const silent = running.node.peers.filter((peer) =>
+      this.#isDown(peer) && !this.#hasStopped(peer, running.node.health)
+    );
+    return 2 * silent.length > running.node.peers.length;
+  }
+  /** Such a node has no subscribers. */
+  #hasStopped(peer: number, health: HealthTable): boolean {
+    const node = this.#of.peers.nodeOf(peer);
+    return node === undefined || health.contacts.hasStopped(peer) || this.#of.parts.refusesConnections(node);
+  }
+  isPaused(peer: number): boolean {
+    return this.#of.logs.running?.node.isPaused(peer) === true;
+  }
+  isOnProbation(peer: number): boolean {
+    return this.#of.logs.running?.node.health.isOnProbation(peer) === true;
+  }
+  conditionOf(peer: number): PeerCondition {
+    const { logs: { running }, parts: { clock } } = this.#of;
+    running?.wake();
+    if (this.#isDown(peer)) return "down";
+    if (clock.now() - this.#slow.at > VERDICT_MS) {
+      const faults = [...running?.node.health.findFaults(String) ?? []].filter(([, { kind }]) => SLOW.has(kind));
+      this.#slow = { at: clock.now(), peers: new Set(faults.map(([peer]) => peer)) };
+    }
+    return this.#slow.peers.has(peer) || this.isPaused(peer) ? "sick" : "healthy";
+  }
+  relaysTo(peer: number): readonly number[] {
+    const isOnTheWay = (relay: number) => this.isRemote(peer) || !this.isRemote(relay);
+    return this.#of.peers.numbers.filter((relay) =>
+      relay !== peer && isOnTheWay(relay) && this.hasStreams(relay) && this.#isReachable(relay)
+    );
+  }
+
+  // ---- Logs
+  findLog(id: number): KnownLog | undefined {
+    const log = this.#of.logs.running?.table.coordinatorOf(id);
+    return log && { replicas: log.replicaSet.replicas, primary: log.known.live, epoch: log.known.epoch };
+  }
+  wants(peer: number, message: Request): boolean {
+    const node = peer === this.self ? this.#of.routing.topology.local : this.#of.peers.nodeOf(peer);
+    return node === undefined || this.#of.parts.messages!.wants(node, message);
+  }
+  readAfter(log: number, entry: EntryId): void {
+    this.#of.logs.running?.table.coordinatorOf(log)?.readAfter(entry);
+  }
+
+  // ---- Links
+  send(peer: number, packet: Packet): void {
+    const { links, options } = this.#of;
+    // This bounds what a relay queues. The sender resends it.
+    if (packet.from === this.idOf(this.self) || links.unsentBytes(peer) < options.sizes.inFlight) {
+      links.sendPacket(peer, packet);
+    }
+  }
+  shareCauses(): void {
+    this.#of.links.shareCauses();
+  }
+  resetLink(peer: number): void {
+    const now = this.#of.parts.clock.now();
+    if (this.#healthOf(peer) !== undefined || now - (this.#resetAt.get(peer) ?? -Infinity) < RESET_MS) return;
+    this.#resetAt.set(peer, now);
+    this.#of.links.reset(peer, "the other node acknowledges no messages");
+  }
+  schedule(item: Flushable): void {
+    this.#of.links.schedule(item);
+  }
+}

@@ -1,0 +1,508 @@
+/**
+ * Maintains the replication link to each peer, and remembers each peer's last announcement (its membership status).
+ * Peers are identified by numbers that are local to this process.
+ */
+import type { Standing } from "../../contracts/gossip_port.ts";
+import { memoized } from "../../lib/memoized.ts";
+import type { Replica } from "../../contracts/replica.ts";
+import { isSamePlace, type Place, type Topology, type TopologyNode } from "../../ring/topology.ts";
+import { addressOf } from "../../system/transport.ts";
+import {
+  HandshakeRefusal,
+  type LogHandshake,
+  type LogLinks,
+  type PeerLink,
+  type PeerObserver,
+} from "../messages/log_links.ts";
+import type { ClusterMapManager } from "./cluster_map_manager.ts";
+import { OWN_LEVEL, ProtocolLevel } from "../cluster/protocol_level.ts";
+import { restore } from "../cluster/abridged.ts";
+import type { Announcement } from "../cluster/announcement.ts";
+import { type ClusterConfig, compareConfigs, haveSameOrigin } from "../cluster/cluster_config.ts";
+import { isAdmitted, memberAt, type Roster, standingOf } from "../cluster/roster.ts";
+import { identityOf, locationOf } from "../cluster/locations.ts";
+import type { Heartbeat, Message, Progress } from "../messages/messages.ts";
+import { BASE_VERSION, type Version } from "../../contracts/cluster_version.ts";
+import type { Packet } from "../messages/packets.ts";
+
+/** A connection to another node (net/log_link.ts). */
+export interface StartedLink extends PeerLink {
+  start(): void;
+  /** Skips the backoff before the next connection attempt. */
+  reconnectNow(): void;
+  close(): Promise<void>;
+}
+export interface LinkOwner {
+  sendHandshake(out: Parameters<LogLinks["sendHandshake"]>[0]): void;
+  onOpen(): void;
+  onRefused(): void;
+  isPaused(): boolean;
+}
+
+/** The running logs, which get the events of the links. */
+interface PeerListener {
+  readonly input: {
+    opened(peer: number, isInbound: boolean): void;
+    begun(peer: number): void;
+    closed(peer: number): void;
+    onPart(peer: number): void;
+    onHeartbeat(peer: number, heartbeat: Heartbeat): void;
+    onPause(peer: number, ms: number): void;
+    receive(peer: number, replicaSet: number, message: Message): void;
+  };
+  readonly node: {
+    isPaused(peer: number): boolean;
+    readonly health: { onMisdirected(peer: number): void };
+  };
+}
+
+export interface LogPeersParts {
+  readonly links: LogLinks;
+  /** Keeps the peers' reports of their followers' lag. */
+  readonly reports: { receive(peer: number, progress: Progress): void; forget(peer: number): void };
+  now(): number;
+  /** The member ids of this node's cluster configuration. */
+  roster(): Roster | undefined;
+  /** Why the cluster version excludes the sender of this announcement; undefined if it doesn't. */
+  whyOutdated(announcement: Announcement): string | undefined;
+  /** The node is up. */
+  isUp(node: TopologyNode): boolean;
+  /** The node is up, and doesn't run C Dynomite. */
+  isReady(node: TopologyNode): boolean;
+  /** The node has reported that it belongs to another cluster. */
+  isForeign?(node: TopologyNode): boolean;
+  /** Whether the node reports that it can move keys within a single rack; undefined before its first report. */
+  reportsMoves(node: TopologyNode): boolean | undefined;
+  /** The node supports announcements, so its silence means a partition. This is known as soon as it is up. */
+  willAnnounce(node: TopologyNode): boolean;
+  connect(address: LogHandshake["address"], owner: LinkOwner): StartedLink;
+  /** Called when a peer has connected to this node, so that the request links can reconnect to it at once. */
+  onHandshake(address: LogHandshake["address"]): void;
+  /** Called when a peer relays an operator's request that this node leave the ring. */
+  onAskedToLeave(): void;
+  /** Called for each announcement from a peer. */
+  onAnnouncement(announcement: Announcement): void;
+  /** Undefined while there are no logs. */
+  runningLogs(): PeerListener | undefined;
+  /** Undefined if the protocol has no messages. */
+  streams(): { opened(peer: number): void; receive(peer: number, packet: Packet): void } | undefined;
+}
+
+/** A peer that is up for this long without an announcement is assumed to run C Dynomite or an older version. */
+export const SILENCE_MS_MAX = 3_000;
+/** A peer that announces a pause counts as up for at most this long. */
+const PAUSE_MS_MAX = 600_000;
+
+export class LogPeers {
+  readonly #parts: LogPeersParts;
+  readonly #connections = new Map<number, { readonly link: StartedLink; readonly address: string }>();
+  /** Each peer's last announcement, even if the peer is down now. */
+  readonly #announcements = new Map<number, Announcement>();
+  /** The announcements of the peers that were last refused for their release. */
+  readonly #outdated = new Map<number, Announcement>();
+  readonly #refusing = new Set<number>();
+  /** Nodes that are up and have announced nothing, and since when. */
+  readonly #silentSince = new Map<number, number>();
+  readonly #datacenter: string;
+  #topologies: readonly Topology[] = [];
+  /** The nodes of `#topologies`, without this node. */
+  #nodes: readonly TopologyNode[] = [];
+  #byNumber: ReadonlyMap<number, TopologyNode> = new Map();
+  /** Nodes that aren't in the ring, but use it: they have just started, or are leaving. */
+  readonly #nonMembers = new Map<number, LogHandshake["address"]>();
+
+  /** `datacenter` is the name of this node's datacenter. */
+  constructor(datacenter: string, parts: LogPeersParts) {
+    this.#datacenter = datacenter;
+    this.#parts = parts;
+  }
+
+  readonly numberOf: (node: Place) => number = memoized((node: Place) => this.#parts.links.numberOf(identityOf(node)));
+
+  /** Names a peer in errors. */
+  readonly describe = (peer: number): Pick<Replica, "name" | "rack"> => {
+    const node = this.#byNumber.get(peer);
+    if (node === undefined) return { name: "the datastore of this node" };
+    const { rack, datacenter } = node;
+    return { name: addressOf(node), rack: datacenter === this.#datacenter ? rack : `${datacenter}/${rack}` };
+  };
+
+  /** Connects to the running nodes of these rings, and closes other links. Closes all unless `isWanted`. */
+  update(topologies: readonly Topology[], isWanted: boolean): void {
+    if (topologies.some((topology, i) => topology !== this.#topologies[i])) this.#use(topologies);
+    const nodes = this.#nodes;
+    const wanted = isWanted ? nodes.filter((node) => !this.#parts.isForeign?.(node) && !this.#hasRestarted(node)) : [];
+    const numbers = new Set(wanted.map(this.numberOf));
+    for (const nonMember of this.#nonMembers.keys()) {
+      if (numbers.has(nonMember) || this.#parts.links.handshakeOf(nonMember) === undefined) {
+        this.#nonMembers.delete(nonMember);
+      } else if (isWanted) numbers.add(nonMember);
+    }
+    for (const number of this.#connections.keys()) if (!numbers.has(number)) this.#disconnect(number);
+    if (isWanted) {
+      for (const node of wanted) {
+        const number = this.numberOf(node);
+        // A peer that has connected to this node is up, even if requests don't reach it yet.
+        if (this.#parts.isReady(node) || this.#parts.links.handshakeOf(number) !== undefined) {
+          this.#connect(number, node);
+        }
+      }
+      for (const [number, address] of this.#nonMembers) this.#connect(number, address);
+    }
+    this.#findSilent();
+  }
+  /**
+   * True if the node has restarted with different tokens, so that its address is now connected under another peer
+   * number. The link for its former tokens must then be closed. It would otherwise keep reconnecting successfully, and
+   * the former member would never count as down.
+   */
+  #hasRestarted(node: TopologyNode): boolean {
+    return this.startOf(node) === undefined &&
+      this.#nodes.some((other) =>
+        other.port === node.port && other.host === node.host && this.startOf(other) !== undefined
+      );
+  }
+  #use(topologies: readonly Topology[]): void {
+    const nodes = new Map<number, TopologyNode>();
+    for (const { nodes: [self, ...others] } of topologies) {
+      for (const node of others) {
+        if (!nodes.has(this.numberOf(node)) && !isSamePlace(node, self!)) nodes.set(this.numberOf(node), node);
+      }
+    }
+    // Stay connected to a node that has just left the ring, so that it learns of the change.
+    for (const [number, node] of this.#byNumber) if (!nodes.has(number)) this.#nonMembers.set(number, node);
+    this.#topologies = topologies;
+    this.#byNumber = nodes;
+    this.#nodes = [...nodes.values()];
+  }
+  /** Adopts the cluster id that peers announce, and drops peers that are replaced, outdated or of another cluster. */
+  compareClusters(map: Pick<ClusterMapManager, "join" | "isForeign">, own: ClusterConfig): void {
+    for (const [peer, announcement] of this.#announcements) {
+      const { cluster, config } = announcement;
+      // If the peer bootstrapped separately, this node must adopt its configuration before its cluster id.
+      if (haveSameOrigin(config, own)) map.join(cluster);
+      const isOutdated = this.#parts.whyOutdated(announcement) !== undefined;
+      if (isOutdated) this.#outdated.set(peer, announcement);
+      else if (!map.isForeign(cluster) && this.#standingOf(peer) !== "replaced") continue;
+      this.#announcements.delete(peer);
+      this.#parts.links.dismiss(peer);
+    }
+  }
+  /**
+   * Whether the roster has the peer as a member, a candidate or a replaced member. Returns "unlisted" if the roster has
+   * no id for the peer's place, or if the peer isn't connected.
+   */
+  #standingOf(peer: number): Standing {
+    const location = this.#parts.links.handshakeOf(peer)?.location;
+    if (location === undefined) return "unlisted";
+    return standingOf(this.#parts.roster(), location, this.#announcements.get(peer)?.admission?.id);
+  }
+  /**
+   * Checks a peer's handshake. Returns the reason to reject it, true if it supersedes the current link for its place,
+   * or undefined to let the start times decide. A member takes precedence over a candidate, whichever started later.
+   */
+  admits(peer: number, { location, address, announcement }: LogHandshake): HandshakeRefusal | true | undefined {
+    const id = announcement.admission?.id;
+    const standing = standingOf(this.#parts.roster(), location, id);
+    if (standing === "replaced") return new HandshakeRefusal("it was replaced by another node");
+    // Refuse a node that has left the ring if another node now has its tokens. Both have the same peer number, so the
+    // new member would appear to be leaving.
+    if (standing === "candidate" && announcement.status?.isLeaving) {
+      return new HandshakeRefusal("it has left, and another node has its place");
+    }
+    const holder = this.#findRunningHolder(peer, addressOf(address), id);
+    // This node may not have heard yet that the member was replaced.
+    const hasNewerRoster = memberAt(announcement.config.roster, location) === id &&
+      this.#announcements.has(peer) && compareConfigs(announcement.config, this.#announcements.get(peer)!.config) > 0;
+    if (holder !== undefined && !hasNewerRoster) {
+      return new HandshakeRefusal(`the member ${addressOf(holder)} has its place`);
+    }
+    const whyOutdated = this.#parts.whyOutdated(announcement);
+    if (whyOutdated !== undefined) {
+      this.#outdated.set(peer, announcement);
+      // The last announcement came from the node's previous process, and must not make this one count as live.
+      this.#announcements.delete(peer);
+      this.#parts.links.dismiss(peer);
+      // This node's handshake tells it that the cluster has logs, so that it doesn't answer from its own data.
+      this.#connections.get(peer)?.link.reconnectNow();
+      return new HandshakeRefusal(whyOutdated);
+    }
+    this.#outdated.delete(peer);
+    return hasNewerRoster || (standing === "member" && this.#standingOf(peer) === "candidate") || undefined;
+  }
+  /** True if the member is connected. Requests may not reach it yet if the ring has a candidate's address. */
+  isMemberConnected(node: TopologyNode): boolean {
+    const number = this.numberOf(node);
+    if (this.#standingOf(number) !== "member") return false;
+    return this.#parts.isUp(node) || this.#isPaused(number) ||
+      this.#parts.now() - this.#parts.links.heardAt(number) < SILENCE_MS_MAX;
+  }
+  #isPaused(peer: number): boolean {
+    return this.#parts.runningLogs()?.node.isPaused(peer) === true;
+  }
+  /**
+   * True if a connection from `sender` is meant for a member at another address, as happens when a name is out of date.
+   * The sender, which may be this node, is then told so.
+   */
+  isMisdirected(sender: string, addressee: string): boolean {
+    const { links } = this.#parts;
+    const local = this.#topologies[0]?.local;
+    const member = this.#nodes.find((node) => identityOf(node) === addressee);
+    if (local === undefined || member === undefined || addressOf(member) === addressOf(local)) return false;
+    if (sender === identityOf(local)) this.#onMisdirected(addressee);
+    else links.sendMisdirected(links.numberOf(sender), addressee);
+    return true;
+  }
+  #onMisdirected(location: string): void {
+    this.#parts.runningLogs()?.node.health.onMisdirected(this.#parts.links.numberOf(location));
+  }
+  /** The member that is running in this place, unless that is the node with this address or id. */
+  findRunningHolder(member: TopologyNode, address: string, id: string): TopologyNode | undefined {
+    return this.#findRunningHolder(this.numberOf(member), address, id);
+  }
+  #findRunningHolder(peer: number, address: string, id: string | undefined): TopologyNode | undefined {
+    const node = this.#byNumber.get(peer);
+    if (node === undefined || id === undefined || this.#standingOf(peer) !== "member") return undefined;
+    const addresses = [node, this.#parts.links.handshakeOf(peer)!.address].map(addressOf);
+    const isOther = !addresses.includes(address) && this.#announcements.get(peer)!.admission!.id !== id;
+    return isOther && this.#parts.isUp(node) ? node : undefined;
+  }
+  #disconnect(number: number): void {
+    const { link } = this.#connections.get(number)!;
+    this.#connections.delete(number);
+    this.#parts.links.setLink(number, undefined);
+    link.close();
+  }
+  #connect(number: number, node: LogHandshake["address"]): void {
+    const { links, connect } = this.#parts;
+    const address = addressOf(node);
+    const connection = this.#connections.get(number);
+    if (connection?.address === address) return;
+    // Another node has taken this place in the ring.
+    if (connection !== undefined) this.#disconnect(number);
+    const link = connect(node, {
+      sendHandshake: (out) => links.sendHandshake(out, number),
+      isPaused: () => this.#isPaused(number),
+      onOpen: () => links.opened(number),
+      onRefused: () => links.refused(number),
+    });
+    this.#connections.set(number, { link, address });
+    links.setLink(number, link);
+    link.start();
+  }
+  #findSilent(): void {
+    const now = this.#parts.now();
+    for (const node of this.#nodes) {
+      const number = this.numberOf(node);
+      const isSilent = this.#parts.isUp(node) && this.#parts.links.handshakeOf(number) === undefined &&
+        !this.#parts.willAnnounce(node);
+      if (!isSilent) this.#silentSince.delete(number);
+      else if (!this.#silentSince.has(number)) this.#silentSince.set(number, now);
+    }
+  }
+  /**
+   * Reconnects to peers of older versions, to make their primaries send their statuses again. This node dropped the
+   * statuses that arrived before its logs had started. Two kinds of peers resend them only on a new connection:
+   * - a peer in another datacenter that has `ProtocolLevel.First`;
+   * - a peer in this datacenter with a level below `Announced`, for ranges of which this node has no replica. `leaders`
+   *   has the peers that may be the primary of such a range.
+   */
+  askForStatuses(leaders: ReadonlySet<number>): void {
+    for (const node of this.#nodes) {
+      const number = this.numberOf(node);
+      const level = this.levelOf(number) ?? OWN_LEVEL;
+      const isSilent = node.datacenter === this.#datacenter
+        ? leaders.has(number) && level < ProtocolLevel.Announced
+        : level === ProtocolLevel.First;
+      if (isSilent) {
+        this.#connections.get(number)?.link.reset("logs have begun, and the other node has an earlier version");
+      }
+    }
+  }
+  /** Reconnects all links, so that the replicas on both sides exchange their statuses again. */
+  resetAll(reason: string): void {
+    for (const { link } of this.#connections.values()) {
+      link.reset(reason);
+      link.reconnectNow();
+    }
+  }
+  async close(): Promise<void> {
+    await Promise.all([...this.#connections.values()].map(({ link }) => link.close()));
+  }
+
+  /** Returns the handlers for the events and messages of a peer's link. */
+  observe(peer: number): PeerObserver {
+    const { runningLogs, onAnnouncement, onHandshake, reports, streams, links } = this.#parts;
+    const announced = (announcement: Announcement) => {
+      this.#announcements.set(peer, announcement);
+      onAnnouncement(announcement);
+    };
+    return {
+      opened: (isInbound) => {
+        this.#refusing.delete(peer);
+        reports.forget(peer);
+        runningLogs()?.input.opened(peer, isInbound);
+        streams()?.opened(peer);
+      },
+      refused: () => {
+        this.#refusing.add(peer);
+        reports.forget(peer);
+        runningLogs()?.input.closed(peer);
+      },
+      onHandshake: ({ announcement, address }) => {
+        if (!this.#byNumber.has(peer)) this.#nonMembers.set(peer, address);
+        this.#connections.get(peer)?.link.reconnectNow();
+        onHandshake(address);
+        announced(announcement);
+      },
+      heard: (message) => {
+        if (message.type === "heartbeat") runningLogs()?.input.onHeartbeat(peer, message);
+        else if (message.type === "packet") streams()?.receive(peer, message.packet);
+        else if (message.type === "causes") links.addCauses(peer, message.causes);
+        else if (message.type === "pause") runningLogs()?.input.onPause(peer, Math.min(message.ms, PAUSE_MS_MAX));
+        else if (message.type === "misdirected") this.#onMisdirected(message.location);
+        else if (message.type === "progress") reports.receive(peer, message);
+        else if (message.type === "leave") this.#parts.onAskedToLeave();
+        else {
+          const last = this.#announcements.get(peer);
+          const value = message.type === "abridged" ? restore(message, last) : message.value;
+          announced(value);
+          if (value.config.number !== last?.config.number) runningLogs()?.input.begun(peer);
+        }
+      },
+      receive: (replicaSet, message) => runningLogs()?.input.receive(peer, replicaSet, message),
+      heardPart: () => runningLogs()?.input.onPart(peer),
+    };
+  }
+
+  /** The numbers of all peers in the current or listed ring. */
+  get numbers(): readonly number[] {
+    return this.#nodes.map(this.numberOf);
+  }
+  get refusing(): Iterable<number> {
+    return this.#refusing;
+  }
+  /** The nodes in the datacenters for which `isIncluded` is true. */
+  numbersIn(isIncluded: (datacenter: string) => boolean): readonly number[] {
+    const nonMembers = [...this.#nonMembers].filter(([, address]) => isIncluded(address.datacenter));
+    const nodes = this.#nodes.filter((node) => isIncluded(node.datacenter));
+    return [...nodes.map(this.numberOf), ...nonMembers.map(([number]) => number)];
+  }
+  /** The node's last announcement, even if the node is down now. */
+  lastAnnouncementOf(node: TopologyNode): Announcement | undefined {
+    return this.#announcements.get(this.numberOf(node));
+  }
+  /** The announcement of a node that is refused because of its release. */
+  refusedAnnouncementOf(node: TopologyNode): Announcement | undefined {
+    return this.#outdated.get(this.numberOf(node));
+  }
+  /** The `ProtocolLevel` that the peer last announced; undefined if it hasn't connected yet. */
+  readonly levelOf = (peer: number): number | undefined => this.#announcements.get(peer)?.level;
+  /** The release that the peer last announced; undefined if it hasn't connected yet. */
+  programOf(peer: number): Version | undefined {
+    const announced = this.#announcements.get(peer);
+    return announced && (announced.version?.program ?? BASE_VERSION);
+  }
+  nodeOf(peer: number): TopologyNode | undefined {
+    return this.#byNumber.get(peer);
+  }
+  /** Whether the peer supports the locks of cross-shard requests; undefined if it hasn't connected yet. */
+  canLock(peer: number): boolean | undefined {
+    const announced = this.#announcements.get(peer);
+    return announced && announced.canLock === true;
+  }
+  /** False if the peer has connected, and its datastore doesn't undo tries by itself. */
+  readonly mayRollBack = (peer: number): boolean => {
+    const announced = this.#announcements.get(peer);
+    return announced === undefined || announced.hasRollback === true;
+  };
+  /** Whether the peer last announced that its replicas have all keys; undefined if its version doesn't tell. */
+  readonly hasAllKeys = (peer: number): boolean | undefined => {
+    const announced = this.#announcements.get(peer);
+    return announced === undefined ? false : announced.hasAllKeys;
+  };
+  /** The node's announcement, if the node is *live*: up, connected, and not waiting for admission. */
+  announcementOf(node: TopologyNode): Announcement | undefined {
+    const isLive = this.#parts.isUp(node) && this.startOf(node) !== undefined;
+    return isLive && isAdmitted(this.#standingOf(this.numberOf(node))) ? this.lastAnnouncementOf(node) : undefined;
+  }
+  /** The announcements of all live peers, including those outside the ring, by identity. */
+  get live(): ReadonlyMap<string, Announcement> {
+    return this.#findLive(isAdmitted);
+  }
+  /** The announcements of the peers that wait to replace a member, by identity. */
+  get candidates(): ReadonlyMap<string, Announcement> {
+    return this.#parts.roster() === undefined ? new Map() : this.#findLive((standing) => standing === "candidate");
+  }
+  #findLive(isIncluded: (standing: Standing) => boolean): ReadonlyMap<string, Announcement> {
+    const { links, isUp } = this.#parts;
+    const live = new Map<string, Announcement>();
+    for (const peer of [...this.#nodes.filter(isUp).map(this.numberOf), ...this.#nonMembers.keys()]) {
+      const [handshake, announcement] = [links.handshakeOf(peer), this.#announcements.get(peer)];
+      if (handshake && announcement && isIncluded(this.#standingOf(peer))) {
+        live.set(handshake.location, announcement);
+      }
+    }
+    return live;
+  }
+  /** The announcements of all connected peers, even if requests don't reach them yet. */
+  get all(): readonly Announcement[] {
+    const all: Announcement[] = [];
+    for (const [peer, announced] of this.#announcements) if (this.#parts.links.handshakeOf(peer)) all.push(announced);
+    return all;
+  }
+  get hasNonMembers(): boolean {
+    return this.#nonMembers.size > 0;
+  }
+  get hasEarlierVersion(): boolean {
+    return this.all.some(({ membership }) => membership === undefined);
+  }
+  /** As far as is known, all peers support moving keys within a single rack. */
+  get allMoveKeys(): boolean {
+    return !this.hasCDynomitePeer && this.#nodes.every((node) => {
+      const announced = this.startOf(node) === undefined ? undefined : this.lastAnnouncementOf(node);
+      if (announced === undefined) return this.#parts.reportsMoves(node) !== false;
+      return announced.membership?.movesKeys ?? announced.status !== undefined;
+    });
+  }
+  /**
+   * True if a peer's first announcement is about to arrive: the peer has reported on its request link that it supports
+   * moving keys, but has sent nothing on its replication link yet.
+   */
+  get expectsAnnouncement(): boolean {
+    return this.#nodes.some((node) => this.lastAnnouncementOf(node) === undefined && this.#parts.reportsMoves(node));
+  }
+  /** Each running peer has announced either its ring, or whether it has keys. */
+  get haveAllAnnounced(): boolean {
+    return this.#nodes.filter((node) => this.#parts.isReady(node)).every((node) => {
+      const announced = this.announcementOf(node);
+      return announced !== undefined &&
+        (announced.config.ring.length > 0 || announced.status?.hasOwnKeys !== undefined);
+    });
+  }
+  /** When the process of the node started, wall ms; undefined if it isn't connected. */
+  startOf(node: TopologyNode): number | undefined {
+    return this.#parts.links.handshakeOf(this.numberOf(node))?.startedAt;
+  }
+  /** When a message of the node last arrived, monotonic ms. */
+  heardAt(node: Place): number {
+    return this.#parts.links.heardAt(this.numberOf(node));
+  }
+  /** True if all peers are up, and none of them runs C Dynomite. */
+  get areAllUp(): boolean {
+    return this.#nodes.every((node) => this.#parts.isReady(node));
+  }
+  /** True if this node has the lowest location in the ring, which selects one node for cluster-wide tasks. */
+  isFirst({ nodes, local }: Topology): boolean {
+    return nodes.every((node) => locationOf(node) >= locationOf(local));
+  }
+  /** A running peer sends no announcements, so it may be a legacy peer. This affects only the bootstrap. */
+  get hasSilentPeer(): boolean {
+    const now = this.#parts.now();
+    return this.#nodes.some((node) => now - (this.#silentSince.get(this.numberOf(node)) ?? Infinity) > SILENCE_MS_MAX);
+  }
+  /** A node has answered as C Dynomite does. */
+  get hasCDynomitePeer(): boolean {
+    return this.#nodes.some((node) => this.#parts.isUp(node) && !this.#parts.isReady(node));
+  }
+}

@@ -1,0 +1,192 @@
+/**
+ * One log as a node with subscribers follows it. The node polls the replicas until the primary offers a feed, and
+ * presents its cursor. So any later primary continues exactly where the last one stopped (log_source.ts).
+ */
+import type { EntryId } from "../../effects/effect.ts";
+import { Deque } from "../../lib/deque.ts";
+import { datacenterOf } from "../cluster/epochs.ts";
+import { VersionVector } from "../log/version_vector.ts";
+import { isAfter } from "../messages/causes.ts";
+import { Lane, type Lanes } from "./lanes.ts";
+import { bytesOf, Loss, OVERHEAD_BYTES, type RecordOf } from "../messages/packets.ts";
+import { type StreamNode, TICK_MS } from "./stream_node.ts";
+
+const POLL_MS = 100;
+
+export interface FollowingNode extends StreamNode {
+  readonly lanes: Lanes;
+  readonly listenedMs: number;
+  /** For how long the messages of logs have been expected from their primaries. */
+  readonly followedMs: number;
+  nextSession(): number;
+  lose(loss: Loss, reason: string): void;
+}
+
+interface Feeder {
+  readonly peer: number;
+  readonly epoch: number;
+  readonly isDegraded: boolean;
+  readonly session: number;
+  state: "asked" | "recalling" | "catchingUp" | "current" | "final";
+  /** The time since it was last known to work. */
+  doubtedMs: number;
+}
+
+function isFeeding({ state }: Feeder): boolean {
+  return state === "catchingUp" || state === "current";
+}
+
+export class FollowedLog extends Lane {
+  /** The time since the ring stopped using the log. */
+  endedMs = 0;
+  readonly #id: number;
+  readonly #node: FollowingNode;
+  #replicas: readonly number[] = [];
+  #feeder: Feeder | undefined;
+  #unpolledMs = Infinity;
+  /** The replicas that were asked in vain since the last progress. */
+  readonly #asked = new Set<number>();
+  /** The entries whose messages have arrived. Undefined until the first feed has begun. */
+  #cursor: VersionVector | undefined;
+  readonly #delivered = new VersionVector();
+  /** The entries of earlier epochs have been delivered, or were discarded. */
+  #settledEpoch = 0;
+  /** What `#settledEpoch` will be when the waiting steps have run, and the entries among those steps. */
+  #arrivedEpoch = 0;
+  readonly #waiting = new Deque<EntryId>();
+  /** The last epoch without a majority whose own messages have arrived; 0 once a later feed has caught up. */
+  #minorityEpoch = 0;
+
+  constructor(id: number, node: FollowingNode) {
+    super();
+    this.#id = id;
+    this.#node = node;
+  }
+
+  get hasBegun(): boolean {
+    return this.#cursor !== undefined;
+  }
+  get isFinished(): boolean {
+    return this.#settledEpoch === Infinity;
+  }
+  get isPaused(): boolean {
+    return this.#feeder !== undefined && this.#node.cluster.isPaused(this.#feeder.peer);
+  }
+  hasDelivered(id: EntryId): boolean {
+    return id.epoch < this.#settledEpoch || this.#delivered.has(id) || this.#hasPassedDiscarded(id);
+  }
+  /**
+   * True if a failover has discarded the entry, and all before it have been delivered. Waiting for the next primary's
+   * entries too could close a circle: their causes may be the messages that wait for the discarded one.
+   */
+  #hasPassedDiscarded(id: EntryId): boolean {
+    const next = this.#waiting.at(0);
+    if (id.epoch >= this.#arrivedEpoch || next === undefined || this.#cursor!.has(id)) return false;
+    return datacenterOf(next.epoch) === datacenterOf(id.epoch) && isAfter(next, id);
+  }
+
+  tick(): void {
+    const [node, feeder] = [this.#node, this.#feeder];
+    const known = node.cluster.findLog(this.#id);
+    if (known === undefined) this.endedMs += TICK_MS;
+    else this.#replicas = known.replicas;
+    this.#unpolledMs += TICK_MS;
+    if (feeder !== undefined) {
+      const isPrimary = feeder.peer === known?.primary && feeder.epoch === known.epoch && !feeder.isDegraded;
+      if (feeder.state === "final" || (isPrimary && isFeeding(feeder))) return void (feeder.doubtedMs = 0);
+      feeder.doubtedMs += TICK_MS;
+    }
+    if (this.#unpolledMs < POLL_MS) return;
+    this.#unpolledMs = 0;
+    for (const peer of this.#replicas) if (node.hasRoom(peer)) node.push(peer, { type: "poll", log: this.#id });
+  }
+  onOffer(peer: number, { at, epoch, isDegraded }: RecordOf<"offer">): void {
+    const [node, last] = [this.#node, this.#feeder];
+    if (last !== undefined) {
+      if (last.state === "final") return;
+      if (last.peer === peer && last.epoch === epoch && isFeeding(last)) return void (last.doubtedMs = 0);
+      const isBetter = last.peer === peer || isDegraded === last.isDegraded ? epoch > last.epoch : last.isDegraded;
+      if (!isBetter && last.doubtedMs < node.timeoutMs) return;
+    }
+    const session = node.nextSession();
+    this.#feeder = { peer, epoch, isDegraded, session, state: "asked", doubtedMs: 0 };
+    // A delay of the offer makes this earlier, so nothing is missed.
+    const since = Math.max(0, Math.floor(at - node.followedMs));
+    node.push(peer, {
+      type: "follow",
+      log: this.#id,
+      session,
+      epoch,
+      cursor: this.#cursor?.ids,
+      since,
+      known: node.lanes.excusedOf(this.#id),
+    });
+  }
+  /** To be called when records of the peer were dropped. */
+  onGap(peer: number): void {
+    if (this.#feeder?.peer === peer && this.#feeder.state !== "final") this.#feeder = undefined;
+  }
+
+  /** Returns false if the record belongs to an abandoned feed. */
+  receive(record: RecordOf<"entry" | "progress" | "lacking">): boolean {
+    const feeder = this.#feeder;
+    if (feeder?.session !== record.session) return false;
+    feeder.doubtedMs = 0;
+    if (record.type === "entry") this.#onEntry(record, feeder);
+    else if (record.type === "lacking") this.#recall(record.version, feeder);
+    else this.#onProgress(record, feeder);
+    return true;
+  }
+  /** Turns to another replica for the messages that the primary lacks. */
+  #recall(version: readonly EntryId[], last: Feeder): void {
+    const node = this.#node;
+    this.#asked.add(last.peer);
+    const peer = this.#replicas.find((peer) => !this.#asked.has(peer));
+    if (peer === undefined || this.#cursor === undefined) {
+      return node.lose(Loss.Any, "no replica has the messages that this node missed");
+    }
+    this.#asked.add(peer);
+    const { session } = this.#feeder = { ...last, peer, session: node.nextSession(), state: "recalling" };
+    node.push(peer, { type: "recall", log: this.#id, session, cursor: this.#cursor.ids, version });
+  }
+  #onEntry({ id, causes, frames }: RecordOf<"entry">, { epoch, isDegraded }: Feeder): void {
+    const { lanes, codec, subscribers, cluster, bytesMax } = this.#node;
+    if (frames.length > 0) {
+      const isConcurrent = this.#minorityEpoch !== 0 && ![epoch, id.epoch].includes(this.#minorityEpoch);
+      if (isConcurrent) return this.#node.lose(Loss.Any, "two primaries have published during a partition");
+      if (isDegraded && id.epoch === epoch) this.#minorityEpoch = epoch;
+    }
+    (this.#cursor ??= new VersionVector()).add(id);
+    this.#waiting.push(id);
+    const run = () => {
+      this.#waiting.shift();
+      this.#delivered.add(id);
+      if (frames.length > 0) cluster.readAfter(this.#id, id);
+      for (const frame of frames) {
+        const message = codec.read(frame);
+        if (message !== undefined) subscribers.deliver(message);
+      }
+    };
+    lanes.add(this, { causes, bytes: Math.min(bytesOf(frames), Math.floor(bytesMax / 4)), run });
+  }
+  #onProgress({ version, isCaughtUp, isFinal, lacksEvents }: RecordOf<"progress">, feeder: Feeder): void {
+    this.#asked.clear();
+    if (feeder.state === "recalling") this.#feeder = undefined;
+    if (lacksEvents) this.#node.lose(Loss.KeyspaceEvents, "a former primary may not have sent its last events");
+    (this.#cursor ??= new VersionVector()).addAll(version);
+    feeder.state = isFinal ? "final" : isCaughtUp ? "current" : "catchingUp";
+    if (isCaughtUp && feeder.epoch !== this.#minorityEpoch) this.#minorityEpoch = 0;
+    // A primary without a majority may lack committed entries.
+    const settles = isCaughtUp && !(feeder.isDegraded && this.#node.cluster.needsQuorum);
+    const epoch = this.#arrivedEpoch = isFinal
+      ? Infinity
+      : settles
+      ? feeder.epoch
+      : Math.min(this.#arrivedEpoch, feeder.epoch);
+    const run = () => {
+      this.#delivered.addAll(version);
+      this.#settledEpoch = epoch;
+    };
+    this.#node.lanes.add(this, { causes: [], bytes: OVERHEAD_BYTES, run });
+  }
+}

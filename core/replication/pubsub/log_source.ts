@@ -1,0 +1,315 @@
+/**
+ * One replica as a source of messages. It collects them from the log's entries. While the replica is the primary, it
+ * *feeds* the committed ones to each node that follows the log (followed_log.ts).
+ */
+import { EffectKind, type EntryId } from "../../effects/effect.ts";
+import { EffectList } from "../../effects/effect_list.ts";
+import {
+  addEffects,
+  endOfEntry,
+  EntryFlags,
+  epochOf,
+  hasFlag,
+  positionOf,
+  timestampOf,
+} from "../../effects/entry_codec.ts";
+import type { LogBase } from "../../effects/log_entry.ts";
+import { messageEffect } from "../../effects/message_effect.ts";
+import { BinaryReader } from "../../lib/binary_codec.ts";
+import { ByteWriter } from "../../lib/bytes.ts";
+import { datacenterOf } from "../cluster/epochs.ts";
+import { VersionVector } from "../log/version_vector.ts";
+import type { LogReplica } from "../replica/log_replica.ts";
+import type { ReplicaMessages } from "../replica/base/shared.ts";
+import { Backlog, type BacklogMemory, type Logged } from "./backlog.ts";
+import { ALL_NODES, bytesOf, type Cause, causes as causesCodec, type RecordOf } from "../messages/packets.ts";
+import type { StreamNode } from "./stream_node.ts";
+
+/** The epoch that is offered for a log which has ended. It follows all others. */
+const ENDED = Number.MAX_SAFE_INTEGER;
+/** A younger entry that wasn't loaded counts as published on arrival, because clocks differ. */
+const SKEW_MS = 1_000;
+
+interface Feed {
+  readonly session: number;
+  /** What the node had when the feed began. */
+  readonly cursor: VersionVector | undefined;
+  /** The index of the next item of the backlog. */
+  next: number;
+  /** The end of the log at the last `progress`. */
+  reportedEnd: number;
+  isCaughtUp: boolean;
+}
+
+export class LogSource implements ReplicaMessages {
+  /** When the log ended; Infinity while it runs. */
+  endedAt = Infinity;
+  readonly #node: StreamNode;
+  readonly #replica: LogReplica;
+  readonly #backlog: Backlog;
+  readonly #effects = new EffectList();
+  readonly #feeds = new Map<number, Feed>();
+  /** The epoch that the feeds and `#causesVersion` belong to. */
+  #epoch: number | undefined;
+  #causesVersion = 0;
+  /** The position of the last messages that need no majority: those of `dc_one`, and expirations. */
+  #earlyEnd = 0;
+  /** The messages from before this time aren't news. */
+  #resumedAt = Infinity;
+  /** Messages for this rack, while the datacenter has a node of version 0.5. */
+  #forRack: Uint8Array[] = [];
+  #isScheduled = false;
+
+  constructor(node: StreamNode, replica: LogReplica, memory: BacklogMemory) {
+    this.#node = node;
+    this.#replica = replica;
+    this.#backlog = new Backlog(memory);
+    const { log } = replica;
+    this.#backlog.addUnknown(log.base.version, this.#timeOf(log.base.timestamp));
+    for (let position = log.after; position < log.end;) {
+      const { bytes, start, end } = log.rangeAfter(position, Infinity);
+      for (let offset = start; offset < end; offset = endOfEntry(bytes, offset)) {
+        this.appended(bytes, offset, ++position);
+      }
+    }
+    this.#resumedAt = node.clock.now();
+  }
+
+  // ---- The log
+  withCauses(effects: EffectList): EffectList {
+    const { causes: all, cluster, codec } = this.#node;
+    if (all.version === 0 || !this.#findMessage(effects) || !cluster.allHaveStreams) return effects;
+    this.#checkEpoch();
+    const causes = all.since(this.#causesVersion).filter(({ source }) => source !== this.#replica.replicaSet.id);
+    this.#causesVersion = all.version;
+    if (causes.length === 0) return effects;
+    const [result, payload] = [new EffectList(), new ByteWriter()];
+    causesCodec.write(causes, payload);
+    effects.copyTo(result.out);
+    result.add(messageEffect(codec.hide(payload.take()), effects.database, true));
+    return result;
+  }
+  #findMessage(effects: EffectList): boolean {
+    for (effects.rewind(); effects.next();) if (this.#isMessage(effects)) return true;
+    return false;
+  }
+  #isMessage({ kind, bytes, start, end }: EffectList): boolean {
+    return (kind === EffectKind.Other || kind === EffectKind.Exact) && end > start &&
+      this.#node.codec.isMessage(bytes, start);
+  }
+
+  appended(bytes: Uint8Array, offset: number, position: number): void {
+    const effects = this.#effects;
+    effects.borrow(bytes);
+    addEffects(bytes, offset, effects);
+    if (this.#findMessage(effects)) {
+      this.#add(this.#read(bytes, offset, position), hasFlag(bytes, offset, EntryFlags.Request));
+    }
+  }
+  #read(bytes: Uint8Array, offset: number, position: number): Logged {
+    const [effects, { codec, clock, bytesMax }] = [this.#effects, this.#node];
+    // A merged entry has left the order that its causes assume, and merging it has raised keyspace events again.
+    const isMerged = hasFlag(bytes, offset, EntryFlags.Operations);
+    const frames: Uint8Array[] = [];
+    let causes: readonly Cause[] = [];
+    for (effects.rewind(); effects.next();) {
+      const isLocal = effects.kind === EffectKind.Exact;
+      if (!this.#isMessage(effects) || (isLocal && isMerged)) continue;
+      const frame = bytes.slice(effects.start, effects.end);
+      const message = isLocal ? codec.read(frame) : undefined;
+      if (message !== undefined && codec.isHidden(message)) causes = causesCodec.read(new BinaryReader(message.arg(2)));
+      else frames.push(frame);
+    }
+    return {
+      position,
+      id: { epoch: epochOf(bytes, offset), position: positionOf(bytes, offset) },
+      isRepliedEarly: hasFlag(bytes, offset, EntryFlags.RepliedEarly),
+      causes,
+      frames,
+      bytes: Math.min(bytesOf(frames), Math.floor(bytesMax / 4)),
+      publishedAt: this.#timeOf(timestampOf(bytes, offset), this.#resumedAt < Infinity ? SKEW_MS : 0),
+      addedAt: clock.now(),
+    };
+  }
+  #timeOf(timestamp: number, skewMs = 0): number {
+    const ageMs = this.#replica.node.timestamps.ageOf(timestamp);
+    return this.#node.clock.now() - (ageMs > skewMs ? ageMs : 0);
+  }
+  #add(item: Logged, hasClient: boolean): void {
+    const { causes, cluster } = this.#node;
+    const { replicaSet, isPrimary, isLearner, primary } = this.#replica;
+    this.#backlog.add(item);
+    if (item.isRepliedEarly || (isPrimary && primary.followers.lacksMajority && !hasClient)) {
+      this.#earlyEnd = item.position;
+    }
+    if (!cluster.allHaveStreams) {
+      if (item.publishedAt >= this.#resumedAt && !isLearner) {
+        for (const frame of item.frames) this.#forRack.push(frame);
+      }
+    } else if (datacenterOf(item.id.epoch) === replicaSet.datacenter) {
+      causes.add({ source: replicaSet.id, receiver: ALL_NODES, ...item.id });
+    }
+    // Otherwise the primary may learn only with the next heartbeat that the entry is committed.
+    if (isPrimary && this.#feeds.size > 0) primary.followers.requestRound();
+    this.wake();
+  }
+  truncated(end: number): void {
+    this.#feeds.clear();
+    this.#backlog.truncate(end);
+    this.#earlyEnd = Math.min(this.#earlyEnd, end);
+  }
+  replaced({ version, timestamp }: LogBase): void {
+    this.truncated(0);
+    this.#backlog.addUnknown(version, this.#timeOf(timestamp));
+    this.#resumedAt = this.#node.clock.now();
+  }
+  ended(isComplete: boolean): void {
+    this.#checkEpoch();
+    this.endedAt = this.#node.clock.now();
+    this.#epoch = isComplete ? ENDED : undefined;
+    if (!isComplete) this.#feeds.clear();
+    this.wake();
+  }
+
+  // ---- Feeds
+  /** Feeds end with their epoch. The nodes then look for the new primary. */
+  #checkEpoch(): void {
+    const { isPrimary, log } = this.#replica;
+    const epoch = isPrimary ? log.epoch.epoch : undefined;
+    if (epoch === this.#epoch || this.endedAt < Infinity) return;
+    this.#epoch = epoch;
+    this.#causesVersion = 0;
+    this.#feeds.clear();
+  }
+  onPoll(peer: number): void {
+    this.#checkEpoch();
+    const [epoch, { replicaSet, log }] = [this.#epoch, this.#replica];
+    if (epoch === undefined) return;
+    this.#node.push(peer, {
+      type: "offer",
+      at: Math.floor(this.#node.clock.now()),
+      log: replicaSet.id,
+      epoch,
+      isDegraded: epoch !== ENDED && log.epoch.isDegraded,
+    });
+  }
+  onFollow(peer: number, { session, epoch, cursor: ids, since, known }: RecordOf<"follow">): void {
+    this.#checkEpoch();
+    if (epoch !== this.#epoch) return;
+    const [backlog, cursor] = [this.#backlog, ids && new VersionVector(ids)];
+    if (!backlog.reaches(this.#version, cursor, since)) return this.#refuse(peer, session);
+    const feed = {
+      session,
+      cursor,
+      next: cursor ? backlog.start : backlog.indexAfter(known),
+      reportedEnd: 0,
+      isCaughtUp: false,
+    };
+    const isOld = ({ id, publishedAt }: Logged) => cursor?.has(id) ?? publishedAt < since;
+    while (feed.next < backlog.end && isOld(backlog.at(feed.next)!)) feed.next++;
+    this.#feeds.set(peer, feed);
+    this.#report(peer, feed, this.#lacksEvents(cursor));
+    this.wake();
+  }
+  get #version(): VersionVector {
+    return this.#replica.log.version;
+  }
+  #refuse(peer: number, session: number, version: readonly EntryId[] = this.#backlog.unknownOf(this.#version)): void {
+    this.#feeds.delete(peer);
+    this.#node.push(peer, { type: "lacking", log: this.#replica.replicaSet.id, session, version });
+  }
+  /** Sends the messages that the primary has lost, as in a restart. It still has their writes. */
+  onRecall(peer: number, { log, session, cursor: ids, version }: RecordOf<"recall">): void {
+    const [backlog, cursor, wanted] = [this.#backlog, new VersionVector(ids), new VersionVector(version)];
+    const hasAll = backlog.reaches(wanted, cursor, 0) && version.every((id) => this.#version.has(id));
+    if (!hasAll) return this.#refuse(peer, session, version);
+    for (let index = backlog.start; index < backlog.end; index++) {
+      const { id, causes, frames } = backlog.at(index)!;
+      if (wanted.has(id) && !cursor.has(id)) this.#node.push(peer, { type: "entry", log, session, id, causes, frames });
+    }
+    const lacksEvents = this.#replica.datastore.deletesExpired;
+    this.#node.push(peer, { type: "progress", log, session, version, isCaughtUp: false, isFinal: false, lacksEvents });
+  }
+  /** A server's keyspace events aren't in the log, so those of a former primary's last writes may never be sent. */
+  #lacksEvents(cursor: VersionVector | undefined): boolean {
+    const { datastore, log, replicaSet } = this.#replica;
+    const isUnreported = (id: EntryId) =>
+      id.epoch !== log.epoch.epoch && datacenterOf(id.epoch) === replicaSet.datacenter && !cursor!.has(id);
+    return cursor !== undefined && datastore.deletesExpired && log.version.ids.some(isUnreported);
+  }
+  /** Without a session, it ends any feed of the peer. */
+  unfollow(peer: number, session?: number): void {
+    if (session === undefined || this.#feeds.get(peer)?.session === session) this.#feeds.delete(peer);
+  }
+  /** The messages up to this position can be sent. Without a majority, that takes a write at `dc_one`. */
+  get #released(): number {
+    const { primary } = this.#replica;
+    return this.#epoch === ENDED
+      ? Infinity
+      : primary.followers.lacksMajority
+      ? this.#earlyEnd
+      : primary.followers.committed;
+  }
+
+  wake(): void {
+    if (this.#isScheduled || this.#feeds.size + this.#forRack.length === 0) return;
+    this.#isScheduled = true;
+    this.#node.cluster.schedule(this);
+  }
+  flush(): void {
+    const { codec, subscribers } = this.#node;
+    this.#isScheduled = false;
+    for (const frame of this.#forRack.splice(0)) subscribers.deliverInRack(codec.read(frame)!);
+    this.#checkEpoch();
+    for (const [peer, feed] of this.#feeds) if (this.#node.hasRoom(peer)) this.#send(peer, feed);
+  }
+  #send(peer: number, feed: Feed): void {
+    const [node, backlog, released] = [this.#node, this.#backlog, this.#released];
+    if (feed.next < backlog.start) return this.#refuse(peer, feed.session);
+    for (let item; (item = backlog.at(feed.next)) !== undefined && item.position <= released && node.hasRoom(peer);) {
+      const { id, causes } = item;
+      const next = backlog.at(++feed.next);
+      if (feed.cursor?.has(id)) continue;
+      const frames = item.frames.filter((frame) => node.cluster.wants(peer, node.codec.read(frame)!));
+      // Even an unwanted entry may be the cause of a message, unless the next one follows at once.
+      const isFollowed = next?.id.epoch === id.epoch && next.position <= released && next.causes.length === 0;
+      if (frames.length + causes.length === 0 && isFollowed) continue;
+      node.push(peer, { type: "entry", log: this.#replica.replicaSet.id, session: feed.session, id, causes, frames });
+    }
+    if (this.#isCaughtUp(feed) !== feed.isCaughtUp || this.#isFinal(feed)) this.#report(peer, feed);
+  }
+  #isCaughtUp({ next, isCaughtUp }: Feed): boolean {
+    const position = this.#backlog.at(next)?.position ?? Infinity;
+    return isCaughtUp || position > (this.#epoch === ENDED ? this.#replica.log.end : this.#replica.log.epoch.start);
+  }
+  #isFinal({ next }: Feed): boolean {
+    return this.#epoch === ENDED && next === this.#backlog.end;
+  }
+  #report(peer: number, feed: Feed, lacksEvents = false): void {
+    const { log, replicaSet } = this.#replica;
+    if (feed.next < this.#backlog.start) return this.#refuse(peer, feed.session);
+    feed.reportedEnd = log.end;
+    const [isCaughtUp, isFinal] = [feed.isCaughtUp = this.#isCaughtUp(feed), this.#isFinal(feed)];
+    const version = this.#backlog.versionBefore(feed.next, log.version.ids);
+    if (isFinal) this.#feeds.delete(peer);
+    this.#node.push(peer, {
+      type: "progress",
+      log: replicaSet.id,
+      session: feed.session,
+      version,
+      isCaughtUp,
+      isFinal,
+      lacksEvents,
+    });
+  }
+
+  /** To be called a few times per second. Cursors must advance without messages too, or resyncs would overtake them. */
+  update(now: number): void {
+    this.#backlog.trim(now);
+    if (this.#feeds.size === 0) return;
+    this.flush();
+    for (const [peer, feed] of this.#feeds) {
+      if (feed.reportedEnd !== this.#replica.log.end && this.#node.hasRoom(peer)) this.#report(peer, feed);
+    }
+  }
+}

@@ -1,0 +1,90 @@
+/** What the parts of the message streams need of their node. Peers are the numbers of `LogLinks`. */
+import type { MessageCodec } from "../../contracts/message_streams.ts";
+import type { EntryId } from "../../effects/effect.ts";
+import type { Request } from "../../pipeline/request.ts";
+import type { Clock, Flushable } from "../../system/clock.ts";
+import type { Causes } from "../messages/causes.ts";
+import type { Loss, Packet, StreamRecord } from "../messages/packets.ts";
+
+/** Durations are counted in ticks, so that a pause of this process counts against no other node. */
+export const TICK_MS = 50;
+
+/** The subscribers among this node's clients. */
+export interface Subscribers {
+  readonly areAny: boolean;
+  /** True if another node is late in confirming their subscriptions. */
+  readonly areUnconfirmed: boolean;
+  /** The number of nodes that get the announcements of their subscriptions. */
+  readonly watcherCount: number;
+  /** Returns the number of receivers. */
+  deliver(message: Request): number;
+  count(message: Request): number;
+  /** Also delivers the message at the other nodes of this rack, as version 0.5 expects of each replica. */
+  deliverInRack(message: Request): void;
+  disconnect(loss: Loss, reason: string): void;
+}
+
+/** `down`: no node reaches it. `sick`: it would delay publishers. */
+export type PeerCondition = "healthy" | "sick" | "down";
+
+export interface KnownLog {
+  readonly replicas: readonly number[];
+  /** The primary, if this node is in direct contact with it. */
+  readonly primary: number | undefined;
+  readonly epoch: number;
+}
+
+export interface StreamCluster {
+  readonly self: number;
+  /** The ids of the current logs. The array is replaced when they change. */
+  readonly logs: readonly number[];
+  readonly configNumber: number;
+  /** False while the datacenter has a node of version 0.5. */
+  readonly allHaveStreams: boolean;
+  /** True if writes need a quorum by default. */
+  readonly needsQuorum: boolean;
+  /** True if writes need a quorum, and at least half of the datacenter may be running without this node. */
+  readonly isCutOff: boolean;
+  idOf(peer: number): number;
+  peerWith(id: number): number | undefined;
+  /** The process at the other end of the current connection. */
+  processOf(peer: number): number | undefined;
+  readonly isInRing: boolean;
+  hasStreams(peer: number): boolean;
+  isMember(peer: number): boolean;
+  isRemote(peer: number): boolean;
+  isPaused(peer: number): boolean;
+  isOnProbation(peer: number): boolean;
+  conditionOf(peer: number): PeerCondition;
+  /** The nodes that may be able to reach the peer. */
+  relaysTo(peer: number): readonly number[];
+  findLog(id: number): KnownLog | undefined;
+  /** False if the peer, which may be this node, has no subscriber for the message. */
+  wants(peer: number, message: Request): boolean;
+  /** Makes this node's `dc_one` reads wait for the entry. */
+  readAfter(log: number, entry: EntryId): void;
+  send(peer: number, packet: Packet): void;
+  /** Sends the changed causes to all nodes of the datacenter now. */
+  shareCauses(): void;
+  /** Replaces the link to a peer that doesn't answer, unless the table of health watches it. */
+  resetLink(peer: number): void;
+  /** Flushes `item` before this tick's packets leave. */
+  schedule(item: Flushable): void;
+}
+
+export interface StreamNode {
+  readonly process: number;
+  readonly clock: Pick<Clock, "now">;
+  /** The option `primary_timeout`. */
+  readonly timeoutMs: number;
+  /** The limit of each kind of queue. */
+  readonly bytesMax: number;
+  readonly cluster: StreamCluster;
+  readonly subscribers: Subscribers;
+  readonly codec: MessageCodec;
+  readonly causes: Causes;
+  /** Adds a record to the stream to a peer, which may be this node. */
+  push(peer: number, record: StreamRecord): void;
+  /** False while that stream is full, or gets no acknowledgements. */
+  hasRoom(peer: number): boolean;
+}

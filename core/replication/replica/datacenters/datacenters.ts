@@ -1,0 +1,412 @@
+/**
+ * Active-active replication between datacenters. Each datacenter has its own primary and replication log for a range. A
+ * primary announces itself to all replicas in the other datacenters, whose primaries pull the entries they are missing:
+ *
+ *     primary in dc1                                          primary in dc2
+ *       |  <------------------ status: primary of epoch 8 --------  |
+ *       |  -- pull: the last entry of each epoch that it has ---->  |
+ *       |  <----------------- pulled: the entries that it lacks --  |   as soon as they can't be discarded any more
+ *       |  -- pull: what a majority of the racks in dc1 has ----->  |   once per tick
+ *
+ * A new connection, or a new epoch on either side, starts a new stream. The receiving primary logs what it applied, so
+ * that its followers and successors have each entry exactly once. Overwrites and what follows them are merged in
+ * timestamp order (log/merge.ts). Other changes are applied when they arrive. Where their order matters, such as for a
+ * list that two datacenters change at the same time, one datacenter's value wins (conflicted_keys.ts).
+ *
+ * A `version` (version vector) describes which entries a log has, by the last position of each primary's epoch.
+ */
+import { type EntryId, isExpired } from "../../../effects/effect.ts";
+import { EffectList } from "../../../effects/effect_list.ts";
+import type { Entry } from "../../../effects/log_entry.ts";
+import { ConflictedKeys } from "./conflicted_keys.ts";
+import { CopiedKeys } from "./copied_keys.ts";
+import { DroppedChanges } from "../../log/dropped_changes.ts";
+import { Applying } from "../base/datastore_link.ts";
+import type { SharedReplica } from "../base/shared.ts";
+import type { Primary } from "../primary/primary.ts";
+import type { CatchUp } from "../follower/catch_up.ts";
+import { datacenterOf } from "../../cluster/epochs.ts";
+import { LogStreams } from "./log_streams.ts";
+import { changesAllKeys, changesOf, namesOf, snapshotsOf } from "../../log/merge.ts";
+import type { Message, PrimaryStatus } from "../../messages/messages.ts";
+import { type Pulled, PulledBatches } from "./pulled_batches.ts";
+import { RecentChanges } from "./recent_changes.ts";
+import { withoutRepeated } from "./repeated_requests.ts";
+
+interface ExchangingReplica extends SharedReplica {
+  readonly primary: Pick<Primary, "append" | "followers" | "replies" | "sendReadyReplies">;
+  readonly catchUp: Pick<CatchUp, "merge">;
+  readonly datacenters: Datacenters;
+}
+
+/** Delay before pulling entries again that the datastore has refused, in ms. */
+const RESTART_AFTER = 1000;
+/**
+ * How long followers keep the entries that another datacenter may have missed, after it is reachable again. In units of
+ * `primary_timeout`.
+ */
+const KEPT_TIMEOUTS = 600;
+/**
+ * The number of recent entries that a new primary indexes immediately if its datastore is a Redis server. The server
+ * expires keys on its own, and the index shows whether another datacenter had extended the TTL of such a key.
+ */
+const RENEWALS_SEARCHED = 5_000;
+
+type Copied = Message & { type: "copied" };
+
+/** The primary that a datacenter's entries come from. */
+interface Source {
+  readonly peer: number;
+  /** The epoch of the remote primary. */
+  readonly epoch: number;
+  readonly number: number;
+}
+
+export class Datacenters {
+  readonly streams: LogStreams;
+  readonly changes: RecentChanges;
+  /** The keys that this datacenter changed with entries that the log has dropped. */
+  readonly dropped: DroppedChanges;
+  readonly copied: CopiedKeys;
+  readonly conflicts: ConflictedKeys;
+  readonly #replica: ExchangingReplica;
+  readonly #droppedSnapshots: DroppedChanges;
+  readonly #batches: PulledBatches;
+  /** The replicas in other datacenters that report being the primary. */
+  readonly #primaries = new Map<number, PrimaryStatus>();
+  /** The primary that this one pulls from, by datacenter. */
+  readonly #sources = new Map<number, Source>();
+  /** When another datacenter was last unreachable. `#cutEnd` is the end of the log at that time. */
+  #cutAt = -Infinity;
+  #cutEnd = 0;
+  /** The latest sample of the log's end while all datacenters were reachable. `#oldMark` is the sample before it. */
+  #mark = { position: 0, time: -Infinity };
+  #oldMark = 0;
+  #pullCount = 0;
+  #notBefore = 0;
+  /** True if received entries have yet to be acknowledged to the other datacenters. */
+  #ackIsDue = false;
+  /**
+   * A pending acknowledgement: the log's version vector at `position`. It is sent once a majority has the log up to
+   * there.
+   */
+  #unconfirmed: { readonly position: number; readonly version: readonly EntryId[] } | undefined;
+
+  /** True if the replica has lost its data, and hasn't recovered it from this datacenter or the others. */
+  #hasLostData = false;
+
+  constructor(replica: ExchangingReplica) {
+    this.#replica = replica;
+    this.streams = new LogStreams(replica);
+    this.#batches = new PulledBatches(replica.datastore, replica.node.sizes.portion, this.#onPulled.bind(this));
+    this.conflicts = new ConflictedKeys(replica);
+    this.changes = new RecentChanges(replica.log, replica.replicaSet, {
+      receivedFrom: (datacenter) => this.streams.receivedFrom(datacenter),
+      onConflict: (name) => this.conflicts.add(name),
+      onSnapshot: (value, datacenter) => this.conflicts.merge(value, datacenter),
+      onExpiredEarly: (name, datacenter) => this.conflicts.expiredEarly(name, datacenter),
+      expiredPart: (removal, wallMs) => replica.datastore.expiredPart(removal, wallMs),
+      onUnnoticed: (name) => this.conflicts.settle(name),
+      onAllDiffer: () => replica.node.after(0, () => this.conflicts.settleAll()),
+      lateForm: (effect) => replica.node.protocol.lateForm(effect),
+      keysOf: (effect) => replica.node.protocol.keysOf(effect),
+      deleteCommand: (key) => replica.node.keys.deleteCommand?.(key),
+      now: () => replica.node.now,
+    });
+    this.dropped = new DroppedChanges(replica.log, changesOf);
+    this.#droppedSnapshots = new DroppedChanges(replica.log, snapshotsOf);
+    this.copied = new CopiedKeys(replica);
+    if (replica.replicaSet.remote.length === 0) return;
+    this.#hasLostData = !replica.log.isConsistent;
+    replica.log.isOwn = (epoch) => datacenterOf(epoch) === replica.replicaSet.datacenter;
+    replica.log.onLost = (entry, position) => {
+      for (const dropped of [this.dropped, this.#droppedSnapshots]) dropped.add(entry, position, this.#isOwn(entry));
+    };
+    replica.log.sharedWithOthers = () => this.#sharedWithOthers();
+    replica.log.onDrop = () => void (replica.isPrimary && this.changes.advance());
+  }
+
+  /** Called when this replica becomes the primary or steps down. */
+  primaryChanged(): void {
+    this.streams.clear();
+    this.#sources.clear();
+    this.#unconfirmed = undefined;
+    this.#ackIsDue = true;
+    const { log, isPrimary, replicaSet } = this.#replica;
+    log.isLeading = isPrimary;
+    if (!isPrimary) return;
+    // After a restart, the data may include entries that the log has lost. They must not be applied again.
+    if (log.uncertainKeys.length > 0) { for (const id of log.sent(0)) this.copied.include(id); }
+    log.forgetSent();
+    if (replicaSet.remote.length === 0) return;
+    this.changes.reset();
+    this.copied.clear();
+    this.conflicts.begin();
+    // The server may be about to report that keys expired before the latest renewals from other datacenters arrived.
+    if (this.#replica.datastore.deletesExpired) this.changes.includeLast(RENEWALS_SEARCHED);
+    this.#pull();
+  }
+  /**
+   * False if this replica has lost its data and hasn't recovered it yet. A primary has recovered once it has all
+   * entries that the other datacenters had when their streams began.
+   */
+  get isFilled(): boolean {
+    return !this.#hasLostData;
+  }
+  /** Starts conflict resolution for keys (`database:key`) that may differ without the other datacenters noticing. */
+  settle(names: readonly string[]): void {
+    if (this.#replica.replicaSet.remote.length === 0) return;
+    for (const name of names) this.conflicts.settle(name);
+  }
+  /** Called when followers have acknowledged entries, which may now be sent to other datacenters. */
+  onAck(): void {
+    if (this.#replica.replicaSet.remote.length > 0) this.#replica.scheduleFlush();
+  }
+  /** Called at the end of each tick in which something happened on the primary. */
+  flush(): void {
+    if (this.#replica.replicaSet.remote.length === 0) return;
+    this.streams.flush();
+    this.#acknowledge();
+  }
+  /** Called every heartbeat interval on the primary. */
+  tick(): void {
+    if (this.#replica.replicaSet.remote.length === 0) return;
+    this.#pull();
+    this.changes.advance();
+    this.conflicts.tick();
+    this.streams.forward();
+  }
+
+  /**
+   * The position up to which other datacenters no longer need this log. Only the primary knows it. A follower keeps
+   * everything for a while after a partition, because it may become the primary.
+   */
+  #sharedWithOthers(): number {
+    const { isPrimary, replicaSet: { remote }, log, node } = this.#replica;
+    const datacenters = new Set(remote.map(({ datacenter }) => datacenter));
+    if (isPrimary) return Math.min(...[...datacenters].map((datacenter) => this.streams.sharedWith(datacenter)));
+    return node.now - this.#cutAt < KEPT_TIMEOUTS * node.timings.primaryTimeout ? 0 : log.end;
+  }
+  /** True if any other datacenter is unreachable. */
+  get #isAnyCut(): boolean {
+    const { replicaSet: { remote }, node } = this.#replica;
+    return remote.some(({ datacenter }) =>
+      remote.every((other) => other.datacenter !== datacenter || node.isDown(other.peer))
+    );
+  }
+  /**
+   * Called every heartbeat interval on every replica. Persists the entries that another datacenter can't receive now,
+   * so that they survive a restart.
+   */
+  watch(): void {
+    const { replicaSet: { remote }, log, node: { now, timings } } = this.#replica;
+    if (remote.length === 0) return;
+    if (!log.isConsistent) this.#hasLostData = true;
+    else if (this.#hasLostData) this.#hasLostData = this.#replica.isPrimary && !this.streams.hasTheirEntries;
+    if (this.#isAnyCut) {
+      this.#cutAt = now;
+      this.#cutEnd = log.end;
+    } else if (now - this.#mark.time > 2 * timings.primaryTimeout) {
+      this.#oldMark = this.#mark.position;
+      this.#mark = { position: log.end, time: now };
+    }
+    const isLacked = this.#cutAt === now || this.#sharedWithOthers() < Math.min(this.#cutEnd, log.end);
+    log.keepEntries(isLacked ? Math.min(this.#oldMark, log.end) : undefined);
+  }
+
+  // ---- Messages from replicas in other datacenters
+  /** Called when there is a new connection to the peer. */
+  opened(peer: number): void {
+    if (!this.#replica.replicaSet.remote.some((replica) => replica.peer === peer)) return;
+    this.#forget(peer);
+    this.#replica.sendStatus(peer);
+  }
+  #forget(peer: number): void {
+    this.#primaries.delete(peer);
+    this.streams.remove(peer);
+    for (const [datacenter, source] of this.#sources) if (source.peer === peer) this.#sources.delete(datacenter);
+  }
+  receive(from: number, message: Message): void {
+    const { isPrimary, datastore, primary, replicaSet } = this.#replica;
+    if (!replicaSet.remote.some(({ peer }) => peer === from)) return;
+    if (message.type === "status") {
+      if (message.primary === undefined) return this.#forget(from);
+      const isNew = this.#primaries.get(from)?.epoch !== message.primary.epoch;
+      this.#primaries.set(from, message.primary);
+      if (!isPrimary) return;
+      this.#pull();
+      // The peer may have had no log yet when this primary's status first reached it.
+      if (isNew) this.#replica.sendStatus(from);
+    } else if (message.type === "pull" && isPrimary) {
+      this.streams.onPull(from, message);
+      this.#replica.scheduleFlush();
+      primary.sendReadyReplies();
+    } else if (message.type === "pulled") this.#batches.add(from, message);
+    else if (message.type === "copied") {
+      this.#batches.close(from);
+      datastore.whenAnswered(() => this.#onCopied(from, message));
+    }
+  }
+
+  // ---- Pulling
+  /** Starts a stream from the primary of each other datacenter, unless there is one. */
+  #pull(): void {
+    const { log, replicaSet, node } = this.#replica;
+    // After this replica has lost its state, its data may include entries of other datacenters that the log doesn't
+    // list.
+    if (node.now < this.#notBefore || (log.epoch.isDegraded && !log.isConsistent)) return;
+    const best = new Map<number, number>();
+    for (const { peer, datacenter } of replicaSet.remote) {
+      const other = best.get(datacenter);
+      if (this.#primaries.has(peer) && !node.isDown(peer) && (other === undefined || this.#isBetter(peer, other))) {
+        best.set(datacenter, peer);
+      }
+    }
+    for (const [datacenter, peer] of best) {
+      const { epoch } = this.#primaries.get(peer)!;
+      const source = this.#sources.get(datacenter);
+      if (source?.peer === peer && source.epoch === epoch) continue;
+      const number = ++this.#pullCount;
+      this.#sources.set(datacenter, { peer, epoch, number });
+      this.#sendPull({ peer, epoch, number }, log.version.ids, false);
+      this.#ackIsDue = true;
+      this.#replica.scheduleFlush();
+    }
+  }
+  /** Prefers a primary that a majority elected, and then the one with the newer epoch. */
+  #isBetter(a: number, b: number): boolean {
+    const [one, other] = [this.#primaries.get(a)!, this.#primaries.get(b)!];
+    return one.isDegraded === other.isDegraded ? one.epoch > other.epoch : other.isDegraded;
+  }
+  #sendPull({ peer, number }: Source, version: readonly EntryId[], isCommitted: boolean): void {
+    const { epoch } = this.#replica.log.epoch;
+    this.#replica.send(peer, { type: "pull", epoch, number, version, isCommitted });
+  }
+
+  /** Acknowledges to the other datacenters the entries that a majority of this datacenter's replicas has. */
+  #acknowledge(): void {
+    const { log, primary: { followers } } = this.#replica;
+    if (this.#ackIsDue && this.#unconfirmed === undefined) {
+      this.#ackIsDue = false;
+      this.#unconfirmed = { position: log.end, version: log.version.ids };
+    }
+    if (this.#unconfirmed === undefined) return;
+    const { isDegraded } = log.epoch;
+    const { position, version } = this.#unconfirmed;
+    if (!isDegraded && followers.committed < position) return;
+    this.#unconfirmed = undefined;
+    for (const source of this.#sources.values()) this.#sendPull(source, version, !isDegraded);
+    if (this.#ackIsDue) this.#acknowledge();
+  }
+
+  // ---- Received entries
+  #isExpected(from: number, { epoch, number }: Pulled | Copied): boolean {
+    const { isPrimary, log, replicaSet } = this.#replica;
+    const { datacenter } = replicaSet.remote.find(({ peer }) => peer === from)!;
+    const source = this.#sources.get(datacenter);
+    // Entries that were sent to an earlier primary, or for an earlier pull, could leave a gap.
+    return isPrimary && source?.peer === from && epoch === log.epoch.epoch && number === source.number;
+  }
+  /**
+   * Merges pulled entries. The datastore has answered all earlier commands, so the log shows which overwrites are
+   * newer.
+   */
+  #onPulled(from: number, message: Pulled): void {
+    const { entries } = message;
+    for (const part of this.#replica.datastore.deletesExpired ? [entries] : splitAtExpiry(entries)) {
+      if (this.#isExpected(from, message)) this.#apply(from, part);
+    }
+  }
+  #apply(from: number, entries: readonly Entry[]): void {
+    const { log, datastore } = this.#replica;
+    const merged = this.#merge(entries);
+    for (const { id } of merged) log.willApply(id.epoch, id.position);
+    const operations = merged.flatMap((entry) => entry.operations);
+    const applied = (isRefused: boolean) => {
+      this.conflicts.applied(isRefused);
+      // If the datastore has no space, a later stream starts again from these entries.
+      if (!isRefused) return this.#append(merged);
+      log.forgetSent();
+      this.#restart(from);
+    };
+    if (operations.length === 0) applied(false);
+    else datastore.apply(EffectList.of(operations), new Applying(applied), this.#replica.room.forDatacenters);
+  }
+  #merge(entries: readonly Entry[]): readonly Entry[] {
+    const { log, catchUp } = this.#replica;
+    const missing = entries.filter(({ id }) => !log.has(id));
+    const lost = missing.filter((entry) => this.#isOwn(entry));
+    // Only a primary with a quorum can tell whether a majority had the entries that this datacenter has lost.
+    const own = log.epoch.isDegraded ? [] : catchUp.merge(lost, true);
+    const others = missing.filter((entry) => !this.#isOwn(entry));
+    const once = withoutRepeated(log, this.changes.merge(others), (names) => this.settle(names));
+    return [...own, ...once.map((entry) => this.copied.without(entry))];
+  }
+  #isOwn({ id }: Entry): boolean {
+    return datacenterOf(id.epoch) === this.#replica.replicaSet.datacenter;
+  }
+  #append(entries: readonly Entry[]): void {
+    const { log, primary, isPrimary, node } = this.#replica;
+    for (const entry of entries) {
+      node.timestamps.observe(entry.timestamp);
+      primary.append(entry);
+    }
+    if (!isPrimary) log.update({ lateEntries: log.lateEntries + entries.length });
+    this.#ackIsDue = true;
+  }
+  #onCopied(from: number, message: Copied): void {
+    if (!this.#isExpected(from, message)) return;
+    this.copied.take(message, from, (isRefused) => {
+      if (isRefused) this.#restart(from);
+      this.#ackIsDue = true;
+    });
+  }
+  /** The keys that this datacenter changed after `position`; undefined if they aren't known. */
+  changedSince(position: number): Set<string> | undefined {
+    return this.#keysSince(position, this.dropped);
+  }
+  /** The keys for which this datacenter has logged snapshots after `position`, as far as they are known. */
+  settledSince(position: number): Iterable<string> {
+    return this.#keysSince(position, this.#droppedSnapshots) ?? [];
+  }
+  #keysSince(position: number, dropped: DroppedChanges): Set<string> | undefined {
+    const { log } = this.#replica;
+    const names = position < log.oldest ? dropped.since(position) : [];
+    if (names === undefined) return undefined;
+    const changed = new Set(names);
+    for (let next = Math.max(position, log.oldest) + 1; next <= log.end; next++) {
+      const entry = log.at(next);
+      if (!this.#isOwn(entry)) continue;
+      const changes = dropped.effectsOf(entry);
+      if (changes.some(changesAllKeys)) return undefined;
+      for (const name of changes.flatMap(namesOf)) changed.add(name);
+    }
+    return changed;
+  }
+  #restart(from: number): void {
+    for (const [datacenter, { peer }] of this.#sources) if (peer === from) this.#sources.delete(datacenter);
+    this.#notBefore = this.#replica.node.now + RESTART_AFTER;
+  }
+}
+
+/**
+ * Splits entries into batches, so that a key's expiration isn't in the same batch as an earlier change to it. The
+ * datastore can tell whether a key has expired only after applying those changes.
+ */
+function splitAtExpiry(entries: readonly Entry[]): readonly (readonly Entry[])[] {
+  if (!entries.some(({ effects }) => effects.some(isExpired))) return [entries];
+  const parts: Entry[][] = [[]];
+  const changed = new Set<string>();
+  let areAllChanged = false;
+  for (const entry of entries) {
+    if (entry.effects.filter(isExpired).flatMap(namesOf).some((name) => areAllChanged || changed.has(name))) {
+      parts.push([]);
+      changed.clear();
+      areAllChanged = false;
+    }
+    parts.at(-1)!.push(entry);
+    for (const name of entry.effects.flatMap(namesOf)) changed.add(name);
+    areAllChanged ||= entry.effects.some(changesAllKeys);
+  }
+  return parts;
+}

@@ -1,0 +1,434 @@
+/**
+ * The sending side of replication between datacenters. Each remote primary that pulls has a stream of the entries that
+ * it is missing, in the order of this log. Each entry is sent once.
+ *
+ *     0          forwarded                sent        final        end of the log
+ *     |==============|---------------------|------------|............|
+ *                     entries of a third    to send now   may still be discarded
+ *                     datacenter, which
+ *                     normally sends them
+ */
+import type { EntryId } from "../../../effects/effect.ts";
+import type { Entry, EntryHead } from "../../../effects/log_entry.ts";
+import type { DatacenterBacklog } from "../../../reports/datacenter_status.ts";
+import { BacklogCounter } from "./datacenter_backlog.ts";
+import { type CopyingReplica, DatacenterResync } from "./datacenter_resync.ts";
+import type { Primary } from "../primary/primary.ts";
+import { datacenterOf } from "../../cluster/epochs.ts";
+import { PLACEHOLDER_TIMESTAMP } from "../../log/hybrid_clock.ts";
+import { effectsForOthers, isSnapshot, namesOf, withoutExact } from "../../log/merge.ts";
+import type { Message } from "../../messages/messages.ts";
+import { ProtocolLevel } from "../../cluster/protocol_level.ts";
+import type { StoredLog } from "../../log/stored_log.ts";
+import { sharedEnd, VersionVector } from "../../log/version_vector.ts";
+
+interface SendingReplica extends CopyingReplica {
+  readonly primary: Pick<Primary, "followers" | "replies">;
+  readonly datacenters: CopyingReplica["datacenters"] & { settle(names: readonly string[]): void };
+}
+
+/**
+ * Each datacenter normally sends its own entries to all others. If a receiver is still missing a third datacenter's
+ * entries after this many ms (or up to twice as long), this primary forwards them.
+ */
+const FORWARD_AFTER = 1000;
+/** Size of the entries in one message. The receiver's clients wait while a message is merged. */
+const PORTION_BYTES = 2 ** 14;
+/** Skipping an entry costs as much time as sending this many bytes. */
+const SKIPPED_BYTES = 16;
+/** Limit on the unsent bytes to one datacenter. Above it, entries wait in the log. */
+const UNSENT_BYTES_MAX = 16 * 2 ** 20;
+
+const NOTHING = new VersionVector();
+
+class LogStream {
+  /** The entries that the remote log has, or has been sent. */
+  readonly has: VersionVector;
+  /** The entries that the remote log had when the stream began. */
+  readonly first: readonly EntryId[];
+  /** The entries that the remote primary acknowledged last. */
+  received: VersionVector;
+  /**
+   * The entries that the remote primary had already seen when it wrote any entry that has yet to arrive here. They
+   * can't conflict with those future arrivals, so conflict detection no longer needs them.
+   */
+  known = NOTHING;
+  /**
+   * A later acknowledgement. It becomes `known` once this log has everything that the remote primary had logged by
+   * then.
+   */
+  pending: VersionVector;
+  /** True if a majority of the remote replicas has `received`. */
+  isCommitted = false;
+  /** Entries of this datacenter were sent up to this position. */
+  sent = 0;
+  /** The other log has all entries up to this position. */
+  forwarded = 0;
+  /** Epochs of a third datacenter that can't be forwarded, because this log is missing some of their entries. */
+  readonly gaps = new Set<number>();
+  /** Set during a resync, while the other datacenter receives values instead of entries. */
+  copy: DatacenterResync | undefined;
+
+  constructor(
+    readonly peer: number,
+    readonly datacenter: number,
+    readonly epoch: number,
+    readonly number: number,
+    version: readonly EntryId[],
+  ) {
+    this.first = version;
+    this.has = new VersionVector(version);
+    this.received = this.pending = new VersionVector(version);
+  }
+  /**
+   * True if the remote log needs this entry. A datacenter is sent its own entries only if it has lost them, which can't
+   * happen in its current epoch.
+   */
+  lacks(id: EntryId): boolean {
+    return !this.has.has(id) && (datacenterOf(id.epoch) !== this.datacenter || id.epoch !== this.epoch);
+  }
+}
+
+/** A sample of the log's end at an earlier time. */
+interface Mark {
+  readonly position: number;
+  readonly version: readonly EntryId[];
+  readonly time: number;
+}
+
+export class LogStreams {
+  readonly #replica: SendingReplica;
+  readonly #streams = new Map<number, LogStream>();
+  /** The last mark, and the one before it. */
+  #mark: Mark | undefined;
+  #old: Mark | undefined;
+  #isContinuing = false;
+  /** True if this degraded epoch's log counts as committed, because the missing replicas were force-removed. */
+  #isFinal = false;
+  /** The backlog counter of each other datacenter. */
+  readonly #backlogs = new Map<number, BacklogCounter>();
+
+  constructor(replica: SendingReplica) {
+    this.#replica = replica;
+  }
+
+  clear(): void {
+    this.#streams.clear();
+    this.#backlogs.clear();
+    this.#mark = this.#old = undefined;
+    this.#isFinal = false;
+  }
+  remove(peer: number): void {
+    this.#streams.delete(peer);
+  }
+
+  onPull(from: number, { epoch, number, version, isCommitted }: Message & { type: "pull" }): void {
+    const { log, replicaSet } = this.#replica;
+    let stream = this.#streams.get(from);
+    if (stream?.epoch !== epoch || stream.number !== number) {
+      const { datacenter } = replicaSet.remote.find(({ peer }) => peer === from)!;
+      stream = new LogStream(from, datacenter, epoch, number, version);
+      stream.sent = sharedEnd(log, stream.has);
+      this.#streams.set(from, stream);
+    } else stream.has.addAll(version);
+    stream.received = new VersionVector(version);
+    stream.isCommitted = isCommitted;
+  }
+
+  /**
+   * Treats the log as committed. An operator has force-removed the replicas that this epoch needs for a majority, so no
+   * majority-elected epoch will follow.
+   */
+  declareFinal(): void {
+    const { log } = this.#replica;
+    if (!this.#mayDiscardEntries) return;
+    this.#isFinal = true;
+    for (const stream of this.#streams.values()) stream.sent = Math.min(stream.sent, sharedEnd(log, stream.has));
+    this.#continue();
+  }
+  /** True if this primary has no quorum, so that a later epoch may discard entries from before this one. */
+  get #mayDiscardEntries(): boolean {
+    return this.#replica.log.epoch.isDegraded && !this.#isFinal;
+  }
+
+  /** Sends the entries that no election can discard any more. */
+  flush(): void {
+    if (this.#streams.size === 0) return;
+    const { log, primary: { followers, replies } } = this.#replica;
+    const { isDegraded } = log.epoch;
+    const end = isDegraded ? followers.replicated : followers.committed;
+    // An election must not discard what other datacenters have.
+    if (!isDegraded) replies.acknowledged = Math.max(replies.acknowledged, end);
+    const isFinal = this.#finalEntries();
+    for (const stream of this.#streams.values()) {
+      if (!this.#hasRoom(stream)) continue;
+      if (stream.copy !== undefined || this.#needsCopy(stream)) this.#copyKeys(stream, end);
+      if (stream.sent >= end || stream.copy !== undefined) continue;
+      let isCopied = false;
+      const portion = portionOf(log, Math.max(stream.sent, log.oldest), end, (head) => {
+        if (!this.#isOwn(head.id) || !stream.lacks(head.id) || !isFinal(head)) return "skip";
+        isCopied = head.timestamp === PLACEHOLDER_TIMESTAMP;
+        return isCopied ? "stop" : "send";
+      });
+      stream.sent = portion.end;
+      this.#send(stream, portion.entries);
+      // The next entry is a placeholder, which has no commands to send. Send the values of the keys in a resync
+      // instead.
+      if (isCopied) this.#copyKeys(stream, end);
+      else if (stream.sent < end) this.#continue();
+    }
+  }
+  /**
+   * Returns a test for whether an entry may be sent to other datacenters. A primary that was elected without a majority
+   * can't tell which entries from the last full epoch, or from before it, will survive the next election. So it sends
+   * only the entries of the degraded epochs since then. It holds back the other epochs completely, because a receiver
+   * that has one entry of an epoch assumes that it has all earlier ones.
+   */
+  #finalEntries(): (entry: EntryHead) => boolean {
+    const { epochs } = this.#replica.log;
+    if (!this.#mayDiscardEntries) return () => true;
+    const lastFull = epochs.findLastIndex(({ isDegraded }) => !isDegraded);
+    const degraded = new Set(epochs.slice(lastFull + 1).map(({ epoch }) => epoch));
+    return ({ id, timestamp }) => degraded.has(id.epoch) && timestamp !== PLACEHOLDER_TIMESTAMP;
+  }
+  /**
+   * True if the other datacenter needs a resync, because this log has dropped entries that it is missing: entries of
+   * this datacenter, or its own that it has lost. Without a majority, it can't know what it has lost.
+   */
+  #needsCopy(stream: LogStream): boolean {
+    const { log } = this.#replica;
+    if (Math.min(stream.sent, stream.forwarded) >= log.oldest) return false;
+    return log.archiveBase.version.some((id) => {
+      const isLost = datacenterOf(id.epoch) === stream.datacenter && stream.isCommitted;
+      return (this.#isOwn(id) || isLost) && stream.lacks(id);
+    });
+  }
+  #copyKeys(stream: LogStream, end: number): void {
+    const { log } = this.#replica;
+    // A primary without a majority sends no values, because they may include entries that a later election discards.
+    if (this.#mayDiscardEntries) return;
+    if (stream.copy === undefined) {
+      const hasLostEntries = log.archiveBase.version.some((id) =>
+        datacenterOf(id.epoch) === stream.datacenter && stream.lacks(id)
+      );
+      stream.copy = new DatacenterResync(this.#replica, stream.has, hasLostEntries);
+    }
+    const { copy, peer, epoch, number } = stream;
+    copy.read();
+    const { part } = copy;
+    if (part === undefined || part.position > end) return;
+    copy.part = undefined;
+    const { position, ...values } = part;
+    this.#replica.send(peer, { type: "copied", epoch, number, ...values });
+    if (!part.isLast) return this.#continue();
+    stream.copy = undefined;
+    stream.sent = position;
+    if (part.hasAllKeys) stream.forwarded = position;
+    stream.has.addAll(part.version.filter((id) => part.hasAllKeys || this.#isOwn(id)));
+    // While the last batch was waiting, the log may have dropped later entries.
+    if (position < log.oldest && this.#needsCopy(stream)) this.#copyKeys(stream, end);
+  }
+  /**
+   * Called every heartbeat interval. Forwards old entries that another datacenter is still missing: those of a third
+   * datacenter that it can't reach, and its own that it has lost.
+   */
+  forward(): void {
+    if (this.#streams.size === 0) return;
+    const { log } = this.#replica;
+    this.#setMark();
+    const old = this.#old;
+    if (old === undefined) return;
+    for (const stream of this.#streams.values()) {
+      if (stream.forwarded >= old.position || stream.copy !== undefined || !this.#hasRoom(stream)) continue;
+      if (!old.version.some((id) => !this.#isOwn(id) && stream.lacks(id))) {
+        stream.forwarded = old.position;
+        continue;
+      }
+      if (stream.forwarded < log.oldest) {
+        for (const id of log.archiveBase.version) if (stream.lacks(id)) stream.gaps.add(id.epoch);
+      }
+      const portion = portionOf(log, Math.max(stream.forwarded, log.oldest), old.position, ({ id, timestamp }) => {
+        if (this.#isOwn(id) || !stream.lacks(id)) return "skip";
+        if (timestamp === PLACEHOLDER_TIMESTAMP) stream.gaps.add(id.epoch);
+        return stream.gaps.has(id.epoch) ? "skip" : "send";
+      });
+      stream.forwarded = portion.end;
+      this.#send(stream, portion.entries);
+    }
+  }
+  #setMark(): void {
+    const { log, node: { now } } = this.#replica;
+    const last = this.#mark;
+    if (last !== undefined && now - last.time < FORWARD_AFTER) return;
+    const version = last?.position === log.end ? last.version : log.version.ids;
+    this.#old = last;
+    this.#mark = { position: log.end, version, time: now };
+  }
+
+  #isOwn({ epoch }: EntryId): boolean {
+    return datacenterOf(epoch) === this.#replica.replicaSet.datacenter;
+  }
+  #hasRoom({ peer }: LogStream): boolean {
+    return this.#replica.node.links.unsentBytes(peer) <= UNSENT_BYTES_MAX;
+  }
+  /** Continues sending after a short delay, so that client requests go first. */
+  #continue(): void {
+    if (this.#isContinuing) return;
+    this.#isContinuing = true;
+    this.#replica.node.after(1, () => {
+      this.#isContinuing = false;
+      if (this.#replica.isPrimary) this.#replica.scheduleFlush();
+    });
+  }
+  #send({ peer, epoch, number, has }: LogStream, entries: readonly Entry[]): void {
+    const takesSnapshots = this.#replica.node.understands(peer, ProtocolLevel.Snapshots);
+    const missing = entries.filter(({ id }) => !has.has(id)).map((entry) => {
+      const effects = takesSnapshots ? effectsForOthers(entry.effects) : withoutExact(entry.effects);
+      // The peer gets another snapshot when it has been upgraded.
+      if (!takesSnapshots) this.#replica.datacenters.settle(entry.effects.filter(isSnapshot).flatMap(namesOf));
+      // Send only what the write originally did (`effects`). `operations` is the result of merging it into this
+      // datacenter's data, and the receiver does its own merging.
+      return entry.operations === effects ? entry : { ...entry, effects, operations: effects };
+    });
+    if (missing.length === 0) return;
+    for (const { id } of missing) has.add(id);
+    this.#replica.send(peer, { type: "pulled", epoch, number, entries: missing });
+  }
+
+  // ---- Progress of the other datacenters
+  /**
+   * The position up to which the log is no longer needed for a datacenter. That datacenter has these entries, and this
+   * log has all its concurrent entries: merging an entry requires every change that its writer hadn't seen.
+   */
+  sharedWith(datacenter: number): number {
+    const { log, replicaSet: { remote } } = this.#replica;
+    const stream = this.#streamTo(datacenter);
+    if (stream === undefined) return 0;
+    const hasAll = ({ ids }: VersionVector) => ids.every((id) => datacenterOf(id.epoch) !== datacenter || log.has(id));
+    if (hasAll(stream.pending)) {
+      stream.known = hasAll(stream.received) ? stream.received : stream.pending;
+      stream.pending = stream.received;
+    }
+    const own = sharedEnd(log, stream.known);
+    return remote.every((other) => other.datacenter === datacenter) ? own : Math.min(own, stream.forwarded);
+  }
+  /** The entries that a datacenter acknowledged last. */
+  receivedFrom(datacenter: number): VersionVector {
+    return this.#streamTo(datacenter)?.received ?? NOTHING;
+  }
+  /** The most recently started stream to a datacenter. */
+  #streamTo(datacenter: number): LogStream | undefined {
+    let last: LogStream | undefined;
+    for (const stream of this.#streams.values()) if (stream.datacenter === datacenter) last = stream;
+    return last;
+  }
+  /** True if this log has what each reachable datacenter had when its stream began. False if there is no stream. */
+  get hasTheirEntries(): boolean {
+    const { log, node, replicaSet: { remote } } = this.#replica;
+    return this.#streams.size > 0 &&
+      remote.every(({ peer, datacenter }) =>
+        this.#streamTo(datacenter)?.first.every((id) => log.has(id)) ?? node.isDown(peer)
+      );
+  }
+  /** True if all remote primaries run a version that supports snapshots. */
+  get takeSnapshots(): boolean {
+    return this.#streams.keys().every((peer) => this.#replica.node.understands(peer, ProtocolLevel.Snapshots));
+  }
+  /** True if every other datacenter has a quorum. */
+  get haveMajorities(): boolean {
+    return this.#areAll(() => true);
+  }
+  /** True if a majority of the racks in every other datacenter has these entries. */
+  haveAll(version: readonly EntryId[]): boolean {
+    return this.#areAll(({ datacenter, received }) =>
+      version.every((id) => datacenterOf(id.epoch) === datacenter || received.has(id))
+    );
+  }
+  /** True if the primary of `datacenter` has these entries. */
+  hasAll(datacenter: number, version: readonly EntryId[]): boolean {
+    const received = this.#streamTo(datacenter)?.received;
+    return received !== undefined && version.every((id) => datacenterOf(id.epoch) === datacenter || received.has(id));
+  }
+  /** The replication lag: the age of this datacenter's oldest entry that another datacenter is missing, in ms. */
+  get lagMs(): number {
+    const { log, replicaSet: { remote } } = this.#replica;
+    const streams = [...this.#streams.values()];
+    return Math.max(
+      0,
+      ...remote.map(({ datacenter }) => {
+        const lags = streams.filter((stream) => stream.datacenter === datacenter).map(({ received }) =>
+          this.#lagBehind(received)
+        );
+        return lags.length > 0 ? Math.min(...lags) : this.#ageAt(log.epoch.start);
+      }),
+    );
+  }
+  /** The writes that another datacenter is missing. Until it has pulled, all entries younger than `cutMs` count. */
+  backlogOf(datacenter: number, cutMs: number): DatacenterBacklog {
+    const { log, replicaSet: { datacenter: own }, node: { timestamps } } = this.#replica;
+    const stream = this.#streamTo(datacenter);
+    const hasAll = stream !== undefined && this.#isKnownTo(stream.received);
+    const position = hasAll ? log.end : stream === undefined ? this.#endBefore(cutMs) : sharedEnd(log, stream.received);
+    let counter = this.#backlogs.get(datacenter);
+    if (counter === undefined) this.#backlogs.set(datacenter, counter = new BacklogCounter());
+    const writes = counter.count(log, position, (epoch) => datacenterOf(epoch) === own);
+    const hasLost = position < log.oldest ||
+      (stream === undefined && log.oldest > 0 && timestamps.ageOf(log.archiveBase.timestamp) < cutMs);
+    return {
+      writes,
+      ms: writes === 0 ? 0 : this.#ageAt(position),
+      exceedsLog: writes > 0 && hasLost,
+      keysCopied: stream?.copy?.copiedKeys,
+      keysLeft: stream?.copy?.keysLeft,
+    };
+  }
+  /** The end of the entries that are older than `ms`. */
+  #endBefore(ms: number): number {
+    const { log, node: { timestamps } } = this.#replica;
+    let [first, last] = [log.oldest, log.end];
+    while (first < last) {
+      const middle = Math.ceil((first + last) / 2);
+      if (timestamps.ageOf(log.headAt(middle).timestamp) > ms) first = middle;
+      else last = middle - 1;
+    }
+    return first;
+  }
+  #lagBehind(received: VersionVector): number {
+    return this.#isKnownTo(received) ? 0 : this.#ageAt(sharedEnd(this.#replica.log, received));
+  }
+  /** True if `received` includes all entries of this datacenter. */
+  #isKnownTo(received: VersionVector): boolean {
+    return this.#replica.log.version.ids.every((id) => !this.#isOwn(id) || received.has(id));
+  }
+  /** The age of the first entry after `position`, in ms. */
+  #ageAt(position: number): number {
+    const { log, node: { timestamps } } = this.#replica;
+    const first = Math.max(position, log.oldest) + 1;
+    return first > log.end ? 0 : Math.max(0, Math.round(timestamps.ageOf(log.headAt(first).timestamp)));
+  }
+  #areAll(test: (stream: LogStream) => boolean): boolean {
+    const { replicaSet: { remote }, node } = this.#replica;
+    const streams = [...this.#streams.values()].filter(({ isCommitted, peer }) => isCommitted && !node.isDown(peer));
+    return remote.every(({ datacenter }) => streams.some((stream) => stream.datacenter === datacenter && test(stream)));
+  }
+}
+
+/** Returns the entries following `after` that `choose` selects, up to about one message. */
+function portionOf(
+  log: StoredLog,
+  after: number,
+  end: number,
+  choose: (entry: EntryHead) => "send" | "skip" | "stop",
+): { readonly entries: readonly Entry[]; readonly end: number } {
+  const entries: Entry[] = [];
+  let bytes = 0;
+  let position = after;
+  while (position < end && bytes < PORTION_BYTES) {
+    const choice = choose(log.headAt(position + 1));
+    if (choice === "stop") break;
+    position++;
+    bytes += choice === "skip" ? SKIPPED_BYTES : log.bytesBetween(position - 1, position);
+    if (choice === "send") entries.push(log.at(position));
+  }
+  return { entries, end: position };
+}

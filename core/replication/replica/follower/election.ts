@@ -1,0 +1,351 @@
+/**
+ * Elections. A replica without a primary asks all others to promise a higher epoch (a term, in Raft). With promises
+ * from a majority the epoch is *full*, with fewer it is *degraded*: it serves `dc_one` only, and ends as soon as a full
+ * one begins. The replica with the best log becomes the primary, even if another replica started the election.
+ *
+ * A replica *promises* an epoch when it votes in an election. From then on, it helps no older epoch reach a quorum.
+ */
+import type { SharedReplica } from "../base/shared.ts";
+import type { Primary } from "../primary/primary.ts";
+import { nextEpoch, RACKS_MAX } from "../../cluster/epochs.ts";
+import { bestLog } from "./best_log.ts";
+import { PRE_VOTE_EPOCH, PreVote } from "./pre_vote.ts";
+import { dropCutOff, inOrderOfPreference, isShunned } from "../base/succession.ts";
+import type { LogSummary, Message } from "../../messages/messages.ts";
+
+interface ElectingReplica extends SharedReplica {
+  readonly primary: Pick<Primary, "begin" | "stepDown" | "flush" | "replies" | "followers">;
+  readonly catchUp: { onRefused(from: number, epoch: number): void };
+}
+
+interface Ballot {
+  readonly epoch: number;
+  readonly promises: Map<number, LogSummary>;
+  readonly refusals: Map<number, { readonly promised: number; readonly primary: number | undefined }>;
+}
+
+/**
+ * An election that a replica has won: as the primary, at the primary's request, as the first one of its log, or while
+ * it heard no primary.
+ */
+export interface Victory {
+  readonly epoch: number;
+  readonly kind: "renewal" | "handover" | "first" | "vacancy";
+}
+
+/** How long an extended election timeout stays in effect, in units of `primaryTimeout`. */
+const BACKOFF_TIMEOUTS = 10;
+/**
+ * After waiting for a silent replica, elections don't wait again for this many `primaryTimeout`s. Otherwise two
+ * candidates could keep outbidding each other.
+ */
+const NO_WAIT_TIMEOUTS = 2;
+/** How long the winner of a handover has to announce itself, in units of `primaryTimeout`. */
+const HANDOVER_TIMEOUTS = 1 / 2;
+/** How long a primary that has resigned holds no election, in units of `primaryTimeout`. */
+const RESIGNED_TIMEOUTS = 2;
+
+export class Election {
+  /** The last election that this replica has won, for the event log. */
+  victory: Victory | undefined;
+  readonly #replica: ElectingReplica;
+  readonly #preVote: PreVote;
+  #ballot: Ballot | undefined;
+  #notBefore = 0;
+  #isStarting = false;
+  /**
+   * An election with missing answers extends the timeout of later elections by `ms`: racks can be far apart, and disks
+   * slow.
+   */
+  #backoff = { ms: 0, until: 0 };
+  #awaitsUntil = -Infinity;
+  /** The last election that a primary has held. */
+  #handover: { readonly epoch: number; readonly until: number } | undefined;
+
+  constructor(replica: ElectingReplica) {
+    this.#replica = replica;
+    this.#preVote = new PreVote(replica);
+  }
+
+  get isRunning(): boolean {
+    return this.#ballot !== undefined;
+  }
+
+  get #extraMs(): number {
+    return this.#replica.node.now < this.#backoff.until ? this.#backoff.ms : 0;
+  }
+  #waitLonger(): void {
+    const { now, timings: { electionTimeout, primaryTimeout } } = this.#replica.node;
+    const ms = Math.min(2 * this.#extraMs + electionTimeout, primaryTimeout);
+    this.#backoff = { ms, until: now + BACKOFF_TIMEOUTS * primaryTimeout };
+  }
+
+  /**
+   * Starts an election once the datastore has answered all calls, because entries that are still being applied must
+   * count.
+   */
+  start(): void {
+    if (this.#isStarting || this.#replica.isLearner) return;
+    this.#isStarting = true;
+    const { datastore } = this.#replica;
+    datastore.whenAnswered(() => {
+      this.#isStarting = false;
+      this.#start();
+    }, () => this.#isStarting = false);
+  }
+  #start(): void {
+    const replica = this.#replica;
+    const { node, log, peers, replicaSet } = replica;
+    if (this.#ballot !== undefined || node.now < this.#notBefore || node.isDatastoreDown || this.#awaitsWinner) return;
+    if (!this.#preVote.allows(this.summary().fullEpoch)) return;
+    // The followers must receive this primary's latest entries before they promise another epoch.
+    if (replica.isPrimary) replica.primary.flush(true);
+    const number = replicaSet.datacenter * RACKS_MAX + replicaSet.replicas.indexOf(node.self);
+    const epoch = nextEpoch(log.promised, node.timestamps.wall, number);
+    replica.promise(epoch);
+    const summary = this.summary();
+    const ballot: Ballot = { epoch, promises: new Map([[node.self, summary]]), refusals: new Map() };
+    this.#ballot = ballot;
+    const { fullEpoch } = summary;
+    for (const peer of peers) replica.send(peer, { type: "prepare", epoch, fullEpoch, comparesAllLogs: true });
+    node.after(node.timings.electionTimeout + this.#extraMs, () => this.#expire(ballot));
+    this.finishEarly();
+  }
+  #noteHandover(epoch: number): void {
+    const { now, timings } = this.#replica.node;
+    this.#handover = { epoch, until: now + HANDOVER_TIMEOUTS * timings.primaryTimeout };
+  }
+  /**
+   * True between the old primary's resignation and the first message of its successor. An election in that gap would
+   * depose the successor, and so require a third one.
+   */
+  get #awaitsWinner(): boolean {
+    const { node, known, log, peers } = this.#replica;
+    const handover = this.#handover;
+    return handover?.epoch === log.promised && known.epoch < handover.epoch && node.now < handover.until &&
+      !peers.some((peer) => node.isDown(peer));
+  }
+  #expire(ballot: Ballot): void {
+    if (this.#ballot !== ballot) return;
+    const { node } = this.#replica;
+    if (this.#awaitsSilent(ballot)) node.after(node.timings.electionTimeout, () => this.#expire(ballot));
+    else this.#finish(ballot);
+  }
+  /**
+   * True if the election should keep waiting for a replica that is up but hasn't answered. That replica may just have
+   * been elected and be serving `dc_one`, so it is given as much time as a silent primary.
+   */
+  #awaitsSilent(ballot: Ballot): boolean {
+    const { node, peers, majority, isPrimary } = this.#replica;
+    const { now, timings: { primaryTimeout } } = node;
+    if (isPrimary || ballot.promises.size < majority || ballot.refusals.size > 0) return false;
+    if (peers.every((peer) => hasAnswered(ballot, peer) || node.isDown(peer) || this.#hasResigned(peer))) return false;
+    if (now > this.#awaitsUntil + NO_WAIT_TIMEOUTS * primaryTimeout) this.#awaitsUntil = now + primaryTimeout;
+    return now < this.#awaitsUntil;
+  }
+  /**
+   * Called after a pause of the process: drops the votes for this replica, whether it held the election or may yet be
+   * told that it was elected. The others have given up on it, and may have elected a primary that serves `dc_one`.
+   */
+  abandon(): void {
+    this.#ballot = undefined;
+    const { log } = this.#replica;
+    if (log.candidateFor >= 0) log.update({ candidateFor: -1 });
+  }
+
+  /** Steps down, and leaves the election to the other replicas. */
+  resign(): void {
+    const { now, timings } = this.#replica.node;
+    this.#ballot = undefined;
+    this.#notBefore = now + RESIGNED_TIMEOUTS * timings.primaryTimeout;
+    this.#handOver();
+  }
+  #hasResigned(peer: number): boolean {
+    const { node, coordinator } = this.#replica;
+    return coordinator.statuses.hasResigned(peer) && node.health.isOnProbation(peer);
+  }
+
+  summary(): LogSummary {
+    const { log, isPrimary, primary, datastore } = this.#replica;
+    const { epoch, canVote, dataEnd } = log;
+    const epochs = log.epochsUpTo(dataEnd);
+    const last = epochs.findLastIndex(({ isDegraded }) => !isDegraded);
+    // A replica that is being resynced must not win, or the other replicas would lose their keys.
+    const offersLog = !log.isCopying;
+    // Entries that the datastore executed after this replica had stepped down (`lateEntries`) don't count, because the
+    // new primary may have executed the same requests. A replica whose data has unlogged writes to unknown keys ranks
+    // last, because its win would force a full resync of all other replicas.
+    const end = offersLog && !log.hasUnknownWrites ? log.end - log.lateEntries : 0;
+    return {
+      canVote,
+      fullEpoch: offersLog ? epochs[last]!.epoch : 0,
+      fullEpochEnd: offersLog ? epochs[last + 1]?.start ?? dataEnd - log.lateEntries : 0,
+      end,
+      acknowledged: isPrimary && !epoch.isDegraded ? Math.max(primary.replies.acknowledged, epoch.start) : undefined,
+      isUnfit: this.#replica.isUnfit,
+      isConsistent: offersLog && log.isConsistent,
+      lacksKeys: log.isCopying || (log.end === 0 && datastore.keyCount === 0),
+      isCutOff: !primary.followers.isMajorityUp || this.#replica.node.health.hasBadNetwork,
+    };
+  }
+
+  onPrepare(from: number, message: Message & { type: "prepare" }): void {
+    const answer = () => this.#onPrepare(from, message);
+    this.#replica.datastore.whenAnswered(answer, answer);
+  }
+  #onPrepare(from: number, { epoch, fullEpoch, comparesAllLogs }: Message & { type: "prepare" }): void {
+    const replica = this.#replica;
+    const { node, log, known } = replica;
+    const primary = replica.isPrimary ? node.self : known.live;
+    const hearsPrimary = primary !== undefined && primary !== from && !log.epoch.isDegraded;
+    // Refuse while the primary is alive, or a candidate that can't reach it would depose it again and again. But if the
+    // candidate has followed a newer full epoch, the primary is stale.
+    const isServed = hearsPrimary && fullEpoch <= this.summary().fullEpoch;
+    // An equal epoch is acceptable: this replica may have learned of it from others without having answered its
+    // candidate.
+    const isOutdated = epoch < log.promised || epoch === log.candidateFor || epoch === PRE_VOTE_EPOCH;
+    // A candidate of an older version ignores the log of a replica without a vote, even if it is the best log. So this
+    // replica refuses, and holds the election itself.
+    const isPassedOver = comparesAllLogs !== true && !log.canVote && log.isConsistent && known.live !== from;
+    const isUnwanted = (from !== primary || replica.role.joinedEpoch < 0) && isShunned(from, replica);
+    if (isServed || isOutdated || isUnwanted || isPassedOver || node.isDatastoreDown) {
+      const live = isServed ? replica.replicaSet.replicas.indexOf(primary!) : undefined;
+      return replica.send(from, { type: "refused", epoch, promised: log.promised, primary: live });
+    }
+    replica.promise(epoch, epoch);
+    if (from === primary) this.#noteHandover(epoch);
+    this.#notBefore = Math.max(this.#notBefore, node.now + this.#extraMs);
+    this.#handOver();
+    replica.send(from, { type: "promise", epoch, summary: this.summary() });
+  }
+  /**
+   * A primary that has promised another epoch steps down at once, because its successor may already be executing the
+   * same requests.
+   */
+  #handOver(): void {
+    const { isPrimary, primary, known } = this.#replica;
+    if (!isPrimary) return;
+    primary.stepDown();
+    known.peer = undefined;
+  }
+
+  onPromise(from: number, { epoch, summary }: Message & { type: "promise" }): void {
+    // A replica of an earlier version that has never promised anything accepts even a pre-vote.
+    if (epoch === PRE_VOTE_EPOCH) return this.#onPreVote(from, undefined);
+    if (this.#ballot?.epoch !== epoch) return;
+    this.#ballot.promises.set(from, summary);
+    this.finishEarly();
+  }
+  onRefused(from: number, { epoch, promised, primary }: Message & { type: "refused" }): void {
+    const replica = this.#replica;
+    const { log, isPrimary, replicaSet, catchUp } = replica;
+    const named = primary === undefined ? undefined : replicaSet.replicas[primary];
+    // The sender may not have heard of a resignation yet.
+    const peer = named !== undefined && this.#hasResigned(named) ? undefined : named;
+    if (epoch === PRE_VOTE_EPOCH) return this.#onPreVote(from, peer);
+    catchUp.onRefused(from, epoch);
+    if (this.#ballot?.epoch === epoch) {
+      this.#ballot.refusals.set(from, { promised, primary: peer });
+      return this.finishEarly();
+    }
+    // A follower promised a higher epoch to a candidate that didn't become its primary.
+    if (!isPrimary || log.epoch.isDegraded || promised <= log.epoch.epoch) return;
+    replica.promise(promised);
+    this.start();
+  }
+  #onPreVote(from: number, primary: number | undefined): void {
+    const { node, known, isPrimary, log } = this.#replica;
+    const needsPrimary = isPrimary ? log.epoch.isDegraded : known.live === undefined;
+    const hasPrimary = primary !== undefined && primary !== node.self;
+    if (!this.#preVote.answered(from, hasPrimary) || !needsPrimary) return;
+    if (!hasPrimary) return this.start();
+    this.#postpone();
+    this.#usePrimary(primary, from);
+  }
+  /** There is a primary. If this node alone can't reach it, `relay` forwards its requests. */
+  #usePrimary(primary: number, relay: number): void {
+    const { known, coordinator } = this.#replica;
+    this.#handOver();
+    known.peer = primary;
+    known.relay = relay;
+    coordinator.resend();
+  }
+  /** Delays the next attempt by a random time, so that candidates don't keep colliding. */
+  #postpone(): void {
+    const { now, random } = this.#replica.node;
+    this.#notBefore = Math.max(this.#notBefore, now + 5 + random.below(30));
+  }
+
+  /**
+   * Ends the election if every live peer has answered. A majority doesn't wait for a sick one that can't be leading.
+   */
+  finishEarly(): void {
+    const ballot = this.#ballot;
+    if (ballot === undefined) return;
+    const { node, peers, majority } = this.#replica;
+    const voters = [...ballot.promises.values()].filter(({ canVote }) => canVote).length;
+    const isRenewal = ballot.promises.get(node.self)!.acknowledged !== undefined && !this.#replica.isUnfit;
+    const isSkipped = (peer: number) =>
+      node.isDown(peer) ||
+      (voters >= majority && (isRenewal ? node.health.isOnProbation(peer) : this.#hasResigned(peer)));
+    if (peers.every((peer) => hasAnswered(ballot, peer) || isSkipped(peer))) this.#finish(ballot);
+  }
+
+  #finish({ epoch, promises, refusals }: Ballot): void {
+    const replica = this.#replica;
+    const { node, log, peers, replicaSet } = replica;
+    this.#ballot = undefined;
+    this.#postpone();
+    for (const [peer, { promised, primary }] of refusals) {
+      replica.promise(promised);
+      if (primary !== undefined && primary !== node.self) return this.#usePrimary(primary, peer);
+    }
+    const own = this.summary();
+    // Entries of other datacenters keep arriving during a handover, and would make a sick primary's log the longest.
+    // The successor pulls them again.
+    const isLeaving = own.acknowledged !== undefined && node.health.isSick;
+    promises.set(node.self, isLeaving ? { ...own, end: Math.min(own.end, promises.get(node.self)!.end) } : own);
+    const voters = [...promises.values()].filter(({ canVote }) => canVote).length;
+    const isFull = voters >= replica.majority || promises.size === replicaSet.replicas.length;
+    const missing = isFull ? [] : peers.filter((peer) => !promises.has(peer) && !node.isDown(peer));
+    if (missing.some((peer) => !refusals.has(peer))) this.#waitLonger();
+    if (missing.length > 0 || log.promised !== epoch || node.isDatastoreDown) return;
+    const { replicas } = replicaSet;
+    const preferredPrimary = replica.isPrimary ? replica.sources.preferredPrimary : replicas[0]!;
+    const byPreference = inOrderOfPreference(preferredPrimary, replica);
+    dropCutOff(promises, replica);
+    const winner = bestLog(promises, byPreference, replica.majority);
+    const isPreferredPrimary = winner === preferredPrimary && replica.isPrimary && replica.sources.isChosenByLoad;
+    if (winner === node.self) return this.#lead(epoch, !isFull, isPreferredPrimary);
+    if (replica.isPrimary) this.#noteHandover(epoch);
+    this.#handOver();
+    this.#notBefore += this.#extraMs;
+    replica.send(winner, { type: "elected", epoch, isDegraded: !isFull, isPreferredPrimary });
+  }
+
+  onElected({ epoch, isDegraded, isPreferredPrimary = false }: Message & { type: "elected" }): void {
+    const { node, log } = this.#replica;
+    const isHandover = this.#handover?.epoch === epoch;
+    this.#handover = undefined;
+    // If its datastore has restarted since its promise, it no longer has the log that it described.
+    const isCandidate = epoch >= log.promised && log.candidateFor === epoch && !node.isDatastoreDown;
+    if (isCandidate) this.#lead(epoch, isDegraded, isPreferredPrimary, isHandover);
+  }
+  /**
+   * Becomes the primary. A partly resynced replica declines if it has no majority, because an unreachable replica may
+   * have all keys.
+   */
+  #lead(epoch: number, isDegraded: boolean, isPreferredPrimary: boolean, isHandover = false): void {
+    const { log, primary, isPrimary } = this.#replica;
+    if (isDegraded && log.isCopying) return;
+    // If another replica elected this one, its own election may still be open, with answers that name an old primary.
+    this.#ballot = undefined;
+    const vacancy = log.epoch.epoch === 0 ? "first" : "vacancy";
+    this.victory = { epoch, kind: isPrimary ? "renewal" : isHandover ? "handover" : vacancy };
+    primary.begin(epoch, isDegraded, isPreferredPrimary);
+  }
+}
+
+function hasAnswered({ promises, refusals }: Ballot, peer: number): boolean {
+  return promises.has(peer) || refusals.has(peer);
+}

@@ -1,0 +1,60 @@
+/**
+ * Connects the datastore's answer to the client request that caused it. A Redis server answers asynchronously, so the
+ * primary has to remember which request each command belongs to, and which node is waiting for the reply.
+ */
+import type { EffectList } from "../../../effects/effect_list.ts";
+import type { Reply } from "../../../pipeline/reply.ts";
+import { DatastoreCall } from "../base/datastore_link.ts";
+import type { KeySampler, RunningSample } from "../base/log_node.ts";
+import type { LogRequest } from "../../messages/messages.ts";
+import { BatchedRequest } from "../../messages/batched_request.ts";
+
+/** The part of `Primary` that receives the result of an execution. */
+interface ExecutionOwner {
+  executed(from: number, request: LogRequest, reply: Reply | undefined, effects: EffectList, isLate: boolean): void;
+  failed(from: number, request: LogRequest): void;
+  release(call: Execution): void;
+}
+
+/** A client's command that the primary has sent to its datastore. Instances are pooled. */
+export class Execution extends DatastoreCall {
+  readonly #primary: ExecutionOwner;
+  readonly #batched = new BatchedRequest();
+  #from = 0;
+  #request: LogRequest = this.#batched;
+  /** True once the datastore is finished with this call. */
+  isAnswered = false;
+  /** True if the datastore answers asynchronously, so the call has to outlive the borrowed request. */
+  #isKept = false;
+  #sample: RunningSample | undefined;
+
+  constructor(primary: ExecutionOwner) {
+    super();
+    this.#primary = primary;
+  }
+  begin(from: number, request: LogRequest, sampler: KeySampler | undefined): void {
+    this.#sample = sampler !== undefined && --sampler.gaps.countdown === 0 ? sampler.begin(request.command) : undefined;
+    this.#from = from;
+    this.#request = request;
+    this.isAnswered = this.isLate = this.#isKept = false;
+  }
+  keepRequest(): void {
+    this.#isKept = true;
+    if (this.#sample !== undefined) this.#sample.isRunning = false;
+    if (this.#request instanceof BatchedRequest) this.#request = this.#batched.describe(this.#request);
+  }
+  override executed(reply: Reply | undefined, effects: EffectList): void {
+    this.#sample?.executed(effects);
+    this.#primary.executed(this.#from, this.#request, reply, effects, this.isLate);
+    this.#end();
+  }
+  failed(): void {
+    this.#primary.failed(this.#from, this.#request);
+    // The datastore may still answer a call that has timed out, so such a call can't be reused yet.
+    if (!this.isLate) this.#end();
+  }
+  #end(): void {
+    this.isAnswered = true;
+    if (this.#isKept) this.#primary.release(this);
+  }
+}

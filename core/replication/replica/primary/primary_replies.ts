@@ -1,0 +1,159 @@
+/**
+ * A primary's pending replies, grouped by coordinator. Replies at `dc_one` wait for the end of the tick, so that an
+ * entry is sent to the followers before its client receives the reply. Replies at the quorum levels wait for a
+ * majority.
+ */
+import { assert } from "../../../lib/assert.ts";
+import { Consistency } from "../../../pipeline/consistency.ts";
+import type { Reply } from "../../../pipeline/reply.ts";
+import type { Followers } from "./followers.ts";
+import type { SharedReplica } from "../base/shared.ts";
+import type { EntryId } from "../../../effects/effect.ts";
+import type { LogRequest, Outcome } from "../../messages/messages.ts";
+import { TickReplies } from "./tick_replies.ts";
+import { WaitingReplies } from "./waiting_replies.ts";
+
+export interface ReplyingReplica extends SharedReplica {
+  readonly datacenters: { readonly streams: { haveAll(version: readonly EntryId[]): boolean } };
+}
+
+const RETRY: Outcome = { type: "retry" };
+
+export class PrimaryReplies {
+  /** The primary has acknowledged nothing beyond this position at a quorum level. */
+  acknowledged = 0;
+  /** True if replies at `dc_one` are queued. */
+  hasAtOnce = false;
+  readonly #replica: ReplyingReplica;
+  readonly #followers: Followers;
+  /** Replies at `dc_one`. */
+  readonly #atOnce = new Map<number, TickReplies>();
+  readonly #pending = new Map<number, WaitingReplies>();
+  /** Replies at `dc_each_safe_quorum` wait for a majority in every datacenter. */
+  readonly #everywhere = new Map<number, WaitingReplies>();
+
+  constructor(replica: ReplyingReplica, followers: Followers) {
+    this.#replica = replica;
+    this.#followers = followers;
+  }
+
+  /**
+   * Queues a reply, which is borrowed. `position` is the end of the log after the request was executed. `isLogged` is
+   * true if the entry at that position belongs to the request.
+   */
+  add(
+    level: Consistency,
+    from: number,
+    request: LogRequest,
+    position: number,
+    reply: Reply,
+    isLogged: boolean,
+  ): void {
+    const { log, replicaSet } = this.#replica;
+    this.#replica.scheduleFlush();
+    if (level === Consistency.One) {
+      this.hasAtOnce = true;
+      let replies = this.#atOnce.get(from);
+      if (replies === undefined) this.#atOnce.set(from, replies = new TickReplies());
+      return replies.add(request, reply, isLogged ? position : undefined);
+    }
+    // Reads also wait for a round of acknowledgements, because a deposed primary would return stale values.
+    this.#followers.requestRoundFor(from);
+    const round = this.#replica.round + 1;
+    if (level === Consistency.EachSafeQuorum && replicaSet.remote.length > 0) {
+      repliesTo(from, this.#everywhere).push(request, position, round, reply, isLogged, log.version.ids);
+    } else repliesTo(from, this.#pending).push(request, position, round, reply, isLogged);
+  }
+
+  /** The number of replies that wait for a majority in this datacenter. */
+  get waitingCount(): number {
+    let count = 0;
+    for (const waiting of this.#pending.values()) count += waiting.count;
+    return count;
+  }
+  /** Bytes of the replies that wait for their majority, or for the end of the tick. */
+  bytesTo(node: number): number {
+    return (this.#atOnce.get(node)?.byteCount ?? 0) + (this.#pending.get(node)?.byteCount ?? 0) +
+      (this.#everywhere.get(node)?.byteCount ?? 0);
+  }
+  /** The coordinators that have pending replies. */
+  get waitingNodes(): readonly number[] {
+    return [...this.#atOnce, ...this.#pending, ...this.#everywhere]
+      .filter(([, { byteCount }]) => byteCount > 0).map(([node]) => node);
+  }
+
+  /** Sends the replies that have a majority. */
+  sendReady(): void {
+    const { self } = this.#replica.node;
+    for (const [from, waiting] of this.#pending) {
+      // A follower that is the coordinator adds its own vote when the reply arrives.
+      this.#sendReady(from, waiting, this.#followers.canVote(from) ? from : self);
+    }
+    for (const [from, waiting] of this.#everywhere) this.#sendReady(from, waiting, self);
+  }
+  #sendReady(from: number, waiting: WaitingReplies, voter: number): void {
+    const count = this.#countReady(waiting, voter);
+    if (count === 0) return;
+    const position = waiting.positionAt(count - 1);
+    assert(position <= this.#replica.log.end, "a write is logged before it is acknowledged");
+    const hasMajority = this.#followers.hasMajority(position, waiting.roundAt(count - 1));
+    this.acknowledged = Math.max(this.acknowledged, position);
+    this.#send(from, waiting, count, hasMajority ? undefined : position);
+  }
+  /** Counts the replies at the head of the queue that have reached their quorum. Usually all or none have. */
+  #countReady(waiting: WaitingReplies, voter: number): number {
+    const isReady = (offset: number) => {
+      const round = waiting.roundAt(offset);
+      // The entries of a later round weren't sent yet.
+      if (round > this.#replica.round || !this.#followers.hasMajority(waiting.positionAt(offset), round, voter)) {
+        return false;
+      }
+      const everywhere = waiting.everywhereAt(offset);
+      return everywhere === undefined || this.#replica.datacenters.streams.haveAll(everywhere);
+    };
+    if (waiting.count === 0 || isReady(waiting.count - 1)) return waiting.count;
+    let count = 0;
+    while (isReady(count)) count++;
+    return count;
+  }
+  /** Sends the replies at `dc_one`. */
+  sendAtOnce(): void {
+    const { coordinator, log: { epoch: { epoch } } } = this.#replica;
+    this.hasAtOnce = false;
+    for (const [from, replies] of this.#atOnce) replies.send(from, coordinator, epoch);
+  }
+  /**
+   * Sends the first `count` replies. If `vote` is set, the coordinator must add its own vote for the log up to that
+   * position.
+   */
+  #send(from: number, waiting: WaitingReplies, count: number, vote: number | undefined): void {
+    const { coordinator, log: { epoch: { epoch } } } = this.#replica;
+    const missingVote = vote === undefined ? undefined : { epoch, position: vote };
+    while (count > 0) {
+      const { other } = waiting;
+      const ready = waiting.first(count);
+      const entry = ready.entry === undefined ? undefined : { epoch, position: ready.entry };
+      const { replies } = ready;
+      if (other === undefined) {
+        coordinator.answerBatched(from, { type: "replies", origin: waiting.origin, entry, missingVote, replies });
+      } else {
+        const reply = replies.bytes.slice(replies.start, replies.end);
+        coordinator.answer(from, other.id, other.attempt, { type: "done", reply, entry, missingVote });
+      }
+      waiting.remove(ready.count);
+      count -= ready.count;
+    }
+  }
+  /** Discards all pending replies, and tells the coordinators to retry the requests. */
+  retryAll(): void {
+    for (const [from, waiting] of [...this.#atOnce, ...this.#pending, ...this.#everywhere]) {
+      for (const { id, attempt } of waiting.takeAll()) this.#replica.coordinator.answer(from, id, attempt, RETRY);
+    }
+  }
+}
+
+function repliesTo(node: number, all: Map<number, WaitingReplies>): WaitingReplies {
+  let waiting = all.get(node);
+  if (waiting === undefined) all.set(node, waiting = new WaitingReplies());
+  return waiting;
+}

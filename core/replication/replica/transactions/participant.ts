@@ -1,0 +1,585 @@
+/**
+ * A primary's side of the two-phase commit for cross-shard transactions (docs/internals/transactions.md). It locks
+ * keys, queues the requests that need them, and turns each step into a command for the datastore. A *part* is a
+ * transaction's state in this range. Once prepared or committed, it has a replicated *record* in the datastore.
+ *
+ * Invariants:
+ *
+ * - A part's state changes only when the datastore has answered all earlier commands, or on the answer to its step.
+ * - A key is locked from before the transaction reads it until its commands have run, even across a failover.
+ * - A key that the transaction has read doesn't expire before its commands have run (expiry_times.ts).
+ * - A timeout releases only locks that have no record. The transaction then can't commit, and is retried.
+ */
+import { assert } from "../../../lib/assert.ts";
+import {
+  type ClientCommand,
+  CommandKind,
+  type Effect,
+  type KeyName,
+  NO_CLIENT,
+  type Step,
+  StepKind,
+} from "../../../effects/effect.ts";
+import { EffectList } from "../../../effects/effect_list.ts";
+import { extraMsOf, LOCKS_DATABASE, recordsOf } from "../../../effects/locks.ts";
+import { Consistency } from "../../../pipeline/consistency.ts";
+import { Reply, ReplyKind } from "../../../pipeline/reply.ts";
+import { nameOf, textOf } from "../../log/entry_log.ts";
+import { TIMESTAMPS_PER_MS, wallTimeOf } from "../../log/hybrid_clock.ts";
+import type { LockHost } from "../base/log_node.ts";
+import type { LogRequest, Outcome } from "../../messages/messages.ts";
+import { Reading } from "../base/local_reads.ts";
+import type { SharedReplica } from "../base/shared.ts";
+import { BatchedRequest, keepRequest } from "../../messages/batched_request.ts";
+import { ALL, KeyLocks, type Names, type Waiter } from "./key_locks.ts";
+import { Part, type PartState, readRecord } from "./part.ts";
+import { FinishReplies } from "./finish_replies.ts";
+import { recover, type RunStep } from "./recovery.ts";
+import { writeOfStep } from "./step_writes.ts";
+import { Answer, BLIND, replyOf } from "./steps.ts";
+import { isFlush } from "../../log/merge.ts";
+
+/** What a participant needs of its `Primary`. */
+export interface StepRunner {
+  /** Resumes a request that was waiting for locks. */
+  admitted(from: number, request: LogRequest): void;
+  /** Executes the result of `Participant.commandFor` in the datastore. */
+  run(from: number, request: LogRequest): void;
+  /**
+   * Replies without involving the datastore. With `isLogged`, the reply is logged, so that no entry of a former primary
+   * can contradict it.
+   */
+  reply(from: number, request: LogRequest, reply: Uint8Array, isLogged: boolean): void;
+  /** Replies with a position of the log, and logs nothing. */
+  replyAt(from: number, request: LogRequest, position: number, reply: Uint8Array): void;
+  failed(from: number, request: LogRequest, outcome?: Outcome): void;
+  /** Tells the coordinator that the request is waiting for a lock. */
+  queued(from: number, request: LogRequest): void;
+  /** Called when keys have been unlocked. Undefined means all keys. */
+  released(names: ReadonlySet<string> | undefined): void;
+}
+
+interface WaitingRequest extends Waiter {
+  readonly request: LogRequest;
+  /** True once the coordinator has been told that the request is waiting. */
+  isReported?: boolean;
+}
+
+/** A coordinator may take this long for its next step, in units of `primaryTimeout`. */
+const STEP_TIMEOUTS = 2;
+/**
+ * The time allowed for the next step while the coordinator counts as down. It may still be running, if only its
+ * datastore has failed.
+ */
+const DOWN_TIMEOUTS = 0.1;
+/**
+ * Requests for a key that has been locked for this many `primaryTimeout`s fail, so that the requests queued after them
+ * can run.
+ */
+const STUCK_TIMEOUTS = 4;
+/** Interval between attempts to recover an abandoned transaction, in units of `primaryTimeout`. */
+const RECOVERY_TIMEOUTS = 0.25;
+/** How long keys stay reserved for a woken client, which may never come back, in units of `primaryTimeout`. */
+const RESERVED_TIMEOUTS = 0.05;
+const REFUSED: Outcome = { type: "refused" };
+const UNKNOWN: Outcome = { type: "unknown" };
+const LOCKED: Outcome = { type: "locked" };
+
+export class Participant {
+  /** False if no request has to wait. */
+  isActive = false;
+  readonly #replica: SharedReplica;
+  readonly #primary: StepRunner;
+  /**
+   * A new primary must read the records before it serves. `unread` means that the read hasn't started, or has failed.
+   */
+  #phase: "unread" | "loading" | "serving" = "unread";
+  readonly #parts = new Map<string, Part>();
+  #locks = new KeyLocks<Part, WaitingRequest>();
+  #finished = new FinishReplies();
+  /** True if waiting requests may have become runnable. */
+  #isDue = false;
+  readonly #effects = new EffectList();
+
+  constructor(replica: SharedReplica, primary: StepRunner) {
+    this.#replica = replica;
+    this.#primary = primary;
+  }
+
+  get #host(): LockHost {
+    return this.#replica.node.locks!;
+  }
+  get #records(): KeyName {
+    return recordsOf(this.#replica.replicaSet.id);
+  }
+  get #wall(): number {
+    return wallTimeOf(this.#replica.node.timestamps.wall * TIMESTAMPS_PER_MS);
+  }
+  get count(): number {
+    return this.#parts.size;
+  }
+  /** The parts that still hold locks although they should have ended. */
+  get oldParts(): Part[] {
+    return [...this.#parts.values()].filter((part) => part.names.size > 0 && this.#isOlder(part, STEP_TIMEOUTS));
+  }
+  /** True if no transaction depends on this log. */
+  get isIdle(): boolean {
+    return this.#phase === "serving" && this.#parts.size === 0;
+  }
+
+  /**
+   * Called when the replica has won an election. Unless it was already the primary, it serves nothing until it has
+   * loaded the records.
+   */
+  begin(): void {
+    const { node, datastore, log } = this.#replica;
+    if (node.locks?.canLock(node.self) !== true) this.#phase = "serving";
+    if (this.#phase === "serving") return;
+    const { epoch } = log.epoch;
+    this.#phase = "loading";
+    this.isActive = true;
+    const load = (reply?: Uint8Array) => {
+      if (!this.#replica.isPrimary || log.epoch.epoch !== epoch) return;
+      const records = reply && this.#host.codec.readRecords(reply);
+      this.#phase = records === undefined ? "unread" : "serving";
+      for (const [transaction, bytes] of records ?? []) {
+        const record = readRecord(bytes);
+        this.#lock(this.#add(transaction, record), record.type === "prepared" ? record.names : []);
+      }
+      this.#changed();
+    };
+    const query = this.#host.codec.recordsQuery(this.#records);
+    datastore.inOrder(() => datastore.read(query, new Reading({ replied: load, failed: () => load() })), () => load());
+  }
+  /** Called when the replica steps down. */
+  end(): void {
+    const waiting = this.#locks.takeWaiting();
+    this.#phase = "unread";
+    this.#parts.clear();
+    this.#locks = new KeyLocks();
+    this.#finished = new FinishReplies();
+    this.isActive = this.#isDue = false;
+    for (const { from, request } of waiting) this.#primary.failed(from, request, REFUSED);
+  }
+
+  // ---- Parts
+  #add(transaction: string, state: PartState): Part {
+    assert(state.type !== "locked" || !this.#parts.has(transaction), "new locks never replace a transaction's part");
+    const part = new Part(transaction, state, this.#replica.node.now);
+    this.#parts.set(transaction, part);
+    this.isActive = true;
+    return part;
+  }
+  #lock(part: Part, names: readonly string[]): void {
+    assert(part.state.type !== "committed" || names.length === 0, "a committed part takes no locks");
+    this.#locks.lock(names, part);
+    for (const name of names) part.names.add(name);
+  }
+  #unlock(part: Part): void {
+    const { names } = part;
+    this.#locks.release(names, part);
+    this.#primary.released(names.has(ALL) ? undefined : names);
+    names.clear();
+    this.#changed();
+  }
+  #remove(part: Part): void {
+    assert(this.#parts.get(part.transaction) === part, "a part is removed once");
+    this.#parts.delete(part.transaction);
+    this.#unlock(part);
+    assert(this.#parts.size > 0 || this.#locks.lockCount === 0, "no lock outlives its transaction");
+  }
+  #changed(): void {
+    this.#isDue = this.#locks.waiting.length > 0;
+    this.#updateActive();
+    this.#replica.scheduleFlush();
+  }
+  #updateActive(): void {
+    const { waiting, reserved } = this.#locks;
+    this.isActive = waiting.length > 0 || reserved.size > 0 || !this.isIdle;
+  }
+  #unreserve(transactions: Iterable<string>): void {
+    for (const transaction of transactions) if (this.#locks.reserved.delete(transaction)) this.#changed();
+  }
+
+  // ---- Requests that wait
+  /**
+   * Returns true if the request, which is borrowed, was queued or has failed. Otherwise it may run, and has any locks
+   * that it asked for.
+   */
+  holds(from: number, request: LogRequest): boolean {
+    const takesLocks = this.#takesLocks(request.command);
+    const { step } = request.command;
+    if (step !== undefined && this.#joinsRead(from, request)) return true;
+    if (this.#phase === "serving" && step?.kind === StepKind.TryLock) this.#tryLock(from, step);
+    // Steps that acquire no new locks never wait.
+    if (this.#phase === "serving" && !takesLocks && step !== undefined && step.kind !== StepKind.Wake) return false;
+    return this.#holds({
+      from,
+      client: request.command.client,
+      request,
+      takesLocks,
+      transaction: step?.transaction,
+      names: this.#namesOf(request.command),
+    });
+  }
+  /** A retry of a slow read gets the reply of that read, because the keys have been locked since it began. */
+  #joinsRead(from: number, request: LogRequest): boolean {
+    const part = this.#parts.get(request.command.step!.transaction);
+    if (part?.reader === undefined || textOf(part.reader.request.id) !== textOf(request.id)) return false;
+    if (request.attempt > part.reader.request.attempt) part.reader = { from, request };
+    return true;
+  }
+  #holds(waiter: WaitingRequest): boolean {
+    const { from, request, names, takesLocks, transaction } = waiter;
+    if (this.#phase !== "serving" || this.#locks.mustWait(waiter)) {
+      if (this.#isStuck(names)) this.#primary.failed(from, request, LOCKED);
+      else this.#locks.add({ ...waiter, request: keepRequest(request) });
+      if (takesLocks) this.#unreserve(this.#locks.reserved.keys());
+      return true;
+    }
+    if (takesLocks) {
+      this.#lock(this.#add(transaction!, { type: "locked", from, ticket: undefined }), names!);
+      this.#unreserve([transaction!]);
+    }
+    return false;
+  }
+  #tryLock(from: number, { transaction, ticket, keys }: Step): void {
+    const part = this.#parts.get(transaction);
+    if (part !== undefined) part.since = this.#replica.node.now;
+    const names = namesOf(keys);
+    const isOpen = part === undefined ? ticket === undefined : part.state.type === "locked";
+    if (!isOpen || this.#locks.findHolder(names, part) !== undefined) return;
+    this.#lock(part ?? this.#add(transaction, { type: "locked", from, ticket: undefined }), names);
+  }
+  #takesLocks({ step }: ClientCommand): boolean {
+    return step !== undefined && step.kind !== StepKind.TryLock && step.keys.length > 0 &&
+      !this.#parts.has(step.transaction);
+  }
+  #namesOf(command: ClientCommand): Names {
+    const { kind, step, awaited, watched } = command;
+    if (kind === CommandKind.Cancel || kind === CommandKind.CountCopies) return [];
+    if (kind === CommandKind.Watch || step?.kind === StepKind.Wake) return namesOf(awaited);
+    const keys = step?.keys ?? this.#host.codec.keysOf(command);
+    return keys && namesOf(step === undefined && watched !== undefined ? [...keys, ...watched.keys] : keys);
+  }
+  #isStuck(names: Names): boolean {
+    const holder = this.#locks.findHolder(names);
+    return holder !== undefined && this.#isOlder(holder, STUCK_TIMEOUTS);
+  }
+  #isOlder({ since }: Pick<Part, "since">, timeouts: number): boolean {
+    const { now, timings } = this.#replica.node;
+    return now - since > timeouts * timings.primaryTimeout;
+  }
+  /** True if a key of the command is locked. */
+  locks(command: ClientCommand): boolean {
+    return this.#parts.size > 0 && this.#locks.findHolder(this.#namesOf(command)) !== undefined;
+  }
+
+  /** To be called at the end of each tick: runs the requests whose keys are free. */
+  flush(): void {
+    if (!this.#isDue) return;
+    this.#isDue = false;
+    for (const waiter of this.#locks.takeWaiting()) {
+      const { from, request } = waiter;
+      if (!this.#replica.isPrimary) this.#primary.failed(from, request, REFUSED);
+      else if (!(request.command.step === undefined ? this.#holds(waiter) : this.holds(from, request))) {
+        this.#primary.admitted(from, request);
+      }
+    }
+    this.#updateActive();
+  }
+  /** The nodes whose requests wait for keys. */
+  get waitingNodes(): readonly number[] {
+    return this.#phase === "serving" ? this.#locks.waiting.map(({ from }) => from) : [];
+  }
+  /**
+   * Drops the waiting requests and unrecorded locks of a peer that is down or has reconnected. After a reconnection,
+   * the peer resends its requests.
+   */
+  lost(peer: number): void {
+    if (!this.isActive) return;
+    const waiting = this.#locks.takeWaiting();
+    for (const waiter of waiting) if (waiter.from !== peer) this.#locks.add(waiter);
+    this.#changed();
+    for (const { from, request } of waiting) if (from === peer) this.#primary.failed(from, request, REFUSED);
+    this.#dropLocked(({ state }) => state.type === "locked" && state.from === peer);
+  }
+  #dropLocked(isDropped: (part: Part) => boolean): void {
+    const find = () => [...this.#parts.values()].filter((part) => part.state.type === "locked" && isDropped(part));
+    if (find().length > 0) this.#replica.datastore.whenAnswered(() => find().forEach((part) => this.#remove(part)));
+  }
+
+  /** Restarts the timeouts of the unrecorded locks, because a pause may have delayed their next steps. */
+  prolong(): void {
+    for (const part of this.#parts.values()) {
+      if (part.state.type === "locked" && !this.#replica.node.isDown(part.state.from)) {
+        part.since = this.#replica.node.now;
+      }
+    }
+  }
+
+  /** Called every heartbeat interval. */
+  tick(): void {
+    if (!this.isActive) return;
+    if (this.#phase === "unread") this.begin();
+    // The paused peer may be a coordinator, or a primary that one waits for.
+    const { node } = this.#replica;
+    if (node.peers.some((peer) => node.isPaused(peer))) this.prolong();
+    for (const part of this.#parts.values()) {
+      // The next step, or a renewal, may be queued behind a large message.
+      if (part.state.type === "locked" && node.transfers.has(part.state.from)) part.since = node.now;
+    }
+    this.#dropLocked((part) => this.#isOlder(part, STEP_TIMEOUTS));
+    for (const part of [...this.#parts.values()]) if (this.#isAbandoned(part)) this.#recover(part);
+    if (this.#phase === "serving") this.#reportWaiting();
+    const { reserved } = this.#locks;
+    for (const [transaction, keys] of reserved) {
+      if (this.#isOlder(keys, RESERVED_TIMEOUTS)) reserved.delete(transaction);
+    }
+    this.#changed();
+  }
+  /**
+   * Tells coordinators which unbatched requests are waiting for locks. After a retry, a coordinator sends nothing else
+   * until it hears about that request.
+   */
+  #reportWaiting(): void {
+    for (const waiter of this.#locks.waiting) {
+      const { from, request, client = NO_CLIENT, isReported } = waiter;
+      if (isReported || client === NO_CLIENT || request instanceof BatchedRequest) continue;
+      waiter.isReported = true;
+      this.#primary.queued(from, request);
+    }
+  }
+  #isAbandoned(part: Part): boolean {
+    const { node } = this.#replica;
+    const { state } = part;
+    const isCoordinatorDown = state.type === "prepared" && state.coordinator !== undefined &&
+      node.peers.some((peer) => node.isDown(peer) && this.#host.nameOf(peer) === state.coordinator);
+    return this.#isOlder(part, isCoordinatorDown ? DOWN_TIMEOUTS : STEP_TIMEOUTS);
+  }
+  #recover(part: Part): void {
+    const { node, replicaSet } = this.#replica;
+    const { state, transaction, askedAt } = part;
+    if (state.type === "locked" || node.now - askedAt < RECOVERY_TIMEOUTS * node.timings.primaryTimeout) return;
+    const { codec, logOf, submit } = this.#host;
+    const runAt = (log: number): RunStep => (command, level) =>
+      new Promise((replied) => submit(log, command, level, { replied, failed: () => replied(undefined) }));
+    part.askedAt = Infinity;
+    recover(transaction, state, {
+      codec,
+      own: runAt(replicaSet.id),
+      rangeOf: (token) => runAt(logOf(token)),
+      isError: (reply) => node.protocol.isError(reply, 0, reply.length),
+    }).then(() => part.askedAt = node.now);
+  }
+
+  // ---- Steps
+  /** Handles a step. The datastore must have answered all earlier commands, and the request must not be in the log. */
+  step(from: number, request: LogRequest): void {
+    const { kind, transaction } = request.command.step!;
+    assert(this.#phase === "serving", "no step runs before the primary has the records");
+    const part = this.#parts.get(transaction);
+    const state = part?.state.type;
+    // A renewal may have waited for the datastore, and the coordinator sends no other meanwhile.
+    if (kind === StepKind.TryLock && part !== undefined) part.since = this.#replica.node.now;
+    const reply = (answer: Answer, isLogged = false) => this.#primary.reply(from, request, replyOf(answer), isLogged);
+    if (kind === StepKind.Finish) {
+      if (state === "prepared") return this.#primary.run(from, request);
+      return this.#primary.reply(from, request, this.#finished.get(transaction) ?? replyOf(Answer.Absent), false);
+    }
+    if (kind === StepKind.Abort || kind === StepKind.Ask) {
+      if (state === "locked") this.#remove(part!);
+      if (state === undefined || state === "locked") return reply(Answer.Absent, kind === StepKind.Ask);
+      if (kind === StepKind.Abort) return this.#primary.run(from, request);
+      return reply(state === "prepared" ? Answer.Prepared : Answer.Committed, true);
+    }
+    if (kind === StepKind.Commit && request.isRetry && state !== "locked" && this.#mayHaveCommitted(part, request)) {
+      return this.#primary.failed(from, request, UNKNOWN);
+    }
+    const refusal = this.#confirmLocks(part, request.command);
+    if (refusal === undefined && this.#readsTimes(part!, from, request)) return;
+    if (request.command.kind === CommandKind.Lock) return this.#replyToLock(from, request, refusal);
+    if (refusal !== undefined) return reply(refusal);
+    const hasCommands = request.command.end > request.command.start;
+    if (hasCommands && part!.timesError === undefined) return this.#primary.run(from, request);
+    this.#remove(part!);
+    if (hasCommands) return this.#primary.reply(from, request, part!.timesError!, false);
+    // The transaction writes nothing in this range. It only needs confirmation that the keys which it has read here
+    // have neither changed nor expired.
+    reply(part!.isSmall && part!.times.first <= this.#wall ? Answer.Absent : Answer.Done);
+  }
+  /**
+   * True if the first attempt of a `Commit` may take effect although it isn't in the log, so that the coordinator must
+   * not restart the transaction. A server outlives its node's log, and a former primary's `dc_one` entries are merged.
+   */
+  #mayHaveCommitted(part: Part | undefined, { level }: LogRequest): boolean {
+    return part !== undefined || level === Consistency.One || this.#replica.datastore.deletesExpired;
+  }
+  /**
+   * Reads any expiry times that the step still needs. Returns true if it had to: the step is then handled again once
+   * they have arrived.
+   */
+  #readsTimes(part: Part, from: number, request: LogRequest): boolean {
+    if (part.transaction.startsWith(BLIND)) return false;
+    const { command, command: { step, watched, deadline } } = request;
+    const { codec } = this.#host;
+    part.isWatching ||= deadline !== undefined;
+    const named = step!.kind === StepKind.Commit ? [] : codec.namedKeysOf(command, !part.needsAllKeys);
+    const locked = step!.kind !== StepKind.Commit && part.isSmall ? step!.keys : [];
+    const keys = part.times.findUnread(named.concat(locked, deadline === undefined ? [] : watched!.keys));
+    if (keys.length === 0) return false;
+    const failed = () => this.#primary.failed(from, request, REFUSED);
+    const replied = (reply: Uint8Array) => {
+      if (this.#parts.get(part.transaction) !== part) return failed();
+      // A watched key has expired. The coordinator will release the locks.
+      if (codec.isLate(Reply.of(reply))) {
+        return this.#primary.replyAt(from, request, this.#replica.log.end, replyOf(Answer.Changed));
+      }
+      if (codec.isTemporary(reply)) part.timesError = reply;
+      part.times.add(keys, codec.readExpiryTimes(reply));
+      this.#primary.admitted(from, request);
+    };
+    this.#replica.datastore.read({ ...codec.expiryQuery(keys), deadline }, new Reading({ replied, failed }));
+    return true;
+  }
+  /**
+   * Returns undefined if the transaction has held its locks without interruption, and no watched key has changed.
+   * Otherwise returns the refusal.
+   */
+  #confirmLocks(part: Part | undefined, command: ClientCommand): Answer | undefined {
+    const { ticket, kind, keys } = command.step!;
+    const { log, node } = this.#replica;
+    if (part?.state.type !== "locked") return Answer.Absent;
+    if (kind === StepKind.TryLock && !namesOf(keys).every((name) => part.names.has(name))) return Answer.Absent;
+    const { epoch } = log.epoch;
+    if (ticket !== undefined && (ticket.epoch !== epoch || ticket.position !== part.state.ticket)) return Answer.Absent;
+    if (this.hasWatchedChanged(command)) {
+      this.#remove(part);
+      return Answer.Changed;
+    }
+    part.state = { ...part.state, ticket: part.state.ticket ?? log.end };
+    part.since = node.now;
+    return undefined;
+  }
+  hasWatchedChanged({ watched, awaited }: ClientCommand): boolean {
+    if (watched === undefined) return false;
+    const { log, replicaSet, node: { locks } } = this.#replica;
+    // If none of the keys existed, neither a flush nor the late removal of an expired key changes them.
+    const removes = (effect: Effect) => isFlush(effect) || locks!.codec.isDeletion(effect);
+    const isIgnored = (effect: Effect) => locks!.codec.isUnwatched(effect) || (awaited.length > 0 && removes(effect));
+    return watched.byLog?.some((watch) => locks!.hasChanged(watch, replicaSet.id, isIgnored)) ??
+      log.hasWatchedChanged(watched, locks && isIgnored);
+  }
+  /**
+   * Executes the read of a `Lock` step, and replies. The reply's log position is the ticket, which later steps must
+   * present.
+   */
+  #replyToLock(from: number, request: LogRequest, refusal: Answer | undefined): void {
+    const { datastore, log, node } = this.#replica;
+    const { command } = request;
+    if (refusal !== undefined) return this.#primary.replyAt(from, request, log.end, replyOf(refusal));
+    const part = this.#parts.get(command.step!.transaction)!;
+    const { state } = part;
+    assert(state.type === "locked" && state.ticket !== undefined, "confirmed locks have a ticket");
+    const { epoch } = log.epoch;
+    part.reader = { from, request };
+    const replied = (reply?: Uint8Array) => {
+      if (part.reader !== undefined && textOf(part.reader.request.id) === textOf(request.id)) {
+        ({ from, request } = part.reader);
+        part.reader = undefined;
+      }
+      if (reply === undefined || !this.#replica.isPrimary || log.epoch.epoch !== epoch) {
+        return this.#primary.failed(from, request);
+      }
+      part.since = node.now;
+      const fits = reply.length <= node.sizes.step;
+      this.#primary.replyAt(from, request, state.ticket!, fits ? reply : replyOf(Answer.TooLarge));
+    };
+    if (command.end === command.start) return replied(replyOf(Answer.Done));
+    datastore.read(asRead(command), new Reading({ replied, failed: () => replied() }));
+  }
+
+  /** Returns the command that the datastore executes for a step. */
+  commandFor(command: ClientCommand): ClientCommand {
+    const { kind, transaction } = command.step!;
+    if (command.kind === CommandKind.BlockAgain && transaction !== "") {
+      this.#locks.reserved.set(transaction, { names: namesOf(command.awaited), since: this.#replica.node.now });
+      this.isActive = true;
+    }
+    if (kind === StepKind.Wake) return asRead(command);
+    return writeOfStep(command, this.#parts.get(transaction)!, this.#records, this.#host, this.#wall);
+  }
+
+  /**
+   * True if the datastore didn't execute a `Finish` or `Abort`, because it was late or out of space, but will when the
+   * step is resent.
+   */
+  mustRepeat({ command }: LogRequest, reply: Reply): boolean {
+    const { kind, transaction } = command.step!;
+    if (kind !== StepKind.Finish && kind !== StepKind.Abort) return false;
+    const part = this.#parts.get(transaction);
+    if (this.#host.codec.isLate(reply)) {
+      if (part !== undefined) part.marginMs *= 4;
+      return true;
+    }
+    if (part?.lacksRoom !== false || reply.kind !== ReplyKind.Error) return false;
+    return part.lacksRoom = this.#host.codec.isTemporary(reply.copyBytes());
+  }
+  /** Called when the datastore has executed a step. Returns the reply, or undefined if the request blocks. */
+  executed({ command }: LogRequest, reply: Reply): Reply | undefined {
+    const { kind, transaction } = command.step!;
+    const { codec } = this.#host;
+    if (kind === StepKind.Wake) {
+      return codec.hasElements(reply.copyBytes()) ? reply : void this.#unreserve([transaction]);
+    }
+    const isLate = codec.isLate(reply);
+    // The part is missing if the replica has stepped down meanwhile.
+    const part = this.#parts.get(transaction);
+    if (part !== undefined && !isLate && reply.kind !== ReplyKind.Error) {
+      const extraMs = extraMsOf(
+        part.state.type === "prepared" ? part.state.commands.length : command.end - command.start,
+      );
+      if (extraMs > 0) this.#awaitFollowers(extraMs);
+      if (kind === StepKind.Finish && (part.askedAt > -Infinity || extraMs > 0)) {
+        this.#finished.add(transaction, reply.copyBytes());
+      }
+      this.#advance(part);
+    } else if (part?.state.type === "locked") this.#remove(part);
+    return isLate ? Reply.of(replyOf(Answer.Absent)) : reply;
+  }
+  /** A follower is silent while it applies a large step, which mustn't cost this primary its majority. */
+  #awaitFollowers(ms: number): void {
+    const { node, peers } = this.#replica;
+    for (const peer of peers) node.expectSilence(peer, ms);
+  }
+  #advance(part: Part): void {
+    const { node } = this.#replica;
+    assert(part.next === undefined || part.state.type === "locked", "only a locked part is prepared or committed");
+    if (part.next === undefined && part.extendedMs === 0) return this.#remove(part);
+    part.state = part.next ?? { type: "locked", from: node.self, ticket: undefined };
+    part.since = node.now;
+    if (part.state.type === "committed") this.#unlock(part);
+    // Keys that were due to expire during the transaction were kept alive for its commands (expiry_times.ts). Keep them
+    // locked until they have expired, so that no other request sees them.
+    else if (part.state.type === "locked") node.after(part.extendedMs, () => this.#dropLocked((one) => one === part));
+  }
+  /**
+   * Returns the effects (the commands to log) of a step, with the changes to transaction records marked as `Exact`.
+   * This log's followers apply such effects, but they are neither sent to other datacenters nor merged after a split
+   * brain. The returned list is valid until the next call.
+   */
+  withExactRecords(effects: EffectList): EffectList {
+    const result = this.#effects;
+    result.clear();
+    for (effects.rewind(); effects.next();) if (effects.database !== LOCKS_DATABASE) result.addFrom(effects);
+    for (effects.rewind(); effects.next();) if (effects.database === LOCKS_DATABASE) result.addExactFrom(effects);
+    return result;
+  }
+}
+
+function namesOf(keys: readonly KeyName[]): string[] {
+  return keys.map(({ database, key }) => nameOf(database, key));
+}
+function asRead(command: ClientCommand): ClientCommand {
+  return { ...command, kind: CommandKind.Read, step: undefined, deadline: undefined };
+}

@@ -1,0 +1,46 @@
+/**
+ * Recovery for the two-phase commit: ends cross-shard transactions that their coordinator has abandoned. A prepared
+ * range asks the deciding range for the outcome. The deciding range deletes its record once no other range is prepared.
+ * Any number of nodes may do this concurrently.
+ *
+ * The *deciding* range is the one whose commit makes the whole transaction count as committed. A *record* is the state
+ * that a range stores for the transaction in its datastore (part.ts).
+ */
+import { Consistency } from "../../../pipeline/consistency.ts";
+import { type ClientCommand, StepKind } from "../../../effects/effect.ts";
+import type { LockCodec } from "../../../effects/locks.ts";
+import type { PartRecord } from "./part.ts";
+import { Answer, answerOf, stepCommand } from "./steps.ts";
+
+/** Runs a step at the primary of a range. Returns undefined if there is no reply. */
+export type RunStep = (command: ClientCommand, level: Consistency) => Promise<Uint8Array | undefined>;
+
+export interface RecoveryParts {
+  readonly codec: Pick<LockCodec, "isTemporary">;
+  /** The range that has the record. */
+  readonly own: RunStep;
+  rangeOf(token: number): RunStep;
+  isError(reply: Uint8Array): boolean;
+}
+
+/** Makes one attempt to end a transaction. The record stays if another range doesn't answer. */
+export async function recover(transaction: string, record: PartRecord, parts: RecoveryParts): Promise<void> {
+  const run = (range: RunStep, kind: StepKind) => range(stepCommand({ kind, transaction }), Consistency.Quorum);
+  const ask = async (token: number) => {
+    const reply = await run(parts.rangeOf(token), StepKind.Ask);
+    return reply && answerOf(reply);
+  };
+  if (record.type === "committed") {
+    const answers = await Promise.all(record.others.map(ask));
+    if (answers.every((answer) => answer === Answer.Absent)) await run(parts.own, StepKind.Abort);
+    return;
+  }
+  const decision = await ask(record.decider);
+  if (decision === Answer.Committed) {
+    const reply = await run(parts.own, StepKind.Finish);
+    // After a permanent error, only the record is deleted. As in a Redis transaction, the other commands aren't rolled
+    // back.
+    if (reply === undefined || !parts.isError(reply) || parts.codec.isTemporary(reply)) return;
+  } else if (decision !== Answer.Absent) return;
+  await run(parts.own, StepKind.Abort);
+}
