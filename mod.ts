@@ -34,7 +34,7 @@ export type { Overrides, RunningNode } from "./conf/setup/running_node.ts";
 export { type JoinOptions, startNode } from "./conf/setup/library.ts";
 export type { Reloaded } from "./conf/reload.ts";
 export type { NodeEvent } from "./core/node/events.ts";
-export type { NodeState } from "./core/reports/node_state.ts";
+export type { NodeState } from "./core/contracts/node_state.ts";
 export type { NodeDescription } from "./core/ring/topology.ts";
 
 // Configurations

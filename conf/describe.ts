@@ -1,5 +1,5 @@
 /** A configuration as text: the files that the program writes, and the settings that CONFIG GET returns. */
-import type { Setting } from "../core/reports/node_view.ts";
+import type { Setting } from "../core/frontend/node_view.ts";
 import { docOf, groups, type Option } from "./option.ts";
 import { type Conf, optionRows } from "./schema.ts";
 import { wrap } from "./wrap.ts";

@@ -7,7 +7,7 @@
  * the newer of two copies is always known. merge() is therefore commutative, associative and idempotent: all nodes
  * converge to the same state in whatever order copies arrive.
  */
-import type { NodeState } from "../core/reports/node_state.ts";
+import type { NodeState } from "../core/contracts/node_state.ts";
 
 /** Keys of the application states on the wire. Append only; a node stores and forwards keys that it doesn't know. */
 export const ApplicationState = {

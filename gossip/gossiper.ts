@@ -16,7 +16,7 @@
 import { assert } from "../core/lib/assert.ts";
 import type { Clock } from "../core/system/clock.ts";
 import type { Logger } from "../core/system/logger.ts";
-import type { NodeState } from "../core/reports/node_state.ts";
+import type { NodeState } from "../core/contracts/node_state.ts";
 import type { Random } from "../core/system/random.ts";
 import { apply, type Delta, type Digest, digestOf, reconcile } from "./digest.ts";
 import {

@@ -19,7 +19,7 @@
 import type { Standing } from "../core/contracts/gossip_port.ts";
 import type { Clock } from "../core/system/clock.ts";
 import type { Logger } from "../core/system/logger.ts";
-import { type NodeState, readState } from "../core/reports/node_state.ts";
+import { type NodeState, readState } from "../core/contracts/node_state.ts";
 import { isContact, type NodeDescription } from "../core/ring/topology.ts";
 import { addressOf } from "../core/system/transport.ts";
 import type { Digest } from "./digest.ts";

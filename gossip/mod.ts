@@ -9,7 +9,7 @@ import { BinaryError } from "../core/lib/binary_codec.ts";
 import type { Clock } from "../core/system/clock.ts";
 import type { GossipDescription, GossipPort } from "../core/contracts/gossip_port.ts";
 import type { Logger } from "../core/system/logger.ts";
-import type { NodeState } from "../core/reports/node_state.ts";
+import type { NodeState } from "../core/contracts/node_state.ts";
 import type { Random } from "../core/system/random.ts";
 import { addressOf } from "../core/system/transport.ts";
 import { ApplicationState, valueOf } from "./endpoint_state.ts";

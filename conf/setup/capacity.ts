@@ -1,5 +1,5 @@
 /** Reads the capacity of this node from its machine. */
-import type { Capacity } from "../../core/reports/capacity.ts";
+import type { Capacity } from "../../core/contracts/capacity.ts";
 import type { DataStore } from "../../core/contracts/datastore.ts";
 import { EmbeddedDataStore } from "../../core/storage/embedded/mod.ts";
 import type { DiskSpace } from "../../core/storage/embedded/file/disk_space.ts";

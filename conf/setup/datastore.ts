@@ -6,7 +6,7 @@ import { AUTO } from "../value_types.ts";
 import { readMap } from "../../core/replication/cluster/cluster_map.ts";
 import type { DataStore } from "../../core/contracts/datastore.ts";
 import { CONNECT_TIMEOUT_MS } from "../../core/net/upstream_connection.ts";
-import { REQUEST_HEAD_BYTES } from "../../core/contracts/protocol.ts";
+import { REQUEST_HEAD_BYTES } from "../../core/frontend/protocol.ts";
 import { EmbeddedDataStore, Engine } from "../../core/storage/embedded/mod.ts";
 import type { NodeProtocol } from "../../core/storage/node_protocol.ts";
 import { datastoreLinks, TcpDataStore } from "../../core/storage/tcp_datastore.ts";

@@ -10,7 +10,7 @@ import { DATASTORE_REPLY_BYTES_MAX } from "./datastore.ts";
 import type { NodeOptions, ProtectedPorts } from "../../core/node/options.ts";
 import type { WorkerRole } from "../../core/node/workers.ts";
 import { describeWorkers } from "../../core/ring/worker_tokens.ts";
-import { stateByPath } from "../../core/reports/node_state.ts";
+import { stateByPath } from "../../core/contracts/node_state.ts";
 import type { Topology } from "../../core/ring/topology.ts";
 import denoJson from "../../deno.json" with { type: "json" };
 

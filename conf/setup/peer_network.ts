@@ -13,7 +13,7 @@ import { openTls } from "../../core/net/tls_runtime.ts";
 import { TlsTransport } from "../../core/net/tls_transport.ts";
 import { tlsOfSecrets } from "./secret_network.ts";
 import { DATASTORE_REPLY_BYTES_MAX } from "./datastore.ts";
-import { type Protocol, REQUEST_HEAD_BYTES } from "../../core/contracts/protocol.ts";
+import { type Protocol, REQUEST_HEAD_BYTES } from "../../core/frontend/protocol.ts";
 import type { Transport } from "../../core/system/transport.ts";
 
 export interface PeerNetworkParts {

@@ -10,7 +10,7 @@ import type { NodeEvent } from "../../core/node/events.ts";
 import type { FormerTracer, SeedsProvider } from "./former_names.ts";
 import { Node } from "../../core/node/node.ts";
 import type { WorkerRole } from "../../core/node/workers.ts";
-import type { NodeState } from "../../core/reports/node_state.ts";
+import type { NodeState } from "../../core/contracts/node_state.ts";
 import type { ProcessInfo } from "../../core/system/process_info.ts";
 import type { Random } from "../../core/system/random.ts";
 import type { Tracer } from "../../core/contracts/tracer.ts";

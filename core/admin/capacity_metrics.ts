@@ -1,6 +1,6 @@
 /** The metrics of `/metrics` that show how close a node is to its limits. A figure that it lacks is left out. */
 import { ReplyKind } from "../pipeline/reply.ts";
-import type { DataUsage } from "../reports/capacity.ts";
+import type { DataUsage } from "../contracts/capacity.ts";
 import { within } from "../system/clock.ts";
 import type { AdminNode } from "./admin_node.ts";
 import type { MetricsText } from "./metrics_text.ts";

@@ -8,7 +8,7 @@
 import { formatVersion } from "../contracts/cluster_version.ts";
 import { FailureKind } from "../pipeline/reply.ts";
 import { Access } from "../pipeline/request.ts";
-import type { DataUsage } from "../reports/capacity.ts";
+import type { DataUsage } from "../contracts/capacity.ts";
 import { usageFields } from "../stats/client_usage.ts";
 import { addressOf } from "../system/transport.ts";
 import type { AdminNode } from "./admin_node.ts";

@@ -1,7 +1,7 @@
 /** The other nodes as this one sees them, and the admin commands for them, which affect this node alone. */
 import type { PeersBody } from "../reports/admin_bodies.ts";
 import type { GossipDescription } from "../contracts/gossip_port.ts";
-import type { PeerAction } from "../reports/node_view.ts";
+import type { PeerAction } from "../frontend/node_view.ts";
 import { addressOf } from "../system/transport.ts";
 import type { AdminNode, RingNode } from "./admin_node.ts";
 import { ringOf } from "./cluster.ts";

@@ -1,6 +1,6 @@
 /** The replicas of ordered replication, as operators see them: by node, and by replica set. */
 import type { NodeReplicas } from "../reports/admin_bodies.ts";
-import type { LogReport, ReplicaLag, ReplicaSetReport } from "../reports/node_view.ts";
+import type { LogReport, ReplicaLag, ReplicaSetReport } from "../frontend/node_view.ts";
 
 /**
  * Returns a function that describes the replicas of a node, by its index. Lag is measured against the primary, so it

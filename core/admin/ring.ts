@@ -1,6 +1,6 @@
 /** The data size and the free capacity of the nodes: `/ring` for `dynomite ring plan`, and `/capacity`. */
 import type { CapacityBody, RingBody } from "../reports/admin_bodies.ts";
-import { daysLeft, findLimits } from "../reports/capacity.ts";
+import { daysLeft, findLimits } from "../contracts/capacity.ts";
 import { addressOf } from "../system/transport.ts";
 import type { AdminNode } from "./admin_node.ts";
 import { json } from "./responses.ts";

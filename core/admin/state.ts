@@ -1,5 +1,5 @@
 /** `/state`: operators read and set the node's state. */
-import { type NodeState, stateByPath } from "../reports/node_state.ts";
+import { type NodeState, stateByPath } from "../contracts/node_state.ts";
 import type { AdminNode } from "./admin_node.ts";
 import { badValue, okUnless, text } from "./responses.ts";
 

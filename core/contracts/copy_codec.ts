@@ -2,8 +2,8 @@
  * How keys are listed, and compared and repaired across replicas (core/verify). All requests own their bytes; a read
  * goes to one replica.
  */
-import type { Memory } from "../reports/capacity.ts";
-import type { Query } from "../pipeline/query.ts";
+import type { Memory } from "./capacity.ts";
+import type { Query } from "./query.ts";
 import type { Reply } from "../pipeline/reply.ts";
 import type { Request } from "../pipeline/request.ts";
 

@@ -7,7 +7,7 @@ import type { LogDatastore } from "../effects/replica_datastore.ts";
 import type { Reply } from "../pipeline/reply.ts";
 import type { Command, Request } from "../pipeline/request.ts";
 import type { DatastoreStats, QueueGauges } from "../stats/upstream_stats.ts";
-import type { DataUsage } from "../reports/capacity.ts";
+import type { DataUsage } from "./capacity.ts";
 import type { Histogram } from "../stats/histogram.ts";
 
 /** The kind of a message of `PubSubCodec.datastoreChanges`. */

@@ -2,7 +2,7 @@
  * Gossip as the core sees it: messages that share the links between nodes with requests. gossip/ implements it; a node
  * without `enable_gossip` has none.
  */
-import type { NodeState } from "../reports/node_state.ts";
+import type { NodeState } from "./node_state.ts";
 
 export interface GossipReceiver {
   /**

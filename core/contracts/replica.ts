@@ -1,7 +1,7 @@
 import type { KeyName } from "../effects/effect.ts";
 import type { BlockedRequest } from "../pipeline/blocked_request.ts";
-import type { Kinds } from "../reports/node_state.ts";
-import type { Outage } from "../reports/outage.ts";
+import type { Kinds } from "./node_state.ts";
+import type { Outage } from "./outage.ts";
 import type { Failure, Reply, ReplySink } from "../pipeline/reply.ts";
 import { type ChannelKind, type Request } from "../pipeline/request.ts";
 

@@ -11,11 +11,11 @@
 import { type BlockedRequest, type BlockingCodec, neverBlocked, Unblock } from "../pipeline/blocked_request.ts";
 import { ByteWriter } from "../lib/bytes.ts";
 import type { Clock } from "../system/clock.ts";
-import { After } from "../contracts/protocol.ts";
+import { After } from "../frontend/protocol.ts";
 import type { Replica } from "../contracts/replica.ts";
 import { Failure, FailureKind, Reply, type ReplySink } from "../pipeline/reply.ts";
 import type { Request } from "../pipeline/request.ts";
-import type { Client } from "../pipeline/request_sink.ts";
+import type { Client } from "../frontend/request_sink.ts";
 
 export interface BlockedClientParts {
   readonly codec: BlockingCodec;

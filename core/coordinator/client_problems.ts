@@ -4,8 +4,8 @@
  * primary that has enough votes.
  */
 import { Consistency } from "../pipeline/consistency.ts";
-import { Kinds } from "../reports/node_state.ts";
-import type { ClientProblem } from "../reports/node_view.ts";
+import { Kinds } from "../contracts/node_state.ts";
+import type { ClientProblem } from "../frontend/node_view.ts";
 import { machineOf } from "../ring/worker_tokens.ts";
 import { failureAt } from "./quorum/availability.ts";
 import type { PlanningNode } from "./key_plan.ts";

@@ -2,7 +2,7 @@
  * The cluster as one request sees it: its topology, and a replica for each node. A change of the topology makes a new
  * view. Requests in flight finish with the one that they were planned with.
  */
-import type { Protocol } from "../contracts/protocol.ts";
+import type { Protocol } from "../frontend/protocol.ts";
 import { Failure, FailureKind } from "../pipeline/reply.ts";
 import type { ReplyBudget } from "../pipeline/reply_buffer.ts";
 import type { Replica } from "../contracts/replica.ts";

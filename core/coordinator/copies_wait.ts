@@ -7,9 +7,9 @@ import { ByteWriter, decode, NO_BYTES } from "../lib/bytes.ts";
 import { Consistency } from "../pipeline/consistency.ts";
 import { clientOf, CommandKind, emptyCommand, type EntryId } from "../effects/effect.ts";
 import { Reply } from "../pipeline/reply.ts";
-import type { ReplyQueue } from "../pipeline/reply_queue.ts";
+import type { ReplyQueue } from "../frontend/reply_queue.ts";
 import type { Request } from "../pipeline/request.ts";
-import type { Client } from "../pipeline/request_sink.ts";
+import type { Client } from "../frontend/request_sink.ts";
 import type { LogParts } from "./log_router.ts";
 
 /** The polling interval. */

@@ -6,11 +6,11 @@
  *     a keyspace event                   the same; but where replicas share a log, only the primary runs the command
  *                                        itself, so its event goes to the clients of the whole datacenter
  */
-import type { Protocol } from "../contracts/protocol.ts";
+import type { Protocol } from "../frontend/protocol.ts";
 import type { PubSub } from "../pubsub/pubsub.ts";
 import { SendFlags } from "../contracts/replica.ts";
 import { noSink, Reply } from "../pipeline/reply.ts";
-import type { ReplyQueue } from "../pipeline/reply_queue.ts";
+import type { ReplyQueue } from "../frontend/reply_queue.ts";
 import type { Request } from "../pipeline/request.ts";
 import type { Partitioner } from "../ring/partitioner.ts";
 import type { ClusterView } from "./cluster_view.ts";

@@ -1,8 +1,8 @@
 /** Explains to operators how a read or write of one key would be routed right now. */
 import { Consistency, type Levels } from "../pipeline/consistency.ts";
-import { Kinds } from "../reports/node_state.ts";
-import type { LogReport } from "../reports/node_view.ts";
-import type { Protocol } from "../contracts/protocol.ts";
+import { Kinds } from "../contracts/node_state.ts";
+import type { LogReport } from "../frontend/node_view.ts";
+import type { Protocol } from "../frontend/protocol.ts";
 import type { Failure } from "../pipeline/reply.ts";
 import { failureAt } from "./quorum/availability.ts";
 import { NO_VOTE } from "./quorum/replica_plan.ts";

@@ -2,7 +2,7 @@
 import type { Consistency } from "../pipeline/consistency.ts";
 import type { ClientCommand } from "../effects/effect.ts";
 import type { RequestId } from "../effects/log_entry.ts";
-import type { Protocol } from "../contracts/protocol.ts";
+import type { Protocol } from "../frontend/protocol.ts";
 import type { LogRequestSink } from "../replication/requests/pending_request.ts";
 import type { Failure, ReplySink } from "../pipeline/reply.ts";
 import type { Request } from "../pipeline/request.ts";

@@ -11,10 +11,10 @@
 import { assert } from "../lib/assert.ts";
 import { ByteWriter } from "../lib/bytes.ts";
 import type { Pool } from "../lib/pool.ts";
-import type { Protocol } from "../contracts/protocol.ts";
+import type { Protocol } from "../frontend/protocol.ts";
 import { type Failure, FailureKind, Reply, ReplyKind, type ReplySink } from "../pipeline/reply.ts";
 import { noMemory, type ReplyBudget, ReplyBuffer } from "../pipeline/reply_buffer.ts";
-import { NO_RETRY, type ReplyQueue, type Retries, type RetryingSink } from "../pipeline/reply_queue.ts";
+import { NO_RETRY, type ReplyQueue, type Retries, type RetryingSink } from "../frontend/reply_queue.ts";
 import { Access, KeyCopies, Merge, type Request } from "../pipeline/request.ts";
 import type { Stats } from "../stats/stats.ts";
 import type { Plan } from "./planner.ts";

@@ -7,7 +7,7 @@ import type { Replica } from "../contracts/replica.ts";
 import type { KeyListCodec } from "../contracts/spanning.ts";
 import { type Reply, ReplyKind, type ReplySink } from "../pipeline/reply.ts";
 import type { Request } from "../pipeline/request.ts";
-import { Kinds } from "../reports/node_state.ts";
+import { Kinds } from "../contracts/node_state.ts";
 
 /** Counting takes a list of all keys, which blocks the datastore. With more keys, DBSIZE stays too high instead. */
 const COUNTED_MAX = 100_000;

@@ -3,7 +3,7 @@ import type { PubSub } from "../pubsub/pubsub.ts";
 import { type Replica, SendFlags } from "../contracts/replica.ts";
 import { Reply, ReplyKind } from "../pipeline/reply.ts";
 import type { Request } from "../pipeline/request.ts";
-import type { Client } from "../pipeline/request_sink.ts";
+import type { Client } from "../frontend/request_sink.ts";
 import type { PeerQuery, SpanningCodec } from "../contracts/spanning.ts";
 import { type Clock, within } from "../system/clock.ts";
 import type { ClusterView } from "./cluster_view.ts";

@@ -23,8 +23,8 @@
  * replicas.
  */
 import { Consistency, type Levels } from "../pipeline/consistency.ts";
-import { Kinds } from "../reports/node_state.ts";
-import type { Protocol } from "../contracts/protocol.ts";
+import { Kinds } from "../contracts/node_state.ts";
+import type { Protocol } from "../frontend/protocol.ts";
 import { Failure, FailureKind } from "../pipeline/reply.ts";
 import { type Replica, SendFlags } from "../contracts/replica.ts";
 import { noOwner } from "./quorum/availability.ts";

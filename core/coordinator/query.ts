@@ -1,6 +1,6 @@
 import { ByteWriter } from "../lib/bytes.ts";
-import type { Protocol } from "../contracts/protocol.ts";
-import type { Query, QueryPart } from "../pipeline/query.ts";
+import type { Protocol } from "../frontend/protocol.ts";
+import type { Query, QueryPart } from "../contracts/query.ts";
 import { type Failure, Reply, ReplyKind, type ReplySink } from "../pipeline/reply.ts";
 
 /** Sends the part `index` of a query to a datastore. */

@@ -7,9 +7,9 @@
 import { assert } from "../lib/assert.ts";
 import { ByteWriter } from "../lib/bytes.ts";
 import { noMemory, type ReplyBudget, ReplyBuffer } from "../pipeline/reply_buffer.ts";
-import { Kinds } from "../reports/node_state.ts";
+import { Kinds } from "../contracts/node_state.ts";
 import { Pool } from "../lib/pool.ts";
-import type { Protocol } from "../contracts/protocol.ts";
+import type { Protocol } from "../frontend/protocol.ts";
 import type { Replica } from "../contracts/replica.ts";
 import { Failure, FailureKind, Reply, ReplyKind, type ReplySink } from "../pipeline/reply.ts";
 import { actionOf } from "../replication/requests/replica_failures.ts";

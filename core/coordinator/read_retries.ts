@@ -10,12 +10,12 @@
 import { assert } from "../lib/assert.ts";
 import { copyBytes } from "../lib/bytes.ts";
 import type { Clock } from "../system/clock.ts";
-import { Kinds } from "../reports/node_state.ts";
-import type { Protocol, RequestParser } from "../contracts/protocol.ts";
+import { Kinds } from "../contracts/node_state.ts";
+import type { Protocol, RequestParser } from "../frontend/protocol.ts";
 import type { Replica } from "../contracts/replica.ts";
 import type { Failure, ReplySink } from "../pipeline/reply.ts";
 import { firstUp } from "./quorum/replica_plan.ts";
-import { NO_RETRY, type Retries } from "../pipeline/reply_queue.ts";
+import { NO_RETRY, type Retries } from "../frontend/reply_queue.ts";
 import type { Request } from "../pipeline/request.ts";
 import type { Stats } from "../stats/stats.ts";
 import { HedgedRead, type ReadCopies } from "./hedged_read.ts";

@@ -1,10 +1,10 @@
 /** Makes the requests of a client wait for earlier ones that they could overtake (pending_order.ts). */
 import { Consistency } from "../pipeline/consistency.ts";
 import { hashKey, type PendingOrder } from "../pipeline/pending_order.ts";
-import type { Protocol } from "../contracts/protocol.ts";
-import type { ReplyQueue } from "../pipeline/reply_queue.ts";
+import type { Protocol } from "../frontend/protocol.ts";
+import type { ReplyQueue } from "../frontend/reply_queue.ts";
 import { Access, KeyList, type Request, Routing, Scope, Span } from "../pipeline/request.ts";
-import type { Client } from "../pipeline/request_sink.ts";
+import type { Client } from "../frontend/request_sink.ts";
 import type { ReplicaSet } from "../ring/replica_set.ts";
 import type { Session } from "../pipeline/session.ts";
 import { canDefer } from "./atomic/deferred_pushes.ts";

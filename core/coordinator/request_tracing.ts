@@ -7,14 +7,14 @@
  */
 import type { Logger } from "../system/logger.ts";
 import type { BlockedRequest } from "../pipeline/blocked_request.ts";
-import { Kinds } from "../reports/node_state.ts";
-import type { Protocol } from "../contracts/protocol.ts";
+import { Kinds } from "../contracts/node_state.ts";
+import type { Protocol } from "../frontend/protocol.ts";
 import type { Random } from "../system/random.ts";
 import type { DedicatedLink, Replica } from "../contracts/replica.ts";
 import { type Failure, FailureKind, type Reply, ReplyKind, type ReplySink } from "../pipeline/reply.ts";
 import type { ReplyBudget } from "../pipeline/reply_buffer.ts";
 import { type Request, Routing } from "../pipeline/request.ts";
-import type { Client } from "../pipeline/request_sink.ts";
+import type { Client } from "../frontend/request_sink.ts";
 import type { Hop, HopOutcome, HopTrace, RequestTrace, Tracer } from "../contracts/tracer.ts";
 import { type ClusterView, createClusterView } from "./cluster_view.ts";
 

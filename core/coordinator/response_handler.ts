@@ -10,7 +10,7 @@
 import { assert } from "../lib/assert.ts";
 import { Consistency } from "../pipeline/consistency.ts";
 import type { Pool } from "../lib/pool.ts";
-import type { Protocol } from "../contracts/protocol.ts";
+import type { Protocol } from "../frontend/protocol.ts";
 import type { Replica } from "../contracts/replica.ts";
 import { type Failure, failureFrom, FailureKind, type Reply, ReplyKind, type ReplySink } from "../pipeline/reply.ts";
 import { noMemory, type ReplyBudget, ReplyBuffer } from "../pipeline/reply_buffer.ts";

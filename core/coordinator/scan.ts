@@ -14,11 +14,11 @@
  * place, and the scan starts again. If the node of a cursor fails, another rack repeats its part. A datastore's cursor
  * is below 2^40, so that of the client is exact as a double.
  */
-import { CURSOR_LIMIT, CURSOR_STEP, withCursor, withReplacedCursor } from "../contracts/cursors.ts";
+import { CURSOR_LIMIT, CURSOR_STEP, withCursor, withReplacedCursor } from "../frontend/cursors.ts";
 import { groupsText, type KeyGroups, settled } from "../contracts/key_groups.ts";
 import { encode } from "../lib/bytes.ts";
-import { Kinds } from "../reports/node_state.ts";
-import type { ScanCodec } from "../contracts/protocol.ts";
+import { Kinds } from "../contracts/node_state.ts";
+import type { ScanCodec } from "../frontend/protocol.ts";
 import type { Replica } from "../contracts/replica.ts";
 import type { Failure, Reply, ReplySink } from "../pipeline/reply.ts";
 import type { Request } from "../pipeline/request.ts";

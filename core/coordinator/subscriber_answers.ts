@@ -1,5 +1,5 @@
 import { ByteWriter } from "../lib/bytes.ts";
-import type { Protocol } from "../contracts/protocol.ts";
+import type { Protocol } from "../frontend/protocol.ts";
 import { type Failure, FailureKind, Reply, ReplyKind, type ReplySink } from "../pipeline/reply.ts";
 import { type Command, KeyCopies, type Request } from "../pipeline/request.ts";
 

@@ -3,13 +3,13 @@
  * acknowledged, and then gets the request, which makes it fsync its data file. A rack counts as one copy when all of
  * its nodes have done so, because the client may have written to any of them.
  */
-import type { SyncRequest } from "../contracts/protocol.ts";
+import type { SyncRequest } from "../frontend/protocol.ts";
 import { SendFlags } from "../contracts/replica.ts";
 import { Consistency } from "../pipeline/consistency.ts";
 import { Failure, FailureKind, type Reply, ReplyKind } from "../pipeline/reply.ts";
 import { type Request, Scope } from "../pipeline/request.ts";
-import type { Client } from "../pipeline/request_sink.ts";
-import type { NodeView } from "../reports/node_view.ts";
+import type { Client } from "../frontend/request_sink.ts";
+import type { NodeView } from "../frontend/node_view.ts";
 import type { ClusterView } from "./cluster_view.ts";
 import type { LogRouter } from "./log_router.ts";
 

@@ -1,8 +1,8 @@
-import type { NodeView } from "../reports/node_view.ts";
-import type { Protocol, Transaction, TransactionObserver } from "../contracts/protocol.ts";
+import type { NodeView } from "../frontend/node_view.ts";
+import type { Protocol, Transaction, TransactionObserver } from "../frontend/protocol.ts";
 import { type Failure, Reply, type ReplySink } from "../pipeline/reply.ts";
 import type { Request } from "../pipeline/request.ts";
-import type { Client } from "../pipeline/request_sink.ts";
+import type { Client } from "../frontend/request_sink.ts";
 import { UNKNOWN_DATABASE } from "../pipeline/session.ts";
 import { type Relay, SubscriberAnswers } from "./subscriber_answers.ts";
 

@@ -2,10 +2,10 @@
  * Keeps a publisher's order in a single rack without replication logs. The owner of a script's keys sends its messages,
  * and nothing names them as causes. So the client's next message waits until all nodes have sent what they have.
  */
-import type { Protocol } from "../contracts/protocol.ts";
+import type { Protocol } from "../frontend/protocol.ts";
 import { Reply } from "../pipeline/reply.ts";
 import { ChannelKind, type Request } from "../pipeline/request.ts";
-import type { Client } from "../pipeline/request_sink.ts";
+import type { Client } from "../frontend/request_sink.ts";
 import type { PubSub } from "../pubsub/pubsub.ts";
 import type { ClusterView } from "./cluster_view.ts";
 

@@ -34,7 +34,7 @@
  * and `Eviction` a connection that others wait for.
  */
 import { assert } from "../lib/assert.ts";
-import type { BufferUsage } from "../reports/node_view.ts";
+import type { BufferUsage } from "../frontend/node_view.ts";
 import { ReplyBudget } from "../pipeline/reply_buffer.ts";
 import { Budget } from "./budget.ts";
 import { BufferPool } from "./buffer_pool.ts";

@@ -5,7 +5,7 @@
 import { type BlockedRequest, neverBlocked, type PutBackSink, type Unblock } from "../pipeline/blocked_request.ts";
 import { SendFlags } from "../contracts/replica.ts";
 import { type Failure, noSink, type Reply, type ReplySink } from "../pipeline/reply.ts";
-import type { Output } from "../pipeline/reply_queue.ts";
+import type { Output } from "../frontend/reply_queue.ts";
 import type { Request } from "../pipeline/request.ts";
 import { writeRequest } from "./in_flight_queue.ts";
 import type { UpstreamOptions } from "./upstream_options.ts";

@@ -8,21 +8,21 @@
  * (backpressure.ts).
  */
 import { InvariantError } from "../lib/assert.ts";
-import type { NodeView } from "../reports/node_view.ts";
+import type { NodeView } from "../frontend/node_view.ts";
 import type { Clock } from "../system/clock.ts";
 import { CHECK_UNITS } from "../system/time_budget.ts";
 import type { Severity } from "../system/logger.ts";
-import { After, INCOMPLETE, INVALID, type RequestParser } from "../contracts/protocol.ts";
+import { After, INCOMPLETE, INVALID, type RequestParser } from "../frontend/protocol.ts";
 import type { Reply } from "../pipeline/reply.ts";
-import type { ReplyQueue } from "../pipeline/reply_queue.ts";
+import type { ReplyQueue } from "../frontend/reply_queue.ts";
 import { Access, type Request } from "../pipeline/request.ts";
-import type { Client } from "../pipeline/request_sink.ts";
+import type { Client } from "../frontend/request_sink.ts";
 import type { Session } from "../pipeline/session.ts";
 import type { Usage } from "../stats/client_usage.ts";
 import type { Stats } from "../stats/stats.ts";
 import { noQueues, type QueueGauges } from "../stats/upstream_stats.ts";
 import type { Connection } from "../system/transport.ts";
-import type { WatchedKeys } from "../pipeline/watched_keys.ts";
+import type { WatchedKeys } from "../frontend/watched_keys.ts";
 import type { BusyLink } from "./backpressure.ts";
 import { type Budget, CONNECTION_BYTES_MIN } from "./budget.ts";
 import type { ClientQueueOwner } from "./client_reply_queue.ts";

@@ -7,9 +7,9 @@
  * Requests that peers relay are recorded where their client is connected.
  */
 import { NO_BYTES } from "../lib/bytes.ts";
-import type { Protocol } from "../contracts/protocol.ts";
+import type { Protocol } from "../frontend/protocol.ts";
 import { type Reply, ReplyKind } from "../pipeline/reply.ts";
-import { type Output, ReplyQueue, type ReplyQueueOwner, type ReplyQueueParts } from "../pipeline/reply_queue.ts";
+import { type Output, ReplyQueue, type ReplyQueueOwner, type ReplyQueueParts } from "../frontend/reply_queue.ts";
 import { type Request, type RequestText, Routing, textBytesMax, writeText } from "../pipeline/request.ts";
 import type { RingBuffer } from "../lib/ring_buffer.ts";
 import type { Session } from "../pipeline/session.ts";

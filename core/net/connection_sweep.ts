@@ -1,5 +1,5 @@
 /** Closes connections that are idle, silent or too slow. */
-import type { NodeView } from "../reports/node_view.ts";
+import type { NodeView } from "../frontend/node_view.ts";
 import { type ClientConnection, limitOutput } from "./client_connection.ts";
 
 /** A silent peer is gone: it would send a probe every 15 s (upstream_session.ts). */

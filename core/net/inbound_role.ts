@@ -2,12 +2,12 @@
 import type { Tick } from "../system/clock.ts";
 import type { GossipReceiver } from "../contracts/gossip_port.ts";
 import type { DataStore } from "../contracts/datastore.ts";
-import type { NodeView } from "../reports/node_view.ts";
+import type { NodeView } from "../frontend/node_view.ts";
 import { type Notice, type NoticeHandler, type PeerCodec, PeerMessage } from "../contracts/peer_codec.ts";
-import type { ParserLimits, Protocol, RequestParser } from "../contracts/protocol.ts";
+import type { ParserLimits, Protocol, RequestParser } from "../frontend/protocol.ts";
 import type { Announcer, Watcher } from "../pubsub/announcer.ts";
-import type { Output, ReplyQueue, ReplyQueueParts } from "../pipeline/reply_queue.ts";
-import type { RequestSink } from "../pipeline/request_sink.ts";
+import type { Output, ReplyQueue, ReplyQueueParts } from "../frontend/reply_queue.ts";
+import type { RequestSink } from "../frontend/request_sink.ts";
 import type { Session } from "../pipeline/session.ts";
 import type { Stats } from "../stats/stats.ts";
 import type { QueueGauges } from "../stats/upstream_stats.ts";
@@ -15,7 +15,7 @@ import type { Backpressure } from "./backpressure.ts";
 import { type ClientQueueOwner, ClientReplyQueue, type RequestStats } from "./client_reply_queue.ts";
 import { countRequests, PeerRequestParser, writeNotice } from "./peer_messages.ts";
 import { PeerReplyQueue } from "./peer_reply_queue.ts";
-import type { Ends } from "../reports/client_view.ts";
+import type { Ends } from "../contracts/client_view.ts";
 import type { RequestCoalescer } from "./request_coalescer.ts";
 
 /** Unsent bytes above which a peer is too slow to be told what clients subscribe to. */

@@ -2,8 +2,8 @@
  * Tracks what a pool's upstream currently can't serve, based on its replies. An error such as `LOADING` starts an
  * outage. A successful probe ends it, unless a request has failed since the probe was sent.
  */
-import { Kinds } from "../reports/node_state.ts";
-import type { Outage } from "../reports/outage.ts";
+import { Kinds } from "../contracts/node_state.ts";
+import type { Outage } from "../contracts/outage.ts";
 import type { Failure } from "../pipeline/reply.ts";
 
 /**

@@ -15,8 +15,8 @@ import {
   ownRefusals,
   REFUSAL_TEXT,
   refusalOf,
-} from "../reports/node_state.ts";
-import type { Outage } from "../reports/outage.ts";
+} from "../contracts/node_state.ts";
+import type { Outage } from "../contracts/outage.ts";
 import {
   type Envelope,
   type EnvelopeParser,
@@ -38,7 +38,7 @@ import {
   type Protocol,
   type ReplyParser,
   type RequestParser,
-} from "../contracts/protocol.ts";
+} from "../frontend/protocol.ts";
 import { SendFlags } from "../contracts/replica.ts";
 import { Failure, FailureKind, type FailureSource, Reply, ReplyKind } from "../pipeline/reply.ts";
 import { type Request, Scope } from "../pipeline/request.ts";

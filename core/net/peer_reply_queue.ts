@@ -3,7 +3,7 @@ import type { BlockedRequest, Unblock } from "../pipeline/blocked_request.ts";
 import { type Envelope, HANDSHAKE_ID, MOVES_KEYS, type PeerCodec, PeerMessage } from "../contracts/peer_codec.ts";
 import type { Replica } from "../contracts/replica.ts";
 import { type Failure, FailureKind, type Reply, type ReplySink } from "../pipeline/reply.ts";
-import { type Output, ReplyQueue, type ReplyQueueOwner, type ReplyQueueParts } from "../pipeline/reply_queue.ts";
+import { type Output, ReplyQueue, type ReplyQueueOwner, type ReplyQueueParts } from "../frontend/reply_queue.ts";
 import type { Request } from "../pipeline/request.ts";
 import { newEnvelope } from "./peer_messages.ts";
 

@@ -4,7 +4,7 @@
  * stay connected.
  */
 import { type Clock, within } from "../system/clock.ts";
-import type { NodeState } from "../reports/node_state.ts";
+import type { NodeState } from "../contracts/node_state.ts";
 import type { Replica } from "../contracts/replica.ts";
 import { type QueueGauges, sumQueues, UpstreamStats } from "../stats/upstream_stats.ts";
 import type { Peer } from "./peer.ts";

@@ -1,5 +1,5 @@
 import { ByteWriter } from "../lib/bytes.ts";
-import type { TransactionCodec } from "../contracts/protocol.ts";
+import type { TransactionCodec } from "../frontend/protocol.ts";
 import { type Failure, Reply, ReplyKind, type ReplySink } from "../pipeline/reply.ts";
 import type { Request } from "../pipeline/request.ts";
 

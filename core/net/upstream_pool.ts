@@ -15,8 +15,8 @@
 import { assert } from "../lib/assert.ts";
 import { type BlockedRequest, neverBlocked, type PutBackSink } from "../pipeline/blocked_request.ts";
 import type { ByteWriter } from "../lib/bytes.ts";
-import { Kinds } from "../reports/node_state.ts";
-import { describeOutage, type Outage } from "../reports/outage.ts";
+import { Kinds } from "../contracts/node_state.ts";
+import { describeOutage, type Outage } from "../contracts/outage.ts";
 import { type DedicatedLink, SendFlags } from "../contracts/replica.ts";
 import { Failure, FailureKind, type ReplySink } from "../pipeline/reply.ts";
 import type { Request } from "../pipeline/request.ts";

@@ -11,8 +11,8 @@
  */
 import { type ByteWriter, decode } from "../lib/bytes.ts";
 import { messageOf } from "../system/logger.ts";
-import type { Outage } from "../reports/outage.ts";
-import { INCOMPLETE, INVALID } from "../contracts/protocol.ts";
+import type { Outage } from "../contracts/outage.ts";
+import { INCOMPLETE, INVALID } from "../frontend/protocol.ts";
 import { ReplyKind, type ReplySink } from "../pipeline/reply.ts";
 import { Access, type Request } from "../pipeline/request.ts";
 import type { Connection } from "../system/transport.ts";

@@ -1,8 +1,8 @@
 /** Samples a node's counters and gauges for its history (stats/history.ts). */
-import type { Protocol } from "../contracts/protocol.ts";
+import type { Protocol } from "../frontend/protocol.ts";
 import { Routing } from "../pipeline/request.ts";
 import type { NodeReport } from "../reports/node_report.ts";
-import type { NodeView } from "../reports/node_view.ts";
+import type { NodeView } from "../frontend/node_view.ts";
 import type { Activity } from "../stats/history.ts";
 import { type QueueGauges, sumQueues } from "../stats/upstream_stats.ts";
 

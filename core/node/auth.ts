@@ -5,12 +5,12 @@
  * are logged in as that user. Unlike in Redis, other clients stay connected, and can log in as a user that has a
  * password.
  */
-import type { Ends } from "../reports/client_view.ts";
+import type { Ends } from "../contracts/client_view.ts";
 import { type Address, isLoopback } from "../system/transport.ts";
 import type { UserDirectory } from "../contracts/users.ts";
 import type { Ports } from "./ports.ts";
 import type { NodeOptions, NodeParts, ProtectedPorts } from "./options.ts";
-import type { AuthView } from "../reports/node_view.ts";
+import type { AuthView } from "../frontend/node_view.ts";
 
 export class Auth implements AuthView {
   password: string | undefined;

@@ -3,9 +3,9 @@
  * (peers.ts). When a node can't serve clients any more, this node's clients are notified (`PubSubCodec.lostMessages`).
  */
 import type { DataStore } from "../contracts/datastore.ts";
-import { Kinds, type NodeState } from "../reports/node_state.ts";
+import { Kinds, type NodeState } from "../contracts/node_state.ts";
 import type { ClientAddress } from "../pipeline/slots.ts";
-import type { NodeView } from "../reports/node_view.ts";
+import type { NodeView } from "../frontend/node_view.ts";
 import type { ReportedClientPorts } from "../reports/node_report.ts";
 import { identityOf } from "../replication/cluster/locations.ts";
 import type { TopologyNode } from "../ring/topology.ts";

@@ -3,7 +3,7 @@ import type { ClientConnection } from "../net/client_connection.ts";
 import { sweepClient } from "../net/connection_sweep.ts";
 import type { ClientWatch, NodeOptions, NodeParts } from "./options.ts";
 import type { Ports } from "./ports.ts";
-import type { ClientsView, NodeView } from "../reports/node_view.ts";
+import type { ClientsView, NodeView } from "../frontend/node_view.ts";
 import type { OutputLimits } from "../pipeline/output_limits.ts";
 import { ClientUsage, type ClientUsageJson } from "../stats/client_usage.ts";
 

@@ -12,11 +12,11 @@
 import { createHash } from "node:crypto";
 import { Consistency } from "../pipeline/consistency.ts";
 import { ByteWriter } from "../lib/bytes.ts";
-import type { LogReport, NodeView } from "../reports/node_view.ts";
+import type { LogReport, NodeView } from "../frontend/node_view.ts";
 import { locationOf } from "../replication/cluster/locations.ts";
 import { Reply, ReplyKind } from "../pipeline/reply.ts";
 import { Access, KeyList, type Request, Routing, Scope } from "../pipeline/request.ts";
-import type { Client, RequestSink } from "../pipeline/request_sink.ts";
+import type { Client, RequestSink } from "../frontend/request_sink.ts";
 import { tokenOfSlot } from "../ring/hash/redis_slots.ts";
 import type { Partitioner } from "../ring/partitioner.ts";
 import type { ReplicaSet } from "../ring/replica_set.ts";

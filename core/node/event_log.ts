@@ -5,7 +5,7 @@
  */
 import type { ClusterEvent } from "../reports/admin_bodies.ts";
 import { amount } from "../lib/amounts.ts";
-import type { ReplicaSetReport } from "../reports/node_view.ts";
+import type { ReplicaSetReport } from "../frontend/node_view.ts";
 import type { Topology } from "../ring/topology.ts";
 import type { Clock } from "../system/clock.ts";
 import { addressOf } from "../system/transport.ts";

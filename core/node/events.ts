@@ -3,7 +3,7 @@
  * times a second, so they cost requests nothing, and a burst of changes is one event.
  */
 import { type Logger, messageOf } from "../system/logger.ts";
-import type { NodeState } from "../reports/node_state.ts";
+import type { NodeState } from "../contracts/node_state.ts";
 import { addressOf } from "../system/transport.ts";
 
 /** Something that has happened to a node or its cluster. */

@@ -2,7 +2,7 @@
 import type { Coordinator } from "../coordinator/coordinator.ts";
 import type { Peers } from "../net/peers.ts";
 import type { NodeOptions, NodeParts } from "./options.ts";
-import type { BufferUsage, MetricsView } from "../reports/node_view.ts";
+import type { BufferUsage, MetricsView } from "../frontend/node_view.ts";
 import type { Replication } from "../replication/replication.ts";
 import type { MissedWrites } from "../coordinator/quorum/missed_writes.ts";
 import { CommandStats } from "../stats/command_stats.ts";

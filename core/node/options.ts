@@ -1,7 +1,7 @@
 /** The constructor parameters of a node: its options, and the parts it is built from. */
 import type { DataOptions } from "../replication/membership/cluster_map_manager.ts";
 import type { PrivateCopies } from "../contracts/spanning.ts";
-import type { Capacity } from "../reports/capacity.ts";
+import type { Capacity } from "../contracts/capacity.ts";
 import type { Clock, Tick } from "../system/clock.ts";
 import type { Levels } from "../pipeline/consistency.ts";
 import type { DataStore } from "../contracts/datastore.ts";
@@ -11,12 +11,12 @@ import type { LogArchive } from "../system/log_archive.ts";
 import type { Logger } from "../system/logger.ts";
 import type { Backpressure } from "../net/backpressure.ts";
 import type { PeerOptions } from "../net/peer.ts";
-import type { NodeState } from "../reports/node_state.ts";
-import type { FixedOptions } from "../reports/node_view.ts";
+import type { NodeState } from "../contracts/node_state.ts";
+import type { FixedOptions } from "../frontend/node_view.ts";
 import type { OutputLimits } from "../pipeline/output_limits.ts";
 import type { PeerCodec } from "../contracts/peer_codec.ts";
 import type { ProcessInfo } from "../system/process_info.ts";
-import type { Protocol } from "../contracts/protocol.ts";
+import type { Protocol } from "../frontend/protocol.ts";
 import type { Random } from "../system/random.ts";
 import type { RemoteOutages } from "./remote_outages.ts";
 import type { WorkerRole } from "./workers.ts";

@@ -1,5 +1,5 @@
 /** The other nodes, as this node connects to them, and what they tell each other. */
-import type { NodeView } from "../reports/node_view.ts";
+import type { NodeView } from "../frontend/node_view.ts";
 import type { Replication } from "../replication/replication.ts";
 import type { Topology, TopologyNode } from "../ring/topology.ts";
 import { withFields } from "../system/logger.ts";

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { automaticText } from "../contracts/automatic_groups.ts";
-import type { Capacity } from "../reports/capacity.ts";
+import type { Capacity } from "../contracts/capacity.ts";
 import { ownsKey } from "../coordinator/key_plan.ts";
 import { memoized } from "../lib/memoized.ts";
 import type { Peers } from "../net/peers.ts";

@@ -5,9 +5,9 @@
  */
 import { Consistency, majority } from "../pipeline/consistency.ts";
 import type { DataStore } from "../contracts/datastore.ts";
-import type { NodeState } from "../reports/node_state.ts";
-import type { ClientProblem, NodeView } from "../reports/node_view.ts";
-import { describeOutage } from "../reports/outage.ts";
+import type { NodeState } from "../contracts/node_state.ts";
+import type { ClientProblem, NodeView } from "../frontend/node_view.ts";
+import { describeOutage } from "../contracts/outage.ts";
 import type { Replica } from "../contracts/replica.ts";
 import type { Replication } from "../replication/replication.ts";
 import type { Topology } from "../ring/topology.ts";

@@ -1,7 +1,7 @@
 /** A node's part in ring changes, besides moving keys (replication/membership/). */
 import type { Notice } from "../reports/admin_bodies.ts";
 import type { GossipPort } from "../contracts/gossip_port.ts";
-import type { NodeState } from "../reports/node_state.ts";
+import type { NodeState } from "../contracts/node_state.ts";
 import type { Peers } from "../net/peers.ts";
 import { latencyOfClients } from "../replication/replica/base/resync_throttle.ts";
 import type { Replication } from "../replication/replication.ts";

@@ -1,10 +1,10 @@
-/** The states of a node and its peers (reports/node_state.ts), and an operator's changes to them. */
+/** The states of a node and its peers (contracts/node_state.ts), and an operator's changes to them. */
 import type { Logger } from "../system/logger.ts";
 import type { Peers } from "../net/peers.ts";
 import type { NodeOptions, NodeParts } from "./options.ts";
 import type { Ports } from "./ports.ts";
-import type { NodeState } from "../reports/node_state.ts";
-import type { PeerAction } from "../reports/node_view.ts";
+import type { NodeState } from "../contracts/node_state.ts";
+import type { PeerAction } from "../frontend/node_view.ts";
 import type { Replication } from "../replication/replication.ts";
 import type { Topology } from "../ring/topology.ts";
 import type { DeferringDataStore } from "../storage/deferring_datastore.ts";
@@ -43,7 +43,7 @@ export class NodeStates {
   }
 
   /**
-   * Puts this node in a state (core/reports/node_state.ts). It becomes NORMAL when the deferred writes are done.
+   * Puts this node in a state (core/contracts/node_state.ts). It becomes NORMAL when the deferred writes are done.
    * LEAVING removes it from the ring, when others have its keys; it continues to serve until it is stopped. Returns why
    * that isn't possible, or undefined.
    */

@@ -1,6 +1,6 @@
 /** A node that is one of the workers of a machine (conf/setup/workers/supervisor.ts), and its links to the others. */
 import type { Peer } from "../net/peer.ts";
-import type { WorkersView } from "../reports/node_view.ts";
+import type { WorkersView } from "../frontend/node_view.ts";
 import { type Replica, SendFlags } from "../contracts/replica.ts";
 import type { NodeDescription } from "../ring/topology.ts";
 import { addressOf, type Transport } from "../system/transport.ts";

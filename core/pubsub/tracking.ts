@@ -8,7 +8,7 @@
  * A key is remembered before the read is sent, and the message is sent after the replies to earlier requests. So a
  * client gets it after any old value, and evicts that value. A redundant invalidation does no harm.
  */
-import type { ClientView } from "../reports/client_view.ts";
+import type { ClientView } from "../contracts/client_view.ts";
 import { ByteWriter, decodeLatin1, encodeLatin1 } from "../lib/bytes.ts";
 import type { Clock } from "../system/clock.ts";
 import type { Replica } from "../contracts/replica.ts";

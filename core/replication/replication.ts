@@ -16,8 +16,8 @@
  * An *announcement* is the membership status that each node sends to its peers, including its cluster configuration.
  */
 import type { KeyPage, LogDatastore } from "../effects/replica_datastore.ts";
-import type { NodeState } from "../reports/node_state.ts";
-import type { LogReport } from "../reports/node_view.ts";
+import type { NodeState } from "../contracts/node_state.ts";
+import type { LogReport } from "../frontend/node_view.ts";
 import type { Topology } from "../ring/topology.ts";
 import { sleep } from "../system/clock.ts";
 import { locationOf } from "./cluster/locations.ts";

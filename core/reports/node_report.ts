@@ -21,7 +21,7 @@ import {
   transform,
   union,
 } from "valibot";
-import type { Capacity } from "./capacity.ts";
+import type { Capacity } from "../contracts/capacity.ts";
 import { type Credential, credentialsSchema } from "../contracts/credential.ts";
 import type { DatacenterLink, Unsent } from "./datacenter_status.ts";
 import { type GroupingReport, groupingReportSchema } from "./grouping_report.ts";

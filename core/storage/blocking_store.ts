@@ -20,9 +20,9 @@ import {
 import { ByteWriter } from "../lib/bytes.ts";
 import type { Clock } from "../system/clock.ts";
 import type { Logger } from "../system/logger.ts";
-import { Kinds } from "../reports/node_state.ts";
-import type { Outage } from "../reports/outage.ts";
-import type { Protocol } from "../contracts/protocol.ts";
+import { Kinds } from "../contracts/node_state.ts";
+import type { Outage } from "../contracts/outage.ts";
+import type { Protocol } from "../frontend/protocol.ts";
 import type { DedicatedLink, Replica } from "../contracts/replica.ts";
 import { Failure, FailureKind, Reply, type ReplySink } from "../pipeline/reply.ts";
 import { Access, type Command, KeyList, type Request } from "../pipeline/request.ts";

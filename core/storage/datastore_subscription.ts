@@ -15,7 +15,7 @@ import {
   type UpstreamOptions,
   type UpstreamParts,
 } from "../net/upstream_options.ts";
-import type { Credentials, Handshake, Protocol, ReplyParser } from "../contracts/protocol.ts";
+import type { Credentials, Handshake, Protocol, ReplyParser } from "../frontend/protocol.ts";
 import type { Reply, ReplySink } from "../pipeline/reply.ts";
 import type { Request } from "../pipeline/request.ts";
 import { HopStats } from "../stats/hop_stats.ts";

@@ -25,8 +25,8 @@ import {
   ownRefusals,
   stateRefusal,
   writeDeferred,
-} from "../reports/node_state.ts";
-import type { Outage } from "../reports/outage.ts";
+} from "../contracts/node_state.ts";
+import type { Outage } from "../contracts/outage.ts";
 import { type DedicatedLink, type Replica, SendFlags } from "../contracts/replica.ts";
 import { Failure, failureFrom, FailureKind, type Reply, ReplyKind, type ReplySink } from "../pipeline/reply.ts";
 import type { Request } from "../pipeline/request.ts";

@@ -1,7 +1,7 @@
 /** The contract between a node and its wire protocol, which knows how to put its own datastores together. */
 import type { SnapshotService } from "../contracts/datastore.ts";
 import type { UpstreamParts } from "../net/upstream_options.ts";
-import type { Credentials, Protocol } from "../contracts/protocol.ts";
+import type { Credentials, Protocol } from "../frontend/protocol.ts";
 import type { Connection } from "../system/transport.ts";
 import type { Random } from "../system/random.ts";
 import type { EmbeddedParts } from "./embedded/embedded_datastore.ts";

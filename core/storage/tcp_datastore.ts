@@ -13,7 +13,7 @@ import {
   type UpstreamPoolOptions,
 } from "../net/upstream_options.ts";
 import { UpstreamPool } from "../net/upstream_pool.ts";
-import type { Credentials, Protocol } from "../contracts/protocol.ts";
+import type { Credentials, Protocol } from "../frontend/protocol.ts";
 import { Failure, Reply, ReplyKind, type ReplySink } from "../pipeline/reply.ts";
 import type { Request } from "../pipeline/request.ts";
 import { HopStats } from "../stats/hop_stats.ts";

@@ -5,7 +5,7 @@ import type { CopyCodec, CopyDigest, KeysPage } from "../contracts/copy_codec.ts
 import type { ClusterView } from "../coordinator/cluster_view.ts";
 import { QueryReply, type SendPart } from "../coordinator/query.ts";
 import type { KeyName } from "../effects/effect.ts";
-import type { Protocol } from "../contracts/protocol.ts";
+import type { Protocol } from "../frontend/protocol.ts";
 import type { Replica } from "../contracts/replica.ts";
 import { type Failure, failureFrom, Reply, ReplyKind, type ReplySink } from "../pipeline/reply.ts";
 import type { Request } from "../pipeline/request.ts";

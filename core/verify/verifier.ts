@@ -2,14 +2,14 @@
  * Maintenance that reads the datastores of the whole cluster: verifying and repairing replicas (one run at a time,
  * verification.ts), moving orphaned keys, measuring data size and memory, and copying function libraries.
  */
-import type { Memory } from "../reports/capacity.ts";
+import type { Memory } from "../contracts/capacity.ts";
 import { encodeLatin1 } from "../lib/bytes.ts";
 import { type Clock, within } from "../system/clock.ts";
 import type { ClusterView } from "../coordinator/cluster_view.ts";
 import type { LogRouter } from "../coordinator/log_router.ts";
 import type { KeyName } from "../effects/effect.ts";
 import { type Logger, messageOf } from "../system/logger.ts";
-import type { Protocol } from "../contracts/protocol.ts";
+import type { Protocol } from "../frontend/protocol.ts";
 import type { Partitioner } from "../ring/partitioner.ts";
 import type { ReplicaSet } from "../ring/replica_set.ts";
 import type { VerifyOptions, VerifyReport } from "../reports/verify_report.ts";

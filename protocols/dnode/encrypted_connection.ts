@@ -7,7 +7,7 @@
 import { type ByteWriter, copyBytes, encode } from "../../core/lib/bytes.ts";
 import { ByteQueue } from "../../core/lib/byte_queue.ts";
 import { type Envelope, PeerMessage } from "../../core/contracts/peer_codec.ts";
-import { INCOMPLETE } from "../../core/contracts/protocol.ts";
+import { INCOMPLETE } from "../../core/frontend/protocol.ts";
 import { type Connection, WrappedConnection } from "../../core/system/transport.ts";
 import { PayloadCipher, type SharedKey } from "./cipher.ts";
 import { DnodeEnvelopeParser, typeOf, VERSION } from "./envelope_parser.ts";

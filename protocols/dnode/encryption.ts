@@ -1,7 +1,7 @@
 /** Sets up links with C Dynomite, which may be encrypted (encrypted_connection.ts). */
 import { ByteWriter, concatBytes, copyBytes } from "../../core/lib/bytes.ts";
 import { type LegacyEncryption, PeerMessage } from "../../core/contracts/peer_codec.ts";
-import { INCOMPLETE } from "../../core/contracts/protocol.ts";
+import { INCOMPLETE } from "../../core/frontend/protocol.ts";
 import { type Connection, WrappedConnection } from "../../core/system/transport.ts";
 import { EncryptedConnection, type EncryptionOptions } from "./encrypted_connection.ts";
 import { DnodeEnvelopeParser, LINE_BYTES_MAX } from "./envelope_parser.ts";

@@ -8,7 +8,7 @@
  */
 import { CR, DOLLAR, DOT, equalBytes, LF, NINE, SPACE, STAR, ZERO } from "../../core/lib/bytes.ts";
 import { type Envelope, type EnvelopeParser, PeerMessage } from "../../core/contracts/peer_codec.ts";
-import { INCOMPLETE, INVALID } from "../../core/contracts/protocol.ts";
+import { INCOMPLETE, INVALID } from "../../core/frontend/protocol.ts";
 
 const LETTER_D = 100;
 /** `$2014$` */

@@ -1,14 +1,14 @@
 /** Requests that this node answers itself: errors, `version`, `stats`, `quit`. */
 import { type ByteWriter, decode } from "../../core/lib/bytes.ts";
 import { consistencyNames } from "../../core/pipeline/consistency.ts";
-import { healthFailure, type NodeView } from "../../core/reports/node_view.ts";
+import { healthFailure, type NodeView } from "../../core/frontend/node_view.ts";
 import { isPassword } from "../../core/lib/password.ts";
-import { After } from "../../core/contracts/protocol.ts";
+import { After } from "../../core/frontend/protocol.ts";
 import type { Request } from "../../core/pipeline/request.ts";
 import { httpRequest, type MemcachedCommand, Quiet } from "./commands.ts";
 import { errorText } from "./failures.ts";
 import { PROTECTED_MODE } from "../../core/contracts/users.ts";
-import type { ClientView } from "../../core/reports/client_view.ts";
+import type { ClientView } from "../../core/contracts/client_view.ts";
 
 /** The memcached version that the node reports. Clients use it to decide which features to enable. */
 const MEMCACHED_VERSION = "1.6.18";

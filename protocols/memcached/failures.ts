@@ -1,7 +1,7 @@
 /** Recognizes the errors with which a Memcached server reports an outage, and formats failures for clients. */
 import { LF } from "../../core/lib/bytes.ts";
-import { Kinds } from "../../core/reports/node_state.ts";
-import { findOutage, type Outage, type OutageTable } from "../../core/reports/outage.ts";
+import { Kinds } from "../../core/contracts/node_state.ts";
+import { findOutage, type Outage, type OutageTable } from "../../core/contracts/outage.ts";
 import { type Failure, FailureKind, type Reply } from "../../core/pipeline/reply.ts";
 import { startsWith } from "./reply_parser.ts";
 

@@ -3,10 +3,10 @@
  * server's replies are matched to its requests by their order, so every forwarded request must get exactly one reply:
  * see command_line.ts.
  */
-import type { ClientView } from "../../core/reports/client_view.ts";
+import type { ClientView } from "../../core/contracts/client_view.ts";
 import { type ByteWriter, CR, decode, decodeLatin1, encode, equalBytes, SPACE } from "../../core/lib/bytes.ts";
-import type { NodeView } from "../../core/reports/node_view.ts";
-import type { ParserLimits, Protocol } from "../../core/contracts/protocol.ts";
+import type { NodeView } from "../../core/frontend/node_view.ts";
+import type { ParserLimits, Protocol } from "../../core/frontend/protocol.ts";
 import type { Failure, Reply } from "../../core/pipeline/reply.ts";
 import type { Command, Request } from "../../core/pipeline/request.ts";
 import type { Session } from "../../core/pipeline/session.ts";

@@ -9,7 +9,7 @@
  * meta commands can have any bytes.
  */
 import { CR, LF, NINE, SPACE, ZERO } from "../../core/lib/bytes.ts";
-import { INCOMPLETE, INVALID, type ReplyParser } from "../../core/contracts/protocol.ts";
+import { INCOMPLETE, INVALID, type ReplyParser } from "../../core/frontend/protocol.ts";
 import { Reply, ReplyKind } from "../../core/pipeline/reply.ts";
 
 /** Far above the longest valid line: a key, an opaque token and a few numbers. */

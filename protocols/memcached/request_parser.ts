@@ -9,7 +9,7 @@
  * too, and the error.
  */
 import { ByteWriter, CR, LF, SPACE } from "../../core/lib/bytes.ts";
-import { INCOMPLETE, INVALID, type ParserLimits, type RequestParser } from "../../core/contracts/protocol.ts";
+import { INCOMPLETE, INVALID, type ParserLimits, type RequestParser } from "../../core/frontend/protocol.ts";
 import { Request } from "../../core/pipeline/request.ts";
 import { CommandLine, NO_DATA } from "./command_line.ts";
 import { deleteCommand, findCommand, fixedReplies, type MemcachedCommand, Quiet, Syntax } from "./commands.ts";

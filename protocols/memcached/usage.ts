@@ -1,5 +1,5 @@
 /** Asks a Memcached server how full it is. */
-import type { ServerCodec } from "../../core/contracts/protocol.ts";
+import type { ServerCodec } from "../../core/frontend/protocol.ts";
 import { decode, encode } from "../../core/lib/bytes.ts";
 import { MemcachedRequestParser } from "./request_parser.ts";
 

@@ -1,10 +1,10 @@
 /** The `CopyCodec` for Redis: the requests that compare and repair a key across replicas. */
 import { decode, decodeLatin1 } from "../../core/lib/bytes.ts";
 import type { CopyCodec, CopyDigest, RefetchState } from "../../core/contracts/copy_codec.ts";
-import type { Query, QueryPart } from "../../core/pipeline/query.ts";
+import type { Query, QueryPart } from "../../core/contracts/query.ts";
 import type { Reply } from "../../core/pipeline/reply.ts";
 import { Request } from "../../core/pipeline/request.ts";
-import type { NodeView } from "../../core/reports/node_view.ts";
+import type { NodeView } from "../../core/frontend/node_view.ts";
 import type { CommandTable } from "./commands/command_table.ts";
 import { resolvedRequest } from "./wire/build_request.ts";
 import { addDigests, digestPart, FIRST, readsOf } from "./digests.ts";

@@ -1,7 +1,7 @@
 /** The errors with which a Redis server reports an outage, and the errors that this node sends to its clients. */
 import { decode } from "../../core/lib/bytes.ts";
-import { Kinds } from "../../core/reports/node_state.ts";
-import { findOutage, type Outage, type OutageTable } from "../../core/reports/outage.ts";
+import { Kinds } from "../../core/contracts/node_state.ts";
+import { findOutage, type Outage, type OutageTable } from "../../core/contracts/outage.ts";
 import { Failure, FailureKind, type Reply } from "../../core/pipeline/reply.ts";
 
 /**

@@ -1,8 +1,8 @@
-/** CLIENT PAUSE, MONITOR and log_admin_commands, as far as they depend on Redis' commands. See core/pipeline/request_gate.ts. */
+/** CLIENT PAUSE, MONITOR and log_admin_commands, as far as they depend on Redis' commands. See core/frontend/request_gate.ts. */
 import type { Scripts } from "./effects/scripts.ts";
 import { BACKSLASH, ByteWriter, concatBytes, decode, encode, QUOTE } from "../../core/lib/bytes.ts";
 import { Access, Request } from "../../core/pipeline/request.ts";
-import type { GateCodec } from "../../core/pipeline/request_gate.ts";
+import type { GateCodec } from "../../core/frontend/request_gate.ts";
 import type { CommandTable, RedisCommand } from "./commands/command_table.ts";
 import type { RedisSession } from "./session.ts";
 import { countCommands, FIRST_COMMAND, readCommand } from "./transaction_codec.ts";

@@ -6,7 +6,7 @@
  * PING never reaches a datastore.
  */
 import type { MessageCodec } from "../../core/contracts/message_streams.ts";
-import type { RequestParser } from "../../core/contracts/protocol.ts";
+import type { RequestParser } from "../../core/frontend/protocol.ts";
 import { LOCKS_DATABASE } from "../../core/effects/locks.ts";
 import { decodeLatin1, encode } from "../../core/lib/bytes.ts";
 import { Reply } from "../../core/pipeline/reply.ts";

@@ -1,8 +1,8 @@
 /** The Redis protocol, RESP2 and RESP3, for clients and for a Redis server behind the node. */
-import type { ClientView } from "../../core/reports/client_view.ts";
+import type { ClientView } from "../../core/contracts/client_view.ts";
 import { assert } from "../../core/lib/assert.ts";
 import { type ByteWriter, decode, encode } from "../../core/lib/bytes.ts";
-import type { NodeView } from "../../core/reports/node_view.ts";
+import type { NodeView } from "../../core/frontend/node_view.ts";
 import type {
   CopiesWaitCodec,
   NodeRequests,
@@ -13,8 +13,8 @@ import type {
   SplitCodec,
   TransactionCodec,
   UserCodec,
-} from "../../core/contracts/protocol.ts";
-import type { Query } from "../../core/pipeline/query.ts";
+} from "../../core/frontend/protocol.ts";
+import type { Query } from "../../core/contracts/query.ts";
 import type { Failure, Reply } from "../../core/pipeline/reply.ts";
 import { Access, type Command, type KeyList, Merge, type Request, Scope } from "../../core/pipeline/request.ts";
 import type { Replica } from "../../core/contracts/replica.ts";

@@ -5,7 +5,7 @@
  * coordinator's part of the cursor (server/server_cursors.ts).
  */
 import { type ByteWriter, CR, decode, ZERO } from "../../core/lib/bytes.ts";
-import type { ScanCodec } from "../../core/contracts/protocol.ts";
+import type { ScanCodec } from "../../core/frontend/protocol.ts";
 import type { Reply } from "../../core/pipeline/reply.ts";
 import type { Request } from "../../core/pipeline/request.ts";
 import { writeRequest } from "./wire/build_request.ts";

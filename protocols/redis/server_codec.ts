@@ -1,6 +1,6 @@
 /** What a node sends to its Redis server, besides the requests of clients. */
 import { concatBytes, decode } from "../../core/lib/bytes.ts";
-import type { Credentials, Handshake, ServerCodec } from "../../core/contracts/protocol.ts";
+import type { Credentials, Handshake, ServerCodec } from "../../core/frontend/protocol.ts";
 import { type Reply, ReplyKind } from "../../core/pipeline/reply.ts";
 import { NO_TOUCH } from "../../core/pipeline/session.ts";
 import type { ScriptPermissions } from "./acl/script_permissions.ts";
@@ -10,7 +10,7 @@ import { baseVersion, readVersion } from "./datastore_version.ts";
 import { readClusterMode } from "./failures.ts";
 import { buildRequest, commandOf } from "./wire/build_request.ts";
 import { isResp3, ReplyFormat } from "./wire/encode.ts";
-import type { DataUsage } from "../../core/reports/capacity.ts";
+import type { DataUsage } from "../../core/contracts/capacity.ts";
 
 export function serverCodec(table: CommandTable, scriptPermissions: ScriptPermissions): ServerCodec {
   const query = (...words: string[]) => buildRequest(table.passedOn, ...words);

@@ -1,4 +1,4 @@
-import type { ClientView } from "../../core/reports/client_view.ts";
+import type { ClientView } from "../../core/contracts/client_view.ts";
 import type { Consistency } from "../../core/pipeline/consistency.ts";
 import type { Request } from "../../core/pipeline/request.ts";
 import { NO_TOUCH, type Session } from "../../core/pipeline/session.ts";

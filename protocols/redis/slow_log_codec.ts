@@ -1,5 +1,5 @@
 /** How the slow log shows and recognizes the commands of Redis (core/node/insight/slow_commands.ts). */
-import type { ServerSlowEntry, SlowLogCodec } from "../../core/contracts/protocol.ts";
+import type { ServerSlowEntry, SlowLogCodec } from "../../core/frontend/protocol.ts";
 import { decode, decodeLatin1, encode } from "../../core/lib/bytes.ts";
 import type { Reply } from "../../core/pipeline/reply.ts";
 import { type Command, readText, Request, textBytesMax, writeText } from "../../core/pipeline/request.ts";

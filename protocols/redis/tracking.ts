@@ -1,8 +1,8 @@
 /** Client-side caching, as far as it depends on Redis' commands and messages. See core/pubsub/tracking.ts. */
-import type { ClientView } from "../../core/reports/client_view.ts";
+import type { ClientView } from "../../core/contracts/client_view.ts";
 import { ChangeKind } from "../../core/contracts/datastore.ts";
 import { ByteWriter, concatBytes, encode, equalBytes, LF } from "../../core/lib/bytes.ts";
-import type { Credentials, Handshake, PubSubCodec } from "../../core/contracts/protocol.ts";
+import type { Credentials, Handshake, PubSubCodec } from "../../core/frontend/protocol.ts";
 import type { TrackingCodec } from "../../core/pubsub/tracking.ts";
 import { type Reply, ReplyKind } from "../../core/pipeline/reply.ts";
 import { Access, KeyList, Request } from "../../core/pipeline/request.ts";

@@ -5,7 +5,7 @@
 import { assert } from "../../core/lib/assert.ts";
 import { ByteWriter, digitsOf, LF } from "../../core/lib/bytes.ts";
 import { Pool } from "../../core/lib/pool.ts";
-import type { Transaction } from "../../core/contracts/protocol.ts";
+import type { Transaction } from "../../core/frontend/protocol.ts";
 import { type Command, Request, Routing } from "../../core/pipeline/request.ts";
 import { endOfName } from "./caller_codec.ts";
 import type { CommandTable, RedisCommand } from "./commands/command_table.ts";

@@ -1,8 +1,8 @@
 /** Builds the reply to EXEC from the datastore's replies and the node's own, in the order of the transaction. */
-import type { ClientView } from "../../core/reports/client_view.ts";
+import type { ClientView } from "../../core/contracts/client_view.ts";
 import { ByteWriter } from "../../core/lib/bytes.ts";
-import type { NodeView } from "../../core/reports/node_view.ts";
-import type { TransactionObserver } from "../../core/contracts/protocol.ts";
+import type { NodeView } from "../../core/frontend/node_view.ts";
+import type { TransactionObserver } from "../../core/frontend/protocol.ts";
 import { Reply, ReplyKind } from "../../core/pipeline/reply.ts";
 import { Request, Routing } from "../../core/pipeline/request.ts";
 import { answer } from "./answers/answer.ts";

@@ -1,7 +1,7 @@
 /** What a primary is asked about the keys of a WATCH: whether they exist, and when they expire. */
 import type { KeyName } from "../../core/effects/effect.ts";
 import { decode, encodeLatin1 } from "../../core/lib/bytes.ts";
-import type { WatchedState } from "../../core/contracts/protocol.ts";
+import type { WatchedState } from "../../core/frontend/protocol.ts";
 import type { Request } from "../../core/pipeline/request.ts";
 import type { CommandTable } from "./commands/command_table.ts";
 import { transactionOf } from "./transaction.ts";

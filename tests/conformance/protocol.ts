@@ -9,10 +9,10 @@
 import { assert, assertEquals } from "@std/assert";
 import fc from "../support/properties.ts";
 import { ByteWriter } from "../../core/lib/bytes.ts";
-import { INCOMPLETE, INVALID, type Parser, type Protocol } from "../../core/contracts/protocol.ts";
+import { INCOMPLETE, INVALID, type Parser, type Protocol } from "../../core/frontend/protocol.ts";
 import { Failure, FailureKind, type Reply, ReplyKind } from "../../core/pipeline/reply.ts";
 import type { Request } from "../../core/pipeline/request.ts";
-import { Kinds } from "../../core/reports/node_state.ts";
+import { Kinds } from "../../core/contracts/node_state.ts";
 
 /** `bytes` is Latin-1: one character for each byte. */
 export interface RequestSample {

@@ -11,7 +11,7 @@ import { type Expression, parsePromql } from "../support/promql.ts";
 import { RespClient } from "../support/resp_client.ts";
 import { startEmbeddedNode } from "../support/test_node.ts";
 import { faultRemedies } from "../../core/reports/health.ts";
-import { nodeStates } from "../../core/reports/node_state.ts";
+import { nodeStates } from "../../core/contracts/node_state.ts";
 import dashboardJson from "../../conf/deploy/grafana/dynomite.json" with { type: "json" };
 
 interface Panel {

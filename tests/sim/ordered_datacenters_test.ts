@@ -1,7 +1,7 @@
 /** Whole nodes with `replication: ordered` in several datacenters. */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Consistency } from "../../core/pipeline/consistency.ts";
-import type { LogReport } from "../../core/reports/node_view.ts";
+import type { LogReport } from "../../core/frontend/node_view.ts";
 import { racks, SimCluster, type SimClusterOptions } from "../support/sim_cluster.ts";
 
 /** A replica set has other owners in each datacenter: three racks of two nodes, two racks of one. */

@@ -12,7 +12,7 @@ import { assertEquals, assertMatch } from "@std/assert";
 import type { Conf } from "../../conf/schema.ts";
 import { Consistency } from "../../core/pipeline/consistency.ts";
 import { decode, encode } from "../../core/lib/bytes.ts";
-import type { ReplicaSetReport } from "../../core/reports/node_view.ts";
+import type { ReplicaSetReport } from "../../core/frontend/node_view.ts";
 import { type EmbeddedDataStore, Engine } from "../../core/storage/embedded/mod.ts";
 import { readValue } from "../../core/storage/embedded/values.ts";
 import { SeededRandom } from "../../core/system/random.ts";

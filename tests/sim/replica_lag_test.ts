@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { statsInfo } from "../../core/admin/stats_table.ts";
 import { Consistency } from "../../core/pipeline/consistency.ts";
-import type { ReplicaSetReport } from "../../core/reports/node_view.ts";
+import type { ReplicaSetReport } from "../../core/frontend/node_view.ts";
 import { racks, SimCluster } from "../support/sim_cluster.ts";
 
 const quorum = { readConsistency: Consistency.Quorum, writeConsistency: Consistency.Quorum };

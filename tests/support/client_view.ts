@@ -1,4 +1,4 @@
-import type { ClientView } from "../../core/reports/client_view.ts";
+import type { ClientView } from "../../core/contracts/client_view.ts";
 import type { Session } from "../../core/pipeline/session.ts";
 
 /** An open client connection without a socket, as a protocol sees it. */

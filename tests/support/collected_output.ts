@@ -1,5 +1,5 @@
 import { ByteWriter, decode } from "../../core/lib/bytes.ts";
-import type { Output } from "../../core/pipeline/reply_queue.ts";
+import type { Output } from "../../core/frontend/reply_queue.ts";
 
 /** Output that stays where the test can read it. */
 export class CollectedOutput extends ByteWriter implements Output {

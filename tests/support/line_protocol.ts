@@ -18,9 +18,9 @@
  *
  * A line is invalid if it is too long or contains a zero byte. `hello 1` selects reply format 1 on a link.
  */
-import type { ClientView } from "../../core/reports/client_view.ts";
+import type { ClientView } from "../../core/contracts/client_view.ts";
 import { ByteWriter, decode, encode, LF, SPACE } from "../../core/lib/bytes.ts";
-import type { NodeView } from "../../core/reports/node_view.ts";
+import type { NodeView } from "../../core/frontend/node_view.ts";
 import {
   After,
   type Credentials,
@@ -31,9 +31,9 @@ import {
   type Protocol,
   type ReplyParser,
   type RequestParser,
-} from "../../core/contracts/protocol.ts";
-import { Kinds } from "../../core/reports/node_state.ts";
-import { findOutage, type Outage } from "../../core/reports/outage.ts";
+} from "../../core/frontend/protocol.ts";
+import { Kinds } from "../../core/contracts/node_state.ts";
+import { findOutage, type Outage } from "../../core/contracts/outage.ts";
 import { type Failure, FailureKind, Reply, ReplyKind } from "../../core/pipeline/reply.ts";
 import { Access, type Command, type KeyList, Merge, Request, Routing } from "../../core/pipeline/request.ts";
 import type { Session } from "../../core/pipeline/session.ts";

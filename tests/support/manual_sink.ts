@@ -1,8 +1,8 @@
 import { ByteWriter, decode } from "../../core/lib/bytes.ts";
-import type { Protocol } from "../../core/contracts/protocol.ts";
+import type { Protocol } from "../../core/frontend/protocol.ts";
 import { type Request, Routing } from "../../core/pipeline/request.ts";
-import type { Client, RequestSink } from "../../core/pipeline/request_sink.ts";
-import type { NodeView } from "../../core/reports/node_view.ts";
+import type { Client, RequestSink } from "../../core/frontend/request_sink.ts";
+import type { NodeView } from "../../core/frontend/node_view.ts";
 import { QueuedRequest } from "./queued_request.ts";
 
 /** A request that waits for its answer. */

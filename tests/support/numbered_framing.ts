@@ -1,6 +1,6 @@
 import { type ByteWriter, decode, SPACE } from "../../core/lib/bytes.ts";
 import type { LinkFraming } from "../../core/net/upstream_options.ts";
-import type { ReplyParser } from "../../core/contracts/protocol.ts";
+import type { ReplyParser } from "../../core/frontend/protocol.ts";
 import { Reply } from "../../core/pipeline/reply.ts";
 import type { Request } from "../../core/pipeline/request.ts";
 import { LineProtocol } from "./line_protocol.ts";

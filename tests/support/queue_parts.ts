@@ -1,8 +1,8 @@
 import { ReadRetries } from "../../core/coordinator/read_retries.ts";
 import { Pool } from "../../core/lib/pool.ts";
-import type { Protocol } from "../../core/contracts/protocol.ts";
+import type { Protocol } from "../../core/frontend/protocol.ts";
 import { ReplyBuffer } from "../../core/pipeline/reply_buffer.ts";
-import type { ReplyQueueParts } from "../../core/pipeline/reply_queue.ts";
+import type { ReplyQueueParts } from "../../core/frontend/reply_queue.ts";
 import { InboundMeasures } from "../../core/stats/measures.ts";
 import { Stats } from "../../core/stats/stats.ts";
 import { replyMemory } from "./reply_memory.ts";

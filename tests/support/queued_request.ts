@@ -1,6 +1,6 @@
 import { encode } from "../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../core/pipeline/reply.ts";
-import type { ReplyQueue } from "../../core/pipeline/reply_queue.ts";
+import type { ReplyQueue } from "../../core/frontend/reply_queue.ts";
 
 /** A request in a reply queue, which the test answers. */
 export class QueuedRequest {

@@ -1,7 +1,7 @@
 /** A Redis client of a TestNodeView, for commands that the node answers itself. */
-import type { ClientView } from "../../core/reports/client_view.ts";
+import type { ClientView } from "../../core/contracts/client_view.ts";
 import { ByteWriter } from "../../core/lib/bytes.ts";
-import type { After } from "../../core/contracts/protocol.ts";
+import type { After } from "../../core/frontend/protocol.ts";
 import { Reply, ReplyKind } from "../../core/pipeline/reply.ts";
 import { answer } from "../../protocols/redis/answers/answer.ts";
 import { RedisProtocol } from "../../protocols/redis/mod.ts";

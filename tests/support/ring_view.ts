@@ -1,6 +1,6 @@
 /** A ring for tests of the stats port. Nodes have the format of `dyn_seeds`; the first is this node. */
 import type { RingView } from "../../core/admin/cluster.ts";
-import type { NodeState } from "../../core/reports/node_state.ts";
+import type { NodeState } from "../../core/contracts/node_state.ts";
 import { buildTopology, type NodeDescription } from "../../core/ring/topology.ts";
 
 export function describedNode(record: string): NodeDescription {

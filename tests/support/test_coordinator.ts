@@ -6,7 +6,7 @@ import { Coordinator } from "../../core/coordinator/coordinator.ts";
 import { Planner } from "../../core/coordinator/planner.ts";
 import { RequestTracing } from "../../core/coordinator/request_tracing.ts";
 import { silentLogger } from "../../core/system/logger.ts";
-import type { Protocol } from "../../core/contracts/protocol.ts";
+import type { Protocol } from "../../core/frontend/protocol.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import type { Replica } from "../../core/contracts/replica.ts";
 import { hashByName } from "../../core/ring/hash/mod.ts";

@@ -13,8 +13,8 @@ import {
   type UpstreamObserver,
   type UpstreamOptions,
 } from "../../core/net/upstream_options.ts";
-import { describeOutage, type Outage } from "../../core/reports/outage.ts";
-import type { Credentials } from "../../core/contracts/protocol.ts";
+import { describeOutage, type Outage } from "../../core/contracts/outage.ts";
+import type { Credentials } from "../../core/frontend/protocol.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { HopStats } from "../../core/stats/hop_stats.ts";
 import { UpstreamStats } from "../../core/stats/upstream_stats.ts";

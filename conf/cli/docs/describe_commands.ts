@@ -1,5 +1,5 @@
 /** The tables of commands in the manual. `deno task docs` writes them. */
-import type { Protocol } from "../../../core/contracts/protocol.ts";
+import type { Protocol } from "../../../core/frontend/protocol.ts";
 import { Access, type Command, Routing } from "../../../core/pipeline/request.ts";
 import { MemcachedProtocol } from "../../../protocols/memcached/mod.ts";
 import { groupOf, laterMetadata } from "../../../protocols/redis/commands/command_metadata.ts";

@@ -1,9 +1,9 @@
 /** The option `atomic_commands`: what makes multi-key commands atomic across shards, and orders pushes to queues. */
 import { Feature, type VersionGate } from "../../contracts/cluster_version.ts";
 import type { Pool } from "../../lib/pool.ts";
-import type { ReplyQueue } from "../../pipeline/reply_queue.ts";
+import type { ReplyQueue } from "../../frontend/reply_queue.ts";
 import type { Request } from "../../pipeline/request.ts";
-import type { Client } from "../../pipeline/request_sink.ts";
+import type { Client } from "../../frontend/request_sink.ts";
 import type { LogRouter } from "../log_router.ts";
 import { countParts, type MergedReply } from "../merged_reply.ts";
 import type { AtomicSupport, Plan } from "../planner.ts";

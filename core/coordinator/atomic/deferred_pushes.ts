@@ -9,7 +9,7 @@
  * requests have their replies, so a pipeline of many jobs takes two round trips.
  */
 import { assert } from "../../lib/assert.ts";
-import type { Client } from "../../pipeline/request_sink.ts";
+import type { Client } from "../../frontend/request_sink.ts";
 import { type Request, Routing } from "../../pipeline/request.ts";
 import type { ReplicaSet } from "../../ring/replica_set.ts";
 import type { Planner } from "../planner.ts";

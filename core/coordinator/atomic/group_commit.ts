@@ -7,7 +7,7 @@
 import type { Decision, Program, SplitProgram } from "../../contracts/spanning.ts";
 import type { Consistency } from "../../pipeline/consistency.ts";
 import { Failure, Reply } from "../../pipeline/reply.ts";
-import type { ReplyQueue } from "../../pipeline/reply_queue.ts";
+import type { ReplyQueue } from "../../frontend/reply_queue.ts";
 import { Access, type Request, Routing } from "../../pipeline/request.ts";
 import { LOCKED_ACTION } from "../../replication/requests/request_failures.ts";
 import { within } from "../../system/clock.ts";

@@ -10,7 +10,7 @@ import { Deque } from "../../lib/deque.ts";
 import type { Pool } from "../../lib/pool.ts";
 import type { Consistency } from "../../pipeline/consistency.ts";
 import type { Failure, Reply, ReplySink } from "../../pipeline/reply.ts";
-import type { ReplyQueue } from "../../pipeline/reply_queue.ts";
+import type { ReplyQueue } from "../../frontend/reply_queue.ts";
 import { Request } from "../../pipeline/request.ts";
 import { conditionHashOf, isChanged } from "../../replication/replica/transactions/read_validation.ts";
 import type { MergedReply } from "../merged_reply.ts";

@@ -4,8 +4,8 @@
  * node's consistency level.
  */
 import { Consistency, type Levels, majority } from "../../pipeline/consistency.ts";
-import { Kinds } from "../../reports/node_state.ts";
-import type { Outage } from "../../reports/outage.ts";
+import { Kinds } from "../../contracts/node_state.ts";
+import type { Outage } from "../../contracts/outage.ts";
 import type { Replica } from "../../contracts/replica.ts";
 import { Failure, FailureKind } from "../../pipeline/reply.ts";
 import type { ReplicaSet } from "../../ring/replica_set.ts";

@@ -7,7 +7,7 @@
  * The difference is memory: with thousands of requests in flight, small objects stay in the processor's cache.
  */
 import { Consistency } from "../../pipeline/consistency.ts";
-import type { Protocol } from "../../contracts/protocol.ts";
+import type { Protocol } from "../../frontend/protocol.ts";
 import type { Replica } from "../../contracts/replica.ts";
 import type { Failure, Reply } from "../../pipeline/reply.ts";
 import type { ReplyBudget } from "../../pipeline/reply_buffer.ts";

@@ -4,7 +4,7 @@
  */
 import { createHash } from "node:crypto";
 import { equalBytes } from "../../lib/bytes.ts";
-import type { Protocol } from "../../contracts/protocol.ts";
+import type { Protocol } from "../../frontend/protocol.ts";
 import type { Reply } from "../../pipeline/reply.ts";
 import { OWN_BYTES_MAX, ReplyBuffer } from "../../pipeline/reply_buffer.ts";
 import type { Command } from "../../pipeline/request.ts";

@@ -12,7 +12,7 @@
  * down is still sent the request if it has a vote. The send fails at once, and the client's error names it.
  */
 import { Consistency, majority } from "../../pipeline/consistency.ts";
-import { Kinds } from "../../reports/node_state.ts";
+import { Kinds } from "../../contracts/node_state.ts";
 import { type Replica, SendFlags } from "../../contracts/replica.ts";
 import type { ReplicaSet } from "../../ring/replica_set.ts";
 

@@ -3,7 +3,7 @@
  * votes what the answer is. Reused, with the buffers of its replies.
  */
 import { Consistency } from "../../pipeline/consistency.ts";
-import type { Protocol } from "../../contracts/protocol.ts";
+import type { Protocol } from "../../frontend/protocol.ts";
 import type { Replica } from "../../contracts/replica.ts";
 import { Failure, FailureKind, type Reply, ReplyKind } from "../../pipeline/reply.ts";
 import { noMemory, type ReplyBudget } from "../../pipeline/reply_buffer.ts";

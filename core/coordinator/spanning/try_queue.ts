@@ -12,8 +12,8 @@ import type { ScriptContext, TryCodec, TryOutcome } from "../../contracts/spanni
 import type { Consistency } from "../../pipeline/consistency.ts";
 import { Failure, type Reply, type ReplySink } from "../../pipeline/reply.ts";
 import { KeyList, type Request, Routing } from "../../pipeline/request.ts";
-import type { Client } from "../../pipeline/request_sink.ts";
-import type { WatchedKeys } from "../../pipeline/watched_keys.ts";
+import type { Client } from "../../frontend/request_sink.ts";
+import type { WatchedKeys } from "../../frontend/watched_keys.ts";
 import type { ReplicaSet } from "../../ring/replica_set.ts";
 import { isUnready } from "../cluster_view.ts";
 import { Action, differentOwners, Plan, type Planner } from "../planner.ts";

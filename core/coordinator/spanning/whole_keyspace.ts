@@ -1,6 +1,6 @@
 /** Requests that lock all keys of all ranges, so that they come between two transactions, and not within one. */
 import { Consistency } from "../../pipeline/consistency.ts";
-import { withCursor } from "../../contracts/cursors.ts";
+import { withCursor } from "../../frontend/cursors.ts";
 import { CommandKind, emptyCommand } from "../../effects/effect.ts";
 import { ANY_KEY } from "../../effects/replica_datastore.ts";
 import { ProtocolLevel } from "../../replication/cluster/protocol_level.ts";

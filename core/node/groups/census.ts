@@ -1,7 +1,7 @@
 /** Estimates what the nodes of a rack store, and how much more each range can take. */
 import type { KeyName } from "../../effects/effect.ts";
 import { decodeLatin1, encodeLatin1 } from "../../lib/bytes.ts";
-import type { Capacity } from "../../reports/capacity.ts";
+import type { Capacity } from "../../contracts/capacity.ts";
 import type { Partitioner } from "../../ring/partitioner.ts";
 import type { Topology, TopologyNode } from "../../ring/topology.ts";
 import type { ClusterCopies } from "../../verify/cluster_copies.ts";

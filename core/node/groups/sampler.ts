@@ -3,7 +3,7 @@
  * request that isn't sampled costs one decrement. The gap between samples follows the load, so their number per period
  * is bounded.
  */
-import type { Protocol, RequestParser } from "../../contracts/protocol.ts";
+import type { Protocol, RequestParser } from "../../frontend/protocol.ts";
 import type { KeyTags } from "../../contracts/spanning.ts";
 import type { PipelineSampler } from "../../coordinator/request_order.ts";
 import type { ClientCommand, KeyName } from "../../effects/effect.ts";

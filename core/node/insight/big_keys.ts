@@ -2,7 +2,7 @@
  * Finds the largest keys of the datacenter, on request. It scans one complete replica of each key with ordinary reads,
  * so it works with servers and earlier releases, and costs nothing at other times.
  */
-import type { Protocol } from "../../contracts/protocol.ts";
+import type { Protocol } from "../../frontend/protocol.ts";
 import type { ClusterView } from "../../coordinator/cluster_view.ts";
 import { decode } from "../../lib/bytes.ts";
 import type { BigKey, BigKeysBody } from "../../reports/insight.ts";

@@ -1,5 +1,5 @@
 /** Lets any node show the slow log, the hot keys and the requests of its whole datacenter. */
-import type { Protocol } from "../../contracts/protocol.ts";
+import type { Protocol } from "../../frontend/protocol.ts";
 import { decodeLatin1, encodeLatin1 } from "../../lib/bytes.ts";
 import type { DatacenterInsight, Extent, MergedSlowLog } from "../../reports/insight.ts";
 import { type HotKeys, mergeHotKeys } from "../../stats/hot_keys.ts";

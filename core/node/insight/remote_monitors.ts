@@ -3,7 +3,7 @@
  * is covered, and one whose subscriber has died stops copying requests.
  */
 import { decodeLatin1 } from "../../lib/bytes.ts";
-import type { RequestGate } from "../../pipeline/request_gate.ts";
+import type { RequestGate } from "../../frontend/request_gate.ts";
 import type { Logger } from "../../system/logger.ts";
 import { addressOf } from "../../system/transport.ts";
 import type { Answer, Respond } from "./messages.ts";

@@ -1,6 +1,6 @@
 /** Reads the new entries of a Redis server's slow log. Only the server knows how long it has executed a command. */
 import type { DataStore } from "../../contracts/datastore.ts";
-import type { ServerSlowEntry, SlowLogCodec } from "../../contracts/protocol.ts";
+import type { ServerSlowEntry, SlowLogCodec } from "../../frontend/protocol.ts";
 import { type Reply, ReplyKind } from "../../pipeline/reply.ts";
 
 /** The limit of unanswered queries, for a server that hangs. */

@@ -9,7 +9,7 @@
 import { createHash } from "node:crypto";
 import type { DataStore } from "../../contracts/datastore.ts";
 import type { ExecutionTimer } from "../../contracts/engine_host.ts";
-import type { SlowLogCodec } from "../../contracts/protocol.ts";
+import type { SlowLogCodec } from "../../frontend/protocol.ts";
 import { describeClient } from "../../pipeline/flushes.ts";
 import { type Command, readText, type Request, type RequestText } from "../../pipeline/request.ts";
 import type { SlowLog } from "../../stats/slow_log.ts";

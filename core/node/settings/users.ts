@@ -14,7 +14,7 @@ import { decodeLatin1, encodeLatin1 } from "../../lib/bytes.ts";
 import type { Clock } from "../../system/clock.ts";
 import { type Logger, messageOf } from "../../system/logger.ts";
 import type { Peer } from "../../net/peer.ts";
-import type { Protocol } from "../../contracts/protocol.ts";
+import type { Protocol } from "../../frontend/protocol.ts";
 import { SendFlags } from "../../contracts/replica.ts";
 import { Reply, type ReplySink } from "../../pipeline/reply.ts";
 import { UserChanges } from "./user_changes.ts";

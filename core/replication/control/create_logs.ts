@@ -5,7 +5,7 @@
 import { CommandKind } from "../../effects/effect.ts";
 import type { KeyRange } from "../../effects/replica_datastore.ts";
 import { encodeLatin1 } from "../../lib/bytes.ts";
-import { Kinds } from "../../reports/node_state.ts";
+import { Kinds } from "../../contracts/node_state.ts";
 import type { LogPeers } from "../membership/log_peers.ts";
 import type { ResyncThrottle } from "../replica/base/resync_throttle.ts";
 import type { LockHost } from "../replica/base/log_node.ts";

@@ -2,7 +2,7 @@
  * Deletes keys in the background: orphaned keys, which a ring change has moved to other nodes, and expired or evicted
  * keys, whose deletion goes through the log so that all replicas agree.
  */
-import type { LogReport } from "../../reports/node_view.ts";
+import type { LogReport } from "../../frontend/node_view.ts";
 import { hasCopy } from "../../ring/replica_set.ts";
 import { SLICE_MS } from "../../system/slices.ts";
 import { haveAllKeys, removeOrphanedKeys } from "./orphaned_keys.ts";

@@ -2,7 +2,7 @@
  * Deletes orphaned keys: those that a node still stores after a ring change has moved them to other nodes. They are
  * deleted once the new owners have them, so that DBSIZE and SCAN see each key only once per rack.
  */
-import type { LogReport } from "../../reports/node_view.ts";
+import type { LogReport } from "../../frontend/node_view.ts";
 import type { KeyRange, LogDatastore } from "../../effects/replica_datastore.ts";
 
 /** True if each range has a primary with a majority, and no replica is resyncing. */

@@ -2,7 +2,7 @@
 import type { Clock, Tick } from "../../system/clock.ts";
 import type { LogArchive } from "../../system/log_archive.ts";
 import type { Logger } from "../../system/logger.ts";
-import type { Protocol } from "../../contracts/protocol.ts";
+import type { Protocol } from "../../frontend/protocol.ts";
 import type { Random } from "../../system/random.ts";
 import type { LogDatastore } from "../../effects/replica_datastore.ts";
 import type { Partitioner } from "../../ring/partitioner.ts";

@@ -36,7 +36,7 @@ import { clientCommand, effect, entryId, epochStart, keyName, logBase, requestId
 import type { ValuePart } from "../../effects/replica_datastore.ts";
 import type { SampledKey } from "../../effects/replica_memory.ts";
 import type { Fault, FaultKind } from "../../reports/health.ts";
-import type { CopyRate } from "../../reports/node_view.ts";
+import type { CopyRate } from "../../frontend/node_view.ts";
 import { announcement } from "../cluster/announcement.ts";
 import * as frequent from "./frequent_messages.ts";
 import {

@@ -14,7 +14,7 @@ import type { Entry, EpochStart, LogBase, RequestId } from "../../effects/log_en
 import type { ValuePart } from "../../effects/replica_datastore.ts";
 import type { KeySample } from "../../effects/replica_memory.ts";
 import type { Fault } from "../../reports/health.ts";
-import type { ReplicaLag } from "../../reports/node_view.ts";
+import type { ReplicaLag } from "../../frontend/node_view.ts";
 import type { Abridged } from "../cluster/abridged.ts";
 import type { Announcement } from "../cluster/announcement.ts";
 import type { Cause, Packet } from "./packets.ts";

@@ -1,5 +1,5 @@
 /** How full an engine is, for its metrics. */
-import type { DataUsage } from "../../reports/capacity.ts";
+import type { DataUsage } from "../../contracts/capacity.ts";
 import type { Dataset } from "./dataset.ts";
 import type { Engine } from "./engine.ts";
 

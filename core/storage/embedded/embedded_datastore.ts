@@ -16,9 +16,9 @@ import { type CacheStats, ChangeKind, type DataStore, type SnapshotService } fro
 import { type Logger, messageOf } from "../../system/logger.ts";
 import { runInSlices, runSlice } from "../../system/slices.ts";
 import type { Backpressure } from "../../net/backpressure.ts";
-import { Kinds } from "../../reports/node_state.ts";
-import type { Outage } from "../../reports/outage.ts";
-import type { Protocol, PubSubCodec } from "../../contracts/protocol.ts";
+import { Kinds } from "../../contracts/node_state.ts";
+import type { Outage } from "../../contracts/outage.ts";
+import type { Protocol, PubSubCodec } from "../../frontend/protocol.ts";
 import { type DedicatedLink, SendFlags } from "../../contracts/replica.ts";
 import { Failure, FailureKind, Reply, ReplyKind, type ReplySink } from "../../pipeline/reply.ts";
 import { Access, type Request } from "../../pipeline/request.ts";
@@ -35,7 +35,7 @@ import { ReplyBatch, ReplyTooLarge } from "./reply_batch.ts";
 import { SLOW_COST, SlowReads } from "./slow_reads.ts";
 import { CHECK_UNITS, type TimeBudget } from "../../system/time_budget.ts";
 import type { Watch } from "./watches.ts";
-import type { DataUsage } from "../../reports/capacity.ts";
+import type { DataUsage } from "../../contracts/capacity.ts";
 import { usageOf } from "./data_usage.ts";
 
 /** Records the effects of each write inside a transaction or a script. */

@@ -8,7 +8,7 @@
  */
 import { assert } from "../../../core/lib/assert.ts";
 import { ByteWriter } from "../../../core/lib/bytes.ts";
-import { INCOMPLETE, INVALID } from "../../../core/contracts/protocol.ts";
+import { INCOMPLETE, INVALID } from "../../../core/frontend/protocol.ts";
 import { type Connection, WrappedConnection } from "../../../core/system/transport.ts";
 import { MemcachedReplyParser } from "../reply_parser.ts";
 import { HEADER_BYTES, REQUEST } from "./packets.ts";

@@ -13,7 +13,7 @@ import { functionNameOf, type Script, type Scripts, startOfCode } from "../effec
 import { asFunctionError, functionScript } from "../lua/function_script.ts";
 import { writeSpecs } from "../lua/key_specs.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
-import type { NodeView } from "../../../core/reports/node_view.ts";
+import type { NodeView } from "../../../core/frontend/node_view.ts";
 import { Callers } from "./callers.ts";
 import { AclLog, unknownClient } from "./log.ts";
 import { denialText, reasons, type ScriptDenial } from "./script_denials.ts";

@@ -1,9 +1,9 @@
 /** ACL and logins (protocols/redis/acl). */
-import type { ClientView } from "../../../core/reports/client_view.ts";
+import type { ClientView } from "../../../core/contracts/client_view.ts";
 import { ChangeKind } from "../../../core/contracts/datastore.ts";
 import { decode, decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
-import type { NodeView } from "../../../core/reports/node_view.ts";
-import { After } from "../../../core/contracts/protocol.ts";
+import type { NodeView } from "../../../core/frontend/node_view.ts";
+import { After } from "../../../core/frontend/protocol.ts";
 import { ChannelKind, Request } from "../../../core/pipeline/request.ts";
 import type { Selector } from "../acl/selector.ts";
 import type { User } from "../acl/user.ts";

@@ -3,11 +3,11 @@
  * errors for invalid requests. The handlers are in answers/, one file per subject.
  */
 import { lacksModuleOf, MODULE_ADVICE } from "../commands/modules.ts";
-import type { ClientView } from "../../../core/reports/client_view.ts";
+import type { ClientView } from "../../../core/contracts/client_view.ts";
 import { ChangeKind } from "../../../core/contracts/datastore.ts";
 import { ByteWriter, decode, encode } from "../../../core/lib/bytes.ts";
-import { healthFailure, type NodeView } from "../../../core/reports/node_view.ts";
-import { After } from "../../../core/contracts/protocol.ts";
+import { healthFailure, type NodeView } from "../../../core/frontend/node_view.ts";
+import { After } from "../../../core/frontend/protocol.ts";
 import { Access, type Command, type Request, Routing } from "../../../core/pipeline/request.ts";
 import { Call, type Handler } from "./call.ts";
 import { commandHandlers } from "./commands.ts";

@@ -1,8 +1,8 @@
 /** The contract of the commands that the node answers itself (answer.ts). */
-import type { ClientView } from "../../../core/reports/client_view.ts";
+import type { ClientView } from "../../../core/contracts/client_view.ts";
 import { decode } from "../../../core/lib/bytes.ts";
-import type { NodeView } from "../../../core/reports/node_view.ts";
-import { After } from "../../../core/contracts/protocol.ts";
+import type { NodeView } from "../../../core/frontend/node_view.ts";
+import { After } from "../../../core/frontend/protocol.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import type { RedisSession } from "../session.ts";

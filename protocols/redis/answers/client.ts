@@ -1,7 +1,7 @@
 /** CLIENT and MONITOR: the open connections. */
-import { After } from "../../../core/contracts/protocol.ts";
+import { After } from "../../../core/frontend/protocol.ts";
 import { Unblock } from "../../../core/pipeline/blocked_request.ts";
-import type { Query } from "../../../core/pipeline/query.ts";
+import type { Query } from "../../../core/contracts/query.ts";
 import { ReplyKind } from "../../../core/pipeline/reply.ts";
 import { Scope } from "../../../core/pipeline/request.ts";
 import { Problem } from "../problem.ts";

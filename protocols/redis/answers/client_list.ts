@@ -1,6 +1,6 @@
 /** The lines of CLIENT LIST, and the filters of CLIENT LIST and CLIENT KILL: those of Redis 8 and Valkey 9. */
-import type { ClientView } from "../../../core/reports/client_view.ts";
-import type { NodeView } from "../../../core/reports/node_view.ts";
+import type { ClientView } from "../../../core/contracts/client_view.ts";
+import type { NodeView } from "../../../core/frontend/node_view.ts";
 import { ChannelKind } from "../../../core/pipeline/request.ts";
 import { usersOf } from "../acl/users.ts";
 import { Problem } from "../problem.ts";

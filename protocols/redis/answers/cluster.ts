@@ -4,7 +4,7 @@
  */
 import { decode, encode } from "../../../core/lib/bytes.ts";
 import { Consistency } from "../../../core/pipeline/consistency.ts";
-import type { Query } from "../../../core/pipeline/query.ts";
+import type { Query } from "../../../core/contracts/query.ts";
 import { Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import {
   SLOT_COUNT,

@@ -5,9 +5,9 @@
 import { decode, encode } from "../../../core/lib/bytes.ts";
 import { consistencyNames, parseConsistency } from "../../../core/pipeline/consistency.ts";
 import { CREDENTIAL_LENGTH_MAX } from "../../../core/contracts/credential.ts";
-import type { NodeView } from "../../../core/reports/node_view.ts";
+import type { NodeView } from "../../../core/frontend/node_view.ts";
 import { formatOutputLimits, parseOutputLimits } from "../../../core/pipeline/output_limits.ts";
-import type { Query } from "../../../core/pipeline/query.ts";
+import type { Query } from "../../../core/contracts/query.ts";
 import type { Command, Request } from "../../../core/pipeline/request.ts";
 import type { Replica } from "../../../core/contracts/replica.ts";
 import { ReplyKind } from "../../../core/pipeline/reply.ts";

@@ -3,7 +3,7 @@ import { modeOf } from "./role.ts";
 import { masterOf } from "./cluster.ts";
 import { NO_BYTES } from "../../../core/lib/bytes.ts";
 import { consistencyNames, parseConsistency } from "../../../core/pipeline/consistency.ts";
-import { After } from "../../../core/contracts/protocol.ts";
+import { After } from "../../../core/frontend/protocol.ts";
 import { Scope } from "../../../core/pipeline/request.ts";
 import { usersOf } from "../acl/users.ts";
 import { CONNECTION_CONSISTENCY } from "../commands/rows.ts";

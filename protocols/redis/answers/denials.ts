@@ -1,7 +1,7 @@
 /** Error replies and ACL LOG entries for requests and scripts that the client's user may not run. */
-import type { ClientView } from "../../../core/reports/client_view.ts";
+import type { ClientView } from "../../../core/contracts/client_view.ts";
 import { decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
-import type { NodeView } from "../../../core/reports/node_view.ts";
+import type { NodeView } from "../../../core/frontend/node_view.ts";
 import { Reply } from "../../../core/pipeline/reply.ts";
 import { Request } from "../../../core/pipeline/request.ts";
 import type { LogEntry } from "../acl/log.ts";

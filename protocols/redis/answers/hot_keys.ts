@@ -1,5 +1,5 @@
 /** HOTKEYS (Redis 8.6) for the embedded engine: the keys that use the most CPU time and network bytes on this node. */
-import type { NodeView } from "../../../core/reports/node_view.ts";
+import type { NodeView } from "../../../core/frontend/node_view.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import { SLOT_COUNT } from "../../../core/pipeline/slots.ts";
 import { type CostMeter, type HeavyKeys, type KeyCostOptions, KeyCosts } from "../../../core/stats/key_costs.ts";

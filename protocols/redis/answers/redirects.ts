@@ -7,7 +7,7 @@
  *     dynomite.changes redirected ID keys KEY ...
  */
 import { ByteWriter, decode } from "../../../core/lib/bytes.ts";
-import type { NodeView } from "../../../core/reports/node_view.ts";
+import type { NodeView } from "../../../core/frontend/node_view.ts";
 import { Request } from "../../../core/pipeline/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { writeRequest } from "../wire/build_request.ts";

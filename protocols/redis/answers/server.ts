@@ -1,6 +1,6 @@
 /** Commands about the server: TIME, ROLE, MEMORY, ACL and others that tools expect an answer to. */
 import { role } from "./role.ts";
-import type { NodeView } from "../../../core/reports/node_view.ts";
+import type { NodeView } from "../../../core/frontend/node_view.ts";
 import { clusterHandlers } from "./cluster.ts";
 import { replconf, sync } from "./sync.ts";
 import { waitHandlers } from "./waits.ts";

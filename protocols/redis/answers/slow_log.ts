@@ -1,10 +1,10 @@
 /** SLOWLOG GET, LEN and RESET. The handlers cover this node, for transactions and for peers of earlier releases. */
 import { decode } from "../../../core/lib/bytes.ts";
-import { type Query, waitFor } from "../../../core/pipeline/query.ts";
+import { type Query, waitFor } from "../../../core/contracts/query.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
-import type { ClientView } from "../../../core/reports/client_view.ts";
+import type { ClientView } from "../../../core/contracts/client_view.ts";
 import type { MergedSlowLog } from "../../../core/reports/insight.ts";
-import type { NodeView } from "../../../core/reports/node_view.ts";
+import type { NodeView } from "../../../core/frontend/node_view.ts";
 import type { SlowEntry } from "../../../core/stats/slow_log.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { Problem } from "../problem.ts";

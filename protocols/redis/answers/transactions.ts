@@ -1,6 +1,6 @@
 /** MULTI, EXEC, DISCARD and UNWATCH, and the queueing of commands in a transaction. */
 import { decode } from "../../../core/lib/bytes.ts";
-import { After } from "../../../core/contracts/protocol.ts";
+import { After } from "../../../core/frontend/protocol.ts";
 import { Access, Request, Routing } from "../../../core/pipeline/request.ts";
 import { UNKNOWN_DATABASE } from "../../../core/pipeline/session.ts";
 import { legacyPeersError, outOfRange } from "../databases.ts";

@@ -3,11 +3,11 @@
  * list or end the connections of a datacenter. The client's process answers for itself, sends the command to the others,
  * and merges the replies. A process that is down has nothing to add.
  */
-import type { ClientView } from "../../../core/reports/client_view.ts";
+import type { ClientView } from "../../../core/contracts/client_view.ts";
 import { ByteWriter } from "../../../core/lib/bytes.ts";
-import type { NodeView, WorkersView } from "../../../core/reports/node_view.ts";
-import { After } from "../../../core/contracts/protocol.ts";
-import { type Query, waitFor } from "../../../core/pipeline/query.ts";
+import type { NodeView, WorkersView } from "../../../core/frontend/node_view.ts";
+import { After } from "../../../core/frontend/protocol.ts";
+import { type Query, waitFor } from "../../../core/contracts/query.ts";
 import { Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";

@@ -1,5 +1,5 @@
 /** The commands of the modules that come with Redis 8. The embedded engine has none of them. */
-import type { NodeView } from "../../../core/reports/node_view.ts";
+import type { NodeView } from "../../../core/frontend/node_view.ts";
 
 export const OF_MODULES =
   /^((json|bf|cf|cms|topk|tdigest|ts|ft)\.|v(add|card|dim|emb|[gs]etattr|info|ismember|links|randmember|range|rem|sim)$)/i;

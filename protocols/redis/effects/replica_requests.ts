@@ -3,7 +3,7 @@ import type { KeyRange } from "../../../core/effects/replica_datastore.ts";
 import type { ByteRange } from "../../../core/lib/bytes.ts";
 import { LOCKS_DATABASE } from "../../../core/effects/locks.ts";
 import { Request } from "../../../core/pipeline/request.ts";
-import type { RequestParser, TransactionCodec } from "../../../core/contracts/protocol.ts";
+import type { RequestParser, TransactionCodec } from "../../../core/frontend/protocol.ts";
 import { syntaxError } from "../../../core/storage/embedded/command_error.ts";
 import { numberAt, standalone } from "../transaction_codec.ts";
 

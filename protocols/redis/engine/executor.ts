@@ -3,7 +3,7 @@ import { LOCKS_DATABASE } from "../../../core/effects/locks.ts";
 import { assert } from "../../../core/lib/assert.ts";
 import { ByteWriter, encode } from "../../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
-import type { TransactionCodec } from "../../../core/contracts/protocol.ts";
+import type { TransactionCodec } from "../../../core/frontend/protocol.ts";
 import { Access, type Command, KeyList, Request } from "../../../core/pipeline/request.ts";
 import type { Logger } from "../../../core/system/logger.ts";
 import type { ReusableValueWriter } from "../../../core/pipeline/reply_writer.ts";

@@ -9,7 +9,7 @@
  * until that has arrived.
  */
 import { type CommittedChanges, FeedGap, type SnapshotCut } from "../../../core/contracts/change_feed.ts";
-import type { ClientView } from "../../../core/reports/client_view.ts";
+import type { ClientView } from "../../../core/contracts/client_view.ts";
 import { encode } from "../../../core/lib/bytes.ts";
 import { Deque } from "../../../core/lib/deque.ts";
 import type { Spool } from "../../../core/contracts/rack_data.ts";

@@ -4,7 +4,7 @@
  */
 import { type CommittedChanges, FeedGap, type SnapshotCut } from "../../../core/contracts/change_feed.ts";
 import { encode, NO_BYTES } from "../../../core/lib/bytes.ts";
-import type { ClientView } from "../../../core/reports/client_view.ts";
+import type { ClientView } from "../../../core/contracts/client_view.ts";
 import { type Clock, sleep } from "../../../core/system/clock.ts";
 import { messageOf } from "../../../core/system/logger.ts";
 import { ChangeWriter } from "./change_writer.ts";

@@ -1,8 +1,8 @@
 /** Serves all keys of the cluster and their changes to plain replicas and to continuous backups. */
 import { parse } from "valibot";
-import type { ClientView } from "../../../core/reports/client_view.ts";
+import type { ClientView } from "../../../core/contracts/client_view.ts";
 import { decode } from "../../../core/lib/bytes.ts";
-import type { NodeView } from "../../../core/reports/node_view.ts";
+import type { NodeView } from "../../../core/frontend/node_view.ts";
 import type { ChosenRack, RackData } from "../../../core/contracts/rack_data.ts";
 import { type Clock, ScopedClock } from "../../../core/system/clock.ts";
 import type { Random } from "../../../core/system/random.ts";

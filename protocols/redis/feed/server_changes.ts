@@ -1,5 +1,5 @@
 /** Gives a feed the keys and the changes of a Redis server, which treats the node as one of its replicas. */
-import type { Credentials } from "../../../core/contracts/protocol.ts";
+import type { Credentials } from "../../../core/frontend/protocol.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import type { Clock } from "../../../core/system/clock.ts";
 import type { Connection as Stream } from "../../../core/system/transport.ts";

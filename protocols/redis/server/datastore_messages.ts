@@ -4,7 +4,7 @@
  */
 import { EventReplyParser } from "./event_parser.ts";
 import { ByteWriter, concatBytes, decodeLatin1, encode, encodeLatin1, equalBytes } from "../../../core/lib/bytes.ts";
-import type { Credentials, DatastoreMessages, Handshake } from "../../../core/contracts/protocol.ts";
+import type { Credentials, DatastoreMessages, Handshake } from "../../../core/frontend/protocol.ts";
 import { Request } from "../../../core/pipeline/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { commandOf, resolvedRequest } from "../wire/build_request.ts";

@@ -3,7 +3,7 @@
  * server, but one may have been down or been replaced since. Such a server skips them, and its node fetches the keys.
  */
 import { type ByteRange, CR, equalsIgnoreCase, LF } from "../../../core/lib/bytes.ts";
-import type { RequestParser } from "../../../core/contracts/protocol.ts";
+import type { RequestParser } from "../../../core/frontend/protocol.ts";
 import type { RedisCommand } from "../commands/command_table.ts";
 import { rows } from "../commands/rows.ts";
 import { laterStreamWrites } from "../effects/later_streams.ts";

@@ -6,7 +6,7 @@
  * An operator may set the limit at any moment, and Redis has no conditional CONFIG SET. So each change also reads the
  * value that it replaces. If this node didn't write that value, it is the operator's, and is put back.
  */
-import type { Memory } from "../../../core/reports/capacity.ts";
+import type { Memory } from "../../../core/contracts/capacity.ts";
 import { noSink, type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import { commandOf } from "../wire/build_request.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";

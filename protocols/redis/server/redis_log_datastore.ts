@@ -7,10 +7,10 @@
  *
  * A separate connection receives keyspace events for the keys that the server expires or evicts.
  */
-import { Kinds } from "../../../core/reports/node_state.ts";
+import { Kinds } from "../../../core/contracts/node_state.ts";
 import { type ClientCommand, CommandKind, type KeyName, plainCommand } from "../../../core/effects/effect.ts";
 import type { SessionEnd, UpstreamParts } from "../../../core/net/upstream_options.ts";
-import type { Credentials } from "../../../core/contracts/protocol.ts";
+import type { Credentials } from "../../../core/frontend/protocol.ts";
 import type {
   DatastoreContent,
   KeyPage,

@@ -17,7 +17,7 @@ import {
 } from "../../../core/effects/effect.ts";
 import { Needs } from "../effects/needs.ts";
 import { EffectList } from "../../../core/effects/effect_list.ts";
-import type { RequestParser } from "../../../core/contracts/protocol.ts";
+import type { RequestParser } from "../../../core/frontend/protocol.ts";
 import type {
   ApplyTask,
   CopyTask,
@@ -33,7 +33,7 @@ import { noSink, Reply, ReplyKind, type ReplySink } from "../../../core/pipeline
 import type { Request } from "../../../core/pipeline/request.ts";
 import { NO_TOUCH } from "../../../core/pipeline/session.ts";
 import { Applying, type CallOwner, Reading, sinkOf, UnbatchedWrite } from "./datastore_calls.ts";
-import type { Memory } from "../../../core/reports/capacity.ts";
+import type { Memory } from "../../../core/contracts/capacity.ts";
 import { sendBefore } from "./deadlines.ts";
 import { type ExpiringKeys, LoggedWithValues } from "./expiring_keys.ts";
 import { librariesQuery } from "./function_scripts.ts";

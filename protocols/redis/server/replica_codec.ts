@@ -18,7 +18,7 @@ import {
 } from "../../../core/lib/bytes.ts";
 import { type ClientCommand, type Effect, EffectKind, type KeyName } from "../../../core/effects/effect.ts";
 import type { EffectList } from "../../../core/effects/effect_list.ts";
-import type { Credentials, Handshake, TransactionCodec } from "../../../core/contracts/protocol.ts";
+import type { Credentials, Handshake, TransactionCodec } from "../../../core/frontend/protocol.ts";
 import { Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import { type Command, Request } from "../../../core/pipeline/request.ts";
 import { buildRequest, commandOf, writeWords } from "../wire/build_request.ts";
@@ -42,7 +42,7 @@ import { SLOW_COST } from "../../../core/storage/embedded/slow_reads.ts";
 import { CostEstimator } from "../commands/cost_estimator.ts";
 import { FIRST_COMMAND, hasCommand, readCommand, writeTransaction } from "../transaction_codec.ts";
 import { isMessage } from "../message_codec.ts";
-import type { RequestParser } from "../../../core/contracts/protocol.ts";
+import type { RequestParser } from "../../../core/frontend/protocol.ts";
 import { isLaterEffect } from "./later_effects.ts";
 
 /** Events are published in the database's own channel: `__keyevent@0__:expired`. The message is the key. */

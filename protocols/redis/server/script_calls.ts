@@ -11,7 +11,7 @@ import type { EffectList } from "../../../core/effects/effect_list.ts";
 import type { ExecuteTask } from "../../../core/effects/replica_datastore.ts";
 import { Reply, ReplyKind, type ReplySink } from "../../../core/pipeline/reply.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
-import type { Protocol } from "../../../core/contracts/protocol.ts";
+import type { Protocol } from "../../../core/frontend/protocol.ts";
 import type { Clock } from "../../../core/system/clock.ts";
 import type { RedisScriptRecorder } from "./script_recorder.ts";
 import { reasonOf, refusalOf, type ServerRights } from "./server_rights.ts";

@@ -7,7 +7,7 @@
  *     for a client         from 2^30 to 2^31, which is above the server's own cursors
  *     for a coordinator    an odd multiple of CURSOR_STEP; the embedded engine uses the even ones
  */
-import { CURSOR_LIMIT, CURSOR_STEP, withCursor, withReplacedCursor } from "../../../core/contracts/cursors.ts";
+import { CURSOR_LIMIT, CURSOR_STEP, withCursor, withReplacedCursor } from "../../../core/frontend/cursors.ts";
 import type { ReplySink } from "../../../core/pipeline/reply.ts";
 import { type Request, Scope } from "../../../core/pipeline/request.ts";
 import { hashOf } from "../../../core/storage/embedded/memory/hash.ts";

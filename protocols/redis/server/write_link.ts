@@ -29,7 +29,7 @@ import {
 import { TransactionReplies } from "../../../core/net/transaction_replies.ts";
 import type { UpstreamSession } from "../../../core/net/upstream_session.ts";
 import { writeRequest } from "../../../core/net/in_flight_queue.ts";
-import type { Handshake, Protocol, TransactionCodec } from "../../../core/contracts/protocol.ts";
+import type { Handshake, Protocol, TransactionCodec } from "../../../core/frontend/protocol.ts";
 import { noSink, Reply, ReplyKind, type ReplySink } from "../../../core/pipeline/reply.ts";
 import { Access, type Request } from "../../../core/pipeline/request.ts";
 import type { HopStats } from "../../../core/stats/hop_stats.ts";

@@ -7,7 +7,7 @@
  *
  * The connection is read only as fast as the keys are taken.
  */
-import type { Credentials } from "../../../core/contracts/protocol.ts";
+import type { Credentials } from "../../../core/frontend/protocol.ts";
 import { messageOf } from "../../../core/system/logger.ts";
 import type { Connection as Stream } from "../../../core/system/transport.ts";
 import { Connection, isTemporary } from "../client/connection.ts";

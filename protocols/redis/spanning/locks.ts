@@ -2,7 +2,7 @@
 import { type ClientCommand, CommandKind, type KeyName, plainCommand } from "../../../core/effects/effect.ts";
 import type { ExpiringKey, LockCodec } from "../../../core/effects/locks.ts";
 import { decode, encodeLatin1 } from "../../../core/lib/bytes.ts";
-import type { RequestParser } from "../../../core/contracts/protocol.ts";
+import type { RequestParser } from "../../../core/frontend/protocol.ts";
 import { type Request, Routing } from "../../../core/pipeline/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { isDeletion } from "../effects/deletions.ts";

@@ -8,8 +8,8 @@
  *     dynomite.ask log BYTES             see core/replication/feed/log_queries.ts
  */
 import { type ByteWriter, decode } from "../../../core/lib/bytes.ts";
-import { After } from "../../../core/contracts/protocol.ts";
-import type { NodeView } from "../../../core/reports/node_view.ts";
+import { After } from "../../../core/frontend/protocol.ts";
+import type { NodeView } from "../../../core/frontend/node_view.ts";
 import type { RackData } from "../../../core/contracts/rack_data.ts";
 import { ChannelKind, type Request } from "../../../core/pipeline/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";

@@ -6,7 +6,7 @@
  * subtracts 1.
  */
 import { CR, decode, LF, MINUS, NINE, SPACE, ZERO } from "../../../core/lib/bytes.ts";
-import { INCOMPLETE, INVALID, type ReplyParser } from "../../../core/contracts/protocol.ts";
+import { INCOMPLETE, INVALID, type ReplyParser } from "../../../core/frontend/protocol.ts";
 import { Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import {
   ARRAY,

@@ -13,7 +13,7 @@ import {
   type ParserLimits,
   REQUEST_HEAD_BYTES,
   type RequestParser,
-} from "../../../core/contracts/protocol.ts";
+} from "../../../core/frontend/protocol.ts";
 import { Request } from "../../../core/pipeline/request.ts";
 import type { Session } from "../../../core/pipeline/session.ts";
 import type { CommandTable } from "../commands/command_table.ts";

@@ -14,7 +14,7 @@
 import type { Effect, KeyName } from "../../../effects/effect.ts";
 import type { KeyPage, LargeValues } from "../../../effects/replica_datastore.ts";
 import { assert } from "../../../lib/assert.ts";
-import type { CopyRate } from "../../../reports/node_view.ts";
+import type { CopyRate } from "../../../frontend/node_view.ts";
 import { isDerived, nameOf } from "../../log/entry_log.ts";
 import { KeyWalk } from "../base/key_walk.ts";
 import { LargeCopies } from "./large_copies.ts";

@@ -4,7 +4,7 @@
  */
 import type { EntryId } from "../../../effects/effect.ts";
 import type { Logger } from "../../../system/logger.ts";
-import type { LogReport, ReplicaSetReport } from "../../../reports/node_view.ts";
+import type { LogReport, ReplicaSetReport } from "../../../frontend/node_view.ts";
 import { type Topology, type TopologyNode } from "../../../ring/topology.ts";
 import { describeAutomatic } from "../../../contracts/automatic_groups.ts";
 import { automaticOf, describeGroup, isTogether } from "../../../contracts/key_groups.ts";

@@ -2,7 +2,7 @@
  * Measures replication lag. Only a primary knows how far its followers are behind, so it reports that to all nodes,
  * once a second while there is lag. Operators can then see the whole cluster from any node.
  */
-import type { ReplicaLag } from "../../../reports/node_view.ts";
+import type { ReplicaLag } from "../../../frontend/node_view.ts";
 import type { ReplicaSetProgress } from "../../messages/messages.ts";
 import { membersOf } from "../../cluster/log_types.ts";
 import type { LogReplica } from "../../replica/log_replica.ts";

@@ -5,7 +5,7 @@
  * state is kept between calls, an element that exists from the first call to the last is returned exactly once, and a
  * scan can continue on another replica.
  */
-import { CURSOR_LIMIT, CURSOR_STEP } from "../../../../core/contracts/cursors.ts";
+import { CURSOR_LIMIT, CURSOR_STEP } from "../../../../core/frontend/cursors.ts";
 import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
 import type { Collection } from "../../../../core/storage/embedded/data_types/collection.ts";
 import { KeyType, typeNames } from "../../../../core/storage/embedded/schema.ts";

@@ -13,7 +13,7 @@ import { Needs } from "../../effects/needs.ts";
 import type { LoggedEffects } from "../../effects/logged_effects.ts";
 import { EffectList } from "../../../../core/effects/effect_list.ts";
 import { messageOf } from "../../../../core/system/logger.ts";
-import type { Protocol, RequestParser } from "../../../../core/contracts/protocol.ts";
+import type { Protocol, RequestParser } from "../../../../core/frontend/protocol.ts";
 import type { ApplyTask, ExecuteTask, KeyRange } from "../../../../core/effects/replica_datastore.ts";
 import { Reply, ReplyKind } from "../../../../core/pipeline/reply.ts";
 import { Access, KeyList, type Request } from "../../../../core/pipeline/request.ts";

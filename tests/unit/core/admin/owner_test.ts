@@ -1,7 +1,7 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { describeOwners, type KeyRules, showOwners } from "../../../../core/admin/owner.ts";
 import { Consistency } from "../../../../core/pipeline/consistency.ts";
-import type { LogReport } from "../../../../core/reports/node_view.ts";
+import type { LogReport } from "../../../../core/frontend/node_view.ts";
 import { Failure, FailureKind } from "../../../../core/pipeline/reply.ts";
 import { Access } from "../../../../core/pipeline/request.ts";
 import { Partitioner } from "../../../../core/ring/partitioner.ts";

@@ -1,9 +1,9 @@
 /** From a submitted request to the replicas, and from their replies to the client. */
 import { assertEquals } from "@std/assert";
 import { Consistency } from "../../../../core/pipeline/consistency.ts";
-import { ReplyQueue } from "../../../../core/pipeline/reply_queue.ts";
+import { ReplyQueue } from "../../../../core/frontend/reply_queue.ts";
 import { type Request, Scope } from "../../../../core/pipeline/request.ts";
-import type { Client } from "../../../../core/pipeline/request_sink.ts";
+import type { Client } from "../../../../core/frontend/request_sink.ts";
 import { buildTopology } from "../../../../core/ring/topology.ts";
 import { Stats } from "../../../../core/stats/stats.ts";
 import { clientView } from "../../../support/client_view.ts";

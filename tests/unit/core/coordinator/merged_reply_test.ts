@@ -4,7 +4,7 @@ import { MergedReply, type MergedReplyParts } from "../../../../core/coordinator
 import { Plan } from "../../../../core/coordinator/planner.ts";
 import { Pool } from "../../../../core/lib/pool.ts";
 import { Failure, FailureKind } from "../../../../core/pipeline/reply.ts";
-import { ReplyQueue } from "../../../../core/pipeline/reply_queue.ts";
+import { ReplyQueue } from "../../../../core/frontend/reply_queue.ts";
 import { Merge } from "../../../../core/pipeline/request.ts";
 import { InboundMeasures } from "../../../../core/stats/measures.ts";
 import { CollectedOutput } from "../../../support/collected_output.ts";

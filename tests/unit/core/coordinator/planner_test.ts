@@ -4,7 +4,7 @@ import { Consistency } from "../../../../core/pipeline/consistency.ts";
 import { createClusterView } from "../../../../core/coordinator/cluster_view.ts";
 import { Action, Plan, Planner } from "../../../../core/coordinator/planner.ts";
 import { nextCursor, scanSteps } from "../../../../core/coordinator/scan.ts";
-import { Kinds } from "../../../../core/reports/node_state.ts";
+import { Kinds } from "../../../../core/contracts/node_state.ts";
 import { type Replica, SendFlags } from "../../../../core/contracts/replica.ts";
 import { NO_VOTE } from "../../../../core/coordinator/quorum/replica_plan.ts";
 import { type Request, Scope } from "../../../../core/pipeline/request.ts";

@@ -5,7 +5,7 @@ import { Tick } from "../../../../core/system/clock.ts";
 import { type Replica, SendFlags } from "../../../../core/contracts/replica.ts";
 import { Failure, FailureKind, type ReplySink } from "../../../../core/pipeline/reply.ts";
 import type { Request } from "../../../../core/pipeline/request.ts";
-import { NO_RETRY } from "../../../../core/pipeline/reply_queue.ts";
+import { NO_RETRY } from "../../../../core/frontend/reply_queue.ts";
 import { Stats } from "../../../../core/stats/stats.ts";
 import { RedisProtocol } from "../../../../protocols/redis/mod.ts";
 import { lineReply } from "../../../support/line_protocol.ts";

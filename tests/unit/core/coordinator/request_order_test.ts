@@ -5,7 +5,7 @@ import { createClusterView } from "../../../../core/coordinator/cluster_view.ts"
 import { Action, Plan, Planner } from "../../../../core/coordinator/planner.ts";
 import { RequestOrder } from "../../../../core/coordinator/request_order.ts";
 import { Reply } from "../../../../core/pipeline/reply.ts";
-import { ReplyQueue } from "../../../../core/pipeline/reply_queue.ts";
+import { ReplyQueue } from "../../../../core/frontend/reply_queue.ts";
 import { Span } from "../../../../core/pipeline/request.ts";
 import { hashByName } from "../../../../core/ring/hash/mod.ts";
 import { Partitioner } from "../../../../core/ring/partitioner.ts";

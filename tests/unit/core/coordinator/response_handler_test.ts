@@ -3,7 +3,7 @@ import { Consistency, majority } from "../../../../core/pipeline/consistency.ts"
 import { ResponseHandler, type ResponseHandlerParts } from "../../../../core/coordinator/response_handler.ts";
 import { Pool } from "../../../../core/lib/pool.ts";
 import { Failure, FailureKind, ReplyKind } from "../../../../core/pipeline/reply.ts";
-import { ReplyQueue } from "../../../../core/pipeline/reply_queue.ts";
+import { ReplyQueue } from "../../../../core/frontend/reply_queue.ts";
 import type { Replica } from "../../../../core/contracts/replica.ts";
 import { NO_VOTE, type ReplicaPlan } from "../../../../core/coordinator/quorum/replica_plan.ts";
 import { InboundMeasures } from "../../../../core/stats/measures.ts";

@@ -2,7 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import fc from "../../../support/properties.ts";
 import { decode, encode } from "../../../../core/lib/bytes.ts";
 import { ClientReplyQueue, PendingRequests } from "../../../../core/net/client_reply_queue.ts";
-import type { Protocol } from "../../../../core/contracts/protocol.ts";
+import type { Protocol } from "../../../../core/frontend/protocol.ts";
 import type { Session } from "../../../../core/pipeline/session.ts";
 import { RingBuffer } from "../../../../core/lib/ring_buffer.ts";
 import { readText, type Request } from "../../../../core/pipeline/request.ts";

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { OUTAGE_PROBE_MS, OutageTracker } from "../../../../core/net/outage_tracker.ts";
-import { Kinds } from "../../../../core/reports/node_state.ts";
-import type { Outage } from "../../../../core/reports/outage.ts";
+import { Kinds } from "../../../../core/contracts/node_state.ts";
+import type { Outage } from "../../../../core/contracts/outage.ts";
 import { Failure, FailureKind } from "../../../../core/pipeline/reply.ts";
 
 const outage = (kinds: Kinds, text = "OOM"): Outage => ({

@@ -10,9 +10,9 @@ import {
   writeNotice,
 } from "../../../../core/net/peer_messages.ts";
 import { linkFailures } from "../../../../core/net/upstream_options.ts";
-import { Kinds, ownRefusals, refusalOf, stateRefusal, writeDeferred } from "../../../../core/reports/node_state.ts";
+import { Kinds, ownRefusals, refusalOf, stateRefusal, writeDeferred } from "../../../../core/contracts/node_state.ts";
 import { NOTICE_BYTES_MAX, PeerMessage } from "../../../../core/contracts/peer_codec.ts";
-import { INCOMPLETE, INVALID, type Parser } from "../../../../core/contracts/protocol.ts";
+import { INCOMPLETE, INVALID, type Parser } from "../../../../core/frontend/protocol.ts";
 import { FailureKind, ReplyKind } from "../../../../core/pipeline/reply.ts";
 import { DnodeCodec } from "../../../../protocols/dnode/mod.ts";
 import { protocols } from "../../../../protocols/mod.ts";

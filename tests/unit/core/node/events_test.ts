@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { eventsBetween, type NodeEvent, NodeEvents, type NodeSnapshot } from "../../../../core/node/events.ts";
-import type { NodeState } from "../../../../core/reports/node_state.ts";
+import type { NodeState } from "../../../../core/contracts/node_state.ts";
 import { RecordingLogger } from "../../../support/recording_logger.ts";
 
 const snapshot = (version: number, states: Record<string, NodeState>, missedWrites = 0): NodeSnapshot => ({

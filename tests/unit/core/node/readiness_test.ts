@@ -1,8 +1,8 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import type { DataStore } from "../../../../core/contracts/datastore.ts";
 import { type ReadinessNode, whyNotReady } from "../../../../core/node/readiness.ts";
-import { Kinds, type NodeState } from "../../../../core/reports/node_state.ts";
-import type { Outage } from "../../../../core/reports/outage.ts";
+import { Kinds, type NodeState } from "../../../../core/contracts/node_state.ts";
+import type { Outage } from "../../../../core/contracts/outage.ts";
 import { Failure, FailureKind } from "../../../../core/pipeline/reply.ts";
 
 Deno.test("whyNotReady() returns the reason until the node serves all requests", () => {

@@ -1,6 +1,6 @@
 /** Which clients are told of a change, if they aren't told of their own writes. */
 import { assertEquals } from "@std/assert";
-import type { ClientView } from "../../../../core/reports/client_view.ts";
+import type { ClientView } from "../../../../core/contracts/client_view.ts";
 import { encode } from "../../../../core/lib/bytes.ts";
 import { Tracking } from "../../../../core/pubsub/tracking.ts";
 import { Scripts } from "../../../../protocols/redis/effects/scripts.ts";

@@ -2,8 +2,8 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { encode } from "../../../../core/lib/bytes.ts";
 import type { DataStore } from "../../../../core/contracts/datastore.ts";
-import { Kinds, type NodeState } from "../../../../core/reports/node_state.ts";
-import type { Outage } from "../../../../core/reports/outage.ts";
+import { Kinds, type NodeState } from "../../../../core/contracts/node_state.ts";
+import type { Outage } from "../../../../core/contracts/outage.ts";
 import { SendFlags } from "../../../../core/contracts/replica.ts";
 import { Failure, FailureKind, Reply, ReplyKind, type ReplySink } from "../../../../core/pipeline/reply.ts";
 import type { Request } from "../../../../core/pipeline/request.ts";

@@ -3,7 +3,7 @@ import { assertEquals } from "@std/assert";
 import { ByteWriter, decode } from "../../../../core/lib/bytes.ts";
 import { newEnvelope, PeerFraming, PeerRequestParser } from "../../../../core/net/peer_messages.ts";
 import { PeerMessage } from "../../../../core/contracts/peer_codec.ts";
-import { INCOMPLETE } from "../../../../core/contracts/protocol.ts";
+import { INCOMPLETE } from "../../../../core/frontend/protocol.ts";
 import { ReplyKind } from "../../../../core/pipeline/reply.ts";
 import { Scope } from "../../../../core/pipeline/request.ts";
 import { DnodeCodec } from "../../../../protocols/dnode/mod.ts";

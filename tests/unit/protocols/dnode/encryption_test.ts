@@ -7,7 +7,7 @@ import { Buffer } from "node:buffer";
 import { assertEquals, assertRejects } from "@std/assert";
 import { concatBytes, encode } from "../../../../core/lib/bytes.ts";
 import { PeerMessage } from "../../../../core/contracts/peer_codec.ts";
-import { INCOMPLETE } from "../../../../core/contracts/protocol.ts";
+import { INCOMPLETE } from "../../../../core/frontend/protocol.ts";
 import type { Connection } from "../../../../core/system/transport.ts";
 import { SharedKey } from "../../../../protocols/dnode/cipher.ts";
 import { EncryptedConnection } from "../../../../protocols/dnode/encrypted_connection.ts";

@@ -1,4 +1,4 @@
-import { Kinds } from "../../../../core/reports/node_state.ts";
+import { Kinds } from "../../../../core/contracts/node_state.ts";
 import { MemcachedProtocol } from "../../../../protocols/memcached/mod.ts";
 import { limitBytes, type RequestSample, testProtocol } from "../../../conformance/protocol.ts";
 

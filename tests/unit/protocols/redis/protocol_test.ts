@@ -1,5 +1,5 @@
-import { REQUEST_HEAD_BYTES } from "../../../../core/contracts/protocol.ts";
-import { Kinds } from "../../../../core/reports/node_state.ts";
+import { REQUEST_HEAD_BYTES } from "../../../../core/frontend/protocol.ts";
+import { Kinds } from "../../../../core/contracts/node_state.ts";
 import { RedisProtocol } from "../../../../protocols/redis/mod.ts";
 import { limitBytes, testProtocol } from "../../../conformance/protocol.ts";
 import { resp } from "../../../support/redis_requests.ts";

@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { encode } from "../../../../core/lib/bytes.ts";
-import { After } from "../../../../core/contracts/protocol.ts";
+import { After } from "../../../../core/frontend/protocol.ts";
 import { Reply, ReplyKind } from "../../../../core/pipeline/reply.ts";
 import { UNKNOWN_DATABASE } from "../../../../core/pipeline/session.ts";
 import { RedisProtocol } from "../../../../protocols/redis/mod.ts";

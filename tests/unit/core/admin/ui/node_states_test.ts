@@ -1,7 +1,7 @@
 import { assertEquals, assertNotEquals } from "@std/assert";
 import { lookOf, serves } from "../../../../../core/admin/ui/node_states.js";
 import type { NodeStatus } from "../../../../../core/admin/cluster.ts";
-import { nodeStates } from "../../../../../core/reports/node_state.ts";
+import { nodeStates } from "../../../../../core/contracts/node_state.ts";
 
 const statuses: readonly NodeStatus[] = [...Object.keys(nodeStates) as NodeStatus[], "READ_ONLY", "UNAVAILABLE"];
 

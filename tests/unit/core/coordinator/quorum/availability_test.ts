@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { Consistency } from "../../../../../core/pipeline/consistency.ts";
-import { Kinds } from "../../../../../core/reports/node_state.ts";
+import { Kinds } from "../../../../../core/contracts/node_state.ts";
 import type { Replica } from "../../../../../core/contracts/replica.ts";
 import { findClientOutage } from "../../../../../core/coordinator/quorum/availability.ts";
 import { Failure, FailureKind } from "../../../../../core/pipeline/reply.ts";

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { type MonitoredNode, RemoteMonitors } from "../../../../../core/node/insight/remote_monitors.ts";
 import type { Surveys } from "../../../../../core/node/insight/surveys.ts";
-import type { ClientView } from "../../../../../core/reports/client_view.ts";
+import type { ClientView } from "../../../../../core/contracts/client_view.ts";
 import { RecordingLogger } from "../../../../support/recording_logger.ts";
 import { redisRequest } from "../../../../support/redis_request.ts";
 import { SimClock } from "../../../../support/sim_clock.ts";

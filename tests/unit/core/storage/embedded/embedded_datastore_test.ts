@@ -4,7 +4,7 @@ import { type Logger, silentLogger } from "../../../../../core/system/logger.ts"
 import { Tick } from "../../../../../core/system/clock.ts";
 import { SeededRandom } from "../../../../../core/system/random.ts";
 import { Backpressure } from "../../../../../core/net/backpressure.ts";
-import { Kinds } from "../../../../../core/reports/node_state.ts";
+import { Kinds } from "../../../../../core/contracts/node_state.ts";
 import { FailureKind, Reply } from "../../../../../core/pipeline/reply.ts";
 import { EmbeddedDataStore, Engine } from "../../../../../core/storage/embedded/mod.ts";
 import { RedisExecutor } from "../../../../../protocols/redis/engine/executor.ts";

@@ -1,5 +1,5 @@
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import { After } from "../../../../../core/contracts/protocol.ts";
+import { After } from "../../../../../core/frontend/protocol.ts";
 import { RedisAnswers } from "../../../../support/redis_answers.ts";
 
 Deno.test("CLIENT SETNAME, SETINFO and NO-EVICT show in CLIENT INFO", () => {

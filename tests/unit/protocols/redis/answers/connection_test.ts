@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { Consistency } from "../../../../../core/pipeline/consistency.ts";
-import { After } from "../../../../../core/contracts/protocol.ts";
+import { After } from "../../../../../core/frontend/protocol.ts";
 import { bulk, bulks, RedisAnswers } from "../../../../support/redis_answers.ts";
 
 const noauth = "-NOAUTH Authentication required.\r\n";

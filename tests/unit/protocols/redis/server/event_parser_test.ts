@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { decodeLatin1, encodeLatin1 } from "../../../../../core/lib/bytes.ts";
-import { INCOMPLETE } from "../../../../../core/contracts/protocol.ts";
+import { INCOMPLETE } from "../../../../../core/frontend/protocol.ts";
 import { ReplyKind } from "../../../../../core/pipeline/reply.ts";
 import { EventReplyParser } from "../../../../../protocols/redis/server/event_parser.ts";
 

@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import fc from "../../../../support/properties.ts";
 import { encode } from "../../../../../core/lib/bytes.ts";
-import { INCOMPLETE, INVALID } from "../../../../../core/contracts/protocol.ts";
+import { INCOMPLETE, INVALID } from "../../../../../core/frontend/protocol.ts";
 import { ReplyKind } from "../../../../../core/pipeline/reply.ts";
 import { errorName, RedisReplyParser } from "../../../../../protocols/redis/wire/reply_parser.ts";
 import { hostileText } from "../../../../support/redis_requests.ts";

@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import fc from "../../../../support/properties.ts";
-import { INCOMPLETE, INVALID, REQUEST_HEAD_BYTES } from "../../../../../core/contracts/protocol.ts";
+import { INCOMPLETE, INVALID, REQUEST_HEAD_BYTES } from "../../../../../core/frontend/protocol.ts";
 import { RedisRequestParser } from "../../../../../protocols/redis/wire/request_parser.ts";
 import { hostileText, newSession, resp, table, wordsOf } from "../../../../support/redis_requests.ts";
 import { fromLatin1, latin1 } from "../../../../support/resp_value.ts";

@@ -1,7 +1,7 @@
 import type { ByteWriter } from "../lib/bytes.ts";
-import type { Replica } from "../contracts/replica.ts";
-import { Reply } from "./reply.ts";
-import type { Request } from "./request.ts";
+import type { Replica } from "./replica.ts";
+import { Reply } from "../pipeline/reply.ts";
+import type { Request } from "../pipeline/request.ts";
 
 /** The requests that a node sends to datastores before it can answer a request itself (`Command.asksDatastores`). */
 export interface Query {

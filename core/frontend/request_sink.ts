@@ -1,7 +1,7 @@
-import type { ClientView } from "../reports/client_view.ts";
-import type { After } from "../contracts/protocol.ts";
+import type { ClientView } from "../contracts/client_view.ts";
+import type { After } from "./protocol.ts";
 import type { ReplyQueue } from "./reply_queue.ts";
-import type { Request } from "./request.ts";
+import type { Request } from "../pipeline/request.ts";
 import type { Stats } from "../stats/stats.ts";
 import type { WatchedKeys } from "./watched_keys.ts";
 

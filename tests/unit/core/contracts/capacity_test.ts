@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { type Capacity, findLimits } from "../../../../core/reports/capacity.ts";
+import { type Capacity, findLimits } from "../../../../core/contracts/capacity.ts";
 
 Deno.test("findLimits() names what is nearly used up, but not memory that makes room by itself", () => {
   const find = (capacity: Capacity) => findLimits(capacity, 0).map(({ text, failing }) => text + (failing ? "!" : ""));

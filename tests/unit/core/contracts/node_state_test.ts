@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import { kindOf, Kinds, nodeStates, readState, stateByPath } from "../../../../core/reports/node_state.ts";
+import { kindOf, Kinds, nodeStates, readState, stateByPath } from "../../../../core/contracts/node_state.ts";
 import { Access } from "../../../../core/pipeline/request.ts";
 
 Deno.test("nodeStates have the numbers of C Dynomite", () => {

@@ -11,17 +11,17 @@
  * The queue is itself the sink of the replicas, so a request that goes to one replica needs no object of its own. With
  * thousands of requests in flight, an object per request is a cache miss per request.
  */
-import { REPEATED } from "./slots.ts";
-import { type BlockedRequest, Unblock } from "./blocked_request.ts";
-import type { BlockedCount } from "./blocked_count.ts";
+import { REPEATED } from "../pipeline/slots.ts";
+import { type BlockedRequest, Unblock } from "../pipeline/blocked_request.ts";
+import type { BlockedCount } from "../pipeline/blocked_count.ts";
 import { ByteWriter } from "../lib/bytes.ts";
-import { PendingOrder } from "./pending_order.ts";
+import { PendingOrder } from "../pipeline/pending_order.ts";
 import type { Pool } from "../lib/pool.ts";
-import type { Protocol } from "../contracts/protocol.ts";
+import type { Protocol } from "./protocol.ts";
 import type { Replica } from "../contracts/replica.ts";
-import { type Failure, type FailureKind, Reply, ReplyKind, type ReplySink } from "./reply.ts";
-import { noMemory, type ReplyBuffer } from "./reply_buffer.ts";
-import type { Request } from "./request.ts";
+import { type Failure, type FailureKind, Reply, ReplyKind, type ReplySink } from "../pipeline/reply.ts";
+import { noMemory, type ReplyBuffer } from "../pipeline/reply_buffer.ts";
+import type { Request } from "../pipeline/request.ts";
 import { RingBuffer } from "../lib/ring_buffer.ts";
 import type { InboundMeasures } from "../stats/measures.ts";
 import type { RequestTrace } from "../contracts/tracer.ts";

@@ -1,6 +1,6 @@
 import type { DedicatedLink, Replica } from "../contracts/replica.ts";
-import { Failure, FailureKind, Reply, ReplyKind, type ReplySink } from "./reply.ts";
-import type { Request } from "./request.ts";
+import { Failure, FailureKind, Reply, ReplyKind, type ReplySink } from "../pipeline/reply.ts";
+import type { Request } from "../pipeline/request.ts";
 
 const otherOwner = new Failure(
   FailureKind.Keys,

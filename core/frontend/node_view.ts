@@ -3,15 +3,15 @@
  * names or formats of one protocol.
  */
 import type { RackData } from "../contracts/rack_data.ts";
-import type { ClientView, Ends } from "./client_view.ts";
+import type { ClientView, Ends } from "../contracts/client_view.ts";
 import type { ClientAddress, ClusterClientsView } from "../pipeline/slots.ts";
 import type { Clock } from "../system/clock.ts";
 import type { Levels } from "../pipeline/consistency.ts";
 import type { DataStore } from "../contracts/datastore.ts";
 import type { Logger } from "../system/logger.ts";
-import type { DatacenterInsight, EventRecorder } from "./insight.ts";
-import { Kinds } from "./node_state.ts";
-import type { Outage } from "./outage.ts";
+import type { DatacenterInsight, EventRecorder } from "../reports/insight.ts";
+import { Kinds } from "../contracts/node_state.ts";
+import type { Outage } from "../contracts/outage.ts";
 import type { OutputLimits } from "../pipeline/output_limits.ts";
 import type { ProcessInfo } from "../system/process_info.ts";
 import type { KeyChanges } from "../pubsub/key_changes.ts";
@@ -20,7 +20,7 @@ import type { Tracking } from "../pubsub/tracking.ts";
 import type { Replica } from "../contracts/replica.ts";
 import type { Failure } from "../pipeline/reply.ts";
 import { type Request, Scope } from "../pipeline/request.ts";
-import type { RequestGate } from "../pipeline/request_gate.ts";
+import type { RequestGate } from "./request_gate.ts";
 import type { ClientUsage } from "../stats/client_usage.ts";
 import type { CommandStats } from "../stats/command_stats.ts";
 import type { HotKeys } from "../stats/hot_keys.ts";

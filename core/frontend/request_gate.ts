@@ -9,13 +9,13 @@
  * Requests also pass it if client_rate_limit or log_admin_commands is set. Otherwise `isActive` is false, and requests
  * bypass the gate.
  */
-import type { ClientView } from "../reports/client_view.ts";
+import type { ClientView } from "../contracts/client_view.ts";
 import { ByteWriter } from "../lib/bytes.ts";
 import type { Clock } from "../system/clock.ts";
 import type { Tracking } from "../pubsub/tracking.ts";
-import { BlockedCount } from "./blocked_count.ts";
-import type { Request } from "./request.ts";
-import type { Session } from "./session.ts";
+import { BlockedCount } from "../pipeline/blocked_count.ts";
+import type { Request } from "../pipeline/request.ts";
+import type { Session } from "../pipeline/session.ts";
 import type { Extent } from "../reports/insight.ts";
 
 /** The protocol-specific part of the request gate. */

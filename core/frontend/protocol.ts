@@ -7,28 +7,28 @@
  * payload bytes without scanning them.
  */
 import type { BlockingCodec } from "../pipeline/blocked_request.ts";
-import type { ClientView } from "../reports/client_view.ts";
+import type { ClientView } from "../contracts/client_view.ts";
 import type { ClientAddress, SlotCodec } from "../pipeline/slots.ts";
 import type { ByteWriter } from "../lib/bytes.ts";
-import type { CopyCodec } from "./copy_codec.ts";
+import type { CopyCodec } from "../contracts/copy_codec.ts";
 import type { Effect, KeyName } from "../effects/effect.ts";
-import type { ExpiryCodec } from "./expiry_codec.ts";
-import type { NodeView } from "../reports/node_view.ts";
-import type { Outage } from "../reports/outage.ts";
+import type { ExpiryCodec } from "../contracts/expiry_codec.ts";
+import type { NodeView } from "./node_view.ts";
+import type { Outage } from "../contracts/outage.ts";
 import type { ChangeCodec } from "../pubsub/key_changes.ts";
 import type { TrackingCodec } from "../pubsub/tracking.ts";
-import type { Replica } from "./replica.ts";
-import type { Query } from "../pipeline/query.ts";
+import type { Replica } from "../contracts/replica.ts";
+import type { Query } from "../contracts/query.ts";
 import type { Failure, Reply } from "../pipeline/reply.ts";
 import type { ChannelKind, Command, KeyCopies, KeyList, Merge, Request } from "../pipeline/request.ts";
-import type { GateCodec } from "../pipeline/request_gate.ts";
+import type { GateCodec } from "./request_gate.ts";
 import type { Session } from "../pipeline/session.ts";
-import type { SpanningCodec } from "./spanning.ts";
+import type { SpanningCodec } from "../contracts/spanning.ts";
 import type { Connection } from "../system/transport.ts";
-import type { UserDirectory } from "./users.ts";
-import type { EngineHost } from "./engine_host.ts";
-import type { MessageCodec } from "./message_streams.ts";
-import type { DataUsage } from "../reports/capacity.ts";
+import type { UserDirectory } from "../contracts/users.ts";
+import type { EngineHost } from "../contracts/engine_host.ts";
+import type { MessageCodec } from "../contracts/message_streams.ts";
+import type { DataUsage } from "../contracts/capacity.ts";
 
 /** The frame isn't complete: call again with more bytes. */
 export const INCOMPLETE = -1;

@@ -4,7 +4,7 @@ import { encode } from "../../../../core/lib/bytes.ts";
 import { Pool } from "../../../../core/lib/pool.ts";
 import { Failure, FailureKind, Reply, type ReplySink } from "../../../../core/pipeline/reply.ts";
 import { ReplyBuffer } from "../../../../core/pipeline/reply_buffer.ts";
-import { ReplyQueue, type Retries } from "../../../../core/pipeline/reply_queue.ts";
+import { ReplyQueue, type Retries } from "../../../../core/frontend/reply_queue.ts";
 import { InboundMeasures } from "../../../../core/stats/measures.ts";
 import { CollectedOutput } from "../../../support/collected_output.ts";
 import { LineProtocol, lineReply } from "../../../support/line_protocol.ts";
