@@ -9,10 +9,10 @@ import type { DatacenterLayout } from "./conf/cluster/layout.ts";
 import { ClusterError } from "./conf/cluster/plan.ts";
 import { readHosts, writeCluster } from "./conf/cluster/write.ts";
 import { type CommandName, isCommand } from "./conf/cli/shared/command.ts";
-import { ConfError } from "./conf/conf_error.ts";
+import { ConfError } from "./conf/options/conf_error.ts";
 import { describeBriefly, describeUsage, shortUsage } from "./conf/cli/help.ts";
 import { FlagError, type Flags, parseFlags } from "./conf/cli/flags.ts";
-import { asksForJsonLog, COMMAND_LINE, loadConf, loadProgramConf } from "./conf/load.ts";
+import { asksForJsonLog, COMMAND_LINE, loadConf, loadProgramConf } from "./conf/options/load.ts";
 import {
   fileOutput,
   formatJson,
@@ -22,8 +22,8 @@ import {
   printLine,
   stderrOutput,
 } from "./conf/setup/process/log.ts";
-import { findOpenPorts, findWeaknesses } from "./conf/open_ports.ts";
-import type { ParsedConf } from "./conf/parse.ts";
+import { findOpenPorts, findWeaknesses } from "./conf/options/open_ports.ts";
+import type { ParsedConf } from "./conf/options/parse.ts";
 import type { JoinFacts } from "./conf/setup/running_node.ts";
 import { joinHints, startBanner } from "./conf/cli/process/banner.ts";
 import { programCommit } from "./conf/cli/process/commit.ts";
@@ -35,9 +35,9 @@ import { releaseMemoryWhenIdle } from "./conf/setup/process/memory_release.ts";
 import { PidFile } from "./conf/setup/process/pid_file.ts";
 import { findShortcomings, readPlatform } from "./conf/setup/process/platform.ts";
 import { addSystemListener, handleSignals, refuseDebugger } from "./conf/setup/process/signals.ts";
-import { describeReload } from "./conf/reload.ts";
-import { summarizeRing } from "./conf/ring_summary.ts";
-import { confVariables } from "./conf/settings.ts";
+import { describeReload } from "./conf/options/reload.ts";
+import { summarizeRing } from "./conf/options/ring_summary.ts";
+import { confVariables } from "./conf/options/settings.ts";
 import { describeStats } from "./core/admin/stats_table.ts";
 import { type Logger, messageOf, type Severity } from "./core/system/logger.ts";
 import { evenTokens } from "./core/ring/even_tokens.ts";
@@ -127,7 +127,9 @@ export async function main(args: readonly string[]): Promise<number> {
 
 async function loadAndRun(name: CommandName, args: readonly string[]): Promise<number> {
   const { implementations, runCommand } = await import("./conf/cli/mod.ts");
-  const command = name === "torture" ? (await import("./conf/cli/torture/command.ts")).torture : implementations[name];
+  const command = name === "torture"
+    ? (await import("./conf/tools/torture/command.ts")).torture
+    : implementations[name];
   return await runCommand(name, command, args);
 }
 

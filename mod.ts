@@ -25,24 +25,24 @@
  *
  * @module
  */
-import type { ParsedConf } from "./conf/parse.ts";
+import type { ParsedConf } from "./conf/options/parse.ts";
 import { formatMessage, type LogFields } from "./core/system/logger.ts";
 
 // Nodes
 export { version } from "./conf/setup/node_options.ts";
 export type { Overrides, RunningNode } from "./conf/setup/running_node.ts";
 export { type JoinOptions, startNode } from "./conf/setup/library.ts";
-export type { Reloaded } from "./conf/reload.ts";
+export type { Reloaded } from "./conf/options/reload.ts";
 export type { NodeEvent } from "./core/node/events.ts";
 export type { NodeState } from "./core/contracts/node_state.ts";
 export type { NodeDescription } from "./core/ring/topology.ts";
 
 // Configurations
-export { ConfError, type ConfProblem } from "./conf/conf_error.ts";
-export { defaultConf, loadConf, parseConf } from "./conf/mod.ts";
-export type { ParsedConf } from "./conf/parse.ts";
-export type { Conf, Values } from "./conf/schema.ts";
-export type { DataStoreAddress, SeedAddress } from "./conf/value_types.ts";
+export { ConfError, type ConfProblem } from "./conf/options/conf_error.ts";
+export { defaultConf, loadConf, parseConf } from "./conf/options/mod.ts";
+export type { ParsedConf } from "./conf/options/parse.ts";
+export type { Conf, Values } from "./conf/options/schema.ts";
+export type { DataStoreAddress, SeedAddress } from "./conf/options/value_types.ts";
 export { Consistency } from "./core/pipeline/consistency.ts";
 export type { OutputLimit, OutputLimits } from "./core/pipeline/output_limits.ts";
 

@@ -10,8 +10,8 @@
  */
 import process from "node:process";
 import { pathToFileURL } from "node:url";
-import { bundle } from "../conf/cli/build/bundle.ts";
-import { inTemporaryFolder, run } from "../conf/cli/build/checkout.ts";
+import { bundle } from "../conf/tools/build/bundle.ts";
+import { inTemporaryFolder, run } from "../conf/tools/build/checkout.ts";
 import { parseArguments, type RunOptions, UsageError } from "./runner/arguments.ts";
 import { type Job, matches, planJobs } from "./runner/plan.ts";
 import { findIsolation, runTests } from "./runner/process.ts";

@@ -7,9 +7,9 @@ import {
   type RotationBody,
   topologyBody,
 } from "../../core/reports/admin_bodies.ts";
-import { fieldOfSetting, findField } from "../cluster_options.ts";
-import { options as optionTable } from "../schema.ts";
-import { suggest } from "../suggest.ts";
+import { fieldOfSetting, findField } from "../options/cluster_options.ts";
+import { options as optionTable } from "../options/schema.ts";
+import { suggest } from "../options/suggest.ts";
 import { type AdminClient, AdminError } from "./shared/admin_client.ts";
 import type { CommonArguments } from "./shared/arguments.ts";
 import type { Command } from "./shared/command.ts";

@@ -5,7 +5,7 @@
 import { clusterLayout, type DatacenterLayout } from "../cluster/layout.ts";
 import { expectedHosts } from "../cluster/hosts.ts";
 import type { ClusterSetting } from "../cluster/plan.ts";
-import { findOption } from "../schema.ts";
+import { findOption } from "../options/schema.ts";
 import { commands } from "./shared/command.ts";
 import {
   describeFlagRows,
@@ -17,9 +17,9 @@ import {
   readArguments,
   textArgument,
 } from "./shared/getopt.ts";
-import { flagOnlyKeys, type Settings } from "../settings.ts";
-import { suggest } from "../suggest.ts";
-import { integer, mismatch, Problem, tcpAddress, type ValueType } from "../value_types.ts";
+import { flagOnlyKeys, type Settings } from "../options/settings.ts";
+import { suggest } from "../options/suggest.ts";
+import { integer, mismatch, Problem, tcpAddress, type ValueType } from "../options/value_types.ts";
 
 export { FlagError };
 

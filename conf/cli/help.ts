@@ -1,8 +1,8 @@
 /** The output of `--help`. */
-import { unitOf } from "../describe.ts";
-import { docOf, groups, isRequired, type Option } from "../option.ts";
-import { optionRows } from "../schema.ts";
-import { wrap } from "../wrap.ts";
+import { unitOf } from "../options/describe.ts";
+import { docOf, groups, isRequired, type Option } from "../options/option.ts";
+import { optionRows } from "../options/schema.ts";
+import { wrap } from "../options/wrap.ts";
 import { describeCommonFlags, describeFlags } from "./flags.ts";
 import { type CommandName, commands } from "./shared/command.ts";
 import { formatHelp } from "./shared/getopt.ts";

@@ -1,5 +1,5 @@
 /** Runs the commands, such as `dynomite top`. */
-import { ConfError } from "../conf_error.ts";
+import { ConfError } from "../options/conf_error.ts";
 import { FlagError } from "./shared/getopt.ts";
 import { ring } from "./ring/command.ts";
 import { keepTogether } from "./ring/keep_together.ts";

@@ -1,9 +1,9 @@
 /** `dynomite rotate`: changes the password, the admin token or the secret on all nodes. */
 import { type RotationBody, rotationBody } from "../../core/reports/admin_bodies.ts";
 import type { CredentialName } from "../../core/contracts/credential.ts";
-import { parseSecretFile } from "../load.ts";
-import { checkCredential, writeRotation } from "../rotation.ts";
-import { readTextFile } from "../text_file.ts";
+import { parseSecretFile } from "../options/load.ts";
+import { checkCredential, writeRotation } from "../options/rotation.ts";
+import { readTextFile } from "../options/text_file.ts";
 import { type AdminClient, AdminError } from "./shared/admin_client.ts";
 import { type CommonArguments, findConf } from "./shared/arguments.ts";
 import type { Command } from "./shared/command.ts";

@@ -1,7 +1,7 @@
 /** The configuration files of a planned cluster, as text. */
-import { describeSample, type Sample } from "../describe.ts";
-import { parseConf } from "../parse.ts";
-import { seedAddress } from "../value_types.ts";
+import { describeSample, type Sample } from "../options/describe.ts";
+import { parseConf } from "../options/parse.ts";
+import { seedAddress } from "../options/value_types.ts";
 import type { PlannedNode } from "./plan.ts";
 
 export interface ClusterFile {

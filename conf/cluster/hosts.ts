@@ -1,5 +1,5 @@
 /** The hosts of a cluster's nodes. */
-import { mismatch, Problem } from "../value_types.ts";
+import { mismatch, Problem } from "../options/value_types.ts";
 import { fillPlaceholders, hasPlaceholder, type PlaceholderValues } from "./placeholders.ts";
 
 export const expectedHosts = "a pattern such as 10.0.{dc}.{n}, one host for all nodes, or a comma list with one host " +

@@ -1,5 +1,5 @@
 /** The layout of a cluster as operators write it: `dc1:3x2,dc2:3x2` is two datacenters of 3 racks with 2 nodes each. */
-import { mismatch, type ValueType } from "../value_types.ts";
+import { mismatch, type ValueType } from "../options/value_types.ts";
 
 export interface DatacenterLayout {
   readonly name: string;

@@ -8,7 +8,7 @@
  *     {rack}        number of the rack in its datacenter
  *     {node}        number of the node in its rack
  */
-import { mismatch, type Problem } from "../value_types.ts";
+import { mismatch, type Problem } from "../options/value_types.ts";
 
 export type PlaceholderValues = Readonly<Record<string, string | number>>;
 

@@ -6,13 +6,13 @@
  *
  * All racks have the same tokens. All nodes of a rack own equal shares, also with several tokens per node.
  */
-import { readSetting } from "../settings.ts";
+import { readSetting } from "../options/settings.ts";
 import { evenTokens } from "../../core/ring/even_tokens.ts";
 import type { Address } from "../../core/system/transport.ts";
-import { findOption, optionRows } from "../schema.ts";
-import { suggest } from "../suggest.ts";
-import type { Option } from "../option.ts";
-import { dataStoreAddress, mismatch, Problem } from "../value_types.ts";
+import { findOption, optionRows } from "../options/schema.ts";
+import { suggest } from "../options/suggest.ts";
+import type { Option } from "../options/option.ts";
+import { dataStoreAddress, mismatch, Problem } from "../options/value_types.ts";
 import { assignHosts, isIpAddress } from "./hosts.ts";
 import type { DatacenterLayout } from "./layout.ts";
 import { fillPlaceholders, type PlaceholderValues } from "./placeholders.ts";

@@ -1,8 +1,8 @@
 /** Writes the configuration files of a cluster to a folder. */
 import { messageOf } from "../../core/system/logger.ts";
-import { ConfError } from "../conf_error.ts";
-import { findOption } from "../schema.ts";
-import { exists, readTextFile } from "../text_file.ts";
+import { ConfError } from "../options/conf_error.ts";
+import { findOption } from "../options/schema.ts";
+import { exists, readTextFile } from "../options/text_file.ts";
 import { createCertificates, withCertificate } from "./certificates.ts";
 import { clusterFiles, fileNameOf } from "./files.ts";
 import { ClusterError, type ClusterRequest, planCluster, type PlannedNode } from "./plan.ts";

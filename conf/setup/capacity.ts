@@ -3,7 +3,7 @@ import type { Capacity } from "../../core/contracts/capacity.ts";
 import type { DataStore } from "../../core/contracts/datastore.ts";
 import { EmbeddedDataStore } from "../../core/storage/embedded/mod.ts";
 import type { DiskSpace } from "../../core/storage/embedded/file/disk_space.ts";
-import type { Conf } from "../schema.ts";
+import type { Conf } from "../options/schema.ts";
 
 export function readCapacity({ server }: Conf, dataStore: DataStore, expiresAt: number | undefined): Capacity {
   if (!(dataStore instanceof EmbeddedDataStore) || server.kind !== "embedded") return { expiresAt };

@@ -13,7 +13,7 @@ import { damagedPath } from "../../core/system/data_file_names.ts";
 import type { FileSystem } from "../../core/system/file_system.ts";
 import { type Logger, messageOf } from "../../core/system/logger.ts";
 import type { Transport } from "../../core/system/transport.ts";
-import type { Conf } from "../schema.ts";
+import type { Conf } from "../options/schema.ts";
 
 const SPACE_CHECK_MS = 1000;
 

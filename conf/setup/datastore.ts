@@ -1,8 +1,8 @@
 /** Opens the datastore of a node, which the option `servers` names. */
 import { backupPath } from "../../core/system/data_file_names.ts";
-import { COMMON_DATABASES, configuredDatabases, databasesOf } from "../databases.ts";
-import type { Conf } from "../schema.ts";
-import { AUTO } from "../value_types.ts";
+import { COMMON_DATABASES, configuredDatabases, databasesOf } from "../options/databases.ts";
+import type { Conf } from "../options/schema.ts";
+import { AUTO } from "../options/value_types.ts";
 import { readMap } from "../../core/replication/cluster/cluster_map.ts";
 import type { DataStore } from "../../core/contracts/datastore.ts";
 import { CONNECT_TIMEOUT_MS } from "../../core/net/upstream_connection.ts";

@@ -19,7 +19,7 @@ import {
   string,
 } from "valibot";
 import { workersFolder } from "../../core/system/data_file_names.ts";
-import type { DataStoreAddress } from "../value_types.ts";
+import type { DataStoreAddress } from "../options/value_types.ts";
 import { decode, encode } from "../../core/lib/bytes.ts";
 import { denoFileSystem } from "../../core/system/deno_file_system.ts";
 import type { FileSystem } from "../../core/system/file_system.ts";

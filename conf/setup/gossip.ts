@@ -1,5 +1,5 @@
 /** Connects gossip to a node. */
-import type { Conf } from "../schema.ts";
+import type { Conf } from "../options/schema.ts";
 import { Gossip, type GossipOptions, type GossipParts } from "../../gossip/mod.ts";
 import { namesFromEnvironment, readEnvironment } from "../../gossip/seeds/mod.ts";
 import type { Membership } from "../../gossip/membership.ts";

@@ -1,6 +1,6 @@
 /** The library's `startNode`: starts a node from a configuration, or like the program does with `--host`. */
 import { silentLogger } from "../../core/system/logger.ts";
-import type { Conf } from "../schema.ts";
+import type { Conf } from "../options/schema.ts";
 import type { Overrides, RunningNode } from "./running_node.ts";
 import { startNode as startConfigured } from "./start_node.ts";
 

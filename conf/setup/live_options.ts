@@ -3,7 +3,7 @@ import type { OptionControl, OptionSummary, OptionValue, SettingChange } from ".
 import type { Node } from "../../core/node/node.ts";
 import { Consistency, consistencyNames } from "../../core/pipeline/consistency.ts";
 import { EmbeddedDataStore, type Engine } from "../../core/storage/embedded/mod.ts";
-import { checkConf } from "../check.ts";
+import { checkConf } from "../options/check.ts";
 import {
   configurationOf,
   credentialFields,
@@ -20,12 +20,12 @@ import {
   settingNameOf,
   sourceOf,
   writeStored,
-} from "../cluster_options.ts";
-import { describeConf } from "../describe.ts";
-import { type LiveField, liveKeys } from "../reload.ts";
-import { type Conf, type ConfField, optionRows, options } from "../schema.ts";
-import { Problem } from "../value_types.ts";
-import { workerConf } from "../worker_conf.ts";
+} from "../options/cluster_options.ts";
+import { describeConf } from "../options/describe.ts";
+import { type LiveField, liveKeys } from "../options/reload.ts";
+import { type Conf, type ConfField, optionRows, options } from "../options/schema.ts";
+import { Problem } from "../options/value_types.ts";
+import { workerConf } from "../options/worker_conf.ts";
 
 function isLive(field: SettableField): field is SettableField & LiveField {
   return liveKeys.includes(options[field].key);

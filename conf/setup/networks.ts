@@ -1,6 +1,6 @@
 /** The networks of a node: which of its ports and connections use TLS, and with which certificates. */
-import { type CertificateField, readCertificateFiles } from "../certificate_files.ts";
-import type { Conf } from "../schema.ts";
+import { type CertificateField, readCertificateFiles } from "../options/certificate_files.ts";
+import type { Conf } from "../options/schema.ts";
 import { messageOf, withFields } from "../../core/system/logger.ts";
 import { findOwnRefusal } from "../../core/net/own_handshake.ts";
 import type { Tls } from "../../core/net/tls.ts";

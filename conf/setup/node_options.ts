@@ -1,11 +1,11 @@
 /** The options of a node, from its configuration. */
 import type { PrivateCopies } from "../../core/contracts/spanning.ts";
-import { aclFile } from "../acl_file.ts";
-import { describeConf } from "../describe.ts";
-import { hashTagOf } from "../own_node.ts";
-import type { Conf } from "../schema.ts";
-import { areWorkersAlone, machinesOf } from "../worker_conf.ts";
-import { databasesOf } from "../databases.ts";
+import { aclFile } from "../options/acl_file.ts";
+import { describeConf } from "../options/describe.ts";
+import { hashTagOf } from "../options/own_node.ts";
+import type { Conf } from "../options/schema.ts";
+import { areWorkersAlone, machinesOf } from "../options/worker_conf.ts";
+import { databasesOf } from "../options/databases.ts";
 import { DATASTORE_REPLY_BYTES_MAX } from "./datastore.ts";
 import type { NodeOptions, ProtectedPorts } from "../../core/node/options.ts";
 import type { WorkerRole } from "../../core/node/workers.ts";

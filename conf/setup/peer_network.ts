@@ -1,6 +1,6 @@
 /** Decides how nodes connect to each other: in clear text, with TLS, or as C Dynomite does (net/peer_transport.ts). */
-import { readPemFile } from "../certificate_files.ts";
-import type { Conf } from "../schema.ts";
+import { readPemFile } from "../options/certificate_files.ts";
+import type { Conf } from "../options/schema.ts";
 import { DnodeEncryption } from "../../protocols/dnode/encryption.ts";
 import { SharedKey } from "../../protocols/dnode/cipher.ts";
 import { deriveIdentity } from "../../core/system/certificate.ts";

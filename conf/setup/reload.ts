@@ -1,6 +1,6 @@
-/** Applies a reloaded configuration (conf/reload.ts) to a running node. */
-import { planReload, type Reloaded } from "../reload.ts";
-import type { Conf } from "../schema.ts";
+/** Applies a reloaded configuration (conf/options/reload.ts) to a running node. */
+import { planReload, type Reloaded } from "../options/reload.ts";
+import type { Conf } from "../options/schema.ts";
 import type { NodeDescription } from "../../core/ring/topology.ts";
 import { messageOf } from "../../core/system/logger.ts";
 import type { NodeNetworks } from "./networks.ts";

@@ -1,6 +1,6 @@
 /** The parameters and the result of `startNode`. */
-import type { Reloaded } from "../reload.ts";
-import type { Conf } from "../schema.ts";
+import type { Reloaded } from "../options/reload.ts";
+import type { Conf } from "../options/schema.ts";
 import type { Clock } from "../../core/system/clock.ts";
 import type { DataStore } from "../../core/contracts/datastore.ts";
 import type { FileSystem } from "../../core/system/file_system.ts";

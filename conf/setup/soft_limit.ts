@@ -4,7 +4,7 @@
  * refuses writes only at the default. The figures are those of docs/operate/sizing.md.
  */
 import type { SoftLimit } from "../../core/storage/embedded/eviction.ts";
-import { memoryDefaults, WORKER_BYTES } from "../settings.ts";
+import { memoryDefaults, WORKER_BYTES } from "../options/settings.ts";
 
 const MB = 2 ** 20;
 const RUNTIME_BYTES = 257 * MB;

@@ -1,13 +1,13 @@
 /** Turns a configuration into a running node. All parts are wired here. */
 import { dirname } from "node:path";
-import type { Conf } from "../schema.ts";
-import { withRealPath } from "../data_path.ts";
-import { COMMON_DATABASES } from "../databases.ts";
+import type { Conf } from "../options/schema.ts";
+import { withRealPath } from "../options/data_path.ts";
+import { COMMON_DATABASES } from "../options/databases.ts";
 import { EmbeddedDataStore } from "../../core/storage/embedded/mod.ts";
-import { describeSelf, parseSeed } from "../own_node.ts";
-import { readRotation } from "../rotation.ts";
-import { AUTO } from "../value_types.ts";
-import { machinesOf, workerConf } from "../worker_conf.ts";
+import { describeSelf, parseSeed } from "../options/own_node.ts";
+import { readRotation } from "../options/rotation.ts";
+import { AUTO } from "../options/value_types.ts";
+import { machinesOf, workerConf } from "../options/worker_conf.ts";
 import { AdminServer, responderOf } from "../../core/admin/admin_server.ts";
 import type { AdminCall } from "../../core/admin/router.ts";
 import { sleep, SystemClock, Tick } from "../../core/system/clock.ts";
@@ -46,7 +46,7 @@ import { protocols } from "../../protocols/mod.ts";
 import { openTelemetry } from "../../core/telemetry/mod.ts";
 import { nodeOptions, version } from "./node_options.ts";
 import type { Overrides, RunningNode } from "./running_node.ts";
-import { withChanges } from "../cluster_options.ts";
+import { withChanges } from "../options/cluster_options.ts";
 import { LiveOptions } from "./live_options.ts";
 
 /** Starts a node whose place in the ring is known. Returns when it accepts clients; throws with nothing left open. */

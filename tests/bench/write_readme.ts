@@ -4,7 +4,7 @@
  *
  *     deno run --allow-read --allow-write tests/bench/write_readme.ts
  */
-import { replaceMarked } from "../../conf/cli/docs/tables.ts";
+import { replaceMarked } from "../../conf/tools/docs/tables.ts";
 
 interface Summary {
   readonly benchmark: string;

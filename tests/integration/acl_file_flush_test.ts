@@ -1,6 +1,6 @@
 /** A power failure must not leave an empty ACL file, in which the default user has no password. */
 import { assertEquals } from "@std/assert";
-import { aclFile } from "../../conf/acl_file.ts";
+import { aclFile } from "../../conf/options/acl_file.ts";
 import { encode } from "../../core/lib/bytes.ts";
 
 Deno.test("aclFile().write() flushes the new file before it has the name, and the folder afterwards", () => {

@@ -1,6 +1,6 @@
 /** valkey-glide itself, and commands that StackExchange.Redis, Redisson and Lettuce depend on. */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import type { Conf } from "../../conf/schema.ts";
+import type { Conf } from "../../conf/options/schema.ts";
 import { until } from "../support/program.ts";
 import { startRedis, testWith } from "../support/real_servers.ts";
 import { type Arg, RespClient } from "../support/resp_client.ts";

@@ -1,7 +1,7 @@
 /** What nodes with `redis_cluster` tell cluster clients, and that plain clients notice nothing of it. */
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Cluster } from "ioredis6";
-import type { Conf } from "../../conf/schema.ts";
+import type { Conf } from "../../conf/options/schema.ts";
 import { Consistency } from "../../core/pipeline/consistency.ts";
 import { buildTopology } from "../../core/ring/topology.ts";
 import { CertificateFolder, TestAuthority } from "../support/certificates.ts";

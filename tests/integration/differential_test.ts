@@ -11,9 +11,9 @@ import { laterMetadata } from "../../protocols/redis/commands/command_metadata.t
 import { report, run, runFromEmpty, type Servers } from "../support/differential.ts";
 import { laterExamples } from "../support/examples/later.ts";
 import { examples, parse } from "../support/examples/mod.ts";
-import { Choose, withMistake } from "../../conf/cli/torture/oracle/generators/choose.ts";
-import { laterGenerators } from "../../conf/cli/torture/oracle/generators/later.ts";
-import { type Generator, generators } from "../../conf/cli/torture/oracle/generators/mod.ts";
+import { Choose, withMistake } from "../../protocols/redis/oracle/generators/choose.ts";
+import { laterGenerators } from "../../protocols/redis/oracle/generators/later.ts";
+import { type Generator, generators } from "../../protocols/redis/oracle/generators/mod.ts";
 import { until } from "../support/program.ts";
 import { isComparable } from "../support/random_replies.ts";
 import { REDIS_8_8, REFERENCE, startRedis, testWith } from "../support/real_servers.ts";

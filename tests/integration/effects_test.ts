@@ -18,8 +18,8 @@ import {
 import { EmbeddedRedis } from "../support/embedded_redis.ts";
 import { effectExamples } from "../support/examples/effects.ts";
 import { examples, parse } from "../support/examples/mod.ts";
-import { Choose, withMistake } from "../../conf/cli/torture/oracle/generators/choose.ts";
-import { type Generator, generators } from "../../conf/cli/torture/oracle/generators/mod.ts";
+import { Choose, withMistake } from "../../protocols/redis/oracle/generators/choose.ts";
+import { type Generator, generators } from "../../protocols/redis/oracle/generators/mod.ts";
 import { REDIS_8_8, REFERENCE, startRedis, testWith } from "../support/real_servers.ts";
 import { type Args, RespClient, showCommand } from "../support/resp_client.ts";
 import type { RespValue } from "../support/resp_value.ts";

@@ -1,6 +1,6 @@
 /** --generate-tokens and --generate-cluster as a process: output, exit codes and files. */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { parseConf } from "../../conf/parse.ts";
+import { parseConf } from "../../conf/options/parse.ts";
 import { runProgram } from "../support/program.ts";
 
 async function inFolder(test: (folder: string) => Promise<void>): Promise<void> {

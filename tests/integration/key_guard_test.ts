@@ -1,7 +1,7 @@
 /** The guard of a try on each server version: it takes back any writes, and otherwise changes nothing about a script. */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { Choose } from "../../conf/cli/torture/oracle/generators/choose.ts";
-import { LOOP, loopArguments } from "../../conf/cli/torture/oracle/requests.ts";
+import { Choose } from "../../protocols/redis/oracle/generators/choose.ts";
+import { LOOP, loopArguments } from "../../protocols/redis/oracle/requests.ts";
 import { hashByName } from "../../core/ring/hash/mod.ts";
 import { Partitioner } from "../../core/ring/partitioner.ts";
 import { SeededRandom } from "../../core/system/random.ts";

@@ -6,7 +6,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { equalBytes } from "../../core/lib/bytes.ts";
 import { pooledSize } from "../../core/net/buffer_pool.ts";
-import type { Conf } from "../../conf/schema.ts";
+import type { Conf } from "../../conf/options/schema.ts";
 import type { RunningNode } from "../../mod.ts";
 import { until } from "../support/program.ts";
 import { startRedis, testWith } from "../support/real_servers.ts";

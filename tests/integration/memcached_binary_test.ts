@@ -2,7 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { Client } from "memjs";
 import { KeyvMemcache } from "@keyv/memcache";
-import type { Conf } from "../../conf/schema.ts";
+import type { Conf } from "../../conf/options/schema.ts";
 import { BinaryClient, type BinaryRequest } from "../support/binary_memcached.ts";
 import { MemcachedClient } from "../support/memcached_client.ts";
 import { startMemcached, testWith } from "../support/real_servers.ts";

@@ -1,6 +1,6 @@
 /** Replicas that share a log, in front of Memcached servers. */
 import { assert, assertEquals } from "@std/assert";
-import type { Conf } from "../../conf/schema.ts";
+import type { Conf } from "../../conf/options/schema.ts";
 import { Consistency } from "../../core/pipeline/consistency.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { randomItemWrite } from "../support/item_writes.ts";

@@ -1,15 +1,15 @@
 /**
- * The sessions of conf/cli/torture/oracle/ against real processes. torture_test.ts runs them on the README's cluster.
+ * The sessions of protocols/redis/oracle/ against real processes. torture_test.ts runs them on the README's cluster.
  */
 import { assert, assertEquals, assertGreater } from "@std/assert";
 import { SystemClock } from "../../core/system/clock.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { startChecklistCluster } from "../support/checklist_cluster.ts";
-import { Choose } from "../../conf/cli/torture/oracle/generators/choose.ts";
-import { Commands, LOAD_SCRIPTS } from "../../conf/cli/torture/oracle/commands.ts";
-import { EngineReference } from "../../conf/cli/torture/oracle/reference.ts";
-import { findViolation } from "../../conf/cli/torture/oracle/oracle.ts";
-import { OracleSession, outcomeOf } from "../../conf/cli/torture/oracle/session.ts";
+import { Choose } from "../../protocols/redis/oracle/generators/choose.ts";
+import { Commands, LOAD_SCRIPTS } from "../../protocols/redis/oracle/commands.ts";
+import { EngineReference } from "../../protocols/redis/oracle/reference.ts";
+import { findViolation } from "../../protocols/redis/oracle/oracle.ts";
+import { OracleSession, outcomeOf } from "../../protocols/redis/oracle/session.ts";
 import { seed } from "../support/seed.ts";
 
 const SESSIONS_PER_KILL = 60;

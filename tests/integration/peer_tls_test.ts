@@ -1,7 +1,7 @@
 /** TLS between nodes: with certificates (`tls_ca_file`), or with a key that they share (`pem_key_file`). */
 import { generateKeyPairSync } from "node:crypto";
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
-import type { Conf } from "../../conf/schema.ts";
+import type { Conf } from "../../conf/options/schema.ts";
 import { decodeLatin1, encode } from "../../core/lib/bytes.ts";
 import { deriveIdentity } from "../../core/system/certificate.ts";
 import { silentLogger } from "../../core/system/logger.ts";

@@ -7,7 +7,7 @@
 import { assertEquals } from "@std/assert";
 import { SeededRandom } from "../../core/system/random.ts";
 import { rowOf } from "../../protocols/redis/commands/rows.ts";
-import { Choose } from "../../conf/cli/torture/oracle/generators/choose.ts";
+import { Choose } from "../../protocols/redis/oracle/generators/choose.ts";
 import { isHarmless, request, rule } from "../support/generators/rights.ts";
 import { REDIS_8_8, REFERENCE, startRedis, testWith } from "../support/real_servers.ts";
 import { type Args, RespClient } from "../support/resp_client.ts";

@@ -5,7 +5,7 @@
  */
 import { assert, assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
 import { describeFlags } from "../../conf/cli/flags.ts";
-import { findOption, optionRows } from "../../conf/schema.ts";
+import { findOption, optionRows } from "../../conf/options/schema.ts";
 import * as dynomite from "../../mod.ts";
 import releases from "../fixtures/releases.json" with { type: "json" };
 import { freePort, until } from "../support/program.ts";

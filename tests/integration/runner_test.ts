@@ -1,6 +1,6 @@
 /** The test runner leaves no file out, and reports every way in which a file can fail. */
 import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
-import { inTemporaryFolder } from "../../conf/cli/build/checkout.ts";
+import { inTemporaryFolder } from "../../conf/tools/build/checkout.ts";
 import { parseArguments, UsageError } from "../runner/arguments.ts";
 import { matches, planJobs } from "../runner/plan.ts";
 import { runTests } from "../runner/process.ts";

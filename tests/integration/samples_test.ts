@@ -1,10 +1,10 @@
 /** Every sample configuration is valid, starts and serves. Tests change only its ports and paths. */
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { writeCluster } from "../../conf/cluster/write.ts";
-import { demoRequest, findPort, isFree, portsOf } from "../../conf/cli/demo/ports.ts";
-import { describeSample } from "../../conf/describe.ts";
+import { demoRequest, findPort, isFree, portsOf } from "../../conf/tools/demo/ports.ts";
+import { describeSample } from "../../conf/options/describe.ts";
 import { parseFlags } from "../../conf/cli/flags.ts";
-import { samples } from "../../conf/cli/docs/samples.ts";
+import { samples } from "../../conf/tools/docs/samples.ts";
 import { freePort, freePorts, Program, runProgram, until } from "../support/program.ts";
 import { startMemcached, startRedis, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";

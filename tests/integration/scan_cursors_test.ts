@@ -1,6 +1,6 @@
 /** In front of Redis servers, a scan misses no element: each server has its own order of them. */
 import { assert, assertEquals } from "@std/assert";
-import type { Conf } from "../../conf/schema.ts";
+import type { Conf } from "../../conf/options/schema.ts";
 import { until } from "../support/program.ts";
 import { startRedis, testWith } from "../support/real_servers.ts";
 import { type Args, RespClient } from "../support/resp_client.ts";

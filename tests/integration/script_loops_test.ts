@@ -4,8 +4,8 @@
  * size beside each version.
  */
 import { assertEquals, assertLess } from "@std/assert";
-import { Choose } from "../../conf/cli/torture/oracle/generators/choose.ts";
-import { LOOP, loopArguments } from "../../conf/cli/torture/oracle/requests.ts";
+import { Choose } from "../../protocols/redis/oracle/generators/choose.ts";
+import { LOOP, loopArguments } from "../../protocols/redis/oracle/requests.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { ELEMENTS_MAX } from "../../protocols/redis/spanning/fetched_keys.ts";
 import { redisPackages } from "../support/conda_packages.ts";

@@ -2,8 +2,8 @@
 import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { X509Certificate } from "node:crypto";
 import { parseFlags } from "../../conf/cli/flags.ts";
-import { loadProgramConf } from "../../conf/load.ts";
-import { findWeaknesses } from "../../conf/open_ports.ts";
+import { loadProgramConf } from "../../conf/options/load.ts";
+import { findWeaknesses } from "../../conf/options/open_ports.ts";
 import { formatAddress } from "../../core/system/transport.ts";
 import { CertificateFolder } from "../support/certificates.ts";
 import { cgroupProblem, MemoryCgroup } from "../support/memory_cgroup.ts";

@@ -5,9 +5,9 @@
  */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { SeededRandom } from "../../core/system/random.ts";
-import { agree, commandName, comparisonOf } from "../../conf/cli/torture/oracle/comparisons.ts";
-import { allKeys, Choose, withMistake } from "../../conf/cli/torture/oracle/generators/choose.ts";
-import { generators } from "../../conf/cli/torture/oracle/generators/mod.ts";
+import { agree, commandName, comparisonOf } from "../../protocols/redis/oracle/comparisons.ts";
+import { allKeys, Choose, withMistake } from "../../protocols/redis/oracle/generators/choose.ts";
+import { generators } from "../../protocols/redis/oracle/generators/mod.ts";
 import { isComparable } from "../support/random_replies.ts";
 import { REDIS_8_8, REFERENCE, startRedis, testWith } from "../support/real_servers.ts";
 import { type Args, RespClient, showCommand } from "../support/resp_client.ts";

@@ -1,7 +1,7 @@
 /** The HTTP server of the stats port: methods, errors, access control, and slow, invalid or many requests. */
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import { defaultConf } from "../../conf/mod.ts";
-import type { Conf } from "../../conf/schema.ts";
+import { defaultConf } from "../../conf/options/mod.ts";
+import type { Conf } from "../../conf/options/schema.ts";
 import { routes } from "../../core/admin/routes.ts";
 import { startNode } from "../../mod.ts";
 import { freePort } from "../support/program.ts";

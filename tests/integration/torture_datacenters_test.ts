@@ -1,6 +1,6 @@
 /** Nodes and links of two datacenters fail at the same time while clients write. */
 import { assertEquals } from "@std/assert";
-import { datacentersLayout } from "../../conf/cli/torture/datacenters_layout.ts";
+import { datacentersLayout } from "../../conf/tools/torture/datacenters_layout.ts";
 import { assertSurvives } from "../support/torture.ts";
 
 Deno.test("Torture finds every write in both datacenters", async () => {

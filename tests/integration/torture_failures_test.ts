@@ -1,6 +1,6 @@
 /** Nodes and links of the README's cluster fail while clients write. */
 import { assert } from "@std/assert";
-import { joinLayout } from "../../conf/cli/torture/join_layout.ts";
+import { joinLayout } from "../../conf/tools/torture/join_layout.ts";
 import { assertSurvives } from "../support/torture.ts";
 
 Deno.test("Torture finds every write after a cut, a rolling restart without data, and a restart of all", async () => {

@@ -1,6 +1,6 @@
 /** The network of `dynomite torture`: what its proxies do to connections between nodes. */
 import { assertEquals } from "@std/assert";
-import { Links } from "../../conf/cli/torture/links.ts";
+import { Links } from "../../conf/tools/torture/links.ts";
 import { freePort, until } from "../support/program.ts";
 
 /** Node 1 returns each byte that it gets. Connections come from node 0. */

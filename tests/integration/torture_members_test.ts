@@ -1,6 +1,6 @@
 /** The members of the production checklist's cluster change while clients write and a backup follows. */
 import { assertEquals } from "@std/assert";
-import { productionLayout } from "../../conf/cli/torture/production_layout.ts";
+import { productionLayout } from "../../conf/tools/torture/production_layout.ts";
 import { assertRestores } from "../support/torture.ts";
 
 Deno.test("Torture finds every write after --join, remove, replace and a spare have exchanged all nodes", async () => {

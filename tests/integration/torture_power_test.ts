@@ -1,6 +1,6 @@
 /** What the power failures of `dynomite torture` leave of a real file. */
 import { assertEquals } from "@std/assert";
-import { failPower } from "../../conf/cli/torture/power_failure.ts";
+import { failPower } from "../../conf/tools/torture/power_failure.ts";
 import { Segment } from "../../core/storage/embedded/file/segment.ts";
 import { BATCH_HEAD_BYTES } from "../../core/storage/embedded/file/segment_format.ts";
 import { denoFileSystem } from "../../core/system/deno_file_system.ts";

@@ -1,6 +1,6 @@
 /** `dynomite torture --redis-server`. */
 import { assertEquals, assertStringIncludes } from "@std/assert";
-import { joinLayout } from "../../conf/cli/torture/join_layout.ts";
+import { joinLayout } from "../../conf/tools/torture/join_layout.ts";
 import { runProgram } from "../support/program.ts";
 import { pathOf, testWith } from "../support/real_servers.ts";
 import { assertSurvives } from "../support/torture.ts";

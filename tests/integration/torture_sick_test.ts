@@ -1,6 +1,6 @@
 /** A node of the README's cluster is sick while clients write. */
 import { assert } from "@std/assert";
-import { joinLayout } from "../../conf/cli/torture/join_layout.ts";
+import { joinLayout } from "../../conf/tools/torture/join_layout.ts";
 import { assertSurvives } from "../support/torture.ts";
 
 Deno.test("Torture reports the failover from a deaf primary, and what status called it", async () => {

@@ -1,5 +1,5 @@
 /** `dynomite torture --layout production --workers 2`. */
-import { productionLayout } from "../../conf/cli/torture/production_layout.ts";
+import { productionLayout } from "../../conf/tools/torture/production_layout.ts";
 import { assertSurvives } from "../support/torture.ts";
 
 Deno.test(

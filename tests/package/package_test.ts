@@ -5,7 +5,7 @@ import { dirname } from "node:path";
 import denoJson from "../../deno.json" with { type: "json" };
 import packageJson from "../../package.json" with { type: "json" };
 import { PINNED_DENO } from "../../core/net/tls_records.ts";
-import { inTemporaryFolder } from "../../conf/cli/build/checkout.ts";
+import { inTemporaryFolder } from "../../conf/tools/build/checkout.ts";
 import { freePort, Program } from "../support/program.ts";
 import { isInstalled, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";

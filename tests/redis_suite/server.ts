@@ -3,7 +3,7 @@
  * redis.conf, as far as these units need them. DYNOMITE_SUITE_ENGINE is `redis` or `embedded`.
  */
 import { isAbsolute, join } from "node:path";
-import type { Conf } from "../../conf/schema.ts";
+import type { Conf } from "../../conf/options/schema.ts";
 import { startRedis } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
 import { startEmbeddedNode, startEngineNode } from "../support/test_node.ts";

@@ -3,7 +3,7 @@
  *
  *     deno run --allow-read --allow-write tests/redis_suite/write_readme.ts
  */
-import { replaceMarked } from "../../conf/cli/docs/tables.ts";
+import { replaceMarked } from "../../conf/tools/docs/tables.ts";
 import { type ExpectedFailures, expectedFailures } from "./expected_failures.ts";
 
 /** The tests by reason, as a Markdown table without the padding that `deno fmt` would add. */

@@ -1,6 +1,6 @@
 /** Nodes with configuration files and data files: which node may take the place of a member. */
 import { assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
-import type { Conf } from "../../conf/schema.ts";
+import type { Conf } from "../../conf/options/schema.ts";
 import { Consistency } from "../../core/pipeline/consistency.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { type NodeLocation, racks, SimCluster } from "../support/sim_cluster.ts";

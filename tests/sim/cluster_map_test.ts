@@ -1,6 +1,6 @@
 /** The cluster map that nodes store with their data: what a restart remembers, and which data it refuses. */
 import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
-import type { Conf } from "../../conf/schema.ts";
+import type { Conf } from "../../conf/options/schema.ts";
 import { Consistency } from "../../core/pipeline/consistency.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { type NodeLocation, racks, SimCluster, type SimClusterOptions } from "../support/sim_cluster.ts";

@@ -1,7 +1,7 @@
 /** What clients see of failed and frozen nodes, by kind of command, and seeds whose host names change. */
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { defaultConf } from "../../conf/mod.ts";
-import type { Conf } from "../../conf/schema.ts";
+import { defaultConf } from "../../conf/options/mod.ts";
+import type { Conf } from "../../conf/options/schema.ts";
 import { Consistency } from "../../core/pipeline/consistency.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import {

@@ -1,6 +1,6 @@
 /** Gossip between whole nodes over a simulated network: joining, failure detection, replacement. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { defaultConf } from "../../conf/mod.ts";
+import { defaultConf } from "../../conf/options/mod.ts";
 import { startNode } from "../../mod.ts";
 import { MemoryNetwork } from "../support/memory_transport.ts";
 import { evenTokens, type NodeLocation, SimCluster, type SimClusterOptions } from "../support/sim_cluster.ts";

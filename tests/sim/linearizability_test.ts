@@ -1,7 +1,7 @@
 /** The clients and the checker of `dynomite torture`, with three simulated racks that are cut off one after another. */
 import { assert, assertEquals } from "@std/assert";
-import { Histories, type HistoryResults } from "../../conf/cli/torture/histories.ts";
-import { decodeReply, type Reply } from "../../conf/cli/torture/client.ts";
+import { Histories, type HistoryResults } from "../../conf/tools/torture/histories.ts";
+import { decodeReply, type Reply } from "../../conf/tools/torture/client.ts";
 import { RespParser } from "../../protocols/redis/client/resp.ts";
 import { commandOf } from "../../protocols/redis/wire/build_request.ts";
 import { Input } from "../../protocols/redis/wire/input.ts";

@@ -9,7 +9,7 @@
  * `DYNOMITE_SIM_SEEDS=2000` runs 2,000 seeds. The name of a test contains its seed.
  */
 import { assertEquals, assertMatch } from "@std/assert";
-import type { Conf } from "../../conf/schema.ts";
+import type { Conf } from "../../conf/options/schema.ts";
 import { Consistency } from "../../core/pipeline/consistency.ts";
 import { decode, encode } from "../../core/lib/bytes.ts";
 import type { ReplicaSetReport } from "../../core/frontend/node_view.ts";

@@ -1,7 +1,7 @@
 /** Restarts of nodes that have their data in memory: when a node is ready, when it can be stopped, and how it stops. */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { describeRing } from "../../conf/cli/status/describe.ts";
-import type { Conf } from "../../conf/schema.ts";
+import type { Conf } from "../../conf/options/schema.ts";
 import { describeTopology, ringOf } from "../../core/admin/cluster.ts";
 import { coverage } from "../../core/admin/ui/ring_geometry.js";
 import { Consistency } from "../../core/pipeline/consistency.ts";

@@ -5,7 +5,7 @@
  */
 import { assert, assertEquals } from "@std/assert";
 import { Session } from "node:inspector";
-import { defaultConf } from "../../conf/mod.ts";
+import { defaultConf } from "../../conf/options/mod.ts";
 import { encode } from "../../core/lib/bytes.ts";
 import { startNode } from "../../mod.ts";
 import { type MemoryListener, MemoryNetwork } from "../support/memory_transport.ts";

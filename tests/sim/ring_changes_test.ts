@@ -1,6 +1,6 @@
 /** Nodes join and leave while clients work: no request fails, no key is missing, and no old value comes back. */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import type { Conf } from "../../conf/schema.ts";
+import type { Conf } from "../../conf/options/schema.ts";
 import { Consistency } from "../../core/pipeline/consistency.ts";
 import { decode, encode } from "../../core/lib/bytes.ts";
 import { haveAllKeys } from "../../core/replication/control/orphaned_keys.ts";

@@ -1,5 +1,5 @@
 import { assertMatch } from "@std/assert";
-import { defaultConf } from "../../conf/mod.ts";
+import { defaultConf } from "../../conf/options/mod.ts";
 import { startNode } from "../../mod.ts";
 import { LineClient } from "../support/line_client.ts";
 import { MemoryNetwork } from "../support/memory_transport.ts";

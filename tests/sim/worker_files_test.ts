@@ -1,7 +1,7 @@
 /** The data file is divided among workers, and joined again, on a disk that loses what wasn't flushed. */
 import { assertEquals, assertRejects } from "@std/assert";
-import { defaultConf } from "../../conf/mod.ts";
-import type { Conf } from "../../conf/schema.ts";
+import { defaultConf } from "../../conf/options/mod.ts";
+import type { Conf } from "../../conf/options/schema.ts";
 import { encode } from "../../core/lib/bytes.ts";
 import { Engine } from "../../core/storage/embedded/mod.ts";
 import { StringForm } from "../../core/storage/embedded/data_types/strings.ts";

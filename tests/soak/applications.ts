@@ -2,7 +2,7 @@
  * The clients of a soak. They keep a fixed pace and a bounded amount of data, but keep using new names for keys,
  * channels and connections, so that anything that a node fails to forget adds up.
  */
-import type { Cluster, ClusterNode } from "../../conf/cli/torture/cluster.ts";
+import type { Cluster, ClusterNode } from "../../conf/tools/torture/cluster.ts";
 import { sleep } from "../../core/system/clock.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { Connection, isTemporary } from "../../protocols/redis/client/connection.ts";

@@ -1,6 +1,6 @@
 /** `deno task soak`. Exits with 1 if a figure doesn't level off, or a client gets a wrong result. */
 import { parseArgs } from "@std/cli/parse-args";
-import { symptomsFor } from "../../conf/cli/torture/sickness.ts";
+import { symptomsFor } from "../../conf/tools/torture/sickness.ts";
 import { soak } from "./soak.ts";
 
 function fail(message: string): never {

@@ -1,8 +1,8 @@
 /** Runs the cluster of the production checklist under a steady load, with a sick node now and then. Linux only. */
 import { readdirSync, statSync } from "node:fs";
-import { Cluster, type ClusterNode } from "../../conf/cli/torture/cluster.ts";
-import { productionLayout } from "../../conf/cli/torture/production_layout.ts";
-import { sicken, sicknesses, type Symptom } from "../../conf/cli/torture/sickness.ts";
+import { Cluster, type ClusterNode } from "../../conf/tools/torture/cluster.ts";
+import { productionLayout } from "../../conf/tools/torture/production_layout.ts";
+import { sicken, sicknesses, type Symptom } from "../../conf/tools/torture/sickness.ts";
 import { Consistency } from "../../core/pipeline/consistency.ts";
 import { sleep } from "../../core/system/clock.ts";
 import { residentMb } from "../bench/process_usage.ts";

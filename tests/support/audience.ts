@@ -3,7 +3,7 @@
  * acknowledged message once, in each publisher's order and in the order of the writes to a key, until it is
  * disconnected.
  */
-import { type Reply, textsOf } from "../../conf/cli/torture/client.ts";
+import { type Reply, textsOf } from "../../conf/tools/torture/client.ts";
 import type { Random } from "../../core/system/random.ts";
 import { type Client, type Command, isFailure } from "../sim/membership/client.ts";
 

@@ -1,6 +1,6 @@
 /** The cluster of docs/operate/production.md, on this machine. */
-import { createChecklist } from "../../conf/cli/torture/checklist.ts";
-import { connectAs } from "../../conf/cli/torture/oracle/resp_client.ts";
+import { createChecklist } from "../../conf/tools/torture/checklist.ts";
+import { connectAs } from "../../protocols/redis/oracle/resp_client.ts";
 import { LocalMachines } from "./local_machines.ts";
 import type { Machine } from "./machines.ts";
 

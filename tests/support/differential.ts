@@ -2,7 +2,7 @@
  * Runs the same commands on a node and on a Redis server, and compares the replies (comparisons.ts). A sequence that
  * leads to different replies is reduced to the few commands that are needed for them.
  */
-import { agree, commandName, comparisonOf } from "../../conf/cli/torture/oracle/comparisons.ts";
+import { agree, commandName, comparisonOf } from "../../protocols/redis/oracle/comparisons.ts";
 import { type Outcome, runRandom, runScan, type Servers } from "./random_replies.ts";
 import { type Args, showCommand } from "./resp_client.ts";
 import { showValue } from "./resp_value.ts";

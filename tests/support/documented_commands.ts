@@ -9,7 +9,7 @@
  * A section that starts no node gets one with the default configuration.
  */
 import { assertEquals } from "@std/assert";
-import { parseConf } from "../../conf/parse.ts";
+import { parseConf } from "../../conf/options/parse.ts";
 import defaultConf from "../../conf/dynomite.yml" with { type: "text" };
 import { type Block, type Example, examplesOf, programArguments } from "./documents.ts";
 import { freePort, Program, runProgram, until } from "./program.ts";

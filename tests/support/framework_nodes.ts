@@ -9,8 +9,8 @@
  *       },
  *     });
  */
-import { caFileIn } from "../../conf/cli/torture/checklist.ts";
-import type { Conf } from "../../conf/schema.ts";
+import { caFileIn } from "../../conf/tools/torture/checklist.ts";
+import type { Conf } from "../../conf/options/schema.ts";
 import { startChecklistCluster, startTunnel } from "./checklist_cluster.ts";
 import { startReadmeCluster } from "./documented_cluster.ts";
 import { Machine } from "./machine.ts";

@@ -2,8 +2,8 @@
  * The machines a.example, b.example and so on, as folders and free ports of 127.0.0.1. Their commands are written as on
  * real machines; only the names and ports are replaced.
  */
-import { isFree } from "../../conf/cli/demo/ports.ts";
-import { caFileIn, type Checklist, HOST_NAME } from "../../conf/cli/torture/checklist.ts";
+import { isFree } from "../../conf/tools/demo/ports.ts";
+import { caFileIn, type Checklist, HOST_NAME } from "../../conf/tools/torture/checklist.ts";
 import { explain, Machine } from "./machines.ts";
 import { freePort } from "./program.ts";
 

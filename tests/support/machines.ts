@@ -4,7 +4,7 @@
  * paths that users have. Those of local_machines.ts need no rights.
  */
 import { assertEquals, assertStringIncludes } from "@std/assert";
-import type { Login } from "../../conf/cli/torture/oracle/resp_client.ts";
+import type { Login } from "../../protocols/redis/oracle/resp_client.ts";
 import { kill, readLines } from "../../conf/setup/process/child.ts";
 import { type Ended, ownCommand, ownEnvironment, until } from "./program.ts";
 import { RespClient } from "./resp_client.ts";

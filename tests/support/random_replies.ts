@@ -3,7 +3,7 @@
  * have to be equal, but must satisfy the checks below. What SPOP removed from the node is then removed from Redis too,
  * so that both servers continue with the same data.
  */
-import { commandName, comparisonOf, sameValue } from "../../conf/cli/torture/oracle/comparisons.ts";
+import { commandName, comparisonOf, sameValue } from "../../protocols/redis/oracle/comparisons.ts";
 import { type Arg, argBytes, type Args, type RespClient } from "./resp_client.ts";
 import { fromLatin1, isNull, latin1, type RespReply, type RespValue } from "./resp_value.ts";
 

@@ -1,1 +1,1 @@
-export * from "../../conf/cli/torture/oracle/resp_value.ts";
+export * from "../../protocols/redis/oracle/resp_value.ts";

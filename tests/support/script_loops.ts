@@ -1,7 +1,7 @@
 /** Scripts that run random commands in a loop, on collections of a chosen size. */
-import { Commands } from "../../conf/cli/torture/oracle/commands.ts";
-import { commandName, comparisonOf } from "../../conf/cli/torture/oracle/comparisons.ts";
-import type { Choose } from "../../conf/cli/torture/oracle/generators/choose.ts";
+import { Commands } from "../../protocols/redis/oracle/commands.ts";
+import { commandName, comparisonOf } from "../../protocols/redis/oracle/comparisons.ts";
+import type { Choose } from "../../protocols/redis/oracle/generators/choose.ts";
 import type { Args } from "./resp_client.ts";
 
 /** The keys that `filling` writes. The generators of the oracle use them, too. */

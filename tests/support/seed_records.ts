@@ -1,5 +1,5 @@
 /** Converts between nodes and the records of a seed list. */
-import { Problem, seedAddress } from "../../conf/value_types.ts";
+import { Problem, seedAddress } from "../../conf/options/value_types.ts";
 import type { NodeDescription } from "../../core/ring/topology.ts";
 
 /** Parses a record as nodes do. */

@@ -1,5 +1,5 @@
 /** A simulated cluster whose nodes share a seeds provider. The test controls its list. */
-import { type Conf, defaultConf } from "../../conf/mod.ts";
+import { type Conf, defaultConf } from "../../conf/options/mod.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import type { NodeDescription } from "../../core/ring/topology.ts";
 import { type RunningNode, type SeedsProvider, startNode } from "../../mod.ts";

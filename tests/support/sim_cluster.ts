@@ -6,8 +6,8 @@
  *     await cluster.crash(1);
  *     await cluster.engine(2, "GET", "key");            // runs on the engine of node 2, not in the cluster
  */
-import { defaultConf } from "../../conf/mod.ts";
-import type { Conf } from "../../conf/schema.ts";
+import { defaultConf } from "../../conf/options/mod.ts";
+import type { Conf } from "../../conf/options/schema.ts";
 import { denoProcess } from "../../core/system/deno_process.ts";
 import { evenTokens } from "../../core/ring/even_tokens.ts";
 import { SeededRandom } from "../../core/system/random.ts";

@@ -3,7 +3,12 @@
  * and the faults of faulty_run.ts. It must be linearizable, and a request that may be retried must have had no effect.
  */
 import { assertEquals } from "@std/assert";
-import { findViolation, type Operation, PRESENT, type ReadsAndWrites } from "../../conf/cli/torture/linearizability.ts";
+import {
+  findViolation,
+  type Operation,
+  PRESENT,
+  type ReadsAndWrites,
+} from "../../conf/tools/torture/linearizability.ts";
 import { Consistency } from "../../core/pipeline/consistency.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import type { Faults } from "./cluster_faults.ts";

@@ -1,5 +1,5 @@
 /** Helpers for tests of node states in a simulated cluster. */
-import type { Conf } from "../../conf/schema.ts";
+import type { Conf } from "../../conf/options/schema.ts";
 import type { NodeState } from "../../core/contracts/node_state.ts";
 import type { Node } from "../../core/node/node.ts";
 import { type NodeLocation, SimCluster } from "./sim_cluster.ts";

@@ -1,6 +1,6 @@
 /** A node in the test's own process, on free ports. */
-import { defaultConf } from "../../conf/mod.ts";
-import type { Conf } from "../../conf/schema.ts";
+import { defaultConf } from "../../conf/options/mod.ts";
+import type { Conf } from "../../conf/options/schema.ts";
 import type { DatastoreStats } from "../../core/stats/upstream_stats.ts";
 import { type Overrides, type RunningNode, startNode } from "../../mod.ts";
 import { freePort, until } from "./program.ts";

@@ -2,7 +2,7 @@
  * With `WORKERS=2`, a test's single node with the embedded engine is a machine with two workers. The tests use any keys
  * together, so all keys get one token. The other worker forwards the requests of its clients.
  */
-import type { Conf } from "../../conf/schema.ts";
+import type { Conf } from "../../conf/options/schema.ts";
 import { Supervisor } from "../../conf/setup/workers/supervisor.ts";
 import { type Overrides, silentLogger } from "../../mod.ts";
 import { freePort, ownCommand } from "./program.ts";

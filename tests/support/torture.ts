@@ -1,9 +1,9 @@
 /** Runs of `dynomite torture` with chosen faults. They are much shorter than those of a seed. */
 import { assert, assertEquals } from "@std/assert";
-import type { Fault } from "../../conf/cli/torture/fault.ts";
-import type { Layout, LayoutOptions } from "../../conf/cli/torture/layout.ts";
-import { describeResults, hasPassed, type Results } from "../../conf/cli/torture/report.ts";
-import { Torture } from "../../conf/cli/torture/torture.ts";
+import type { Fault } from "../../conf/tools/torture/fault.ts";
+import type { Layout, LayoutOptions } from "../../conf/tools/torture/layout.ts";
+import { describeResults, hasPassed, type Results } from "../../conf/tools/torture/report.ts";
+import { Torture } from "../../conf/tools/torture/torture.ts";
 import { Consistency } from "../../core/pipeline/consistency.ts";
 
 /** Longer than `primary_timeout`, so that a silent primary is replaced. */

@@ -1,5 +1,5 @@
 /** Three racks of two nodes in this process. */
-import type { Conf } from "../../conf/schema.ts";
+import type { Conf } from "../../conf/options/schema.ts";
 import { REDIS_7_0, startRedis } from "./real_servers.ts";
 import { startCluster, startRacks, type TestNode, untilReady } from "./test_node.ts";
 

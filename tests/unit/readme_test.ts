@@ -8,11 +8,11 @@ import replicasResults from "../bench/replicas_results.md" with { type: "text" }
 import results from "../bench/results.md" with { type: "text" };
 import shapesResults from "../bench/shapes_results.md" with { type: "text" };
 import { faultsOf, headlinesOf, mainFaultsOf, shapesOf, summaryOf } from "../bench/write_readme.ts";
-import { replaceMarked } from "../../conf/cli/docs/tables.ts";
+import { replaceMarked } from "../../conf/tools/docs/tables.ts";
 import { isCommand } from "../../conf/cli/shared/command.ts";
 import { parseFlags } from "../../conf/cli/flags.ts";
-import { parseConf } from "../../conf/parse.ts";
-import { samples } from "../../conf/cli/docs/samples.ts";
+import { parseConf } from "../../conf/options/parse.ts";
+import { samples } from "../../conf/tools/docs/samples.ts";
 import denoJson from "../../deno.json" with { type: "json" };
 import { anchorsOf, blocksOf, documents, examplesOf, linksOf, programArguments } from "../support/documents.ts";
 

@@ -1,7 +1,7 @@
 /** BullMQ on the production checklist's cluster, as a restricted user over TLS, while the operator changes releases. */
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { Queue, Worker } from "bullmq";
-import { HOST_NAME } from "../../conf/cli/torture/checklist.ts";
+import { HOST_NAME } from "../../conf/tools/torture/checklist.ts";
 import { sleep } from "../../core/system/clock.ts";
 import { checklistLine, startChecklistCluster } from "../support/checklist_cluster.ts";
 import type { Machine } from "../support/machines.ts";

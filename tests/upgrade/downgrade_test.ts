@@ -1,8 +1,8 @@
 /** Nodes can return to the previous release with their data until the cluster version rises, and not afterwards. */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import { Choose } from "../../conf/cli/torture/oracle/generators/choose.ts";
-import { laterGenerators } from "../../conf/cli/torture/oracle/generators/later.ts";
-import { generators } from "../../conf/cli/torture/oracle/generators/mod.ts";
+import { Choose } from "../../protocols/redis/oracle/generators/choose.ts";
+import { laterGenerators } from "../../protocols/redis/oracle/generators/later.ts";
+import { generators } from "../../protocols/redis/oracle/generators/mod.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { LocalMachines } from "../support/local_machines.ts";
 import type { Machine } from "../support/machines.ts";

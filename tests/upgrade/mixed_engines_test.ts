@@ -2,9 +2,9 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import type { TopologyBody } from "../../core/reports/admin_bodies.ts";
 import { SeededRandom } from "../../core/system/random.ts";
-import { allKeys, Choose } from "../../conf/cli/torture/oracle/generators/choose.ts";
-import { laterGenerators } from "../../conf/cli/torture/oracle/generators/later.ts";
-import { generators } from "../../conf/cli/torture/oracle/generators/mod.ts";
+import { allKeys, Choose } from "../../protocols/redis/oracle/generators/choose.ts";
+import { laterGenerators } from "../../protocols/redis/oracle/generators/later.ts";
+import { generators } from "../../protocols/redis/oracle/generators/mod.ts";
 import { ProcessCluster } from "../support/process_cluster.ts";
 import { until } from "../support/program.ts";
 import { PREVIOUS_RELEASE, testWithRelease } from "../support/releases.ts";

@@ -1,6 +1,6 @@
 /** The lines that a started node prints to stdout: its addresses, and how to connect. */
 import { type Address, formatAddress, isLocal, reachableHost } from "../../../core/system/transport.ts";
-import type { Conf } from "../../schema.ts";
+import type { Conf } from "../../options/schema.ts";
 import type { JoinFacts, RunningNode } from "../../setup/running_node.ts";
 
 /**

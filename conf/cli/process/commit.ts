@@ -1,5 +1,5 @@
 /**
- * The commit that this program was built from. A build has it in a file, which conf/cli/build writes. In a
+ * The commit that this program was built from. A build has it in a file, which conf/tools/build writes. In a
  * checkout it is read from Git's files, without running Git:
  *
  *     .git/HEAD            "ref: refs/heads/main"

@@ -3,7 +3,7 @@
  * its default ports for peers and statistics. No other node knows these ports, so it takes the next free ones.
  */
 import type { Address } from "../../../core/system/transport.ts";
-import type { Conf } from "../../conf.ts";
+import type { Conf } from "../../options/conf.ts";
 
 const TRIES = 100;
 

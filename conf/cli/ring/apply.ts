@@ -6,7 +6,7 @@ import { type AdminClient, AdminError, type TcpAddress } from "../shared/admin_c
 import { LOG_INTERVAL_MS, showStatus } from "../shared/progress.ts";
 import { describeLag } from "../shared/replicas.ts";
 import { printable } from "../shared/text_table.ts";
-import { tcpAddress } from "../../value_types.ts";
+import { tcpAddress } from "../../options/value_types.ts";
 import { losesKeys, type Plan, racksOf, type RingStep, tokensOf } from "./plan.ts";
 import { type Action, actionsOf, describeAction, describeSeeds, removePath, retirePath } from "./plan_text.ts";
 import { type Removal, seedsActionOf } from "./removal.ts";

@@ -5,7 +5,7 @@ import { AdminError, type TcpAddress } from "../shared/admin_client.ts";
 import type { Command } from "../shared/command.ts";
 import { FlagError, textArgument } from "../shared/getopt.ts";
 import { WORKERS_MAX } from "../../../core/ring/worker_tokens.ts";
-import { integer, tcpAddress } from "../../value_types.ts";
+import { integer, tcpAddress } from "../../options/value_types.ts";
 import { applyPlan, applyRemoval, say } from "./apply.ts";
 import { type Change, hasWorkers, losesKeys, planChange } from "./plan.ts";
 import { describePlan, findShortages } from "./plan_text.ts";

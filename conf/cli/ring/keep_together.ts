@@ -3,7 +3,7 @@ import { groupsBody } from "../../../core/reports/admin_bodies.ts";
 import { describeAdvice, describeGroup, type GroupName } from "../../../core/contracts/key_groups.ts";
 import { describeGroupStatus } from "../../../core/reports/grouping_report.ts";
 import { sleep } from "../../../core/system/clock.ts";
-import { integer } from "../../value_types.ts";
+import { integer } from "../../options/value_types.ts";
 import { type AdminClient, AdminError } from "../shared/admin_client.ts";
 import type { Command } from "../shared/command.ts";
 import { FlagError } from "../shared/getopt.ts";

@@ -6,7 +6,7 @@ import { looseObject, number, optional } from "valibot";
 import { topologyBody } from "../../../core/reports/admin_bodies.ts";
 import { sleep } from "../../../core/system/clock.ts";
 import { messageOf } from "../../../core/system/logger.ts";
-import { readTextFile } from "../../text_file.ts";
+import { readTextFile } from "../../options/text_file.ts";
 import { AdminClient, AdminError, StatusError } from "../shared/admin_client.ts";
 
 const ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";

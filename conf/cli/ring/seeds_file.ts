@@ -1,6 +1,6 @@
 /** Changes the records of a seeds file (docs/operate/discovery.md), and leaves everything else unchanged. */
 import { AdminError } from "../shared/admin_client.ts";
-import { replaceFile } from "../../text_file.ts";
+import { replaceFile } from "../../options/text_file.ts";
 import { encode } from "../../../core/lib/bytes.ts";
 import { decodeText } from "../../../core/lib/text_encoding.ts";
 import { messageOf } from "../../../core/system/logger.ts";

@@ -1,14 +1,14 @@
 /** The arguments that all commands share: the node to query, by address or by its configuration file, and its token. */
 import { describeFlagRows, FlagError, type FlagRow, formatHelp, readArguments, textArgument } from "./getopt.ts";
-import { loadProgramConf } from "../../load.ts";
-import { nodeFileOf } from "../../node_file.ts";
-import type { Conf } from "../../schema.ts";
+import { loadProgramConf } from "../../options/load.ts";
+import { nodeFileOf } from "../../options/node_file.ts";
+import type { Conf } from "../../options/schema.ts";
 import type { CredentialName } from "../../../core/contracts/credential.ts";
 import { describeReadError } from "../../../core/system/read_error.ts";
 import { lacksIpv6 } from "../../../core/net/deno_transport.ts";
 import { reachableHost } from "../../../core/system/transport.ts";
-import { integer, Problem, tcpAddress } from "../../value_types.ts";
-import { wrap } from "../../wrap.ts";
+import { integer, Problem, tcpAddress } from "../../options/value_types.ts";
+import { wrap } from "../../options/wrap.ts";
 import { AdminClient, type TcpAddress } from "./admin_client.ts";
 import { type Command, type CommandName, commands, type LocalCommand } from "./command.ts";
 import { secretsOf } from "../../../core/contracts/secrets.ts";

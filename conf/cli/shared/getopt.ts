@@ -3,9 +3,9 @@
  * 5`, combined short flags (`-dt`, `-dv5`), unambiguous prefixes of long names (`--verb=5`), and `--` as the end of the
  * flags. The caller passes the table of flags.
  */
-import { suggest } from "../../suggest.ts";
-import { Problem, textLike, type ValueType } from "../../value_types.ts";
-import { wrap } from "../../wrap.ts";
+import { suggest } from "../../options/suggest.ts";
+import { Problem, textLike, type ValueType } from "../../options/value_types.ts";
+import { wrap } from "../../options/wrap.ts";
 
 /** An invalid command line. The message is one line. */
 export class FlagError extends Error {

@@ -7,7 +7,7 @@ import {
   topologyBody,
 } from "../../../core/reports/admin_bodies.ts";
 import { textArgument } from "../shared/getopt.ts";
-import { wrap } from "../../wrap.ts";
+import { wrap } from "../../options/wrap.ts";
 import type { Command } from "../shared/command.ts";
 import { amount, count, countStates, nodeName } from "../shared/format.ts";
 import { describeLag, describePrimaries } from "../shared/replicas.ts";

@@ -1,6 +1,6 @@
 /** `dynomite healthcheck`: for containers, whose images have no shell or curl, and for scripts. */
 import { sleep } from "../../../core/system/clock.ts";
-import { integer } from "../../value_types.ts";
+import { integer } from "../../options/value_types.ts";
 import { FlagError, numberArgument } from "../shared/getopt.ts";
 import { AdminError } from "../shared/admin_client.ts";
 import type { Command } from "../shared/command.ts";

@@ -1,7 +1,7 @@
 /** `dynomite verify`: has a node compare all replicas in the cluster, and repair them with --repair. */
 import { REGROUPED } from "../../../core/reports/verify_report.ts";
 import { type VerifyBody, verifyBody } from "../../../core/reports/admin_bodies.ts";
-import { integer } from "../../value_types.ts";
+import { integer } from "../../options/value_types.ts";
 import { AdminError } from "../shared/admin_client.ts";
 import type { Command } from "../shared/command.ts";
 import { amount, count } from "../shared/format.ts";

@@ -4,7 +4,7 @@ import { type AdminClient, AdminError } from "../shared/admin_client.ts";
 import type { Command } from "../shared/command.ts";
 import { amount, nodeName } from "../shared/format.ts";
 import { FlagError, type FlagRow, numberArgument, refuseFlags, textArgument } from "../shared/getopt.ts";
-import { integer } from "../../value_types.ts";
+import { integer } from "../../options/value_types.ts";
 import { writeBackup } from "../../../protocols/redis/transfer/backup.ts";
 import { localNodesOf } from "./cluster.ts";
 import { Unavailable } from "../../../protocols/redis/client/errors.ts";

@@ -3,7 +3,7 @@ import type { AdminClient } from "../shared/admin_client.ts";
 import type { Command } from "../shared/command.ts";
 import { amount, count } from "../shared/format.ts";
 import { FlagError, type FlagRow, numberArgument, refuseFlags, textArgument } from "../shared/getopt.ts";
-import { integer, oneOf } from "../../value_types.ts";
+import { integer, oneOf } from "../../options/value_types.ts";
 import { isUrl, nameOf, parseUrl } from "../../../protocols/redis/client/endpoint.ts";
 import { Comparison, withRest } from "../../../protocols/redis/transfer/comparison.ts";
 import { TransferError, Unfollowable } from "../../../protocols/redis/client/errors.ts";

@@ -11,7 +11,7 @@ import { timeOf } from "../../../protocols/redis/transfer/archive/format.ts";
 import type { Job } from "../../../protocols/redis/transfer/job.ts";
 import { Selection } from "../../../protocols/redis/transfer/keys.ts";
 import { FolderStore } from "../../../protocols/redis/transfer/stores/folder_store.ts";
-import { mismatch } from "../../value_types.ts";
+import { mismatch } from "../../options/value_types.ts";
 import type { AdminClient } from "../shared/admin_client.ts";
 import type { Command } from "../shared/command.ts";
 import { fieldOf, FlagError, type FlagRow, refuseFlags, textArgument } from "../shared/getopt.ts";

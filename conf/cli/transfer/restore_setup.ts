@@ -3,9 +3,9 @@ import { amount } from "../../../core/lib/amounts.ts";
 import { encodeLatin1 } from "../../../core/lib/bytes.ts";
 import { ErrorReply } from "../../../protocols/redis/client/resp.ts";
 import type { Job } from "../../../protocols/redis/transfer/job.ts";
-import { fieldOfSetting, formatValue, readStored } from "../../cluster_options.ts";
-import { options } from "../../schema.ts";
-import { Problem } from "../../value_types.ts";
+import { fieldOfSetting, formatValue, readStored } from "../../options/cluster_options.ts";
+import { options } from "../../options/schema.ts";
+import { Problem } from "../../options/value_types.ts";
 import type { AdminClient } from "../shared/admin_client.ts";
 
 export async function restoreSettings(

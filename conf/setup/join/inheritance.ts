@@ -1,11 +1,11 @@
 /** The options that a new node inherits from the member that it joins, unless it sets them itself. */
 import { parse } from "valibot";
 import { changedValues, credentialsSchema } from "../../../core/contracts/credential.ts";
-import { ALL_DATABASES, COMMON_DATABASES, configuredDatabases } from "../../databases.ts";
-import { formatValue, layoutFields, settableFields, sourceOf, withChanges } from "../../cluster_options.ts";
-import type { ProgramConf } from "../../load.ts";
-import { type Conf, type ConfField, options } from "../../schema.ts";
-import type { Settings } from "../../settings.ts";
+import { ALL_DATABASES, COMMON_DATABASES, configuredDatabases } from "../../options/databases.ts";
+import { formatValue, layoutFields, settableFields, sourceOf, withChanges } from "../../options/cluster_options.ts";
+import type { ProgramConf } from "../../options/load.ts";
+import { type Conf, type ConfField, options } from "../../options/schema.ts";
+import type { Settings } from "../../options/settings.ts";
 import { settingsSchema } from "../../../core/contracts/setting.ts";
 import type { StoredSettings } from "../../../core/node/settings/cluster_settings.ts";
 

@@ -36,11 +36,11 @@ import {
 import { JoinCoordinator } from "../../../gossip/join/coordinator.ts";
 import { type Arrival, describeMissed, Joiner } from "../../../gossip/join/joiner.ts";
 import { describeGain, grownPlace, memberOf } from "../../../gossip/join/places.ts";
-import { ALL_DATABASES } from "../../databases.ts";
-import type { ProgramConf } from "../../load.ts";
-import { emptyNodeFile, type NodeFile } from "../../node_file.ts";
-import { type Conf, options } from "../../schema.ts";
-import { type Settings, withoutConsents } from "../../settings.ts";
+import { ALL_DATABASES } from "../../options/databases.ts";
+import type { ProgramConf } from "../../options/load.ts";
+import { emptyNodeFile, type NodeFile } from "../../options/node_file.ts";
+import { type Conf, options } from "../../options/schema.ts";
+import { type Settings, withoutConsents } from "../../options/settings.ts";
 import { isReplicaRack } from "../damaged_files.ts";
 import type { Overrides, RunningNode } from "../running_node.ts";
 import { startNode } from "../start_node.ts";
@@ -65,7 +65,7 @@ import {
 import type { PeerPort } from "./peer_port.ts";
 import { PeerWatcher } from "./peer_watcher.ts";
 import { secretsOf } from "../../../core/contracts/secrets.ts";
-import { withChanges } from "../../cluster_options.ts";
+import { withChanges } from "../../options/cluster_options.ts";
 
 const WATCH_MS = 250;
 /** How long a rack must be unbalanced before it is rebalanced: an operator may be removing several nodes. */

@@ -10,8 +10,8 @@ import { addressOf, formatAddress } from "../../../core/system/transport.ts";
 import { areOtherClusters } from "../../../gossip/join/calls.ts";
 import { type Arrival, describeSwapped } from "../../../gossip/join/joiner.ts";
 import { memberOf } from "../../../gossip/join/places.ts";
-import type { NodeFile } from "../../node_file.ts";
-import type { Conf } from "../../schema.ts";
+import type { NodeFile } from "../../options/node_file.ts";
+import type { Conf } from "../../options/schema.ts";
 import { withDatabases } from "./inheritance.ts";
 
 const NO_IDS = { cluster: undefined, memberId: undefined };

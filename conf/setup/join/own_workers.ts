@@ -13,10 +13,10 @@ import { areOtherClusters, type Member } from "../../../gossip/join/calls.ts";
 import type { Arrival } from "../../../gossip/join/joiner.ts";
 import { placeOf, rackOf } from "../../../gossip/join/places.ts";
 import { describeFewerWorkers, divideMachine, findWorkers, workersAt } from "../../../gossip/join/workers.ts";
-import type { ProgramConf } from "../../load.ts";
-import { emptyNodeFile, type NodeFile } from "../../node_file.ts";
-import type { Conf } from "../../schema.ts";
-import type { Settings } from "../../settings.ts";
+import type { ProgramConf } from "../../options/load.ts";
+import { emptyNodeFile, type NodeFile } from "../../options/node_file.ts";
+import type { Conf } from "../../options/schema.ts";
+import type { Settings } from "../../options/settings.ts";
 import { withoutPlace } from "./own_files.ts";
 
 /** What the first worker tells another one at each start. */

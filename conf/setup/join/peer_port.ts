@@ -20,7 +20,7 @@ import {
   type CallNetwork,
   callSchema,
 } from "../../../gossip/join/calls.ts";
-import { peerAddress, Problem } from "../../value_types.ts";
+import { peerAddress, Problem } from "../../options/value_types.ts";
 import { tlsOfSecrets } from "../secret_network.ts";
 import { proxiedNetwork } from "./proxied_network.ts";
 

@@ -5,7 +5,7 @@ import { pageCacheId } from "../../../core/system/deno_page_cache.ts";
 import { denoProcess } from "../../../core/system/deno_process.ts";
 import { readSystemFiles } from "../../../core/system/deno_tools.ts";
 import { isLocal, isLoopback } from "../../../core/system/transport.ts";
-import { type Conf, options } from "../../schema.ts";
+import { type Conf, options } from "../../options/schema.ts";
 
 /** Redis drops a vanished client after 10 minutes, and Linux by default after more than two hours. */
 const DROP_SECONDS_MAX = 30 * 60;

@@ -1,7 +1,7 @@
 /** The remote calls between the supervisor and a worker (channel.ts). */
-import type { Reloaded } from "../../reload.ts";
-import type { Conf } from "../../schema.ts";
-import type { Settings } from "../../settings.ts";
+import type { Reloaded } from "../../options/reload.ts";
+import type { Conf } from "../../options/schema.ts";
+import type { Settings } from "../../options/settings.ts";
 import type { Assignment } from "../join/own_workers.ts";
 import type { JoinFacts } from "../running_node.ts";
 import type { AcceptedChange, PlainRequest, PlainResponse } from "../../../core/admin/workers_port.ts";

@@ -12,10 +12,10 @@
 import { dirname } from "node:path";
 import { completeSegments } from "../../../core/storage/embedded/file/segment_names.ts";
 import { nextPath, reservePath, sealPath, workersFolder } from "../../../core/system/data_file_names.ts";
-import { hashTagOf } from "../../own_node.ts";
-import type { Conf } from "../../schema.ts";
-import type { DataStoreAddress } from "../../value_types.ts";
-import { ownWorkers } from "../../worker_conf.ts";
+import { hashTagOf } from "../../options/own_node.ts";
+import type { Conf } from "../../options/schema.ts";
+import type { DataStoreAddress } from "../../options/value_types.ts";
+import { ownWorkers } from "../../options/worker_conf.ts";
 import { describeHashing } from "../../../core/reports/node_report.ts";
 import { hasHandedOver, readMap } from "../../../core/replication/cluster/cluster_map.ts";
 import { AllocatedFile } from "../../../core/storage/embedded/file/allocated_file.ts";

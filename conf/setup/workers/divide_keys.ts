@@ -1,6 +1,6 @@
 /** Redistributes the keys in data files among a new set of workers. */
-import { hashTagOf } from "../../own_node.ts";
-import type { Conf } from "../../schema.ts";
+import { hashTagOf } from "../../options/own_node.ts";
+import type { Conf } from "../../options/schema.ts";
 import { LOCKS_DATABASE } from "../../../core/effects/locks.ts";
 import { findDependence, needsClusterFile, readMap } from "../../../core/replication/cluster/cluster_map.ts";
 import { describeMissingClusterFile } from "../../../core/replication/membership/cluster_map_manager.ts";

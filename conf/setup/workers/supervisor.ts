@@ -14,12 +14,12 @@
  * With `host`, the workers wait for the first one, which obtains the places of all (../join/own_workers.ts).
  */
 import type { JoinFacts, RunningNode } from "../running_node.ts";
-import { type Settings, withoutConsents } from "../../settings.ts";
+import { type Settings, withoutConsents } from "../../options/settings.ts";
 import { sharesToken } from "../../../core/ring/topology.ts";
 import { peerPortOf } from "../../../core/ring/worker_tokens.ts";
-import { planReload, type Reloaded } from "../../reload.ts";
-import type { Conf } from "../../schema.ts";
-import { areWorkersAlone } from "../../worker_conf.ts";
+import { planReload, type Reloaded } from "../../options/reload.ts";
+import type { Conf } from "../../options/schema.ts";
+import { areWorkersAlone } from "../../options/worker_conf.ts";
 import { protocols } from "../../../protocols/mod.ts";
 import { AdminServer } from "../../../core/admin/admin_server.ts";
 import type { Reload } from "../../../core/admin/router.ts";

@@ -3,7 +3,7 @@ import { kill } from "../process/child.ts";
 import { runtimeArguments } from "../process/daemon.ts";
 import { startFlags } from "../process/start_task.ts";
 import { seedVariables } from "../../../gossip/seeds/mod.ts";
-import { confVariables } from "../../settings.ts";
+import { confVariables } from "../../options/settings.ts";
 import type { SupervisorCalls, WorkerCalls } from "./calls.ts";
 import { Channel } from "./channel.ts";
 

@@ -3,7 +3,12 @@
  * in its own network and process namespaces, so it reaches no other host, and its servers end with it.
  */
 import { assert, assertEquals } from "@std/assert";
-import { type Availability, availabilityOf, countChanges, SERVED_MS } from "../../../conf/cli/torture/availability.ts";
+import {
+  type Availability,
+  availabilityOf,
+  countChanges,
+  SERVED_MS,
+} from "../../../conf/tools/torture/availability.ts";
 import { sleep } from "../../../core/system/clock.ts";
 import { DnsServer } from "../../support/dns_server.ts";
 import { explain, type Machine, Machines } from "../../support/machines.ts";

@@ -1,5 +1,5 @@
 /** The clients of the benchmark. */
-import type { TimedRequest } from "../../../conf/cli/torture/availability.ts";
+import type { TimedRequest } from "../../../conf/tools/torture/availability.ts";
 import { type Args, RespClient } from "../../support/resp_client.ts";
 import type { RespReply } from "../../support/resp_value.ts";
 

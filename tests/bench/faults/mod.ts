@@ -1,8 +1,8 @@
 /**
  * What clients see during one fault, beside etcd and Redis with Sentinel. docs/concepts/availability.md has the method.
  */
-import { formatServed } from "../../../conf/cli/torture/availability.ts";
-import { formatSeconds } from "../../../conf/cli/torture/format_time.ts";
+import { formatServed } from "../../../conf/tools/torture/availability.ts";
+import { formatSeconds } from "../../../conf/tools/torture/format_time.ts";
 import { kill } from "../../../conf/setup/process/child.ts";
 import { isInstalled } from "../../support/real_servers.ts";
 import { runTool } from "../../support/run_tool.ts";

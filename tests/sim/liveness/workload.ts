@@ -1,5 +1,5 @@
 /** A light load at every node: counters, values of several packets, messages, and for some faults a bulk load. */
-import type { Reply } from "../../../conf/cli/torture/client.ts";
+import type { Reply } from "../../../conf/tools/torture/client.ts";
 import { type Client, type Command, describeReply, isFailure } from "../membership/client.ts";
 import type { Machine } from "../operator/machine.ts";
 import type { Report, Sample } from "./checks.ts";

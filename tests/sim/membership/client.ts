@@ -1,5 +1,5 @@
 /** A Redis client that doesn't advance the clock, so that many can run at the same time. */
-import { decodeReply, type Reply } from "../../../conf/cli/torture/client.ts";
+import { decodeReply, type Reply } from "../../../conf/tools/torture/client.ts";
 import type { Clock } from "../../../core/system/clock.ts";
 import type { Address, Connection, Transport } from "../../../core/system/transport.ts";
 import { ErrorReply, RespParser } from "../../../protocols/redis/client/resp.ts";

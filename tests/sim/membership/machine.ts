@@ -2,8 +2,8 @@
  * One machine: its configuration, its store, and the process of its node. Nothing here advances the clock, so nodes can
  * start and stop at the same time, and be killed while they do.
  */
-import { defaultConf } from "../../../conf/mod.ts";
-import type { Conf } from "../../../conf/schema.ts";
+import { defaultConf } from "../../../conf/options/mod.ts";
+import type { Conf } from "../../../conf/options/schema.ts";
 import { responderOf } from "../../../core/admin/admin_server.ts";
 import type { TopologyBody } from "../../../core/reports/admin_bodies.ts";
 import { Consistency } from "../../../core/pipeline/consistency.ts";

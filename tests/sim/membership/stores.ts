@@ -1,5 +1,5 @@
 /** Where a node has its data. A store outlives the node's process, and can be given to another node. */
-import type { Conf } from "../../../conf/schema.ts";
+import type { Conf } from "../../../conf/options/schema.ts";
 import type { FileSystem } from "../../../core/system/file_system.ts";
 import type { Random } from "../../../core/system/random.ts";
 import type { MemoryNetwork } from "../../support/memory_transport.ts";

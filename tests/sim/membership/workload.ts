@@ -7,10 +7,10 @@
  *     lists       RPUSH       each acknowledged element is there once, at the end in every datacenter
  *     registers   GET, SET    linearizable; only the clients of one datacenter use each
  */
-import { type Reply, textsOf } from "../../../conf/cli/torture/client.ts";
-import type { RecordedOperation } from "../../../conf/cli/torture/histories.ts";
-import { ElementLedger, type Finding, outcomeOf } from "../../../conf/cli/torture/ledger.ts";
-import { findViolation, type Value } from "../../../conf/cli/torture/linearizability.ts";
+import { type Reply, textsOf } from "../../../conf/tools/torture/client.ts";
+import type { RecordedOperation } from "../../../conf/tools/torture/histories.ts";
+import { ElementLedger, type Finding, outcomeOf } from "../../../conf/tools/torture/ledger.ts";
+import { findViolation, type Value } from "../../../conf/tools/torture/linearizability.ts";
 import { SeededRandom } from "../../../core/system/random.ts";
 import { type Client, type Command, describeReply, isFailure } from "./client.ts";
 import type { Machine } from "./machine.ts";

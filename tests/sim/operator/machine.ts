@@ -7,9 +7,9 @@ import { AdminClient, AdminError } from "../../../conf/cli/shared/admin_client.t
 import { readCommand } from "../../../conf/cli/shared/arguments.ts";
 import type { Command } from "../../../conf/cli/shared/command.ts";
 import { examine, type Finding } from "../../../conf/cli/status/status.ts";
-import { loadProgramConf } from "../../../conf/load.ts";
-import { emptyNodeFile } from "../../../conf/node_file.ts";
-import type { Settings } from "../../../conf/settings.ts";
+import { loadProgramConf } from "../../../conf/options/load.ts";
+import { emptyNodeFile } from "../../../conf/options/node_file.ts";
+import type { Settings } from "../../../conf/options/settings.ts";
 import { JoinedNode } from "../../../conf/setup/join/joined_node.ts";
 import type { CallHandler, PeerPort } from "../../../conf/setup/join/peer_port.ts";
 import { denoProcess } from "../../../core/system/deno_process.ts";

@@ -1,8 +1,8 @@
 /** The settings of a cluster with `--host`. */
 import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
 import { changeSecret } from "../../../conf/cli/rotate.ts";
-import { writeRotation } from "../../../conf/rotation.ts";
-import type { Settings } from "../../../conf/settings.ts";
+import { writeRotation } from "../../../conf/options/rotation.ts";
+import type { Settings } from "../../../conf/options/settings.ts";
 import { configBody, topologyBody } from "../../../core/reports/admin_bodies.ts";
 import type { Machine } from "./machine.ts";
 import { captureConsole } from "./simulate.ts";

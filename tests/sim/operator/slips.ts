@@ -1,5 +1,5 @@
 /** What a careless operator does to a cluster, and what happens to its machines. */
-import type { Settings } from "../../../conf/settings.ts";
+import type { Settings } from "../../../conf/options/settings.ts";
 import { dataOf } from "../../../core/replication/cluster/roster.ts";
 import type { Machine } from "./machine.ts";
 import type { Volume, World } from "./world.ts";

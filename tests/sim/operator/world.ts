@@ -1,5 +1,5 @@
 /** The machines of one run with `--host`, their volumes, network and clock, and the first violation. */
-import type { NodeFile } from "../../../conf/node_file.ts";
+import type { NodeFile } from "../../../conf/options/node_file.ts";
 import { type Clock, sleep } from "../../../core/system/clock.ts";
 import { SeededRandom } from "../../../core/system/random.ts";
 import { MemoryNetwork } from "../../support/memory_transport.ts";

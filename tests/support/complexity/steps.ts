@@ -6,7 +6,7 @@
 import { Buffer } from "node:buffer";
 import { pathToFileURL } from "node:url";
 import { type AnyNode, parse } from "acorn";
-import { bundle } from "../../../conf/cli/build/bundle.ts";
+import { bundle } from "../../../conf/tools/build/bundle.ts";
 
 const BYTES_PER_STEP = 32;
 

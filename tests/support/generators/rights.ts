@@ -1,7 +1,7 @@
 /** Random rules of users and random commands, to compare access control with Redis. */
 import { commandMetadata } from "../../../protocols/redis/commands/command_metadata.ts";
 import type { Args } from "../resp_client.ts";
-import type { Choose } from "../../../conf/cli/torture/oracle/generators/choose.ts";
+import type { Choose } from "../../../protocols/redis/oracle/generators/choose.ts";
 
 /** By name; a subcommand as two words. */
 const commands = Object.entries(commandMetadata).flatMap(([name, { subcommands, ...metadata }]) =>

@@ -1,8 +1,8 @@
 /** The oracle's sessions on a simulated network. */
 import { assert } from "@std/assert";
-import type { Choose } from "../../../conf/cli/torture/oracle/generators/choose.ts";
-import type { Mix } from "../../../conf/cli/torture/oracle/requests.ts";
-import { OracleSession, type SessionKind } from "../../../conf/cli/torture/oracle/session.ts";
+import type { Choose } from "../../../protocols/redis/oracle/generators/choose.ts";
+import type { Mix } from "../../../protocols/redis/oracle/requests.ts";
+import { OracleSession, type SessionKind } from "../../../protocols/redis/oracle/session.ts";
 import { RespClient } from "../resp_client.ts";
 import type { SimCluster } from "../sim_cluster.ts";
 import type { Messages } from "./messages.ts";

@@ -4,8 +4,8 @@
  * and ends with all members ready.
  */
 import { assert, assertEquals } from "@std/assert";
-import type { Choose } from "../../../conf/cli/torture/oracle/generators/choose.ts";
-import type { SessionKind } from "../../../conf/cli/torture/oracle/session.ts";
+import type { Choose } from "../../../protocols/redis/oracle/generators/choose.ts";
+import type { SessionKind } from "../../../protocols/redis/oracle/session.ts";
 import { Faults } from "../cluster_faults.ts";
 import { restartAll, untilUnlocked } from "../faulty_run.ts";
 import type { SimCluster } from "../sim_cluster.ts";

@@ -1,10 +1,10 @@
-/** The sessions of conf/cli/torture/oracle/ against whole simulated nodes at `dc_quorum`. */
+/** The sessions of protocols/redis/oracle/ against whole simulated nodes at `dc_quorum`. */
 import { assert, assertEquals } from "@std/assert";
-import { Commands, LOAD_SCRIPTS } from "../../../conf/cli/torture/oracle/commands.ts";
-import { Choose } from "../../../conf/cli/torture/oracle/generators/choose.ts";
-import { findViolation } from "../../../conf/cli/torture/oracle/oracle.ts";
-import { EngineReference } from "../../../conf/cli/torture/oracle/reference.ts";
-import { isOutOfMemory, outcomeOf } from "../../../conf/cli/torture/oracle/session.ts";
+import { Commands, LOAD_SCRIPTS } from "../../../protocols/redis/oracle/commands.ts";
+import { Choose } from "../../../protocols/redis/oracle/generators/choose.ts";
+import { findViolation } from "../../../protocols/redis/oracle/oracle.ts";
+import { EngineReference } from "../../../protocols/redis/oracle/reference.ts";
+import { isOutOfMemory, outcomeOf } from "../../../protocols/redis/oracle/session.ts";
 import { Consistency } from "../../../core/pipeline/consistency.ts";
 import { SeededRandom } from "../../../core/system/random.ts";
 import { racks, SimCluster } from "../sim_cluster.ts";

@@ -3,7 +3,7 @@
  * two samples, prints one table and exits.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { integer, mismatch, type ValueType } from "../../../value_types.ts";
+import { integer, mismatch, type ValueType } from "../../../options/value_types.ts";
 import { AdminError } from "../../shared/admin_client.ts";
 import type { Command } from "../../shared/command.ts";
 import { renderPage } from "./page.ts";

@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import { assignHosts, isIpAddress } from "../../../../conf/cluster/hosts.ts";
-import { Problem } from "../../../../conf/value_types.ts";
+import { Problem } from "../../../../conf/options/value_types.ts";
 
 const nodes = [{ n: 1, dc: 1, datacenter: "east" }, { n: 2, dc: 2, datacenter: "west" }];
 

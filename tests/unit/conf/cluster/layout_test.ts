@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { clusterLayout } from "../../../../conf/cluster/layout.ts";
-import { Problem } from "../../../../conf/value_types.ts";
+import { Problem } from "../../../../conf/options/value_types.ts";
 
 Deno.test("clusterLayout parses and formats datacenters with racks and nodes", () => {
   const text = "dc1:3x2,us-east_1:10x1";

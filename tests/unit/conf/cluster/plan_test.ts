@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
 import { clusterFiles, fileNameOf } from "../../../../conf/cluster/files.ts";
 import { ClusterError, type ClusterRequest, planCluster } from "../../../../conf/cluster/plan.ts";
-import { parseConf } from "../../../../conf/parse.ts";
+import { parseConf } from "../../../../conf/options/parse.ts";
 import { Consistency } from "../../../../core/pipeline/consistency.ts";
 import { buildTopology } from "../../../../core/ring/topology.ts";
 

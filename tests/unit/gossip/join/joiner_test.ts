@@ -3,7 +3,7 @@ import { BASE_VERSION } from "../../../../core/contracts/cluster_version.ts";
 import { CallError, type CallNetwork, type Member } from "../../../../gossip/join/calls.ts";
 import { Joiner } from "../../../../gossip/join/joiner.ts";
 import { JoinCoordinator } from "../../../../gossip/join/coordinator.ts";
-import { emptyNodeFile } from "../../../../conf/node_file.ts";
+import { emptyNodeFile } from "../../../../conf/options/node_file.ts";
 import { sharesToken } from "../../../../core/ring/topology.ts";
 import { sleep } from "../../../../core/system/clock.ts";
 import { silentLogger as logger } from "../../../../core/system/logger.ts";

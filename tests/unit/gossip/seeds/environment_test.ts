@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { tokenVariable } from "../../../../conf/cli/shared/arguments.ts";
 import { startFlags } from "../../../../conf/setup/process/start_task.ts";
-import { confVariables } from "../../../../conf/settings.ts";
+import { confVariables } from "../../../../conf/options/settings.ts";
 import { documents } from "../../../support/documents.ts";
 import { seedVariables } from "../../../../gossip/seeds/environment.ts";
 

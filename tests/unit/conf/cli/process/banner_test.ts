@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { parseConf } from "../../../../../conf/parse.ts";
+import { parseConf } from "../../../../../conf/options/parse.ts";
 import { startBanner } from "../../../../../conf/cli/process/banner.ts";
 import { formatAddress } from "../../../../../core/system/transport.ts";
 

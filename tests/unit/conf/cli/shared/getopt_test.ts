@@ -1,6 +1,6 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { FlagError, numberArgument, readArguments, textArgument } from "../../../../../conf/cli/shared/getopt.ts";
-import { integer } from "../../../../../conf/value_types.ts";
+import { integer } from "../../../../../conf/options/value_types.ts";
 
 const rows = [
   { short: "h", long: "help", field: "help", doc: "" },

@@ -1,6 +1,6 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { defaultConf } from "../../../../../conf/load.ts";
-import { emptyNodeFile, type NodeFile } from "../../../../../conf/node_file.ts";
+import { defaultConf } from "../../../../../conf/options/load.ts";
+import { emptyNodeFile, type NodeFile } from "../../../../../conf/options/node_file.ts";
 import { assignedArrival, assignedFile, placeWorkers } from "../../../../../conf/setup/join/own_workers.ts";
 import { addressOf } from "../../../../../core/system/transport.ts";
 import type { Member } from "../../../../../gossip/join/calls.ts";

@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import { parseConf } from "../../../../../conf/parse.ts";
-import type { Conf } from "../../../../../conf/schema.ts";
+import { parseConf } from "../../../../../conf/options/parse.ts";
+import type { Conf } from "../../../../../conf/options/schema.ts";
 import { findShortcomings, type Platform } from "../../../../../conf/setup/process/platform.ts";
 import { PINNED_DENO } from "../../../../../core/net/tls_records.ts";
 

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { encode } from "../../../../../core/lib/bytes.ts";
 import { hashByName, type HashName } from "../../../../../core/ring/hash/mod.ts";
-import { options } from "../../../../../conf/schema.ts";
+import { options } from "../../../../../conf/options/schema.ts";
 import vectors from "../../../../fixtures/hash_vectors.json" with { type: "json" };
 
 function fromHex(hex: string): Uint8Array {

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import { Choose } from "../../../../../conf/cli/torture/oracle/generators/choose.ts";
+import { Choose } from "../../../../../protocols/redis/oracle/generators/choose.ts";
 import { ByteWriter, decodeLatin1 } from "../../../../../core/lib/bytes.ts";
 import { makeCold } from "../../../../../core/storage/embedded/file/key_state.ts";
 import { Engine } from "../../../../../core/storage/embedded/mod.ts";

@@ -7,9 +7,9 @@ import { type Entry, entryOf } from "../../../../../protocols/redis/engine/dump/
 import { EngineSnapshot } from "../../../../../protocols/redis/snapshots/engine_snapshot.ts";
 import { Snapshots } from "../../../../../protocols/redis/snapshots/snapshots.ts";
 import { EmbeddedRedis } from "../../../../support/embedded_redis.ts";
-import { Choose } from "../../../../../conf/cli/torture/oracle/generators/choose.ts";
-import { laterGenerators } from "../../../../../conf/cli/torture/oracle/generators/later.ts";
-import { generators } from "../../../../../conf/cli/torture/oracle/generators/mod.ts";
+import { Choose } from "../../../../../protocols/redis/oracle/generators/choose.ts";
+import { laterGenerators } from "../../../../../protocols/redis/oracle/generators/later.ts";
+import { generators } from "../../../../../protocols/redis/oracle/generators/mod.ts";
 import { redisRequest } from "../../../../support/redis_request.ts";
 import { argBytes } from "../../../../support/resp_client.ts";
 

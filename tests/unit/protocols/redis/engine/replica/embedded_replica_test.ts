@@ -5,9 +5,9 @@ import { SeededRandom } from "../../../../../../core/system/random.ts";
 import { Type, writeFooter } from "../../../../../../protocols/redis/engine/dump/payload.ts";
 import { RedisProtocol } from "../../../../../../protocols/redis/mod.ts";
 import { commandOf } from "../../../../../../protocols/redis/wire/build_request.ts";
-import { Choose } from "../../../../../../conf/cli/torture/oracle/generators/choose.ts";
-import { laterGenerators } from "../../../../../../conf/cli/torture/oracle/generators/later.ts";
-import { generators } from "../../../../../../conf/cli/torture/oracle/generators/mod.ts";
+import { Choose } from "../../../../../../protocols/redis/oracle/generators/choose.ts";
+import { laterGenerators } from "../../../../../../protocols/redis/oracle/generators/later.ts";
+import { generators } from "../../../../../../protocols/redis/oracle/generators/mod.ts";
 import { clientCommand, TestReplica } from "../../../../../support/replica.ts";
 import { SimClock } from "../../../../../support/sim_clock.ts";
 

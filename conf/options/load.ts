@@ -1,0 +1,250 @@
+/**
+ * Reads configurations. For the program, each of these takes precedence over those before it:
+ *
+ *     the defaults, what the cluster has passed on, the file, earlier flags (node_file.ts), the environment, the flags
+ */
+import { changedValues } from "../../core/contracts/credential.ts";
+import { memoryLimit } from "../../core/system/deno_process.ts";
+import { messageOf } from "../../core/system/logger.ts";
+import { ConfError } from "./conf_error.ts";
+import builtInText from "../dynomite.yml" with { type: "text" };
+import { withRealPath } from "./data_path.ts";
+import { emptyNodeFile, type NodeFile, nodeFileOf, readNodeFile } from "./node_file.ts";
+import { type Entries, parseAmended, parseConf, type ParsedConf } from "./parse.ts";
+import { type Conf, findOption, type Values } from "./schema.ts";
+import {
+  defaultsWithHost,
+  flagOnlyKeys,
+  memoryDefaults,
+  readSetting,
+  readVariables,
+  secretKeys,
+  type Settings,
+  variableOf,
+  withinMemory,
+} from "./settings.ts";
+import { readTextFile, readTextFileSync } from "./text_file.ts";
+import { canSharePorts, dataStoreAddress, Problem, workerCount } from "./value_types.ts";
+import { isSettable } from "./cluster_options.ts";
+
+/** Used without `-c`, if it exists. */
+const DEFAULT_PATH = "conf/dynomite.yml";
+
+/** The flags that change a part of an option. */
+const partialFlags = { data: "servers", port: "listen", stats_addr: "stats_listen", stats_port: "stats_listen" };
+
+const BUILT_IN_NAME = "conf/dynomite.yml (built in)";
+export const COMMAND_LINE = "the command line";
+
+/**
+ * Reads the configuration file at `path`.
+ *
+ * @throws {ConfError} when the file can't be read, or with every problem in it.
+ */
+export async function loadConf(path: string, adjust?: (values: Values) => Values): Promise<ParsedConf> {
+  return parseConf(await readConfFile(path), path, adjust);
+}
+function readConfFile(path: string): Promise<string> {
+  return readTextFile(path).catch((error) => {
+    throw new ConfError(path, [{ line: 0, key: "", text: error.message }]);
+  });
+}
+
+export interface ProgramConf extends ParsedConf {
+  /** The name of the file, of the built-in configuration, or `COMMAND_LINE`. */
+  readonly source: string;
+  /** Log lines about probable mistakes. */
+  readonly warnings: readonly string[];
+  /** The options that the operator has set. */
+  readonly chosen: ReadonlySet<string>;
+  /** For a node with `host`: its node file, merged with these flags. `nodeFile` is the path, if it has a data file. */
+  readonly remembered: NodeFile;
+  readonly nodeFile: string | undefined;
+}
+
+/**
+ * Loads the program's configuration from the file given with `-c`. Without `-c` and `host`, it uses `conf/dynomite.yml`
+ * in the working directory, or else the built-in configuration. `known` is used instead of reading the node file.
+ */
+export async function loadProgramConf(flags: Settings, known?: NodeFile): Promise<ProgramConf> {
+  const variables = readVariables();
+  const given = { ...variables, ...flags };
+  let data = given.data ?? embeddedPathOf(given.servers);
+  const recall = () => known ?? (data === undefined ? undefined : readNodeFile(nodeFileOf(data))) ?? emptyNodeFile;
+  const { conf_file: path, host } = merge(recall().flags, given);
+  const [text, source] = await findText(path, host !== undefined);
+  let [remembered, chosen] = [emptyNodeFile, new Set<string>()];
+  let warnings: string[] = [];
+  let sources: Record<string, string> = {};
+  const amend = (entries: Entries) => {
+    const textOf = (key: string) => entries.has(key) ? String(entries.get(key)!.value) : undefined;
+    data ??= embeddedPathOf(textOf("servers"));
+    const stored = recall();
+    remembered = { ...stored, flags: merge(stored.flags, flags) };
+    const nodeFile = () => data === undefined ? "the cluster" : nodeFileOf(data);
+    override(entries, remembered.flags, nodeFile);
+    override(entries, variables, variableOf);
+    override(entries, merge({}, flags), () => COMMAND_LINE);
+    warnings = readSecrets(entries, source);
+    // An explicit `auto` must not override the number of the cluster.
+    if (textOf("databases")?.toLowerCase() === "auto") entries.delete("databases");
+    chosen = new Set(entries.keys());
+    const has = (settings: Settings, key: string) => Object.keys(settings).some((one) => optionOf(one) === key);
+    const layers = [["flag", merge({}, flags)], ["variable", variables], ["remembered", remembered.flags]] as const;
+    sources = Object.fromEntries(
+      chosen.values().map((key) => [key, layers.find(([, layer]) => has(layer, key))?.[0] ?? "file"]),
+    );
+    for (const [flag, key] of Object.entries(partialFlags)) {
+      const [layer] = layers.find(([, layer]) => flag in layer) ?? [];
+      if (layer !== undefined) sources[key] = layer;
+    }
+    const servers = textOf("servers");
+    if (entries.has("host") && servers !== undefined && !isEmbedded(servers)) {
+      const text = "requires --data FILE: in FILE.cluster the node remembers which keys its server has";
+      if (data === undefined) throw new ConfError(source, [{ line: 0, key: "servers", text }]);
+    } else if (given.data !== undefined) {
+      override(entries, { servers: `embedded:${data!.replace(/^[\d:]+$/, "./$&")}` }, () => COMMAND_LINE);
+    }
+    const unset = (settings: Settings) =>
+      Object.fromEntries(Object.entries(settings).filter(([key]) => !entries.has(key)));
+    if (entries.has("host")) {
+      const inherited = unset({
+        ...withinMemory(stored.inherited, memoryLimit()),
+        ...changedValues(stored.credentials),
+      });
+      override(entries, inherited, nodeFile);
+      for (const [key, text] of Object.entries(inherited)) {
+        if (text !== (defaultsWithHost(textOf)[key] ?? findOption(key)?.[1].default)) sources[key] = "inherited";
+      }
+      override(entries, unset(defaultsWithHost(textOf)), () => source);
+    }
+    if (textOf("workers")?.toLowerCase() === "auto") {
+      // Each worker of a member owns keys, so it must return even on a machine with fewer cores.
+      const [cores, former] = [workerCount.parse("auto") as number, stored.workers?.length ?? 1];
+      if (!canSharePorts) warnings.push("workers: auto starts one worker, because more need Linux");
+      else if (entries.has("host") && former > cores) {
+        entries.set("workers", { ...entries.get("workers"), value: String(former) });
+        warnings.push(
+          `workers: auto keeps the ${former} workers that own keys, but this machine has cores for ${cores}`,
+        );
+      }
+    }
+    // Without `host`, a limit that the operator hasn't set only moves values to the file.
+    const keepsAllKeys = embeddedPathOf(textOf("servers")) !== undefined &&
+      (textOf("data_store_maxmemory_policy")?.toLowerCase() ?? "noeviction") === "noeviction";
+    if (entries.has("host") ? isEmbedded(textOf("servers")!) : keepsAllKeys) {
+      override(entries, unset(memoryDefaults(memoryLimit(), textOf("workers"))), () => source);
+    }
+  };
+  const parsed = parseAmended(text, source, amend, (values) => withPorts(values, remembered.flags));
+  const conf = { ...parsed.conf, server: withRealPath(parsed.conf.server), sources };
+  const notices = [...parsed.notices, ...describeRemembered(remembered, given, sources)];
+  return { ...parsed, conf, notices, source, warnings, chosen, remembered, nodeFile: data && nodeFileOf(data) };
+}
+
+/** Log lines that name the values which are in force although the start command doesn't have them. */
+function describeRemembered({ flags, inherited }: NodeFile, given: Settings, sources: Settings): string[] {
+  const list = (settings: Settings, isListed: (key: string) => boolean) =>
+    Object.entries(settings).filter(([key]) => isListed(key)).map(([key, text]) =>
+      secretKeys.includes(key) ? key : `${key}=${text}`
+    ).join(", ");
+  const earlier = list(flags, (key) => !Object.keys(given).map(optionOf).includes(optionOf(key)));
+  const ofCluster = list(inherited, (key) => sources[key] === "inherited" && isSettable(findOption(key)?.[0] ?? ""));
+  return [
+    ...earlier && [`remembered from earlier commands: ${earlier}; --set NAME= clears one`],
+    ...ofCluster && [`inherited from the cluster: ${ofCluster}; see dynomite config`],
+  ];
+}
+
+/** For a configuration that is invalid: true if its readable parts ask for `log_format: json`. */
+export async function asksForJsonLog(flags: Settings): Promise<boolean> {
+  let given = { ...readVariables(), ...flags };
+  try {
+    const data = given.data ?? embeddedPathOf(given.servers);
+    if (data !== undefined) given = merge(readNodeFile(nodeFileOf(data))?.flags ?? {}, given);
+  } catch {
+    // The node file is what is invalid.
+  }
+  const [text] = await findText(given.conf_file, given.host !== undefined).catch(() => [""]);
+  return (given.log_format ?? /^[^#\n]*\blog_format"?: *["']?(\w+)/m.exec(text)?.[1])?.toLowerCase() === "json";
+}
+
+async function findText(path: string | undefined, hasHost: boolean): Promise<[text: string, source: string]> {
+  if (path === undefined && hasHost) return ["dyn_o_mite: {}", COMMAND_LINE];
+  path ??= await Deno.stat(DEFAULT_PATH).then((info) => info.isFile ? DEFAULT_PATH : undefined, () => undefined);
+  return path === undefined ? [builtInText, BUILT_IN_NAME] : [await readConfFile(path), path];
+}
+
+function isEmbedded(servers: string): boolean {
+  const server = dataStoreAddress.parse(servers);
+  return !(server instanceof Problem) && server.kind === "embedded";
+}
+function embeddedPathOf(servers = ""): string | undefined {
+  const server = dataStoreAddress.parse(servers);
+  return server instanceof Problem || server.kind !== "embedded" ? undefined : server.path;
+}
+
+/** A secret and its file are one option. */
+function optionOf(key: string): string {
+  return secretKeys.find((secret) => `${secret}_file` === key) ?? key;
+}
+/** An empty value removes an earlier one. */
+function merge(earlier: Settings, later: Settings): Settings {
+  const replaced = Object.keys(later).map(optionOf);
+  const kept = Object.entries(earlier).filter(([key]) => !replaced.includes(optionOf(key)));
+  return Object.fromEntries([...kept, ...Object.entries(later).filter(([, value]) => value !== "")]);
+}
+
+function override(entries: Entries, settings: Settings, sourceOf: (key: string) => string): void {
+  for (const [key, text] of Object.entries(settings)) {
+    if (flagOnlyKeys.some((flag) => flag === key)) continue;
+    for (const other of entries.keys()) if (optionOf(other) === optionOf(key)) entries.delete(other);
+    const option = findOption(key)?.[1];
+    const value = option === undefined ? text : readSetting(option, text) ?? null;
+    entries.set(key, { value, source: sourceOf(key) });
+  }
+}
+
+/** Replaces each `NAME_file` entry with the secret in that file. Returns warnings. */
+function readSecrets(entries: Entries, confSource: string): string[] {
+  const warnings: string[] = [];
+  for (const secret of secretKeys) {
+    const key = `${secret}_file`;
+    const { value, source = confSource } = entries.get(key) ?? {};
+    if (!entries.delete(key)) continue;
+    try {
+      if (entries.has(secret)) throw new Error(`${secret} is set, too; expected only one of them`);
+      const { text, warning } = parseSecretFile(secret, readTextFileSync(String(value)));
+      if (warning !== undefined) warnings.push(`${value}: ${warning}`);
+      entries.set(secret, { value: text, source: String(value) });
+    } catch (error) {
+      throw new ConfError(source, [{ line: 0, key, text: `${value}: ${messageOf(error)}` }]);
+    }
+  }
+  return warnings;
+}
+
+/** Returns the value of the option `key`. Whitespace around it is kept if the option allows that, as a password does. */
+export function parseSecretFile(key: string, content: string): { text: string; warning?: string } {
+  const text = content.replace(/[\r\n]+$/, "");
+  if (text === text.trim()) return { text };
+  const found = `${key} ${text === text.trimEnd() ? "has leading" : "has trailing"} spaces`;
+  return findOption(key)![1].type.parse(text) instanceof Problem
+    ? { text: text.trim(), warning: `${found}, which are ignored` }
+    : { text, warning: `${found}, which are part of the password` };
+}
+
+function withPorts(written: Values, { port, stats_addr, stats_port }: Settings): Values {
+  const values = { ...written };
+  const { listen, statsListen: stats } = written;
+  if (port !== undefined && listen?.kind === "tcp") values.listen = { ...listen, port: Number(port) };
+  if (stats?.kind === "tcp") {
+    values.statsListen = { kind: "tcp", host: stats_addr ?? stats.host, port: Number(stats_port ?? stats.port) };
+  }
+  return values;
+}
+
+/** The built-in configuration. */
+export function defaultConf(): Conf {
+  return parseConf(builtInText, BUILT_IN_NAME).conf;
+}

@@ -1,0 +1,92 @@
+/**
+ * The node file: what a node with `host` persists between starts, as JSON next to its data. It takes the role of a
+ * configuration file. The cluster map in the data still decides whether the node file and the data belong together.
+ */
+import { array, type InferOutput, literal, object, optional, parse, record, string } from "valibot";
+import { storedCredentialsSchema } from "../../core/contracts/credential.ts";
+import { encode } from "../../core/lib/bytes.ts";
+import { nodeFilePath } from "../../core/system/data_file_names.ts";
+import { messageOf } from "../../core/system/logger.ts";
+import { memberSchema, placeSchema } from "../../core/ring/place_schema.ts";
+import { followLinks } from "./data_path.ts";
+import { ConfError } from "./conf_error.ts";
+import { findOption } from "./schema.ts";
+import { exists, readTextFileSync, replaceFile } from "./text_file.ts";
+import { settingsSchema } from "../../core/contracts/setting.ts";
+import type { Settings } from "./settings.ts";
+
+const optionsSchema = record(string(), string());
+const schema = object({
+  format: literal(1),
+  /** The flags of earlier starts. */
+  flags: optionsSchema,
+  /** The options inherited from the cluster; on the first node, the secret that it generated. */
+  inherited: optionsSchema,
+  /** The cluster's settings, and the changes of its credentials. */
+  settings: optional(settingsSchema),
+  credentials: optional(storedCredentialsSchema),
+  /** The node's place. Absent until the node is in the cluster map, and after it has left. */
+  place: optional(placeSchema),
+  /** The most recent addresses of this place, including those of a replaced predecessor. */
+  addresses: array(string()),
+  /** The nodes of other machines that own keys. */
+  members: array(memberSchema),
+  /** The workers of this machine in their order, if it has several. */
+  workers: optional(array(memberSchema)),
+  /** The ids of its cluster and of its data, while it has a place. Earlier versions don't write them. */
+  cluster: optional(string()),
+  memberId: optional(string()),
+  /** The nodes that found the cluster together, while it is forming. */
+  founders: optional(array(string())),
+});
+
+/**
+ * A release refuses unknown options, which would prevent a downgrade. So those added after 0.5 are stored apart,
+ * where unknown ones are dropped.
+ */
+const storedSchema = object({
+  ...schema.entries,
+  laterFlags: optional(optionsSchema),
+  laterInherited: optional(optionsSchema),
+});
+const isLater = ([key]: readonly [string, string]) => findOption(key)?.[1].isLater === true;
+
+export type NodeFile = InferOutput<typeof schema>;
+
+export const emptyNodeFile: NodeFile = { format: 1, flags: {}, inherited: {}, addresses: [], members: [] };
+
+/** The path of the node file for a data file. Versions up to 0.4.0 wrote it beside a symbolic link, not its target. */
+export function nodeFileOf(data: string): string {
+  return exists(nodeFilePath(data)) ? nodeFilePath(data) : nodeFilePath(followLinks(data));
+}
+
+/** Returns undefined if the node file doesn't exist. Throws a ConfError if it can't be read. */
+export function readNodeFile(path: string): NodeFile | undefined {
+  if (!exists(path)) return undefined;
+  let text: string | undefined;
+  try {
+    text = readTextFileSync(path);
+    const { laterFlags, laterInherited, ...file } = parse(storedSchema, JSON.parse(text));
+    return { ...file, flags: withLater(file.flags, laterFlags), inherited: withLater(file.inherited, laterInherited) };
+  } catch (error) {
+    // The message of a parser can quote the secret.
+    const damaged = "damaged, or written by a later version; delete it, and start with --host, --join and --secret";
+    throw new ConfError(path, [{ line: 0, key: "", text: text === undefined ? messageOf(error) : damaged }]);
+  }
+}
+
+/** Replaces the node file atomically. Only its owner may read it, because it can contain secrets. */
+export function writeNodeFile(path: string, content: NodeFile): void {
+  const [flags, laterFlags] = splitLater(content.flags);
+  const [inherited, laterInherited] = splitLater(content.inherited);
+  const stored = { ...content, flags, laterFlags, inherited, laterInherited };
+  replaceFile(path, ".new", encode(`${JSON.stringify(stored, undefined, 2)}\n`));
+}
+
+function splitLater(options: Settings): [first: Settings, later: Settings | undefined] {
+  const { first = [], later } = Object.groupBy(Object.entries(options), (one) => isLater(one) ? "later" : "first");
+  return [Object.fromEntries(first), later && Object.fromEntries(later)];
+}
+function withLater(first: Settings, later: Settings = {}): Settings {
+  return { ...first, ...Object.fromEntries(Object.entries(later).filter(isLater)) };
+}

@@ -1,0 +1,40 @@
+/** What a configuration leaves unprotected, and the options that change that. */
+import { Consistency } from "../../core/pipeline/consistency.ts";
+import { type Address, formatAddress, isLocal } from "../../core/system/transport.ts";
+import type { Conf } from "./schema.ts";
+import { areWorkersAlone } from "./worker_conf.ts";
+
+/** Returns a warning if the peer port gives every program access to the data. */
+export function findOpenPorts(conf: Conf): readonly string[] {
+  const { dynListen, tlsCaFile, allowLegacyPeers } = conf;
+  if (areWorkersAlone(conf) || (conf.secret ?? conf.host) !== undefined) return [];
+  if (dynListen === undefined || isLocal(dynListen) || (tlsCaFile !== undefined && !allowLegacyPeers)) return [];
+  const closing = tlsCaFile === undefined ? "set tls_ca_file" : "set allow_c_peers: false";
+  const address = formatAddress(dynListen);
+  return [
+    `dyn_listen: every program that can connect to ${address} can read and change all data without a password: ` +
+    `${closing}, or allow only the other nodes to connect`,
+  ];
+}
+
+/** One line about what a failure can lose, and one about what other machines can do; none where nothing applies. */
+export function findWeaknesses(conf: Conf): readonly string[] {
+  const { server, listen, listenTls, statsListen, dynSeeds, enableGossip, dynSeedProvider } = conf;
+  const hasPeers = dynSeeds.length > 0 || enableGossip || dynSeedProvider !== "simple_provider";
+  const isOpen = (address: Address | undefined) => address !== undefined && !isLocal(address) && !conf.insecure;
+  const hasOpenClients = isOpen(listen) || (isOpen(listenTls) && conf.tlsClientCaFile === undefined);
+  const lines = {
+    "not durable": [
+      server.kind === "embedded" && server.path === undefined && "the data is only in memory (--data)",
+      hasPeers && conf.writeConsistency === Consistency.One && "a write waits for only one replica (write_consistency)",
+    ],
+    "not protected": [
+      hasOpenClients && (conf.requirepass ?? conf.aclFile) === undefined && "clients need no password (requirepass)",
+      isOpen(statsListen) && conf.adminToken === undefined &&
+      "every user of this machine can administer the node (admin_token)",
+    ],
+  };
+  return Object.entries(lines).flatMap(([name, texts]) =>
+    texts.some(Boolean) ? `${name}: ${texts.filter(Boolean).join("; ")}` : []
+  );
+}

@@ -1,0 +1,116 @@
+/** A cluster on this machine, to try out and to break: one process per node. */
+import type { DatacenterLayout } from "../../cluster/layout.ts";
+import { ClusterError } from "../../cluster/plan.ts";
+import { writeCluster, type WrittenNode } from "../../cluster/write.ts";
+import { NodeProcess } from "../../cli/process/node_process.ts";
+import { AdminClient } from "../../cli/shared/admin_client.ts";
+import { EventLog, type LoggedNode } from "./event_log.ts";
+import { nameOf } from "./names.ts";
+import { demoRequest, findPort, isFree, portsOf } from "./ports.ts";
+import { sleep } from "../../../core/system/clock.ts";
+
+const START_MS = 60_000;
+const POLL_MS = 50;
+const START_LINES_MAX = 50;
+/** A node that takes longer to answer its last requests is killed. */
+const STOP_MS = 5_000;
+
+export interface DemoNode extends LoggedNode {
+  readonly process: NodeProcess;
+  /** The first lines of its log. */
+  readonly startLog: string[];
+  readonly pid: number | undefined;
+}
+
+export class Demo {
+  /** In the order of the layout. */
+  readonly nodes: DemoNode[] = [];
+  readonly #print: (line: string) => void;
+  /** Temporary; holds the configuration files. */
+  #folder: string | undefined;
+  /** Undefined until all nodes are ready. */
+  #log: EventLog | undefined;
+  #stopping: Promise<void> | undefined;
+
+  constructor(print: (line: string) => void) {
+    this.#print = print;
+  }
+
+  /**
+   * Returns when all nodes are connected to each other, or after `stop`.
+   *
+   * @throws {ClusterError} if no ports are free or a node fails to start. Call `stop` in this case too.
+   */
+  async start(datacenters: readonly DatacenterLayout[], wantedPort: number): Promise<void> {
+    const port = findPort(datacenters, wantedPort, isFree);
+    if (port === undefined) throw new ClusterError(`no free ports found from ${wantedPort}; choose another --port`);
+    if (port !== wantedPort) this.#print(`ports from ${wantedPort} are in use; using ports from ${port}`);
+    this.#folder = await Deno.makeTempDir({ prefix: "dynomite_cluster_" });
+    const plans = await writeCluster(demoRequest(datacenters, port), this.#folder);
+    if (this.#stopping !== undefined) return;
+    this.#print(`starting ${plans.length} nodes`);
+    for (const plan of plans) this.nodes.push(this.#startNode(plan, nameOf(plan, plans)));
+    await this.#ready();
+    // Print nothing during shutdown, when every node logs that the others are down.
+    this.#log = new EventLog(this.nodes, (line) => this.#stopping === undefined && this.#print(line));
+  }
+
+  #startNode(plan: WrittenNode, name: string): DemoNode {
+    const process = new NodeProcess({
+      onLog: (line) => {
+        if (this.#log !== undefined) this.#log.add(node, line);
+        else if (node.startLog.length < START_LINES_MAX) node.startLog.push(line);
+      },
+      onEnd: (reason) => {
+        node.hasEnded = true;
+        if (this.#log === undefined || this.#stopping !== undefined) return;
+        this.#print(`${name} (pid ${node.pid}) ended: ${reason}`);
+        this.#print(`  start it again in another terminal: npx -y deno task start -c ${plan.path}`);
+      },
+    });
+    process.start(["-c", plan.path]);
+    const node: DemoNode = { plan, name, process, startLog: [], pid: process.pid, hasEnded: false };
+    return node;
+  }
+
+  async #ready(): Promise<void> {
+    const deadline = performance.now() + START_MS;
+    while (this.#stopping === undefined) {
+      const failed = this.nodes.find((node) => node.hasEnded);
+      if (failed !== undefined) {
+        throw new ClusterError([`${failed.name} failed to start:`, ...failed.startLog].join("\n"));
+      }
+      const areReady = await Promise.all(this.nodes.map((node) => isConnected(node.plan, this.nodes.length - 1)));
+      if (areReady.every((isReady) => isReady)) return;
+      if (performance.now() > deadline) {
+        throw new ClusterError(`the nodes weren't ready within ${START_MS / 1000} s`);
+      }
+      await sleep(POLL_MS);
+    }
+  }
+
+  /** Resolves when every node has ended. */
+  async ended(): Promise<void> {
+    await Promise.all(this.nodes.map((node) => node.process.finished));
+  }
+
+  /** Stops all nodes and removes their files. */
+  stop(): Promise<void> {
+    return this.#stopping ??= this.#stop();
+  }
+  async #stop(): Promise<void> {
+    await Promise.all(this.nodes.map((node) => node.process.terminate(STOP_MS)));
+    if (this.#folder !== undefined) await Deno.remove(this.#folder, { recursive: true });
+  }
+}
+
+/** True if the node is ready and connected to `peers` other nodes. Until then, writes would miss replicas. */
+async function isConnected(plan: WrittenNode, peers: number): Promise<boolean> {
+  const client = new AdminClient({ kind: "tcp", host: "127.0.0.1", port: portsOf(plan).stats }, { timeoutMs: 2_000 });
+  try {
+    await client.getText("/readyz");
+    return JSON.parse(await client.getText("/info")).dyn_o_mite.peer_connections >= peers;
+  } catch {
+    return false;
+  }
+}
