@@ -41,8 +41,15 @@ function simulationsOf(file: string): string {
   return folderOf(file) === file ? `${file.slice(0, "tests/sim/a".length)}*` : folderOf(file);
 }
 
+export const UNIT: Suite = {
+  paths: ["tests/unit/"],
+  args: [...ALLOW_SEED, LESS_COLLECTION],
+  time: "virtual",
+  batchOf: folderOf,
+};
+
 export const SUITES: readonly Suite[] = [
-  { paths: ["tests/unit/"], args: [...ALLOW_SEED, LESS_COLLECTION], time: "virtual", batchOf: folderOf },
+  UNIT,
   { paths: ["tests/sim/"], args: [...ALLOW_ALL, LESS_COLLECTION], time: "virtual", batchOf: simulationsOf },
   { paths: ["tests/upgrade/", "tests/package/", "tests/binary/"], args: ALLOW_ALL, time: "real", needsHost: true },
   { paths: ["tests/clients/", "tests/frameworks/", "tests/integration/"], args: ALLOW_ALL, time: "real" },

@@ -84,7 +84,8 @@ export function serveSearch<Plan>(run: (plan: Plan, seed: number) => Promise<rea
   self.onmessage = async ({ data }) => self.postMessage(await search(data));
 }
 
-function useSources(sources: Sources): void {
+/** Modules that are imported from now on get the edited text. */
+export function useSources(sources: Sources): void {
   registerHooks({
     resolve(specifier, context, resolveFile) {
       const file = resolveFile(specifier, context);
