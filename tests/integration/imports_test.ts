@@ -3,40 +3,66 @@ import { assert, assertEquals } from "@std/assert";
 
 const root = new URL("../../", import.meta.url);
 
-/** These folders are one layer: they may import each other. */
-const shared = ["core/pipeline", "core/contracts", "core/reports"];
-/** What every folder above that layer may import. */
-const base = ["core/lib", "core/system", "core/effects", ...shared];
-const belowNode = [
-  ...base,
-  ...["stats", "pubsub", "ring", "replication", "coordinator", "verify", "net", "storage"].map((name) =>
-    `core/${name}`
-  ),
-];
-const belowSetup = [...belowNode, "core/node", "core/admin", "core/telemetry", "protocols", "gossip", "conf"];
-/** The folders that each folder may import, besides its own. A file belongs to the first one that contains it. */
-const rules: Readonly<Record<string, readonly string[]>> = {
-  "core/lib": [],
-  "core/system": ["core/lib"],
-  "core/effects": base,
-  ...Object.fromEntries(shared.map((folder) => [folder, base])),
-  "core/stats": base,
-  "core/pubsub": base,
-  "core/telemetry": base,
-  "core/ring": base,
-  "core/replication": [...base, "core/stats", "core/ring"],
-  "core/coordinator": [...base, "core/stats", "core/pubsub", "core/ring", "core/replication"],
-  "core/verify": [...base, "core/stats", "core/ring", "core/replication", "core/coordinator"],
-  "core/net": [...base, "core/stats", "core/pubsub"],
-  "core/storage": [...base, "core/stats", "core/ring", "core/net"],
-  "core/admin": [...base, "core/stats", "core/ring"],
-  "core/node": belowNode,
-  "gossip": [...base, "core/ring"],
-  "protocols/redis/transfer": [...base, "core/storage", "protocols"],
-  "protocols": [...base, "core/stats", "core/pubsub", "core/net", "core/storage"],
-  "conf/cli": [...belowSetup, "conf/setup", "protocols/redis/transfer"],
-  "conf/setup": belowSetup,
-  "conf": [...base, "core/ring"],
+/** The files that are directly in a folder, as one of its parts. */
+const FILES = ".";
+
+/**
+ * The parts of a folder, from the top layer down. A part may import only from lower layers, so the parts of one layer
+ * don't import each other.
+ */
+const layers: Readonly<Record<string, readonly string[]>> = {
+  "": ["conf", "gossip protocols", "core"],
+  "conf/": ["tools", "cli", "setup cluster", "options"],
+  "protocols/": [FILES, "redis memcached dnode"],
+  "core/": [
+    "node admin telemetry",
+    "verify storage",
+    "coordinator net",
+    "replication",
+    "frontend ring",
+    "pubsub reports",
+    "contracts",
+    "effects stats",
+    "pipeline",
+    "system",
+    "lib",
+  ],
+  "core/replication/": [
+    FILES,
+    "control",
+    "running",
+    "requests pubsub feed",
+    "replica",
+    "membership health log",
+    "messages",
+    "cluster",
+  ],
+  "core/replication/replica/": [FILES, "datacenters", "follower", "primary", "transactions eviction", "base"],
+};
+
+/** The parts of `core` that every folder above them may import. */
+const base = "frontend reports contracts effects pipeline system lib";
+/** Folders that may not import all the parts of `core` below them, and those that they may import besides `base`. */
+const partsOfCore: Readonly<Record<string, string>> = {
+  "core/pubsub/": "",
+  "core/ring/": "",
+  "core/telemetry/": "",
+  "core/replication/": "stats ring",
+  "core/coordinator/": "stats pubsub ring replication",
+  "core/verify/": "stats ring replication coordinator",
+  "core/net/": "stats pubsub",
+  "core/storage/": "stats ring net",
+  "core/admin/": "stats ring",
+  "gossip/": "ring",
+  "protocols/redis/transfer/": "storage",
+  "protocols/": "stats pubsub net storage",
+  "conf/options/": "ring",
+  "conf/cluster/": "ring",
+};
+/** Folders that a node doesn't load, and the folders that may import them. */
+const importers: Readonly<Record<string, readonly string[]>> = {
+  "protocols/redis/transfer/": ["conf/cli/", "conf/tools/"],
+  "protocols/redis/oracle/": ["conf/tools/"],
 };
 /** Where the program meets the machine. Everything else runs in the simulator. */
 const edges = [
@@ -50,6 +76,7 @@ const edges = [
   "core/system/deno_tools.ts",
   "core/admin/",
   "protocols/redis/client/",
+  "protocols/redis/oracle/resp_client.ts",
   "protocols/redis/transfer/",
   "gossip/seeds/",
   "conf/",
@@ -78,19 +105,31 @@ function importsOf(path: string, text: string): Import[] {
   );
 }
 
-function folderOf(path: string): string {
-  return Object.keys(rules).find((name) => path.startsWith(`${name}/`)) ?? path;
+/** The part of `folder` that the file is in. */
+function partOf(path: string, folder: string): string {
+  const [name, ...below] = path.slice(folder.length).split("/");
+  return below.length === 0 ? FILES : name!;
+}
+
+/** Counts from the top; -1 if the part has no layer. */
+function layerOf(path: string, folder: string): number {
+  return layers[folder]!.findIndex((layer) => layer.split(" ").includes(partOf(path, folder)));
+}
+
+function goesDown({ from, to }: Import): boolean {
+  return Object.keys(layers).filter((folder) => from.startsWith(folder) && to.startsWith(folder))
+    .every((folder) => partOf(from, folder) === partOf(to, folder) || layerOf(from, folder) < layerOf(to, folder));
 }
 
 function isAllowed({ from, to, typeOnly }: Import): boolean {
-  const [source, target] = [folderOf(from), folderOf(to)];
-  if (source.startsWith("protocols") && target === "protocols") {
-    const protocolOf = (path: string) => path.split("/").length > 2 ? path.split("/")[1] : undefined;
-    return protocolOf(from) === undefined || protocolOf(from) === protocolOf(to) || protocolOf(to) === undefined;
-  }
+  const restricted = Object.keys(importers).find((folder) => to.startsWith(folder) && !from.startsWith(folder));
+  if (restricted !== undefined) return importers[restricted]!.some((folder) => from.startsWith(folder));
+  if (!to.startsWith("core/")) return true;
+  const part = partOf(to, "core/");
   // The contracts name what is counted and subscribed to.
-  if (shared.includes(source) && (target === "core/stats" || target === "core/pubsub")) return typeOnly;
-  return source === target || rules[source]!.includes(target);
+  if (/^core\/(frontend|reports|contracts)\//.test(from) && ["stats", "pubsub"].includes(part)) return typeOnly;
+  const folder = Object.keys(partsOfCore).find((folder) => from.startsWith(folder));
+  return folder === undefined || to.startsWith(folder) || `${base} ${partsOfCore[folder]}`.split(" ").includes(part);
 }
 
 /** The groups of files in which each one imports every other one, directly or not (Tarjan's algorithm). */
@@ -121,15 +160,38 @@ for (const folder of ["core/", "protocols/", "gossip/", "conf/"]) {
 }
 const imports = [...sources].flatMap(([path, text]) => importsOf(path, text));
 
+const describe = ({ from, to }: Import) => `${from} imports ${to}`;
+
+Deno.test("imports only go down the layers", () => {
+  assert(imports.length > 500, "the imports were found");
+  assertEquals(imports.filter((each) => !goesDown(each)).map(describe), []);
+});
+
+Deno.test("the layers refuse an import that goes up, or sideways", () => {
+  const cases = [
+    ["core/replication/log/a.ts", "core/replication/cluster/b.ts", true],
+    ["core/replication/log/a.ts", "core/replication/replica/base/b.ts", false],
+    ["core/replication/log/a.ts", "core/replication/health/b.ts", false],
+    ["core/replication/replica/base/a.ts", "core/replication/replica/b.ts", false],
+    ["core/pipeline/a.ts", "core/contracts/b.ts", false],
+    ["protocols/redis/a.ts", "protocols/memcached/b.ts", false],
+    ["core/node/a.ts", "gossip/b.ts", false],
+  ] as const;
+  for (const [from, to, expected] of cases) {
+    assertEquals(goesDown({ from, to, typeOnly: true }), expected, `${from} imports ${to}`);
+  }
+});
+
 Deno.test("files import only what the import rules allow, and use Deno only at the edges", () => {
   const usesDeno = [...sources].filter(([, text]) => /^(?!\s*(\*|\/\/|\/\*)).*\bDeno\.\w/m.test(text));
-  assert(imports.length > 500, "the imports were found");
-  assertEquals(imports.filter((each) => !isAllowed(each)).map(({ from, to }) => `${from} imports ${to}`), []);
+  assertEquals(imports.filter((each) => !isAllowed(each)).map(describe), []);
   assertEquals(usesDeno.map(([path]) => path).filter((path) => !edges.some((edge) => path.startsWith(edge))), []);
 });
 
-Deno.test("every source file is in a folder that has an import rule", () => {
-  assertEquals([...sources.keys()].filter((path) => !(folderOf(path) in rules)), ["core/std.d.ts"]);
+Deno.test("every source file is in a layer", () => {
+  const lacksLayer = (path: string) =>
+    Object.keys(layers).some((folder) => path.startsWith(folder) && layerOf(path, folder) < 0);
+  assertEquals([...sources.keys()].filter(lacksLayer), ["core/std.d.ts"]);
 });
 
 Deno.test("files don't import each other in a circle, not even their types", () => {
