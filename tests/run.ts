@@ -3,21 +3,24 @@
  *
  *     deno task test                  the quick run
  *     deno task test PATH ...         all tests in these files and folders
- *     deno task test:all              everything; takes --shard i/n, --skip-quick and --minutes N
+ *     deno task test:core             the quick run, the simulations, and the real processes that guard the core
+ *     deno task test:all              everything
+ *
+ * The last two take --skip-quick, --skip-core, --shard i/n and --minutes N.
  *
  * Each file with real servers is a process. Several run at the same time, and the simulations use the CPU time that
  * those leave. Nothing is repeated: a failure, a hang and the time limit fail the run.
  */
 import process from "node:process";
-import { pathToFileURL } from "node:url";
 import { bundle } from "../conf/tools/build/bundle.ts";
 import { inTemporaryFolder, run } from "../conf/tools/build/checkout.ts";
 import { parseArguments, type RunOptions, UsageError } from "./runner/arguments.ts";
-import { type Job, matches, planJobs } from "./runner/plan.ts";
+import { batchModule, withoutPassed } from "./runner/batch.ts";
+import { type Job, planJobs } from "./runner/plan.ts";
 import { findIsolation, runTests } from "./runner/process.ts";
 import { describeProgress, describeRun, type Result, total } from "./runner/report.ts";
-import { ANY_PORTS, findTestFiles } from "./runner/suites.ts";
-import { redisPackages } from "./support/conda_packages.ts";
+import { ANY_PORTS, findTestFiles, matches } from "./runner/suites.ts";
+import { corePrograms, redisPackages } from "./support/conda_packages.ts";
 import { LANES } from "./support/program.ts";
 import { isInstalled } from "./support/real_servers.ts";
 import { inTurn } from "./support/turn.ts";
@@ -26,13 +29,16 @@ import { inTurn } from "./support/turn.ts";
 const FILE_LIMIT_MS = 15 * 60_000;
 
 const cores = navigator.hardwareConcurrency;
-const redisPrograms = ["redis-server", ...Object.keys(redisPackages)].filter(isInstalled);
 
 /** Runs the jobs, and prints a line for each. `work` is a folder for temporary files. */
 async function runJobs(jobs: readonly Job[], options: RunOptions, work: string): Promise<Result[]> {
   const { real = [], virtual = [] } = Object.groupBy(jobs, ({ suite }) => suite.time);
   const isolation = findIsolation();
   const hasPaths = options.paths.length > 0;
+  // The gate does the same on a machine that has more servers than it installs.
+  const redisPrograms = ["redis-server", ...Object.keys(redisPackages)].filter((program) =>
+    isInstalled(program) && (options.tiers.includes("all") || ["redis-server", ...corePrograms].includes(program))
+  );
   const results: Result[] = [];
   if (real.length > 0) {
     // A network namespace can't reach the registry.
@@ -49,7 +55,7 @@ async function runJobs(jobs: readonly Job[], options: RunOptions, work: string):
   function modulesOf({ suite, files }: Job): readonly string[] {
     if (suite.batchOf === undefined || files.length === 1) return files;
     const path = Deno.makeTempFileSync({ dir: work, suffix: ".js" });
-    Deno.writeTextFileSync(path, files.map((file) => `import "${pathToFileURL(file)}";\n`).join(""));
+    Deno.writeTextFileSync(path, batchModule(files));
     return [path];
   }
 
@@ -80,7 +86,7 @@ async function runJobs(jobs: readonly Job[], options: RunOptions, work: string):
     const name = outcome.failed > 0 && env.REDIS_SERVER ? `${job.name}, REDIS_SERVER=${env.REDIS_SERVER}` : job.name;
     results.push({ ...outcome, name, durationMs: performance.now() - startedAt });
     console.log(describeProgress(results.at(-1)!, results.length, jobs.length));
-    if (outcome.failed > 0 && jobs.length > 1) console.log(outcome.output.replaceAll(/^.* \.\.\. ok \(.*\n/gm, ""));
+    if (outcome.failed > 0 && jobs.length > 1) console.log(withoutPassed(outcome.output));
   }
 
   function runInLanes(queue: readonly Job[], lanes: number): Promise<unknown> {
@@ -105,7 +111,7 @@ async function main(options: RunOptions): Promise<number> {
   const jobs = planned.filter(({ suite }) => suite.time === "virtual" || Deno.build.os !== "windows");
   const fileCount = new Set(jobs.flatMap(({ files }) => files)).intersection(new Set(files)).size;
   const leftOut = [
-    ...options.scope === "quick" ? [`${files.length - fileCount} files and more seeds (deno task test:all)`] : [],
+    ...options.tiers.includes("all") ? [] : ["the later tiers (deno task test:all)"],
     ...jobs.length < planned.length ? ["tests with real servers (they need Linux or macOS)"] : [],
   ];
   console.log(`Running ${fileCount} of ${files.length} test files on ${cores} cores`);

@@ -6,6 +6,10 @@ on:
   pull_request:
   workflow_call:
     inputs:
+      all:
+        description: Run all tests, on Linux, macOS and Windows, instead of only the gate
+        type: boolean
+        default: false
       new-seeds:
         description: Run the random tests with seeds that no earlier run has used, and frameworks and upgrades on all layouts
         type: boolean
@@ -47,11 +51,35 @@ jobs:
         env:
           CI: "false"
 
-  all:
+  linux:
+    runs-on: ubuntu-latest
+    timeout-minutes: ${{ inputs.all && 360 || 70 }}
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+          # The tests of upgrades start earlier releases.
+          fetch-depth: 0
+      - name: Choose new seeds
+        if: inputs.new-seeds
+        shell: bash
+        run: |
+          first=$((100000 + 50 * GITHUB_RUN_NUMBER))
+          tee -a "$GITHUB_ENV" <<END
+          DYNOMITE_SIM_SEEDS=$first-$((first + 49))
+          DYNOMITE_TEST_SEED=$first
+          TURN=$GITHUB_RUN_NUMBER
+          LAYOUTS=all
+          DIFFERENTIAL_SEQUENCES=12
+          END
+      - run: sudo --preserve-env env "PATH=$PATH" bash .ci/run ${{ inputs.all && '--all' || '' }}
+
+  other-systems:
+    if: inputs.all
     strategy:
       fail-fast: false
       matrix:
-        os: [ubuntu-latest, macos-latest, windows-latest]
+        os: [macos-latest, windows-latest]
         shard: [1, 2, 3, 4]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 90
@@ -67,22 +95,6 @@ jobs:
       - uses: denoland/setup-deno@667a34cdef165d8d2b2e98dde39547c9daac7282 # v2.0.4
         with:
           deno-version: ${{ env.DENO_VERSION }}
-      - name: Install engines
-        if: runner.os == 'Linux'
-        run: |
-          sudo apt-get update -q
-          sudo RUNLEVEL=1 apt-get install -qy --no-install-recommends redis-server redis-tools memcached libmemcached-tools \
-            python3-redis python3-rq python3-celery ruby-sidekiq ruby-redis-namespace \
-            python3-django-redis php-redis php-symfony-cache \
-            ruby-dalli php-cli php-memcached haproxy prometheus golang-go golang-gopkg-redis.v5-dev
-          # For the tests of commands of a module, which are skipped without it.
-          sudo apt-get install -qy --no-install-recommends redis-redisearch || true
-      - name: Install client libraries
-        if: runner.os == 'Linux'
-        run: deno task test:install
-      - name: Allow user namespaces, for the tests with several machines
-        if: runner.os == 'Linux'
-        run: sudo sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0
       - name: Install engines and add loopback addresses
         if: runner.os == 'macOS'
         run: |

@@ -15,6 +15,7 @@ jobs:
   new-seeds:
     uses: ./.github/workflows/ci.yml
     with:
+      all: true
       new-seeds: true
 
   soak:

@@ -15,6 +15,8 @@ env:
 jobs:
   ci:
     uses: ./.github/workflows/ci.yml
+    with:
+      all: true
 
   executables:
     needs: ci

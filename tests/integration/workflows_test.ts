@@ -1,10 +1,13 @@
 /** The workflows of GitHub Actions are valid, use pinned actions, and run existing tasks. */
-import { assert, assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import ciRun from "../../.ci/run" with { type: "text" };
 import ci from "../../.github/workflows/ci.yml" with { type: "text" };
 import nightly from "../../.github/workflows/nightly.yml" with { type: "text" };
 import release from "../../.github/workflows/release.yml" with { type: "text" };
 import denoJson from "../../deno.json" with { type: "json" };
+import { findTestFiles } from "../runner/suites.ts";
+import { tierOf } from "../runner/tiers.ts";
+import { condaPackages, corePrograms } from "../support/conda_packages.ts";
 import { packages, testWith } from "../support/real_servers.ts";
 import { runTool } from "../support/run_tool.ts";
 
@@ -45,10 +48,25 @@ Deno.test("ci.yml runs every shard", () => {
   assertEquals(JSON.parse(/ shard: (.*)/.exec(ci)![1]!), Array.from({ length: count }, (_, i) => i + 1));
 });
 
-Deno.test(".ci/run and ci.yml install all packages that tests need", () => {
-  const missingIn = (script: string) =>
-    Object.values(packages).filter((name) => !new RegExp(`[ (]${name}[ )\\n]`).test(script));
-  assertEquals(missingIn(ciRun), []);
-  // The runners of GitHub Actions have a browser.
-  assertEquals(missingIn(ci), ["chromium"]);
+Deno.test("every push runs the gate, and the nightly and release workflows run all tests", () => {
+  assertStringIncludes(ci, "bash .ci/run ${{ inputs.all && '--all' || '' }}");
+  for (const text of [nightly, release]) assertMatch(text, /workflows\/ci\.yml\n +with:\n +all: true\n/);
+});
+
+Deno.test(".ci/run installs all packages that tests need", () => {
+  assertEquals(Object.values(packages).filter((name) => !new RegExp(`[ (]${name}[ )\\n]`).test(ciRun)), []);
+});
+
+Deno.test("the gate installs the programs that its test files name", () => {
+  const installed = /^core_packages=\((.*)\)$/m.exec(ciRun)![1]!.split(" ");
+  const others = [
+    ...Object.keys(packages).filter((program) => !installed.includes(packages[program]!)),
+    ...Object.keys(condaPackages).filter((program) => !corePrograms.includes(program)),
+  ];
+  const files = findTestFiles().filter((file) => tierOf(file) !== "all" && !/^tests\/(unit|sim)\//.test(file));
+  const missing = files.flatMap((file) => {
+    const text = Deno.readTextFileSync(file);
+    return others.filter((program) => text.includes(`"${program}"`)).map((program) => `${file}: ${program}`);
+  });
+  assertEquals(missing, []);
 });

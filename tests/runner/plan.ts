@@ -1,6 +1,7 @@
 /** Decides which processes of `deno test` a run consists of, and their order. */
 import { type RunOptions, UsageError } from "./arguments.ts";
-import { EXAMPLES, ON_WORKERS, QUICK, QUICK_RANDOM, QUICK_SEEDS, SLOW, type Suite, SUITES } from "./suites.ts";
+import { EXAMPLES, matches, ON_WORKERS, SLOW, type Suite, SUITES } from "./suites.ts";
+import { QUICK_RANDOM, QUICK_SEEDS, tierOf } from "./tiers.ts";
 
 const RANDOM_BATCH = "random simulations";
 
@@ -12,14 +13,10 @@ export interface Job {
   readonly files: readonly string[];
 }
 
-export function matches(paths: readonly string[], file: string): boolean {
-  return paths.some((path) => file.startsWith(path));
-}
-
 /** `files`: all test files. Throws `UsageError` for a path without tests. */
 export function planJobs(
   files: readonly string[],
-  { scope, paths, shard }: Pick<RunOptions, "scope" | "paths" | "shard">,
+  { tiers, paths, shard }: Pick<RunOptions, "tiers" | "paths" | "shard">,
   os: string,
 ): Job[] {
   const sources = paths.filter((path) => matches(EXAMPLES.paths, `${path}/`));
@@ -29,18 +26,19 @@ export function planJobs(
     return found;
   });
   const candidates = paths.length === 0 ? files : files.filter((file) => named.includes(file));
-  const whole = candidates.filter((file) => scope === "all" || matches(QUICK, file) === (scope === "quick"));
-  const random = scope === "all" ? [] : QUICK_RANDOM.filter((file) => candidates.includes(file));
-  const seeds: Partial<Suite> = scope === "quick"
+  const whole = candidates.filter((file) => tiers.includes(tierOf(file)));
+  const splitsSeeds = tiers.includes("quick") !== tiers.includes("core");
+  const random = !splitsSeeds ? [] : QUICK_RANDOM.filter((file) => candidates.includes(file));
+  const seeds: Partial<Suite> = tiers.includes("quick")
     ? { variant: `${QUICK_SEEDS} seeds`, env: { DYNOMITE_SIM_SEEDS: String(QUICK_SEEDS) } }
     : { env: { DYNOMITE_SIM_SEEDS_DONE: String(QUICK_SEEDS) } };
   const jobs = SUITES.flatMap((suite) => [
     ...jobsOf(suite, whole.filter((file) => !random.includes(file))),
     ...jobsOf({ ...suite, ...seeds, batchOf: () => RANDOM_BATCH }, random),
   ]);
-  if (scope !== "quick" && paths.length === 0) {
-    sources.push(...EXAMPLES.paths);
-    if (os === "linux") jobs.push(...jobsOf(ON_WORKERS, files));
+  if (paths.length === 0) {
+    if (tiers.includes("core")) sources.push(...EXAMPLES.paths);
+    if (tiers.includes("all") && os === "linux") jobs.push(...jobsOf(ON_WORKERS, files));
   }
   if (sources.length > 0) jobs.push({ name: "examples in comments", suite: EXAMPLES, files: sources });
   const rank = ({ name }: Job) =>

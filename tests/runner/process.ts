@@ -1,6 +1,7 @@
 /** Runs one process of `deno test`. */
 import { kill } from "../../conf/setup/process/child.ts";
 import { isInstalled } from "../support/real_servers.ts";
+import { type FileTime, readFileTimes } from "./batch.ts";
 import { readFailures, readSkipReasons, readSummary, type Tally } from "./summary.ts";
 
 /** Of a longer output only the end is kept. */
@@ -10,6 +11,8 @@ export interface Outcome extends Tally {
   /** What has failed, a line each. */
   readonly failures: readonly string[];
   readonly skipReasons: readonly string[];
+  /** Empty unless the process has run several files. */
+  readonly fileTimes: readonly FileTime[];
   readonly output: string;
 }
 
@@ -23,7 +26,15 @@ export interface TestProcess {
 
 export async function runTests({ command, env, limitMs, onOutput }: TestProcess): Promise<Outcome> {
   let output = "";
-  const failure = (line: string) => ({ passed: 0, failed: 1, skipped: 0, failures: [line], skipReasons: [], output });
+  const failure = (line: string) => ({
+    passed: 0,
+    failed: 1,
+    skipped: 0,
+    failures: [line],
+    skipReasons: [],
+    fileTimes: [],
+    output,
+  });
   if (limitMs <= 0) return failure("not started: the time limit of the run has passed");
   const [program, ...args] = command;
   const child = new Deno.Command(program!, {
@@ -47,7 +58,11 @@ export async function runTests({ command, env, limitMs, onOutput }: TestProcess)
   if (signal?.aborted) return failure(`killed after ${Math.round(limitMs / 1000)} s`);
   const failures = readFailures(output);
   if (!success && failures.length === 0) failures.push(`deno test exited with ${code}`);
-  return { ...readSummary(output, success), failures, skipReasons: readSkipReasons(output), output };
+  const tally = readSummary(output, success);
+  const fileTimes = readFileTimes(output);
+  // A process that has crashed has no count, with or without the markers.
+  const passed = Math.max(0, tally.passed - fileTimes.length);
+  return { ...tally, passed, failures, skipReasons: readSkipReasons(output), fileTimes, output };
 }
 
 /**

@@ -33,12 +33,19 @@ export function describeProgress(result: Result, done: number, count: number): s
 
 /** `leftOut`: what the run didn't start, and how to get it. The last line counts the tests. */
 export function describeRun(results: readonly Result[], elapsedMs: number, leftOut: readonly string[]): string {
-  const slowest = results.toSorted((a, b) => b.durationMs - a.durationMs).slice(0, SLOWEST_SHOWN)
+  const slowest = results.flatMap((result) => result.fileTimes.length > 0 ? result.fileTimes : [result])
+    .sort((a, b) => b.durationMs - a.durationMs).slice(0, SLOWEST_SHOWN)
     .map(({ name, durationMs }) => `\n  ${formatDuration(durationMs)}  ${name}`);
   const skipped = [...leftOut, ...describeSkips(results.flatMap(({ skipReasons }) => skipReasons))];
   const failures = results.flatMap(({ name, failures }) => failures.map((line) => `\n  ${name}: ${line}`));
   return [
-    ...results.length > 1 ? [`Finished in ${formatDuration(elapsedMs)}. The slowest:${slowest.join("")}`] : [],
+    ...results.length > 1
+      ? [
+        `Finished in ${formatDuration(elapsedMs)}. The slowest files (CPU time for those that share a process):${
+          slowest.join("")
+        }`,
+      ]
+      : [],
     ...skipped.length > 0 ? [`Skipped: ${skipped.join("; ")}`] : [],
     ...failures.length > 0 ? [`Failed:${failures.join("")}`] : [],
     describeTally(total(results)),
@@ -52,7 +59,7 @@ function describeSkips(reasons: readonly string[]): string[] {
   );
   return [
     ...debian ? [`tests with ${debian.join(", ")} (${installCommand(debian)})`] : [],
-    ...conda ? [`tests with ${conda.join(", ")} (.ci/run installs them from conda-forge)`] : [],
+    ...conda ? [`tests with ${conda.join(", ")} (.ci/run --all installs them from conda-forge)`] : [],
     ...other ? [`tests with other requirements (${other.join(", ")})`] : [],
   ];
 }

@@ -1,10 +1,14 @@
-/** The test suites, and which of their files the quick run has. A path stands for all files that begin with it. */
+/** The test suites, and how their files are run. A path stands for all files that begin with it. */
 import { readdirSync } from "node:fs";
 
 /** All test files, relative to the repository. */
 export function findTestFiles(): string[] {
   return readdirSync("tests", { recursive: true, encoding: "utf8" })
     .filter((path) => path.endsWith("_test.ts")).map((path) => `tests/${path.replaceAll("\\", "/")}`).sort();
+}
+
+export function matches(paths: readonly string[], file: string): boolean {
+  return paths.some((path) => file.startsWith(path));
 }
 
 export interface Suite {
@@ -24,7 +28,7 @@ export interface Suite {
   readonly env?: Readonly<Record<string, string>>;
 }
 
-const filesIn = (folder: string, names: string) =>
+export const filesIn = (folder: string, names: string) =>
   names.trim().split(/\s+/).map((name) => `tests/${folder}/${name}_test.ts`);
 
 const CONFIG = ["--config", "tests/deno.json"];
@@ -74,25 +78,6 @@ export const ON_WORKERS: Suite = {
   // Workers must also start from the sources.
   env: { WORKERS: "2", DYNOMITE_BUNDLE: "" },
 };
-
-/** The quick run has all tests of these files. */
-export const QUICK: readonly string[] = [
-  "tests/unit/",
-  ...filesIn(
-    "sim",
-    `cluster consistency expiry failover gossip memcached_cluster ordered/scenarios ordered/scripts ordered_nodes
-    ordered_transactions pubsub verify whole_requests`,
-  ),
-  ...filesIn("integration", "readme_cluster data_file differential embedded_crash imports process runner tls"),
-  ...filesIn("frameworks", "bullmq"),
-];
-
-/** The quick run has `QUICK_SEEDS` seeds of these files. */
-export const QUICK_RANDOM: readonly string[] = filesIn(
-  "sim",
-  "ordered/simulate membership/random operator/random liveness/random oracle spanning_history power_failure engine_file",
-);
-export const QUICK_SEEDS = 2;
 
 /** These start first, so that a run doesn't end with one of them alone. */
 export const SLOW: readonly string[] = [
