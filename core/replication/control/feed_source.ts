@@ -5,8 +5,7 @@ import { Consistency } from "../../pipeline/consistency.ts";
 import type { TopologyNode } from "../../ring/topology.ts";
 import type { LogPeers } from "../membership/log_peers.ts";
 import type { LogManager } from "./log_manager.ts";
-import { Phase } from "../cluster/cluster_config.ts";
-import type { Reconfigurator } from "../membership/reconfigurator.ts";
+import { type ClusterConfig, Phase } from "../cluster/cluster_config.ts";
 import { hasAllKeys } from "../replica/completeness.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
 import type { RequestRouter } from "./request_router.ts";
@@ -15,12 +14,12 @@ import type { RoutingState } from "./routing_state.ts";
 import { answerLogQuery, type LogAnswer, type LogQuery } from "../feed/log_queries.ts";
 
 interface Dependencies {
-  readonly peers: LogPeers;
-  readonly reconfigurator: Reconfigurator;
-  readonly routing: RoutingState;
-  readonly ring: RingControl;
-  readonly logs: LogManager;
-  readonly router: RequestRouter;
+  readonly peers: Pick<LogPeers, "numberOf">;
+  readonly reconfigurator: { readonly config: Pick<ClusterConfig, "phase"> };
+  readonly routing: Pick<RoutingState, "ids" | "topology">;
+  readonly ring: Pick<RingControl, "allowsLogs">;
+  readonly logs: Pick<LogManager, "running" | "ended">;
+  readonly router: Pick<RequestRouter, "noteSpanning" | "hasPausedClients" | "submit">;
 }
 
 const readEnd = emptyCommand(CommandKind.Watch);

@@ -165,6 +165,7 @@ export class LogMerge {
   }
   /** Passes on the heads of all lanes, with each of their flushes once. */
   #passFlushes(sink: ChangeSink): void {
+    assert(this.lanes.every(({ head }) => head?.flushes !== undefined), "all lanes have arrived at a flush");
     const parts = this.lanes.map(({ head, effects }) => [head!, head!.read(effects)] as const);
     while (parts.map(([part, effects]) => this.#passUntilFlush(part, effects, sink))[0]) sink.add(parts[0]![1], true);
     for (const [part] of parts) part.lane.take(part);

@@ -1,4 +1,5 @@
 /** The changes of one datastore that wait for a feed, as the commands of Redis' replication stream. */
+import { assert } from "../../../core/lib/assert.ts";
 import { ByteWriter, encode } from "../../../core/lib/bytes.ts";
 import { Deque } from "../../../core/lib/deque.ts";
 import { KeyList, type Request } from "../../../core/pipeline/request.ts";
@@ -89,6 +90,7 @@ export class ChangeQueue {
     if (this.#parts.length === 0 && this.#part.length > 0 && this.#count === 0) this.#endPart();
     const part = this.#parts.shift();
     this.#bytes -= part?.length ?? 0;
+    assert(this.#bytes >= 0, "the size of the queued changes isn't negative");
     return part;
   }
 

@@ -6,6 +6,7 @@
  *                   '------> denied
  */
 import type { FeedLogs, LogPrefix } from "../../../core/contracts/change_feed.ts";
+import { assert } from "../../../core/lib/assert.ts";
 import { type Clock, sleep } from "../../../core/system/clock.ts";
 import { messageOf } from "../../../core/system/logger.ts";
 import type { Readiness } from "../snapshots/server_snapshot.ts";
@@ -59,6 +60,7 @@ export class ExactSnapshot {
   /** Calls `onSlow` if the clients have waited in vain. */
   async fix(logs: FeedLogs, onSlow: () => void): Promise<void> {
     if (this.state.name !== "ready") return;
+    assert(this.tap === undefined, "an exact snapshot begins once");
     const state = this.state = { name: "fixing" } as ExactState;
     const suspension = logs.suspend();
     const cancel = this.#clock.after(FIX_MS_MAX, () => {

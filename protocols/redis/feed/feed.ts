@@ -19,7 +19,7 @@ import { commandOf } from "../wire/build_request.ts";
 import { QUEUED_BYTES_MAX } from "./change_queue.ts";
 import { ChangeWriter } from "./change_writer.ts";
 import type { FrameFeed } from "./frame_feed.ts";
-import type { RackReader } from "./rack_reader.ts";
+import type { RackSource } from "./rack_reader.ts";
 import { CHUNK_BYTES, type FileReader, SnapshotFile } from "./snapshot_file.ts";
 import type { LibraryWatch } from "./library_watch.ts";
 
@@ -45,7 +45,7 @@ interface FeedParts {
   /** Undefined if the changes don't come from the logs. */
   readonly openChanges: ((cut: SnapshotCut) => CommittedChanges) | undefined;
   readonly libraries: LibraryWatch;
-  openRack(): RackReader;
+  openRack(): RackSource;
   openSpool(): Spool;
   onEnd(): void;
 }
@@ -68,7 +68,7 @@ export class Feed {
   /** Why the logs can't be read at the moment. */
   outage: string | undefined;
   readonly #parts: FeedParts;
-  #rack: RackReader;
+  #rack: RackSource;
   #changes: CommittedChanges | undefined;
   readonly #backlog = new Deque<Uint8Array>();
   /** The positions of the backlog in the stream of changes. */

@@ -9,7 +9,7 @@ import { type Clock, sleep } from "../../../core/system/clock.ts";
 import { messageOf } from "../../../core/system/logger.ts";
 import { ChangeWriter } from "./change_writer.ts";
 import type { FrameHeader } from "./frames.ts";
-import type { RackReader } from "./rack_reader.ts";
+import type { RackSource } from "./rack_reader.ts";
 import { CHUNK_BYTES } from "./snapshot_file.ts";
 import type { LibraryWatch } from "./library_watch.ts";
 
@@ -18,7 +18,7 @@ interface FrameParts {
   readonly libraries: LibraryWatch;
   openChanges(start: string | SnapshotCut): CommittedChanges;
   /** Throws if no rack has all keys. */
-  openRack(): RackReader;
+  openRack(): RackSource;
 }
 
 const POLL_MS = 100;

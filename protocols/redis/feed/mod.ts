@@ -21,7 +21,7 @@ const NO_RACK = "no rack of this datacenter is up with all keys and their change
 interface SyncCall {
   readonly args: readonly string[];
   readonly client: ClientView;
-  readonly node: NodeView;
+  readonly node: Pick<NodeView, "rackData" | "logger">;
   readonly table: CommandTable;
   readonly out: RespWriter;
 }

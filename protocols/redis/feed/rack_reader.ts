@@ -17,7 +17,7 @@ export interface RackParts {
   readonly id: string;
   readonly isForValkey: boolean;
   readonly rackData: RackData;
-  readonly sources: Sources;
+  readonly sources: Pick<Sources, "answer">;
   readonly table: CommandTable;
   readonly clock: Clock;
 }
@@ -25,6 +25,11 @@ export interface RackParts {
 const RETRY_MS = 100;
 const RETRY_MS_MAX = 3_000;
 const ALIVE_MS = 1_000;
+
+/** What a feed uses of a `RackReader`. */
+export type RackSource =
+  & Pick<RackReader, "prepare" | "fix" | "hasKeys" | "readKeys" | "readChanges" | "keepAlive">
+  & Disposable;
 
 /** Its methods throw if a node fails, or can't continue. */
 export class RackReader implements Disposable {

@@ -1,0 +1,53 @@
+import { assertEquals, assertThrows } from "@std/assert";
+import { FeedGap } from "../../../../../core/contracts/change_feed.ts";
+import { decodeLatin1 } from "../../../../../core/lib/bytes.ts";
+import { LATEST_VERSION, Type, VERSION } from "../../../../../protocols/redis/engine/dump/payload.ts";
+import { ChangeWriter, type ReaderKind } from "../../../../../protocols/redis/feed/change_writer.ts";
+import { listOf, payloadOf, textOf } from "./fakes.ts";
+
+/** A bar stands for a commit. */
+function write(writer: ChangeWriter, text: string, database = 0, isOfClient = true): ChangeWriter {
+  for (const group of text.split(" | ")) {
+    for (const command of group.split("; ")) writer.add(listOf(command, database), isOfClient);
+    writer.commit();
+  }
+  return writer;
+}
+
+const cases: readonly (readonly [name: string, reader: ReaderKind, effects: string, result: string])[] = [
+  ["copies single commands", "redis", "SET a 1 | DEL b", "SELECT 0; SET a 1; DEL b"],
+  ["makes a group a transaction", "redis", "DEL a | DEL b; DEL c", "SELECT 0; DEL a; MULTI; DEL b; DEL c; EXEC"],
+  ["has no transactions in an archive", "archive", "DEL a; DEL b", "SELECT 0; DEL a; DEL b"],
+  ["drops what changes no key", "archive", "PUBLISH a 1; spublish a 1; SCRIPT FLUSH; TOUCH a; Function FLUSH", ""],
+  ["drops producers for a replica", "valkey", "XCFGSET a; XIDMPRECORD a", ""],
+  ["keeps producers in an archive", "archive", "XCFGSET a; XIDMPRECORD a", "SELECT 0; XCFGSET a; XIDMPRECORD a"],
+];
+for (const [name, reader, effects, result] of cases) {
+  Deno.test(`ChangeWriter ${name}`, () => {
+    assertEquals(textOf(write(new ChangeWriter(reader), effects).take().commands), result);
+  });
+}
+
+Deno.test("ChangeWriter reports the first flush and the deletions of clients, and then starts over", () => {
+  const writer = write(new ChangeWriter("redis"), "FLUSHDB | FLUSHALL | DEL a | DEL b | SET c 1", 3);
+  write(writer, "DEL expired", 3, false);
+  const { byteCount } = writer;
+  const first = writer.take();
+  assertEquals([first.flush, first.deletions, first.commands.length], ["FLUSHDB 3", 2, byteCount]);
+  const { commands, ...rest } = write(writer, "INCR a; INCR b", 3).take();
+  assertEquals([textOf(commands), rest], ["MULTI; SELECT 3; INCR a; INCR b; EXEC", { deletions: 0, flush: undefined }]);
+});
+
+for (const [reader, version] of [["redis", VERSION], ["valkey", VERSION], ["archive", LATEST_VERSION]] as const) {
+  Deno.test(`ChangeWriter gives a reader of kind ${reader} payloads of version ${version}`, () => {
+    const writer = new ChangeWriter(reader);
+    writer.add(listOf(["RESTORE", "a", "0", payloadOf(LATEST_VERSION)]), true);
+    assertEquals(textOf(writer.take().commands), `SELECT 0; RESTORE a 0 ${decodeLatin1(payloadOf(version))}`);
+  });
+}
+
+Deno.test("ChangeWriter reports a gap for a type that Valkey lacks", () => {
+  const array = listOf(["RESTORE", "a", "0", payloadOf(LATEST_VERSION, Type.Array)]);
+  new ChangeWriter("redis").add(array, true);
+  assertThrows(() => new ChangeWriter("valkey").add(array, true), FeedGap, "Valkey doesn't support");
+});
