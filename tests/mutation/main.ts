@@ -99,10 +99,12 @@ await inTemporaryFolder(async (work) => {
     const { file, line, before, after } = mutant;
     const tests = testsOf.get(file)!;
     const source = applyMutation(Deno.readTextFileSync(file), mutant);
-    const isCaught = tests.length > 0 && await findFailure(tests, [[file, source]], work) !== undefined;
-    if (isCaught) caught++;
+    const failure = tests.length === 0 ? undefined : await findFailure(tests, [[file, source]], work);
+    if (failure !== undefined) caught++;
+    // The same tests end within the limit without the change.
+    const result = failure === undefined ? "SURVIVED" : failure.startsWith("killed after") ? "hangs" : "fails";
     const change = after === "" ? `dropped ${before.trim()}` : `flipped to ${after.trim()}`;
-    console.log(`${isCaught ? "caught  " : "SURVIVED"} ${file}:${line}: ${change}`);
+    console.log(`${result.padEnd(8)} ${file}:${line}: ${change}`);
   }
   console.log(`\n${caught} of ${mutants.length} changes were caught (seed ${seed}, ${total} possible changes)`);
 });
