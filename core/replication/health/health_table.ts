@@ -9,6 +9,7 @@
  *
  * Health decides which replica leads, and never what is committed: only acknowledgements do.
  */
+import { assert } from "../../lib/assert.ts";
 import type { Fault } from "../../reports/health.ts";
 import type { LogTimings } from "../cluster/log_types.ts";
 import type { HeartbeatPace } from "./heartbeat_pace.ts";
@@ -222,10 +223,11 @@ export class HealthTable {
     const ms = this.contacts.receive(peer, !isDatastoreDown, echo, now);
     if (this.report.isBusy || (changed ?? row.report)?.isBusy) row.delay.noteBusy();
     if (ms !== undefined) {
+      assert(echo !== undefined, "only an echo shows a round trip");
       if (row.delay.addRoundTrip(ms, now, this.#periodMs / 2)) {
         this.report = { ...this.report, slowLinks: this.#slowLinks };
       }
-      if (now - ms - echo!.silentMs > row.misdirectedAt) row.misdirectedAt = -Infinity;
+      if (now - ms - echo.silentMs > row.misdirectedAt) row.misdirectedAt = -Infinity;
     }
     const report = row.report = echo && (changed ?? row.report);
     // A datastore is down for a moment whenever its node starts.
@@ -274,6 +276,7 @@ export class HealthTable {
     }
     if (isExcused || now - this.#isolatedAt < primaryTimeout) row.stalledAt = Infinity;
     if (now - row.stalledAt > BLAME_TIMEOUTS * primaryTimeout) {
+      assert(row.state !== "new", "only a peer that has worked can stall");
       row.probation.noteStall(row.stalledAt);
       row.stalledAt = Infinity;
     }

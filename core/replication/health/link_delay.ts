@@ -2,6 +2,7 @@
  * Detects packet loss and congestion on the links to one peer, from the round trips of heartbeats. Distance is no
  * fault, so only the time beyond the shortest round trip counts.
  */
+import { assert } from "../../lib/assert.ts";
 import type { Speed } from "../messages/messages.ts";
 import { Average, Symptom } from "./symptom.ts";
 
@@ -31,6 +32,7 @@ export class LinkDelay {
 
   /** Returns true if the link has just turned out to be slow: a queue on it has lasted for `congestedMs`. */
   addRoundTrip(ms: number, now: number, congestedMs: number): boolean {
+    assert(ms >= 0, "a round trip isn't negative");
     this.#shortestMs = Math.min(this.#shortestMs, ms);
     this.#excess.add(ms - this.#shortestMs);
     const isCongested = ms - this.#shortestMs > CONGESTED_FACTOR * this.#limit;

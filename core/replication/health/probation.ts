@@ -2,6 +2,7 @@
  * The recent failures of one peer. A peer that has failed is on *probation*: it votes and follows as usual, but is made
  * the primary only if no other replica can be.
  */
+import { assert } from "../../lib/assert.ts";
 
 const PROBATION_MS = 60_000;
 /** A relapse soon after a probation doubles the next one, up to this length. */
@@ -27,6 +28,7 @@ export class Probation {
     if (now >= this.#until) {
       this.#ms = now - this.#until < this.#ms ? Math.min(2 * this.#ms, PROBATION_MS_MAX) : PROBATION_MS;
     }
+    assert(this.#ms >= PROBATION_MS && this.#ms <= PROBATION_MS_MAX, "the length of a probation is within its limits");
     this.#until = now + this.#ms;
   }
   noteStall(now: number): void {

@@ -4,6 +4,7 @@
  * primary doesn't help if all machines are slow.
  */
 import type { DiskHealth } from "../../effects/replica_datastore.ts";
+import { assert } from "../../lib/assert.ts";
 import type { Fault } from "../../reports/health.ts";
 import type { Speed } from "../messages/messages.ts";
 import { Average, Symptom } from "./symptom.ts";
@@ -67,7 +68,8 @@ export class SelfCheck {
   }
   /** Ends a period of `ms`. `peers` has the speeds of the nodes that could take over, `rate` is in bytes per ms. */
   endPeriod(ms: number, peers: readonly Speed[], rate: number): void {
-    const [first, last] = [this.#first!, this.#last!];
+    const [first, last] = [this.#first, this.#last];
+    assert(first !== undefined && last !== undefined && ms > 0, "a period has a sample and a length");
     const writes = (last.disk?.writes ?? 0) - (first.disk?.writes ?? 0);
     const diskMs = writes > 0 ? (last.disk!.waitedMs - first.disk!.waitedMs) / writes : 0;
     const hasAnswered = this.#datastoreMs < Infinity;

@@ -1,3 +1,5 @@
+import { assert } from "../../lib/assert.ts";
+
 /** The number of recent periods that count. */
 const PERIODS = 6;
 
@@ -11,6 +13,7 @@ export class Symptom {
 
   /** The symptom begins when the condition has held in `periodsMin` of the recent periods. */
   constructor(periodsMin: number) {
+    assert(periodsMin >= 1 && periodsMin <= PERIODS, "a symptom can begin within the periods that count");
     this.#periodsMin = periodsMin;
   }
   /** Makes the symptom begin at once. */

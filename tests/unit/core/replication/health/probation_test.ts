@@ -25,3 +25,19 @@ Deno.test("Probation begins with the second restart within a minute", () => {
   });
   assertEquals(active, [false, false, true]);
 });
+
+Deno.test("Probation starts over without doubling while it is active", () => {
+  const probation = new Probation();
+  probation.extend(0);
+  probation.extend(MINUTE / 2);
+  assertEquals([1.5 * MINUTE - 1, 1.5 * MINUTE].map((now) => probation.isActive(now)), [true, false]);
+});
+
+Deno.test("Probation reports a relapse if the last two stalls are both recent", () => {
+  const probation = new Probation();
+  const relapses = [100, 200, 300].map((now) => {
+    probation.noteStall(now);
+    return [0, 100].map((since) => probation.hasRelapsed(since));
+  });
+  assertEquals(relapses, [[false, false], [true, false], [true, true]]);
+});

@@ -43,3 +43,41 @@ Deno.test("faultOf() blames the end that has more bad links", () => {
   ]);
   assertEquals(faultsOf({ leftBehind: [1] }, {}, {}), ["n1 can't keep up with the writes of n0"]);
 });
+
+Deno.test("faultOf() gives each node the fault that explains the most", () => {
+  const slowDisk = { kind: "slow-disk", text: "has a slow disk" } as const;
+  const slowProcess = { kind: "slow-process", text: "has a slow process" } as const;
+  const unstable = "is unstable: it keeps losing contact";
+  const cases: [name: string, rows: Row[], faults: string[]][] = [
+    ["healthy nodes", [{}, {}, { report: undefined }], []],
+    ["a wrong address", [{ unreachable: [1] }, { isSilent: true, isMisdirected: true }], [
+      "n1 is missing: another node answers at its address",
+    ]],
+    ["down after a slow disk", [{ unreachable: [1] }, { isSilent: true, fault: slowDisk }], [
+      "n1 is down, and last reported that its disk is slow",
+    ]],
+    ["down after a slow link", [{ unreachable: [1], slowLinks: [1] }, { isSilent: true }], [`n1 ${unstable}`]],
+    ["down after stalls", [{ unreachable: [1], unstableLinks: [1] }, { isSilent: true }], [`n1 ${unstable}`]],
+    ["a silent node's report is outdated", [{ unreachable: [1] }, { isSilent: true, leftBehind: [0] }], [
+      "n1 is down: no node hears it",
+    ]],
+    ["an unstable node of another datacenter", [{ isUnstable: true }], [`n0 ${unstable}`]],
+    ["a slow disk explains bad links", [{ fault: slowDisk, unstableLinks: [1, 2] }, {}, {}], ["n0 has a slow disk"]],
+    ["a slow process with one bad link", [{ fault: slowProcess, unstableLinks: [1] }, {}], ["n0 has a slow process"]],
+    ["stalls that break several links", [{ fault: slowProcess, unstableLinks: [1, 2] }, {}, {}], [
+      `n0 ${unstable} with n1, n2`,
+    ]],
+    ["a slow link that breaks", [{ unreachable: [1], slowLinks: [1] }, {}], [
+      "n1 is slow: its link to n0 delays messages",
+    ]],
+    ["an unstable link that breaks", [{ unreachable: [1], unstableLinks: [1] }, {}], [`n1 ${unstable} with n0`]],
+    ["one slow and one unstable link", [{ slowLinks: [1], unstableLinks: [2] }, {}, {}], [`n0 ${unstable} with n2`]],
+    ["more slow links than unstable ones", [{ slowLinks: [1, 2], unstableLinks: [2] }, {}, {}], [
+      "n0 is slow: its link to n1, n2 delays messages",
+    ]],
+    ["the end that is left behind", [{}, { unreachable: [0] }, { leftBehind: [0] }], ["n0 has a broken link to n1"]],
+    ["three names", [{ unreachable: [1, 2, 3] }, {}, {}, {}], ["n0 has a broken link to n1, n2, n3"]],
+    ["more names", [{ unreachable: [1, 2, 3, 4] }, {}, {}, {}, {}], ["n0 has a broken link to n1, n2, n3 and 1 more"]],
+  ];
+  for (const [name, rows, faults] of cases) assertEquals(faultsOf(...rows), faults, name);
+});
