@@ -7,13 +7,21 @@
  */
 import type { EffectList } from "../../../effects/effect_list.ts";
 import type { KeySample, RangeMemory } from "../../../effects/replica_memory.ts";
+import { assert } from "../../../lib/assert.ts";
 import { SLICE_MS } from "../../../system/slices.ts";
 import type { Message } from "../../messages/messages.ts";
 import type { SharedReplica } from "../base/shared.ts";
 
 export type EvictRequest = Message & { type: "evict" };
 
-export interface EvictingReplica extends SharedReplica {
+/** What eviction needs of a replica. */
+export interface EvictingReplica
+  extends Pick<SharedReplica, "peers" | "isPrimary" | "send" | "scheduleFlush" | "votesChanged"> {
+  readonly node: Pick<SharedReplica["node"], "self" | "now" | "timings" | "isDown" | "after" | "evictionSlices">;
+  readonly log: Pick<SharedReplica["log"], "after" | "end" | "epoch" | "bytesBetween">;
+  readonly known: Pick<SharedReplica["known"], "live">;
+  readonly role: Pick<SharedReplica["role"], "kind">;
+  readonly coordinator: Pick<SharedReplica["coordinator"], "isFrozen">;
   readonly primary: { readonly mayEvict: boolean; logEvictions(effects: EffectList): void };
 }
 
@@ -116,6 +124,7 @@ export class Evictor {
     if (evictedBytes === bytes) return;
     if (this.#marks.length === MARKS_MAX) this.#marks = this.#marks.filter((_, i) => i % 2 === 0);
     this.#marks.push({ position: end, bytes: evictedBytes });
+    assert(this.#marks.length <= MARKS_MAX, "old marks are thinned out");
   }
   #inform(peer: number): void {
     const { sample } = this;

@@ -19,7 +19,7 @@ const SLACK_BYTES_MAX = 256 * 1024;
 
 export class MemoryKeeper {
   /** The replicas of this node. */
-  shards: readonly ShardMemory[] = [];
+  shards: readonly Pick<ShardMemory, "peerLimit" | "tick" | "report" | "findSample" | "ask">[] = [];
   readonly #memory: DatastoreMemory;
   #isReportedFull = false;
   #coldest = new ColdestKeys([]);
