@@ -5,6 +5,7 @@
  * Only commands for the same ranges share a transaction, so an unavailable range fails no other command.
  */
 import type { Decision, Program, SplitProgram } from "../../contracts/spanning.ts";
+import { assert } from "../../lib/assert.ts";
 import type { Consistency } from "../../pipeline/consistency.ts";
 import { Failure, Reply } from "../../pipeline/reply.ts";
 import type { ReplyQueue } from "../../frontend/reply_queue.ts";
@@ -96,7 +97,8 @@ export class GroupCommit {
     return `${level} ${command.access} ${database} ${replyFormat} ${ranges.sort((a, b) => a - b)}`;
   }
   async #runNext(kind: string, level: Consistency): Promise<void> {
-    const waiting = this.#waiting.get(kind)!;
+    const waiting = this.#waiting.get(kind);
+    assert(waiting !== undefined, "each kind of batch has one loop that runs it");
     while (waiting.length > 0) {
       const running = groupsOf(waiting.splice(0)).map((group) => this.#run(group, level));
       await within(Promise.all(running), PATIENCE_MS, this.#span.clock);
