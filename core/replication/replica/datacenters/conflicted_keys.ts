@@ -17,6 +17,7 @@
  *
  * An *effect* is a write in the deterministic form in which it is logged: a successful `SET k v NX` becomes `SET k v`.
  */
+import { assert } from "../../../lib/assert.ts";
 import { NO_BYTES } from "../../../lib/bytes.ts";
 import { type Effect, EffectKind, type EntryId, isExpired, type KeyName } from "../../../effects/effect.ts";
 import { EffectList } from "../../../effects/effect_list.ts";
@@ -362,6 +363,7 @@ export class ConflictedKeys {
 
   /** Called every heartbeat interval on the primary. */
   tick(): void {
+    assert(this.#due.size <= KEYS_MAX && this.#received.size <= KEYS_MAX, "the tracked conflicts are bounded");
     // Snapshots are adopted only when the datastore is idle, because the log then has every change to the data.
     if (this.#unsearched > this.#replica.log.oldest) this.#search();
     if (this.#received.size > 0) this.#replica.datastore.whenAnswered(() => this.#takeValues());

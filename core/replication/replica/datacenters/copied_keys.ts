@@ -20,6 +20,7 @@
  *
  * A `version` (version vector) describes which entries a log has, by the last position of each primary's epoch.
  */
+import { assert } from "../../../lib/assert.ts";
 import { NO_BYTES } from "../../../lib/bytes.ts";
 import { type Effect, type EntryId, type KeyName } from "../../../effects/effect.ts";
 import { EffectList } from "../../../effects/effect_list.ts";
@@ -127,6 +128,7 @@ export class CopiedKeys {
   /** Applies a batch of received values. The datastore must have answered all earlier commands. */
   take(message: Copied, from: number, done: (isRefused: boolean) => void): void {
     const { datastore, log, datacenters, replicaSet, node } = this.#replica;
+    assert(!datastore.isBusy, "values are merged only when the log has every change to the data");
     const { datacenter } = replicaSet.remote.find(({ peer }) => peer === from)!;
     const version = new VersionVector(message.version);
     const origin = { version, timestamp: message.timestamp ?? node.timestamps.next() };

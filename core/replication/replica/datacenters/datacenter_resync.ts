@@ -6,6 +6,7 @@
  *
  * A `version` (version vector) describes which entries a log has, by the last position of each primary's epoch.
  */
+import { assert } from "../../../lib/assert.ts";
 import type { Effect, EntryId } from "../../../effects/effect.ts";
 import { KeyWalk } from "../base/key_walk.ts";
 import type { SharedReplica } from "../base/shared.ts";
@@ -108,6 +109,7 @@ export class DatacenterResync {
   #copied(copies: readonly Effect[], isLast: boolean): void {
     const { log, isPrimary, node, datacenters: { changes } } = this.#replica;
     if (!isPrimary || log.epoch.epoch !== this.#epoch) return;
+    assert(this.part === undefined, "a batch of a resync is sent before the next one is read");
     const names = copies.map((copy) => namesOf(copy)[0]!);
     this.#claims.update();
     this.part = {

@@ -15,6 +15,7 @@
  *
  * A `version` (version vector) describes which entries a log has, by the last position of each primary's epoch.
  */
+import { assert } from "../../../lib/assert.ts";
 import { type EntryId, isExpired } from "../../../effects/effect.ts";
 import { EffectList } from "../../../effects/effect_list.ts";
 import type { Entry } from "../../../effects/log_entry.ts";
@@ -312,6 +313,7 @@ export class Datacenters {
    * newer.
    */
   #onPulled(from: number, message: Pulled): void {
+    assert(!this.#replica.datastore.isBusy, "entries are merged only when the log has every change to the data");
     const { entries } = message;
     for (const part of this.#replica.datastore.deletesExpired ? [entries] : splitAtExpiry(entries)) {
       if (this.#isExpected(from, message)) this.#apply(from, part);

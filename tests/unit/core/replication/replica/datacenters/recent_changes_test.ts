@@ -6,6 +6,8 @@ import { RecentChanges } from "../../../../../../core/replication/replica/datace
 import { VersionVector } from "../../../../../../core/replication/log/version_vector.ts";
 import { effect, entryAt, increment, overwrite, push, remove } from "../../../../../support/log_entries.ts";
 import { MemoryDatastore } from "../../../../../support/memory_datastore.ts";
+import { TIMESTAMPS_PER_MS } from "../../../../../../core/replication/log/hybrid_clock.ts";
+import { A, TestReplica, textOf, textsOf, vectorOf } from "./test_replica.ts";
 
 const replicaSet = { id: 1, replicas: [0], datacenter: 0, remote: [{ peer: 1, datacenter: 1 }] };
 
@@ -151,4 +153,400 @@ Deno.test("RecentChanges.hasOthers() is false for a key whose changes the other 
   assertEquals(changes.hasOthers("0:q", new VersionVector([{ epoch: 1, position: 1 }])), true);
   // It lacks such an entry of another datacenter.
   assertEquals(changes.hasOthers("0:q", new VersionVector(received)), true);
+});
+
+/** The index of datacenter A. `events` lists what it reports. */
+function setUp(logged: readonly string[], { seen = "", datacenters = 2, isServer = false } = {}) {
+  const replica = new TestReplica(A, datacenters);
+  const { log, replicaSet, node, store } = replica;
+  const events = new Set<string>();
+  store.deletesExpired = isServer;
+  const changes = new RecentChanges(log, replicaSet, {
+    ...node.protocol,
+    deleteCommand: node.keys.deleteCommand,
+    now: () => node.now,
+    receivedFrom: () => vectorOf(seen),
+    expiredPart: (removal) => store.expiredPart?.(removal),
+    onConflict: (name) => void events.add(`conflict ${name}`),
+    onUnnoticed: (name) => void events.add(`settle ${name}`),
+    onExpiredEarly: (name, datacenter) => void events.add(`restore ${name} from ${"ABC"[datacenter]}`),
+    onAllDiffer: () => void events.add("all differ"),
+    onSnapshot(value, datacenter) {
+      events.add(`${textOf(value)} from ${"ABC"[datacenter]}`);
+      return [];
+    },
+  });
+  replica.add(...logged);
+  /** Merges and logs a batch, and returns the operations of each entry. */
+  function receive(...texts: readonly string[]): string[] {
+    const merged = changes.merge(texts.map(replica.entry));
+    for (const entry of merged) replica.append(entry);
+    return merged.map(({ operations }) => textsOf(operations));
+  }
+  return { replica, changes, events, receive };
+}
+
+interface Case {
+  readonly logged?: readonly string[];
+  readonly dropped?: number;
+  /** The sender's last acknowledgement. */
+  readonly seen?: string;
+  readonly datacenters?: number;
+  readonly isServer?: boolean;
+  readonly received: readonly string[];
+  /** The operations of each received entry. By default, they are its effects. */
+  readonly applied?: readonly string[];
+  readonly events?: readonly string[];
+}
+const cases: Record<string, Case> = {
+  // ---- Overwrites
+  "skips an overwrite that is older than an acknowledged one": {
+    logged: ["A1 60 SET k", "A1 70 SET j"],
+    seen: "A1:2",
+    received: ["B1 50 SET k"],
+    applied: [""],
+  },
+  "finds a newer overwrite before older entries of other datacenters": {
+    logged: ["A1 60 SET k", "C1 10 SET j", "A1 0"],
+    seen: "A1:3",
+    received: ["B1 50 SET k"],
+    applied: [""],
+  },
+  "replays only the newer changes of the overwritten key": {
+    logged: ["A1 40 SADD k", "A1 60 INCR k; EXACT k; INCR j"],
+    received: ["B1 50 SET k"],
+    applied: ["SET k; INCR k"],
+  },
+  "replays a newer change of the same batch": {
+    received: ["C1 60 INCR k", "C1 70 SADD k", "B1 50 SET k"],
+    applied: ["INCR k", "SADD k", "SET k; INCR k; SADD k"],
+  },
+  "restores a newer value after an overwrite of several keys": {
+    logged: ["A1 60 SET k"],
+    received: ["B1 50 MSET k j"],
+    applied: ["MSET k j; SET k"],
+  },
+  // ---- Whole databases
+  "skips a write that is older than a flush of its database": {
+    logged: ["A1 60 FLUSHDB 1"],
+    received: ["B1 50 SET 1:k", "B1 51 SET k"],
+    applied: ["", "SET k"],
+  },
+  "skips a write that is older than a flush in the same batch": {
+    received: ["C1 60 FLUSHALL", "B1 50 SET k"],
+    applied: ["FLUSHALL", ""],
+  },
+  "skips a flush that is older than another": {
+    logged: ["A1 60 FLUSHALL"],
+    received: ["B1 50 FLUSHDB 0"],
+    applied: [""],
+  },
+  "replays newer writes after a flush": {
+    logged: ["A1 40 SET old", "A1 60 SET k"],
+    received: ["B1 50 FLUSHALL"],
+    applied: ["FLUSHALL; SET k"],
+  },
+  "replays newer writes of the same batch after a flush": {
+    received: ["C1 60 SET k", "B1 50 FLUSHALL"],
+    applied: ["SET k", "FLUSHALL; SET k"],
+  },
+  "settles the keys that changed during a swap": {
+    logged: ["A1 40 SET seen", "A1 60 SET k"],
+    seen: "A1:1",
+    received: ["B1 50 SWAPDB 0 1"],
+    events: ["settle 0:k", "settle 1:k"],
+  },
+  "applies a swap that is older than a flush, and reports that all keys may differ": {
+    logged: ["A1 60 FLUSHDB 0"],
+    received: ["B1 50 SWAPDB 0 1"],
+    events: ["all differ"],
+  },
+  "reports that all keys may differ after two swaps": {
+    logged: ["A1 40 SWAPDB 0 2"],
+    received: ["B1 50 SWAPDB 0 1"],
+    events: ["all differ"],
+  },
+  // ---- Conflicts
+  "finds a conflict with an old change that the sender hadn't seen": {
+    logged: ["A1 10 RPUSH k a", "A1 20 SET j"],
+    received: ["B1 50000 RPUSH k b"],
+    events: ["conflict 0:k"],
+  },
+  "doesn't trust an acknowledgement that is later than the entry": {
+    logged: ["A1 40 RPUSH k a"],
+    seen: "A1:1 B1:1",
+    received: ["B1 50 RPUSH k b"],
+    events: ["conflict 0:k"],
+  },
+  "finds no conflict with the sender's own changes": { logged: ["B1 40 RPUSH k a"], received: ["B1 50 RPUSH k b"] },
+  "settles a key if the log has dropped newer entries": {
+    logged: ["A1 60 SET j"],
+    dropped: 1,
+    received: ["B1 50 SET k", "B1 60 SET l"],
+    events: ["settle 0:k"],
+  },
+  "hands over a snapshot without applying it": {
+    logged: ["A1 60 RPUSH k a"],
+    received: ["B1 50 SNAPSHOT k A1:1"],
+    applied: [""],
+    events: ["SNAPSHOT k A1:1 from B"],
+  },
+  "settles a push that a later epoch has overtaken": {
+    logged: ["B2 60 RPUSH k a"],
+    received: ["B1 50 RPUSH k b"],
+    events: ["settle 0:k"],
+  },
+  "settles an increment that a push has overtaken": {
+    logged: ["B2 60 RPUSH k a"],
+    received: ["B1 50 INCR k"],
+    events: ["settle 0:k"],
+  },
+  "settles a push that an increment has overtaken": {
+    logged: ["B2 60 INCR k"],
+    received: ["B1 50 RPUSH k a"],
+    events: ["settle 0:k"],
+  },
+  "lets increments overtake each other": { logged: ["B2 60 INCR k"], received: ["B1 50 INCR k"] },
+  // ---- Late forms
+  "keeps the form of a change whose key has one writer": { logged: ["B1 50000 XADD k"], received: ["B1 50001 XADD k"] },
+  "uses the late form in a conflict": {
+    logged: ["A1 40 XADD k"],
+    received: ["B1 50 XADD k"],
+    applied: ["late XADD k"],
+    events: ["conflict 0:k"],
+  },
+  "uses the late form after a recent change that the sender had seen": {
+    logged: ["A1 45000 XADD k", "A1 46000 SET j"],
+    seen: "A1:2",
+    received: ["B1 50000 XADD k"],
+    applied: ["late XADD k"],
+  },
+  "keeps the form of a change to a new key in a long log": {
+    logged: ["A1 10 SET j", "A1 20 SET j"],
+    seen: "A1:2",
+    received: ["B1 50000 XADD k"],
+  },
+  "makes an increment work on a float": {
+    logged: ["A1 40 INCRBYFLOAT k"],
+    received: ["B1 50 INCR k"],
+    applied: ["late INCR k"],
+    events: ["conflict 0:k"],
+  },
+  "keeps an increment if the float was overwritten": {
+    logged: ["A1 40 INCRBYFLOAT k", "A1 45 SET k"],
+    received: ["B1 50 INCR k"],
+    events: ["conflict 0:k"],
+  },
+  // ---- Derived keys
+  "settles a key whose source has an unseen overwrite": {
+    logged: ["A1 40 SET s"],
+    received: ["B1 50 SUNIONSTORE d s"],
+    events: ["settle 0:d"],
+  },
+  "settles a key whose source has an unseen push": {
+    logged: ["A1 40 RPUSH s a"],
+    received: ["B1 50 SUNIONSTORE d s"],
+    events: ["settle 0:d"],
+  },
+  "trusts a key whose source the sender had": {
+    logged: ["A1 40 SADD s"],
+    seen: "A1:1",
+    received: ["B1 50 SUNIONSTORE d s"],
+  },
+  "settles a key whose source recently had two writers": {
+    logged: ["B1 30 SADD s", "A1 40 SADD s"],
+    seen: "A1:2",
+    received: ["B1 50 SUNIONSTORE d s"],
+    events: ["settle 0:d"],
+  },
+  "settles a key that is derived from a settled one": {
+    logged: ["A1 40 SADD s"],
+    received: ["B1 50 SUNIONSTORE d s", "B1 51 SUNIONSTORE e d"],
+    events: ["settle 0:d", "settle 0:e"],
+  },
+  "settles both keys of a move between databases": {
+    logged: ["A1 40 SET 1:k"],
+    received: ["B1 50 SUNIONSTORE k; SET 1:k"],
+    events: ["settle 0:k", "settle 1:k"],
+  },
+  "settles a key whose source then changes in a third datacenter": {
+    datacenters: 3,
+    received: ["B1 50 SUNIONSTORE d s", "C1 40 SADD s"],
+    events: ["settle 0:d"],
+  },
+  "settles a key that has overtaken a change of its source": {
+    received: ["B2 50 SUNIONSTORE d s", "B1 40 SADD s"],
+    events: ["settle 0:d"],
+  },
+  "trusts a key whose source changes later in the same stream": { received: ["B1 50 SUNIONSTORE d s", "B1 60 SADD s"] },
+  // ---- Expiry
+  "skips a change that is older than the key's expiration here, and restores the key": {
+    logged: ["A1 60 EXPIRED k"],
+    received: ["B1 50 INCR k; INCR j"],
+    applied: ["INCR j"],
+    events: ["restore 0:k from B"],
+  },
+  "applies a newer change whose sender hadn't seen the expiration, and restores the key": {
+    logged: ["A1 40 EXPIRED k"],
+    received: ["B1 50 INCR k"],
+    events: ["restore 0:k from B"],
+  },
+  "doesn't trust the time of a server's expiration": {
+    logged: ["A1 60 GONE k"],
+    isServer: true,
+    received: ["B1 50 INCR k"],
+    events: ["restore 0:k from B"],
+  },
+  "doesn't trust the time of a third datacenter's expiration": {
+    logged: ["C1 60 EXPIRED k"],
+    received: ["B1 50 INCR k"],
+    events: ["restore 0:k from B"],
+  },
+  "restores no key whose expiration the sender had seen": {
+    logged: ["A1 40 EXPIRED k"],
+    seen: "A1:1",
+    received: ["B1 50 INCR k"],
+  },
+  "restores no key that has expired in the sender's datacenter too": {
+    logged: ["A1 40 EXPIRED k"],
+    received: ["B1 45 EXPIRED k", "B1 50 INCR k"],
+  },
+  "restores no key that is overwritten": { logged: ["A1 40 EXPIRED k"], received: ["B1 50 SET k"] },
+  "restores a key whose source has expired here": {
+    logged: ["A1 60 EXPIRED s"],
+    received: ["B1 50 SUNIONSTORE d s"],
+    events: ["restore 0:d from B"],
+  },
+  "restores a key whose replayed changes had an expiration between them": {
+    logged: ["A1 60 INCR k", "A1 70 EXPIRED k"],
+    received: ["B1 50 SET k"],
+    applied: ["SET k; INCR k"],
+    events: ["restore 0:k from B"],
+  },
+  "finds a conflict with the expiration of fields": {
+    logged: ["A1 40 HEXPIRED k"],
+    received: ["B1 50 INCR k"],
+    events: ["conflict 0:k"],
+  },
+  "finds a conflict with a lost write": {
+    logged: ["A1 40 LOST k"],
+    received: ["B1 50 INCR k"],
+    events: ["conflict 0:k"],
+  },
+  "finds no conflict with a snapshot or an exact value": {
+    logged: ["A1 30 SNAPSHOT k A1:1", "A1 40 INCR k; EXACT k"],
+    received: ["B1 50 INCR k"],
+  },
+  "leaves expiring to a server": {
+    logged: ["A1 40 SET k"],
+    isServer: true,
+    received: ["B1 50 EXPIRED k"],
+    applied: [""],
+  },
+  "settles a key on a server that was changed about when it expired": {
+    logged: ["A1 40 INCR k"],
+    isServer: true,
+    received: ["B1 50 EXPIRED k"],
+    applied: [""],
+    events: ["settle 0:k"],
+  },
+  "trusts a key on a server that was changed long before it expired": {
+    logged: ["A1 40 INCR k"],
+    isServer: true,
+    received: ["B1 50000 EXPIRED k"],
+    applied: [""],
+  },
+  "restores a key whose expiration a third datacenter's change has overtaken": {
+    logged: ["C1 60 INCR k"],
+    received: ["B1 50 EXPIRED k"],
+    events: ["restore 0:k from C"],
+  },
+  "restores no key whose newer change is local": { logged: ["A1 60 INCR k"], received: ["B1 50 EXPIRED k"] },
+};
+for (const [name, { logged = [], dropped = 0, received, applied, events = [], ...options }] of Object.entries(cases)) {
+  Deno.test(`RecentChanges.merge() ${name}`, () => {
+    // A new primary has an empty index, and must reach the same result by extending it backwards.
+    for (const isNewPrimary of [false, true]) {
+      const test = setUp(logged, options);
+      if (dropped > 0) test.replica.log.drop(dropped);
+      if (isNewPrimary) test.changes.reset();
+      const effects = received.map((text) => text.split(" ").slice(2).join(" "));
+      assertEquals([test.receive(...received), [...test.events]], [applied ?? effects, events], `new: ${isNewPrimary}`);
+    }
+  });
+}
+
+Deno.test("RecentChanges.merge() replays a change of an earlier batch only once", () => {
+  const { receive } = setUp([]);
+  receive("C1 60 INCR k");
+  assertEquals(receive("B1 50 SET k"), ["SET k; INCR k"]);
+});
+
+Deno.test("RecentChanges.merge() finds a conflict with a change that follows a checked one", () => {
+  const { replica, events, receive } = setUp(["A1 40 RPUSH k a"], { seen: "A1:1" });
+  receive("B1 50 RPUSH k b");
+  assertEquals([...events], []);
+  replica.add("A1 55 RPUSH k c");
+  receive("B1 60 RPUSH k d");
+  assertEquals([...events], ["conflict 0:k"]);
+});
+
+Deno.test("RecentChanges.merge() indexes the entries that a received snapshot lacks", () => {
+  const { changes, receive } = setUp(["A1 10 SET j", "A1 20 INCR k", "A1 30 SET j"], { seen: "A1:3" });
+  changes.reset();
+  receive("B1 50 SNAPSHOT k A1:1");
+  assertEquals(changes.hasOtherWrites("0:k", vectorOf("A1:1")), true);
+  assertEquals(changes.hasOtherWrites("0:k", vectorOf("A1:2")), false);
+});
+
+Deno.test("RecentChanges.reset() forgets the changes of a truncated log", () => {
+  const { replica, changes, receive } = setUp(["A1 60 SET k", "A1 70 SET j", "A1 80 FLUSHALL"], { seen: "A1:3" });
+  changes.reset();
+  assertEquals(receive("B1 10 SET l"), [""]);
+  replica.log.truncate(1);
+  changes.reset();
+  assertEquals(receive("B1 50 SET k", "B1 51 SET j"), ["", "SET j"]);
+});
+
+Deno.test("RecentChanges.overwrittenAt() is the time of the key's last overwrite or flush", () => {
+  const { changes } = setUp(["A1 10 SET a", "A1 20 FLUSHDB 0", "A1 30 SET b", "A1 40 INCR b"]);
+  changes.reset();
+  assertEquals(["0:a", "0:b", "1:a"].map((name) => changes.overwrittenAt(name) / TIMESTAMPS_PER_MS), [20, 30, 0]);
+});
+
+Deno.test("RecentChanges.hasOthers() finds the writes and expirations that a version lacks", () => {
+  const { changes } = setUp(["A1 SET a", "A1 EXPIRED b", "A1 SNAPSHOT c A1:1"]);
+  const withOthers = (version: string) => {
+    changes.reset();
+    return ["0:a", "0:b", "0:c"].filter((name) => changes.hasOthers(name, vectorOf(version)));
+  };
+  assertEquals([withOthers(""), withOthers("A1:1"), withOthers("A1:2")], [["0:a", "0:b"], ["0:b"], []]);
+});
+
+const expirations: [name: string, logged: string[], events: string[]][] = [
+  ["restores a key that expired despite a remote renewal", ["B1 10 PEXPIREAT k 90", "A1 50 GONE k"], [
+    "restore 0:k from B",
+  ]],
+  ["accepts an expiration after the renewed time", ["B1 10 PEXPIREAT k 40", "A1 50 GONE k"], []],
+  ["accepts an expiration after a local renewal", ["A1 10 PEXPIREAT k 90", "A1 50 GONE k"], []],
+  ["settles a key with a lost write and a remote change", ["B1 10 INCR k", "A1 50 LOST k"], ["settle 0:k"]],
+];
+for (const [name, logged, expected] of expirations) {
+  Deno.test(`RecentChanges.advance() ${name}`, () => {
+    const { replica, changes, events } = setUp(logged, { isServer: true });
+    changes.advance();
+    assertEquals([...events], expected);
+    // Neither the same entries nor another expiration report the key again.
+    events.clear();
+    replica.add("A1 60 GONE k");
+    changes.advance();
+    assertEquals([...events], []);
+  });
+}
+
+Deno.test("RecentChanges.advance() continues after entries that were dropped before they were indexed", () => {
+  const { replica, changes, receive } = setUp(["A1 10 SET j", "A1 60 SET k"]);
+  replica.log.drop(1);
+  changes.advance();
+  assertEquals(receive("B1 50 SET k"), [""]);
 });

@@ -1,0 +1,119 @@
+import { assert, assertEquals } from "@std/assert";
+import { Claim } from "../../../../../../core/replication/replica/datacenters/claims.ts";
+import {
+  type CopiedPart,
+  DatacenterResync,
+} from "../../../../../../core/replication/replica/datacenters/datacenter_resync.ts";
+import { effectOf, idsOf, LOCK, TestReplica, textsOf, vectorOf } from "./test_replica.ts";
+
+function setUp(logged: readonly string[], { has = "", hasAllKeys = false, dropped = 0 } = {}) {
+  const replica = new TestReplica();
+  const parts = replica.resyncParts();
+  replica.add(...logged);
+  if (dropped > 0) replica.log.drop(dropped);
+  replica.store.keys = ["x", "y"];
+  const resync = new DatacenterResync(replica.with(() => parts), vectorOf(has), hasAllKeys);
+  /** Reads and takes a batch, and waits until the throttle allows the next. */
+  function next(): CopiedPart {
+    resync.read();
+    const { part } = resync;
+    assert(part !== undefined);
+    resync.part = undefined;
+    replica.advance(5);
+    return part;
+  }
+  return { replica, resync, next };
+}
+const summaryOf = ({ copies, isChanged, isLast }: CopiedPart) => [textsOf(copies), isChanged, isLast];
+
+Deno.test("DatacenterResync sends the keys that were changed or settled here since the other side's version", () => {
+  const logged = ["A1 SET old", "A1 SET a", "B1 SET theirs", "A1 SNAPSHOT s A1:1", `A1 SET ${LOCK}`];
+  const { resync, next } = setUp(logged, { has: "A1:1" });
+  assertEquals([resync.copiedKeys, resync.keysLeft], [0, 2]);
+  assertEquals(next(), {
+    position: 5,
+    copies: [effectOf("VALUE a"), effectOf("VALUE s")],
+    overwrittenAt: [7, 7],
+    isChanged: [true, false],
+    version: idsOf("A1:5 B1:1"),
+    isLast: true,
+    hasAllKeys: false,
+    timestamp: 6,
+    claims: [Claim.Logged, Claim.None],
+  });
+  assertEquals([resync.copiedKeys, resync.keysLeft], [2, 0]);
+});
+
+Deno.test("DatacenterResync makes the highest claim to keys whose changes were dropped", () => {
+  const { next } = setUp(["A1 SET a", "A1 SNAPSHOT s A1:1"], { dropped: 2 });
+  assertEquals(next().claims, [Claim.Lost, Claim.None]);
+});
+
+Deno.test("DatacenterResync sends a key again only if it has changed since it was read", () => {
+  const { replica, next } = setUp(Array.from({ length: 17 }, (_, i) => `A1 SET k${i}`));
+  replica.add("A1 SET k0");
+  assertEquals(next().isLast, false);
+  replica.add("A1 SET k1", "A1 SET new", "B1 SET theirs");
+  const last = next();
+  assertEquals(summaryOf(last), ["VALUE k16; VALUE k1; VALUE new", [true, true, true], true]);
+  assertEquals(last.claims, [Claim.Logged, Claim.Logged, Claim.Logged]);
+});
+
+Deno.test("DatacenterResync of all keys sends deleted keys, a scan, and what any datacenter changed meanwhile", () => {
+  const { replica, resync, next } = setUp(["A1 SET deleted"], { hasAllKeys: true });
+  assertEquals(resync.keysLeft, undefined);
+  assertEquals(summaryOf(next()), ["VALUE deleted", [true], false]);
+  assertEquals(summaryOf(next()), ["VALUE x; VALUE y", [false, false], false]);
+  replica.add("B1 SET x");
+  const last = next();
+  assertEquals([...summaryOf(last), last.hasAllKeys], ["VALUE x", [false], true, true]);
+});
+
+for (const when of ["before", "after"]) {
+  Deno.test(`DatacenterResync scans all keys if a flush ${when} its start hides which have changed`, () => {
+    const { replica, next } = setUp(when === "before" ? ["A1 FLUSHALL"] : []);
+    if (when === "after") replica.add("A1 FLUSHALL");
+    assertEquals(summaryOf(next()), ["VALUE x; VALUE y", [undefined, undefined], false]);
+    assertEquals(summaryOf(next()), ["", [], true]);
+  });
+}
+
+Deno.test("DatacenterResync.read() waits for the throttle, and until the last batch is taken", () => {
+  const { replica, resync } = setUp(["A1 SET a"], { hasAllKeys: true });
+  resync.read();
+  resync.part = undefined;
+  resync.read();
+  assertEquals([resync.copiedKeys, replica.flushes], [1, 0]);
+  replica.advance(5);
+  assertEquals(replica.flushes, 1);
+  resync.read();
+  assertEquals(resync.copiedKeys, 3);
+  replica.advance(5);
+  replica.add("A1 SET b");
+  resync.read();
+  assertEquals(resync.copiedKeys, 3);
+});
+
+Deno.test("DatacenterResync.read() works again when the datastore is back", () => {
+  const { replica, resync, next } = setUp(["A1 SET a"]);
+  replica.datastore.setDown(true);
+  resync.read();
+  assertEquals(resync.part, undefined);
+  replica.datastore.setDown(false);
+  assertEquals(textsOf(next().copies), "VALUE a");
+});
+
+const endings: Record<string, (replica: TestReplica) => void> = {
+  "its primary has stepped down": (replica) => replica.isPrimary = false,
+  "another epoch has begun": (replica) => replica.elect("A2"),
+};
+for (const [name, end] of Object.entries(endings)) {
+  Deno.test(`DatacenterResync discards values that arrive after ${name}`, () => {
+    const { replica, resync } = setUp(["A1 SET a"]);
+    replica.store.isSlow = true;
+    resync.read();
+    end(replica);
+    replica.store.answer();
+    assertEquals(resync.part, undefined);
+  });
+}
