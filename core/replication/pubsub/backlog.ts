@@ -3,6 +3,7 @@
  * it becomes the primary. They outlast their entries, which one large value can push out of the log.
  */
 import type { EntryId } from "../../effects/effect.ts";
+import { assert } from "../../lib/assert.ts";
 import { Deque } from "../../lib/deque.ts";
 import { VersionVector } from "../log/version_vector.ts";
 import type { Cause } from "../messages/packets.ts";
@@ -87,7 +88,7 @@ export class Backlog {
       const bytesMax = memory.bytesMax * (ageMs < BURST_MS ? BURST_FACTOR : 1);
       if (ageMs < KEEP_MS && memory.bytes <= bytesMax) return;
       this.#items.shift();
-      memory.bytes -= item.bytes;
+      this.#release(item);
       this.addUnknown([item.id], item.publishedAt);
     }
   }
@@ -95,9 +96,13 @@ export class Backlog {
   truncate(position: number): void {
     const items = this.#items;
     while (items.length > 0 && items.at(items.length - 1)!.position > position) {
-      this.#memory.bytes -= items.at(items.length - 1)!.bytes;
+      this.#release(items.at(items.length - 1)!);
       items.truncate(items.length - 1);
     }
+  }
+  #release({ bytes }: Logged): void {
+    this.#memory.bytes -= bytes;
+    assert(this.#memory.bytes >= 0, "the backlogs release no more memory than they have taken");
   }
   addUnknown(version: readonly EntryId[], publishedAt: number): void {
     this.#unknown.addAll(version);

@@ -3,6 +3,7 @@
  * presents its cursor. So any later primary continues exactly where the last one stopped (log_source.ts).
  */
 import type { EntryId } from "../../effects/effect.ts";
+import { assert } from "../../lib/assert.ts";
 import { Deque } from "../../lib/deque.ts";
 import { datacenterOf } from "../cluster/epochs.ts";
 import { VersionVector } from "../log/version_vector.ts";
@@ -159,7 +160,8 @@ export class FollowedLog extends Lane {
     (this.#cursor ??= new VersionVector()).add(id);
     this.#waiting.push(id);
     const run = () => {
-      this.#waiting.shift();
+      const first = this.#waiting.shift();
+      assert(first === id, "the entries of a log are delivered in order");
       this.#delivered.add(id);
       if (frames.length > 0) cluster.readAfter(this.#id, id);
       for (const frame of frames) {

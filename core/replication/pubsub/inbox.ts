@@ -1,4 +1,5 @@
 /** The receiving end of one process's stream: takes each record once and in order, and acknowledges it. */
+import { assert } from "../../lib/assert.ts";
 import { Deque } from "../../lib/deque.ts";
 import { Lane, type Lanes } from "./lanes.ts";
 import { type Ack, type Batch, type Cause, OVERHEAD_BYTES, type StreamRecord } from "../messages/packets.ts";
@@ -65,7 +66,7 @@ export class Inbox extends Lane {
     const number = ++this.#received;
     if (record.type === "barrier") {
       this.#waiting.push(number);
-      node.lanes.add(this, { causes: record.causes, bytes: OVERHEAD_BYTES, run: () => this.#waiting.shift() });
+      node.lanes.add(this, { causes: record.causes, bytes: OVERHEAD_BYTES, run: () => this.#endWait(number) });
     } else if (record.type === "message") {
       const receivers = this.#isWanted(record.ageMs) ? this.#accept(number, record.frame) : 0;
       if (receivers !== 1 && this.#process !== node.process) this.#counts.push(number, receivers);
@@ -88,11 +89,15 @@ export class Inbox extends Lane {
     if (this.steps.length === 0) return subscribers.deliver(message);
     this.#waiting.push(number);
     const run = () => {
-      this.#waiting.shift();
+      this.#endWait(number);
       subscribers.deliver(codec.read(frame)!);
     };
     lanes.add(this, { causes: NO_CAUSES, bytes: Math.min(frame.length, bytesMax / 4) + OVERHEAD_BYTES, run });
     return subscribers.count(message);
+  }
+  #endWait(number: number): void {
+    const first = this.#waiting.shift();
+    assert(first === number, "the records of a stream are delivered in order");
   }
 
   #schedule(): void {

@@ -13,13 +13,12 @@ import {
   positionOf,
   timestampOf,
 } from "../../effects/entry_codec.ts";
-import type { LogBase } from "../../effects/log_entry.ts";
+import type { EpochStart, LogBase } from "../../effects/log_entry.ts";
 import { messageEffect } from "../../effects/message_effect.ts";
 import { BinaryReader } from "../../lib/binary_codec.ts";
-import { ByteWriter } from "../../lib/bytes.ts";
+import { type ByteRange, ByteWriter } from "../../lib/bytes.ts";
 import { datacenterOf } from "../cluster/epochs.ts";
 import { VersionVector } from "../log/version_vector.ts";
-import type { LogReplica } from "../replica/log_replica.ts";
 import type { ReplicaMessages } from "../replica/base/shared.ts";
 import { Backlog, type BacklogMemory, type Logged } from "./backlog.ts";
 import { ALL_NODES, bytesOf, type Cause, causes as causesCodec, type RecordOf } from "../messages/packets.ts";
@@ -29,6 +28,26 @@ import type { StreamNode } from "./stream_node.ts";
 const ENDED = Number.MAX_SAFE_INTEGER;
 /** A younger entry that wasn't loaded counts as published on arrival, because clocks differ. */
 const SKEW_MS = 1_000;
+
+/** What a source needs of its `LogReplica`. */
+export interface SourceReplica {
+  readonly replicaSet: { readonly id: number; readonly datacenter: number };
+  readonly isPrimary: boolean;
+  readonly isLearner: boolean;
+  readonly log: {
+    readonly base: LogBase;
+    readonly after: number;
+    readonly end: number;
+    readonly epoch: EpochStart;
+    readonly version: VersionVector;
+    rangeAfter(position: number, bytesMax: number): ByteRange;
+  };
+  readonly primary: {
+    readonly followers: { readonly committed: number; readonly lacksMajority: boolean; requestRound(): void };
+  };
+  readonly datastore: { readonly deletesExpired: boolean };
+  readonly node: { readonly timestamps: { ageOf(timestamp: number): number } };
+}
 
 interface Feed {
   readonly session: number;
@@ -45,7 +64,7 @@ export class LogSource implements ReplicaMessages {
   /** When the log ended; Infinity while it runs. */
   endedAt = Infinity;
   readonly #node: StreamNode;
-  readonly #replica: LogReplica;
+  readonly #replica: SourceReplica;
   readonly #backlog: Backlog;
   readonly #effects = new EffectList();
   readonly #feeds = new Map<number, Feed>();
@@ -60,7 +79,7 @@ export class LogSource implements ReplicaMessages {
   #forRack: Uint8Array[] = [];
   #isScheduled = false;
 
-  constructor(node: StreamNode, replica: LogReplica, memory: BacklogMemory) {
+  constructor(node: StreamNode, replica: SourceReplica, memory: BacklogMemory) {
     this.#node = node;
     this.#replica = replica;
     this.#backlog = new Backlog(memory);

@@ -9,14 +9,13 @@
 import type { MessageCodec } from "../../contracts/message_streams.ts";
 import type { Request } from "../../pipeline/request.ts";
 import type { Clock, Tick } from "../../system/clock.ts";
-import type { LogReplica } from "../replica/log_replica.ts";
 import type { BacklogMemory } from "./backlog.ts";
 import { CAUSE_MS, type Causes } from "../messages/causes.ts";
 import type { FollowingNode } from "./followed_log.ts";
 import { Inbox, type InboxNode } from "./inbox.ts";
 import { Lanes } from "./lanes.ts";
 import { Listener } from "./listener.ts";
-import { LogSource } from "./log_source.ts";
+import { LogSource, type SourceReplica } from "./log_source.ts";
 import { Outbox, type OutboxNode } from "./outbox.ts";
 import { type Ack, ALL_NODES, type Batch, Loss, type Packet, type StreamRecord } from "../messages/packets.ts";
 import { type StreamCluster, type Subscribers, TICK_MS } from "./stream_node.ts";
@@ -103,7 +102,7 @@ export class MessageStreams implements OutboxNode, InboxNode, FollowingNode {
     if (outbox === undefined) this.#outboxes.set(peer, outbox = new Outbox(peer, this));
     return outbox;
   }
-  sourceOf(replica: LogReplica): LogSource {
+  sourceOf(replica: SourceReplica): LogSource {
     const source = new LogSource(this, replica, this.#backlogs);
     this.#sources.get(replica.replicaSet.id)?.truncated(0);
     this.#sources.set(replica.replicaSet.id, source);

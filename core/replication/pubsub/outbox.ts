@@ -205,6 +205,7 @@ export class Outbox implements MessageRoute {
     this.#bytes -= this.#chargeFor(queued.bytes);
     if (++this.#base <= this.#sent) this.#bytesInFlight -= queued.bytes;
     else this.#sent = this.#base;
+    assert(this.#bytes >= 0 && this.#bytesInFlight >= 0, "a stream releases no more bytes than it has queued");
     return queued;
   }
 
