@@ -17,15 +17,20 @@ import type { Peer } from "../../net/peer.ts";
 import type { Protocol } from "../../frontend/protocol.ts";
 import { SendFlags } from "../../contracts/replica.ts";
 import { Reply, type ReplySink } from "../../pipeline/reply.ts";
+import type { NodeReport } from "../../reports/node_report.ts";
 import { UserChanges } from "./user_changes.ts";
 import { type AclFile, labelOf, type UserDirectory, type UserSharing } from "../../contracts/users.ts";
+
+export interface SettingsPeer extends Pick<Peer, "up" | "legacy" | "send"> {
+  readonly report: Pick<NodeReport, "users" | "configured"> | undefined;
+}
 
 export interface SharedUsersNode {
   /** Undefined for a protocol without users: then nothing is shared. */
   readonly auth: { readonly users: UserDirectory | undefined };
   readonly options: { readonly aclFile?: AclFile | undefined };
   readonly parts: { readonly protocol: Pick<Protocol, "pubsub"> };
-  readonly peers: { list(): readonly Peer[] };
+  readonly peers: { list(): readonly SettingsPeer[] };
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -140,12 +145,12 @@ export class SharedUsers implements UserSharing {
     };
     for (const peer of peers) this.#send(peer, kind, text, { onReply: settle, onFailure: settle });
   }
-  #send(peer: Peer, kind: ChangeKind, text: string, sink: ReplySink): void {
+  #send(peer: SettingsPeer, kind: ChangeKind, text: string, sink: ReplySink): void {
     const message = this.#node.parts.protocol.pubsub!.datastoreChanges.build(kind, [encodeLatin1(text)]);
     peer.send(message, sink, 0, SendFlags.Subscribers);
   }
   /** Sends the changes to a peer whose digest differs. To be called after its report, and after connecting to it. */
-  compare(peer: Peer): void {
+  compare(peer: SettingsPeer): void {
     const theirs = peer.report?.users;
     if (this.#node.auth.users === undefined || theirs === undefined || theirs === this.digest || !peer.up) return;
     this.#send(peer, ChangeKind.Users, this.#changes.write(), { onReply: () => false, onFailure: () => {} });

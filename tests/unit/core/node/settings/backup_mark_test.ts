@@ -1,4 +1,6 @@
 import { assertEquals } from "@std/assert";
+import type { Setting } from "../../../../../core/contracts/setting.ts";
+import { BackupMark } from "../../../../../core/node/settings/backup_mark.ts";
 import { silentLogger } from "../../../../../core/system/logger.ts";
 import { SimClock } from "../../../../support/sim_clock.ts";
 import { TestNodeView } from "../../../../support/test_node_view.ts";
@@ -26,4 +28,17 @@ Deno.test("BackupMark ages at peers and after a restart, is rarely stored, and c
   own.backup.report(++now);
   restarted.merge({ settings: own.all });
   assertEquals(restarted.backup.ageMs, 0);
+});
+
+Deno.test("BackupMark stores the first report, and then one in ten minutes", () => {
+  const changes = new Map<string, Setting>();
+  const mark = new BackupMark({
+    changeOf: (name) => changes.get(name),
+    merge: ({ settings }) => settings.forEach((setting) => changes.set(setting.name, setting)),
+  }, new SimClock());
+  const stored = [0, 1000, 600_999, 601_000].map((time) => {
+    mark.report(time);
+    return changes.get("backup stored")?.at;
+  });
+  assertEquals(stored, [undefined, 1000, 1000, 601_000]);
 });

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
-import { UserChanges } from "../../../../core/node/settings/user_changes.ts";
-import { SeededRandom } from "../../../../core/system/random.ts";
+import { UserChanges } from "../../../../../core/node/settings/user_changes.ts";
+import { SeededRandom } from "../../../../../core/system/random.ts";
 
 const DAY = 24 * 3_600_000;
 
@@ -68,4 +68,31 @@ Deno.test("UserChanges are equal at all nodes, in whatever order they arrive", (
     for (const node of nodes) for (const other of nodes) node.merge(other.write());
     for (const node of nodes) assertEquals(node.write(), nodes[0]!.write(), `seed ${seed}`);
   }
+});
+
+Deno.test("UserChanges.merge() decides by time, and breaks a tie by the text", () => {
+  const cases = [
+    ["a later change", "changed 2 user a off\n", "changed 1 user a on\n"],
+    ["simultaneous changes", "changed 1 user a on\n", "changed 1 user a off\n"],
+    ["a simultaneous deletion", "changed 1 user a on\n", "deleted 1 a\n"],
+    ["a later load", "loaded 2\nfile user a off\n", "loaded 1\nfile user a on\n"],
+    ["simultaneous loads", "loaded 1\nfile user a on\n", "loaded 1\nfile user a off\n"],
+    ["a load and a simultaneous change", "loaded 1\n", "changed 1 user a on\n"],
+  ] as const;
+  for (const [name, winner, loser] of cases) {
+    for (const texts of [[winner, loser], [loser, winner]]) {
+      const changes = new UserChanges();
+      for (const text of texts) changes.merge(text);
+      assertEquals(changes.write(), winner, name);
+    }
+  }
+});
+
+Deno.test("UserChanges orders a change after a load from a faster clock, and writes it alone on request", () => {
+  const changes = new UserChanges();
+  const { digest } = changes;
+  changes.merge("loaded 900\n");
+  assertEquals([changes.loadedAt, changes.digest === digest], [900, false]);
+  changes.set("ann", undefined, 100);
+  assertEquals([changes.write(["ann"]), changes.timeOf("ann"), changes.timeOf("ben")], ["deleted 901 ann\n", 901, 0]);
 });
