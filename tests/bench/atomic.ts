@@ -1,5 +1,6 @@
 /** What `atomic_commands` costs on three racks of two nodes, without conflicts. */
-import { ProcessCluster } from "../support/process_cluster.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
+import type { RealCluster } from "../support/cluster/real_cluster.ts";
 import { median } from "./estimate.ts";
 import type { BenchFlags } from "./main.ts";
 import { cpuTimeUs } from "./process_usage.ts";
@@ -25,15 +26,15 @@ const loads: Readonly<Record<string, (client: number) => Step>> = {
 };
 const sizes = [{ clients: 50, count: 10_000 }, { clients: 1, count: 1_000 }] as const;
 
-async function start(isAtomic: boolean): Promise<ProcessCluster> {
+async function start(isAtomic: boolean): Promise<RealCluster> {
   const locations = Array.from({ length: 6 }, (_, i) => ({ rack: `rack${i >> 1}`, tokens: [i % 2 * 2 ** 31] }));
   const options = ["read_consistency: dc_quorum", "write_consistency: dc_quorum", `atomic_commands: ${isAtomic}`];
-  return await ProcessCluster.start(locations, options);
+  return await startConfiguredCluster(locations, options);
 }
 
 /** Returns the CPU time of all nodes for one step, in µs. */
-async function measure({ nodes }: ProcessCluster, steps: readonly Step[], count: number): Promise<number> {
-  const cpuUs = () => nodes.reduce((sum, { program }) => sum + cpuTimeUs(program.pid), 0);
+async function measure({ nodes }: RealCluster, steps: readonly Step[], count: number): Promise<number> {
+  const cpuUs = () => nodes.reduce((sum, { pid }) => sum + cpuTimeUs(pid!), 0);
   const before = cpuUs();
   let left = count;
   await Promise.all(steps.map(async (step) => {
@@ -47,7 +48,7 @@ export async function benchAtomic(flags: BenchFlags, stop: AbortSignal): Promise
   await using split = await start(false);
   await using atomic = await start(true);
   for (const cluster of [split, atomic]) {
-    using client = await cluster.connect(0);
+    using client = await cluster.node(0).connect();
     await client.pipeline(Array.from({ length: sizes[0].clients }, (_, i) => mset(i)));
   }
   const lines = ["| request or pipeline | clients | off: CPU us | on | ratio |", "| --- | --: | --: | --: | --: |"];

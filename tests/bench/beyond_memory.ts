@@ -2,9 +2,9 @@
  * The embedded engine with ten times as much data as memory. Each node runs in a control group, which also limits what
  * the system caches of its file. Every value that is read is checked.
  */
-import { Machine, type Options } from "../support/machine.ts";
+import { Machine, type Options } from "../support/cluster/machine.ts";
 import { cgroupProblem, MemoryCgroup } from "../support/memory_cgroup.ts";
-import { freePort, Program, until } from "../support/program.ts";
+import { until } from "../support/program.ts";
 import type { Args } from "../support/resp_client.ts";
 import type { BenchFlags } from "./main.ts";
 import { watchPing } from "./ping_watch.ts";
@@ -27,23 +27,23 @@ const get = (key: number): Args => ["GET", `key:${key}`];
 
 /** A node with a memory limit. */
 class Node implements AsyncDisposable {
-  readonly machine = new Machine();
-  readonly peerPort = freePort();
+  readonly machine: Machine;
 
-  constructor(readonly rack: string, readonly cgroup: MemoryCgroup | undefined, readonly dataBytes: number) {}
+  constructor(readonly rack: string, readonly cgroup: MemoryCgroup | undefined, readonly dataBytes: number) {
+    this.machine = new Machine({ prefix: cgroup?.prefix });
+  }
 
   async start(other?: Node): Promise<void> {
     const options: Options = {
       servers: "embedded:node.db",
       data_store_maxmemory: this.dataBytes,
-      dyn_listen: `127.0.0.1:${this.peerPort}`,
+      dyn_listen: this.machine.peerAddress,
       datacenter: "dc",
       rack: this.rack,
       tokens: '"0"',
-      ...other && { dyn_seeds: `["127.0.0.1:${other.peerPort}:${other.rack}:dc:0"]` },
+      ...other && { dyn_seeds: `["${other.machine.peerAddress}:${other.rack}:dc:0"]` },
     };
-    const { machine } = this;
-    machine.program = await Program.start(machine.configure(options), machine.folder, this.cgroup?.prefix);
+    await this.machine.startWith(options);
   }
   /** A figure of INFO. */
   async info(name: string): Promise<number> {
@@ -104,12 +104,12 @@ export async function benchBeyondMemory(flags: BenchFlags, stop: AbortSignal): P
   ];
   const step = async (name: string, node: Node, count: number, run: () => Promise<unknown>) => {
     if (stop.aborted) return;
-    const before = node.machine.program;
+    const before = node.machine.isRunning ? node.machine.process : undefined;
     const [startedAt, cpuBefore] = [performance.now(), before ? cpuTimeUs(before.pid) : 0];
     const endPing = before && watchPing(node.machine.port);
     await run();
     const seconds = (performance.now() - startedAt) / 1000;
-    const { pid } = node.machine.program!;
+    const { pid } = node.machine.process;
     const cells = [
       name,
       count.toLocaleString("en-US"),
@@ -150,7 +150,7 @@ export async function benchBeyondMemory(flags: BenchFlags, stop: AbortSignal): P
       async () => await second.info("db0:keys") === keys && await second.isReady(),
     );
   });
-  await first.machine.program?.[Symbol.asyncDispose]();
+  await first.machine.crash();
   await step("`GET` at that replica alone", second, some, () => second.send(some, get, anyKey));
   return `${lines.join("\n")}\n`;
 }

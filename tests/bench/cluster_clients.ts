@@ -1,5 +1,6 @@
 /** Cluster clients, which send each request to the node that runs it, beside plain ones, which use one node. */
-import { ProcessCluster } from "../support/process_cluster.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
+import type { RealCluster } from "../support/cluster/real_cluster.ts";
 import { until } from "../support/program.ts";
 import { runTool } from "../support/run_tool.ts";
 import { median } from "./estimate.ts";
@@ -14,17 +15,17 @@ const layouts = [
 const loads = [{ clients: 50, depth: 1, requests: 50_000 }, { clients: 50, depth: 16, requests: 300_000 }] as const;
 const options = ["redis_cluster: true", "redis_cluster_port_offset: 700", "hash: redis_slots"];
 
-function startLayout({ racks, nodes }: typeof layouts[number]): Promise<ProcessCluster> {
+function startLayout({ racks, nodes }: typeof layouts[number]): Promise<RealCluster> {
   const locations = Array.from({ length: racks * nodes }, (_, i) => ({
     rack: `rack${Math.floor(i / nodes)}`,
     tokens: [i % nodes * 2 ** 32 / nodes],
   }));
-  return ProcessCluster.start(locations, [...options, "write_consistency: dc_quorum"]);
+  return startConfiguredCluster(locations, [...options, "write_consistency: dc_quorum"]);
 }
 
 /** Returns the requests per second, and the CPU time of all nodes per request. */
-export async function measure({ nodes }: ProcessCluster, requests: number, args: readonly string[]) {
-  const cpuUs = () => nodes.reduce((sum, { program }) => sum + cpuTimeUs(program.pid), 0);
+export async function measure({ nodes }: RealCluster, requests: number, args: readonly string[]) {
+  const cpuUs = () => nodes.reduce((sum, { pid }) => sum + cpuTimeUs(pid!), 0);
   const before = cpuUs();
   const target = ["-h", nodes[0]!.host, "-p", String(nodes[0]!.port), "-n", String(requests), "-r", "10000", "--csv"];
   const { stdout, stderr } = await runTool("redis-benchmark", [...target, ...args], "", 120_000);
@@ -43,7 +44,7 @@ export async function benchClusterClients(flags: BenchFlags, stop: AbortSignal):
   for (const layout of layouts.filter(({ name }) => isWanted(name, flags.contenders))) {
     await using cluster = await startLayout(layout);
     await until("all nodes are in the map", async () => {
-      using client = await cluster.connect(0);
+      using client = await cluster.node(0).connect();
       return (await client.call("CLUSTER", "INFO")).text.includes(`known_nodes:${cluster.nodes.length}\r`);
     });
     // redis-benchmark refuses a cluster with one master.

@@ -1,6 +1,6 @@
 /** Three copies of the data, as `deno task bench replicas` compares them. */
 import { CertificateFolder, TestAuthority } from "../support/certificates.ts";
-import { LocalMachines } from "../support/local_machines.ts";
+import { RealCluster } from "../support/cluster/real_cluster.ts";
 import { freePort, until } from "../support/program.ts";
 import { startRedis } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
@@ -94,7 +94,7 @@ ${seeds.map((seed) => `  - ${seed}\n`).join("")}  data_store: 0
 /** The README's cluster: three nodes with data files, quorum reads and writes, and TLS between them. */
 export function joined({ program, args, env = {} }: Launcher, ...more: string[]): Start {
   return async (_folder, stack) => {
-    const machines = stack.use(new LocalMachines());
+    const machines = stack.use(new RealCluster());
     const nodes = [..."abc"].map((letter) => Object.assign(machines.get(letter), { env }));
     const flags = ["--data node.db --join a.example,b.example,c.example --secret", crypto.randomUUID(), ...more].join(
       " ",
@@ -102,8 +102,8 @@ export function joined({ program, args, env = {} }: Launcher, ...more: string[])
     await Promise.all(nodes.map((node) => node.start(`--host ${node.name} ${flags}`, [program, ...args]).ready()));
     await nodes[0]!.reports("healthy: dc1 has 3 nodes and 3 copies of each key");
     return {
-      ports: [nodes[0]!.site.port],
-      statsPort: nodes[0]!.site.statsPort,
+      ports: [nodes[0]!.port],
+      statsPort: nodes[0]!.statsPort,
       pids: nodes.map(({ pid }) => pid!),
       runsJobs: true,
     };

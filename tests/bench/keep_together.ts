@@ -1,5 +1,5 @@
 /** BullMQ with its defaults on three racks of two nodes: its jobs per second before and after `keep-together`. */
-import { ProcessCluster } from "../support/process_cluster.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
 import { until } from "../support/program.ts";
 import { runJobs } from "./bullmq_jobs.ts";
 import { median } from "./estimate.ts";
@@ -9,19 +9,19 @@ const JOBS = 500;
 
 export async function benchKeepTogether(flags: BenchFlags, stop: AbortSignal): Promise<string> {
   const locations = Array.from({ length: 6 }, (_, i) => ({ rack: `rack${i >> 1}`, tokens: [i % 2 * 2 ** 31] }));
-  await using cluster = await ProcessCluster.start(locations, ["write_consistency: dc_quorum"]);
+  await using cluster = await startConfiguredCluster(locations, ["write_consistency: dc_quorum"]);
   const jobs = flags.quick ? 10 : Math.ceil(JOBS * flags.scale);
-  const measure = (name: string, count: number) => runJobs(name, count, cluster.nodes[0]!, cluster.nodes[3]!);
+  const measure = (name: string, count: number) => runJobs(name, count, cluster.node(0), cluster.node(3));
   const rates = { before: [] as number[], after: [] as number[] };
   // Round 0 warms up.
   for (let round = flags.quick ? 1 : 0; round <= flags.rounds && !stop.aborted; round++) {
     const name = `mail${round}`;
     const before = await measure(name, jobs);
-    const { status, body } = await cluster.fetch(0, `/keep_together/add?prefix=bull:${name}:`);
+    const { status, body } = await cluster.node(0).fetch(`/keep_together/add?prefix=bull:${name}:`);
     if (status !== 200) throw new Error(body);
     await until(
       "the keys have moved",
-      async () => !(await cluster.fetch(0, "/keep_together")).body.includes("gathering"),
+      async () => !(await cluster.node(0).fetch("/keep_together")).body.includes("gathering"),
     );
     const after = await measure(name, 5 * jobs);
     if (round === 0) continue;

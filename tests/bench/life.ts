@@ -3,8 +3,8 @@ import { assert, assertEquals } from "@std/assert";
 import type { VerifyBody } from "../../core/reports/admin_bodies.ts";
 import { decode, encode } from "../../core/lib/bytes.ts";
 import { sleep } from "../../core/system/clock.ts";
-import { LocalMachines } from "../support/local_machines.ts";
-import type { Machine } from "../support/machines.ts";
+import type { Machine } from "../support/cluster/machine.ts";
+import { RealCluster } from "../support/cluster/real_cluster.ts";
 import type { Arg } from "../support/resp_client.ts";
 import type { BenchFlags } from "./main.ts";
 import { residentMb } from "./process_usage.ts";
@@ -45,7 +45,7 @@ class Cluster {
   readonly #probes = new Map<Machine, () => Promise<void>>();
   readonly #secret = crypto.randomUUID();
 
-  constructor(readonly machines: LocalMachines, readonly keys: number, readonly stop: AbortSignal) {
+  constructor(readonly machines: RealCluster, readonly keys: number, readonly stop: AbortSignal) {
     this.stored = keys;
   }
 
@@ -99,7 +99,7 @@ class Cluster {
     this.sampleMemory();
   }
   sampleMemory(): void {
-    const sizes = this.machines.all.map(({ pid }) => pid && residentMb(pid) || 0);
+    const sizes = this.machines.nodes.map(({ pid }) => pid && residentMb(pid) || 0);
     this.figures.megabytes = Math.max(this.figures.megabytes, ...sizes);
   }
   /** Ends when the requests in flight have their replies, so that a wait counts for the step that has caused it. */
@@ -192,12 +192,12 @@ const steps: Readonly<Record<string, (cluster: Cluster) => Promise<unknown>>> = 
   },
   backup: (cluster) => cluster.operate("backup backup.rdb"),
   async feed({ first }) {
-    const { success } = await first.spawn(["redis-cli", "-p", String(first.site.port), "--rdb", "feed.rdb"]).status;
+    const { success } = await first.spawn(["redis-cli", "-p", String(first.port), "--rdb", "feed.rdb"]).status;
     assert(success, "redis-cli --rdb has failed");
   },
   async verify(cluster) {
     const ask = (path: string) =>
-      fetch(`http://127.0.0.1:${cluster.first.site.statsPort}/verify${path}`).then((response) => response.text());
+      fetch(`http://127.0.0.1:${cluster.first.statsPort}/verify${path}`).then((response) => response.text());
     const read = async (): Promise<VerifyBody> => JSON.parse(await ask(""));
     await ask("/start?rate=1000000");
     await cluster.until(async () => {
@@ -265,7 +265,7 @@ const steps: Readonly<Record<string, (cluster: Cluster) => Promise<unknown>>> = 
 export const lifeSteps: readonly string[] = Object.keys(steps);
 
 async function measure(keys: number, names: readonly string[], stop: AbortSignal, rows: string[]): Promise<void> {
-  await using machines = new LocalMachines();
+  await using machines = new RealCluster();
   const cluster = new Cluster(machines, keys, stop);
   const sampler = setInterval(() => cluster.sampleMemory(), POLL_MS);
   try {

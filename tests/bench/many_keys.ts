@@ -1,5 +1,5 @@
 /** The memory and the pauses of the embedded engine and of Redis, while they get 10 million small keys and lose them. */
-import { Machine } from "../support/machine.ts";
+import { Machine } from "../support/cluster/machine.ts";
 import { startRedis } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
 import type { BenchFlags } from "./main.ts";
@@ -34,12 +34,12 @@ async function measure(port: number, pid: number, flags: BenchFlags): Promise<st
 export async function benchManyKeys(flags: BenchFlags): Promise<string> {
   await using redis = await startRedis();
   await using machine = new Machine();
-  await machine.start({});
+  await machine.startWith({});
   const rows = [
     ["", "empty, MB", "bytes per key, at half", "full, MB", "longest PING, ms", "after `FLUSHALL`, MB"],
     ["---", ...Array<string>(5).fill("--:")],
     ["Redis", ...await measure(redis.port, redis.pid, flags)],
-    ["embedded", ...await measure(machine.port, machine.program!.pid, flags)],
+    ["embedded", ...await measure(machine.port, machine.process.pid, flags)],
   ];
   return rows.map((cells) => `| ${cells.join(" | ")} |\n`).join("");
 }

@@ -1,7 +1,8 @@
 /** What requests with keys of two nodes cost, and what they and `strict_order` make other requests cost. */
 import { encode } from "../../core/lib/bytes.ts";
 import { hashByName } from "../../core/ring/hash/mod.ts";
-import { ProcessCluster } from "../support/process_cluster.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
+import type { RealCluster } from "../support/cluster/real_cluster.ts";
 import { measure as measurePlain } from "./cluster_clients.ts";
 import { median } from "./estimate.ts";
 import type { BenchFlags } from "./main.ts";
@@ -28,7 +29,7 @@ function keysByRange(): string[][] {
 }
 
 /** Returns the requests per second. Client `i` repeats `stepOf(i)`. */
-async function measure({ nodes }: ProcessCluster, requests: number, stepOf: (client: number) => Step): Promise<number> {
+async function measure({ nodes }: RealCluster, requests: number, stepOf: (client: number) => Step): Promise<number> {
   using stack = new DisposableStack();
   const { host: hostname, port } = nodes[0]!;
   const connections: Deno.Conn[] = [];
@@ -39,9 +40,9 @@ async function measure({ nodes }: ProcessCluster, requests: number, stepOf: (cli
   return requests / (performance.now() - startedAt) * 1000;
 }
 
-function start(racks: number, ...options: string[]): Promise<ProcessCluster> {
+function start(racks: number, ...options: string[]): Promise<RealCluster> {
   const locations = Array.from({ length: 2 * racks }, (_, i) => ({ rack: `rack${i >> 1}`, tokens: [i % 2 * HALF] }));
-  return ProcessCluster.start(locations, options);
+  return startConfiguredCluster(locations, options);
 }
 
 export async function benchSpanning(flags: BenchFlags, stop: AbortSignal): Promise<string> {
@@ -58,7 +59,7 @@ async function compareOthers(flags: BenchFlags, stop: AbortSignal): Promise<stri
     await using plain = await start(racks);
     await using spanning = await start(racks);
     await using strict = await start(racks, "strict_order: true");
-    using client = await spanning.connect(0);
+    using client = await spanning.node(0).connect();
     const { type, text } = await client.call("SINTER", ...keysByRange().flat());
     if (type === "-") throw new Error(text);
     for (const command of ["SET", "GET"]) {

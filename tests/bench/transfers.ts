@@ -1,5 +1,5 @@
 /** `dynomite import` from a Redis server into one node with the embedded engine, and `dynomite backup` of that node. */
-import { Machine } from "../support/machine.ts";
+import { Machine } from "../support/cluster/machine.ts";
 import { runProgram } from "../support/program.ts";
 import { startRedis } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
@@ -17,11 +17,11 @@ interface Run {
   readonly nodeUs: number;
 }
 
-async function measure({ folder, statsPort, program }: Machine, ...args: readonly string[]): Promise<Run> {
-  const [startedAt, before] = [performance.now(), cpuTimeUs(program!.pid)];
-  const { code, stderr } = await runProgram([...args, `127.0.0.1:${statsPort}`, "--timeout=60000"], folder);
+async function measure({ disk, statsPort, pid }: Machine, ...args: readonly string[]): Promise<Run> {
+  const [startedAt, before] = [performance.now(), cpuTimeUs(pid!)];
+  const { code, stderr } = await runProgram([...args, `127.0.0.1:${statsPort}`, "--timeout=60000"], disk);
   if (code !== 0) throw new Error(stderr);
-  return { seconds: (performance.now() - startedAt) / 1000, nodeUs: cpuTimeUs(program!.pid) - before };
+  return { seconds: (performance.now() - startedAt) / 1000, nodeUs: cpuTimeUs(pid!) - before };
 }
 
 export async function benchTransfers(flags: BenchFlags, stop: AbortSignal): Promise<string> {
@@ -37,7 +37,7 @@ export async function benchTransfers(flags: BenchFlags, stop: AbortSignal): Prom
     const runs = { import: [] as Run[], backup: [] as Run[] };
     for (let round = 0; round < flags.rounds && !stop.aborted; round++) {
       await using machine = new Machine();
-      await machine.start({});
+      await machine.startWith({});
       runs.import.push(await measure(machine, "import", "--once", `redis://127.0.0.1:${source.port}`));
       runs.backup.push(await measure(machine, "backup", "dump.rdb"));
     }

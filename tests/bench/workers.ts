@@ -1,6 +1,7 @@
 /** One worker beside two, with plain and with cluster clients, and what follows from that for more cores. */
 import { CertificateFolder, TestAuthority } from "../support/certificates.ts";
-import { Machine } from "../support/machine.ts";
+import { Machine } from "../support/cluster/machine.ts";
+import { workerPids } from "../support/cluster/workers.ts";
 import { freePorts, until } from "../support/program.ts";
 import { RespClient } from "../support/resp_client.ts";
 import { runTool } from "../support/run_tool.ts";
@@ -57,7 +58,7 @@ type Tls = ReturnType<CertificateFolder["write"]>;
 
 async function start(machine: Machine, workers: number, tls: Tls): Promise<Started> {
   const [port, tlsPort] = [freePorts(3), freePorts(3)];
-  await machine.start({
+  await machine.startWith({
     ...{ workers, listen: `127.0.0.1:${port}`, listen_tls: `127.0.0.1:${tlsPort}` },
     ...{ tls_cert_file: tls.tlsCertFile, tls_key_file: tls.tlsKeyFile },
     ...{ redis_cluster: true, redis_cluster_port_offset: 1, hash: "redis_slots" },
@@ -65,7 +66,7 @@ async function start(machine: Machine, workers: number, tls: Tls): Promise<Start
   using client = await RespClient.connect(port);
   const isMapped = async () => (await client.call("CLUSTER", "INFO")).text.includes(`known_nodes:${workers}\r`);
   await until("all workers are in the map", isMapped);
-  return { port, tlsPort, pids: [machine.program!.pid, ...machine.pidsOf(1), ...machine.pidsOf(2)] };
+  return { port, tlsPort, pids: [machine.process.pid, ...workerPids(machine, 1), ...workerPids(machine, 2)] };
 }
 
 /** Returns the requests per second, and the CPU time of all processes of the machine per request. */

@@ -4,13 +4,13 @@
  */
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { CheckedLoad } from "../support/checked_load.ts";
-import { LocalMachines } from "../support/local_machines.ts";
+import { RealCluster } from "../support/cluster/real_cluster.ts";
 import { bundleCommand, ownCommand, until } from "../support/program.ts";
 
 const FLAGS = `--data node.db --standalone-port --secret ${"5e".repeat(20)}`;
 
 async function findProgram(): Promise<readonly string[]> {
-  await using machines = new LocalMachines();
+  await using machines = new RealCluster();
   const machine = machines.get("a").start(`--host a.example ${FLAGS}`);
   let code: number | undefined;
   void machine.ended.then((ended) => code = ended);
@@ -23,7 +23,7 @@ async function findProgram(): Promise<readonly string[]> {
 
 Deno.test("the README's cluster keeps all writes when each node is killed in turn", async () => {
   const program = await findProgram();
-  await using machines = new LocalMachines();
+  await using machines = new RealCluster();
   await machines.explain(async () => {
     const nodes = [..."abc"].map((letter) => machines.get(letter));
     const join = "--join a.example,b.example,c.example";

@@ -1,7 +1,7 @@
 /** What the libraries run against: clusters with `--host`, and Redis for comparison. */
 import { assertEquals } from "@std/assert";
-import { freeClientPort } from "../support/local_machines.ts";
-import { explain, Machine } from "../support/machines.ts";
+import type { Machine } from "../support/cluster/machine.ts";
+import { freeClientPort, RealCluster } from "../support/cluster/real_cluster.ts";
 import { freePort, until } from "../support/program.ts";
 import { startProcess, startRedis } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
@@ -35,29 +35,28 @@ function temporaryFolder(stack: AsyncDisposableStack): string {
 export async function startNodes(stack: AsyncDisposableStack, count: number): Promise<Deployment> {
   const [port, peerPort, statsPort, sentinelPort] = [freeClientPort(), freePort(), freePort(), freePort()];
   const clusterPort = port + 10_000;
-  const machines = Array.from({ length: count }, (_, i) => {
-    const [address, disk] = [`127.0.0.${i + 2}`, temporaryFolder(stack)];
-    const argumentsOf = (line: string) => line.replace("node.db", `${disk}/node.db`).split(" ");
-    const machine = new Machine(address, disk, { address, port, statsPort, prefix: [], argumentsOf });
-    return stack.adopt(machine, () => machine.close());
-  });
+  const cluster = stack.use(new RealCluster());
+  const machines = Array.from(
+    { length: count },
+    (_, i) => cluster.add({ host: `127.0.0.${i + 2}`, port, peerPort, statsPort }),
+  );
   const first = machines[0]!;
   const rackOf = (machine: Machine) => `dc1${"abc"[machines.indexOf(machine) % 3]}`;
-  const listOf = (port: number) => machines.map(({ address }) => `${address}:${port}`).join();
-  const machineAt = (host: string) => machines.find(({ address }) => address === host)!;
+  const listOf = (port: number) => machines.map(({ host }) => `${host}:${port}`).join();
+  const machineAt = (host: string) => machines.find((machine) => machine.host === host)!;
   const ask = async (port: number, ...args: string[]) => {
-    using client = await RespClient.connect(port, 2, first.address);
+    using client = await RespClient.connect(port, 2, first.host);
     return (await client.call(...args)).items!;
   };
   const findMaster = async () =>
     machineAt((await ask(port, "SENTINEL", "get-master-addr-by-name", "mymaster"))[0]!.text);
-  await explain(machines, async () => {
+  await cluster.explain(async () => {
     for (const machine of machines) {
       await machine.start(
-        `--host ${machine.address}:${peerPort} --data node.db --rack ${rackOf(machine)} --port ${port} ` +
+        `--host ${machine.peerAddress} --data node.db --rack ${rackOf(machine)} --port ${port} ` +
           `--stats-port ${statsPort} --secret ${"5e".repeat(20)} --standalone-port ` +
           `--set sentinel_port_offset=${sentinelPort - port}` +
-          (machine === first ? "" : ` --join ${first.address}:${peerPort}`),
+          (machine === first ? "" : ` --join ${first.peerAddress}`),
       ).ready();
     }
     await first.reports(`healthy: dc1 has ${count} nodes and 3 copies of each key`);
@@ -81,7 +80,7 @@ export async function startNodes(stack: AsyncDisposableStack, count: number): Pr
       const other = isPrimary ? undefined : shards.find((replicas) => !replicas.includes(master))?.[0];
       await Promise.all([master.stop("SIGKILL"), other?.stop("SIGKILL")]);
     },
-    explain: (test) => explain(machines, test),
+    explain: (test) => cluster.explain(test),
   };
 }
 

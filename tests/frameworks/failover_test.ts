@@ -3,6 +3,10 @@
  * node, which is then killed. Each prints its longest pause, which depends on the machine.
  */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
+import type { Machine } from "../support/cluster/machine.ts";
+import type { RealCluster } from "../support/cluster/real_cluster.ts";
+import { seesPreferredPrimaries } from "../support/cluster/redis_racks.ts";
 import { documents, sectionsOf } from "../support/documents.ts";
 import {
   type Address,
@@ -13,10 +17,8 @@ import {
   pythonApp,
   sentinelApps,
 } from "../support/failover_clients.ts";
-import { ProcessCluster } from "../support/process_cluster.ts";
 import { freePort, until } from "../support/program.ts";
 import { isInstalled, LOOPBACK_ADDRESSES, startOnFreePort, testWith } from "../support/real_servers.ts";
-import { seesPreferredPrimaries } from "../support/redis_racks.ts";
 import type { RespClient } from "../support/resp_client.ts";
 import { runTool } from "../support/run_tool.ts";
 
@@ -26,18 +28,16 @@ const PORT_OFFSET = 700;
 const WRITES = 20;
 const GO_NEEDS = ["go", "golang-gopkg-redis.v5-dev"];
 
-type Node = ProcessCluster["nodes"][number];
-
 /**
  * Waits until all nodes have the same map, with all of them, and the first primaries have handed over to the preferred
  * ones. Returns the index of the master of the key `foo`.
  */
-async function findMaster(cluster: ProcessCluster): Promise<number> {
+async function findMaster(cluster: RealCluster): Promise<number> {
   let masters: string[] = [];
   await until("all nodes have the same map", async () => {
     const arePreferred = await Promise.all(cluster.nodes.map((_, i) => seesPreferredPrimaries(cluster, i)));
     const maps = await Promise.all(cluster.nodes.map(async (_, i) => {
-      using client = await cluster.connect(i);
+      using client = await cluster.node(i).connect();
       // A write waits until its key has a primary.
       await client.call("DEL", "foo", "bar");
       return (await client.call("CLUSTER", "SLOTS")).items ?? [];
@@ -50,7 +50,7 @@ async function findMaster(cluster: ProcessCluster): Promise<number> {
 }
 
 /** Starts HAProxy with the configuration that docs/clients/connect.md shows. It prefers the first node. */
-function startBalancer(nodes: readonly Node[], folder: string) {
+function startBalancer(nodes: readonly Machine[], folder: string) {
   const { blocks } = sectionsOf(documents["docs/clients/connect.md"]!).find(({ heading }) =>
     heading === "Load balancer"
   )!;
@@ -121,7 +121,7 @@ testWith(
     if (GO_NEEDS.every(isInstalled)) await buildGoApp(`${folder}/app`);
     const locations = ["r1", "r2", "r3"].flatMap((rack) => [0, 2 ** 31].map((token) => ({ rack, tokens: [token] })));
     const cluster = stack.use(
-      await ProcessCluster.start(locations, [
+      await startConfiguredCluster(locations, [
         "redis_cluster: true",
         `redis_cluster_port_offset: ${PORT_OFFSET}`,
         "hash: redis_slots",
@@ -134,10 +134,10 @@ testWith(
       ]),
     );
     await findMaster(cluster);
-    await test.step("redis-cli and redis-benchmark work in cluster mode", () => checkTools(cluster.nodes[0]!));
+    await test.step("redis-cli and redis-benchmark work in cluster mode", () => checkTools(cluster.node(0)));
 
     const victim = await findMaster(cluster);
-    const nodes = [0, 1, 2].map((i) => cluster.nodes[(victim + i) % cluster.nodes.length]!);
+    const nodes = [0, 1, 2].map((i) => cluster.node((victim + i) % cluster.nodes.length));
     const balancer = stack.use(await startBalancer(nodes, folder));
     const goApp = programApp("go-redis 5 sentinel", GO_NEEDS, `${folder}/app`);
     const apps = [
@@ -155,7 +155,7 @@ testWith(
       return [app, outcome];
     }));
 
-    using observer = await cluster.connect((victim + 1) % cluster.nodes.length);
+    using observer = await cluster.node((victim + 1) % cluster.nodes.length).connect();
     const countOf = async (name: string) => Number((await observer.call("SCARD", `{foo}${name}`)).text);
     const untilAllHaveWritten = async () => {
       for (const app of running) {
@@ -170,7 +170,7 @@ testWith(
     await untilAllHaveWritten();
     {
       using _paused = running.has(goApp) ? await pauseGoApp(observer) : undefined;
-      await cluster.crash(victim);
+      await cluster.node(victim).crash();
     }
     await untilAllHaveWritten();
     assertEquals((await observer.call("SET", "{foo}stop", 1)).text, "OK");

@@ -4,8 +4,8 @@
  */
 import { assertEquals } from "@std/assert";
 import { Redis } from "ioredis6";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
 import { type Ports, testOnAllLayouts } from "../support/framework_nodes.ts";
-import { ProcessCluster } from "../support/process_cluster.ts";
 import { until } from "../support/program.ts";
 import { LOOPBACK_ADDRESSES, testWith } from "../support/real_servers.ts";
 import { pubsubClients } from "../support/pubsub_clients.ts";
@@ -64,7 +64,7 @@ testOnAllLayouts("client libraries", features, { sanitize: false });
 
 testWith([LOOPBACK_ADDRESSES], "ioredis with sentinels goes on at another node when its own is killed", async () => {
   const racks = [0, 1, 2].map((rack) => ({ rack: `r${rack}`, tokens: [0] }));
-  await using cluster = await ProcessCluster.start(racks, [
+  await using cluster = await startConfiguredCluster(racks, [
     "read_consistency: dc_quorum",
     "write_consistency: dc_quorum",
   ]);
@@ -78,7 +78,7 @@ testWith([LOOPBACK_ADDRESSES], "ioredis with sentinels goes on at another node w
   const hasWritten = (count: number) => until(`${count} writes are acknowledged`, () => written.length >= count);
   await hasWritten(100);
   const used = cluster.nodes.findIndex(({ host }) => host === client.stream.remoteAddress);
-  await cluster.crash(used);
+  await cluster.node(used).crash();
   await hasWritten(written.length + 100);
   isWriting = false;
   await writing;

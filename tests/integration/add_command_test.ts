@@ -2,8 +2,8 @@
 import { assert, assertEquals } from "@std/assert";
 import { cp } from "node:fs/promises";
 import { startFlags } from "../../conf/setup/process/start_task.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
 import { documents, sectionsOf } from "../support/documents.ts";
-import { ProcessCluster } from "../support/process_cluster.ts";
 import { until } from "../support/program.ts";
 import { LOOPBACK_ADDRESSES, testWith } from "../support/real_servers.ts";
 import { showValue } from "../support/resp_value.ts";
@@ -35,10 +35,10 @@ testWith([LOOPBACK_ADDRESSES], "a command that is added as the README says works
 
   const program = [Deno.execPath(), "run", "--no-prompt", ...startFlags, `${folder}/main.ts`];
   const racks = [{ rack: "r1", tokens: [0] }, { rack: "r2", tokens: [0] }];
-  await using cluster = await ProcessCluster.start(racks, [], { program });
-  using first = await cluster.connect(0);
-  using second = await cluster.connect(1);
-  using subscriber = await cluster.connect(0);
+  await using cluster = await startConfiguredCluster(racks, [], { program });
+  using first = await cluster.node(0).connect();
+  using second = await cluster.node(1).connect();
+  using subscriber = await cluster.node(0).connect();
   const call = async (...args: string[]) => (await first.call(...args)).text;
   await call("CONFIG", "SET", "notify-keyspace-events", "E$");
   await subscriber.call("SUBSCRIBE", "__keyevent@0__:append");

@@ -2,7 +2,8 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import denoJson from "../../deno.json" with { type: "json" };
 import { murmur } from "../../core/ring/hash/murmur.ts";
-import { ProcessCluster } from "../support/process_cluster.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
+import type { RealCluster } from "../support/cluster/real_cluster.ts";
 import { freePort, Program, until } from "../support/program.ts";
 import { startRedis, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
@@ -17,12 +18,12 @@ async function ask(client: RespClient, ...args: string[]): Promise<string> {
 }
 
 /** Requests a path that changes the node, and checks that it succeeds. */
-async function command(cluster: ProcessCluster, index: number, path: string, method = "GET"): Promise<void> {
-  assertEquals([path, await cluster.fetch(index, path, method)], [path, { status: 200, body: "OK\r\n" }]);
+async function command(cluster: RealCluster, index: number, path: string, method = "GET"): Promise<void> {
+  assertEquals([path, await cluster.node(index).fetch(path, method)], [path, { status: 200, body: "OK\r\n" }]);
 }
 
-async function object(cluster: ProcessCluster, index: number, path: string) {
-  return JSON.parse((await cluster.fetch(index, path)).body);
+async function object(cluster: RealCluster, index: number, path: string) {
+  return JSON.parse((await cluster.node(index).fetch(path)).body);
 }
 
 /** A key owned by the node with this token, 0 or HALF. */
@@ -35,13 +36,13 @@ function keyOf(token: number): string {
 }
 
 Deno.test("/set_consistency applies to open connections, except those that set their own level", async () => {
-  await using cluster = await ProcessCluster.start(["r1", "r2", "r3"].map((rack) => ({ rack, tokens: [0] })));
-  using open = await cluster.connect(0);
-  using withOwnLevel = await cluster.connect(0);
+  await using cluster = await startConfiguredCluster(["r1", "r2", "r3"].map((rack) => ({ rack, tokens: [0] })));
+  using open = await cluster.node(0).connect();
+  using withOwnLevel = await cluster.node(0).connect();
   assertEquals(await ask(withOwnLevel, "DYNO_CONFIG:CONN_CONSISTENCY", "DC_ONE"), "OK");
   assertEquals(await ask(open, "SET", "k", "v"), "OK");
-  await cluster.crash(1);
-  await cluster.crash(2);
+  await cluster.node(1).crash();
+  await cluster.node(2).crash();
   // One of three racks is left: enough for dc_one, but not for a majority.
   assertEquals([await ask(open, "SET", "k", "v"), await ask(open, "GET", "k")], ["OK", "v"]);
   for (const level of ["dc_quorum", "DC_SAFE_QUORUM", "dc_each_safe_quorum"]) {
@@ -52,7 +53,7 @@ Deno.test("/set_consistency applies to open connections, except those that set t
     assertStringIncludes(await ask(open, "GET", "k"), "needs 2 of 3 racks");
     assertEquals([await ask(withOwnLevel, "SET", "k", "v"), await ask(withOwnLevel, "GET", "k")], ["OK", "v"]);
     const name = level.toUpperCase();
-    const { body } = await cluster.fetch(0, "/get_consistency");
+    const { body } = await cluster.node(0).fetch("/get_consistency");
     assertEquals(body, `Read Consistency: ${name}\r\nWrite Consistency: ${name}\r\n`);
     for (const side of ["read", "write"]) await command(cluster, 0, `/set_consistency/${side}/dc_one`);
     assertEquals([await ask(open, "SET", "k", "v"), await ask(open, "GET", "k")], ["OK", "v"]);
@@ -62,18 +63,18 @@ Deno.test("/set_consistency applies to open connections, except those that set t
 testWith(["redis-server"], "/set_timeout_factor multiplies the timeouts of the datastore and of peers", async () => {
   await using redis = await startRedis();
   const places = [{ rack: "r1", tokens: [0], redisPort: redis.port }, { rack: "r1", tokens: [HALF] }];
-  await using cluster = await ProcessCluster.start(places, ["timeout: 300", "auto_eject_hosts: false"]);
-  using client = await cluster.connect(0);
+  await using cluster = await startConfiguredCluster(places, ["timeout: 300", "auto_eject_hosts: false"]);
+  using client = await cluster.node(0).connect();
   const own = keyOf(0);
   const remote = keyOf(HALF);
   assertEquals([await ask(client, "SET", own, "v"), await ask(client, "SET", remote, "v")], ["OK", "OK"]);
-  const processes = [redis, cluster.nodes[1]!.program];
+  const processes = [redis, cluster.node(1)];
   for (const factor of [1, 3]) {
     await command(cluster, 0, `/set_timeout_factor/${factor}`);
-    assertEquals((await cluster.fetch(0, "/get_timeout_factor")).body, `Timeout factor: ${factor}\n`);
+    assertEquals((await cluster.node(0).fetch("/get_timeout_factor")).body, `Timeout factor: ${factor}\n`);
     for (const process of processes) process.kill("SIGSTOP");
     await Promise.all(([[own, 300], [remote, 500]] as const).map(async ([key, milliseconds]) => {
-      using client = await cluster.connect(0);
+      using client = await cluster.node(0).connect();
       const startedAt = performance.now();
       assertStringIncludes(await ask(client, "GET", key), `did not answer within ${milliseconds * factor} ms`);
       const elapsedMs = performance.now() - startedAt;
@@ -87,28 +88,28 @@ testWith(["redis-server"], "/set_timeout_factor multiplies the timeouts of the d
 });
 
 Deno.test("/state takes a node out of service and back", async () => {
-  await using cluster = await ProcessCluster.start([{ rack: "r1", tokens: [0] }]);
-  using client = await cluster.connect(0);
-  assertEquals([await ask(client, "SET", "k", "v"), (await cluster.fetch(0, "/readyz")).status], ["OK", 200]);
+  await using cluster = await startConfiguredCluster([{ rack: "r1", tokens: [0] }]);
+  using client = await cluster.node(0).connect();
+  assertEquals([await ask(client, "SET", "k", "v"), (await cluster.node(0).fetch("/readyz")).status], ["OK", 200]);
   await command(cluster, 0, "/state/standby");
   assertStringIncludes(await ask(client, "GET", "k"), "current state does not allow this request");
-  const { status, body } = await cluster.fetch(0, "/readyz");
+  const { status, body } = await cluster.node(0).fetch("/readyz");
   assertEquals([status, body.includes("STANDBY")], [503, true]);
   assertEquals((await object(cluster, 0, "/cluster_describe")).dcs[0].racks[0].servers[0].state, "STANDBY");
   await command(cluster, 0, "/state/normal", "POST");
   await until(
     "it is NORMAL",
-    async () => (await cluster.fetch(0, "/state/get_state")).body === "State: NORMAL\n",
+    async () => (await cluster.node(0).fetch("/state/get_state")).body === "State: NORMAL\n",
     LIMIT_MS,
   );
-  assertEquals([await ask(client, "GET", "k"), (await cluster.fetch(0, "/readyz")).status], ["v", 200]);
+  assertEquals([await ask(client, "GET", "k"), (await cluster.node(0).fetch("/readyz")).status], ["v", 200]);
 });
 
 Deno.test("/peer/down disables a peer, up enables it, reset reconnects", async () => {
   const places = [{ rack: "r1", tokens: [0] }, { rack: "r2", tokens: [0] }];
-  await using cluster = await ProcessCluster.start(places, ["replication: leaderless"]);
-  using one = await cluster.connect(0);
-  using two = await cluster.connect(1);
+  await using cluster = await startConfiguredCluster(places, ["replication: leaderless"]);
+  using one = await cluster.node(0).connect();
+  using two = await cluster.node(1).connect();
   // Reads the replica of node 1.
   const readTwo = (key: string) => ask(two, "GET", key);
   const [name] = cluster.nodes.slice(1).map(({ host }) => host);
@@ -119,10 +120,11 @@ Deno.test("/peer/down disables a peer, up enables it, reset reconnects", async (
   assertEquals(await ask(one, "SET", "sent", "v"), "OK");
   await until("the write reaches the other rack", async () => await readTwo("sent") === "v", LIMIT_MS);
   assertEquals(await readTwo("missed"), "nil");
-  const closedBefore = (await cluster.stats(1)).dnode_client_eof! + (await cluster.stats(1)).dnode_client_err!;
+  const closedBefore = (await cluster.node(1).stats()).dnode_client_eof! +
+    (await cluster.node(1).stats()).dnode_client_err!;
   await command(cluster, 0, `/peer/reset/${name}`);
   const isClosed = async () => {
-    const { dnode_client_eof, dnode_client_err } = await cluster.stats(1);
+    const { dnode_client_eof, dnode_client_err } = await cluster.node(1).stats();
     return dnode_client_eof! + dnode_client_err! > closedBefore;
   };
   await until("the old link is closed", isClosed, LIMIT_MS);
@@ -134,8 +136,8 @@ Deno.test("/peer/down disables a peer, up enables it, reset reconnects", async (
 });
 
 Deno.test("/owner returns the node that holds a key; /peers and /topology show a node that is down", async () => {
-  await using cluster = await ProcessCluster.start([{ rack: "r1", tokens: [0] }, { rack: "r1", tokens: [HALF] }]);
-  using client = await cluster.connect(0);
+  await using cluster = await startConfiguredCluster([{ rack: "r1", tokens: [0] }, { rack: "r1", tokens: [HALF] }]);
+  using client = await cluster.node(0).connect();
   const [own, remote] = [keyOf(0), keyOf(HALF)];
   const [self, other] = cluster.nodes.map(({ host }) => host);
   for (const [key, host] of [[own, self], [remote, other]]) {
@@ -143,7 +145,7 @@ Deno.test("/owner returns the node that holds a key; /peers and /topology show a
     assertEquals([owners.length, owners[0].name, owners[0].self, reads], [1, host, host === self, [host]]);
     assertEquals(await ask(client, "SET", key!, "v"), "OK");
   }
-  await cluster.crash(1);
+  await cluster.node(1).crash();
   await until(
     "the key of the other node is unavailable",
     async () => (await ask(client, "GET", remote)).includes("Peer Node "),
@@ -162,18 +164,18 @@ Deno.test("/owner returns the node that holds a key; /peers and /topology show a
 
 testWith(["redis-server"], "a node whose datastore is down is healthy, but not ready", async () => {
   await using redis = await startRedis();
-  await using cluster = await ProcessCluster.start([{ rack: "r1", tokens: [0], redisPort: redis.port }]);
-  const status = async (path: string) => (await cluster.fetch(0, path)).status;
+  await using cluster = await startConfiguredCluster([{ rack: "r1", tokens: [0], redisPort: redis.port }]);
+  const status = async (path: string) => (await cluster.node(0).fetch(path)).status;
   assertEquals([await status("/readyz"), await status("/healthz")], [200, 200]);
   redis.kill("SIGKILL");
   await until("it is not ready", async () => await status("/readyz") === 503, LIMIT_MS);
-  assertStringIncludes((await cluster.fetch(0, "/readyz")).body, "is down");
+  assertStringIncludes((await cluster.node(0).fetch("/readyz")).body, "is down");
   assertEquals(await status("/healthz"), 200);
 });
 
 Deno.test("/historeset resets the histograms; /slowlog and /hotkeys show client requests", async () => {
-  await using cluster = await ProcessCluster.start([{ rack: "r1", tokens: [0] }]);
-  using client = await cluster.connect(0);
+  await using cluster = await startConfiguredCluster([{ rack: "r1", tokens: [0] }]);
+  using client = await cluster.node(0).connect();
   assertEquals(await ask(client, "CONFIG", "SET", "slowlog-log-slower-than", "0"), "OK");
   assertEquals(await ask(client, "CONFIG", "SET", "hotkeys_sample_every", "1"), "OK");
   for (let i = 0; i < 20; i++) assertEquals(await ask(client, "SET", "hot", "v"), "OK");
@@ -225,9 +227,9 @@ Deno.test("/loglevelup, /logleveldown and /setloglevel change what the log shows
 });
 
 Deno.test("/REST/v1/admin/get_seeds works as a florida_provider: a new node finds the whole cluster", async () => {
-  await using cluster = await ProcessCluster.start([{ rack: "r1", tokens: [0] }, { rack: "r2", tokens: [0] }]);
-  const { host, statsPort } = cluster.nodes[0]!;
-  const { body } = await cluster.fetch(0, "/REST/v1/admin/get_seeds");
+  await using cluster = await startConfiguredCluster([{ rack: "r1", tokens: [0] }, { rack: "r2", tokens: [0] }]);
+  const { host, statsPort } = cluster.node(0);
+  const { body } = await cluster.node(0).fetch("/REST/v1/admin/get_seeds");
   assertEquals(body.split("|").map((record) => record.replace(/:\d+:/, ":PORT:")), [
     "127.0.0.1:PORT:r1:dc1:0",
     "127.0.0.2:PORT:r2:dc1:0",
@@ -258,7 +260,7 @@ Deno.test("/REST/v1/admin/get_seeds works as a florida_provider: a new node find
       return JSON.stringify(names) === '[["r1","127.0.0.1"],["r2","127.0.0.2"],["r3","127.0.0.3"]]';
     }, LIMIT_MS);
     using client = await RespClient.connect(port, 2, own);
-    using first = await cluster.connect(0);
+    using first = await cluster.node(0).connect();
     await until("a write to it reaches the others", async () => {
       assertEquals(await ask(client, "SET", "k", "v"), "OK");
       return await ask(first, "GET", "k") === "v";
@@ -270,11 +272,11 @@ Deno.test("/REST/v1/admin/get_seeds works as a florida_provider: a new node find
 
 Deno.test("/peers has the version and the phi of a node with gossip", async () => {
   const places = [{ rack: "r1", tokens: [0] }, { rack: "r2", tokens: [0] }];
-  await using cluster = await ProcessCluster.start(places, ["enable_gossip: true", "gos_interval: 200"]);
+  await using cluster = await startConfiguredCluster(places, ["enable_gossip: true", "gos_interval: 200"]);
   const hasHeartbeat = async () => (await object(cluster, 0, "/peers"))[0].phi !== null;
   await until("a heartbeat of the other node arrives", hasHeartbeat, LIMIT_MS);
   const [peer] = await object(cluster, 0, "/peers");
   assertEquals([peer.software_version, typeof peer.phi], [denoJson.version, "number"]);
-  assertEquals((await cluster.fetch(1, "/state/leaving")).status, 200);
+  assertEquals((await cluster.node(1).fetch("/state/leaving")).status, 200);
   await until("it is removed from the ring", async () => (await object(cluster, 0, "/peers")).length === 0, LIMIT_MS);
 });

@@ -4,8 +4,8 @@ import { decode } from "../../core/lib/bytes.ts";
 import { RdbFile } from "../../protocols/redis/transfer/files/rdb_reader.ts";
 import { Selection } from "../../protocols/redis/transfer/keys.ts";
 import { liveValueOf } from "../../protocols/redis/transfer/values.ts";
+import { Machine } from "../support/cluster/machine.ts";
 import { redisPackages } from "../support/conda_packages.ts";
-import { Machine } from "../support/machine.ts";
 import { type RealServer, startRedis, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
 import {
@@ -112,7 +112,7 @@ Deno.test("a backup begins again in another rack if a node of its own stops", as
 if (Deno.build.os === "linux") {
   Deno.test("a backup of a machine with two workers has one moment", async () => {
     await using machine = new Machine();
-    await machine.start({ workers: 2, hash_tag: '"{}"' });
+    await machine.startWith({ workers: 2, hash_tag: '"{}"' });
     await assertOneMoment({ port: machine.port, statsUrl: `127.0.0.1:${machine.statsPort}` });
   });
 }

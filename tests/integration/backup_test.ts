@@ -3,8 +3,9 @@ import { assertEquals, assertMatch } from "@std/assert";
 import { decode, encode } from "../../core/lib/bytes.ts";
 import { NameList } from "../../protocols/redis/transfer/backup_sources.ts";
 import { CertificateFolder, TestAuthority } from "../support/certificates.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
+import type { RealCluster } from "../support/cluster/real_cluster.ts";
 import { freePort, Program } from "../support/program.ts";
-import { ProcessCluster } from "../support/process_cluster.ts";
 import { LOOPBACK_ADDRESSES, REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
 import { startEmbeddedNode, startEngineNode } from "../support/test_node.ts";
@@ -20,7 +21,7 @@ import {
   statsOf,
 } from "../support/transfers.ts";
 
-const statsOfFirst = ({ nodes: [node] }: ProcessCluster) => statsOf({ statsUrl: `${node!.host}:${node!.statsPort}` });
+const statsOfFirst = ({ nodes: [node] }: RealCluster) => statsOf({ statsUrl: `${node!.host}:${node!.statsPort}` });
 
 testWith(
   ["redis-server", LOOPBACK_ADDRESSES],
@@ -32,7 +33,7 @@ testWith(
     await fill(sourceClient, [...samples, ["FUNCTION", "LOAD", LIBRARY], ["SAVE"]]);
     const data = await dataOf(sourceClient);
     await using first = await startRedis();
-    await using cluster = await ProcessCluster.start([
+    await using cluster = await startConfiguredCluster([
       { rack: "r1", tokens: [0], redisPort: first.port },
       { rack: "r2", tokens: [0] },
       { rack: "r3", tokens: [0] },
@@ -53,7 +54,7 @@ testWith(
       assertMatch(await folder.error("restore", "dump.rdb.partial", ...stats, "--on-conflict=keep"), /is incomplete/);
     });
     await test.step("a backup works while a node is down, and removes what an interrupted one has left", async () => {
-      await cluster.crash(2);
+      await cluster.node(2).crash();
       assertEquals(await folder.output("backup", "dump.rdb", ...stats), saved);
       assertEquals(folder.names, ["dump.rdb", "source.rdb"]);
     });
@@ -75,14 +76,14 @@ testWith(
       );
     });
     await test.step("two racks restore it, one of which has two nodes", async () => {
-      await using other = await ProcessCluster.start([
+      await using other = await startConfiguredCluster([
         { rack: "r1", tokens: [2 ** 30] },
         { rack: "r1", tokens: [3 * 2 ** 30] },
         { rack: "r2", tokens: [0] },
       ]);
       await folder.output("restore", "dump.rdb", ...statsOfFirst(other), "--verify");
       for (const index of [0, 2]) {
-        using client = await other.connect(index);
+        using client = await other.node(index).connect();
         await assertData(client, data);
       }
     });

@@ -7,7 +7,7 @@ import {
   sortedSetSequences,
   streamSequences,
 } from "../support/blocking_sequences.ts";
-import { ProcessCluster } from "../support/process_cluster.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
 import { LOOPBACK_ADDRESSES, REDIS_8_8, REFERENCE, startRedis, testWith } from "../support/real_servers.ts";
 import { startEmbeddedCluster, startEmbeddedNode, startEngineNode } from "../support/test_node.ts";
 
@@ -58,7 +58,7 @@ testWith(
     await using first = await startRedis(REDIS_8_8);
     await using second = await startRedis(REDIS_8_8);
     const locations = [first, second].map(({ port }, i) => ({ rack: "r1", tokens: [i * 2 ** 31], redisPort: port }));
-    await using cluster = await ProcessCluster.start(locations, ["hash_tag: '{}'"]);
+    await using cluster = await startConfiguredCluster(locations, ["hash_tag: '{}'"]);
     const change = (sequence: string) => sequence.replaceAll(/ ([k-n])\b/g, " {t}$1");
     for (const node of cluster.nodes) {
       await compare(node, redis, listSequences, change);

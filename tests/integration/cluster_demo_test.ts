@@ -1,6 +1,6 @@
 /** `deno task cluster`: writes reach all nodes, also after one was killed; Ctrl-C leaves no process or file behind. */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { DemoCluster, isRunning } from "../support/demo_cluster.ts";
+import { type DemoCluster, isRunning, startDemoCluster } from "../support/cluster/demo.ts";
 import { runProgram, until } from "../support/program.ts";
 import { RespClient } from "../support/resp_client.ts";
 
@@ -22,7 +22,7 @@ async function filesOf(demo: DemoCluster): Promise<string[]> {
 }
 
 Deno.test("deno task cluster: writes to any node reach all nodes, also after one was killed", async () => {
-  await using demo = await DemoCluster.start();
+  await using demo = await startDemoCluster();
   const { nodes } = demo;
   assertEquals(
     nodes.map(({ name }) => name),
@@ -58,10 +58,10 @@ Deno.test("deno task cluster: writes to any node reach all nodes, also after one
 
 for (const signal of ["SIGINT", "SIGTERM"] as const) {
   Deno.test(`deno task cluster: ${signal} stops every node and removes the files`, async () => {
-    const demo = await DemoCluster.start("dc1:2x1,dc2:1x2");
+    const demo = await startDemoCluster("dc1:2x1,dc2:1x2");
     const files = Deno.build.os === "linux" ? await filesOf(demo) : [];
     for (const file of files) assert((await Deno.stat(file)).isFile);
-    assertEquals(await demo.end(signal), 0, demo.stderr);
+    assertEquals((await demo.end(signal)).code, 0, demo.stderr);
     assertEquals(demo.nodes.length, 4);
     assertEquals(demo.nodes.filter(({ pid }) => isRunning(pid)), []);
     for (const file of files) {
@@ -76,23 +76,23 @@ const ignore = Deno.build.os !== "linux";
 Deno.test(
   { name: "deno task cluster: the nodes stop if it is killed", ignore },
   async () => {
-    const demo = await DemoCluster.start("dc1:2x1");
+    const demo = await startDemoCluster("dc1:2x1");
     // The parent of the nodes is the demo, below `deno task`.
     const status = await Deno.readTextFile(`/proc/${demo.nodes[0]!.pid}/status`);
     const parent = Number(/^PPid:\s+(\d+)/m.exec(status)![1]);
     const [file] = await filesOf(demo);
     Deno.kill(parent, "SIGKILL");
     await until("its nodes have ended", () => demo.nodes.every(({ pid }) => !isRunning(pid)));
-    await demo.end();
+    await demo.end("SIGINT");
     await Deno.remove(file!.slice(0, file!.lastIndexOf("/")), { recursive: true });
   },
 );
 
 Deno.test("deno task cluster: exits with 1 when all nodes have ended", async () => {
-  const demo = await DemoCluster.start("dc1:2x1");
+  const demo = await startDemoCluster("dc1:2x1");
   for (const { pid } of demo.nodes) Deno.kill(pid, "SIGKILL");
   await until("both ends are reported", () => demo.stdout.split("ended: SIGKILL").length === 3);
-  assertEquals(await demo.ended(), 1);
+  assertEquals((await demo.ended()).code, 1);
 });
 
 Deno.test("--stop-with-stdin stops a node when its stdin ends", async () => {

@@ -1,12 +1,12 @@
 /** Clusters of real processes and Redis servers: stored data, and replies to clients while nodes and servers fail. */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { SeededRandom } from "../../core/system/random.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
+import { waitForReplicas } from "../support/cluster/redis_racks.ts";
 import { CommandSource } from "../support/cluster_commands.ts";
 import { contentsOf, sortedContents } from "../support/contents.ts";
 import { EmbeddedRedis } from "../support/embedded_redis.ts";
-import { ProcessCluster } from "../support/process_cluster.ts";
 import { until } from "../support/program.ts";
-import { waitForReplicas } from "../support/redis_racks.ts";
 import { LOOPBACK_ADDRESSES, type RealServer, startRedis, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
 import { seed } from "../support/seed.ts";
@@ -82,26 +82,29 @@ testWith(
   async () => {
     await using first = await startRedis();
     await using second = await startRedis();
-    await using cluster = await ProcessCluster.start([
+    await using cluster = await startConfiguredCluster([
       { rack: "r1", tokens: [0], redisPort: first.port },
       { rack: "r2", tokens: [0], redisPort: second.port },
       { rack: "r3", tokens: [0] },
       // On a busy machine, a write can take seconds.
     ], [...quorum, "timeout: 20000"]);
     await waitForReplicas(cluster);
-    const writers = [new Writer(await cluster.connect(0), "a"), new Writer(await cluster.connect(2), "b")];
+    const writers = [
+      new Writer(await cluster.node(0).connect(), "a"),
+      new Writer(await cluster.node(2).connect(), "b"),
+    ];
     for (const writer of writers) writer.start();
     const more = (count: number) => {
       const targets = writers.map(({ batches }) => batches + count);
       return until("the clients continue", () => writers.every(({ batches }, i) => batches >= targets[i]!));
     };
     await more(30);
-    await cluster.crash(1);
+    await cluster.node(1).crash();
     await more(60);
     using atSecond = await RespClient.connect(second.port);
-    await cluster.restart(1);
+    await cluster.node(1).startFromFile();
     for (const node of [0, 2]) {
-      using client = await cluster.connect(node);
+      using client = await cluster.node(node).connect();
       let tries = 0;
       await until(`node ${node + 1} uses node 2 again`, async () => {
         const key = `again:${node}:${tries++}`;
@@ -113,12 +116,12 @@ testWith(
     for (const writer of writers) await writer.stop();
     assertEquals(writers.flatMap(({ errors }) => errors), []);
     using atFirst = await RespClient.connect(first.port);
-    using atThird = await cluster.connect(2);
+    using atThird = await cluster.node(2).connect();
     assertEquals(await call(atThird, "DYNO_CONFIG:CONN_CONSISTENCY", "DC_ONE"), "OK");
     for (const { acknowledged } of writers) {
       assert(acknowledged.size > 250, `only ${acknowledged.size} keys were written`);
       for (const node of [0, 1, 2]) {
-        using client = await cluster.connect(node);
+        using client = await cluster.node(node).connect();
         const values = await client.pipeline([...acknowledged.keys()].map((key) => ["GET", key]));
         assertEquals(values.map(show), [...acknowledged.values()], `read at node ${node + 1}`);
       }
@@ -135,12 +138,12 @@ testWith(
   async () => {
     const first = await startRedis();
     await using second = await startRedis();
-    await using cluster = await ProcessCluster.start([
+    await using cluster = await startConfiguredCluster([
       { rack: "r1", tokens: [0], redisPort: first.port },
       { rack: "r2", tokens: [0], redisPort: second.port },
       { rack: "r3", tokens: [0] },
     ], ["replication: leaderless"]);
-    const writer = new Writer(await cluster.connect(0), "a");
+    const writer = new Writer(await cluster.node(0).connect(), "a");
     writer.start();
     try {
       await until("the client writes", () => writer.batches > 20);
@@ -168,18 +171,18 @@ testWith(
   "Redis server frozen at DC_ONE: no errors, and the server is used again when it continues",
   async () => {
     await using server = await startRedis();
-    await using cluster = await ProcessCluster.start([
+    await using cluster = await startConfiguredCluster([
       { rack: "r1", tokens: [0], redisPort: server.port },
       { rack: "r2", tokens: [0] },
     ], ["timeout: 300", "server_retry_timeout: 200", "replication: leaderless"]);
-    using client = await cluster.connect(0);
+    using client = await cluster.node(0).connect();
     const seen: string[] = [];
     const round = async () => seen.push(await call(client, "SET", "k", "v"), await call(client, "GET", "k"));
     await round();
     server.kill("SIGSTOP");
     await until("the node has closed and reopened the connections to the server", async () => {
       await round();
-      return (await cluster.stats(0)).server_ejects! >= 4;
+      return (await cluster.node(0).stats()).server_ejects! >= 4;
     });
     server.kill("SIGCONT");
     using direct = await RespClient.connect(server.port);
@@ -196,17 +199,17 @@ testWith(
   [LOOPBACK_ADDRESSES],
   "frozen node: only its requests time out, and succeed when it continues",
   async () => {
-    await using cluster = await ProcessCluster.start([
+    await using cluster = await startConfiguredCluster([
       { rack: "r1", tokens: [0] },
       { rack: "r1", tokens: [HALF] },
     ], ["timeout: 600", "auto_eject_hosts: false"]);
     const keys = Array.from({ length: 40 }, (_, i) => `k${i}`);
-    using client = await cluster.connect(0);
+    using client = await cluster.node(0).connect();
     await client.pipeline(keys.map((key) => ["SET", key, key]));
-    using frozen = await cluster.connect(1);
-    cluster.nodes[1]!.program.kill("SIGSTOP");
+    using frozen = await cluster.node(1).connect();
+    cluster.node(1).kill("SIGSTOP");
     const replies = (await client.pipeline(keys.map((key) => ["GET", key]))).map(show);
-    cluster.nodes[1]!.program.kill("SIGCONT");
+    cluster.node(1).kill("SIGCONT");
     const timedOut = replies.filter((reply, i) => reply !== keys[i]);
     assert(timedOut.length > 5 && timedOut.length < 35, `${timedOut.length} of ${keys.length} timed out`);
     for (const reply of timedOut) {
@@ -226,7 +229,7 @@ testWith(
     await using stack = new AsyncDisposableStack();
     const servers: RealServer[] = [];
     for (let i = 0; i < rows.length; i++) servers.push(stack.use(await startRedis()));
-    await using cluster = await ProcessCluster.start(
+    await using cluster = await startConfiguredCluster(
       rows.map(([datacenter, rack], i) => ({
         datacenter,
         rack,
@@ -240,7 +243,7 @@ testWith(
       for (let node = 0; node < rows.length; node++) {
         const source = new CommandSource(`c${round}x${node}`, random, model);
         const expected = Array.from({ length: 60 }, () => source.next());
-        using client = await cluster.connect(node);
+        using client = await cluster.node(node).connect();
         const replies = (await client.pipeline(expected.map(({ args }) => args))).map(show);
         for (const [i, { args, description, matches }] of expected.entries()) {
           assert(matches(replies[i]!), `node ${node + 1}: ${args.join(" ")} -> ${replies[i]}, not ${description}`);
@@ -279,12 +282,12 @@ testWith(
     await using stack = new AsyncDisposableStack();
     const servers: RealServer[] = [];
     for (let i = 0; i < 3; i++) servers.push(stack.use(await startRedis()));
-    await using cluster = await ProcessCluster.start([
+    await using cluster = await startConfiguredCluster([
       { rack: "r1", tokens: [0], redisPort: servers[0]!.port },
       { rack: "r1", tokens: [HALF], redisPort: servers[1]!.port },
       { rack: "r2", tokens: [0], redisPort: servers[2]!.port },
     ], ["replication: leaderless", "hash_tag: '{}'"]);
-    using client = await cluster.connect(0);
+    using client = await cluster.node(0).connect();
     const script = "return redis.call('INCRBY', KEYS[1], ARGV[1])";
     const sha = await call(client, "SCRIPT", "LOAD", script);
     assertMatch(sha, /^[0-9a-f]{40}$/);
@@ -308,9 +311,12 @@ testWith(
     for (let i = 0; i < 20; i++) assertEquals(await call(other, "GET", `n${i}`), "5");
     // Without the script in the other rack, the client still gets a reply, and a missed write is counted.
     assertEquals(await call(other, "SCRIPT", "FLUSH"), "OK");
-    const { missed_writes: before } = await cluster.stats(0);
+    const { missed_writes: before } = await cluster.node(0).stats();
     assertEquals(await call(client, "EVALSHA", sha, "1", "n0", "1"), "6");
-    await until("the missed write is counted", async () => (await cluster.stats(0)).missed_writes === before! + 1);
+    await until(
+      "the missed write is counted",
+      async () => (await cluster.node(0).stats()).missed_writes === before! + 1,
+    );
     assertEquals(await call(client, "DYNO_CONFIG:CONN_CONSISTENCY", "DC_QUORUM"), "OK");
     assertMatch(await call(client, "EVALSHA", sha, "1", "n0", "1"), /^-NOSCRIPT /);
     // Clients fall back to EVAL, which loads the script on the replicas of the key.
@@ -323,19 +329,19 @@ testWith(
   [LOOPBACK_ADDRESSES],
   "a node that listens on all interfaces recognizes its own line in dyn_seeds",
   async () => {
-    await using cluster = await ProcessCluster.start([
+    await using cluster = await startConfiguredCluster([
       { rack: "r1", tokens: [5], dynListenHost: "0.0.0.0" },
       { rack: "r2", tokens: [5] },
       { rack: "r2", tokens: [HALF] },
     ]);
     for (let i = 0; i < 20; i++) {
-      using client = await cluster.connect(i % 3);
+      using client = await cluster.node(i % 3).connect();
       // A node that took itself for a peer would count twice.
       assertEquals(await call(client, "INCR", `n${i}`), "1");
       assertEquals(await call(client, "GET", `n${i}`), "1");
     }
-    using client = await cluster.connect(0);
+    using client = await cluster.node(0).connect();
     assertEquals(await call(client, "DBSIZE"), "20");
-    assertEquals((await cluster.stats(0)).peer_connections, 2, "the node has itself as a peer");
+    assertEquals((await cluster.node(0).stats()).peer_connections, 2, "the node has itself as a peer");
   },
 );

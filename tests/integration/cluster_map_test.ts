@@ -1,9 +1,9 @@
 /** The cluster map in real Redis servers: one that comes back empty, or with the data of another cluster. */
 import { assertEquals, assertStringIncludes } from "@std/assert";
-import { ProcessCluster } from "../support/process_cluster.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
+import { withRedisRacks } from "../support/cluster/redis_racks.ts";
 import { until } from "../support/program.ts";
 import { startRedis, testWith } from "../support/real_servers.ts";
-import { withRedisRacks } from "../support/redis_racks.ts";
 import { RespClient } from "../support/resp_client.ts";
 
 /** The id of the cluster in the map that this server has; undefined for none. */
@@ -44,7 +44,7 @@ testWith(["redis-server"], "a node stops when its server comes back with the dat
       staging.use(one)
     );
     const nodes = servers.map(({ port }, i) => ({ rack: `r${i + 1}`, tokens: [0], redisPort: port }));
-    using client = await staging.use(await ProcessCluster.start(nodes)).connect(0);
+    using client = await staging.use(await startConfiguredCluster(nodes)).node(0).connect();
     await client.call("SET", "key", "staging");
     await until("staging has an id", async () => await clusterOf(servers[2]!.port) !== undefined);
     using server = await RespClient.connect(servers[2]!.port);
@@ -57,8 +57,7 @@ testWith(["redis-server"], "a node stops when its server comes back with the dat
     await until("production has an id", async () => await clusterOf(port) !== undefined);
     await servers[2]!.stop();
     await using _foreign = await startRedis({ port, folder });
-    const { program } = cluster.nodes[2]!;
-    const { code, stderr } = await program.ended();
+    const { code, stderr } = await cluster.node(2).process.ended();
     assertEquals(code, 1);
     assertStringIncludes(stderr, "stopped: the data can't be used: it now belongs to the cluster");
     using server = await RespClient.connect(port);
@@ -71,7 +70,7 @@ testWith(["redis-server"], "the map of a single rack is hidden from clients, and
   await using stack = new AsyncDisposableStack();
   const servers = [stack.use(await startRedis()), stack.use(await startRedis())];
   const nodes = servers.map(({ port }, i) => ({ rack: "r1", tokens: [i * 2 ** 31], redisPort: port }));
-  using client = await stack.use(await ProcessCluster.start(nodes)).connect(0);
+  using client = await stack.use(await startConfiguredCluster(nodes)).node(0).connect();
   for (let i = 0; i < 20; i++) await client.call("SET", `key${i}`, i);
   await until("the cluster has an id", async () => await clusterOf(servers[1]!.port) !== undefined);
   const id = await clusterOf(servers[1]!.port);
@@ -82,7 +81,7 @@ testWith(["redis-server"], "the map of a single rack is hidden from clients, and
 
 testWith(["redis-server"], "a client that tracks all keys isn't told of the journal and the map", async () => {
   await withRedisRacks(async ({ cluster, client }) => {
-    using tracker = await RespClient.connect(cluster.nodes[0]!.port, 3);
+    using tracker = await RespClient.connect(cluster.node(0).port, 3);
     await tracker.call("CLIENT", "TRACKING", "ON", "BCAST");
     await client.pipeline([["CONFIG", "SET", "hz", "7"], ["SET", "first", ""]]);
     const told = new Set<string>();

@@ -1,60 +1,24 @@
 /** `dynomite top`, `describe` and `healthcheck` against real nodes: output, exit codes and use of the terminal. */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { commands } from "../../conf/cli/shared/command.ts";
+import { RealCluster } from "../support/cluster/real_cluster.ts";
 import { freePort, ownCommand, Program, runProgram, until } from "../support/program.ts";
 import { PseudoTerminal } from "../support/pseudo_terminal.ts";
 import { LOOPBACK_ADDRESSES, testWith } from "../support/real_servers.ts";
-import { RespClient } from "../support/resp_client.ts";
 
 const PATIENCE_MS = 30_000;
 
 /** Three racks of one node, on three loopback addresses and the same ports. */
-class Nodes implements AsyncDisposable {
-  readonly hosts = ["127.0.0.1", "127.0.0.2", "127.0.0.3"];
-  readonly ports = { listen: freePort(), peers: freePort(), stats: freePort() };
-  readonly programs: Program[] = [];
-  readonly folder = Deno.makeTempDirSync({ prefix: "dynomite_commands_" });
-
-  static async start(...lines: readonly string[]): Promise<Nodes> {
-    const nodes = new Nodes();
-    const { hosts, ports, folder } = nodes;
-    const seeds = hosts.map((host, i) => `"${host}:${ports.peers}:rack${i + 1}:dc1:0"`);
-    try {
-      await Promise.all(hosts.map(async (host, i) => {
-        const text = [
-          "dyn_o_mite:",
-          `  listen: ${host}:${ports.listen}`,
-          `  dyn_listen: ${host}:${ports.peers}`,
-          `  stats_listen: ${host}:${ports.stats}`,
-          "  datacenter: dc1",
-          `  rack: rack${i + 1}`,
-          "  tokens: 0",
-          "  servers: [embedded]",
-          `  dyn_seeds: [${seeds.join(", ")}]`,
-          ...lines.map((line) => `  ${line}`),
-          "",
-        ].join("\n");
-        await Deno.writeTextFile(`${folder}/node${i + 1}.yml`, text);
-        nodes.programs[i] = await Program.start(["-c", `node${i + 1}.yml`], folder);
-      }));
-      return nodes;
-    } catch (error) {
-      await nodes[Symbol.asyncDispose]();
-      throw error;
-    }
-  }
-
-  get stats(): string {
-    return `${this.hosts[0]}:${this.ports.stats}`;
-  }
-  run(...args: readonly string[]) {
-    return runProgram(args, this.folder);
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all(this.programs.map((program) => program[Symbol.asyncDispose]()));
-    await Deno.remove(this.folder, { recursive: true });
-  }
+function startRacks(...lines: readonly string[]): Promise<RealCluster> {
+  const ports = { port: freePort(), peerPort: freePort(), statsPort: freePort() };
+  return new RealCluster().setUp((cluster) => {
+    const nodes = [1, 2, 3].map((number) => cluster.add({ host: `127.0.0.${number}`, ...ports }));
+    const seeds = JSON.stringify(nodes.map(({ peerAddress }, i) => `${peerAddress}:rack${i + 1}:dc1:0`));
+    return Promise.all(nodes.map((node, i) => {
+      const place = { dyn_listen: node.peerAddress, datacenter: "dc1", rack: `rack${i + 1}`, tokens: 0 };
+      return node.configure({ ...place, dyn_seeds: seeds }, lines).startFromFile();
+    }));
+  });
 }
 
 Deno.test("each command prints its help", async () => {
@@ -81,17 +45,18 @@ testWith(
   [LOOPBACK_ADDRESSES],
   "dynomite describe, top --once and healthcheck of a cluster, before and after a node fails",
   async (test) => {
-    await using nodes = await Nodes.start("replication: ordered");
-    const { hosts, ports, stats } = nodes;
-    const all = hosts.map((host) => `${host}:${ports.peers}`);
+    await using cluster = await startRacks("replication: ordered");
+    const { disk, statsAddress: stats } = cluster.node(0);
+    const run = (...args: readonly string[]) => runProgram(args, disk);
+    const all = cluster.nodes.map(({ peerAddress }) => peerAddress);
     const showsStates = async (...states: readonly string[]) => {
-      const { stdout } = await nodes.run("describe", stats);
+      const { stdout } = await run("describe", stats);
       return all.every((name, i) => new RegExp(`^ +${name} +${states[i]} `, "m").test(stdout));
     };
 
     await test.step("describe shows the ring", async () => {
       await until("all are up", () => showsStates("NORMAL", "NORMAL", "NORMAL"), PATIENCE_MS);
-      const { code, stdout, stderr } = await nodes.run("describe", "-c", "node1.yml");
+      const { code, stdout, stderr } = await run("describe", "-c", "node.yml");
       assertEquals([code, stderr], [0, ""]);
       const [start, end] = stdout.split(/ {2}primary of 1 replica set/);
       assertEquals(`${start}${end}`.replace(/version: \d+/, "version: V").split("\n"), [
@@ -113,33 +78,31 @@ testWith(
     await test.step("describe --json prints the response of the node", async () => {
       const topology = async () => await (await fetch(`http://${stats}/topology`)).text();
       await until("the node knows its rates", async () => !/_per_second":null/.test(await topology()));
-      const { stdout } = await nodes.run("describe", stats, "--json");
+      const { stdout } = await run("describe", stats, "--json");
       assertEquals(JSON.parse(stdout), JSON.parse(await topology()));
     });
 
     await test.step("describe --key shows the owners", async () => {
-      const { code, stdout } = await nodes.run("describe", stats, "--key", "city & more");
+      const { code, stdout } = await run("describe", stats, "--key", "city & more");
       assertEquals(code, 0);
       assertMatch(stdout, /^key "city & more" has the token \d+\n/);
       for (const [i, name] of all.entries()) {
         assertMatch(stdout, new RegExp(`^dc1 +rack${i + 1} +${name} +0 +NORMAL`, "m"));
       }
-      const binary = await nodes.run("describe", stats, "--base64", "--key", "/+8=", "--json");
+      const binary = await run("describe", stats, "--base64", "--key", "/+8=", "--json");
       assertEquals(JSON.parse(binary.stdout).key, "/+8=");
-      const bad = await nodes.run("describe", stats, "--base64", "--key", "***");
+      const bad = await run("describe", stats, "--base64", "--key", "***");
       assertEquals([bad.code, bad.stdout], [1, ""]);
       assertMatch(bad.stderr, /^dynomite describe: .*\/owner failed with status 400: /);
     });
 
     await test.step("top --once shows the requests of every node between two samples", async () => {
-      using client = await RespClient.connect(ports.listen);
+      using client = await cluster.node(0).connect();
       let over = false;
       const load = (async () => {
         while (!over) await client.pipeline([["SET", "k", "v"], ["GET", "k"], ["GET", "k"], ["GET", "k"]]);
       })();
-      const { code, stdout, stderr } = await nodes.run("top", stats, "--once", "--interval", "1").finally(() =>
-        over = true
-      );
+      const { code, stdout, stderr } = await run("top", stats, "--once", "--interval", "1").finally(() => over = true);
       await load;
       assertEquals([code, stderr], [0, ""]);
       assert(!stdout.includes("\x1b"), "nothing for a terminal");
@@ -158,29 +121,29 @@ testWith(
     });
 
     await test.step("healthcheck exits with 0", async () => {
-      const ready = await nodes.run("healthcheck", "-c", "node1.yml");
+      const ready = await run("healthcheck", "-c", "node.yml");
       assertEquals(ready, { code: 0, stdout: `${stats} is ready\n`, stderr: "" });
-      assertEquals((await nodes.run("healthcheck", "--live", stats)).stdout, `${stats} is alive\n`);
+      assertEquals((await run("healthcheck", "--live", stats)).stdout, `${stats} is alive\n`);
     });
 
-    await nodes.programs[2]![Symbol.asyncDispose]();
+    await cluster.node(2).crash();
     await test.step("a failed node is shown as DOWN, and how far it is behind", async () => {
       await until("the node is DOWN", () => showsStates("NORMAL", "NORMAL", "DOWN"), PATIENCE_MS);
-      using client = await RespClient.connect(ports.listen);
+      using client = await cluster.node(0).connect();
       await client.pipeline([["SET", "k", "1"], ["SET", "k", "2"]]);
       const isBehind = async () => {
-        const { stdout } = await nodes.run("describe", stats);
+        const { stdout } = await run("describe", stats);
         return new RegExp(`^ +${all[2]} +DOWN .* 2 entries behind \\(\\d`, "m").test(stdout);
       };
       await until("it is behind", isBehind, PATIENCE_MS);
-      const { code, stdout } = await nodes.run("top", stats, "--once", "-i", "0.1");
+      const { code, stdout } = await run("top", stats, "--once", "-i", "0.1");
       assertEquals(code, 0);
       assertMatch(stdout, /^3 nodes: 2 NORMAL, 1 DOWN .* statistics of 2 nodes$/m);
       assertMatch(stdout, new RegExp(`^ ${all[2]} +dc1 +rack3 +DOWN +Connection refused.* +- +- `, "m"));
       assertMatch(stdout, new RegExp(`^ ${all[2]} +dc1 +rack3 +DOWN .* 0/1 .*\\S$`, "m"));
-      const gone = `${hosts[2]}:${ports.stats}`;
+      const gone = cluster.node(2).statsAddress;
       for (const command of ["top", "describe", "healthcheck"]) {
-        const { code, stdout, stderr } = await nodes.run(command, gone);
+        const { code, stdout, stderr } = await run(command, gone);
         assertEquals([code, stdout], [1, ""]);
         assertEquals(stderr, `dynomite ${command}: can't reach ${gone}: connection refused\n`);
       }
@@ -227,20 +190,21 @@ Deno.test("dynomite healthcheck exits with 1 and the reason", async (test) => {
 });
 
 Deno.test("dynomite describe sends the admin_token from --token, the environment or the configuration", async () => {
-  await using nodes = await Nodes.start("admin_token: s3cret");
+  await using cluster = await startRacks("admin_token: s3cret");
+  const { disk, statsAddress: stats } = cluster.node(0);
   const query = async (prefix: readonly string[], ...args: readonly string[]) => {
     const [path, ...others] = [...prefix, ...ownCommand, "describe", ...args];
-    const { code, stderr } = await new Deno.Command(path!, { args: others, cwd: nodes.folder, stdin: "null" }).output();
+    const { code, stderr } = await new Deno.Command(path!, { args: others, cwd: disk, stdin: "null" }).output();
     return code === 0 ? "shown" : new TextDecoder().decode(stderr);
   };
-  assertEquals(await query([], "-c", "node1.yml"), "shown");
-  assertEquals(await query([], nodes.stats, "--token", "s3cret"), "shown");
-  assertEquals(await query(["env", "DYNOMITE_ADMIN_TOKEN=s3cret"], nodes.stats), "shown");
-  const refused = `dynomite describe: ${nodes.stats}/topology requires the admin_token of the node: ` +
+  assertEquals(await query([], "-c", "node.yml"), "shown");
+  assertEquals(await query([], stats, "--token", "s3cret"), "shown");
+  assertEquals(await query(["env", "DYNOMITE_ADMIN_TOKEN=s3cret"], stats), "shown");
+  const refused = `dynomite describe: ${stats}/topology requires the admin_token of the node: ` +
     "set DYNOMITE_ADMIN_TOKEN, or use -c or --token\n";
-  assertEquals(await query([], nodes.stats), refused);
-  assertEquals(await query([], nodes.stats, "--token", "wrong"), refused);
-  const { code, stdout } = await nodes.run("top", nodes.stats, "--once", "-i", "0.1");
+  assertEquals(await query([], stats), refused);
+  assertEquals(await query([], stats, "--token", "wrong"), refused);
+  const { code, stdout } = await runProgram(["top", stats, "--once", "-i", "0.1"], disk);
   assertEquals(code, 0);
   assertMatch(stdout, /^other nodes are not shown: .* requires the admin_token/m);
 });
@@ -255,12 +219,13 @@ const ENTER = "\x1b[?1049h\x1b[?25l";
 const LEAVE = "\x1b[?25h\x1b[?1049l";
 
 testWith(["script", "stty"], "dynomite top updates the screen in place and restores the terminal", async (test) => {
-  await using nodes = await Nodes.start();
-  const read = (name: string) => Deno.readTextFile(`${nodes.folder}/${name}`);
+  await using cluster = await startRacks();
+  const { disk, statsAddress: stats } = cluster.node(0);
+  const read = (name: string) => Deno.readTextFile(`${disk}/${name}`);
   const frames = (terminal: PseudoTerminal) => terminal.output.split("\x1b[H").length - 1;
   for (const [what, key] of [["q", "q"], ["Ctrl-C", "\x03"]] as const) {
     await test.step(`after ${what}`, async () => {
-      await using terminal = new PseudoTerminal(topLine(nodes.stats, "-i", "0.1"), nodes.folder);
+      await using terminal = new PseudoTerminal(topLine(stats, "-i", "0.1"), disk);
       const isReady = () => frames(terminal) >= 3 && terminal.output.includes("3 nodes: 3 NORMAL");
       await until("it has drawn the cluster", isReady, PATIENCE_MS);
       await terminal.type(key);
@@ -277,12 +242,12 @@ testWith(["script", "stty"], "dynomite top updates the screen in place and resto
     });
   }
   await test.step("after SIGTERM, and keeps running when the node fails", async () => {
-    await using terminal = new PseudoTerminal(topLine(nodes.stats, "-i", "0.1"), nodes.folder);
+    await using terminal = new PseudoTerminal(topLine(stats, "-i", "0.1"), disk);
     await until("it draws", () => frames(terminal) >= 1, PATIENCE_MS);
-    await nodes.programs[0]![Symbol.asyncDispose]();
+    await cluster.node(0).crash();
     await until(
       "it shows the failure",
-      () => terminal.output.includes(`can't reach ${nodes.stats}: connection refused`),
+      () => terminal.output.includes(`can't reach ${stats}: connection refused`),
       PATIENCE_MS,
     );
     Deno.kill(Number(await read("pid")), "SIGTERM");

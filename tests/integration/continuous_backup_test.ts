@@ -1,6 +1,6 @@
 /** `dynomite backup --follow` and `dynomite restore --at` with real processes. */
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import { ProcessCluster } from "../support/process_cluster.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
 import { until } from "../support/program.ts";
 import { LOOPBACK_ADDRESSES, startRedis, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
@@ -15,13 +15,13 @@ testWith(
   async () => {
     await using folder = new Folder();
     const racks = ["r1", "r2", "r3"].map((rack) => ({ rack, tokens: [0], isDurable: true }));
-    await using cluster = await ProcessCluster.start(racks, [
+    await using cluster = await startConfiguredCluster(racks, [
       "write_consistency: dc_quorum",
       "read_consistency: dc_quorum",
     ]);
     const [first, second] = cluster.nodes.map(({ host, statsPort }) => ({ statsUrl: `http://${host}:${statsPort}` }));
-    await until("the cluster is ready", async () => (await cluster.fetch(1, "/readyz")).status === 200);
-    using client = await cluster.connect(1);
+    await until("the cluster is ready", async () => (await cluster.node(1).fetch("/readyz")).status === 200);
+    using client = await cluster.node(1).connect();
     await fill(client, [...samples, ["FUNCTION", "LOAD", LIBRARY]]);
     await using follower = folder.start(...FOLLOW, ...statsOf(first!));
     await follower.prints("is restorable");
@@ -36,7 +36,7 @@ testWith(
       ["CONFIG", "SET", "timeout", 500, "notify-keyspace-events", "Ex"],
     ]);
     await follower.prints("keeping the changes in");
-    await cluster.crash(0);
+    await cluster.node(0).crash();
     await follower.until("it follows another node", () => /following 127\.0\.0\.[23]/.test(follower.output));
     await follower.stop("SIGKILL");
     await standby.prints("following");
@@ -61,11 +61,11 @@ testWith(
     assertMatch(await folder.error(...FOLLOW, ...statsOf(target)), /the archive belongs to dc1 of the cluster/);
     assertEquals(folder.names, ["archive"]);
 
-    await Promise.all([1, 2].map((index) => cluster.stop(index)));
-    await cluster.restart(1);
-    assertMatch((await cluster.fetch(1, "/metrics")).body, /^dynomite_backup_age_seconds [1-9]/m);
+    await Promise.all([1, 2].map((index) => cluster.node(index).stop()));
+    await cluster.node(1).startFromFile();
+    assertMatch((await cluster.node(1).fetch("/metrics")).body, /^dynomite_backup_age_seconds [1-9]/m);
     await folder.output("backup", "--forget", ...statsOf(second!));
-    assertEquals((await cluster.fetch(1, "/status")).body.includes("backup"), false);
+    assertEquals((await cluster.node(1).fetch("/status")).body.includes("backup"), false);
   },
 );
 

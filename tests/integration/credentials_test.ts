@@ -2,8 +2,8 @@
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import manual from "../../docs/operate/security.md" with { type: "text" };
 import { AdminClient } from "../../conf/cli/shared/admin_client.ts";
-import { LocalMachines } from "../support/local_machines.ts";
-import type { Machine } from "../support/machines.ts";
+import type { Machine } from "../support/cluster/machine.ts";
+import { RealCluster } from "../support/cluster/real_cluster.ts";
 import { until } from "../support/program.ts";
 import settingsManual from "../../docs/operate/settings.md" with { type: "text" };
 import { CheckedLoad } from "../support/checked_load.ts";
@@ -13,9 +13,9 @@ const WORDS = ["word1", "word2", "word3", "word4"];
 
 function testOn(name: string, test: (...machines: Machine[]) => Promise<void>): void {
   Deno.test(name, async () => {
-    await using machines = new LocalMachines();
+    await using machines = new RealCluster();
     await machines.explain(() => test(...[..."abcd"].map((letter) => machines.get(letter))));
-    for (const { output } of machines.all) assert(!/word\d/.test(output), output);
+    for (const { output } of machines.nodes) assert(!/word\d/.test(output), output);
   });
 }
 
@@ -24,8 +24,8 @@ const lineOf = ({ name }: Machine, flags = "") =>
   `--host ${name} --data node.db --join a.example --secret 0123456789abcdef ${flags}`.trim();
 const start = (node: Machine, flags = "") => node.start(lineOf(node, flags)).says("to add a node");
 const restart = (node: Machine, flags = "") => node.stop().then(() => start(node, flags));
-const adminOf = ({ address, site }: Machine, token: string) =>
-  new AdminClient({ kind: "tcp", host: address, port: site.statsPort }, { token, timeoutMs: 10_000 });
+const adminOf = ({ host, statsPort }: Machine, token: string) =>
+  new AdminClient({ kind: "tcp", host, port: statsPort }, { token, timeoutMs: 10_000 });
 
 /** The passwords that a node accepts, then the tokens. */
 async function accepted(node: Machine): Promise<string> {
@@ -130,7 +130,7 @@ testOn("the password of Memcached clients changes at all nodes", async (a, b) =>
   await rotate(a, "word2");
   await restart(b);
   assert(!b.output.includes("no effect"), b.output);
-  using connection = await Deno.connect({ hostname: b.address, port: b.site.port });
+  using connection = await Deno.connect({ hostname: b.host, port: b.port });
   await connection.write(new TextEncoder().encode("set k 0 0 7\r\nu word1\r\nset k 0 0 7\r\nu word2\r\nquit\r\n"));
   assertEquals(await new Response(connection.readable).text(), "CLIENT_ERROR authentication failure\r\nSTORED\r\n");
 });

@@ -2,9 +2,9 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { encode } from "../../core/lib/bytes.ts";
 import { makeCold } from "../../core/storage/embedded/file/key_state.ts";
+import type { Machine } from "../support/cluster/machine.ts";
+import { RealCluster } from "../support/cluster/real_cluster.ts";
 import { EmbeddedRedis } from "../support/embedded_redis.ts";
-import { LocalMachines } from "../support/local_machines.ts";
-import type { Machine } from "../support/machines.ts";
 import { until } from "../support/until.ts";
 
 const HEALTHY = "healthy: dc1 has 3 nodes and 3 copies of each key";
@@ -37,7 +37,7 @@ function damage(path: string, text: string): () => void {
 }
 
 Deno.test("members heal themselves; if all are damaged, they wait for --lose-keys", async () => {
-  await using machines = new LocalMachines();
+  await using machines = new RealCluster();
   const all = [..."abc"].map((letter) => machines.get(letter));
   const [a, b, c] = all as [Machine, Machine, Machine];
   await machines.explain(async () => {
@@ -73,7 +73,7 @@ Deno.test("members heal themselves; if all are damaged, they wait for --lose-key
 });
 
 Deno.test("a lone node follows a symbolic link, and names the damage and the way out", async () => {
-  await using machines = new LocalMachines();
+  await using machines = new RealCluster();
   const a = machines.get("a");
   await machines.explain(async () => {
     Deno.mkdirSync(`${a.disk}/volume`);

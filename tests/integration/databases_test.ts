@@ -1,8 +1,9 @@
 /** Several databases with real Redis servers: behind one node, and in clusters. */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { SeededRandom } from "../../core/system/random.ts";
+import { type NodeLocation, startConfiguredCluster } from "../support/cluster/configured.ts";
+import type { RealCluster } from "../support/cluster/real_cluster.ts";
 import { contentsOf, sortedContents } from "../support/contents.ts";
-import { ProcessCluster, type ProcessLocation } from "../support/process_cluster.ts";
 import { until } from "../support/program.ts";
 import { LOOPBACK_ADDRESSES, type RealServer, startRedis, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
@@ -131,13 +132,13 @@ testWith(redis, "with datastore_database clients have one database, whatever its
 
 /** Starts a Redis server for each location. */
 async function withCluster(
-  racks: readonly Omit<ProcessLocation, "redisPort">[],
-  test: (cluster: ProcessCluster, servers: readonly RealServer[]) => Promise<void>,
+  racks: readonly Omit<NodeLocation, "redisPort">[],
+  test: (cluster: RealCluster, servers: readonly RealServer[]) => Promise<void>,
 ): Promise<void> {
   const servers = await Promise.all(racks.map(() => startRedis()));
   try {
     const locations = racks.map((rack, i) => ({ ...rack, redisPort: servers[i]!.port }));
-    await using cluster = await ProcessCluster.start(locations);
+    await using cluster = await startConfiguredCluster(locations);
     await test(cluster, servers);
   } finally {
     await Promise.all(servers.map((server) => server.stop("SIGKILL")));
@@ -146,8 +147,8 @@ async function withCluster(
 
 testWith([LOOPBACK_ADDRESSES, ...redis], "databases of a rack with two nodes, through either of them", async () => {
   await withCluster([{ rack: "r1", tokens: [0] }, { rack: "r1", tokens: [2 ** 31] }], async (cluster, servers) => {
-    using a = await cluster.connect(0);
-    using b = await cluster.connect(1);
+    using a = await cluster.node(0).connect();
+    using b = await cluster.node(1).connect();
     const keys = Array.from({ length: 40 }, (_, i) => `key${i}`);
     await replies(a, "SELECT 3", ...keys.map((key) => `SET ${key} three`), "EXPIRE key0 1000");
     assertEquals(await replies(b, "DBSIZE", "SELECT 3", "DBSIZE", "GET key7"), [":0", "+OK", ":40", '$"three"']);
@@ -197,7 +198,7 @@ testWith(
       // Each client has keys of its own: without a primary, the racks may run writes of two clients in different order.
       await Promise.all(Array.from({ length: 8 }, async (_, i) => {
         const random = new SeededRandom(seed + i);
-        using client = await cluster.connect(i % 2);
+        using client = await cluster.node(i % 2).connect();
         for (let round = 0; round < 100; round++) {
           const lines = Array.from({ length: 12 }, () => {
             const key = `${i}:${random.below(4)}`;

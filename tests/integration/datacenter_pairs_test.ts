@@ -1,6 +1,7 @@
 /** Two datacenters in front of Redis servers have equal copies after changes whose order matters. */
 import { assertEquals } from "@std/assert";
-import { ProcessCluster } from "../support/process_cluster.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
+import type { RealCluster } from "../support/cluster/real_cluster.ts";
 import { until } from "../support/program.ts";
 import { LOOPBACK_ADDRESSES, type RedisOptions, startRedis, testWith } from "../support/real_servers.ts";
 import type { RespClient } from "../support/resp_client.ts";
@@ -14,19 +15,19 @@ async function run(client: RespClient, lines: readonly string[]): Promise<string
 /** Runs `body` with a client in each datacenter, when both have their logs. */
 async function withDatacenters(
   options: RedisOptions,
-  body: (cluster: ProcessCluster, one: RespClient, other: RespClient) => Promise<void>,
+  body: (cluster: RealCluster, one: RespClient, other: RespClient) => Promise<void>,
 ): Promise<void> {
   await using first = await startRedis(options);
   await using second = await startRedis(options);
   const locations = [first, second].map(({ port: redisPort }, i) => (
     { datacenter: `dc${i + 1}`, rack: "rack", tokens: [0], redisPort }
   ));
-  await using cluster = await ProcessCluster.start(locations, ["replication: ordered"]);
+  await using cluster = await startConfiguredCluster(locations, ["replication: ordered"]);
   for (const node of [0, 1]) {
-    await until("the logs have begun", async () => (await cluster.stats(node)).placements_led === 1);
+    await until("the logs have begun", async () => (await cluster.node(node).stats()).placements_led === 1);
   }
-  using one = await cluster.connect(0);
-  using other = await cluster.connect(1);
+  using one = await cluster.node(0).connect();
+  using other = await cluster.node(1).connect();
   await body(cluster, one, other);
 }
 
@@ -49,10 +50,10 @@ testWith(
       await run(one, [...column(0), "SET ready 1"]);
       await until("the keys have arrived", async () => (await other.call("GET", "ready")).text === "1");
       // Each node gets its commands while it is frozen, so it runs them before it hears of the others.
-      for (const { program } of cluster.nodes) program.kill("SIGSTOP");
+      for (const node of cluster.nodes) node.kill("SIGSTOP");
       await one.sendAll(column(1).map((line) => line.split(" ")));
       await other.sendAll(column(2).map((line) => line.split(" ")));
-      for (const { program } of cluster.nodes) program.kill("SIGCONT");
+      for (const node of cluster.nodes) node.kill("SIGCONT");
       const [here, there] = [await one.replies(pairs.length), await other.replies(pairs.length)];
       // If a node is slow, it can get the float first, and then refuses the integer.
       const counted = ({ type }: RespReply, increment: number) => type === "-" ? 0 : increment;
@@ -75,13 +76,13 @@ testWith(
     withDatacenters({ program: "redis-server-7.4" }, async (cluster, one, other) => {
       await run(one, ["HSET h f 1 stays 1", "HPEXPIRE h 2000 FIELDS 1 f", "SET n 1 PX 2000", "SET ready 1"]);
       await until("the keys have arrived", async () => (await other.call("GET", "ready")).text === "1");
-      cluster.nodes[1]!.program.kill("SIGSTOP");
+      cluster.node(1).kill("SIGSTOP");
       await run(one, ["HINCRBY h f 1", "INCR n", "SET ready 2"]);
       // On a slow machine they have expired before the increments, which then stay.
       await until("both have expired", async () => {
         return (await run(one, ["HPTTL h FIELDS 1 f", "PTTL n"])).every((time) => time.includes("-"));
       });
-      cluster.nodes[1]!.program.kill("SIGCONT");
+      cluster.node(1).kill("SIGCONT");
       const reads = ["GET ready", "HGET h f", "GET n"];
       const expected = (await run(one, reads)).join();
       await until("the other datacenter has the same", async () => (await run(other, reads)).join() === expected);
@@ -95,10 +96,10 @@ testWith(
     withDatacenters({}, async (cluster, one, other) => {
       await run(other, ["SET lease me PX 2000", "SET clock 1 PX 2500"]);
       await until("the key has arrived", async () => (await one.call("GET", "lease")).text === "me");
-      cluster.nodes[0]!.program.kill("SIGSTOP");
+      cluster.node(0).kill("SIGSTOP");
       await run(other, ["PERSIST lease"]);
       await until("its former time has passed", async () => show(await other.call("EXISTS", "clock")) === "0");
-      cluster.nodes[0]!.program.kill("SIGCONT");
+      cluster.node(0).kill("SIGCONT");
       await until("the key is back", async () => (await one.call("GET", "lease")).text === "me");
       assertEquals(await run(other, ["GET lease"]), ["me"]);
     }),

@@ -1,6 +1,6 @@
 /** Real servers that say that they can't serve, and what clients and health checks see. */
 import { assertEquals, assertMatch } from "@std/assert";
-import { ProcessCluster } from "../support/process_cluster.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
 import { freePort, until } from "../support/program.ts";
 import { startRedis, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
@@ -48,23 +48,26 @@ testWith(
   async () => {
     await using own = await startRedis();
     await using other = await startRedis();
-    await using cluster = await ProcessCluster.start([
+    await using cluster = await startConfiguredCluster([
       { rack: "r1", tokens: [0], redisPort: own.port },
       { rack: "r2", tokens: [0], redisPort: other.port },
     ], ["replication: leaderless"]);
-    using client = await cluster.connect(0);
+    using client = await cluster.node(0).connect();
     using server = await RespClient.connect(own.port);
     const ask = async (...args: string[]) => show(await client.call(...args));
-    const readiness = () => cluster.fetch(0, "/readyz");
+    const readiness = () => cluster.node(0).fetch("/readyz");
     for (const { code, refusesReads, begin, end } of troubles) {
       await until("it is ready", async () => (await readiness()).status === 200);
       assertEquals(await ask("SET", "k", "old"), "OK");
       for (const command of begin) assertEquals(show(await server.call(...command)), "OK");
-      const { missed_writes: missed } = await cluster.stats(0);
+      const { missed_writes: missed } = await cluster.node(0).stats();
       assertEquals([code, await ask("SET", "k", "new")], [code, "OK"]);
       assertMatch(await ask("GET", "k"), refusesReads ? /^new$/ : /^(old|new)$/);
       assertEquals(await ask("PING"), "PONG");
-      await until("the missed write is counted", async () => (await cluster.stats(0)).missed_writes === missed! + 1);
+      await until(
+        "the missed write is counted",
+        async () => (await cluster.node(0).stats()).missed_writes === missed! + 1,
+      );
       await until(`it isn't ready: ${code}`, async () => (await readiness()).body.includes(`Storage: ${code} `));
       assertEquals((await readiness()).status, 503);
       assertEquals(await ask("DEL", "k"), "1");

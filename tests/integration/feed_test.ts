@@ -6,7 +6,7 @@ import { mergeInfoTexts } from "../../protocols/redis/answers/merged_info.ts";
 import { commandName } from "../../protocols/redis/oracle/comparisons.ts";
 import { Choose } from "../../protocols/redis/oracle/generators/choose.ts";
 import { generators } from "../../protocols/redis/oracle/generators/mod.ts";
-import { ProcessCluster } from "../support/process_cluster.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
 import { until } from "../support/program.ts";
 import { LOOPBACK_ADDRESSES, REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
 import { type Args, RespClient } from "../support/resp_client.ts";
@@ -95,18 +95,18 @@ testWith(
   "Redis 8.8 and Valkey follow three racks of two nodes under writes, through killed primaries",
   async () => {
     await using folder = new Folder();
-    await using cluster = await ProcessCluster.start(
+    await using cluster = await startConfiguredCluster(
       ["r1", "r2", "r3"].flatMap((rack) => [0, 2 ** 31].map((token) => ({ rack, tokens: [token] }))),
       ["read_consistency: dc_quorum", "write_consistency: dc_quorum"],
     );
-    using client = await cluster.connect(0);
+    using client = await cluster.node(0).connect();
     await fill(client, [...samples, ["HSETEX", "fields", "PXAT", LATE, "FIELDS", 1, "f", 1]]);
     const [first, , third] = cluster.nodes;
     await using redis = await startReplica(first!.port, "redis-server-8.8", first!.host);
     await using valkey = await startReplica(third!.port, "valkey-server", third!.host);
     let [count, isWriting] = [0, true];
     const writing = (async () => {
-      using writer = await cluster.connect(4);
+      using writer = await cluster.node(4).connect();
       for (; isWriting; count++) {
         const n = count % 20;
         await writer.pipeline([
@@ -122,11 +122,11 @@ testWith(
       // One of the three owners of a range is its primary.
       for (const index of [1, 3, 5]) {
         for (const replica of [redis, valkey]) await replica.catchUp(client);
-        await cluster.crash(index);
+        await cluster.node(index).crash();
         const before = count;
         await until("writes go on", () => count > before + 100, 60_000);
-        await cluster.restart(index);
-        await until("it is ready", async () => (await cluster.fetch(index, "/readyz")).status === 200, 60_000);
+        await cluster.node(index).startFromFile();
+        await until("it is ready", async () => (await cluster.node(index).fetch("/readyz")).status === 200, 60_000);
       }
     } finally {
       isWriting = false;

@@ -1,7 +1,7 @@
 /** `dynomite import` from running servers, while they are written to and things fail. */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { CertificateFolder, TestAuthority } from "../support/certificates.ts";
-import { ProcessCluster } from "../support/process_cluster.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
 import { freePort, until } from "../support/program.ts";
 import {
   LOOPBACK_ADDRESSES,
@@ -89,9 +89,9 @@ testWith(
     await using redis = await startRedis({ args: SOURCE });
     using source = await RespClient.connect(redis.port);
     await fill(source, [...samples, ["MSET", ...Array.from({ length: 3000 }, (_, i) => [`key${i}`, i]).flat()]]);
-    await using cluster = await ProcessCluster.start(["r1", "r2", "r3"].map((rack) => ({ rack, tokens: [0] })));
+    await using cluster = await startConfiguredCluster(["r1", "r2", "r3"].map((rack) => ({ rack, tokens: [0] })));
     const stats = (index: number) =>
-      statsOf({ statsUrl: `${cluster.nodes[index]!.host}:${cluster.nodes[index]!.statsPort}` });
+      statsOf({ statsUrl: `${cluster.node(index).host}:${cluster.node(index).statsPort}` });
     await using load = new Load(redis.port, changesOf);
 
     await using first = folder.start("import", urlOf(redis), ...stats(0), "--max-rate=20");
@@ -106,12 +106,12 @@ testWith(
     await third.prints(CAUGHT_UP);
     await load.more();
     await fill(source, [["CLIENT", "KILL", "TYPE", "replica"], ["FUNCTION", "LOAD", LIBRARY]]);
-    using client = await cluster.connect(1);
+    using client = await cluster.node(1).connect();
     await third.until(
       "it has written the library",
       async () => (await client.call("FCALL", "answer", 0)).text === "42",
     );
-    await cluster.crash(0);
+    await cluster.node(0).crash();
     await load.more();
     await load[Symbol.asyncDispose]();
     assertEquals(await third.stop("SIGINT"), 0, third.output);

@@ -1,19 +1,20 @@
 /** The life of a cluster of nodes with `--host`, with one command for each step, while a client writes. */
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { CheckedLoad } from "../support/checked_load.ts";
-import { type Machine, Machines } from "../support/machines.ts";
+import type { Machine } from "../support/cluster/machine.ts";
+import { NamespaceCluster } from "../support/cluster/namespaces.ts";
 import { NAMESPACES, testWith } from "../support/real_servers.ts";
 
 const healthy = (nodes: number) => `healthy: dc1 has ${nodes} nodes and 3 copies of each key`;
 
 testWith([NAMESPACES], "three nodes grow to seven, shrink, move and get a datacenter, and lose nothing", async () => {
-  await using network = await Machines.create();
+  await using network = await NamespaceCluster.create();
   await network.explain(async () => {
-    const a = await network.add("a.example");
+    const a = await network.addMachine("a.example");
     await a.start("--host a.example --data node.db --password pw --token t0ken").ready();
     const printed = /run there: dynomite (.*)/.exec(a.output)![1]!;
     const join = async (name: string, flags = "", line = printed) => {
-      const machine = await network.add(name);
+      const machine = await network.addMachine(name);
       await machine.start(line.replace("HOST", name) + flags).ready();
       return machine;
     };
@@ -50,7 +51,7 @@ testWith([NAMESPACES], "three nodes grow to seven, shrink, move and get a datace
     assertStringIncludes((await b.run("remove b.example --data node.db")).stderr, "is the last node of dc1/rack2");
 
     await Promise.all(nodes.map((node) => node.stop("SIGKILL")));
-    nodes = load.machines = await Promise.all(nodes.map(({ disk }, i) => network.add(`new${i}.example`, disk)));
+    nodes = load.machines = await Promise.all(nodes.map(({ disk }, i) => network.addMachine(`new${i}.example`, disk)));
     await Promise.all(
       nodes.map((node) => node.start(`--data node.db --host ${node.name} --join new0.example`).ready()),
     );

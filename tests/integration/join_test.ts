@@ -1,7 +1,8 @@
 /** Nodes with `--host`: their defaults, mistakes of operators, lost disks and replacements. */
 import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
 import { CheckedLoad } from "../support/checked_load.ts";
-import { type Machine, Machines } from "../support/machines.ts";
+import type { Machine } from "../support/cluster/machine.ts";
+import { NamespaceCluster } from "../support/cluster/namespaces.ts";
 import { NAMESPACES, testWith } from "../support/real_servers.ts";
 
 const HEALTHY = "healthy: dc1 has 3 nodes and 3 copies of each key";
@@ -9,8 +10,8 @@ const SECRETS = "--secret 0123456789abcdef --password pw --token t0ken";
 
 function testOn(needs: string[], name: string, test: (...machines: Machine[]) => Promise<void>): void {
   testWith([NAMESPACES, ...needs], name, async () => {
-    await using network = await Machines.create();
-    const machines = await Promise.all([..."abcde"].map((name) => network.add(`${name}.example`)));
+    await using network = await NamespaceCluster.create();
+    const machines = await Promise.all([..."abcde"].map((name) => network.addMachine(`${name}.example`)));
     await network.explain(() => test(...machines));
   });
 }
@@ -38,7 +39,7 @@ testOn(
     assert(!b.output.includes(secret));
     assertEquals(Deno.statSync(`${b.disk}/node.db.cluster`).mode! & 0o777, 0o600);
     for (const port of [8102, 18102, 22222]) {
-      await assertRejects(() => Deno.connect({ hostname: a.address, port }), Deno.errors.ConnectionRefused);
+      await assertRejects(() => Deno.connect({ hostname: a.host, port }), Deno.errors.ConnectionRefused);
     }
     await a.shell('test "$(redis-cli -p 8102 set city Porto)" = OK');
 

@@ -1,28 +1,29 @@
 /** The commands of docs/operate/keep-together.md. */
 import { assertEquals, assertMatch } from "@std/assert";
-import { Machine } from "../support/machine.ts";
+import { Machine } from "../support/cluster/machine.ts";
+import { connectToWorker } from "../support/cluster/workers.ts";
 import { runProgram, until } from "../support/program.ts";
 
 const keys = Array.from({ length: 50 }, (_, i) => `bull:mail:${i}`);
 
 Deno.test("dynomite keep-together", { ignore: Deno.build.os !== "linux" }, async (t) => {
   await using machine = new Machine();
-  await machine.start({ workers: 2 });
-  using client = await machine.connect(2);
+  await machine.startWith({ workers: 2 });
+  using client = await connectToWorker(machine, 2);
   await client.call("MSET", ...keys.flatMap((key) => [key, 1]));
   const run = async (...args: string[]) => {
-    const { code, stdout, stderr } = await runProgram([...args, `127.0.0.1:${machine.statsPort}`], machine.folder);
+    const { code, stdout, stderr } = await runProgram([...args, `127.0.0.1:${machine.statsPort}`], machine.disk);
     return `${code} ${(code === 0 ? stdout : stderr).trim()}`;
   };
   const countOwners = async (query = "") => {
-    const bodies = await Promise.all(keys.map((key) => machine.get(`/owner?key=${key}${query}`)));
-    return new Set(bodies.map(({ text }) => JSON.parse(text).owners[0].port)).size;
+    const bodies = await Promise.all(keys.map((key) => machine.fetch(`/owner?key=${key}${query}`)));
+    return new Set(bodies.map(({ body }) => JSON.parse(body).owners[0].port)).size;
   };
 
   await t.step("is named by top and the log", async () => {
     await until("the first worker has the advice of the second", async () => {
       await client.pipeline(Array(20).fill(["MSETNX", ...keys.slice(0, 10).flatMap((key) => [key, 2])]));
-      return (await machine.get("/topology")).text.includes("keep-together");
+      return (await machine.fetch("/topology")).body.includes("keep-together");
     }, 60_000);
     for (const text of [await run("top", "--once"), machine.log]) {
       assertMatch(text, /dynomite keep-together bull:mail:$/m);

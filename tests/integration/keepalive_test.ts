@@ -2,18 +2,19 @@
 import { assertEquals } from "@std/assert";
 import { encode } from "../../core/lib/bytes.ts";
 import { TestAuthority } from "../support/certificates.ts";
-import { type Machine, Machines } from "../support/machines.ts";
+import type { Machine } from "../support/cluster/machine.ts";
+import { NamespaceCluster } from "../support/cluster/namespaces.ts";
 import { NAMESPACES, testWith } from "../support/real_servers.ts";
 import { until } from "../support/until.ts";
 
-async function addMachine(network: Machines): Promise<Machine> {
-  const machine = await network.add("a.example");
+async function addMachine(network: NamespaceCluster): Promise<Machine> {
+  const machine = await network.addMachine("a.example");
   await machine.shell("for name in time intvl probes; do echo 1 >/proc/sys/net/ipv4/tcp_keepalive_$name; done");
   return machine;
 }
 
 /** Unplugs the machine until its kernel has dropped the test's connections. */
-async function vanish(machine: Machine, { gateway }: Machines): Promise<void> {
+async function vanish(machine: Machine, { gateway }: NamespaceCluster): Promise<void> {
   const lacks = (pattern: string) => () =>
     machine.shell(`all=$(ss -Htno dst ${gateway}); ! echo "$all" | grep -q '${pattern}'`).then(() => true, () => false);
   await until("all replies are acknowledged", lacks("timer:(on"));
@@ -24,16 +25,16 @@ async function vanish(machine: Machine, { gateway }: Machines): Promise<void> {
 
 for (const workers of [1, 2]) {
   testWith([NAMESPACES], `vanished clients of all ports take no jobs, with ${workers} workers`, async () => {
-    await using network = await Machines.create();
+    await using network = await NamespaceCluster.create();
     const node = await addMachine(network);
-    const { certificate, key, authorities } = await (await TestAuthority.create()).issue([node.address]);
+    const { certificate, key, authorities } = await (await TestAuthority.create()).issue([node.host]);
     await Deno.writeTextFile(`${node.disk}/node.crt`, certificate);
     await Deno.writeTextFile(`${node.disk}/node.key`, key);
     const tls = "--set listen_tls=0.0.0.0:6380 --set tls_cert_file=node.crt --set tls_key_file=node.key";
     await node.start(`--host a.example --data node.db --insecure --standalone-port --workers ${workers} ${tls}`)
       .ready();
     using stack = new DisposableStack();
-    const options = { hostname: node.address, caCerts: [authorities] };
+    const options = { hostname: node.host, caCerts: [authorities] };
     const clients = await Promise.all([
       ...[8102, 18102, 18101 + workers].map((port) => Deno.connect({ ...options, port })),
       ...[6380, 16380].map((port) => Deno.connectTls({ ...options, port })),
@@ -55,10 +56,10 @@ for (const workers of [1, 2]) {
 }
 
 testWith([NAMESPACES], "a vanished client of Memcached is dropped", async () => {
-  await using network = await Machines.create();
+  await using network = await NamespaceCluster.create();
   const node = await addMachine(network);
   await node.start("--set data_store=memcached --set listen=0.0.0.0:11211").says("is ready");
-  using client = await Deno.connect({ hostname: node.address, port: 11211 });
+  using client = await Deno.connect({ hostname: node.host, port: 11211 });
   await client.write(encode("get a\r\n"));
   assertEquals(await client.read(new Uint8Array(100)), "END\r\n".length);
   await vanish(node, network);

@@ -1,37 +1,37 @@
 /** Real processes, with the permissions of `deno task start`, are restarted while one of three nodes is down. */
 import { assertEquals, assertMatch, assertNotEquals } from "@std/assert";
-import { dirname } from "node:path";
 import { existsSync, statfsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { pageCacheId } from "../../core/system/deno_page_cache.ts";
+import { type NodeLocation, startConfiguredCluster } from "../support/cluster/configured.ts";
+import type { RealCluster } from "../support/cluster/real_cluster.ts";
 import { distrolessProblem } from "../support/distroless_root.ts";
 import { runTool } from "../support/run_tool.ts";
-import { ProcessCluster, type ProcessLocation } from "../support/process_cluster.ts";
 import { until } from "../support/program.ts";
 import { startRedis } from "../support/real_servers.ts";
 
 const EXT4_AND_XFS = [0xef53, 0x58465342];
 
-async function start(datastores: readonly Partial<ProcessLocation>[]): Promise<ProcessCluster> {
+async function start(datastores: readonly Partial<NodeLocation>[]): Promise<RealCluster> {
   const locations = datastores.map((datastore, i) => ({ rack: `r${i + 1}`, tokens: [0], ...datastore }));
-  const cluster = await ProcessCluster.start(locations, [
+  const cluster = await startConfiguredCluster(locations, [
     "read_consistency: dc_quorum",
     "write_consistency: dc_quorum",
   ]);
-  await until("they share a log", async () => /"primary": ?"/.test((await cluster.fetch(2, "/topology")).body));
-  await until("all are complete", async () => (await cluster.fetch(2, "/safe_to_stop")).status === 200);
-  await cluster.stop(2);
+  await until("they share a log", async () => /"primary": ?"/.test((await cluster.node(2).fetch("/topology")).body));
+  await until("all are complete", async () => (await cluster.node(2).fetch("/safe_to_stop")).status === 200);
+  await cluster.node(2).stop();
   return cluster;
 }
 
-async function increment(cluster: ProcessCluster): Promise<string> {
-  await until("the node is ready", async () => (await cluster.fetch(1, "/readyz")).status === 200);
-  using client = await cluster.connect(1);
+async function increment(cluster: RealCluster): Promise<string> {
+  await until("the node is ready", async () => (await cluster.node(1).fetch("/readyz")).status === 200);
+  using client = await cluster.node(1).connect();
   return (await client.call("INCR", "n")).text;
 }
 
-async function assertNoVote(cluster: ProcessCluster): Promise<void> {
-  using client = await cluster.connect(1);
+async function assertNoVote(cluster: RealCluster): Promise<void> {
+  using client = await cluster.node(1).connect();
   assertMatch((await client.call("INCR", "n")).text, /r3|timed out/);
 }
 
@@ -40,14 +40,14 @@ Deno.test("a killed node keeps its vote, but not with an older copy written over
 }, async () => {
   await using cluster = await start(Array(3).fill({ isDurable: true }));
   assertEquals(await increment(cluster), "1");
-  const path = `${dirname(cluster.nodes[1]!.confPath)}/node2.db`;
+  const path = `${cluster.node(1).disk}/node.db`;
   const copy = await Deno.readFile(path);
-  await cluster.crash(1);
-  await cluster.restart(1);
+  await cluster.node(1).crash();
+  await cluster.node(1).startFromFile();
   assertEquals(await increment(cluster), "2");
-  await cluster.crash(1);
+  await cluster.node(1).crash();
   await Deno.writeFile(path, copy);
-  await cluster.restart(1);
+  await cluster.node(1).startFromFile();
   await assertNoVote(cluster);
 });
 
@@ -57,12 +57,12 @@ Deno.test("a node in front of Redis keeps its vote after an orderly stop, but no
   await using cluster = await start(servers.map(({ port }) => ({ redisPort: port })));
   assertEquals(await increment(cluster), "1");
   for (const node of [0, 1]) {
-    await cluster.stop(node);
-    await cluster.restart(node);
+    await cluster.node(node).stop();
+    await cluster.node(node).startFromFile();
     assertEquals(await increment(cluster), String(2 + node));
   }
-  await cluster.crash(1);
-  await cluster.restart(1);
+  await cluster.node(1).crash();
+  await cluster.node(1).startFromFile();
   await assertNoVote(cluster);
 });
 

@@ -2,9 +2,9 @@
  * Keyspace notifications: the embedded engine sends those of Redis, and subscribers at all nodes get each of them once.
  */
 import { assertEquals } from "@std/assert";
+import { withRedisRacks } from "../support/cluster/redis_racks.ts";
 import { testOnAllLayouts } from "../support/framework_nodes.ts";
 import { REDIS_8_8, REFERENCE, startRedis, testWith } from "../support/real_servers.ts";
-import { withRedisRacks } from "../support/redis_racks.ts";
 import { type Args, RespClient } from "../support/resp_client.ts";
 import { startEmbeddedNode } from "../support/test_node.ts";
 
@@ -153,7 +153,7 @@ testWith(
   () =>
     withRedisRacks(async ({ cluster, engines, primary }) => {
       const [first, second] = [0, 1, 2].filter((node) => node !== primary);
-      await checkEvents(() => cluster.connect(first!), () => cluster.connect(second!));
+      await checkEvents(() => cluster.node(first!).connect(), () => cluster.node(second!).connect());
       // Those that the nodes need stay on.
       for (const engine of engines) {
         const [, classes] = (await engine.call("CONFIG", "GET", "notify-keyspace-events")).items!;

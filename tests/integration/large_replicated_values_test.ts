@@ -1,15 +1,16 @@
 /** Replicas that share a log, with values that are large for its memory, its links or its timeouts. */
 import { assertEquals } from "@std/assert";
-import { ProcessCluster } from "../support/process_cluster.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
+import type { RealCluster } from "../support/cluster/real_cluster.ts";
+import { waitForReplicas } from "../support/cluster/redis_racks.ts";
 import { until } from "../support/program.ts";
-import { waitForReplicas } from "../support/redis_racks.ts";
 
 const MB = 2 ** 20;
 
 /** Each node answers reads from its own replica, so all of them must have the value. */
-async function agreeOn(cluster: ProcessCluster, expected: string, ...command: string[]): Promise<void> {
+async function agreeOn(cluster: RealCluster, expected: string, ...command: string[]): Promise<void> {
   for (const node of cluster.nodes.keys()) {
-    using client = await cluster.connect(node);
+    using client = await cluster.node(node).connect();
     await until(`node ${node} replies ${expected} to ${command}`, async () => {
       return (await client.call(...command)).text === expected;
     });
@@ -18,11 +19,11 @@ async function agreeOn(cluster: ProcessCluster, expected: string, ...command: st
 
 Deno.test("a pipeline of more than a log keeps arrives in all racks", async () => {
   const racks = [1, 2, 3].map((rack) => ({ rack: `r${rack}`, tokens: [0] }));
-  await using cluster = await ProcessCluster.start(racks);
+  await using cluster = await startConfiguredCluster(racks);
   await waitForReplicas(cluster);
   const value = "x".repeat(MB);
   for (const node of [0, 1, 2]) {
-    using client = await cluster.connect(node);
+    using client = await cluster.node(node).connect();
     const replies = await client.pipeline(Array.from({ length: 70 }, (_, i) => ["SET", `${node}:${i}`, value]));
     assertEquals(new Set(replies.map(({ text }) => text)), new Set(["OK"]));
   }
@@ -34,10 +35,10 @@ for (const level of ["dc_one", "dc_quorum"]) {
   Deno.test(`a value of 40 MB, and what is written after it, reaches the other rack at ${level}`, async () => {
     const racks = [1, 2].map((rack) => ({ rack: `r${rack}`, tokens: [0] }));
     const levels = [`read_consistency: ${level}`, `write_consistency: ${level}`];
-    await using cluster = await ProcessCluster.start(racks, levels);
+    await using cluster = await startConfiguredCluster(racks, levels);
     await waitForReplicas(cluster);
     for (const node of [0, 1]) {
-      using client = await cluster.connect(node);
+      using client = await cluster.node(node).connect();
       assertEquals((await client.call("SET", "large", "x".repeat(40 * MB + node))).text, "OK");
       assertEquals((await client.call("SET", "small", String(node))).text, "OK");
       await agreeOn(cluster, String(node), "GET", "small");

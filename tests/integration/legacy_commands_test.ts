@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { isLegacy } from "../../protocols/redis/commands/legacy_commands.ts";
 import classic from "../fixtures/legacy_commands.json" with { type: "json" };
-import { c, MixedRing } from "../support/mixed_ring.ts";
+import { c, startMixedRing } from "../support/cluster/mixed_ring.ts";
 import { testWithOriginal } from "../support/real_servers.ts";
 import { redisRequest } from "../support/redis_request.ts";
 import { joined, RespClient } from "../support/resp_client.ts";
@@ -63,7 +63,7 @@ testWithOriginal(
   ["redis-server"],
   "C replies to every request that isLegacy() accepts, and keeps the connection usable",
   async () => {
-    await using ring = await MixedRing.start([c("dc1", "rack1")]);
+    await using ring = await startMixedRing([c("dc1", "rack1")]);
     using link = await Deno.connect({ hostname: "127.0.0.1", port: ring.nodes[0]!.peerPort });
     const subcommands = ["script load", "script exists", "script flush", "script kill"];
     let sent = 0;
@@ -78,7 +78,7 @@ testWithOriginal(
       }
     }
     assert(sent > 1000, `${sent} sent`);
-    assertEquals(ring.log(0).match(/bad req|parse error|PEER_CLIENT.*(eof|err|clos)/gi), null);
+    assertEquals(ring.node(0).output.match(/bad req|parse error|PEER_CLIENT.*(eof|err|clos)/gi), null);
   },
 );
 
@@ -86,7 +86,7 @@ testWithOriginal(
   ["redis-server"],
   "C forwards the engine's replies to requests that isLegacy() accepts, arrays included",
   async () => {
-    await using ring = await MixedRing.start([c("dc1", "rack1")]);
+    await using ring = await startMixedRing([c("dc1", "rack1")]);
     using engine = await RespClient.connect(ring.nodes[0]!.engine.port);
     await engine.pipeline([
       ["HSET", "h", "a", "1", "b", "2"],

@@ -1,7 +1,7 @@
 /** `startNode` with `host` and `join`, and with a configuration whose data file is damaged. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { type JoinOptions, parseConf, type RunningNode, startNode } from "../../mod.ts";
-import { freeClientPort } from "../support/local_machines.ts";
+import { freeClientPort } from "../support/cluster/real_cluster.ts";
 import { freePort } from "../support/program.ts";
 import { RespClient } from "../support/resp_client.ts";
 import { until } from "../support/until.ts";

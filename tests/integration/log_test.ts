@@ -2,8 +2,8 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { fileOutput, Log } from "../../conf/setup/process/log.ts";
 import { LINES_MAX, PERIOD_MS } from "../../core/system/repeat_limiter.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
 import { freePort, Program, until } from "../support/program.ts";
-import { ProcessCluster } from "../support/process_cluster.ts";
 import { isInstalled } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
 
@@ -128,19 +128,19 @@ Deno.test("20,000 failing requests and 3,000 connections write a bounded number 
 
 Deno.test("A JSON log has the peer, its rack and the reason when a peer goes down and comes back", async () => {
   const places = [{ rack: "r1", tokens: [0] }, { rack: "r2", tokens: [0] }];
-  await using cluster = await ProcessCluster.start(places, [
+  await using cluster = await startConfiguredCluster(places, [
     "log_format: json",
     "enable_gossip: false",
     "replication: leaderless",
   ]);
-  const linked = async () => (await cluster.stats(0)).peer_connections!;
-  await cluster.crash(1);
-  using client = await cluster.connect(0);
+  const linked = async () => (await cluster.node(0).stats()).peer_connections!;
+  await cluster.node(1).crash();
+  using client = await cluster.node(0).connect();
   await until("the crash is noticed", async () => await linked() === 0, 30_000);
   assertEquals((await client.call("SET", "key", "value")).type, "+");
-  await cluster.restart(1);
+  await cluster.node(1).startFromFile();
   await until("the peer is back", async () => await linked() === 1, 30_000);
-  const { program } = cluster.nodes[0]!;
+  const program = cluster.node(0).process;
   program.kill("SIGTERM");
   const lines = (await program.ended()).stderr.trimEnd().split("\n").map((line) => JSON.parse(line));
   const peer = /^127\.0\.0\.2:\d+$/;

@@ -1,9 +1,9 @@
 /** Scripts that take longer than `primary_timeout`, on three racks. The node that runs one isn't replaced meanwhile. */
 import { assert, assertEquals } from "@std/assert";
-import { ProcessCluster } from "../support/process_cluster.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
+import { waitForReplicas } from "../support/cluster/redis_racks.ts";
 import { until } from "../support/program.ts";
 import { LOOPBACK_ADDRESSES, startRedis, testWith } from "../support/real_servers.ts";
-import { waitForReplicas } from "../support/redis_racks.ts";
 
 /** Counts its runs, and then to a number. */
 const SCRIPT = "local runs = redis.call('INCR', KEYS[1]) for i = 1, tonumber(ARGV[1]) do end return runs";
@@ -27,17 +27,17 @@ for (const engine of ["Redis servers", "the embedded engine"]) {
         "write_consistency: dc_quorum",
         "timeout: 20000",
       ];
-      await using cluster = await ProcessCluster.start(nodes, lines);
+      await using cluster = await startConfiguredCluster(nodes, lines);
       const primary = await waitForReplicas(cluster);
-      const countEpochs = () => Promise.all(nodes.map(async (_, node) => (await cluster.stats(node)).epochs));
-      using first = await cluster.connect(0);
+      const countEpochs = () => Promise.all(nodes.map(async (_, node) => (await cluster.node(node).stats()).epochs));
+      using first = await cluster.node(0).connect();
       // If the load of the machine rises, the last script takes several times `DURATION`.
       assertEquals((await first.call("CONFIG", "SET", "lua-time-limit", 15_000)).text, "OK");
       await first.call("EVAL", SCRIPT, 1, "first", 50_000_000);
       const epochs = await countEpochs();
       assert(Number(epochs[primary]) > 0);
-      using client = await cluster.connect((primary + 1) % 3);
-      using writer = await cluster.connect((primary + 2) % 3);
+      using client = await cluster.node((primary + 1) % 3).connect();
+      using writer = await cluster.node((primary + 2) % 3).connect();
       // How long a script takes depends on the load of the machine, so each counts twice as far as the last one.
       let rounds = 0;
       for (let duration = 0; duration < DURATION;) {
@@ -52,7 +52,7 @@ for (const engine of ["Redis servers", "the embedded engine"]) {
         assertEquals(await countEpochs(), epochs);
       }
       for (const [node] of nodes.entries()) {
-        using reader = await cluster.connect(node);
+        using reader = await cluster.node(node).connect();
         await until("all replicas have it", async () => (await reader.call("GET", "runs")).text === `${rounds}`);
       }
     },

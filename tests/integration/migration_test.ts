@@ -3,9 +3,9 @@
  * Needs `DYNOMITE_C=/path/to/dynomite` (tested with commit 2046b05).
  */
 import { assert, assertEquals } from "@std/assert";
+import { c, type MixedNode, startMixedRing } from "../support/cluster/mixed_ring.ts";
 import { checkExamples, numberMap } from "../support/documented_commands.ts";
 import { documents, examplesOf, sectionsOf } from "../support/documents.ts";
-import { c, type MixedNode, MixedRing } from "../support/mixed_ring.ts";
 import { until } from "../support/program.ts";
 import { testWithOriginal } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
@@ -58,7 +58,7 @@ testWithOriginal(
   "replacing a C Dynomite ring node by node loses no acknowledged write",
   async () => {
     assertEquals(steps.length, 7);
-    await using ring = await MixedRing.start([c("dc1", "rack1"), c("dc1", "rack2"), c("dc1", "rack3")]);
+    await using ring = await startMixedRing([c("dc1", "rack1"), c("dc1", "rack2"), c("dc1", "rack3")]);
     const acknowledged = new Map<string, string>();
     for (const [i, replaced] of ring.nodes.entries()) {
       const other = ring.nodes[(i + 1) % 3]!;

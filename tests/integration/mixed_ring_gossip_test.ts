@@ -1,7 +1,7 @@
 /** Gossip in rings of C Dynomite and this program. Needs `DYNOMITE_C=/path/to/dynomite`. */
 import { assert, assertEquals } from "@std/assert";
-import { c, deno, type MixedNode, MixedRing } from "../support/mixed_ring.ts";
-import { agreedContents, assertNoProtocolErrors, runEveryCommand, show } from "../support/mixed_ring_checks.ts";
+import { c, deno, type MixedNode, startMixedRing } from "../support/cluster/mixed_ring.ts";
+import { agreedContents, assertNoProtocolErrors, runEveryCommand, show } from "../support/cluster/mixed_ring_checks.ts";
 import { until } from "../support/program.ts";
 import { testWithOriginal } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
@@ -18,7 +18,7 @@ async function peersOf({ statsPort }: MixedNode): Promise<ReadonlyMap<number, { 
 
 testWithOriginal(redis, "mixed ring: Deno nodes gossip with each other, but not with C nodes", async () => {
   const locations = [c("dc1", "rack1"), deno("dc1", "rack2"), deno("dc1", "rack3")];
-  await using ring = await MixedRing.start(locations, { gossip: ["Deno"] });
+  await using ring = await startMixedRing(locations, { gossip: ["Deno"] });
   const [original, one, two] = ring.nodes;
   for (const [i, node] of ring.nodes.entries()) await runEveryCommand(node, `${node.location.kind}${i}`);
   await agreedContents(ring);
@@ -28,7 +28,7 @@ testWithOriginal(redis, "mixed ring: Deno nodes gossip with each other, but not 
       return peers.get(other.peerPort)?.phi !== null && peers.get(original!.peerPort)?.phi === null;
     }, 30_000);
   }
-  await ring.kill(2);
+  await ring.node(2).crash();
   const stateOfTwo = async () => (await peersOf(one!)).get(two!.peerPort)?.state;
   await until("the crashed node is DOWN", async () => await stateOfTwo() === "DOWN", 60_000);
   await ring.start(2);
@@ -40,7 +40,7 @@ testWithOriginal(redis, "mixed ring: Deno nodes gossip with each other, but not 
 
 testWithOriginal(redis, "mixed ring: gossip of C nodes doesn't affect Deno nodes", async () => {
   const locations = [deno("dc1", "rack1", 0), deno("dc1", "rack1", HALF), c("dc1", "rack2"), c("dc1", "rack3")];
-  await using ring = await MixedRing.start(locations, { gossip: ["C", "Deno"] });
+  await using ring = await startMixedRing(locations, { gossip: ["C", "Deno"] });
   using client = await RespClient.connect(ring.nodes[0]!.port);
   const keys = Array.from({ length: 200 }, (_, i) => `k${i}`);
   await until("the Deno nodes are connected", async () => {

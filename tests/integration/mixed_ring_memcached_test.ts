@@ -1,8 +1,8 @@
 /** A ring of C Dynomite and this program in front of Memcached servers. Needs `DYNOMITE_C=/path/to/dynomite`. */
 import { assertEquals } from "@std/assert";
+import { c, deno, RECONNECT_MS, startMixedRing } from "../support/cluster/mixed_ring.ts";
+import { assertNoProtocolErrors } from "../support/cluster/mixed_ring_checks.ts";
 import { MemcachedClient } from "../support/memcached_client.ts";
-import { c, deno, MixedRing, RECONNECT_MS } from "../support/mixed_ring.ts";
-import { assertNoProtocolErrors } from "../support/mixed_ring_checks.ts";
 import { until } from "../support/program.ts";
 import { testWithOriginal } from "../support/real_servers.ts";
 
@@ -11,7 +11,7 @@ testWithOriginal(
   "mixed ring: writes reach the engines of C and Deno nodes, also with noreply",
   async () => {
     // A `get` crashes C, so the test sends none to it. At DC_ONE the Deno node reads from its own rack.
-    await using ring = await MixedRing.start([c("dc1", "rack1"), deno("dc1", "rack2")], { engine: "memcached" });
+    await using ring = await startMixedRing([c("dc1", "rack1"), deno("dc1", "rack2")], { engine: "memcached" });
     using client = await MemcachedClient.connect(ring.nodes[1]!.port);
     using engineOfC = await MemcachedClient.connect(ring.nodes[0]!.engine.port);
     await until("writes to the Deno node reach C's engine", async () => {

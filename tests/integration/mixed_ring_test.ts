@@ -3,8 +3,14 @@
  * on both kinds. Needs `DYNOMITE_C=/path/to/dynomite`.
  */
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { c, deno, type MixedLocation, MixedRing, RECONNECT_MS } from "../support/mixed_ring.ts";
-import { agreedContents, assertNoProtocolErrors, binary, runEveryCommand, show } from "../support/mixed_ring_checks.ts";
+import { c, deno, type MixedLocation, RECONNECT_MS, startMixedRing } from "../support/cluster/mixed_ring.ts";
+import {
+  agreedContents,
+  assertNoProtocolErrors,
+  binary,
+  runEveryCommand,
+  show,
+} from "../support/cluster/mixed_ring_checks.ts";
 import { assertNoPrivateCopies } from "../support/private_copies.ts";
 import { until } from "../support/program.ts";
 import { testWithOriginal } from "../support/real_servers.ts";
@@ -51,7 +57,7 @@ const rings = [
 
 for (const { name, locations, security } of rings) {
   testWithOriginal(redis, `mixed ring, ${name}: every node supports all commands, and all racks agree`, async () => {
-    await using ring = await MixedRing.start(locations, security === undefined ? {} : { security });
+    await using ring = await startMixedRing(locations, security === undefined ? {} : { security });
     for (const [i, node] of ring.nodes.entries()) await runEveryCommand(node, `${node.location.kind}${i}`);
     const contents = await agreedContents(ring);
     for (const [i, { location: { kind } }] of ring.nodes.entries()) {
@@ -90,7 +96,7 @@ const threeRacks: Readonly<Record<string, readonly MixedLocation[]>> = {
 for (const level of ["DC_QUORUM", "DC_SAFE_QUORUM"]) {
   for (const [name, locations] of Object.entries(threeRacks)) {
     testWithOriginal(redis, `mixed ring, ${name}: ${level} works through every node`, async () => {
-      await using ring = await MixedRing.start(locations, { level });
+      await using ring = await startMixedRing(locations, { level });
       for (const [i, { port, location: { kind } }] of ring.nodes.entries()) {
         using client = await RespClient.connect(port);
         const call = async (...args: Args) => show(await client.call(...args));
@@ -131,7 +137,7 @@ for (const level of ["DC_QUORUM", "DC_SAFE_QUORUM"]) {
         assertEquals(show(await client.call("GET", "differs")), '$"right"');
       }
       // Two of three racks are still a majority.
-      await ring.kill(1);
+      await ring.node(1).crash();
       for (const [i, { port }] of ring.nodes.entries()) {
         if (i === 1) continue;
         using client = await RespClient.connect(port);
@@ -143,7 +149,7 @@ for (const level of ["DC_QUORUM", "DC_SAFE_QUORUM"]) {
 }
 
 testWithOriginal(redis, "mixed ring: a Deno node tolerates the crash of a C node, and reconnects to it", async () => {
-  await using ring = await MixedRing.start([c("dc1", "rack1"), deno("dc1", "rack2")]);
+  await using ring = await startMixedRing([c("dc1", "rack1"), deno("dc1", "rack2")]);
   const [original, node] = ring.nodes;
   using client = await RespClient.connect(node!.port);
   let writes = 0;
@@ -152,7 +158,7 @@ testWithOriginal(redis, "mixed ring: a Deno node tolerates the crash of a C node
   // The node crashes in the middle of a pipeline.
   const pipelined = Array.from({ length: 2000 }, (_, i): Args => ["SET", `load${i % 100}`, i]);
   const loaded = client.pipeline(pipelined);
-  await ring.kill(0);
+  await ring.node(0).crash();
   assertEquals(new Set((await loaded).map(show)), new Set(["+OK"]));
   for (let i = 0; i < 200; i++) await write();
   assertEquals(show(await client.call("GET", "load99")), '$"1999"');
@@ -170,11 +176,11 @@ testWithOriginal(redis, "mixed ring: a Deno node tolerates the crash of a C node
 });
 
 testWithOriginal(redis, "mixed ring: a C node tolerates the crash of a Deno node, and reconnects to it", async () => {
-  await using ring = await MixedRing.start([c("dc1", "rack1"), deno("dc1", "rack2")]);
+  await using ring = await startMixedRing([c("dc1", "rack1"), deno("dc1", "rack2")]);
   using client = await RespClient.connect(ring.nodes[0]!.port);
   const pipelined = Array.from({ length: 2000 }, (_, i): Args => ["SET", `load${i % 100}`, i]);
   const loaded = client.pipeline(pipelined);
-  await ring.kill(1);
+  await ring.node(1).crash();
   assertEquals(new Set((await loaded).map(show)), new Set(["+OK"]));
   assertEquals(show(await client.call("GET", "load99")), '$"1999"');
   await ring.start(1);
@@ -188,7 +194,7 @@ testWithOriginal(
   redis,
   "mixed ring: commands that C doesn't support are not sent to it, and affect no other request",
   async () => {
-    await using ring = await MixedRing.start([
+    await using ring = await startMixedRing([
       c("dc1", "rack1", 0),
       deno("dc1", "rack1", HALF),
       deno("dc1", "rack2", 0),
@@ -230,7 +236,7 @@ testWithOriginal(
     const [written, read] = await client.pipeline([["HSET", "h:k0", "a", "1", "b", "2"], ["HGETALL", "h:k0"]]);
     assertEquals([written!.type, read!.type], [":", "*"]);
     assertNoProtocolErrors(ring);
-    const closed = ring.log(0).split("\n").filter((line) =>
+    const closed = ring.node(0).output.split("\n").filter((line) =>
       /dnode_client_close|Closing.*DNODE_PEER_CLIENT|PEER_CLIENT.*err/i.test(line)
     );
     assertEquals(closed, []);
@@ -238,7 +244,7 @@ testWithOriginal(
 );
 
 testWithOriginal(redis, "mixed ring: a C node gets UNLINK as DEL, and TOUCH as EXISTS", async () => {
-  await using ring = await MixedRing.start([c("dc1", "rack1"), deno("dc1", "rack2")]);
+  await using ring = await startMixedRing([c("dc1", "rack1"), deno("dc1", "rack2")]);
   using original = await RespClient.connect(ring.nodes[0]!.port);
   using client = await RespClient.connect(ring.nodes[1]!.port);
   await client.call("DYNO_CONFIG:CONN_CONSISTENCY", "dc_safe_quorum");
@@ -251,7 +257,7 @@ testWithOriginal(
   redis,
   "mixed ring: a RESP3 client gets RESP3 types from Deno nodes, and RESP2 types from C nodes",
   async () => {
-    await using ring = await MixedRing.start([c("dc1", "rack1", 0), deno("dc1", "rack1", HALF)]);
+    await using ring = await startMixedRing([c("dc1", "rack1", 0), deno("dc1", "rack1", HALF)]);
     using client = await RespClient.connect(ring.nodes[1]!.port, 3);
     const kinds = new Set<string>();
     for (let i = 0; i < 24; i++) {
@@ -275,7 +281,7 @@ testWithOriginal(
 );
 
 testWithOriginal(redis, "mixed ring: SELECT of another database than 0 closes the connection", async () => {
-  await using ring = await MixedRing.start([c("dc1", "rack1"), deno("dc1", "rack2")]);
+  await using ring = await startMixedRing([c("dc1", "rack1"), deno("dc1", "rack2")]);
   using client = await RespClient.connect(ring.nodes[1]!.port);
   assertEquals(show(await client.call("SELECT", "0")), "+OK");
   const error = show(await client.call("SELECT", "1"));
@@ -286,6 +292,6 @@ testWithOriginal(redis, "mixed ring: SELECT of another database than 0 closes th
 });
 
 testWithOriginal(redis, "mixed ring: a script fails instead of making a private copy", async () => {
-  await using ring = await MixedRing.start([c("dc1", "rack1", 0), deno("dc1", "rack1", HALF)]);
+  await using ring = await startMixedRing([c("dc1", "rack1", 0), deno("dc1", "rack1", HALF)]);
   await assertNoPrivateCopies(ring.nodes[1]!.port);
 });

@@ -1,7 +1,7 @@
 /** Replicas repeat the writes of modules. Vector sets are the module that every Redis 8 has. */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { decode } from "../../core/lib/bytes.ts";
-import { ProcessCluster } from "../support/process_cluster.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
 import { runProgram, until } from "../support/program.ts";
 import { LOOPBACK_ADDRESSES, REDIS_8_8, REFERENCE, startRedis, testWith } from "../support/real_servers.ts";
 import { TestRedisReplica } from "../support/redis_replica.ts";
@@ -59,14 +59,16 @@ testWith([REFERENCE, LOOPBACK_ADDRESSES], "verify compares the elements of vecto
   await using stack = new AsyncDisposableStack();
   const servers = [stack.use(await startRedis(REDIS_8_8)), stack.use(await startRedis(REDIS_8_8))];
   const racks = servers.map(({ port }, i) => ({ rack: `r${i}`, tokens: [0], redisPort: port }));
-  const cluster = stack.use(await ProcessCluster.start(racks, ["write_consistency: dc_quorum"]));
-  for (const i of [0, 1]) await until("it is ready", async () => (await cluster.fetch(i, "/readyz")).status === 200);
-  const client = stack.use(await cluster.connect(0));
+  const cluster = stack.use(await startConfiguredCluster(racks, ["write_consistency: dc_quorum"]));
+  for (const i of [0, 1]) {
+    await until("it is ready", async () => (await cluster.node(i).fetch("/readyz")).status === 200);
+  }
+  const client = stack.use(await cluster.node(0).connect());
   const direct = stack.use(await RespClient.connect(servers[1]!.port));
   assertStringIncludes((await client.call("INFO", "modules")).text, "module:name=vectorset");
   await client.pipeline(Array.from({ length: 250 }, (_, i) => add(`élément ${i}`, i)));
   await until("both have them", async () => (await direct.call("VCARD", "v")).text === "250");
-  const { host, statsPort } = cluster.nodes[0]!;
+  const { host, statsPort } = cluster.node(0);
   const areEqual = async (...flags: string[]) =>
     (await runProgram(["verify", `${host}:${statsPort}`, ...flags], ".")).code === 0;
   assert(await areEqual());

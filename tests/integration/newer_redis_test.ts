@@ -4,9 +4,9 @@
  */
 import { assertEquals } from "@std/assert";
 import { effectsForOthers } from "../../core/replication/log/merge.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
 import { commandsFor, forms, inScript, STREAM, streamWrites, valuesOf } from "../support/examples/later_streams.ts";
 import { parse } from "../support/examples/mod.ts";
-import { ProcessCluster } from "../support/process_cluster.ts";
 import { until } from "../support/program.ts";
 import { LOOPBACK_ADDRESSES, startRedis, testWith } from "../support/real_servers.ts";
 import { TestRedisReplica } from "../support/redis_replica.ts";
@@ -350,15 +350,15 @@ testWith(["redis-server-8.8", LOOPBACK_ADDRESSES], "nodes send another datacente
     [0, 1, 2],
     async () => stack.use(await startRedis({ program: "redis-server-8.8" })).port,
   );
-  await using cluster = await ProcessCluster.start([
+  await using cluster = await startConfiguredCluster([
     { rack: "r1", tokens: [0], redisPort: ports[0]! },
     { rack: "r1", tokens: [2 ** 31], redisPort: ports[1]! },
     { datacenter: "dc2", rack: "r1", tokens: [0], redisPort: ports[2]! },
   ], ["write_consistency: dc_each_safe_quorum"]);
   for (const node of [0, 1, 2]) {
-    await until("it is ready", async () => (await cluster.fetch(node, "/readyz")).status === 200);
+    await until("it is ready", async () => (await cluster.node(node).fetch("/readyz")).status === 200);
   }
-  using client = await cluster.connect(0);
+  using client = await cluster.node(0).connect();
   using remote = await RespClient.connect(ports[2]!);
   for (const [name, form] of Object.entries(forms)) {
     for (const [line, left, pending] of streamWrites) {

@@ -1,7 +1,7 @@
 /** Node states between real processes, set over the stats port as an operator does; and beside C Dynomite. */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { c, deno, type MixedNode, MixedRing } from "../support/mixed_ring.ts";
-import { ProcessCluster } from "../support/process_cluster.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
+import { c, deno, type MixedNode, startMixedRing } from "../support/cluster/mixed_ring.ts";
 import { until } from "../support/program.ts";
 import { LOOPBACK_ADDRESSES, startRedis, testWith, testWithOriginal } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
@@ -29,7 +29,7 @@ testWith(
   async () => {
     const engine = await startRedis();
     try {
-      await using cluster = await ProcessCluster.start([
+      await using cluster = await startConfiguredCluster([
         { rack: "r1", tokens: [0] },
         { rack: "r2", tokens: [0], redisPort: engine.port },
         { rack: "r3", tokens: [0] },
@@ -42,8 +42,7 @@ testWith(
         "timeout: 20000",
         "replication: leaderless",
       ]);
-      const stats = (index: number, path: string) =>
-        ask(cluster.nodes[index]!.host, cluster.nodes[index]!.statsPort, path);
+      const stats = (index: number, path: string) => ask(cluster.node(index).host, cluster.node(index).statsPort, path);
       const seen = async (by: number) => {
         const { datacenters } = JSON.parse(await stats(by, "/topology")) as TopologyBody;
         return datacenters[0]!.racks[1]!.nodes[0]!.state;
@@ -62,7 +61,7 @@ testWith(
         async () => (await Promise.all([0, 2].map(seen))).join() === "NORMAL,NORMAL",
         LIMIT_MS,
       );
-      using client = await cluster.connect(0);
+      using client = await cluster.node(0).connect();
       using store = await RespClient.connect(engine.port);
       let last = 0;
       /** One client's writes: numbers to a list, and to a key. */
@@ -81,16 +80,16 @@ testWith(
       await write(20);
       assertEquals((await store.call("GET", "key")).text, "10");
       // Its own clients have the other racks' data.
-      using visitor = await cluster.connect(1);
+      using visitor = await cluster.node(1).connect();
       await until("a visitor reads the newest", async () => (await visitor.call("GET", "key")).text === "30", LIMIT_MS);
       await store.call("FLUSHALL");
 
       await enter("WRITES_ONLY");
-      const missed = (await cluster.stats(0)).missed_writes;
+      const missed = (await cluster.node(0).stats()).missed_writes;
       const from = last + 1;
       // Longer than any timeout: what waits at the node has none.
       for (const end = Date.now() + 2_000; Date.now() < end;) await write(5);
-      assertEquals([(await store.call("DBSIZE")).text, (await cluster.stats(0)).missed_writes], ["0", missed]);
+      assertEquals([(await store.call("DBSIZE")).text, (await cluster.node(0).stats()).missed_writes], ["0", missed]);
 
       assertEquals(await stats(1, "/state/resuming"), "OK\r\n");
       await write(20);
@@ -100,10 +99,10 @@ testWith(
       await until("it has the last", async () => (await store.call("GET", "key")).text === String(last), LIMIT_MS);
       const list = (await store.call("LRANGE", "list", "0", "-1")).items!.map(({ text }) => Number(text));
       assertEquals(list, Array.from({ length: last - from + 1 }, (_, i) => from + i));
-      assertEquals((await cluster.stats(0)).missed_writes, missed);
+      assertEquals((await cluster.node(0).stats()).missed_writes, missed);
       assertEquals((await visitor.call("LLEN", "list")).text, String(list.length));
 
-      const bad = await fetch(`http://${cluster.nodes[1]!.host}:${cluster.nodes[1]!.statsPort}/state/down`);
+      const bad = await fetch(`http://${cluster.node(1).host}:${cluster.node(1).statsPort}/state/down`);
       assertEquals([bad.status, (await bad.text()).includes("expected one of standby")], [400, true]);
     } finally {
       await engine.stop();
@@ -115,7 +114,7 @@ const enterState = async ({ statsPort }: MixedNode, state: string) =>
   assertEquals(await ask("127.0.0.1", statsPort, `/state/${state}`), "OK\r\n");
 
 testWithOriginal(["redis-server"], "two racks with C Dynomite: what each does with the other's states", async () => {
-  await using ring = await MixedRing.start([c("dc1", "rack1"), deno("dc1", "rack2")]);
+  await using ring = await startMixedRing([c("dc1", "rack1"), deno("dc1", "rack2")]);
   const [original, own] = ring.nodes as [MixedNode, MixedNode];
   using atC = await RespClient.connect(original.port);
   using atOurs = await RespClient.connect(own.port);
@@ -162,7 +161,7 @@ testWithOriginal(
   ["redis-server"],
   "one rack shared with C Dynomite: the owner's refusal reaches the client of the other",
   async () => {
-    await using ring = await MixedRing.start([c("dc1", "rack1", 0), deno("dc1", "rack1", 2 ** 31)]);
+    await using ring = await startMixedRing([c("dc1", "rack1", 0), deno("dc1", "rack1", 2 ** 31)]);
     const [original, own] = ring.nodes as [MixedNode, MixedNode];
     using atC = await RespClient.connect(original.port);
     using atOurs = await RespClient.connect(own.port);

@@ -4,12 +4,12 @@
 import { assert, assertEquals, assertGreater } from "@std/assert";
 import { SystemClock } from "../../core/system/clock.ts";
 import { SeededRandom } from "../../core/system/random.ts";
-import { startChecklistCluster } from "../support/checklist_cluster.ts";
 import { Choose } from "../../protocols/redis/oracle/generators/choose.ts";
 import { Commands, LOAD_SCRIPTS } from "../../protocols/redis/oracle/commands.ts";
 import { EngineReference } from "../../protocols/redis/oracle/reference.ts";
 import { findViolation } from "../../protocols/redis/oracle/oracle.ts";
 import { OracleSession, outcomeOf } from "../../protocols/redis/oracle/session.ts";
+import { startChecklistCluster } from "../support/cluster/checklist.ts";
 import { seed } from "../support/seed.ts";
 
 const SESSIONS_PER_KILL = 60;
@@ -23,13 +23,13 @@ Deno.test(`the checklist's cluster replies like one engine while each node is ki
   await machines.explain(async () => {
     using loader = await machines.get("a").connect();
     await loader.pipeline(LOAD_SCRIPTS);
-    for (const victim of machines.all) {
+    for (const victim of machines.nodes) {
       const added = Array.from(
         { length: SESSIONS_PER_KILL },
         (_, i) => new OracleSession(victim.name + i, choose, mix, clock),
       );
       sessions.push(...added);
-      const clients = await Promise.all(added.map(() => choose.of(machines.all).connect()));
+      const clients = await Promise.all(added.map(() => choose.of(machines.nodes).connect()));
       const running = added.map((session, i) => session.run(clients[i]!).finally(() => clients[i]!.close()));
       await Promise.race(running);
       await Promise.all([victim.stop("SIGKILL"), ...running]);

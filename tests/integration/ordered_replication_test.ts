@@ -3,10 +3,11 @@
  * job and number must be given once, also when a node is killed or frozen meanwhile.
  */
 import { assert, assertEquals } from "@std/assert";
-import { ProcessCluster } from "../support/process_cluster.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
+import type { RealCluster } from "../support/cluster/real_cluster.ts";
+import { waitForReplicas } from "../support/cluster/redis_racks.ts";
 import { until } from "../support/program.ts";
 import { LOOPBACK_ADDRESSES, type RealServer, startRedis, testWith } from "../support/real_servers.ts";
-import { waitForReplicas } from "../support/redis_racks.ts";
 import type { Args, RespClient } from "../support/resp_client.ts";
 import { show } from "../support/sim_cluster.ts";
 
@@ -21,10 +22,10 @@ async function start(
   level: string,
   servers: readonly RealServer[] = [],
   lines: readonly string[] = [],
-): Promise<ProcessCluster> {
+): Promise<RealCluster> {
   const levels = [`read_consistency: ${level}`, `write_consistency: ${level}`];
   const nodes = locations.map((location, i) => ({ ...location, redisPort: servers[i]?.port }));
-  const cluster = await ProcessCluster.start(nodes, ["replication: ordered", ...levels, ...lines]);
+  const cluster = await startConfiguredCluster(nodes, ["replication: ordered", ...levels, ...lines]);
   // A node that has waited in vain for the others serves without a log until all have begun one.
   await waitForReplicas(cluster).catch(async (error) => {
     await cluster[Symbol.asyncDispose]();
@@ -40,12 +41,12 @@ interface Results {
 }
 
 /** Repeats a command until `isDone`, over a new connection if one is lost. */
-async function work(cluster: ProcessCluster, node: number, command: Args, results: Results, isDone: () => boolean) {
+async function work(cluster: RealCluster, node: number, command: Args, results: Results, isDone: () => boolean) {
   let client: RespClient | undefined;
   while (!isDone()) {
     let isSent = false;
     try {
-      client ??= await cluster.connect(node);
+      client ??= await cluster.node(node).connect();
       isSent = true;
       const reply = show(await client.call(...command));
       if (!reply.startsWith("-")) results.given.push(reply);
@@ -60,7 +61,7 @@ async function work(cluster: ProcessCluster, node: number, command: Args, result
 }
 
 async function workAtAllNodes(
-  cluster: ProcessCluster,
+  cluster: RealCluster,
   command: Args,
   isDone: (results: Results) => boolean,
   fault?: () => Promise<void>,
@@ -73,8 +74,8 @@ async function workAtAllNodes(
   return results;
 }
 
-async function checkOnce(cluster: ProcessCluster, fault?: () => Promise<void>): Promise<void> {
-  using client = await cluster.connect(0);
+async function checkOnce(cluster: RealCluster, fault?: () => Promise<void>): Promise<void> {
+  using client = await cluster.node(0).connect();
   await client.call("RPUSH", "jobs", ...Array.from({ length: JOBS }, (_, i) => i));
   let isFaultOver = fault === undefined;
   const jobs = await workAtAllNodes(
@@ -115,11 +116,11 @@ testWith(
   async () => {
     await using cluster = await start("dc_quorum");
     await checkOnce(cluster, async () => {
-      await cluster.crash(1);
+      await cluster.node(1).crash();
       await new Promise((resolve) => setTimeout(resolve, 500));
-      await cluster.restart(1);
+      await cluster.node(1).startFromFile();
     });
-    using client = await cluster.connect(1);
+    using client = await cluster.node(1).connect();
     await client.call("DYNO_CONFIG:CONN_CONSISTENCY", "dc_one");
     await until("the killed node has the counter", async () => Number(show(await client.call("GET", "n"))) >= JOBS);
   },
@@ -128,16 +129,16 @@ testWith(
 testWith([LOOPBACK_ADDRESSES], "nothing is done twice at dc_quorum when a node is frozen", async () => {
   await using cluster = await start("dc_quorum");
   await checkOnce(cluster, async () => {
-    cluster.nodes[0]!.program.kill("SIGSTOP");
+    cluster.node(0).kill("SIGSTOP");
     await new Promise((resolve) => setTimeout(resolve, 2000));
-    cluster.nodes[0]!.program.kill("SIGCONT");
+    cluster.node(0).kill("SIGCONT");
   });
 });
 
 testWith([LOOPBACK_ADDRESSES], "a pipeline at dc_one reads what it has just written, through every node", async () => {
   await using cluster = await start("dc_one");
   for (const node of locations.keys()) {
-    using client = await cluster.connect(node);
+    using client = await cluster.node(node).connect();
     const commands = Array.from({ length: 200 }, (_, i) => i % 2 === 0 ? ["SET", "k", i] : ["GET", "k"]);
     const replies = await client.pipeline(commands);
     const reads = replies.map(show).filter((_, i) => i % 2 === 1);
@@ -150,12 +151,12 @@ testWith(
   "XREAD waits for entries behind the present end of a stream, through every node",
   async () => {
     await using cluster = await start("dc_one");
-    using writer = await cluster.connect(0);
+    using writer = await cluster.node(0).connect();
     await writer.call("XADD", "events", "1-1", "n", "1");
     for (const node of locations.keys()) {
-      using reader = await cluster.connect(node);
+      using reader = await cluster.node(node).connect();
       const reply = reader.call("XREAD", "BLOCK", 10_000, "STREAMS", "events", "$");
-      using observer = await cluster.connect(node);
+      using observer = await cluster.node(node).connect();
       const isBlocked = async () => /blocked_clients:1\b/.test(show(await observer.call("INFO", "clients")));
       await until("the client waits", isBlocked);
       // The question for the current end is on its way to the primary: this comes behind it.
@@ -175,10 +176,10 @@ for (const stopped of [0, 1]) {
       const datacenters = ["dc1", "dc2"].flatMap((datacenter) =>
         ["r1", "r2"].map((rack) => ({ datacenter, rack, tokens: [0] }))
       );
-      await using cluster = await ProcessCluster.start(datacenters, []);
-      await cluster.nodes[stopped]!.program[Symbol.asyncDispose]();
-      using client = await cluster.connect(1 - stopped);
-      using other = await cluster.connect(3);
+      await using cluster = await startConfiguredCluster(datacenters, []);
+      await cluster.node(stopped).crash();
+      using client = await cluster.node(1 - stopped).connect();
+      using other = await cluster.node(3).connect();
       // What is written before the node notices that it has lost its majority has to wait for the other rack.
       await until("the other datacenter has a new write", async () => {
         await client.call("SET", "key", "value");

@@ -3,7 +3,7 @@
  * what those before it have done, and nothing of those behind it, whichever nodes they run on.
  */
 import { assertEquals } from "@std/assert";
-import { ProcessCluster, type ProcessLocation } from "../support/process_cluster.ts";
+import { type NodeLocation, startConfiguredCluster } from "../support/cluster/configured.ts";
 import { until } from "../support/program.ts";
 import { LOOPBACK_ADDRESSES, REDIS_8_8, REFERENCE, startRedis, testWith } from "../support/real_servers.ts";
 import { type Args, RespClient } from "../support/resp_client.ts";
@@ -92,7 +92,7 @@ async function countKeys(client: RespClient): Promise<number | undefined> {
 }
 
 const HALF = 2 ** 31;
-const racks = (count: number, tokens: readonly number[]): ProcessLocation[] =>
+const racks = (count: number, tokens: readonly number[]): NodeLocation[] =>
   Array.from({ length: count }, (_, i) => tokens.map((token) => ({ rack: `r${i + 1}`, tokens: [token] }))).flat();
 const QUORUM = ["read_consistency: dc_quorum", "write_consistency: dc_quorum"];
 
@@ -115,10 +115,10 @@ for (
     const redis = stack.use(await startRedis(REDIS_8_8));
     const servers = hasRedis ? await Promise.all(nodes.map(async () => stack.use(await startRedis(REDIS_8_8)))) : [];
     const locations = nodes.map((node, i) => hasRedis ? { ...node, redisPort: servers[i]!.port } : node);
-    await using cluster = await ProcessCluster.start(locations, conf);
+    await using cluster = await startConfiguredCluster(locations, conf);
     const isWhole = new Set(nodes.map(({ rack }) => rack)).size === nodes.length;
     for (const index of nodes.keys()) {
-      using client = await cluster.connect(index);
+      using client = await cluster.node(index).connect();
       await client.call("SET", "k", "1");
       await until("the rack has all keys", async () => await countKeys(client) === 1);
     }

@@ -1,13 +1,14 @@
 /** Clients on another machine, at nodes whose default user has no password. */
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { CertificateFolder, TestAuthority } from "../support/certificates.ts";
-import { type Machine, Machines } from "../support/machines.ts";
+import type { Machine } from "../support/cluster/machine.ts";
+import { NamespaceCluster } from "../support/cluster/namespaces.ts";
 import { NAMESPACES, testWith } from "../support/real_servers.ts";
 
 function testOn(name: string, test: (node: Machine, client: Machine) => Promise<void>): void {
   testWith([NAMESPACES, "redis-cli"], name, async () => {
-    await using network = await Machines.create();
-    const [node, client] = [await network.add("a.example"), await network.add("b.example")];
+    await using network = await NamespaceCluster.create();
+    const [node, client] = [await network.addMachine("a.example"), await network.addMachine("b.example")];
     Deno.writeTextFileSync(`${node.disk}/users.acl`, "user app on >pw ~* +@all\nuser guest on nopass ~* +@all\n");
     await network.explain(() => test(node, client));
   });
@@ -64,6 +65,6 @@ testOn("a client certificate is a credential, and TLS alone isn't", async (a, b)
   await a.start(`${line} --set listen=none`).says("is ready");
   assertMatch(await send(b, tls, "PING", "AUTH app pw", "PING"), /^DENIED OK PONG$/);
   for (const port of [8102, 18102]) {
-    await assertRejects(() => Deno.connect({ hostname: a.address, port }), Deno.errors.ConnectionRefused);
+    await assertRejects(() => Deno.connect({ hostname: a.host, port }), Deno.errors.ConnectionRefused);
   }
 });

@@ -1,6 +1,6 @@
 /** A rack of two nodes in front of Redis, where the servers do things by themselves. */
 import { assertEquals, assertMatch } from "@std/assert";
-import { ProcessCluster } from "../support/process_cluster.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
 import { assertNoPrivateCopies } from "../support/private_copies.ts";
 import { until } from "../support/program.ts";
 import { type RealServer, startRedis, testWith } from "../support/real_servers.ts";
@@ -14,11 +14,11 @@ testWith(["redis-server"], "a rack of two servers", async (t) => {
   const args = ["--enable-debug-command", "yes"];
   await using first = await startRedis({ args });
   await using second = await startRedis({ args });
-  await using cluster = await ProcessCluster.start(
+  await using cluster = await startConfiguredCluster(
     rackOf(first, second),
     ["enable_debug_command: true"],
   );
-  using client = await cluster.connect(0);
+  using client = await cluster.node(0).connect();
   using server = await RespClient.connect(second.port);
   // From now on the rack has logs.
   assertEquals((await client.call("MSETNX", ...KEYS.flatMap((key) => [key, 1]))).text, "1");
@@ -48,6 +48,6 @@ testWith(["redis-server"], "a rack of two servers", async (t) => {
 testWith(["redis-server"], "with datastore_database, a script fails instead of making a private copy", async () => {
   await using server = await startRedis();
   await using other = await startRedis();
-  await using cluster = await ProcessCluster.start(rackOf(server, other), ["datastore_database: 1"]);
-  await assertNoPrivateCopies(cluster.nodes[0]!.port);
+  await using cluster = await startConfiguredCluster(rackOf(server, other), ["datastore_database: 1"]);
+  await assertNoPrivateCopies(cluster.node(0).port);
 });

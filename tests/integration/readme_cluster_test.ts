@@ -2,8 +2,8 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { Queue, Worker } from "bullmq";
 import { CheckedLoad } from "../support/checked_load.ts";
-import { startReadmeCluster } from "../support/documented_cluster.ts";
-import type { Machine } from "../support/machines.ts";
+import { startReadmeCluster } from "../support/cluster/documented.ts";
+import type { Machine } from "../support/cluster/machine.ts";
 import { freePort, until } from "../support/program.ts";
 import { startProcess, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
@@ -34,11 +34,11 @@ Deno.test("the README's cluster loses no write when its primary is killed and a 
   await using machines = await startReadmeCluster();
   await machines.explain(async () => {
     const joining = /run there: dynomite (.*)/.exec(machines.get("a").output)![1]!;
-    await using load = new CheckedLoad(machines.all);
+    await using load = new CheckedLoad(machines.nodes);
     await load.check(machines.get("c"));
     assertEquals(load.errors, []);
 
-    const [primary, second] = await primaryFirst(machines.all);
+    const [primary, second] = await primaryFirst(machines.nodes);
     await primary.stop("SIGKILL");
     await load.check(second);
     await primary.start("--data node.db").ready();
@@ -57,8 +57,8 @@ Deno.test("the README's cluster loses no write when its primary is killed and a 
 Deno.test("the README's cluster runs each job of BullMQ once while its primary is killed", async () => {
   await using machines = await startReadmeCluster();
   await machines.explain(async () => {
-    const [primary, second, third] = await primaryFirst(machines.all);
-    const at = ({ address, site }: Machine) => ({ connection: { host: address, port: site.port } });
+    const [primary, second, third] = await primaryFirst(machines.nodes);
+    const at = ({ host, port }: Machine) => ({ connection: { host, port } });
     await using cleanup = new AsyncDisposableStack();
     const ran: number[] = [];
     const queue = cleanup.adopt(new Queue<number>("jobs", at(second)), (queue) => queue.close());
@@ -79,9 +79,9 @@ Deno.test("the README's cluster runs each job of BullMQ once while its primary i
 testWith(["redis-cli"], "the README's cluster answers redis-cli while its primary is killed", async () => {
   await using machines = await startReadmeCluster();
   await machines.explain(async () => {
-    const [primary, second, third] = await primaryFirst(machines.all);
-    const cli = async ({ site }: Machine, line: string) =>
-      (await runTool("redis-cli", ["-p", String(site.port), ...line.split(" ")])).stdout;
+    const [primary, second, third] = await primaryFirst(machines.nodes);
+    const cli = async ({ port }: Machine, line: string) =>
+      (await runTool("redis-cli", ["-p", String(port), ...line.split(" ")])).stdout;
     const counting = cli(second, "-r 300 -i 0.01 incr visits");
     await until("it has begun", async () => Number(await cli(third, "get visits")) > 0);
     await primary.stop("SIGKILL");

@@ -3,11 +3,11 @@
  * run.
  */
 import { assertEquals } from "@std/assert";
-import { DemoCluster, shownNodes } from "../support/demo_cluster.ts";
-import { runOnMachines, startReadmeCluster } from "../support/documented_cluster.ts";
+import { shownNodes, startDemoCluster } from "../support/cluster/demo.ts";
+import { runOnMachines, startReadmeCluster } from "../support/cluster/documented.ts";
+import { RealCluster } from "../support/cluster/real_cluster.ts";
 import { checkExamples, numberMap, runSection } from "../support/documented_commands.ts";
 import { documents, type Example, examplesOf, linksOf, sectionsOf } from "../support/documents.ts";
-import { LocalMachines } from "../support/local_machines.ts";
 import { LOOPBACK_ADDRESSES, testWith } from "../support/real_servers.ts";
 
 /** Needs C Dynomite and is run by migration_test.ts. */
@@ -15,7 +15,7 @@ const migration = "Replace the nodes one by one";
 
 /** The demo cluster prints its nodes as shown, and they answer as shown. */
 async function checkDemo([start, ...examples]: readonly Example[]): Promise<void> {
-  await using demo = await DemoCluster.start();
+  await using demo = await startDemoCluster();
   const shown = shownNodes(start!.output);
   assertEquals(shown.length, demo.nodes.length);
   const numbers = numberMap(demo.nodes.flatMap((node, i) =>
@@ -36,8 +36,8 @@ async function checkDemo([start, ...examples]: readonly Example[]): Promise<void
 /** A section that has no node on the machine `a` continues with the cluster of the README. */
 async function checkCluster(examples: readonly Example[]): Promise<void> {
   const hasFirstNode = examples.some(({ command }) => command.includes("--host a.example"));
-  await using machines = hasFirstNode ? new LocalMachines() : await startReadmeCluster();
-  await runOnMachines(examples, machines);
+  await using machines = hasFirstNode ? new RealCluster() : await startReadmeCluster();
+  await machines.explain(() => runOnMachines(examples, machines));
 }
 
 Deno.test("documents: the files that they link to exist", async () => {

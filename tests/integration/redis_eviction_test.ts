@@ -1,10 +1,11 @@
 /** `replication: ordered` in front of Redis servers that evict keys, or are full. */
 import { assertEquals, assertMatch } from "@std/assert";
-import { ProcessCluster } from "../support/process_cluster.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
+import type { RealCluster } from "../support/cluster/real_cluster.ts";
+import { waitForReplicas } from "../support/cluster/redis_racks.ts";
 import { until } from "../support/program.ts";
 import { LOOPBACK_ADDRESSES, REDIS_7_0, type RedisOptions, startRedis, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
-import { waitForReplicas } from "../support/redis_racks.ts";
 
 const KEYS = 2000;
 const VALUE = "x".repeat(2000);
@@ -13,12 +14,12 @@ async function start(stack: AsyncDisposableStack, server: RedisOptions = {}, ...
   const servers = await Promise.all([0, 1, 2].map(async () => stack.use(await startRedis(server))));
   const direct = await Promise.all(servers.map(async ({ port }) => stack.use(await RespClient.connect(port))));
   const nodes = servers.map(({ port }, i) => ({ rack: `r${i + 1}`, tokens: [0], redisPort: port }));
-  const cluster = stack.use(await ProcessCluster.start(nodes, ["replication: ordered", ...lines]));
+  const cluster = stack.use(await startConfiguredCluster(nodes, ["replication: ordered", ...lines]));
   await waitForReplicas(cluster);
-  return { cluster, direct, client: stack.use(await cluster.connect(0)) };
+  return { cluster, direct, client: stack.use(await cluster.node(0).connect()) };
 }
-async function primaryOf(cluster: ProcessCluster): Promise<number> {
-  const stats = await Promise.all([0, 1, 2].map((node) => cluster.stats(node)));
+async function primaryOf(cluster: RealCluster): Promise<number> {
+  const stats = await Promise.all([0, 1, 2].map((node) => cluster.node(node).stats()));
   return stats.findIndex(({ placements_led }) => placements_led === 1);
 }
 
@@ -121,9 +122,9 @@ testWith([LOOPBACK_ADDRESSES, "redis-server"], "a restarted node keeps a limit r
   const get = async (name: string) => Number((await server.call("CONFIG", "GET", name)).items![1]!.text);
   await client.call("CONFIG", "SET", "maxmemory", 50e6, "maxmemory-samples", 7);
   await until("the server has the settings", async () => await get("maxmemory-samples") === 7);
-  await cluster.stop(1);
+  await cluster.node(1).stop();
   await server.call("CONFIG", "SET", "maxmemory", 90e6, "maxmemory-samples", 5);
-  await cluster.restart(1);
+  await cluster.node(1).startFromFile();
   await until("the settings are restored", async () => await get("maxmemory-samples") === 7);
   await waitForReplicas(cluster);
   assertEquals(await get("maxmemory"), 90e6);

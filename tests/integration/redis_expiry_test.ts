@@ -3,10 +3,11 @@
  * then, all replicas have the same data in the end.
  */
 import { LATE_MS } from "../../core/effects/replica_datastore.ts";
-import { ProcessCluster } from "../support/process_cluster.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
+import type { RealCluster } from "../support/cluster/real_cluster.ts";
+import { waitForReplicas } from "../support/cluster/redis_racks.ts";
 import { until } from "../support/program.ts";
 import { LOOPBACK_ADDRESSES, startRedis, testWith } from "../support/real_servers.ts";
-import { waitForReplicas } from "../support/redis_racks.ts";
 import { type Args, RespClient } from "../support/resp_client.ts";
 
 const SESSIONS = 300;
@@ -16,7 +17,7 @@ const sessions = Array.from({ length: SESSIONS }, (_, i) => `session ${i}`);
 async function withCluster(
   program: string,
   body: (
-    cluster: ProcessCluster,
+    cluster: RealCluster,
     /** Of the Redis servers. */
     clients: readonly RespClient[],
     client: RespClient,
@@ -28,9 +29,9 @@ async function withCluster(
   const clients = await Promise.all(engines.map(async ({ port }) => servers.use(await RespClient.connect(port))));
   const nodes = engines.map(({ port }, i) => ({ rack: `r${i + 1}`, tokens: [0], redisPort: port }));
   const levels = ["read_consistency: dc_quorum", "write_consistency: dc_quorum"];
-  await using cluster = await ProcessCluster.start(nodes, ["replication: ordered", ...levels]);
+  await using cluster = await startConfiguredCluster(nodes, ["replication: ordered", ...levels]);
   await waitForReplicas(cluster);
-  using client = await cluster.connect(0);
+  using client = await cluster.node(0).connect();
   await body(
     cluster,
     clients,
@@ -38,8 +39,8 @@ async function withCluster(
     (...commands) => client.pipeline(sessions.flatMap((session) => commands.map((command) => command(session)))),
   );
 }
-async function primaryOf(cluster: ProcessCluster): Promise<number> {
-  const stats = await Promise.all([0, 1, 2].map((node) => cluster.stats(node)));
+async function primaryOf(cluster: RealCluster): Promise<number> {
+  const stats = await Promise.all([0, 1, 2].map((node) => cluster.node(node).stats()));
   return stats.findIndex(({ placements_led }) => placements_led === 1);
 }
 
@@ -52,13 +53,13 @@ testWith(
       await client.call("SADD", "source", "x");
       await client.call("EXPIRE", "source", 100);
       await until("all have the keys", () => areEqual(clients, SESSIONS + 1));
-      await cluster.crash(1);
+      await cluster.node(1).crash();
       await forEach((key) => ["HINCRBY", key, "visits", 1], (key) => ["EXPIRE", key, 1000]);
       await client.call("PERSIST", "session 0");
       await client.call("SUNIONSTORE", "copy", "source");
       await client.call("DEL", "source");
       await expireAll(clients[1]!);
-      await cluster.restart(1);
+      await cluster.node(1).startFromFile();
       await until("all have the same data", () => areEqual(clients, SESSIONS + 1));
     }),
 );
@@ -75,10 +76,10 @@ for (const program of ["redis-server", "redis-server-8.8"]) {
         // Until then, a node takes a report for one about the value before: this one couldn't have expired.
         await new Promise((resolve) => setTimeout(resolve, LATE_MS + 100));
         const follower = await primaryOf(cluster) === 1 ? 2 : 1;
-        cluster.nodes[follower]!.program.kill("SIGSTOP");
+        cluster.node(follower).kill("SIGSTOP");
         await forEach((key) => ["INCR", key], (key) => ["EXPIRE", key, 1000]);
         await expireAll(clients[follower]!);
-        cluster.nodes[follower]!.program.kill("SIGCONT");
+        cluster.node(follower).kill("SIGCONT");
         await until("all have the same data", () => areEqual(clients, SESSIONS));
       }),
   );

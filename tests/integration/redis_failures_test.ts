@@ -2,9 +2,9 @@
  * Redis servers that fail while their nodes live. Clients don't notice, and all servers have the same data afterwards.
  */
 import { assert, assertEquals } from "@std/assert";
+import { areEqual, type RedisRacks, withRedisRacks } from "../support/cluster/redis_racks.ts";
 import { until } from "../support/program.ts";
 import { LOOPBACK_ADDRESSES, testWith } from "../support/real_servers.ts";
-import { areEqual, type RedisRacks, withRedisRacks } from "../support/redis_racks.ts";
 
 const WRITES = 500;
 const keys = Array.from({ length: WRITES }, (_, i) => `key ${i}`);
@@ -66,7 +66,7 @@ for (const fault of ["SIGSTOP", "SIGKILL"] as const) {
         await write(racks);
         servers[primary]!.kill(fault);
         await write(racks);
-        using client = await cluster.connect(primary);
+        using client = await cluster.node(primary).connect();
         assertEquals((await client.call("INCR", "key 0")).text, "3");
         if (fault === "SIGKILL") return;
         servers[primary]!.kill("SIGCONT");
@@ -124,8 +124,8 @@ testWith(
       await write(racks);
       await until("all have the same data", () => haveAll(racks));
       for (const engine of engines) await engine.call("CONFIG", "SET", "maxmemory", 1);
-      await cluster.stop(primary);
-      using client = await cluster.connect(primary === 0 ? 1 : 0);
+      await cluster.node(primary).stop();
+      using client = await cluster.node(primary === 0 ? 1 : 0).connect();
       const replies = await client.pipeline([["GET", "key 0"], ["DEL", "key 1", "key 2"], ["FLUSHALL"]]);
       assertEquals(replies.map(({ text }) => text), ["1", "2", "OK"]);
     }),

@@ -4,7 +4,7 @@
  */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { describeRing } from "../../conf/cli/status/describe.ts";
-import { newAddress, OperatedCluster } from "../support/operated_cluster.ts";
+import { newAddress, OperatedCluster } from "../support/cluster/operated.ts";
 import { runProgram, until } from "../support/program.ts";
 import { testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
@@ -54,8 +54,8 @@ async function underLoad(cluster: OperatedCluster, body: () => Promise<void>): P
 /** The racks grow to three nodes, one node is replaced, and they shrink again. */
 async function growAndShrink(cluster: OperatedCluster, racks: readonly string[]): Promise<void> {
   const added: string[] = [];
-  for (const rack of [...racks, ...racks]) added.push(await cluster.add(rack));
-  const { stdout } = await runProgram(["describe", "--timeout=20000", cluster.first.stats], ".");
+  for (const rack of [...racks, ...racks]) added.push(await cluster.addTo(rack));
+  const { stdout } = await runProgram(["describe", "--timeout=20000", cluster.first.statsAddress], ".");
   assertEquals(stdout.match(/owns +33\.33%/g)?.length, 3 * racks.length, stdout);
   added.push(newAddress());
   await cluster.apply("replace", "--node", added.shift()!, "--new", added.at(-1)!);
@@ -80,7 +80,7 @@ Deno.test("three racks grow, have a node replaced, and shrink again", async () =
   const racks = ["rack1", "rack2", "rack3"];
   await cluster.begin(...racks.map((rack) => [rack, "0"] as const));
   await underLoad(cluster, () => growAndShrink(cluster, racks.slice(0, CHANGED_RACKS)));
-  const { code, stdout } = await runProgram(["verify", "--rate=100000", cluster.first.stats], ".");
+  const { code, stdout } = await runProgram(["verify", "--rate=100000", cluster.first.statsAddress], ".");
   assertEquals(code, 0, stdout);
 });
 
@@ -89,9 +89,9 @@ Deno.test("a rack with dyn_seeds is rebalanced, and gets a second rack", async (
   await cluster.begin(["rack1", "0"], ["rack1", "1000"]);
   await underLoad(cluster, async () => {
     await cluster.apply("rebalance", "--rack", "rack1");
-    await cluster.add("rack2");
+    await cluster.addTo("rack2");
   });
-  const { stdout } = await runProgram(["describe", cluster.first.stats], ".");
+  const { stdout } = await runProgram(["describe", cluster.first.statsAddress], ".");
   assertEquals(stdout.match(/owns +50\.00%/g)?.length, 2, stdout);
 });
 
@@ -101,8 +101,8 @@ Deno.test("a rack with workers gets another machine, and loses it", onLinux, asy
   await using cluster = new OperatedCluster({ seeds: "gossip", workers: 2 });
   await cluster.begin(["rack1", "0"]);
   await underLoad(cluster, async () => {
-    const added = await cluster.add("rack1");
-    const { stdout } = await runProgram(["describe", cluster.first.stats], ".");
+    const added = await cluster.addTo("rack1");
+    const { stdout } = await runProgram(["describe", cluster.first.statsAddress], ".");
     assertEquals(stdout.match(/owns +25\.00%/g)?.length, 4, stdout);
     await cluster.apply("remove", "--node", added);
   });
@@ -114,7 +114,7 @@ Deno.test("a machine of three racks changes its number of workers, and keeps its
   await underLoad(cluster, async () => {
     for (const workers of [3, 2, 1]) await cluster.apply("workers", "--node", last!, "--workers", `${workers}`);
   });
-  const { code, stdout } = await runProgram(["verify", "--rate=100000", cluster.first.stats], ".");
+  const { code, stdout } = await runProgram(["verify", "--rate=100000", cluster.first.statsAddress], ".");
   assertEquals(code, 0, stdout);
 });
 
@@ -139,13 +139,13 @@ Deno.test("describe shows a move at the speed of copy_rate, and a dead node is g
   await client.pipeline(Array.from({ length: 3000 }, (_, i) => ["SET", `k${i}`, VALUE]));
   const address = newAddress();
   await cluster.start(address, "rack1", "2147483648");
-  const describe = async () => (await fetch(`http://${cluster.first.stats}/topology`)).text();
+  const describe = async () => (await fetch(`http://${cluster.first.statsAddress}/topology`)).text();
   let moving = "";
   await until("the rate is known", async () => (moving = await describe()).includes("bytes_per_second"), 30_000);
   // The move could end before another process has started.
   const text = describeRing(JSON.parse(moving)).join("\n");
   assert(/no tokens +copying keys: [\d,]+ of 1,\d{3}, [\d.]+ KB\/s, [\d.]+ s left/.test(text), text);
-  const remove = ["ring", "plan", "remove", "--node", address, "--apply", cluster.first.stats];
+  const remove = ["ring", "plan", "remove", "--node", address, "--apply", cluster.first.statsAddress];
   await until("the keys have moved", async () => !(await describe()).includes("the ring is changing"), 60_000);
   await cluster.stop(address, "SIGKILL");
   await until("it is down", async () => (await describe()).includes("DOWN"), 30_000);
@@ -163,7 +163,7 @@ Deno.test("a datacenter is added with all keys, and removed while it runs and af
   const add = async () => {
     const address = newAddress();
     await cluster.apply("add", "--datacenter", "west", "--rack", "rack1", "--new", address);
-    using client = await RespClient.connect(cluster.nodes.get(address)!.port);
+    using client = await RespClient.connect(cluster.at(address).port);
     assertEquals((await client.call("GET", "k0:7")).text, VALUE);
     return address;
   };
@@ -171,7 +171,7 @@ Deno.test("a datacenter is added with all keys, and removed while it runs and af
     await add();
     await cluster.apply("remove", "--datacenter", "west");
     await cluster.stop(await add(), "SIGKILL");
-    const plan = ["ring", "plan", "remove", "--datacenter", "west", cluster.first.stats];
+    const plan = ["ring", "plan", "remove", "--datacenter", "west", cluster.first.statsAddress];
     await until("it is down", async () => (await runProgram(plan, ".")).stdout.includes("This may LOSE"), 30_000);
     assertStringIncludes((await runProgram([...plan, "--apply"], ".")).stderr, "add --lose-keys");
     await cluster.apply("remove", "--datacenter", "west", "--lose-keys");
@@ -188,7 +188,7 @@ for (const hasRedis of [false, true]) {
     await client.pipeline(Array.from({ length: 800 }, (_, i) => ["SET", `k${i}`, "v".repeat(10_000)]));
     assertEquals((await client.call("CONFIG", "SET", "maxmemory", "5mb")).text, "OK");
     // The first node gets the keys. The command asks another one, which has to find that out.
-    const remove = ["ring", "plan", "remove", "--node", third!, "--apply", cluster.nodes.get(second!)!.stats];
+    const remove = ["ring", "plan", "remove", "--node", third!, "--apply", cluster.at(second!).statsAddress];
     const warning = /gets at least [\d.]+ MB, and has [\d.]+ MB left below maxmemory/;
     await until("the plan warns", async () => warning.test((await runProgram(remove.toSpliced(5, 1), ".")).stdout));
     assertMatch((await runProgram(remove, ".")).stderr, warning);

@@ -5,11 +5,12 @@ import { statfsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { TestAuthority } from "../support/certificates.ts";
 import { CheckedLoad } from "../support/checked_load.ts";
+import type { Machine } from "../support/cluster/machine.ts";
+import { NamespaceCluster } from "../support/cluster/namespaces.ts";
 import { composeText } from "../support/deploy/compose.ts";
 import { Containers, IN_IMAGE } from "../support/deploy/containers.ts";
 import { container, environmentOf, statefulSet } from "../support/deploy/manifests.ts";
 import { imagePlan, NONROOT } from "../support/distroless_root.ts";
-import { type Machine, Machines } from "../support/machines.ts";
 import { NAMESPACES, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
 import { until } from "../support/until.ts";
@@ -27,7 +28,7 @@ function checkLog({ output }: Machine): void {
 
 testWith([NAMESPACES], `${IN_IMAGE}: the nodes of compose.yaml start at once, and become one cluster`, async () => {
   await using containers = await Containers.create();
-  await using network = await Machines.create();
+  await using network = await NamespaceCluster.create();
   const text = composeText.replaceAll(/\$\{(\w+):\?.*\}/g, (_, name) => secrets[name.toLowerCase()]!);
   const { services } = parse(text) as {
     services: Record<string, Record<"environment" | "sysctls", Record<string, string>>>;
@@ -36,7 +37,7 @@ testWith([NAMESPACES], `${IN_IMAGE}: the nodes of compose.yaml start at once, an
     const nodes = await Promise.all(
       Object.entries(services).map(async ([name, { environment, sysctls }]) => {
         const withoutIpv6 = { ...sysctls, "net.ipv6.conf.all.disable_ipv6": 1 };
-        const node = (await containers.install(await network.add(name), environment, withoutIpv6)).start(
+        const node = (await containers.install(await network.addMachine(name), environment, withoutIpv6)).start(
           containers.line(),
         );
         await node.succeed(`${containers.line(imagePlan.healthcheck)} --wait 100`);
@@ -48,11 +49,11 @@ testWith([NAMESPACES], `${IN_IMAGE}: the nodes of compose.yaml start at once, an
     using client = await nodes[1]!.connect("pw");
     assertEquals((await client.call("SET", "city", "Porto")).text, "OK");
     assertStringIncludes((await client.call("INFO", "server")).text, "redis_mode:standalone");
-    using clusterClient = await RespClient.connect(18102, 2, nodes[1]!.address);
+    using clusterClient = await RespClient.connect(18102, 2, nodes[1]!.host);
     await clusterClient.call("AUTH", "pw");
     assertStringIncludes((await clusterClient.call("CLUSTER", "NODES")).text, "node3:18102");
     assertEquals((await client.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")).items![1]!.text, "8102");
-    assertStringIncludes((await clusterClient.call("CLUSTER", "NODES")).text, ` ${nodes[1]!.address}:18102`);
+    assertStringIncludes((await clusterClient.call("CLUSTER", "NODES")).text, ` ${nodes[1]!.host}:18102`);
     assertEquals((await client.call("CONFIG", "GET", "tcp-keepalive")).items![1]!.text, "300");
     await nodes[2]!.succeed(`backup all.rdb ${containers.line()}`);
     nodes.forEach(checkLog);
@@ -66,7 +67,7 @@ testWith([NAMESPACES], `${IN_IMAGE}: the nodes of compose.yaml start at once, an
 
 testWith([NAMESPACES], `${IN_IMAGE}: an IPv6-only StatefulSet shrinks, rolls out, crashes and grows`, async () => {
   await using containers = await Containers.create();
-  await using network = await Machines.create("IPv6");
+  await using network = await NamespaceCluster.create("IPv6");
   const start = (pod: Machine) => pod.start(containers.line()).ready();
   const { sysctls } = statefulSet.spec!.template.spec!.securityContext!;
   const install = (pod: Machine, changes = {}) =>
@@ -99,14 +100,16 @@ testWith([NAMESPACES], `${IN_IMAGE}: an IPv6-only StatefulSet shrinks, rolls out
     const pods = await Promise.all(Array.from({ length: replicas }, async (_, i) => {
       const env = environmentOf(`dynomite-db-${i}`, secrets);
       // Earlier manifests announce no name. The rollout adds it.
-      const pod = await install(await network.add(env.DYNOMITE_CONF_HOST!), { DYNOMITE_CONF_ANNOUNCED_LISTEN: "" });
+      const pod = await install(await network.addMachine(env.DYNOMITE_CONF_HOST!), {
+        DYNOMITE_CONF_ANNOUNCED_LISTEN: "",
+      });
       await pod.shell(`d=/run/secrets/kubernetes.io/serviceaccount; mkdir -p $d; cd $d
         echo shop > namespace; echo of-the-pod > token; echo '${authorities}' > ca.crt`);
       await start(pod);
       return pod;
     }));
     for (const { containerPort: port } of container.ports!) {
-      (await Deno.connect({ hostname: pods[0]!.address, port })).close();
+      (await Deno.connect({ hostname: pods[0]!.host, port })).close();
     }
     await using load = new CheckedLoad(pods, "pw");
     await load.check(pods[4]!);
@@ -119,7 +122,7 @@ testWith([NAMESPACES], `${IN_IMAGE}: an IPv6-only StatefulSet shrinks, rolls out
       await start(await install(pod));
     }
     await pods[0]!.reports(healthy(3));
-    using client = await RespClient.connect(18102, 2, pods[0]!.address);
+    using client = await RespClient.connect(18102, 2, pods[0]!.host);
     await client.call("AUTH", "pw");
     const names = pods.slice(0, 3).map(({ name }) => `${name}.shop.svc`);
     assertEquals((await client.call("CLUSTER", "NODES")).text.match(/\S+(?=:18102)/g)!.sort(), names);
@@ -148,9 +151,9 @@ testWith([NAMESPACES], `${IN_IMAGE}: an IPv6-only StatefulSet shrinks, rolls out
 
 testWith([NAMESPACES, "taskset"], `${IN_IMAGE}: workers: auto keeps its workers on fewer cores`, async () => {
   await using containers = await Containers.create();
-  await using network = await Machines.create();
+  await using network = await NamespaceCluster.create();
   const env: Record<string, string> = { ...environmentOf("dynomite-db-0", secrets), DYNOMITE_CONF_JOIN: "" };
-  const pod = await network.add(env.DYNOMITE_CONF_HOST!);
+  const pod = await network.addMachine(env.DYNOMITE_CONF_HOST!);
   const [, core] = /Cpus_allowed_list:\s+(\d+)/.exec(await Deno.readTextFile("/proc/self/status"))!;
   await network.explain(async () => {
     for (const [i, workers] of ["2", "auto"].entries()) {

@@ -1,15 +1,16 @@
 /** Nodes started from configuration files that find each other through a seeds provider. */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { RealCluster } from "../support/cluster/real_cluster.ts";
 import { DnsServer } from "../support/dns_server.ts";
 import { FloridaServer } from "../support/florida_server.ts";
-import { freePort, Program, runProgram, until } from "../support/program.ts";
+import { freePort, runProgram, until } from "../support/program.ts";
 import { RespClient } from "../support/resp_client.ts";
 import { LOOPBACK_ADDRESSES, testWith } from "../support/real_servers.ts";
 
 /** The source of a seeds provider. Hosts are 127.0.0.1, 127.0.0.2, ... */
 interface Source extends AsyncDisposable {
   readonly conf: readonly string[];
-  readonly environment: readonly string[];
+  readonly environment: Readonly<Record<string, string>>;
   /** Sets the list. */
   put(hosts: readonly string[]): Promise<void>;
   /** Makes the source unavailable. */
@@ -31,7 +32,7 @@ const sources: Readonly<Record<string, (folder: string, peerPort: number) => Sou
     };
     return {
       conf: ["dyn_seed_provider: florida_provider"],
-      environment: [`DYNOMITE_FLORIDA_PORT=${server.port}`],
+      environment: { DYNOMITE_FLORIDA_PORT: `${server.port}` },
       put: (given) => Promise.resolve(void (hosts = given)),
       fail: close,
       [Symbol.asyncDispose]: close,
@@ -44,7 +45,7 @@ const sources: Readonly<Record<string, (folder: string, peerPort: number) => Sou
     const path = `${folder}/seeds.txt`;
     return {
       conf: ["dyn_seed_provider: file_provider", `dyn_seed_file: ${path}`],
-      environment: [],
+      environment: {},
       put: (hosts) => Deno.writeTextFile(path, recordsOf(hosts, peerPort).join("\n")),
       fail: () => Deno.remove(path),
       [Symbol.asyncDispose]: () => Promise.resolve(),
@@ -57,7 +58,7 @@ function dnsSource<T>(type: "TXT" | "A", zone: (hosts: readonly string[]) => rea
   const { ipAddr, port } = server.address;
   return {
     conf: ["dyn_seed_provider: dns_provider"],
-    environment: [`DYNOMITE_DNS_NAME=${NAME}`, `DYNOMITE_DNS_TYPE=${type}`, `DYNOMITE_DNS_SERVER=${ipAddr}:${port}`],
+    environment: { DYNOMITE_DNS_NAME: NAME, DYNOMITE_DNS_TYPE: type, DYNOMITE_DNS_SERVER: `${ipAddr}:${port}` },
     put: (hosts) => Promise.resolve(void server.zones.set(NAME, { [type]: zone(hosts) })),
     fail: () => Promise.resolve(void (server.mode = "fails")),
     [Symbol.asyncDispose]: () => server[Symbol.asyncDispose](),
@@ -66,38 +67,25 @@ function dnsSource<T>(type: "TXT" | "A", zone: (hosts: readonly string[]) => rea
 
 /** Starts a node and connects a client. */
 async function startNode(
-  folder: string,
+  cluster: RealCluster,
   host: string,
   peerPort: number,
   source: Source,
   position: readonly string[] = [`rack: rack${host.at(-1)}`, "tokens: 0"],
 ) {
-  const port = freePort();
-  const path = `${folder}/${host}.yml`;
-  const lines = [
-    `listen: 127.0.0.1:${port}`,
-    `dyn_listen: ${host}:${peerPort}`,
-    `stats_listen: 127.0.0.1:${freePort()}`,
-    "datacenter: dc1",
-    ...position,
-    "servers: [embedded]",
-    "gos_interval: 100",
-    ...source.conf,
-  ];
-  await Deno.writeTextFile(path, `dyn_o_mite:\n${lines.map((line) => `  ${line}\n`).join("")}`);
-  const program = await Program.start(["-c", path], folder, ["env", ...source.environment]);
-  const client = await RespClient.connect(port);
+  const node = cluster.add({ name: host });
+  node.env = source.environment;
+  const options = { dyn_listen: `${host}:${peerPort}`, datacenter: "dc1", gos_interval: 100 };
+  await node.configure(options, [...position, ...source.conf]).startFromFile();
+  const client = await node.connect();
   return {
     call: async (...args: string[]) => (await client.call(...args)).text,
     /** Stops the node with SIGTERM and returns its log. */
     async stop(): Promise<string> {
       client.close();
-      program.kill("SIGTERM");
-      const { code, stderr } = await program.ended();
-      assertEquals(code, 0, stderr);
-      return stderr;
+      assertEquals(await node.stop(), 0, node.output);
+      return node.process.stderr;
     },
-    [Symbol.asyncDispose]: () => program[Symbol.asyncDispose](),
   };
 }
 
@@ -106,52 +94,48 @@ for (const [name, open] of Object.entries(sources)) {
     [LOOPBACK_ADDRESSES],
     `${name}: two nodes find each other, a third joins, and all keep working without the provider`,
     async () => {
-      const folder = await Deno.makeTempDir({ prefix: "dynomite_seeds_" });
+      await using cluster = new RealCluster();
       const peerPort = freePort();
-      try {
-        await using source = open(folder, peerPort);
-        await source.put(["127.0.0.1", "127.0.0.2"]);
-        const start = (host: string) => startNode(folder, host, peerPort, source);
-        await using one = await start("127.0.0.1");
-        await using two = await start("127.0.0.2");
-        let writes = 0;
-        const arrives = async (from: typeof one, to: typeof one) => {
-          const value = String(++writes);
-          assertEquals(await from.call("SET", "k", value), "OK");
-          return await to.call("GET", "k") === value;
-        };
-        await until("a write to the first is at the second", () => arrives(one, two));
-        await until("a write to the second is at the first", () => arrives(two, one));
-        // The third node knows the others, but isn't in their list yet.
-        await using three = await start("127.0.0.3");
-        await until("a write to the third is at the first", () => arrives(three, one));
-        await one.call("SET", "early", "1");
-        await source.put(["127.0.0.1", "127.0.0.2", "127.0.0.3"]);
-        await until("a write to the first is at the third", () => arrives(one, three));
-        await until("a write to the second is at the third", () => arrives(two, three));
-        // It used the ring of the others before it was in their list. Now it has a copy of all keys. From A records,
-        // the nodes don't know each other's racks, so they can't share logs: it reads its own data when all have connected.
-        const hasCopy = async () =>
-          name === "dns_provider, A"
-            ? await three.call("GET", "early") === ""
-            : /datastore_keys:2/.test(await three.call("INFO", "dynomite"));
-        await until("the third has a copy, if it can", hasCopy);
-        await source.fail();
-        // Many polls fail within this time.
-        const later = Date.now() + 500;
-        await until("the polls have failed", async () => await arrives(one, two) && Date.now() > later);
-        assert(await arrives(one, three));
-        const log = await one.stop();
-        assertStringIncludes(log, `joined: 127.0.0.2:${peerPort}`);
-        assertStringIncludes(log, `joined: 127.0.0.3:${peerPort}`);
-        // Each reason is logged once: the connection was reset, and then refused.
-        const failures = log.match(/failed: .*; retrying; known peers: 2/g)!;
-        assertEquals(failures.length, new Set(failures).size, log);
-        await three.stop();
-        await two.stop();
-      } finally {
-        await Deno.remove(folder, { recursive: true });
-      }
+      await using source = open(cluster.folder, peerPort);
+      await source.put(["127.0.0.1", "127.0.0.2"]);
+      const start = (host: string) => startNode(cluster, host, peerPort, source);
+      const one = await start("127.0.0.1");
+      const two = await start("127.0.0.2");
+      let writes = 0;
+      const arrives = async (from: typeof one, to: typeof one) => {
+        const value = String(++writes);
+        assertEquals(await from.call("SET", "k", value), "OK");
+        return await to.call("GET", "k") === value;
+      };
+      await until("a write to the first is at the second", () => arrives(one, two));
+      await until("a write to the second is at the first", () => arrives(two, one));
+      // The third node knows the others, but isn't in their list yet.
+      const three = await start("127.0.0.3");
+      await until("a write to the third is at the first", () => arrives(three, one));
+      await one.call("SET", "early", "1");
+      await source.put(["127.0.0.1", "127.0.0.2", "127.0.0.3"]);
+      await until("a write to the first is at the third", () => arrives(one, three));
+      await until("a write to the second is at the third", () => arrives(two, three));
+      // It used the ring of the others before it was in their list. Now it has a copy of all keys. From A records,
+      // the nodes don't know each other's racks, so they can't share logs: it reads its own data when all have connected.
+      const hasCopy = async () =>
+        name === "dns_provider, A"
+          ? await three.call("GET", "early") === ""
+          : /datastore_keys:2/.test(await three.call("INFO", "dynomite"));
+      await until("the third has a copy, if it can", hasCopy);
+      await source.fail();
+      // Many polls fail within this time.
+      const later = Date.now() + 500;
+      await until("the polls have failed", async () => await arrives(one, two) && Date.now() > later);
+      assert(await arrives(one, three));
+      const log = await one.stop();
+      assertStringIncludes(log, `joined: 127.0.0.2:${peerPort}`);
+      assertStringIncludes(log, `joined: 127.0.0.3:${peerPort}`);
+      // Each reason is logged once: the connection was reset, and then refused.
+      const failures = log.match(/failed: .*; retrying; known peers: 2/g)!;
+      assertEquals(failures.length, new Set(failures).size, log);
+      await three.stop();
+      await two.stop();
     },
   );
 }
@@ -160,44 +144,40 @@ testWith(
   [LOOPBACK_ADDRESSES],
   "dns_provider, A, with gossip: the nodes announce their racks and tokens",
   async () => {
-    const folder = await Deno.makeTempDir({ prefix: "dynomite_seeds_" });
+    await using cluster = new RealCluster();
     const peerPort = freePort();
-    try {
-      await using source = dnsSource("A", (hosts) => hosts);
-      const hosts = ["127.0.0.1", "127.0.0.2", "127.0.0.3"] as const;
-      await source.put(hosts);
-      // Both racks acknowledge each write.
-      const common = ["enable_gossip: true", "write_consistency: dc_quorum"];
-      const start = (host: string, rack: string, token: number) =>
-        startNode(folder, host, peerPort, source, [`rack: ${rack}`, `tokens: ${token}`, ...common]);
-      await using one = await start(hosts[0], "r1", 0);
-      await using two = await start(hosts[1], "r1", 2147483648);
-      await using three = await start(hosts[2], "r2", 0);
-      let batch = 0;
-      /** Writes 30 keys and returns how many each node got. */
-      const shares = async () => {
-        const size = async (node: typeof one) =>
-          Number(/datastore_keys:([0-9]+)/.exec(await node.call("INFO", "dynomite"))?.[1] ?? 0);
-        const sizes = () => Promise.all([one, two, three].map(size));
-        const before = await sizes();
-        batch++;
-        for (let i = 0; i < 30; i++) await one.call("SET", `${batch}/${i}`, "v");
-        return (await sizes()).map((size, i) => size - before[i]!);
-      };
-      // The two nodes of the first rack share the keys; the node of the second rack has all.
-      await until("the ring has the announced tokens", async () => {
-        const [first, second, third] = await shares();
-        return first! > 0 && first! < 30 && first! + second! === 30 && third === 30;
-      }, 90_000);
-      await source.fail();
-      const log = await one.stop();
-      assertStringIncludes(log, `127.0.0.2:${peerPort} (dc1/r1, token 2147483648)`);
-      assertEquals(/dc1\/127\.0\.0\.\d is new/.test(log), false, log);
-      await two.stop();
-      await three.stop();
-    } finally {
-      await Deno.remove(folder, { recursive: true });
-    }
+    await using source = dnsSource("A", (hosts) => hosts);
+    const hosts = ["127.0.0.1", "127.0.0.2", "127.0.0.3"] as const;
+    await source.put(hosts);
+    // Both racks acknowledge each write.
+    const common = ["enable_gossip: true", "write_consistency: dc_quorum"];
+    const start = (host: string, rack: string, token: number) =>
+      startNode(cluster, host, peerPort, source, [`rack: ${rack}`, `tokens: ${token}`, ...common]);
+    const one = await start(hosts[0], "r1", 0);
+    const two = await start(hosts[1], "r1", 2147483648);
+    const three = await start(hosts[2], "r2", 0);
+    let batch = 0;
+    /** Writes 30 keys and returns how many each node got. */
+    const shares = async () => {
+      const size = async (node: typeof one) =>
+        Number(/datastore_keys:([0-9]+)/.exec(await node.call("INFO", "dynomite"))?.[1] ?? 0);
+      const sizes = () => Promise.all([one, two, three].map(size));
+      const before = await sizes();
+      batch++;
+      for (let i = 0; i < 30; i++) await one.call("SET", `${batch}/${i}`, "v");
+      return (await sizes()).map((size, i) => size - before[i]!);
+    };
+    // The two nodes of the first rack share the keys; the node of the second rack has all.
+    await until("the ring has the announced tokens", async () => {
+      const [first, second, third] = await shares();
+      return first! > 0 && first! < 30 && first! + second! === 30 && third === 30;
+    }, 90_000);
+    await source.fail();
+    const log = await one.stop();
+    assertStringIncludes(log, `127.0.0.2:${peerPort} (dc1/r1, token 2147483648)`);
+    assertEquals(/dc1\/127\.0\.0\.\d is new/.test(log), false, log);
+    await two.stop();
+    await three.stop();
   },
 );
 

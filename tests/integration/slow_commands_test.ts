@@ -1,9 +1,10 @@
 /** Any node names the command that stalled the cluster and its client, however many requests waited for it. */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import type { SlowEntryJson } from "../../core/stats/slow_log.ts";
-import { ProcessCluster } from "../support/process_cluster.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
+import type { RealCluster } from "../support/cluster/real_cluster.ts";
+import { waitForReplicas } from "../support/cluster/redis_racks.ts";
 import { LOOPBACK_ADDRESSES, startRedis, testWith } from "../support/real_servers.ts";
-import { waitForReplicas } from "../support/redis_racks.ts";
 import { RespClient } from "../support/resp_client.ts";
 import { showValue } from "../support/resp_value.ts";
 import { startEngineNode } from "../support/test_node.ts";
@@ -15,16 +16,17 @@ const CULPRIT = "local function t() local t = redis.call('TIME') return t[1]*1e6
 const SERVER_CULPRIT = "local x = 0 for i = 1, 25e6 do x = (x + i) / 3 end";
 const victims = Array.from({ length: 300 }, () => ["GET", "k"]);
 
-async function checkCulprit(cluster: ProcessCluster, script: string): Promise<void> {
+async function checkCulprit(cluster: RealCluster, script: string): Promise<void> {
   await waitForReplicas(cluster);
-  using app = await cluster.connect(1);
-  using operator = await cluster.connect(2);
+  using app = await cluster.node(1).connect();
+  using operator = await cluster.node(2).connect();
   const hash = (await app.call("SCRIPT", "LOAD", script)).text;
   await app.pipeline([["CLIENT", "SETNAME", "cron"], ["EVALSHA", hash, 1, "k", "culprit"], ...victims]);
   for (const index of cluster.nodes.keys()) {
-    const hasStall = async () => /stalled for .* on EVAL.*name cron/.test((await cluster.fetch(index, "/events")).body);
+    const hasStall = async () =>
+      /stalled for .* on EVAL.*name cron/.test((await cluster.node(index).fetch("/events")).body);
     await until(`node ${index} has the stall`, hasStall);
-    const entries: SlowEntryJson[] = JSON.parse((await cluster.fetch(index, "/slowlog")).body);
+    const entries: SlowEntryJson[] = JSON.parse((await cluster.node(index).fetch("/slowlog")).body);
     const culprits = entries.filter(({ command }) => command.includes("culprit"));
     assertEquals(culprits.map(({ client_name }) => client_name), ["cron"]);
     assert(entries.filter(({ command }) => command[0] === "GET").length < 10, JSON.stringify(entries));
@@ -35,14 +37,14 @@ async function checkCulprit(cluster: ProcessCluster, script: string): Promise<vo
 }
 
 testWith([LOOPBACK_ADDRESSES], "the slow log and the events have the culprit, with the embedded engine", async () => {
-  await using cluster = await ProcessCluster.start(["a", "b", "c"].map((rack) => ({ rack, tokens: [0] })));
+  await using cluster = await startConfiguredCluster(["a", "b", "c"].map((rack) => ({ rack, tokens: [0] })));
   await checkCulprit(cluster, CULPRIT);
 
-  using client = await cluster.connect(2);
+  using client = await cluster.node(2).connect();
   await client.call("ACL", "SETUSER", "app", "on", ">hush", "~*", "+@all", "-flushall");
   await client.call("AUTH", "app", "hush");
   await client.pipeline([["CLIENT", "SETNAME", "shop"], ["MULTI"], ["INCR", "n"], ["EVAL", CULPRIT, 1, "k"], ["EXEC"]]);
-  const entries: SlowEntryJson[] = JSON.parse((await cluster.fetch(2, "/slowlog")).body);
+  const entries: SlowEntryJson[] = JSON.parse((await cluster.node(2).fetch("/slowlog")).body);
   const { command, client_name } = entries.find(({ command }) => command[0] === "EXEC")!;
   assertEquals([command.join(" ").toLowerCase(), client_name], [
     `exec incr n eval ${CULPRIT.toLowerCase()} 1 k`,
@@ -52,7 +54,7 @@ testWith([LOOPBACK_ADDRESSES], "the slow log and the events have the culprit, wi
   // A full log of the largest entries crosses the link.
   await client.call("CONFIG", "SET", "slowlog-log-slower-than", 0);
   for (let i = 0; i < 128; i++) await client.call("MGET", ...Array.from({ length: 31 }, () => "k".repeat(128)));
-  const all: SlowEntryJson[] = JSON.parse((await cluster.fetch(0, "/slowlog")).body);
+  const all: SlowEntryJson[] = JSON.parse((await cluster.node(0).fetch("/slowlog")).body);
   assertEquals(all.filter(({ command }) => command[0] === "MGET").length, 128);
 });
 
@@ -61,7 +63,7 @@ testWith([LOOPBACK_ADDRESSES, "redis-server"], "the slow log and the events have
   const places = await Promise.all(
     ["a", "b", "c"].map(async (rack) => ({ rack, tokens: [0], redisPort: stack.use(await startRedis()).port })),
   );
-  await checkCulprit(stack.use(await ProcessCluster.start(places)), SERVER_CULPRIT);
+  await checkCulprit(stack.use(await startConfiguredCluster(places)), SERVER_CULPRIT);
 });
 
 testWith(["redis-server"], "the slow log times the replies of a server that refuses SLOWLOG", async () => {

@@ -3,7 +3,7 @@
  * doesn't own the keys. Each sequence must get the same replies as from a Redis server without a node.
  */
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import { ProcessCluster } from "../support/process_cluster.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
 import { LOOPBACK_ADDRESSES, REDIS_8_8, REFERENCE, startRedis, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
 import { showValue } from "../support/resp_value.ts";
@@ -141,7 +141,7 @@ testWith(
     await using first = await startRedis(REDIS_8_8);
     await using second = await startRedis(REDIS_8_8);
     const locations = [first, second].map(({ port }, i) => ({ rack: "r1", tokens: [i * 2 ** 31], redisPort: port }));
-    await using cluster = await ProcessCluster.start(locations, ["hash_tag: '{}'"]);
+    await using cluster = await startConfiguredCluster(locations, ["hash_tag: '{}'"]);
     // Commands for the keys of all nodes would start the logs.
     const change = (sequence: string) =>
       sequence.replace("DBSIZE | FLUSHALL | DBSIZE | SET k 2 | KEYS *", "PING").replaceAll(
@@ -150,7 +150,7 @@ testWith(
       );
     for (const node of cluster.nodes) await compare(node, redis, change);
 
-    using client = await cluster.connect(0);
+    using client = await cluster.node(0).connect();
     await client.call("FLUSHALL");
     const all = Array.from({ length: 20 }, (_, i) => ["SET", `key${i}`, "1"]);
     const run = async (...commands: string[][]) => showValue((await client.pipeline(commands)).at(-1)!);

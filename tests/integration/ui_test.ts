@@ -6,7 +6,7 @@ import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/as
 import type { Page } from "playwright-core";
 import { accessibilityFindings } from "../support/accessibility.ts";
 import { BROWSER, Browser, type WatchedPage } from "../support/browser.ts";
-import { ProcessCluster } from "../support/process_cluster.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
 import { freePort, Program, runProgram, until } from "../support/program.ts";
 import { RespClient } from "../support/resp_client.ts";
 import { LOOPBACK_ADDRESSES, testWith } from "../support/real_servers.ts";
@@ -41,11 +41,11 @@ testWith(
   [BROWSER, LOOPBACK_ADDRESSES],
   "/ui shows that a node goes down and comes back, without a reload",
   async () => {
-    await using cluster = await ProcessCluster.start(
+    await using cluster = await startConfiguredCluster(
       ["rack1", "rack2", "rack3"].flatMap((rack) => [0, 2 * QUARTER].map((token) => ({ rack, tokens: [token] }))),
     );
     await using browser = await Browser.start();
-    const { host, statsPort } = cluster.nodes[0]!;
+    const { host, statsPort } = cluster.node(0);
     const watched = await browser.open(`http://${host}:${statsPort}/ui`);
     const { page } = watched;
     await untilText(page, "#health-value", "6 of 6 up");
@@ -55,7 +55,7 @@ testWith(
 
     // A reload would remove this.
     await page.evaluate("document.body.dataset.mark = 'kept'");
-    using client = await cluster.connect(0);
+    using client = await cluster.node(0).connect();
     const use = async () => {
       await client.call("SET", "user:1001", "x");
       await client.call("GET", "user:1001");
@@ -79,7 +79,7 @@ testWith(
     assertEquals(await accessibilityFindings(page), []);
     assertQuiet(watched);
 
-    using elsewhere = await cluster.connect(5);
+    using elsewhere = await cluster.node(5).connect();
     await elsewhere.pipeline([["FLUSHALL"], ["SET", "report", new Uint8Array(50_000)]]);
     await untilText(page, "#events-body", "received FLUSHALL (by 127.");
     assertMatch((await page.locator("#cluster-latency .mark[data-type=flush]").getAttribute("title"))!, /FLUSHALL/);
@@ -87,7 +87,7 @@ testWith(
     await untilText(page, "#big-body", "report");
 
     const victim = cluster.nodes.findIndex(({ host }) => host === shown[1]);
-    await cluster.crash(victim);
+    await cluster.node(victim).crash();
     const down = async () => {
       await use();
       return (await states(page))[victim] === "DOWN";
@@ -96,14 +96,14 @@ testWith(
     await untilText(page, "#health-value", "5 of 6 up");
     await untilText(page, "#health-note", "2 of 3 replicas");
     await untilText(page, "#health-title", "degraded");
-    await untilText(page, "#slow-missing", cluster.nodes[victim]!.host);
-    await untilText(page, "#announcer", `${cluster.nodes[victim]!.host} in rack2 is DOWN`);
+    await untilText(page, "#slow-missing", cluster.node(victim).host);
+    await untilText(page, "#announcer", `${cluster.node(victim).host} in rack2 is DOWN`);
     await untilText(page, ".ring .arc.bad .arc-text", "DOWN");
     // The result of the search is updated too.
     await untilText(page, ".owners li:nth-child(2) .chip", "DOWN");
     assertEquals(await accessibilityFindings(page), []);
 
-    await cluster.restart(victim);
+    await cluster.node(victim).startFromFile();
     const up = async () => {
       await use();
       return (await states(page))[victim] === "NORMAL";
@@ -143,22 +143,22 @@ testWith(
   [BROWSER, LOOPBACK_ADDRESSES],
   "/ui, top and the log say that a datacenter can't be reached, and how many writes wait for it",
   async () => {
-    await using cluster = await ProcessCluster.start([
+    await using cluster = await startConfiguredCluster([
       { rack: "rack1", tokens: [0] },
       { rack: "rack2", tokens: [0] },
       { datacenter: "dc2", rack: "rack1", tokens: [0] },
     ]);
     await using browser = await Browser.start();
-    const { host, statsPort, program } = cluster.nodes[0]!;
+    const { host, statsPort, process: program } = cluster.node(0);
     const watched = await browser.open(`http://${host}:${statsPort}/ui`);
     const { page } = watched;
     await untilText(page, "#health-value", "3 of 3 up");
-    const isOrdered = async () => JSON.parse((await cluster.fetch(0, "/topology")).body).placements !== null;
+    const isOrdered = async () => JSON.parse((await cluster.node(0).fetch("/topology")).body).placements !== null;
     await until("replicas share logs", isOrdered, LIMIT_MS);
 
-    const other = cluster.nodes[2]!.program;
+    const other = cluster.node(2);
     other.kill("SIGSTOP");
-    using client = await cluster.connect(0);
+    using client = await cluster.node(0).connect();
     await client.pipeline(Array.from({ length: 1200 }, (_, i) => ["SET", `key${i}`, "x"]));
     await untilText(page, "#notices", "dc2 can't be reached; 1,200 writes wait (");
     await untilText(page, "#health-note", "dc2 can’t be reached");
@@ -281,9 +281,9 @@ testWith(
   [BROWSER],
   "/ui of a node with an admin_token loads without it, and shows the ring after it was entered",
   async () => {
-    await using cluster = await ProcessCluster.start([{ rack: "rack1", tokens: [0] }], ["admin_token: open-sesame"]);
+    await using cluster = await startConfiguredCluster([{ rack: "rack1", tokens: [0] }], ["admin_token: open-sesame"]);
     await using browser = await Browser.start();
-    const { host, statsPort } = cluster.nodes[0]!;
+    const { host, statsPort } = cluster.node(0);
     const { page, foreign } = await browser.open(`http://${host}:${statsPort}/ui`);
     await untilText(page, "#token-reason", "admin_token");
     await untilText(page, "#topology-problem", "Requires the admin_token");

@@ -1,6 +1,7 @@
 /** Users: ACL has the replies of Redis, and a node enforces the rules, whichever datastore it has. */
 import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
 import { encode } from "../../core/lib/bytes.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
 import { testOnAllLayouts } from "../support/framework_nodes.ts";
 import {
   LOOPBACK_ADDRESSES,
@@ -10,7 +11,6 @@ import {
   testWith,
   withoutModules,
 } from "../support/real_servers.ts";
-import { ProcessCluster } from "../support/process_cluster.ts";
 import { until } from "../support/program.ts";
 import { joined, RespClient } from "../support/resp_client.ts";
 import { latin1 } from "../support/resp_value.ts";
@@ -244,13 +244,13 @@ testWith([LOOPBACK_ADDRESSES], "a cluster has one set of users", async () => {
     tokens: [0],
     lines: node < 2 ? [`aclfile: ${files[node]}`] : [],
   }));
-  await using cluster = await ProcessCluster.start(locations, ["replication: ordered"]);
+  await using cluster = await startConfiguredCluster(locations, ["replication: ordered"]);
   const call = async (node: number, ...command: string[]) => {
-    using client = await cluster.connect(node);
+    using client = await cluster.node(node).connect();
     return (await client.call(...command)).text;
   };
   const usersAt = async (node: number) => {
-    using client = await cluster.connect(node);
+    using client = await cluster.node(node).connect();
     const lines = (await client.call("ACL", "LIST")).items!;
     return lines.map(({ text }) => text.replace(/^user | (sanitize-payload|resetchannels|-@all)/g, "")).join(", ");
   };
@@ -259,21 +259,21 @@ testWith([LOOPBACK_ADDRESSES], "a cluster has one set of users", async () => {
   assertEquals(await call(2, "ACL", "SETUSER", "ben", "on", ">pw", "~b", "+set"), "OK");
   assertEquals(await call(0, "AUTH", "ben", "pw"), "OK");
   assertEquals(await call(1, "AUTH", "ben", "pw"), "OK");
-  const loggedIn = await cluster.connect(1);
+  const loggedIn = await cluster.node(1).connect();
   await loggedIn.call("AUTH", "ben", "pw");
   assertEquals(await call(0, "ACL", "DELUSER", "ben"), "1");
   await assertRejects(() => loggedIn.call("PING"));
   loggedIn.close();
 
-  await cluster.crash(1);
+  await cluster.node(1).crash();
   await call(0, "ACL", "SETUSER", "ann", "nopass", "+set");
   await call(2, "ACL", "SETUSER", "eve", "on", "nopass", "~*", "+@all");
-  await cluster.restart(1);
+  await cluster.node(1).startFromFile();
   await until("it has the changes", async () => await usersAt(1) === await usersAt(0));
   assertEquals(await call(1, "AUTH", "eve", "any"), "OK");
 
-  for (const node of [0, 1, 2]) await cluster.crash(node);
-  await Promise.all([0, 1, 2].map((node) => cluster.restart(node)));
+  for (const node of [0, 1, 2]) await cluster.node(node).crash();
+  await Promise.all([0, 1, 2].map((node) => cluster.node(node).startFromFile()));
   // One of them has no file.
   await until("it has the changes", async () => await call(2, "AUTH", "eve", "any") === "OK");
   assertEquals((await usersAt(0)).split(", ").map((user) => user.split(" ")[0]), ["ann", "default", "eve"]);

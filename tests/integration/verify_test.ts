@@ -1,18 +1,19 @@
 /** `dynomite verify` with real processes and Redis servers, while clients write. */
 import { assertEquals, assertMatch } from "@std/assert";
-import { ProcessCluster } from "../support/process_cluster.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
+import type { RealCluster } from "../support/cluster/real_cluster.ts";
 import { ownCommand, runProgram, until } from "../support/program.ts";
 import { PseudoTerminal } from "../support/pseudo_terminal.ts";
 import { LOOPBACK_ADDRESSES, startRedis, testWith } from "../support/real_servers.ts";
 import { type Args, RespClient } from "../support/resp_client.ts";
 import { startEmbeddedNode } from "../support/test_node.ts";
 
-function run(cluster: ProcessCluster, ...args: readonly string[]) {
-  const { host, statsPort } = cluster.nodes[0]!;
+function run(cluster: RealCluster, ...args: readonly string[]) {
+  const { host, statsPort } = cluster.node(0);
   return runProgram(["verify", `${host}:${statsPort}`, ...args], ".");
 }
 /** Settles when no copy is behind. */
-async function untilEqual(cluster: ProcessCluster, count: number): Promise<void> {
+async function untilEqual(cluster: RealCluster, count: number): Promise<void> {
   await until("all copies are equal", async () => {
     const { code, stdout } = await run(cluster);
     return code === 0 && stdout === `all replicas of ${count} keys are equal\n`;
@@ -44,12 +45,12 @@ testWith(
   "dynomite verify compares Redis servers and embedded engines in two datacenters, and repairs them",
   async (test) => {
     await using redis = await startRedis();
-    await using cluster = await ProcessCluster.start([
+    await using cluster = await startConfiguredCluster([
       { rack: "r1", tokens: [0], redisPort: redis.port },
       { rack: "r2", tokens: [0] },
       { datacenter: "dc2", rack: "r1", tokens: [0] },
     ], ["replication: leaderless"]);
-    using client = await cluster.connect(1);
+    using client = await cluster.node(1).connect();
     await client.pipeline(values);
     await test.step("equal values are equal, however an engine stores them", () => untilEqual(cluster, values.length));
     using engine = await RespClient.connect(redis.port);
@@ -86,7 +87,7 @@ testWith(
       await untilEqual(cluster, values.length + 2);
     });
     await test.step("a node that is down is named", async () => {
-      await cluster.crash(2);
+      await cluster.node(2).crash();
       const { code, stdout } = await run(cluster);
       assertEquals(code, 1);
       assertMatch(stdout, /^all replicas of 16 keys are equal\nnot compared: 127\.0\.0\.3:\d+ in dc2\/r1: .*\n$/);
@@ -100,11 +101,11 @@ testWith(
   async () => {
     await using first = await startRedis();
     await using second = await startRedis();
-    await using cluster = await ProcessCluster.start(
+    await using cluster = await startConfiguredCluster(
       [first, second].map(({ port }, i) => ({ rack: `r${i + 1}`, tokens: [0], redisPort: port })),
       ["replication: leaderless"],
     );
-    using client = await cluster.connect(0);
+    using client = await cluster.node(0).connect();
     await client.pipeline([
       ...many.map((i): Args => ["XADD", "stream", `${i + 1}-0`, "field", i]),
       ["XGROUP", "CREATE", "stream", "group", 0],
@@ -138,11 +139,11 @@ testWith(
     await using second = await startRedis();
     await using third = await startRedis();
     const servers = [first, second, third];
-    await using cluster = await ProcessCluster.start(
+    await using cluster = await startConfiguredCluster(
       servers.map(({ port }, i) => ({ rack: `r${i + 1}`, tokens: [0], redisPort: port })),
       ["replication: ordered", "write_consistency: dc_quorum", "read_consistency: dc_quorum"],
     );
-    using client = await cluster.connect(1);
+    using client = await cluster.node(1).connect();
     await client.pipeline([["SET", "text", "value"], ["RPUSH", "list", 1, 2], ["XADD", "stream", "1-1", "a", "b"]]);
     await untilEqual(cluster, 3);
     // One of them is the primary.
@@ -173,13 +174,13 @@ testWith(
   "dynomite verify compares arrays in Redis and the embedded engine",
   async () => {
     await using server = await startRedis({ program: "redis-server-8.8" });
-    await using cluster = await ProcessCluster.start([
+    await using cluster = await startConfiguredCluster([
       { rack: "r1", tokens: [0] },
       { rack: "r2", tokens: [0], redisPort: server.port },
     ], ["replication: leaderless"]);
-    using client = await cluster.connect(0);
+    using client = await cluster.node(0).connect();
     await until("both nodes have arrays", async () => {
-      using other = await cluster.connect(1);
+      using other = await cluster.node(1).connect();
       return (await other.call("ARLEN", "array")).text === "0";
     });
     await client.pipeline([["ARINSERT", "array", ...many, 1.5], ["ARSET", "other", String(2n ** 64n - 2n), "last"]]);

@@ -1,7 +1,8 @@
 /** Machines with workers in a cluster. */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { SeededRandom } from "../../core/system/random.ts";
-import { Machine, type Options } from "../support/machine.ts";
+import { Machine, type Options } from "../support/cluster/machine.ts";
+import { killWorker } from "../support/cluster/workers.ts";
 import { freePorts, until } from "../support/program.ts";
 import { seed } from "../support/seed.ts";
 
@@ -20,12 +21,6 @@ function racksOf(counts: readonly number[], ports: readonly number[]): Options[]
   }));
 }
 
-/** Also if one fails, the others have to be running when they are stopped. */
-async function startAll(starts: readonly Promise<void>[]): Promise<void> {
-  await Promise.allSettled(starts);
-  await Promise.all(starts);
-}
-
 Deno.test("killed workers lose no write that was acknowledged at dc_quorum", { ignore }, async () => {
   await using a = new Machine();
   await using b = new Machine();
@@ -33,7 +28,7 @@ Deno.test("killed workers lose no write that was acknowledged at dc_quorum", { i
   const machines = [a, b, c];
   const racks = racksOf([2, 2, 1], machines.map(() => freePorts(2)));
   const shared = { servers: "embedded:node.db", read_consistency: "dc_quorum", write_consistency: "dc_quorum" };
-  await startAll(machines.map((machine, i) => machine.start({ ...racks[i], ...shared })));
+  await Promise.all(machines.map((machine, i) => machine.startWith({ ...racks[i], ...shared })));
   await until("all workers share logs", () => {
     const counts = machines.map(({ log }) => log.match(/writes go through the primary/g)?.length ?? 0);
     return counts[0]! >= 2 && counts[1]! >= 2 && counts[2]! >= 1;
@@ -56,7 +51,7 @@ Deno.test("killed workers lose no write that was acknowledged at dc_quorum", { i
     for (let kill = 0; kill < KILLS; kill++) {
       const count = acknowledged.length + 1 + random.below(400);
       await until("writes succeed", () => acknowledged.length > count);
-      await machines[random.below(2)]!.killWorker(1 + random.below(2));
+      await killWorker(machines[random.below(2)]!, 1 + random.below(2));
     }
   } finally {
     isWriting = false;
@@ -73,7 +68,7 @@ Deno.test("killed workers lose no write that was acknowledged at dc_quorum", { i
   }
 
   await a.stop();
-  const { code, stderr } = await a.run({
+  const { code, stderr } = await a.runWith({
     ...racksOf([1, 2, 1], [freePorts(1), freePorts(2), freePorts(1)])[0],
     ...shared,
   });
@@ -86,9 +81,9 @@ Deno.test("a machine doesn't start if another node expects other workers", { ign
   await using b = new Machine();
   const ports = [freePorts(2), freePorts(2)];
   const replication = "leaderless";
-  await a.start({ ...racksOf([1, 1], ports)[0], replication });
+  await a.startWith({ ...racksOf([1, 1], ports)[0], replication });
   const problem = "workers and dyn_seeds: expected no node with several workers";
-  const outcome = await b.start({ ...racksOf([1, 2], ports)[1], replication }).then(() => "", String);
+  const outcome = await b.startWith({ ...racksOf([1, 2], ports)[1], replication }).then(() => "", String);
   // On a busy machine the report of the other node can come after the start. Then it is only logged.
   if (outcome === "") await until("it is logged", () => b.log.includes(problem));
   else assert(outcome.includes(`failed to start: worker 1: ${problem}`), outcome);

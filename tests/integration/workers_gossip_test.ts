@@ -1,14 +1,14 @@
 /** Machines with workers in a cluster with gossip, whose seeds don't list the workers. */
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import type { TopologyBody } from "../../core/reports/admin_bodies.ts";
-import { Machine, type Options } from "../support/machine.ts";
+import { Machine, type Options } from "../support/cluster/machine.ts";
 import { freePorts, until } from "../support/program.ts";
 
 const ignore = Deno.build.os !== "linux";
 const WAIT_MS = 20_000;
 
 async function topologyAt(machine: Machine): Promise<TopologyBody> {
-  return JSON.parse((await machine.get("/topology")).text);
+  return JSON.parse((await machine.fetch("/topology")).body);
 }
 /** Waits until the ring has these numbers of workers, by rack, and all have their keys. */
 function untilRing(machine: Machine, expected: Readonly<Record<string, number>>): Promise<unknown> {
@@ -34,7 +34,7 @@ Deno.test("with gossip, machines with workers join, are replaced and leave", { i
     ...{ enable_gossip: true, gos_interval: 300, read_consistency: "dc_quorum", write_consistency: "dc_quorum" },
     ...rack !== "a" && { dyn_seeds: `127.0.0.1:${ports.a}:a:localdc:0` },
   });
-  await a.start(optionsOf("a", 2));
+  await a.startWith(optionsOf("a", 2));
   using client = await a.connect();
   const keys: string[] = [];
   const write = async () => {
@@ -57,9 +57,9 @@ Deno.test("with gossip, machines with workers join, are replaced and leave", { i
   await write();
 
   await test.step("new racks learn the workers, and get the keys", async () => {
-    await b.start(optionsOf("b", 2));
+    await b.startWith(optionsOf("b", 2));
     await untilRing(a, { a: 2, b: 2 });
-    await c.start(optionsOf("c", 1));
+    await c.startWith(optionsOf("c", 1));
     await untilRing(c, { a: 2, b: 2, c: 1 });
     const [learned] = (await topologyAt(c)).datacenters[0]!.racks;
     assertEquals(learned!.nodes.map(({ worker, tokens }) => [worker, tokens]).sort(), [[1, ["0"]], [2, [
@@ -73,7 +73,7 @@ Deno.test("with gossip, machines with workers join, are replaced and leave", { i
   await test.step("a node that would take the range of a worker doesn't start", async () => {
     await using other = new Machine();
     const options = { ...optionsOf("c", 1), rack: "b", tokens: 2 ** 31, dyn_listen: `127.0.0.1:${freePorts(1)}` };
-    const { code, stderr } = await other.run(options);
+    const { code, stderr } = await other.runWith(options);
     assertEquals(code, 1);
     assertStringIncludes(stderr, "expects other workers in b");
     await untilRing(a, { a: 2, b: 2, c: 1 });
@@ -84,13 +84,13 @@ Deno.test("with gossip, machines with workers join, are replaced and leave", { i
     const isDown = (port: number) => new RegExp(`worker 1: node 127.0.0.1:${port} .* is down`).test(a.log);
     await until("b is down", () => isDown(ports.b) && isDown(ports.b + 1), WAIT_MS);
     await write();
-    await b.start(optionsOf("b", 3));
+    await b.startWith(optionsOf("b", 3));
     await untilRing(a, { a: 2, b: 3, c: 1 });
     await assertHasAll(b, "b");
   });
 
   await test.step("a machine leaves with all its workers", async () => {
-    assertEquals((await a.get(`/ring/remove/127.0.0.1:${ports.b}`)).status, 200);
+    assertEquals((await a.fetch(`/ring/remove/127.0.0.1:${ports.b}`)).status, 200);
     await untilRing(a, { a: 2, c: 1 });
     await b.stop();
     await write();

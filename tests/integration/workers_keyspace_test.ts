@@ -1,6 +1,7 @@
 /** The workers of a single machine have one keyspace, also when their number changes. */
 import { assertEquals, assertMatch } from "@std/assert";
-import { Machine } from "../support/machine.ts";
+import { Machine } from "../support/cluster/machine.ts";
+import { killWorker } from "../support/cluster/workers.ts";
 import { freePorts, until } from "../support/program.ts";
 import { startRedis, testWith } from "../support/real_servers.ts";
 
@@ -26,31 +27,31 @@ if (Deno.build.os === "linux") {
   Deno.test("workers with files keep their keys through kills, other numbers of workers, and gossip", async () => {
     await using machine = new Machine();
     const servers = "embedded:node.db";
-    await machine.start({ servers, workers: 3 });
+    await machine.startWith({ servers, workers: 3 });
     await assertCount(machine, 1);
-    await machine.killWorker(2);
+    await killWorker(machine, 2);
     await assertCount(machine, 2);
     await machine.stop();
-    await machine.start({ servers, workers: 2 });
+    await machine.startWith({ servers, workers: 2 });
     await assertCount(machine, 3);
     await machine.stop();
     const gossip = { servers, workers: 2, enable_gossip: true, tokens: 0, dyn_listen: `127.0.0.1:${freePorts(2)}` };
     assertMatch(
-      (await machine.run(gossip)).stderr + machine.log,
+      (await machine.runWith(gossip)).stderr + machine.log,
       /may be unfinished. Start the machine with its former/,
     );
-    await machine.start({ servers, workers: 2 });
+    await machine.startWith({ servers, workers: 2 });
     await stopWithoutLogs(machine);
-    await machine.start(gossip);
+    await machine.startWith(gossip);
     await assertCount(machine, 4);
   });
 
   Deno.test("workers in memory run transactions after one was killed", async () => {
     await using machine = new Machine();
-    await machine.start({ workers: 2 });
+    await machine.startWith({ workers: 2 });
     for (const worker of [1, 2]) {
       await assertCount(machine, 1);
-      await machine.killWorker(worker);
+      await killWorker(machine, worker);
       using client = await machine.connect();
       assertEquals((await client.call("FLUSHALL")).text, "OK");
     }
@@ -60,13 +61,13 @@ if (Deno.build.os === "linux") {
   Deno.test("the number of workers doesn't change while keys are kept together", async () => {
     await using machine = new Machine();
     const servers = "embedded:node.db";
-    await machine.start({ servers, workers: 2 });
+    await machine.startWith({ servers, workers: 2 });
     await assertCount(machine, 1);
-    await machine.get("/keep_together/add?prefix=key:");
+    await machine.fetch("/keep_together/add?prefix=key:");
     await until("the keys have moved", () => machine.log.includes("are now kept together"));
     await machine.stop();
-    assertMatch((await machine.run({ servers, workers: 3 })).stderr + machine.log, /keep-together --undo/);
-    await machine.start({ servers, workers: 2 });
+    assertMatch((await machine.runWith({ servers, workers: 3 })).stderr + machine.log, /keep-together --undo/);
+    await machine.startWith({ servers, workers: 2 });
     await assertCount(machine, 2);
   });
 
@@ -75,7 +76,7 @@ if (Deno.build.os === "linux") {
     await using second = await startRedis();
     await using machine = new Machine();
     for (const count of [1, 2]) {
-      await machine.start({
+      await machine.startWith({
         workers: 2,
         servers: JSON.stringify([first, second].map(({ port }) => `127.0.0.1:${port}:1`)),
       });

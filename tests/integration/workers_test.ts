@@ -1,8 +1,9 @@
 /** The option workers on one machine: several processes that clients and operators see as one node. */
 import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
 import { defaultConf, startNode } from "../../mod.ts";
-import { Machine } from "../support/machine.ts";
-import { freePorts, ownCommand, Program, until } from "../support/program.ts";
+import { Machine } from "../support/cluster/machine.ts";
+import { connectToWorker, killWorker, workerPids } from "../support/cluster/workers.ts";
+import { freePorts, ownCommand, until } from "../support/program.ts";
 import { parseMetrics, valueOf } from "../support/prometheus_text.ts";
 import { startRedis, testWith } from "../support/real_servers.ts";
 import { type Arg, RespClient } from "../support/resp_client.ts";
@@ -38,36 +39,36 @@ function isRunning(pid: number): boolean {
 Deno.test("two workers are one node", { ignore }, async (t) => {
   await using machine = new Machine();
   const options = { workers: 2, servers: "embedded:node.db", data_store_maxmemory: "100mb", client_connections: 500 };
-  await machine.start(options);
-  assertStringIncludes(machine.program!.banner, "  workers  2\n");
-  using one = await machine.connect(1);
-  using two = await machine.connect(2, 3);
-  const metrics = async () => parseMetrics((await machine.get("/metrics")).text);
+  await machine.startWith(options);
+  assertStringIncludes(machine.process.banner, "  workers  2\n");
+  using one = await connectToWorker(machine, 1);
+  using two = await connectToWorker(machine, 2, 3);
+  const metrics = async () => parseMetrics((await machine.fetch("/metrics")).body);
 
   await t.step("each has a part of the keys, and serves all", async () => {
     await fill(one);
     await assertFilled(two);
     assertEquals(await textOf(two, "DBSIZE"), "200");
     for (const worker of [1, 2]) {
-      const { write_requests } = JSON.parse((await machine.get(`/info?worker=${worker}`)).text).dyn_o_mite.embedded;
+      const { write_requests } = JSON.parse((await machine.fetch(`/info?worker=${worker}`)).body).dyn_o_mite.embedded;
       assert(write_requests > 60 && write_requests < 140, `worker ${worker} got ${write_requests} writes`);
     }
   });
 
   await t.step("INFO and the stats port add their figures", async () => {
-    assertEquals(await figureOf(two, "process_id"), machine.program!.pid);
+    assertEquals(await figureOf(two, "process_id"), machine.process.pid);
     assertEquals(await figureOf(one, "datastore_keys"), 200);
     assertEquals(await figureOf(one, "maxmemory"), 100 * 2 ** 20);
     assertEquals(await figureOf(one, "maxclients"), 500);
     assertEquals(await figureOf(one, "connected_clients"), 2);
     assertMatch(await textOf(two, "INFO", "all"), /\ndb0:keys=200,[^]*\ncmdstat_set:calls=200,/);
-    assertEquals(JSON.parse((await machine.get("/info")).text).dyn_o_mite.embedded.write_requests, 200);
+    assertEquals(JSON.parse((await machine.fetch("/info")).body).dyn_o_mite.embedded.write_requests, 200);
     assertEquals(valueOf(await metrics(), "dynomite_client_connections"), 2);
-    assertEquals((await machine.get("/readyz")).status, 200);
-    assertMatch((await machine.get("/topology")).text, /"worker": 1\b[^]*"worker": 2\b/);
-    assertStringIncludes((await machine.get("/ui")).text, "<html");
-    assertEquals((await machine.get("/nothing")).status, 404);
-    assertEquals((await machine.get("/info?worker=3")).text, 'worker: expected an integer from 1 to 2, got "3"\n');
+    assertEquals((await machine.fetch("/readyz")).status, 200);
+    assertMatch((await machine.fetch("/topology")).body, /"worker": 1\b[^]*"worker": 2\b/);
+    assertStringIncludes((await machine.fetch("/ui")).body, "<html");
+    assertEquals((await machine.fetch("/nothing")).status, 404);
+    assertEquals((await machine.fetch("/info?worker=3")).body, 'worker: expected an integer from 1 to 2, got "3"\n');
   });
 
   await t.step("CLIENT reaches the clients of both", async () => {
@@ -77,7 +78,7 @@ Deno.test("two workers are one node", { ignore }, async (t) => {
       const listed = [...(await textOf(client, "CLIENT", "LIST")).matchAll(/\bid=(\d+)/g)].map(([, id]) => id);
       assertEquals(listed.sort(), ids.toSorted());
     }
-    using victim = await machine.connect(2);
+    using victim = await connectToWorker(machine, 2);
     const id = await textOf(victim, "CLIENT", "ID");
     await victim.sendAll([["BLPOP", "nothing", 0]]);
     await until("it is unblocked", async () => await textOf(one, "CLIENT", "UNBLOCK", id, "ERROR") === "1");
@@ -91,22 +92,25 @@ Deno.test("two workers are one node", { ignore }, async (t) => {
   });
 
   await t.step("MONITOR, SLOWLOG and CONFIG SET concern both", async () => {
-    using monitor = await machine.connect(1);
+    using monitor = await connectToWorker(machine, 1);
     assertEquals(await textOf(monitor, "MONITOR"), "OK");
     assertEquals(await textOf(one, "CONFIG", "SET", "slowlog-log-slower-than", 0, "maxmemory", "64mb"), "OK");
     await two.call("SET", "seen", "by all");
     assertMatch((await monitor.replies(1))[0]!.text, /"SET" "seen" "by all"$/);
     const entries = (await one.call("SLOWLOG", "GET", -1)).items!;
     assert(entries.some(({ items }) => items![3]!.items![1]?.text === "seen"));
-    assertStringIncludes((await machine.get("/slowlog")).text, '"by all"');
+    assertStringIncludes((await machine.fetch("/slowlog")).body, '"by all"');
     await two.pipeline([["SELECT", 9], ["FLUSHDB"], ["SELECT", 0]]);
-    await until("the first worker has the event", async () => (await machine.get("/events")).text.includes("FLUSHDB"));
+    await until(
+      "the first worker has the event",
+      async () => (await machine.fetch("/events")).body.includes("FLUSHDB"),
+    );
     assertEquals(await setting(two, "maxmemory"), String(64 * 2 ** 20));
     assertEquals(await figureOf(two, "maxmemory"), 64 * 2 ** 20);
   });
 
   await t.step("ACL LOG has the refusals of both, the newest first", async () => {
-    using third = await machine.connect(1, 3);
+    using third = await connectToWorker(machine, 1, 3);
     for (const [client, user] of [[one, "ann"], [two, "b\u00f6b"], [one, "cy"]] as const) {
       assertMatch(await textOf(client, "AUTH", user, "guess"), /^WRONGPASS/);
       await client.call("PING");
@@ -131,8 +135,8 @@ Deno.test("two workers are one node", { ignore }, async (t) => {
   });
 
   await t.step("messages about cached keys are redirected to a client of the other one", async () => {
-    using reader = await machine.connect(1, 3);
-    using listener = await machine.connect(2, 3);
+    using reader = await connectToWorker(machine, 1, 3);
+    using listener = await connectToWorker(machine, 2, 3);
     const id = Number(await textOf(listener, "CLIENT", "ID"));
     assertMatch(await textOf(reader, "CLIENT", "TRACKING", "ON", "REDIRECT", id + 2000), /does not exist/);
     assertEquals(await textOf(reader, "CLIENT", "GETREDIR"), "-1");
@@ -150,14 +154,14 @@ Deno.test("two workers are one node", { ignore }, async (t) => {
   });
 
   await t.step("a killed worker comes back with its keys and all changes; other clients stay", async () => {
-    assertEquals((await machine.get("/set_consistency/read/dc_quorum")).status, 200);
+    assertEquals((await machine.fetch("/set_consistency/read/dc_quorum")).status, 200);
     const writes = async () => valueOf(await metrics(), "dynomite_server_write_requests_total")!;
     const before = await writes();
-    await machine.killWorker(2);
+    await killWorker(machine, 2);
     await assertRejects(() => two.call("PING"));
     await until("worker 1 reaches worker 2", async () => (await one.call("MGET", ...keys)).type === "*");
     await assertFilled(one);
-    using again = await machine.connect(2);
+    using again = await connectToWorker(machine, 2);
     assertEquals(await setting(again, "slowlog-log-slower-than"), "0");
     assertEquals(await setting(again, "maxmemory"), String(64 * 2 ** 20));
     assertEquals(await setting(again, "read_consistency"), "dc_quorum");
@@ -168,7 +172,7 @@ Deno.test("two workers are one node", { ignore }, async (t) => {
 
   await t.step("another node can't join the port", async () => {
     await using other = new Machine();
-    const { code, stderr } = await other.run({ workers: 2, listen: `127.0.0.1:${machine.port}` });
+    const { code, stderr } = await other.runWith({ workers: 2, listen: `127.0.0.1:${machine.port}` });
     assertEquals([code, stderr], [
       1,
       `dynomite: failed to start: listen 127.0.0.1:${machine.port}: address already in use\n`,
@@ -176,8 +180,8 @@ Deno.test("two workers are one node", { ignore }, async (t) => {
   });
 
   await t.step("SIGTERM stops all", async () => {
-    assertEquals((await machine.stop()).code, 0);
-    assertEquals([1, 2].flatMap((worker) => machine.pidsOf(worker)).filter(isRunning), []);
+    assertEquals(await machine.stop(), 0);
+    assertEquals([1, 2].flatMap((worker) => workerPids(machine, worker)).filter(isRunning), []);
   });
 });
 
@@ -187,7 +191,7 @@ Deno.test("the keys are redistributed for another number of workers", { ignore }
   const library =
     "#!lua name=lib\nredis.register_function('get', function(keys) return redis.call('GET', keys[1]) end)";
   const expiry = "99999999999999";
-  await machine.start({ servers });
+  await machine.startWith({ servers });
   {
     using client = await machine.connect();
     await fill(client);
@@ -202,14 +206,14 @@ Deno.test("the keys are redistributed for another number of workers", { ignore }
   for (const workers of [3, 2, 1]) {
     await machine.stop("SIGKILL");
     if (workers === 1) {
-      const server = { kind: "embedded", path: `${machine.folder}/node.db`, name: "embedded" } as const;
+      const server = { kind: "embedded", path: `${machine.disk}/node.db`, name: "embedded" } as const;
       await assertRejects(() => startNode({ ...defaultConf(), server }), Error, "workers have its data");
     }
     // What a kill during an earlier attempt leaves.
-    Deno.mkdirSync(`${machine.folder}/node.db-workers/${4 - workers}`, { recursive: true });
-    Deno.writeTextFileSync(`${machine.folder}/node.db-workers/${4 - workers}/1.db`, "incomplete");
-    await machine.start({ servers, workers });
-    assertStringIncludes(machine.program!.banner, ", 202 keys");
+    Deno.mkdirSync(`${machine.disk}/node.db-workers/${4 - workers}`, { recursive: true });
+    Deno.writeTextFileSync(`${machine.disk}/node.db-workers/${4 - workers}/1.db`, "incomplete");
+    await machine.startWith({ servers, workers });
+    assertStringIncludes(machine.process.banner, ", 202 keys");
     using client = await machine.connect();
     await assertFilled(client);
     const replies = await client.pipeline([
@@ -221,7 +225,7 @@ Deno.test("the keys are redistributed for another number of workers", { ignore }
     ]);
     assertEquals(replies.map(({ text }) => text), [...keys.slice(0, 20), "OK", "b", expiry, "1"]);
   }
-  assertEquals([...Deno.readDirSync(`${machine.folder}/node.db-workers`)].map(({ name }) => name), ["lock"]);
+  assertEquals([...Deno.readDirSync(`${machine.disk}/node.db-workers`)].map(({ name }) => name), ["lock"]);
 });
 
 Deno.test("a daemon with workers has one pid, and each worker a port for cluster clients", { ignore }, async () => {
@@ -233,9 +237,9 @@ Deno.test("a daemon with workers has one pid, and each worker a port for cluster
     redis_cluster_port_offset: 1,
     hash: "redis_slots",
   };
-  const { code, stdout } = await machine.run({ ...options, workers: 2 }, "-d", "-p", "pid");
+  const { code, stdout } = await machine.runWith({ ...options, workers: 2 }, "-d", "-p", "pid");
   assertEquals(code, 0);
-  const pid = Number(Deno.readTextFileSync(`${machine.folder}/pid`));
+  const pid = Number(Deno.readTextFileSync(`${machine.disk}/pid`));
   try {
     assertStringIncludes(stdout, `cluster  127.0.0.1:${port + 1}-${port + 2},`);
     using client = await RespClient.connect(port);
@@ -248,7 +252,7 @@ Deno.test("a daemon with workers has one pid, and each worker a port for cluster
     });
   } finally {
     Deno.kill(pid, "SIGTERM");
-    await until("all have ended", () => ![pid, ...machine.pidsOf(1), ...machine.pidsOf(2)].some(isRunning));
+    await until("all have ended", () => ![pid, ...workerPids(machine, 1), ...workerPids(machine, 2)].some(isRunning));
   }
 });
 
@@ -257,7 +261,7 @@ if (!ignore) {
     await using first = await startRedis();
     await using second = await startRedis();
     await using machine = new Machine();
-    await machine.start({ workers: 2, servers: `[127.0.0.1:${first.port}:1, 127.0.0.1:${second.port}:1]` });
+    await machine.startWith({ workers: 2, servers: `[127.0.0.1:${first.port}:1, 127.0.0.1:${second.port}:1]` });
     using client = await machine.connect();
     await until("both servers are connected", async () => await textOf(client, "DBSIZE") === "0");
     await fill(client);
@@ -275,15 +279,15 @@ Deno.test("startNode() refuses several workers", async () => {
 Deno.test("workers outlive the signals of their node, and the replacement of the executable", { ignore }, async () => {
   await using machine = new Machine();
   const [executable, ...args] = ownCommand;
-  const copy = `${machine.folder}/dynomite`;
+  const copy = `${machine.disk}/dynomite`;
   await Deno.copyFile(executable!, copy);
-  const options = machine.configure({ workers: 2, servers: "embedded:node.db" });
-  machine.program = await Program.start(options, machine.folder, [], { program: [copy, ...args] });
-  using client = await machine.connect(1);
+  machine.program = [copy, ...args];
+  await machine.startWith({ workers: 2, servers: "embedded:node.db" });
+  using client = await connectToWorker(machine, 1);
   await fill(client);
-  for (const signal of ["SIGUSR2", "SIGTTIN", "SIGTTOU"] as const) Deno.kill(machine.pidsOf(1)[0]!, signal);
+  for (const signal of ["SIGUSR2", "SIGTTIN", "SIGTTOU"] as const) Deno.kill(workerPids(machine, 1)[0]!, signal);
   await Deno.remove(copy);
   await Deno.writeTextFile(copy, "another version");
-  await machine.killWorker(2);
+  await killWorker(machine, 2);
   await assertFilled(client);
 });

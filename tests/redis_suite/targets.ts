@@ -9,7 +9,8 @@
  *     direct    Redis itself: shows which tests fail against any server that the runner hasn't started
  */
 import { assertEquals } from "@std/assert";
-import { ProcessCluster } from "../support/process_cluster.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
+import type { RealCluster } from "../support/cluster/real_cluster.ts";
 import { type RealServer, startRedis } from "../support/real_servers.ts";
 
 /** What a target has: a Redis server, the embedded engine, replicas in several racks, or untagged keys at two nodes. */
@@ -46,8 +47,8 @@ const startDatastore = (name = "first") =>
   });
 
 /** A cluster of which the suite uses the first node, and the Redis servers behind it. */
-function clusterServer(cluster: ProcessCluster, servers: readonly RealServer[]): Server {
-  const { host, port } = cluster.nodes[0]!;
+function clusterServer(cluster: RealCluster, servers: readonly RealServer[]): Server {
+  const { host, port } = cluster.node(0);
   return {
     host,
     port,
@@ -61,8 +62,8 @@ function clusterServer(cluster: ProcessCluster, servers: readonly RealServer[]):
 
 /** Racks of one node with a file. Scripts get the time after which Redis can stop them. */
 async function startEmbedded(...racks: string[]): Promise<Server> {
-  const cluster = await ProcessCluster.start(racks.map((rack) => ({ rack, tokens: [0], isDurable: true })), lines);
-  using client = await cluster.connect(0);
+  const cluster = await startConfiguredCluster(racks.map((rack) => ({ rack, tokens: [0], isDurable: true })), lines);
+  using client = await cluster.node(0).connect();
   assertEquals((await client.call("CONFIG", "SET", "lua-time-limit", 5000)).text, "OK");
   return clusterServer(cluster, []);
 }
@@ -76,7 +77,7 @@ function rackOfTwo(name: string, moreLines: readonly string[], options: readonly
     setups: ["server"],
     async start() {
       const [a, b] = [await startDatastore(), await startDatastore("second")];
-      const cluster = await ProcessCluster.start([
+      const cluster = await startConfiguredCluster([
         { rack: "r1", tokens: [0], redisPort: a.port },
         { rack: "r1", tokens: [2 ** 31], redisPort: b.port },
       ], [...lines, ...moreLines]);
@@ -92,7 +93,7 @@ export const targets: Readonly<Record<string, Target>> = {
     setups: ["server"],
     async start() {
       const redis = await startDatastore();
-      const cluster = await ProcessCluster.start([{ rack: "r1", tokens: [0], redisPort: redis.port }], lines);
+      const cluster = await startConfiguredCluster([{ rack: "r1", tokens: [0], redisPort: redis.port }], lines);
       return clusterServer(cluster, [redis]);
     },
     options: tags,

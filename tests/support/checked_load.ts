@@ -1,7 +1,7 @@
 /** Appends numbers to lists through changing nodes. In the end each acknowledged one must be there once, and in order. */
 import { assert, assertEquals } from "@std/assert";
 import { sleep } from "../../core/system/clock.ts";
-import type { Machine } from "./machines.ts";
+import type { Machine } from "./cluster/machine.ts";
 import { until } from "./until.ts";
 
 const KEYS = 64;

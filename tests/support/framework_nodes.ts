@@ -11,9 +11,9 @@
  */
 import { caFileIn } from "../../conf/tools/torture/checklist.ts";
 import type { Conf } from "../../conf/options/schema.ts";
-import { startChecklistCluster, startTunnel } from "./checklist_cluster.ts";
-import { startReadmeCluster } from "./documented_cluster.ts";
-import { Machine } from "./machine.ts";
+import { startChecklistCluster, startTunnel } from "./cluster/checklist.ts";
+import { startReadmeCluster } from "./cluster/documented.ts";
+import { Machine } from "./cluster/machine.ts";
 import { startRedis, testWith } from "./real_servers.ts";
 import { RespClient } from "./resp_client.ts";
 import { startEmbeddedCluster, startEmbeddedNode, startEngineNode, startRacks, untilReady } from "./test_node.ts";
@@ -61,7 +61,7 @@ const readmeCluster: Layout = {
   name: "the README's cluster",
   async start(stack) {
     const machines = stack.use(await startReadmeCluster());
-    return [machines.get("a").site.port, machines.get("b").site.port];
+    return [machines.get("a").port, machines.get("b").port];
   },
 };
 
@@ -70,7 +70,7 @@ const checklistCluster: Layout = {
   async start(stack) {
     const machines = stack.use(await startChecklistCluster());
     const [a, b] = [machines.get("a"), machines.get("b")];
-    const directUrls = [a, b].map(({ disk, site: { port, login } }) =>
+    const directUrls = [a, b].map(({ disk, port, login }) =>
       `rediss://${login!.user}:${login!.password}@127.0.0.1:${port}?ssl_ca_certs=${caFileIn(disk)}`
     );
     return Object.assign([stack.use(startTunnel(a)).port, stack.use(startTunnel(b)).port] as const, { directUrls });
@@ -100,7 +100,7 @@ const twoWorkers: Layout = {
   name: "two workers, without hash tags",
   async start(stack) {
     const machine = stack.use(new Machine());
-    await machine.start({ workers: 2 });
+    await machine.startWith({ workers: 2 });
     return bothAt(machine);
   },
 };

@@ -2,6 +2,7 @@
  * Starts the program as users do: the executable that DYNOMITE_BIN names, or `deno run main.ts` with the flags of `deno
  * task start`. DYNOMITE_BUNDLE names a bundle to run in place of `main.ts`.
  */
+import { kill } from "../../conf/setup/process/child.ts";
 import { startEnvironment, startFlags, unstableFlags } from "../../conf/setup/process/start_task.ts";
 
 export { until } from "./until.ts";
@@ -64,77 +65,82 @@ export async function runProgram(args: readonly string[], cwd: string, launch?: 
   return { code, stdout: new TextDecoder().decode(stdout), stderr: new TextDecoder().decode(stderr) };
 }
 
-/** A running program. */
+/** A running program, and what it has printed so far. */
 export class Program {
+  stdout = "";
+  stderr = "";
+  /** The complete lines of stdout and stderr. */
+  output = "";
   /** What it printed until it was ready to serve. */
-  readonly banner: string;
+  banner = "";
+  hasEnded = false;
   readonly #child: Deno.ChildProcess;
-  readonly #stdout: ReadableStreamDefaultReader<string>;
-  readonly #stderr: Promise<string>;
+  readonly #ended: Promise<Ended>;
+  readonly #bannerPrinted = Promise.withResolvers<void>();
 
-  private constructor(
-    child: Deno.ChildProcess,
-    stdout: ReadableStreamDefaultReader<string>,
-    stderr: Promise<string>,
-    banner: string,
-  ) {
+  /** Both outputs of `child` must be piped. */
+  constructor(child: Deno.ChildProcess) {
     this.#child = child;
-    this.#stdout = stdout;
-    this.#stderr = stderr;
-    this.banner = banner;
+    this.#ended = Promise.all([child.status, this.#collect("stdout"), this.#collect("stderr")]).then(([{ code }]) => {
+      this.hasEnded = true;
+      return { code, stdout: this.stdout, stderr: this.stderr };
+    });
   }
 
-  /**
-   * Returns when the program is ready. Throws with its stderr if it ends before. `prefix` is a command that runs it,
-   * such as `nice`.
-   */
+  async #collect(stream: "stdout" | "stderr"): Promise<void> {
+    let rest = "";
+    for await (const text of this.#child[stream].pipeThrough(new TextDecoderStream())) {
+      this[stream] += text;
+      const end = text.lastIndexOf("\n") + 1;
+      if (end > 0) this.output += rest + text.slice(0, end);
+      rest = end > 0 ? text.slice(end) : rest + text;
+      if (stream === "stdout" && this.banner === "" && /(^|\\n) {2}data .*\n/m.test(this.stdout)) {
+        this.banner = this.stdout;
+        this.#bannerPrinted.resolve();
+      }
+    }
+  }
+
+  /** Returns when the program serves. `prefix` is a command that runs it, such as `nice`. */
   static async start(
     args: readonly string[],
     cwd: string,
     prefix?: readonly string[],
     launch?: Launch,
   ): Promise<Program> {
-    const child = command(args, cwd, prefix, launch).spawn();
-    const stdout = child.stdout.pipeThrough(new TextDecoderStream()).getReader();
-    const stderr = new Response(child.stderr).text();
-    let banner = "";
-    while (!/(^|\\n) {2}data .*\n/m.test(banner)) {
-      const { value, done } = await stdout.read();
-      if (done) {
-        throw new Error(`the program failed to start: ${banner}${await stderr}${(await child.status).code}`);
-      }
-      banner += value;
-    }
-    return new Program(child, stdout, stderr, banner);
+    return await new Program(command(args, cwd, prefix, launch).spawn()).serving();
+  }
+
+  /** Waits for its banner. Throws with its output if it ends before. */
+  async serving(): Promise<this> {
+    await Promise.race([this.#bannerPrinted.promise, this.#ended]);
+    if (this.banner !== "") return this;
+    const { code, stdout, stderr } = await this.#ended;
+    throw new Error(`the program failed to start: ${stdout}${stderr}${code}`);
   }
 
   get pid(): number {
     return this.#child.pid;
   }
 
+  /** Sends a signal. Throws if the program has ended. */
   kill(signal: Deno.Signal): void {
     this.#child.kill(signal);
   }
 
   /** Waits until the program ends. */
-  async ended(): Promise<Ended> {
-    let stdout = this.banner;
-    while (true) {
-      const { value, done } = await this.#stdout.read();
-      if (done) break;
-      stdout += value;
-    }
-    const { code } = await this.#child.status;
-    return { code, stdout, stderr: await this.#stderr };
+  ended(): Promise<Ended> {
+    return this.#ended;
+  }
+
+  /** Sends a signal, unless the program has ended, and waits for its end. */
+  end(signal: Deno.Signal): Promise<Ended> {
+    kill(this.#child, signal);
+    return this.#ended;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    try {
-      this.#child.kill("SIGKILL");
-    } catch {
-      // It has already ended.
-    }
-    await this.ended();
+    await this.end("SIGKILL");
   }
 }
 

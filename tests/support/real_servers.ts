@@ -86,7 +86,7 @@ function hasLoopbackAddresses(): boolean {
   }
 }
 
-/** Needed by support/machines.ts. */
+/** Needed by support/cluster/namespaces.ts. */
 export const NAMESPACES = "the right to create namespaces and bridges";
 
 function hasNamespaces(): boolean {
@@ -315,7 +315,8 @@ async function start(
   };
 }
 
-async function accepts(socketPath: string | undefined, port: number): Promise<boolean> {
+/** True if a server listens on the unix socket or, without one, on this port of 127.0.0.1. */
+export async function accepts(socketPath: string | undefined, port: number): Promise<boolean> {
   try {
     const connection = socketPath === undefined
       ? await Deno.connect({ hostname: "127.0.0.1", port })

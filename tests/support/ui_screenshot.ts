@@ -4,7 +4,7 @@
  *     deno run --config tests/deno.json -A tests/support/ui_screenshot.ts [file] [seconds of load]
  */
 import { Browser } from "./browser.ts";
-import { ProcessCluster } from "./process_cluster.ts";
+import { startConfiguredCluster } from "./cluster/configured.ts";
 import { until } from "./program.ts";
 
 const [file = "core/admin/ui/screenshot.png", seconds = "90"] = Deno.args;
@@ -14,17 +14,17 @@ const CLIENTS = 8;
 const BATCH = 12;
 const PAUSE_MS = 12;
 
-await using cluster = await ProcessCluster.start(
+await using cluster = await startConfiguredCluster(
   ["rack1", "rack2", "rack3"].flatMap((rack) => [0, 2 ** 31].map((token) => ({ rack, tokens: [token] }))),
   ["enable_gossip: true", "gos_interval: 1000", "slowlog_log_slower_than: 4000"],
 );
 await using browser = await Browser.start();
-const { host, statsPort } = cluster.nodes[0]!;
+const { host, statsPort } = cluster.node(0);
 const { page } = await browser.open(`http://${host}:${statsPort}/ui`, { width: 1440, height: 1020, scale: 0.8 });
 
 let stopped = false;
 const clients = await Promise.all(Array.from({ length: CLIENTS }, async (_, client) => {
-  const connection = await cluster.connect(client % 3);
+  const connection = await cluster.node(client % 3).connect();
   await connection.call("CLIENT", "SETNAME", `shop-${client + 1}`);
   return connection;
 }));
@@ -41,13 +41,13 @@ const use = clients.map(async (client) => {
   client.close();
 });
 await new Promise((resolve) => setTimeout(resolve, Number(seconds) * 300));
-using reports = await cluster.connect(4);
+using reports = await cluster.node(4).connect();
 await reports.pipeline([["CLIENT", "SETNAME", "reports"], ["EVAL", "for i = 1, 5e7 do end", 1, "orders"]]);
 await new Promise((resolve) => setTimeout(resolve, Number(seconds) * 300));
-await cluster.crash(3);
+await cluster.node(3).crash();
 await until("the page shows it as down", async () => await page.locator(".arc.bad").count() === 1, 60_000);
 await new Promise((resolve) => setTimeout(resolve, Number(seconds) * 400));
-await cluster.fetch(0, "/bigkeys/start");
+await cluster.node(0).fetch("/bigkeys/start");
 await page.locator("#big-body tr").first().waitFor();
 await page.getByLabel("Find a key’s owners").fill("product:1010");
 await page.keyboard.press("Enter");

@@ -3,8 +3,8 @@ import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { Queue, Worker } from "bullmq";
 import { HOST_NAME } from "../../conf/tools/torture/checklist.ts";
 import { sleep } from "../../core/system/clock.ts";
-import { checklistLine, startChecklistCluster } from "../support/checklist_cluster.ts";
-import type { Machine } from "../support/machines.ts";
+import { checklistLine, startChecklistCluster } from "../support/cluster/checklist.ts";
+import type { Machine } from "../support/cluster/machine.ts";
 import { PREVIOUS_RELEASE, testWithRelease } from "../support/releases.ts";
 import { until } from "../support/until.ts";
 
@@ -22,7 +22,7 @@ class Jobs implements AsyncDisposable {
   #isStopped = false;
 
   constructor(nodes: readonly Machine[]) {
-    const connections = nodes.map(({ site: { port, login } }) => {
+    const connections = nodes.map(({ port, login }) => {
       const { ca, user: username, password } = login!;
       return { host: HOST_NAME, family: 4, port, username, password, tls: { ca }, retryStrategy: () => 200 };
     });
@@ -74,8 +74,8 @@ testWithRelease(
   "BullMQ loses no job in crashes, an upgrade and a return",
   async ({ program }) => {
     await using machines = await startChecklistCluster(program);
-    const [a, b, c] = machines.all as [Machine, Machine, Machine];
-    await using jobs = new Jobs(machines.all);
+    const [a, b, c] = machines.nodes as [Machine, Machine, Machine];
+    await using jobs = new Jobs(machines.nodes);
     const restart = async (node: Machine, release: "previous" | "new", signal: Deno.Signal = "SIGTERM") => {
       await node.succeed("healthcheck --safe-to-stop --wait=60");
       await node.stop(signal);

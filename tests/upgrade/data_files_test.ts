@@ -1,7 +1,7 @@
 /** The data files of earlier releases, and ours in their hands. */
 import { assertEquals } from "@std/assert";
+import { RealCluster } from "../support/cluster/real_cluster.ts";
 import { EmbeddedRedis } from "../support/embedded_redis.ts";
-import { LocalMachines } from "../support/local_machines.ts";
 import { PREVIOUS_RELEASE, testWithRelease } from "../support/releases.ts";
 import type { RespValue } from "../support/resp_value.ts";
 import { until } from "../support/until.ts";
@@ -14,7 +14,7 @@ testWithRelease(
   [],
   "both versions open the segments that the other one has written",
   async ({ program }) => {
-    await using machines = new LocalMachines();
+    await using machines = new RealCluster();
     const a = machines.get("a");
     const countSegments = () => [...Deno.readDirSync(a.disk)].filter(({ name }) => /\.\d+$/.test(name)).length;
     await machines.explain(async () => {
@@ -56,7 +56,7 @@ const forSizes = (lines: (size: number) => string[]) =>
 const flatten = (reply: RespValue): string[] => reply.items?.flatMap(flatten) ?? [reply.text];
 
 testWithRelease(PREVIOUS_RELEASE, [], "packing changes no collection of the last release's file", async (release) => {
-  await using machines = new LocalMachines();
+  await using machines = new RealCluster();
   const a = machines.get("a");
   const readAfter = async (program: typeof release.program | undefined, writes: string[][] = []) => {
     await a.start("--host a.example --data node.db", program).ready();

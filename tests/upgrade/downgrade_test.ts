@@ -4,9 +4,9 @@ import { Choose } from "../../protocols/redis/oracle/generators/choose.ts";
 import { laterGenerators } from "../../protocols/redis/oracle/generators/later.ts";
 import { generators } from "../../protocols/redis/oracle/generators/mod.ts";
 import { SeededRandom } from "../../core/system/random.ts";
-import { LocalMachines } from "../support/local_machines.ts";
-import type { Machine } from "../support/machines.ts";
-import { ProcessCluster } from "../support/process_cluster.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
+import type { Machine } from "../support/cluster/machine.ts";
+import { RealCluster } from "../support/cluster/real_cluster.ts";
 import { startRedis } from "../support/real_servers.ts";
 import { PREVIOUS_RELEASE, testWithRelease } from "../support/releases.ts";
 import type { Arg, Args, RespClient } from "../support/resp_client.ts";
@@ -116,7 +116,7 @@ for (const hasServers of [false, true]) {
   const name = `nodes return to the previous release until the upgrade is finished (${hasServers ? "Redis" : "files"})`;
   testWithRelease(PREVIOUS_RELEASE, hasServers ? [REDIS] : [], name, async ({ program: previous }) => {
     await using stack = new AsyncDisposableStack();
-    const machines = stack.use(new LocalMachines());
+    const machines = stack.use(new RealCluster());
     const nodes = [..."abc"].map((letter) => machines.get(letter)) as [Machine, Machine, Machine];
     const [a, b, c] = nodes;
     const untilStatus = (node: Machine, text: string) =>
@@ -167,23 +167,23 @@ for (const hasServers of [false, true]) {
 }
 
 testWithRelease(PREVIOUS_RELEASE, [], "a node without files is refused after a late downgrade", async (release) => {
-  await using cluster = await ProcessCluster.start([..."abc"].map((rack) => ({ rack, tokens: [0] })), []);
+  await using cluster = await startConfiguredCluster([..."abc"].map((rack) => ({ rack, tokens: [0] })), []);
   const untilShown = (index: number, path: string, text: string) =>
-    until(`${path} has ${text}`, async () => (await cluster.fetch(index, path)).body.includes(text));
+    until(`${path} has ${text}`, async () => (await cluster.node(index).fetch(path)).body.includes(text));
   for (const index of [0, 1, 2]) await untilShown(index, "/metrics", 'dynomite_cluster_version_info{version="0.6"}');
-  using client = await cluster.connect(0);
+  using client = await cluster.node(0).connect();
   await succeed(client, [["SET", "key", "1"]]);
-  await cluster.stop(2);
-  await cluster.restart(2, release);
+  await cluster.node(2).stop();
+  await cluster.node(2).startFromFile(release);
   await untilShown(0, "/topology", "runs an earlier release than the cluster version, 0.6, and is refused");
   await untilShown(0, "/metrics", "dynomite_upgrade_outdated_nodes 1");
   await untilShown(2, "/topology", '"primary"');
-  using outdated = await cluster.connect(2);
+  using outdated = await cluster.node(2).connect();
   for (const command of [["GET", "key"], ["INCR", "key"]]) assertEquals((await outdated.call(...command)).type, "-");
-  assertEquals((await cluster.fetch(2, "/readyz")).status, 503);
+  assertEquals((await cluster.node(2).fetch("/readyz")).status, 503);
   assertEquals((await client.call("INCR", "key")).text, "2");
-  await cluster.stop(2);
-  await cluster.restart(2);
+  await cluster.node(2).stop();
+  await cluster.node(2).startFromFile();
   await untilShown(2, "/readyz", "OK");
   await untilShown(0, "/metrics", "dynomite_upgrade_outdated_nodes 0");
 });

@@ -1,8 +1,8 @@
 /** The cluster of the README is upgraded node by node, while a client writes. */
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { CheckedLoad } from "../support/checked_load.ts";
-import { LocalMachines } from "../support/local_machines.ts";
-import type { Machine } from "../support/machines.ts";
+import type { Machine } from "../support/cluster/machine.ts";
+import { RealCluster } from "../support/cluster/real_cluster.ts";
 import { PREVIOUS_RELEASE, testWithRelease } from "../support/releases.ts";
 import { until } from "../support/until.ts";
 
@@ -13,7 +13,7 @@ testWithRelease(
   [],
   "a cluster with --host loses nothing in an upgrade, and then knows its members",
   async ({ program }) => {
-    await using machines = new LocalMachines();
+    await using machines = new RealCluster();
     const [a, b, c] = [..."abc"].map((letter) => machines.get(letter)) as [Machine, Machine, Machine];
     await machines.explain(async () => {
       await a.start("--host a.example --data node.db --password pw", program).ready();
@@ -52,7 +52,7 @@ testWithRelease(
 );
 
 testWithRelease(PREVIOUS_RELEASE, [], "settings, users and credentials survive an upgrade", async ({ program }) => {
-  await using machines = new LocalMachines();
+  await using machines = new RealCluster();
   const [a, b, c] = [..."abc"].map((letter) => machines.get(letter)) as [Machine, Machine, Machine];
   const start = (node: Machine, version?: readonly string[]) =>
     node.start(

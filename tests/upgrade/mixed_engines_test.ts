@@ -5,7 +5,7 @@ import { SeededRandom } from "../../core/system/random.ts";
 import { allKeys, Choose } from "../../protocols/redis/oracle/generators/choose.ts";
 import { laterGenerators } from "../../protocols/redis/oracle/generators/later.ts";
 import { generators } from "../../protocols/redis/oracle/generators/mod.ts";
-import { ProcessCluster } from "../support/process_cluster.ts";
+import { startConfiguredCluster } from "../support/cluster/configured.ts";
 import { until } from "../support/program.ts";
 import { PREVIOUS_RELEASE, testWithRelease } from "../support/releases.ts";
 import type { Arg, Args, RespClient } from "../support/resp_client.ts";
@@ -42,7 +42,7 @@ async function contentsOf(client: RespClient): Promise<string[]> {
 
 for (const commit of ["cffb1bb", "e9b09821", PREVIOUS_RELEASE]) {
   testWithRelease(commit, [], `a follower of ${commit} has the same data as its upgraded primary`, async (release) => {
-    await using cluster = await ProcessCluster.start(
+    await using cluster = await startConfiguredCluster(
       [{ rack: "a", tokens: [0] }, { rack: "b", tokens: [0] }],
       [],
       release,
@@ -51,7 +51,7 @@ for (const commit of ["cffb1bb", "e9b09821", PREVIOUS_RELEASE]) {
     const untilHealthy = async () => {
       let primary = -1;
       await until("both replicas are complete", async () => {
-        const { placements, datacenters }: TopologyBody = JSON.parse((await cluster.fetch(0, "/topology")).body);
+        const { placements, datacenters }: TopologyBody = JSON.parse((await cluster.node(0).fetch("/topology")).body);
         const nodes = datacenters[0]!.racks.flatMap(({ nodes }) => nodes);
         primary = cluster.nodes.findIndex(({ host }) => placements?.[0]?.primary?.startsWith(`${host}:`));
         return primary >= 0 && !placements![0]!.degraded &&
@@ -61,13 +61,13 @@ for (const commit of ["cffb1bb", "e9b09821", PREVIOUS_RELEASE]) {
     };
     // The preferred replica takes over again when it is back.
     const primary = await untilHealthy();
-    await cluster.stop(primary);
-    await cluster.restart(primary);
+    await cluster.node(primary).stop();
+    await cluster.node(primary).startFromFile();
     await until("the upgraded node is the primary", async () => await untilHealthy() === primary);
 
-    using upgraded = await cluster.connect(primary);
+    using upgraded = await cluster.node(primary).connect();
     const assertEqual = async (what: string) => {
-      using follower = await cluster.connect(1 - primary);
+      using follower = await cluster.node(1 - primary).connect();
       const mark = await upgraded.call("INCR", "mark:");
       await until("the follower has all writes", async () => {
         // Without a complete replica, its node would ask the primary.
@@ -85,15 +85,15 @@ for (const commit of ["cffb1bb", "e9b09821", PREVIOUS_RELEASE]) {
     await upgraded.pipeline(
       Object.values(ofKeys).flatMap((generate) => Array.from({ length: 50 }, () => generate(choose))),
     );
-    await cluster.crash(1 - primary);
-    await cluster.restart(1 - primary, release);
+    await cluster.node(1 - primary).crash();
+    await cluster.node(1 - primary).startFromFile(release);
     await untilHealthy();
     await assertEqual("after a copy of all keys");
 
     const later = ["ARSET", "array:", 0, "a"];
     if (commit === "cffb1bb") assertStringIncludes((await upgraded.call(...later)).text, "all nodes to be upgraded");
-    await cluster.stop(1 - primary);
-    await cluster.restart(1 - primary);
+    await cluster.node(1 - primary).stop();
+    await cluster.node(1 - primary).startFromFile();
     await until("later commands work", async () => (await upgraded.call(...later)).type !== "-");
   });
 }
@@ -103,22 +103,22 @@ testWithRelease(
   [],
   "this release and the previous one read each other's consumers",
   async (release) => {
-    await using cluster = await ProcessCluster.start([{ rack: "a", tokens: [0], isDurable: true }], [], release);
+    await using cluster = await startConfiguredCluster([{ rack: "a", tokens: [0], isDurable: true }], [], release);
     /** Runs the commands, stops the node, and returns the times of the consumers. */
     const run = async (...lines: string[]) => {
-      using client = await cluster.connect(0);
+      using client = await cluster.node(0).connect();
       const replies = await client.pipeline([...lines, "XINFO STREAM s FULL"].map((line) => line.split(" ")));
-      await cluster.stop(0);
+      await cluster.node(0).stop();
       const timesOf = (name: string) =>
         showValue(replies.at(-1)!).match(new RegExp(`(?<="${name}-time" :)-?\\d+`, "g"))!;
       return { seen: timesOf("seen"), active: timesOf("active") };
     };
     const poll = (name: string) => `XREADGROUP GROUP g ${name} STREAMS s >`;
     const old = await run("XADD s 1 f v", "XGROUP CREATE s g 0", poll("a"));
-    await cluster.restart(0);
+    await cluster.node(0).startFromFile();
     const upgraded = await run(poll("b"));
     assertEquals([upgraded.seen[0], ...upgraded.active], [old.seen[0], old.seen[0], "-1"]);
-    await cluster.restart(0, release);
+    await cluster.node(0).startFromFile(release);
     assertEquals((await run()).seen, upgraded.seen);
   },
 );
@@ -128,15 +128,15 @@ testWithRelease(
   [],
   "leaderless replicas store the same number during an upgrade",
   async (release) => {
-    await using cluster = await ProcessCluster.start(
+    await using cluster = await startConfiguredCluster(
       [{ rack: "a", tokens: [0] }, { rack: "b", tokens: [0] }],
       ["replication: leaderless", "write_consistency: dc_safe_quorum"],
       release,
     );
     const script = "redis.call('SET', KEYS[1], 0.1) return redis.call('GET', KEYS[1])";
-    await cluster.stop(0);
-    await cluster.restart(0);
-    using client = await cluster.connect(0);
+    await cluster.node(0).stop();
+    await cluster.node(0).startFromFile();
+    using client = await cluster.node(0).connect();
     await until("both replicas answer", async () => (await client.call("SET", "k", 1)).text === "OK");
     assertEquals((await client.call("EVAL", script, 1, "k")).text, "0.10000000000000001");
   },

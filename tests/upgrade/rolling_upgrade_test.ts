@@ -2,7 +2,8 @@
 import { assert, assertEquals } from "@std/assert";
 import type { TopologyBody } from "../../core/reports/admin_bodies.ts";
 import { sleep } from "../../core/system/clock.ts";
-import { ProcessCluster, type ProcessLocation } from "../support/process_cluster.ts";
+import { type NodeLocation, startConfiguredCluster } from "../support/cluster/configured.ts";
+import type { RealCluster } from "../support/cluster/real_cluster.ts";
 import { type Launch, until } from "../support/program.ts";
 import { startRedis } from "../support/real_servers.ts";
 import { testWithRelease } from "../support/releases.ts";
@@ -22,21 +23,21 @@ async function startCluster(
   datastore: Datastore,
   release: Launch,
 ) {
-  const locations = await Promise.all(racks.map(async (datacenter, i): Promise<ProcessLocation> => ({
+  const locations = await Promise.all(racks.map(async (datacenter, i): Promise<NodeLocation> => ({
     datacenter,
     rack: `r${i}`,
     tokens: [0],
     ...datastore === "Redis" ? { redisPort: stack.use(await startRedis()).port } : { isDurable: true },
   })));
-  return stack.use(await ProcessCluster.start(locations, QUORUM, release));
+  return stack.use(await startConfiguredCluster(locations, QUORUM, release));
 }
 
 /** Earlier releases are ready before their replicas are complete, so their primaries are asked, too. */
-async function untilHealthy(cluster: ProcessCluster, hasLogs: boolean): Promise<void> {
+async function untilHealthy(cluster: RealCluster, hasLogs: boolean): Promise<void> {
   for (const index of cluster.nodes.keys()) {
     await until(`node ${index} is healthy`, async () => {
-      if ((await cluster.fetch(index, "/readyz")).status !== 200) return false;
-      const { placements, datacenters }: TopologyBody = JSON.parse((await cluster.fetch(index, "/topology")).body);
+      if ((await cluster.node(index).fetch("/readyz")).status !== 200) return false;
+      const { placements, datacenters }: TopologyBody = JSON.parse((await cluster.node(index).fetch("/topology")).body);
       const nodes = datacenters.flatMap(({ racks }) => racks).flatMap(({ nodes }) => nodes);
       return nodes.every(({ state, replicas }) => state === "NORMAL" && (replicas?.keys_copied ?? null) === null) &&
         (!hasLogs || placements?.every(({ primary, degraded }) => primary !== null && !degraded) === true);
@@ -60,8 +61,8 @@ class Writer implements AsyncDisposable {
   readonly #done: Promise<void>;
   #isOn = true;
 
-  constructor(cluster: ProcessCluster, index: number, name: string, commandOf: (value: string, n: number) => Args) {
-    this.#done = this.#run(() => cluster.connect(index), name, commandOf);
+  constructor(cluster: RealCluster, index: number, name: string, commandOf: (value: string, n: number) => Args) {
+    this.#done = this.#run(() => cluster.node(index).connect(), name, commandOf);
   }
   async #run(connect: () => Promise<RespClient>, name: string, commandOf: (value: string, n: number) => Args) {
     let client: RespClient | undefined;
@@ -98,9 +99,9 @@ class Writer implements AsyncDisposable {
 }
 
 /** Nodes of both versions pass cursors to each other. */
-async function checkScans(cluster: ProcessCluster): Promise<void> {
+async function checkScans(cluster: RealCluster): Promise<void> {
   for (const index of cluster.nodes.keys()) {
-    using client = await cluster.connect(index);
+    using client = await cluster.node(index).connect();
     const found = new Set<string>();
     let cursor = "0";
     do {
@@ -114,7 +115,7 @@ async function checkScans(cluster: ProcessCluster): Promise<void> {
 
 /** Upgrades the nodes in this order. Each mix of versions gets writes from every client. */
 async function upgrade(
-  cluster: ProcessCluster,
+  cluster: RealCluster,
   order: readonly number[],
   writers: readonly Writer[],
   hasLogs: boolean,
@@ -134,8 +135,8 @@ async function upgrade(
   };
   await letWrite();
   for (const index of order) {
-    await cluster.stop(index);
-    await cluster.restart(index);
+    await cluster.node(index).stop();
+    await cluster.node(index).startFromFile();
     await untilHealthy(cluster, hasLogs || index === order.at(-1));
     await letWrite();
     if (hasLogs) await checkScans(cluster);
@@ -144,8 +145,8 @@ async function upgrade(
 }
 
 /** The lists of a node's own replica. */
-async function listsAt(cluster: ProcessCluster, index: number): Promise<string[][]> {
-  using client = await cluster.connect(index);
+async function listsAt(cluster: RealCluster, index: number): Promise<string[][]> {
+  using client = await cluster.node(index).connect();
   await client.call("DYNO_CONFIG:CONN_CONSISTENCY", "dc_one");
   const keys = ["shared", "own"].flatMap((kind) => Array.from({ length: LISTS }, (_, i) => `${kind}${i}`));
   const replies = await client.pipeline(keys.map((key) => ["LRANGE", key, 0, -1]));
@@ -188,7 +189,7 @@ for (const [commit, ownCases] of Object.entries(casesByRelease)) {
         const counters = [0, last].map((index) => stack.use(new Writer(cluster, index, "n", () => ["INCR", "n"])));
         await upgrade(cluster, order, [...writers, ...counters], true);
         await until("all nodes have the same id of their cluster", async () => {
-          const bodies = await Promise.all(racks.map((_, index) => cluster.fetch(index, "/topology")));
+          const bodies = await Promise.all(racks.map((_, index) => cluster.node(index).fetch("/topology")));
           const ids = new Set(bodies.map(({ body }) => (JSON.parse(body) as TopologyBody).cluster_id));
           return ids.size === 1 && !ids.has(undefined);
         });
@@ -205,7 +206,7 @@ for (const [commit, ownCases] of Object.entries(casesByRelease)) {
           countOf(counters[0]!) + countOf(counters[1]!)
         );
         for (const index of racks.keys()) {
-          using client = await cluster.connect(index);
+          using client = await cluster.node(index).connect();
           const count = async () => Number((await client.call("GET", "n")).text);
           await until(`node ${index} has ${min} increments`, async () => await count() >= min!);
           assert(await count() <= max!, "an increment was done twice");
@@ -233,7 +234,7 @@ for (const [name, racks, order, datastore] of halfInTurn("cd91e55", cases.slice(
       const keys = writers.flatMap(({ acknowledged }) => acknowledged);
       assert(keys.length > 0);
       for (const index of racks.keys()) {
-        using client = await cluster.connect(index);
+        using client = await cluster.node(index).connect();
         await client.call("DYNO_CONFIG:CONN_CONSISTENCY", "dc_one");
         await until(
           `node ${index} has all keys`,
@@ -249,17 +250,17 @@ for (const [racks, datastore] of [[1, "a file"], [2, "Redis"]] as const) {
     `an upgrade from e9b09821 moves the undeclared keys of scripts to their owners: ${racks} racks, with ${datastore}`;
   testWithRelease("e9b09821", datastore === "Redis" ? ["redis-server"] : [], name, async (release) => {
     await using stack = new AsyncDisposableStack();
-    const locations = await Promise.all(Array.from({ length: 2 * racks }, async (_, i): Promise<ProcessLocation> => ({
+    const locations = await Promise.all(Array.from({ length: 2 * racks }, async (_, i): Promise<NodeLocation> => ({
       datacenter: "dc1",
       rack: `r${i >> 1}`,
       tokens: [i % 2 * 2 ** 31],
       ...datastore === "Redis" ? { redisPort: stack.use(await startRedis()).port } : { isDurable: true },
     })));
-    const cluster = stack.use(await ProcessCluster.start(locations, QUORUM, release));
+    const cluster = stack.use(await startConfiguredCluster(locations, QUORUM, release));
     const queues = Array.from({ length: 20 }, (_, i) => i * 7919);
     const assertAll = async (expected: number, commandOf: (queue: number) => Args) => {
       await untilHealthy(cluster, racks > 1);
-      using client = await cluster.connect(0);
+      using client = await cluster.node(0).connect();
       assertEquals(
         (await client.pipeline(queues.map(commandOf))).map(({ text }) => text),
         queues.map(() => String(expected)),
@@ -269,11 +270,11 @@ for (const [racks, datastore] of [[1, "a file"], [2, "Redis"]] as const) {
     const push = (queue: number) => ["EVAL", script, 1, "jobs", queue];
     await assertAll(1, push);
     for (const index of cluster.nodes.keys()) {
-      await cluster.stop(index);
-      await cluster.restart(index);
+      await cluster.node(index).stop();
+      await cluster.node(index).startFromFile();
       await assertAll(index + 2, push);
     }
-    using client = await cluster.connect(0);
+    using client = await cluster.node(0).connect();
     const keys = queues.map((queue) => `jobs${queue}`);
     await until("the owners have the keys", async () => (await client.call("EXISTS", ...keys)).text === "20");
     await assertAll(2 * racks + 2, push);

@@ -10,8 +10,9 @@ import {
   SERVED_MS,
 } from "../../../conf/tools/torture/availability.ts";
 import { sleep } from "../../../core/system/clock.ts";
+import type { Machine } from "../../support/cluster/machine.ts";
+import { NamespaceCluster } from "../../support/cluster/namespaces.ts";
 import { DnsServer } from "../../support/dns_server.ts";
-import { explain, type Machine, Machines } from "../../support/machines.ts";
 import { until } from "../../support/until.ts";
 import { Load } from "./clients.ts";
 import { type Fault, faults, outputOf, type Scene } from "./faults.ts";
@@ -29,14 +30,14 @@ const WARM_UP_MS = 2_000;
 const END_MS = 4_000;
 
 /** Gives the machines two name servers, and returns the first. */
-async function serveNames(network: Machines, machines: readonly Machine[]): Promise<DnsServer> {
+async function serveNames(network: NamespaceCluster, machines: readonly Machine[]): Promise<DnsServer> {
   const second = network.gateway.replace(/\d+$/, "254");
   await outputOf("ip", "addr", "add", `${second}/32`, "dev", "lo");
   const servers = [network.gateway, second].map((address) => new DnsServer(address, 53));
   const file = `${network.folder}/resolv.conf`;
   await Deno.writeTextFile(file, servers.map(({ address }) => `nameserver ${address.ipAddr}\n`).join(""));
   for (const machine of machines) {
-    for (const { zones } of servers) zones.set(`${machine.name}.example`, { A: [machine.address] });
+    for (const { zones } of servers) zones.set(`${machine.name}.example`, { A: [machine.host] });
     await machine.shell(`mount --bind ${file} /etc/resolv.conf`);
   }
   return servers[0]!;
@@ -97,12 +98,12 @@ async function observe(fault: Fault, scene: Scene, primary: string): Promise<Cel
 async function measure(system: System, fault: Fault, durationMs: number): Promise<Cell> {
   assertEquals(await outputOf("ip", "route"), "", "expected a private network; run deno task bench faults");
   await outputOf("ip", "link", "set", "lo", "up");
-  const network = await Machines.create();
-  const machines = [await network.add("a"), await network.add("b"), await network.add("c")];
+  const network = await NamespaceCluster.create();
+  const machines = [await network.addMachine("a"), await network.addMachine("b"), await network.addMachine("c")];
   const firstNameServer = await serveNames(network, machines);
-  const cluster = new Map(machines.map((one) => [fault.usesNames ? `${one.name}.example` : one.address, one]));
+  const cluster = new Map(machines.map((one) => [fault.usesNames ? `${one.name}.example` : one.host, one]));
   const members = [...cluster].map(([host, machine]) => system.start(machine, host, cluster));
-  return await explain(machines, async () => {
+  return await network.explain(async () => {
     await awaitPrimary(members);
     await fault.prepare?.(members[0]!);
     await warmUp(members);

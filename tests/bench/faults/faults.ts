@@ -1,8 +1,8 @@
 /** The rows of the table. No fault is repaired: its cluster is discarded. A fault that fails to happen throws. */
 import { assert, assertEquals } from "@std/assert";
 import { sleep } from "../../../core/system/clock.ts";
+import type { Machine } from "../../support/cluster/machine.ts";
 import type { DnsServer } from "../../support/dns_server.ts";
-import type { Machine } from "../../support/machines.ts";
 import { runTool } from "../../support/run_tool.ts";
 import { HANG_MS } from "../../support/until.ts";
 import { Load } from "./clients.ts";
@@ -66,16 +66,16 @@ export const faults: Readonly<Record<string, Fault>> = {
     seconds: 15,
     program: "nft",
     inject: ({ victim, healthy, peerPort }) =>
-      drop(victim.machine, "input", healthy.map(({ machine }) => `ip saddr ${machine.address} tcp dport ${peerPort}`)),
+      drop(victim.machine, "input", healthy.map(({ machine }) => `ip saddr ${machine.host} tcp dport ${peerPort}`)),
   },
   "forgotten-connections": {
     title: "A firewall forgets the peers' connections to the primary",
     seconds: 15,
     program: "nft",
     async inject({ victim: { machine }, healthy, peerPort }) {
-      const sockets = await outputOf(...machine.site.prefix, "ss", "-Htn", `sport = :${peerPort}`);
+      const sockets = await outputOf(...machine.prefix, "ss", "-Htn", `sport = :${peerPort}`);
       const peers = [...sockets.matchAll(/([\d.]+)\]?:(\d+) *$/gm)]
-        .filter(([, address]) => healthy.some(({ machine }) => machine.address === address));
+        .filter(([, address]) => healthy.some(({ machine }) => machine.host === address));
       assert(peers.length >= healthy.length, `expected connections from all peers, got ${sockets}`);
       await drop(machine, "input", peers.map(([, address, port]) => `ip saddr ${address} tcp sport ${port}`));
       await drop(machine, "output", peers.map(([, address, port]) => `ip daddr ${address} tcp dport ${port}`));
@@ -97,7 +97,7 @@ export const faults: Readonly<Record<string, Fault>> = {
     hitsFollower: true,
     isHeavy: true,
     async inject({ victim, healthy, durationMs }) {
-      const [own] = JSON.parse(await outputOf(...victim.machine.site.prefix, "ip", "-json", "link", "show", "eth0"));
+      const [own] = JSON.parse(await outputOf(...victim.machine.prefix, "ip", "-json", "link", "show", "eth0"));
       const links: { ifindex: number; ifname: string }[] = JSON.parse(await outputOf("ip", "-json", "link"));
       const { ifname } = links.find(({ ifindex }) => ifindex === own.link_index)!;
       await outputOf(...`tc qdisc add dev ${ifname} root tbf rate 24mbit burst 128k latency 50ms`.split(" "));

@@ -1,6 +1,6 @@
 /** The systems that are compared. Each runs on three machines, and suspects a primary after one second. */
 import type { TopologyBody } from "../../../core/reports/admin_bodies.ts";
-import type { Machine } from "../../support/machines.ts";
+import type { Machine } from "../../support/cluster/machine.ts";
 import { fetchJson, RespPool } from "./clients.ts";
 
 /** A system as a client at one of its machines sees it. */
@@ -41,8 +41,8 @@ const dynomite: System = {
       `--host ${host} --data node.db --join ${hosts} --secret-file secret.txt --standalone-port --insecure ` +
         `--set admin_token=${token}`,
     );
-    const pool = new RespPool(machine.address, machine.site.port);
-    const stats = `http://${machine.address}:${machine.site.statsPort}`;
+    const pool = new RespPool(machine.host, machine.port);
+    const stats = `http://${machine.host}:${machine.statsPort}`;
     return {
       machine,
       ...redisRequests(() => pool),
@@ -64,11 +64,11 @@ const etcd: System = {
   peerPort: 2380,
   speaksRedis: false,
   start(machine, host, cluster) {
-    const url = `http://${machine.address}:2379`;
+    const url = `http://${machine.host}:2379`;
     const peers = [...cluster.keys()].map((peer) => `${peer}=http://${peer}:2380`).join();
     machine.start(
       `--name ${host} --data-dir etcd --initial-cluster ${peers} --initial-advertise-peer-urls http://${host}:2380 ` +
-        `--listen-peer-urls http://${machine.address}:2380 --listen-client-urls ${url} --advertise-client-urls ${url} ` +
+        `--listen-peer-urls http://${machine.host}:2380 --listen-client-urls ${url} --advertise-client-urls ${url} ` +
         "--election-timeout 1000 --heartbeat-interval 100 --pre-vote",
       ["etcd"],
     );
@@ -113,8 +113,8 @@ const sentinel: System = {
       ...[...cluster.keys()].slice(1).map((replica) => `known-replica main ${replica} 6379`),
     ].map((line) => `sentinel ${line}\n`);
     Deno.writeTextFileSync(`${machine.disk}/sentinel.conf`, `protected-mode no\n${settings.join("")}`);
-    const servers = new Map([...cluster].map(([host, { address }]) => [host, new RespPool(address, 6379)]));
-    const sentinel = new RespPool(machine.address, 26379);
+    const servers = new Map([...cluster].map(([name, { host }]) => [name, new RespPool(host, 6379)]));
+    const sentinel = new RespPool(machine.host, 26379);
     let process: Deno.ChildProcess | undefined;
     let master = first;
     return {

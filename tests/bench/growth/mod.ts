@@ -6,8 +6,8 @@ import { existsSync } from "node:fs";
 import { count } from "../../../core/lib/amounts.ts";
 import type { GroupsBody, OwnerBody, TopologyBody } from "../../../core/reports/admin_bodies.ts";
 import { sleep } from "../../../core/system/clock.ts";
-import { LocalMachines } from "../../support/local_machines.ts";
-import type { Machine } from "../../support/machines.ts";
+import type { Machine } from "../../support/cluster/machine.ts";
+import { RealCluster } from "../../support/cluster/real_cluster.ts";
 import { until } from "../../support/program.ts";
 import type { BenchFlags } from "../main.ts";
 import { cpuTimeUs } from "../process_usage.ts";
@@ -40,7 +40,7 @@ export async function benchGrowth(flags: BenchFlags, stop: AbortSignal): Promise
       console.error(`skipping ${name}: ${needs} is missing`);
       continue;
     }
-    await using machines = new LocalMachines();
+    await using machines = new RealCluster();
     const { stages, jobs, lost, deviation, groups } = await machines.explain(() =>
       grow(machines, application, flags, stop)
     );
@@ -86,11 +86,11 @@ class Load {
   }
 }
 
-async function grow(machines: LocalMachines, application: Application, flags: BenchFlags, stop: AbortSignal) {
+async function grow(machines: RealCluster, application: Application, flags: BenchFlags, stop: AbortSignal) {
   const scale = flags.quick ? 0.01 : flags.scale;
   const secret = crypto.randomUUID();
   await growTo(machines, SIZES[0]!, secret);
-  const [first, second] = machines.all as [Machine, Machine];
+  const [first, second] = machines.nodes as [Machine, Machine];
   using cache = await first.connect();
   const cacheKeys = Array.from({ length: CACHE_KEYS }, (_, i) => `cache:${i}`);
   await cache.pipeline(cacheKeys.map((key) => ["SET", key, "x".repeat(100)]));
@@ -101,7 +101,7 @@ async function grow(machines: LocalMachines, application: Application, flags: Be
   };
   const load = new Load((application.backlog ?? 0) * Math.min(1, scale));
   const onDone = (job: number) => load.unfinished.delete(job);
-  await using running = await application.start({ producer: first.site.port, worker: second.site.port, onDone });
+  await using running = await application.start({ producer: first.port, worker: second.port, onDone });
   while (load.added < load.backlog) await load.addBatch(running);
   running.startWorkers();
   await load.during(running, until("the first job has run", () => load.done > 0));
@@ -109,19 +109,19 @@ async function grow(machines: LocalMachines, application: Application, flags: Be
   const read = () => ({
     at: performance.now(),
     done: load.done,
-    us: machines.all.reduce((sum, { pid }) => sum + cpuTimeUs(pid!), 0),
+    us: machines.nodes.reduce((sum, { pid }) => sum + cpuTimeUs(pid!), 0),
   });
   const stages = [];
   for (const nodes of flags.nodes.length > 0 ? flags.nodes : SIZES) {
     if (stop.aborted) break;
-    const spanningBefore = await countSpanning(machines.all);
+    const spanningBefore = await countSpanning(machines.nodes);
     await load.during(running, growTo(machines, nodes, secret));
     await load.during(running, useCache(WARM_UP_MS * (stages.length > 0 || flags.quick ? scale : Math.max(1, scale))));
     const before = read();
     await load.during(running, sleep(MEASURE_MS * scale));
     const after = read();
     const jobs = after.done - before.done;
-    const spanning = await countSpanning(machines.all) - spanningBefore;
+    const spanning = await countSpanning(machines.nodes) - spanningBefore;
     stages.push({ nodes, rate: 1000 * jobs / (after.at - before.at), us: (after.us - before.us) / jobs, spanning });
     console.error(
       `${application.name}: ${nodes} nodes, ${count(stages.at(-1)!.us)} us per job, ${
@@ -131,7 +131,7 @@ async function grow(machines: LocalMachines, application: Application, flags: Be
   }
   await load.drain();
   if (load.unfinished.size > 0) {
-    for (const { name, output } of machines.all) console.error(`---- ${name}\n${output}`);
+    for (const { name, output } of machines.nodes) console.error(`---- ${name}\n${output}`);
   }
   const { automatic } = await fetchJson<GroupsBody>(first, "/keep_together");
   const groups = automatic!.groups.map(({ name }) => `\`${name}\``).join("; ");
@@ -144,10 +144,10 @@ async function grow(machines: LocalMachines, application: Application, flags: Be
   };
 }
 
-async function growTo(machines: LocalMachines, nodes: number, secret: string): Promise<void> {
-  while (machines.all.length < nodes) {
-    const join = machines.all.length === 0 ? "" : " --join a.example";
-    const machine = machines.get(String.fromCharCode(97 + machines.all.length));
+async function growTo(machines: RealCluster, nodes: number, secret: string): Promise<void> {
+  while (machines.nodes.length < nodes) {
+    const join = machines.nodes.length === 0 ? "" : " --join a.example";
+    const machine = machines.get(String.fromCharCode(97 + machines.nodes.length));
     await machine.start(`--host ${machine.name} --data node.db --secret ${secret}${join}`).says("to add a node");
     await until(`${machine.name} has its keys`, () => sleep(200).then(() => machine.isReady()), JOIN_MS_MAX);
   }
@@ -171,6 +171,6 @@ async function countSpanning(machines: readonly Machine[]): Promise<number> {
   const stats = await Promise.all(machines.map((machine) => fetchJson(machine, "/info")));
   return stats.reduce((sum: number, one) => sum + Number(/"spanning_requests":(\d+)/.exec(JSON.stringify(one))![1]), 0);
 }
-async function fetchJson<T>({ site: { address, statsPort } }: Machine, path: string): Promise<T> {
-  return await (await fetch(`http://${address}:${statsPort}${path}`)).json();
+async function fetchJson<T>(machine: Machine, path: string): Promise<T> {
+  return JSON.parse((await machine.fetch(path)).body);
 }

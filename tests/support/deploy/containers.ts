@@ -1,7 +1,7 @@
-/** Plays a container engine on the machines of ../machines.ts. */
+/** Plays a container engine on the machines of ../cluster/namespaces.ts. */
 import { assertEquals } from "@std/assert";
+import type { Machine } from "../cluster/machine.ts";
 import { dataPath, distrolessProblem, DistrolessRoot, imagePlan, NONROOT } from "../distroless_root.ts";
-import type { Machine } from "../machines.ts";
 
 const problem = distrolessProblem();
 /** For the name of a test. Without the rights for the image, the program runs directly on the machines. */

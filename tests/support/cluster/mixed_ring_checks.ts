@@ -1,9 +1,9 @@
 /** Checks for rings of C Dynomite and this program. */
 import { assertEquals, assertMatch } from "@std/assert";
 import type { MixedNode, MixedRing } from "./mixed_ring.ts";
-import { until } from "./program.ts";
-import { type Args, RespClient } from "./resp_client.ts";
-import { type RespReply, showValue } from "./resp_value.ts";
+import { until } from "../program.ts";
+import { type Args, RespClient } from "../resp_client.ts";
+import { type RespReply, showValue } from "../resp_value.ts";
 
 const MEGABYTE = 1024 * 1024;
 
@@ -80,7 +80,7 @@ export async function agreedContents(ring: MixedRing): Promise<ReadonlyMap<strin
 export function assertNoProtocolErrors(ring: MixedRing): void {
   for (const [i, { location: { kind } }] of ring.nodes.entries()) {
     if (kind !== "C") continue;
-    const errors = ring.log(i).split("\n").filter((line) =>
+    const errors = ring.node(i).output.split("\n").filter((line) =>
       /pars(e|ed|ing).*\b(bad|error|fail)|bad req|MISMATCH|timedout|SIGSEGV/i.test(line)
     );
     assertEquals(errors, [], `C node ${i}`);

@@ -2,8 +2,10 @@
 import { assertEquals } from "@std/assert";
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
-import { freePort, freePorts, ownCommand, ownEnvironment, Program } from "./program.ts";
-import { startRedis } from "./real_servers.ts";
+import { freePorts, ownCommand, ownEnvironment } from "../program.ts";
+import { startRedis } from "../real_servers.ts";
+import type { Machine } from "./machine.ts";
+import { RealCluster } from "./real_cluster.ts";
 
 const WORKERS_MAX = 3;
 
@@ -14,34 +16,38 @@ interface Options {
   /** Of the first machines. */
   readonly workers?: number;
 }
-interface TestNode {
-  readonly port: number;
-  readonly stats: string;
+/** What differs between the configuration files. */
+interface Member {
   readonly servers: string;
   readonly datacenter: string;
-  rack: string;
-  tokens: string;
-  /** Further options. */
-  lines: readonly string[];
-  program?: Program;
+  readonly rack: string;
+  readonly tokens: string;
+  /** More options. */
+  readonly lines: readonly string[];
 }
 
-export class OperatedCluster extends AsyncDisposableStack {
-  readonly folder = Deno.makeTempDirSync({ prefix: "dynomite_ring_" });
-  /** By `dyn_listen`. */
-  readonly nodes = new Map<string, TestNode>();
+/** A node's address is its `dyn_listen`. */
+export class OperatedCluster extends RealCluster {
+  /** The nodes that the operator has started and not stopped. */
+  readonly started = new Set<Machine>();
   /** What `--apply` has shown while it waited. */
   progress = "";
   readonly #options: Options;
+  /** By address. */
+  readonly #members = new Map<string, Member>();
   #seeds: string[] = [];
 
   constructor(options: Options) {
     super();
     this.#options = options;
-    this.defer(() => Deno.remove(this.folder, { recursive: true }));
   }
-  get first(): TestNode {
-    return this.nodes.values().next().value!;
+  get first(): Machine {
+    return this.node(0);
+  }
+  /** The machine with this address, which is added at its first use. */
+  at(address: string): Machine {
+    return this.nodes.find(({ name }) => name === address) ??
+      this.add({ name: address, peerPort: +address.split(":")[1]! });
   }
   /** A node in each of these racks, with these tokens. `data`: a data file to copy for it. */
   async begin(...places: (readonly [rack: string, tokens: string, data?: string])[]): Promise<string[]> {
@@ -57,7 +63,7 @@ export class OperatedCluster extends AsyncDisposableStack {
     return addresses;
   }
   fileOf(address: string): string {
-    return `${this.folder}/${address.split(":")[1]}.db`;
+    return `${this.at(address).disk}/node.db`;
   }
   async start(
     address: string,
@@ -66,34 +72,31 @@ export class OperatedCluster extends AsyncDisposableStack {
     datacenter = "localdc",
     lines: string[] = [],
   ): Promise<void> {
-    const known = this.nodes.get(address);
-    const redis = known === undefined && this.#options.hasRedis ? this.use(await startRedis()) : undefined;
+    const known = this.#members.get(address);
+    const node = this.at(address);
+    const redis = known === undefined && this.#options.hasRedis ? await startRedis() : undefined;
+    if (redis) this.defer(() => redis.stop());
     const servers = redis ? `127.0.0.1:${redis.port}:1` : `embedded:${this.fileOf(address)}`;
-    const node = known ?? { port: freePort(), stats: newAddress(), servers, datacenter, rack, tokens, lines };
-    this.nodes.set(address, Object.assign(node, { rack, tokens, lines }));
-    node.program = this.use(await Program.start(["-c", this.#writeConf(address)], this.folder));
+    this.#members.set(address, { servers, datacenter, ...known, rack, tokens, lines });
+    await this.#configure(node).startFromFile();
+    this.started.add(node);
   }
   async stop(address: string, signal: Deno.Signal = "SIGTERM"): Promise<void> {
-    const node = this.nodes.get(address)!;
-    node.program?.kill(signal);
-    await node.program?.ended();
-    delete node.program;
+    const node = this.at(address);
+    if (this.started.delete(node)) await node.stop(signal);
   }
-  #writeConf(address: string): string {
-    const { port, stats, servers, datacenter, rack, tokens, lines: own } = this.nodes.get(address)!;
+  #configure(node: Machine): Machine {
+    const address = node.peerAddress;
+    const { servers, datacenter, rack, tokens, lines: own } = this.#members.get(address)!;
     const { seeds, lines = [] } = this.#options;
     const others = this.#seeds.filter((seed) => seed.split(/[:-]/, 2).join(":") !== address);
-    const path = `${this.folder}/${port}.yml`;
-    const options = [
-      ...[`listen: 127.0.0.1:${port}`, `dyn_listen: ${address}`, `stats_listen: ${stats}`, `servers: [${servers}]`],
-      `datacenter: ${datacenter}`,
-      ...[`rack: ${rack}`, `tokens: "${tokens}"`, "gos_interval: 500", `enable_gossip: ${seeds === "gossip"}`],
-      ...["read_consistency: dc_quorum", "write_consistency: dc_quorum", ...lines, ...own],
-      ...seeds === "file" ? ["dyn_seed_provider: file_provider", `dyn_seed_file: ${this.folder}/seeds.txt`] : [],
-      ...seeds === "file" || others.length === 0 ? [] : [`dyn_seeds: ${JSON.stringify(others)}`],
-    ];
-    Deno.writeTextFileSync(path, `dyn_o_mite:\n${options.map((line) => `  ${line}\n`).join("")}`);
-    return path;
+    return node.configure({
+      ...{ dyn_listen: address, servers: `[${servers}]`, datacenter, rack, tokens: `"${tokens}"` },
+      ...{ gos_interval: 500, enable_gossip: seeds === "gossip" },
+      ...{ read_consistency: "dc_quorum", write_consistency: "dc_quorum" },
+      ...seeds === "file" && { dyn_seed_provider: "file_provider", dyn_seed_file: `${this.folder}/seeds.txt` },
+      ...seeds !== "file" && others.length > 0 && { dyn_seeds: JSON.stringify(others) },
+    }, [...lines, ...own]);
   }
 
   /** Runs `ring plan --apply`, and follows its instructions. */
@@ -101,7 +104,7 @@ export class OperatedCluster extends AsyncDisposableStack {
     const [program, ...prefix] = ownCommand;
     const file = this.#options.seeds === "file" ? ["--seeds-file", `${this.folder}/seeds.txt`] : [];
     await using child = new Deno.Command(program!, {
-      args: [...prefix, "ring", "plan", ...args, "--apply", "--timeout=20000", ...file, this.first.stats],
+      args: [...prefix, "ring", "plan", ...args, "--apply", "--timeout=20000", ...file, this.first.statsAddress],
       env: { ...ownEnvironment },
       stdout: "piped",
       stderr: "piped",
@@ -114,7 +117,7 @@ export class OperatedCluster extends AsyncDisposableStack {
       isApplying ||= word === "Applying";
       if (!isApplying) continue;
       if (word === "Stop" || word === "Restart") await this.stop(value);
-      if (word === "Start" || word === "Restart") [address, rack] = [value, this.nodes.get(value)?.rack ?? ""];
+      if (word === "Start" || word === "Restart") [address, rack] = [value, this.#members.get(value)?.rack ?? ""];
       else if (word === "datacenter:") datacenter = value;
       else if (word === "rack:") rack = value;
       else if (word === "tokens:" && this.#options.workers === undefined) {
@@ -124,13 +127,13 @@ export class OperatedCluster extends AsyncDisposableStack {
       else if (word === "worker_tokens:") await this.start(address, rack, tokens, datacenter, [workers, line.trim()]);
       else if (word === "add" || word === "remove") {
         this.#seeds = word === "add" ? [...this.#seeds, value] : this.#seeds.filter((seed) => seed !== value);
-        for (const [address, { program }] of this.nodes) if (program) this.#writeConf(address), program.kill("SIGHUP");
+        for (const node of this.started) this.#configure(node).kill("SIGHUP");
       }
     }
     this.progress += await stderr;
     assertEquals((await child.status).code, 0, this.progress);
   }
-  async add(rack: string): Promise<string> {
+  async addTo(rack: string): Promise<string> {
     const address = newAddress();
     await this.apply("add", "--rack", rack, "--new", address);
     return address;

@@ -1,29 +1,27 @@
 /** The cluster of docs/operate/production.md, on this machine. */
-import { createChecklist } from "../../conf/tools/torture/checklist.ts";
-import { connectAs } from "../../protocols/redis/oracle/resp_client.ts";
-import { LocalMachines } from "./local_machines.ts";
-import type { Machine } from "./machines.ts";
+import { createChecklist } from "../../../conf/tools/torture/checklist.ts";
+import { connectAs } from "../../../protocols/redis/oracle/resp_client.ts";
+import type { Machine } from "./machine.ts";
+import { RealCluster } from "./real_cluster.ts";
 
-/** The command of every start. `LocalMachines` adds the flags for credentials and TLS. */
+/** The command of every start. `RealCluster` adds the flags for credentials and TLS. */
 export function checklistLine({ name }: Machine): string {
   return `--host ${name} --rack zone-${name[0]} --data node.db --join a.example,b.example,c.example`;
 }
 
 /** Returns when its three nodes are ready. `program` is that of another release. */
-export async function startChecklistCluster(program?: readonly string[]): Promise<LocalMachines> {
-  await using onFailure = new AsyncDisposableStack();
-  const machines = onFailure.use(new LocalMachines(await createChecklist()));
-  const nodes = [..."abc"].map((letter) => machines.get(letter));
-  await machines.explain(() => Promise.all(nodes.map((node) => node.start(checklistLine(node), program).ready())));
-  onFailure.move();
-  return machines;
+export async function startChecklistCluster(program?: readonly string[]): Promise<RealCluster> {
+  return await new RealCluster(await createChecklist()).setUp((cluster) => {
+    const nodes = [..."abc"].map((letter) => cluster.get(letter));
+    return Promise.all(nodes.map((node) => node.start(checklistLine(node), program).ready()));
+  });
 }
 
 /**
  * Opens a plain port whose connections reach the node over TLS, logged in as the restricted user. So the tests of a
  * framework in any language need to know only a port.
  */
-export function startTunnel({ site: { port, login } }: Machine): AsyncDisposable & { readonly port: number } {
+export function startTunnel({ port, login }: Machine): AsyncDisposable & { readonly port: number } {
   const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const stopped = Promise.withResolvers<void>();
   const relay = async (near: Deno.TcpConn) => {
