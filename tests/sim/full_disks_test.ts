@@ -1,6 +1,6 @@
 /** Clusters with `--host` on disks that fill up. */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { type Command, describeReply } from "./membership/client.ts";
+import { type Command, describeReply } from "../support/concurrent_client.ts";
 import type { Machine } from "./operator/machine.ts";
 import { found } from "./operator/simulate.ts";
 import { World } from "./operator/world.ts";
@@ -86,11 +86,7 @@ function testOn(sizes: readonly number[], name: string, run: (cluster: Cluster, 
     const layout = { copies: Math.min(3, sizes.length), nodes: sizes.length, store: "file", commands: "same" } as const;
     const world = new World(layout, 1);
     for (const size of sizes) diskOf(world.addMachine()).capacity = size * KB;
-    let hasEnded = false;
-    const done = found(world, world.machines).then(() => run(new Cluster(world), world)).finally(() => hasEnded = true);
-    await Promise.all([done, world.clock.until(() => hasEnded, 600_000)]);
-    for (const machine of world.machines) machine.kill();
-    assertEquals(world.violation, undefined);
+    await world.check(found(world, world.machines).then(() => run(new Cluster(world), world)), 600_000);
   });
 }
 

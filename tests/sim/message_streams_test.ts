@@ -4,7 +4,7 @@ import { Consistency } from "../../core/pipeline/consistency.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { ALL_FORMS, Audience, ENABLE_EVENTS, type Form } from "../support/audience.ts";
 import { hostOf, racks, show, type SimClient, SimCluster, type SimClusterOptions } from "../support/sim_cluster.ts";
-import { Client } from "./membership/client.ts";
+import { Client } from "../support/concurrent_client.ts";
 
 const conf = { readConsistency: Consistency.Quorum, writeConsistency: Consistency.Quorum };
 /** A stream then keeps half a megabyte. */

@@ -25,26 +25,22 @@ function test(name: string, bytesPerSecond: number, run: (cluster: Cluster) => P
   Deno.test(name, async () => {
     const world = new LivenessWorld(layouts.readme, 1);
     world.heapLimitBytes = BULK_HEAP_BYTES;
-    world.tcp.rules.push(() => 0.5);
+    world.network.packets.rules.push(() => 0.5);
     const machines = Array.from({ length: 3 }, () => world.addMachine());
     const running = found(world, machines).then(async () => {
       await world.sleep(2_000);
       const primary = world.find((await shardsAt(machines[0]!))[0]!.primary!)!;
       const [follower, slow] = machines.filter((machine) => machine !== primary) as [Machine, Machine];
-      world.tcp.limit(slow.host, bytesPerSecond);
+      world.network.packets.limit(slow.host, bytesPerSecond);
       await run({ world, primary, follower, slow });
     });
-    let hasEnded = false;
-    running.catch(() => {}).then(() => hasEnded = true);
-    await world.clock.until(() => hasEnded, 200_000);
-    for (const machine of machines) machine.kill();
-    await running;
+    await world.check(running, 200_000);
   });
 }
 
 /** Returns the bytes per second that were written. */
 async function load(world: LivenessWorld, machine: Machine, ms: number): Promise<number> {
-  using client = (await world.connect(machine))!;
+  using client = (await machine.connect())!;
   let count = 0;
   for (const end = world.clock.now() + ms; world.clock.now() < end;) {
     const tags = Array.from({ length: PIPELINE }, () => String(count++).padStart(6));
@@ -55,7 +51,7 @@ async function load(world: LivenessWorld, machine: Machine, ms: number): Promise
   return 1000 * count * VALUE.length / ms;
 }
 async function assertSmallRequestsPass(world: LivenessWorld, machine: Machine, ms: number): Promise<void> {
-  using client = (await world.connect(machine))!;
+  using client = (await machine.connect())!;
   for (const end = world.clock.now() + ms; world.clock.now() < end; await world.sleep(130)) {
     const sentAt = world.clock.now();
     const [count, value] = await client.pipeline([["INCR", machine.host], ["GET", machine.host]]);
@@ -112,7 +108,7 @@ test("a follower that was left behind catches up under load once its link is rep
   const { world, primary, slow } = cluster;
   await load(world, primary, 12_000);
   assert(isLeftBehind(cluster));
-  world.tcp.limit(slow.host, 100 * SICK_RATE);
+  world.network.packets.limit(slow.host, 100 * SICK_RATE);
   await load(world, primary, 32_000);
   assert(hasCaughtUp(cluster));
 });
@@ -121,6 +117,6 @@ test("a follower that was left behind completes the majority when the other one 
   const { world, primary, follower } = cluster;
   await load(world, primary, 12_000);
   follower.kill();
-  using client = (await world.connect(primary))!;
+  using client = (await primary.connect())!;
   assert(await world.until(async () => await client.call("SET", "k", "v") === "OK", 15_000));
 });

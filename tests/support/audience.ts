@@ -5,7 +5,7 @@
  */
 import { type Reply, textsOf } from "../../conf/tools/torture/client.ts";
 import type { Random } from "../../core/system/random.ts";
-import { type Client, type Command, isFailure } from "../sim/membership/client.ts";
+import { type Client, type Command, isFailure } from "./concurrent_client.ts";
 
 const EVENTS = "__keyspace@0__:event ";
 const LISTS = ["apples", "pears", "plums", "figs"];

@@ -4,6 +4,8 @@
  * - reads and writes are partial, with random sizes
  * - a write to a full pipe waits for the reader
  * - connections can be refused, time out, break, or carry no data
+ * - packets between machines can be dropped or delayed (sim_packets.ts)
+ * - a blocked process gets no data until it runs again (sim_process.ts)
  *
  * It also detects callers that change a buffer while a read or write still uses it.
  *
@@ -14,7 +16,7 @@
  */
 import { Buffer } from "node:buffer";
 import { ByteWriter, copyBytes, equalBytes } from "../../core/lib/bytes.ts";
-import type { Clock } from "../../core/system/clock.ts";
+import { type Clock, sleep } from "../../core/system/clock.ts";
 import type { Random } from "../../core/system/random.ts";
 import {
   type Address,
@@ -24,6 +26,8 @@ import {
   type Listener,
   type Transport,
 } from "../../core/system/transport.ts";
+import { PacketFaults, PacketStream, type Path, reverse } from "./sim_packets.ts";
+import type { SimProcess } from "./sim_process.ts";
 
 export interface MemoryNetworkOptions {
   /** Makes reads and writes partial. Without it, they are complete whenever possible. */
@@ -40,11 +44,20 @@ export interface MemoryNetworkOptions {
   readonly jitterMs?: number;
 }
 
+/** The process that opens a connection, and its machine. */
+export interface Opener {
+  readonly name: string;
+  readonly process: SimProcess;
+}
+
 export class MemoryNetwork implements Transport {
   /** All connections so far. `near` is the end that connected, `far` the end that accepted. */
   readonly links: { readonly near: MemoryConnection; readonly far: MemoryConnection }[] = [];
   /** Calls of `connect` so far. */
   connects = 0;
+  readonly packets = new PacketFaults();
+  /** The delay of new connections between two machines, where it isn't `delayMs`. */
+  delayBetween: ((from: string, to: string) => number | undefined) | undefined;
   readonly #options: MemoryNetworkOptions;
   readonly #listeners = new Map<string, MemoryListener>();
   readonly #refused = new Map<string, string>();
@@ -64,10 +77,11 @@ export class MemoryNetwork implements Transport {
     return listener;
   }
 
-  async connect(address: Address, timeoutMs: number, delayMs = this.#options.delayMs): Promise<MemoryConnection> {
+  async connect(address: Address, timeoutMs: number, opener?: Opener): Promise<MemoryConnection> {
     const name = formatAddress(address);
-    this.connects++;
-    await Promise.resolve();
+    const path = pathOf(opener, address, this.connects++);
+    const delayMs = (path && this.delayBetween?.(path.from, path.to)) ?? this.#options.delayMs;
+    await (path === undefined || this.packets.isEmpty ? undefined : this.#handshake(path, timeoutMs, opener!.process));
     if (this.#unreachable.has(name)) await this.#timeOut(timeoutMs);
     const refusal = this.#refused.get(name);
     if (refusal !== undefined) throw new Error(refusal);
@@ -76,10 +90,12 @@ export class MemoryNetwork implements Transport {
     const from = address.kind === "tcp" ? `${address.host}:${this.#nextPort++}` : address.path;
     const options = isLocal(address) ? { ...this.#options, delayMs: 0, jitterMs: 0 } : { ...this.#options, delayMs };
     const splits = options.splits?.(address) ?? true;
-    const outbound = new Pipe(options, splits);
-    const inbound = new Pipe(options, splits);
+    const outbound = new Pipe(options, splits, this.packets, path);
+    const inbound = new Pipe(options, splits, this.packets, path && reverse(path));
+    [outbound.opposite, inbound.opposite] = [inbound, outbound];
     const near = new MemoryConnection(inbound, outbound, from, name);
     const far = new MemoryConnection(outbound, inbound, name, from);
+    [near.other, far.other] = [far, near];
     this.links.push({ near, far });
     listener.enqueue(far);
     return near;
@@ -99,11 +115,21 @@ export class MemoryNetwork implements Transport {
     this.#unreachable.delete(formatAddress(address));
   }
 
-  #timeOut(timeoutMs: number): Promise<never> {
+  async #handshake(path: Path, timeoutMs: number, clock: Clock): Promise<void> {
+    const roundTripMs = this.packets.delayOf(path, 0) + this.packets.delayOf(reverse(path), 0);
+    await (roundTripMs < timeoutMs ? sleep(roundTripMs, clock) : this.#timeOut(timeoutMs, clock));
+  }
+  #timeOut(timeoutMs: number, clock = this.#options.clock): Promise<never> {
     return new Promise((_, reject) => {
-      this.#options.clock?.after(timeoutMs, () => reject(new Error(`no answer within ${timeoutMs} ms`)));
+      clock?.after(timeoutMs, () => reject(new Error(`no answer within ${timeoutMs} ms`)));
     });
   }
+}
+
+/** Undefined unless the connection is between two machines. */
+function pathOf(opener: Opener | undefined, address: Address, connection: number): Path | undefined {
+  if (opener === undefined || address.kind !== "tcp" || isLocal(address) || address.host === opener.name) return;
+  return { from: opener.name, to: address.host, opener: opener.name, connection };
 }
 
 export class MemoryListener implements Listener {
@@ -132,7 +158,7 @@ export class MemoryListener implements Listener {
     if (this.#closed) return;
     this.#closed = true;
     this.#release();
-    for (const connection of this.#backlog) connection.break("connection reset");
+    for (const connection of this.#backlog) connection.abort("connection reset");
     this.#accepting?.reject(new Error("the listener is closed"));
     this.#accepting = undefined;
   }
@@ -159,6 +185,7 @@ export class MemoryConnection implements Connection {
   reads = 0;
   writes = 0;
   closed = false;
+  other!: MemoryConnection;
   #pauses = 0;
   readonly #in: Pipe;
   readonly #out: Pipe;
@@ -179,6 +206,11 @@ export class MemoryConnection implements Connection {
   /** True while a write is pending. */
   get writing(): boolean {
     return this.#out.writing;
+  }
+
+  /** While this process is blocked, the reads and writes of this end wait. */
+  setOwner(process: SimProcess): void {
+    this.#in.reader = this.#out.writer = process;
   }
 
   read(into: Uint8Array): Promise<number | null> {
@@ -205,6 +237,11 @@ export class MemoryConnection implements Connection {
     this.#in.break(problem);
     this.#out.break(problem);
   }
+  /** The process of this end is gone. The other end learns that at once, unless it depends on packets. */
+  abort(problem: string): void {
+    if (this.#out.hasPackets) this.close();
+    else this.break(problem);
+  }
   /** Stops the delivery of this end's data. Each call needs a call of `resume`. */
   pause(): void {
     this.#pauses++;
@@ -227,6 +264,8 @@ interface PendingRead {
 interface PendingWrite {
   readonly bytes: Uint8Array;
   readonly settle: PromiseWithResolvers<number>;
+  /** The pipe was full. */
+  hasWaited: boolean;
 }
 
 function beginsWith(buffer: Uint8Array, { bytes, length }: ByteWriter): boolean {
@@ -238,6 +277,12 @@ function beginsWith(buffer: Uint8Array, { bytes, length }: ByteWriter): boolean 
 /** One direction of a connection. */
 class Pipe {
   paused = false;
+  opposite!: Pipe;
+  reader: SimProcess | undefined;
+  writer: SimProcess | undefined;
+  readonly #faults: PacketFaults;
+  readonly #path: Path | undefined;
+  #stream: PacketStream | undefined;
   readonly #options: MemoryNetworkOptions;
   readonly #capacity: number;
   /** Unread from `#start` on. No `ByteQueue`: request_path_test.ts would count its file. */
@@ -256,11 +301,17 @@ class Pipe {
   #writerProblem = "";
   #pumping = false;
 
-  constructor(options: MemoryNetworkOptions, readonly splits: boolean) {
+  constructor(options: MemoryNetworkOptions, readonly splits: boolean, faults: PacketFaults, path: Path | undefined) {
+    this.#faults = faults;
+    this.#path = path;
     this.#options = options;
     this.#capacity = options.capacityBytes ?? 64 * 1024;
   }
 
+  /** True if the ends learn about each other only from packets. */
+  get hasPackets(): boolean {
+    return this.#path !== undefined && !this.#faults.isEmpty;
+  }
   get length(): number {
     return this.#length;
   }
@@ -287,7 +338,7 @@ class Pipe {
     if (this.#write !== undefined) throw new Error("write() is already pending");
     this.#beforeWrite.reset();
     this.#beforeWrite.copy(bytes, 0, Math.min(bytes.length, this.#capacity));
-    this.#write = { bytes, settle: Promise.withResolvers() };
+    this.#write = { bytes, settle: Promise.withResolvers(), hasWaited: false };
     const { promise } = this.#write.settle;
     this.#pumpSoon();
     return promise;
@@ -296,7 +347,7 @@ class Pipe {
   end(): void {
     if (this.#ended) return;
     this.#ended = true;
-    this.#afterDelay(() => this.#endArrived = true);
+    this.#send(0);
   }
 
   /** The writer closed the connection. Its data still arrives, then the end of the stream. */
@@ -308,6 +359,7 @@ class Pipe {
   /** The reader closed the connection. */
   closeReader(): void {
     this.#readerProblem ||= "the connection is closed";
+    if (this.hasPackets) return this.#failRead();
     this.#writerProblem ||= "broken pipe";
     this.#remove(this.#length);
     this.#failRead();
@@ -322,19 +374,25 @@ class Pipe {
   }
 
   /** Settles the pending read and write if possible. */
-  pump(): void {
+  readonly pump = (): void => {
     this.#pumping = false;
     if (this.#readerProblem !== "") this.#failRead();
     if (this.#writerProblem !== "") this.#failWrite();
     this.#settleWrite();
     this.#settleRead();
     this.#settleWrite();
-  }
+  };
 
   #pumpSoon(): void {
     if (this.#pumping) return;
     this.#pumping = true;
-    Promise.resolve().then(() => this.pump());
+    Promise.resolve().then(this.pump);
+  }
+  /** True if the process is blocked. The pipe is then pumped when it runs again. */
+  #waitsFor(process: SimProcess | undefined): boolean {
+    if (process?.isBlocked !== true) return false;
+    process.deliver(this.pump);
+    return true;
   }
 
   get #length(): number {
@@ -351,22 +409,26 @@ class Pipe {
   #settleWrite(): void {
     const write = this.#write;
     const room = this.#capacity - this.#length;
-    if (write === undefined || room <= 0) return;
+    if (write === undefined || this.#writerProblem !== "") return;
     // As in TCP, a writer waits for more room while bytes are on their way. Otherwise its parts would get ever smaller.
-    if (room < Math.min(write.bytes.length, this.#capacity / 4) && this.#arrived < this.#length) return;
+    if (room <= 0 || (room < Math.min(write.bytes.length, this.#capacity / 4) && this.#arrived < this.#length)) {
+      write.hasWaited = true;
+      return;
+    }
+    if (write.hasWaited && this.#waitsFor(this.writer)) return;
     this.#write = undefined;
     if (!beginsWith(write.bytes, this.#beforeWrite)) {
       return write.settle.reject(new Error("the bytes of a pending write() were changed"));
     }
     const count = this.#partialSize(Math.min(room, write.bytes.length));
     this.#bytes.copy(write.bytes, 0, count);
-    this.#afterDelay(() => this.#arrived += count);
+    this.#send(count);
     write.settle.resolve(count);
   }
 
   #settleRead(): void {
     const read = this.#read;
-    if (read === undefined || this.paused) return;
+    if (read === undefined || this.paused || this.#waitsFor(this.reader)) return;
     const available = Math.min(this.#arrived, this.#length);
     if (available === 0) {
       if (!this.#endArrived || this.#length > 0) return;
@@ -384,17 +446,37 @@ class Pipe {
     read.settle.resolve(count);
   }
 
-  #afterDelay(effect: () => void): void {
+  /** `count` is 0 for the end of the stream. */
+  #send(count: number): void {
     const { clock, random, delayMs = 0, jitterMs = 0 } = this.#options;
-    if (delayMs + jitterMs === 0 || clock === undefined) {
-      effect();
-      this.#pumpSoon();
-      return;
-    }
-    const jitter = jitterMs === 0 || random === undefined ? 0 : random.below(jitterMs + 1);
-    clock.after(delayMs + jitter, () => {
-      effect();
-      this.pump();
+    if (clock === undefined) return this.#arriveNow(count);
+    const ms = delayMs + (jitterMs === 0 || random === undefined ? 0 : random.below(jitterMs + 1));
+    const blockedMs = this.writer?.blockedMs ?? 0;
+    if (this.hasPackets) {
+      this.#stream ??= new PacketStream(this.#faults, this.#path!, clock, (count) => this.#receivePacket(count));
+      this.#stream.send({ bytes: count, writtenAt: clock.now() + blockedMs, delayMs: ms });
+    } else if (delayMs + jitterMs + blockedMs === 0) this.#arriveNow(count);
+    else clock.after(blockedMs + ms, () => this.#arrive(count));
+  }
+  #arriveNow(count: number): void {
+    this.#count(count);
+    this.#pumpSoon();
+  }
+  #arrive(count: number): void {
+    this.#count(count);
+    this.pump();
+  }
+  #count(arrived: number): void {
+    this.#arrived += arrived;
+    this.#endArrived ||= arrived === 0;
+  }
+  #receivePacket(count: number): void {
+    if (this.#readerProblem === "") return this.#arrive(count);
+    this.#stream!.refuse(() => {
+      this.#writerProblem ||= "connection reset";
+      this.opposite.#readerProblem ||= "connection reset";
+      this.#failWrite();
+      this.opposite.#failRead();
     });
   }
 
@@ -408,11 +490,13 @@ class Pipe {
   }
 
   #failRead(): void {
-    this.#read?.settle.reject(new Error(this.#readerProblem));
+    if (this.#read === undefined || this.#waitsFor(this.reader)) return;
+    this.#read.settle.reject(new Error(this.#readerProblem));
     this.#read = undefined;
   }
   #failWrite(): void {
-    this.#write?.settle.reject(new Error(this.#writerProblem));
+    if (this.#write === undefined || this.#waitsFor(this.writer)) return;
+    this.#write.settle.reject(new Error(this.#writerProblem));
     this.#write = undefined;
   }
 }

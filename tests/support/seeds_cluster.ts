@@ -1,22 +1,18 @@
 /** A simulated cluster whose nodes share a seeds provider. The test controls its list. */
 import { type Conf, defaultConf } from "../../conf/options/mod.ts";
-import { SeededRandom } from "../../core/system/random.ts";
 import type { NodeDescription } from "../../core/ring/topology.ts";
 import { type RunningNode, type SeedsProvider, startNode } from "../../mod.ts";
-import { MemoryNetwork } from "./memory_transport.ts";
 import { RecordingLogger } from "./recording_logger.ts";
 import { node } from "./seed_records.ts";
 import { settled } from "./settled.ts";
-import { SimClock } from "./sim_clock.ts";
 import { SimClient } from "./sim_cluster.ts";
-import { SimHost } from "./sim_host.ts";
+import { SimMachine } from "./sim_machine.ts";
+import { SimWorld } from "./sim_world.ts";
 
 /** Every node is its own rack. */
 const recordOf = (host: string) => `${host}:8101:rack${host.at(-1)}:dc1:0`;
 
-export class SeedsCluster {
-  readonly clock = new SimClock();
-  readonly network = new MemoryNetwork({ clock: this.clock, random: new SeededRandom(7) });
+export class SeedsCluster extends SimWorld {
   readonly logger = new RecordingLogger();
   /** The provider's list or failure; undefined if it doesn't answer. */
   hosts: readonly string[] | Error | undefined;
@@ -35,6 +31,7 @@ export class SeedsCluster {
 
   /** `listed` converts a host to its node in the list. */
   constructor(conf: Partial<Conf> = {}, listed = (host: string) => node(recordOf(host))) {
+    super({ seed: 7, splitsOnceIn: 1 });
     this.#conf = conf;
     this.#listed = listed;
   }
@@ -51,14 +48,10 @@ export class SeedsCluster {
       dynSeeds: dynSeeds.map((seed) => ({ ...node(recordOf(seed)) })),
       ...this.#conf,
     } as const;
-    return startNode(conf, {
-      transport: new SimHost(host, this.network),
-      clock: this.clock,
-      random: new SeededRandom(1),
-      logger: this.logger,
-      servesStats: false,
-      seeds: this.#provider,
-    });
+    const machine = new SimMachine(host, this);
+    this.machines.push(machine);
+    machine.startProcess(undefined, {});
+    return startNode(conf, { ...machine.nodeParts(1), logger: this.logger, seeds: this.#provider });
   }
   async start(host: string, dynSeeds: readonly string[] = []): Promise<RunningNode> {
     let running: RunningNode | undefined;

@@ -1,5 +1,5 @@
 /**
- * A cluster in one process: real nodes with the embedded engine, on a simulated network and clock.
+ * A cluster in one process: real nodes with the embedded engine, in a `SimWorld`. Its methods advance the clock.
  *
  *     await using cluster = await SimCluster.start(racks(3), { seed: 7 });
  *     await cluster.call(0, "SET", "key", "value");     // a client of node 0
@@ -8,7 +8,6 @@
  */
 import { defaultConf } from "../../conf/options/mod.ts";
 import type { Conf } from "../../conf/options/schema.ts";
-import { denoProcess } from "../../core/system/deno_process.ts";
 import { evenTokens } from "../../core/ring/even_tokens.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import type { Connection } from "../../core/system/transport.ts";
@@ -16,21 +15,20 @@ import type { Tracer } from "../../core/contracts/tracer.ts";
 import { type RunningNode, startNode } from "../../mod.ts";
 import { foregroundFiles } from "./foreground_files.ts";
 import { MemoryArchive } from "./memory_archive.ts";
-import { MemoryNetwork } from "./memory_transport.ts";
 import { RecordingLogger } from "./recording_logger.ts";
 import { type Args, encodeCommand, joined } from "./resp_client.ts";
 import { parseReply, type RespReply } from "./resp_value.ts";
 import { redisRequest } from "./redis_request.ts";
 import { settled } from "./settled.ts";
-import { SimClock } from "./sim_clock.ts";
+import type { SimClock } from "./sim_clock.ts";
 import { SimDisk } from "./sim_disk.ts";
-import { SimHost } from "./sim_host.ts";
+import type { SimHost } from "./sim_host.ts";
+import { SimMachine } from "./sim_machine.ts";
 import { SimRedis } from "./sim_redis.ts";
+import { DATA_FILE } from "./sim_stores.ts";
+import { SimWorld } from "./sim_world.ts";
 
-export { evenTokens };
-
-/** The path of a node's file on its simulated disk. */
-export const DATA_FILE = "/node.db";
+export { DATA_FILE, evenTokens };
 
 export interface NodeLocation {
   readonly datacenter: string;
@@ -80,43 +78,32 @@ interface SimNode {
   readonly conf: Conf;
 }
 
-export class SimCluster {
-  readonly clock = new SimClock(1000, Date.UTC(2026, 0, 1));
-  readonly network: MemoryNetwork;
+export class SimCluster extends SimWorld {
   readonly logger = new RecordingLogger();
   readonly nodes: SimNode[] = [];
   /** Every node that was ever started, including crashed ones. */
   readonly started: RunningNode[] = [];
   /** By node, if they have Redis servers. */
   readonly servers: SimRedis[] = [];
-  /** By node: how far its wall clock is ahead, ms. */
-  readonly clockOffsets: number[] = [];
   /** By node, if they have files. */
   readonly disks: SimDisk[] = [];
   readonly #seed: number;
   readonly #conf: Partial<Conf>;
   readonly #tracer: Tracer | undefined;
-  readonly #heapLimitBytes: number | undefined;
   readonly #archiveBytes: number | undefined;
-  readonly #remoteDelayMs: number | undefined;
   /** By host. */
   readonly #datacenters = new Map<string, string>();
 
   private constructor(options: SimClusterOptions) {
-    this.#seed = options.seed ?? 1;
+    const { seed = 1, delayMs, jitterMs, splitsOnceIn = 1 } = options;
+    super({ seed, delayMs, jitterMs, splitsOnceIn });
+    this.#seed = seed;
     this.#conf = options.conf ?? {};
     this.#tracer = options.tracer;
-    this.#heapLimitBytes = options.heapLimitBytes;
+    this.heapLimitBytes = options.heapLimitBytes;
     this.#archiveBytes = options.archiveBytes;
-    this.#remoteDelayMs = options.remoteDelayMs;
-    const [random, { splitsOnceIn = 1 }] = [new SeededRandom(this.#seed), options];
-    this.network = new MemoryNetwork({
-      clock: this.clock,
-      random,
-      splits: (to) => splitsOnceIn === 1 || (to.kind === "tcp" && to.port === 8102) || random.below(splitsOnceIn) === 0,
-      ...(options.delayMs === undefined ? {} : { delayMs: options.delayMs }),
-      ...(options.jitterMs === undefined ? {} : { jitterMs: options.jitterMs }),
-    });
+    this.network.delayBetween = (from, to) =>
+      this.#datacenters.get(from) === this.#datacenters.get(to) ? undefined : options.remoteDelayMs;
   }
 
   /** Starts a node at each location, and waits until they are connected. */
@@ -149,26 +136,15 @@ export class SimCluster {
   }
   async #start(index: number, conf: Conf): Promise<void> {
     this.#datacenters.set(hostOf(index), conf.datacenter);
-    const delayTo = (name: string) => this.#datacenters.get(name) === conf.datacenter ? undefined : this.#remoteDelayMs;
-    const host = new SimHost(hostOf(index), this.network, delayTo);
-    const heapLimitBytes = this.#heapLimitBytes;
+    const machine = this.machines[index] ??= new SimMachine(hostOf(index), this);
+    const { host } = machine.startProcess(undefined, {});
     const starting = startNode(conf, {
+      // Another process has other random numbers.
+      ...machine.nodeParts(this.#seed + index + 1000 * this.started.length),
       archive: new MemoryArchive(this.#archiveBytes),
       files: this.disks[index]?.files ?? foregroundFiles,
-      transport: host,
-      clock: {
-        now: () => this.clock.now(),
-        cpuMs: () => this.clock.spentMs,
-        wall: () => this.clock.wall() + (this.clockOffsets[index] ?? 0),
-        after: (ms, task) => this.clock.after(ms, task),
-        every: (ms, task) => this.clock.every(ms, task),
-      },
-      // Another process has other random numbers.
-      random: new SeededRandom(this.#seed + index + 1000 * this.started.length),
       logger: this.logger,
-      servesStats: false,
       ...(this.#tracer === undefined ? {} : { tracer: this.#tracer }),
-      ...(heapLimitBytes === undefined ? {} : { processInfo: { ...denoProcess(), heapLimitBytes } }),
     });
     let isSettled = false;
     starting.finally(() => isSettled = true).catch(() => {});

@@ -1,8 +1,8 @@
 /**
- * The network of one machine in a simulated cluster, with failures:
+ * The network of one process in a simulated world, with failures:
  *
  * - `crash`: all connections break and the ports close. The node keeps running, but can't reach anything.
- * - `freeze` and `thaw`: connections stay open, but carry no data, as after SIGSTOP.
+ * - `freeze` and `thaw`: connections stay open, but carry no data. The node's timers still fire.
  * - `cut` and `heal`: a partition from another machine. It must be applied to both machines.
  */
 import {
@@ -13,10 +13,14 @@ import {
   type Transport,
 } from "../../core/system/transport.ts";
 import type { MemoryConnection, MemoryNetwork } from "./memory_transport.ts";
+import type { SimNames } from "./sim_names.ts";
+import type { SimProcess } from "./sim_process.ts";
 
 export class SimHost implements Transport {
+  /** Only a machine that has a name looks up names. */
+  readonly lookUp?: (name: string) => Promise<readonly string[]>;
   readonly #network: MemoryNetwork;
-  readonly #name: string;
+  readonly #names: SimNames;
   readonly #connections = new Set<MemoryConnection>();
   readonly #listeners = new Set<Listener>();
   /** Names of the machines that can't be reached. */
@@ -24,10 +28,11 @@ export class SimHost implements Transport {
   #crashed = false;
   #frozen = false;
 
-  /** `name` is the machine's IP address. `delayTo`: ms, where it isn't that of the network. */
-  constructor(name: string, network: MemoryNetwork, readonly delayTo?: (name: string) => number | undefined) {
-    this.#name = name;
+  /** `name` is the machine's IP address, or its name in `names`. */
+  constructor(readonly name: string, readonly process: SimProcess, network: MemoryNetwork, names: SimNames) {
     this.#network = network;
+    this.#names = names;
+    if (names.records.has(name)) this.lookUp = (other) => names.lookUp(other, process);
   }
 
   async listen(address: Address): Promise<Listener> {
@@ -37,19 +42,24 @@ export class SimHost implements Transport {
     this.#listeners.add(listener);
     return {
       address: listener.address,
-      accept: async () => this.#add(await listener.accept() as MemoryConnection),
+      accept: async () => {
+        const connection = this.#add(await listener.accept() as MemoryConnection);
+        if (this.process.isBlocked) await new Promise<void>((resolve) => this.process.deliver(resolve));
+        return connection;
+      },
       close: () => listener.close(),
     };
   }
   async connect(address: Address, timeoutMs: number): Promise<Connection> {
     if (this.#crashed) throw new Error(`connect ${formatAddress(address)}: the machine is off`);
+    if (address.kind === "tcp") address = { ...address, host: this.#names.machineAt(address.host) ?? address.host };
     if (address.kind === "tcp" && this.#cut.has(address.host)) throw new Error(`no route to ${address.host}`);
-    const delayMs = address.kind === "tcp" ? this.delayTo?.(address.host) : undefined;
-    return this.#add(await this.#network.connect(address, timeoutMs, delayMs));
+    return this.#add(await this.#network.connect(address, timeoutMs, this));
   }
   #add(connection: MemoryConnection): Connection {
     this.#connections.add(connection);
-    if (this.#crashed) connection.break("the machine is off");
+    connection.setOwner(this.process);
+    if (this.#crashed) connection.abort("the machine is off");
     if (this.#frozen) this.#pause(connection);
     return connection;
   }
@@ -62,7 +72,7 @@ export class SimHost implements Transport {
   crash(): void {
     this.#crashed = true;
     for (const listener of this.#listeners) listener.close();
-    for (const connection of this.#connections) connection.break(`${this.#name} is off`);
+    for (const connection of this.#connections) connection.abort(`${this.name} is off`);
     this.#connections.clear();
   }
   /** Breaks the connections that have this port at either end. */
@@ -100,17 +110,10 @@ export class SimHost implements Transport {
 
   #pause(connection: MemoryConnection): void {
     connection.pause();
-    this.#otherEnd(connection)?.pause();
+    connection.other.pause();
   }
   #resume(connection: MemoryConnection): void {
     connection.resume();
-    this.#otherEnd(connection)?.resume();
-  }
-  #otherEnd(connection: MemoryConnection): MemoryConnection | undefined {
-    for (const { near, far } of this.#network.links) {
-      if (near === connection) return far;
-      if (far === connection) return near;
-    }
-    return undefined;
+    connection.other.resume();
   }
 }

@@ -1,8 +1,8 @@
 /** A cluster with `--host` whose nodes have unequal memory limits, and its one client. */
-import { assert, assertEquals } from "@std/assert";
+import { assert } from "@std/assert";
 import type { EmbeddedDataStore, Engine } from "../../../core/storage/embedded/mod.ts";
 import type { EvictionPolicy } from "../../../core/storage/embedded/settings.ts";
-import { type Command, describeReply } from "../membership/client.ts";
+import { type Command, describeReply } from "../../support/concurrent_client.ts";
 import type { Machine } from "../operator/machine.ts";
 import { World } from "../operator/world.ts";
 
@@ -24,12 +24,7 @@ export class Cluster {
   ): Promise<T> {
     const world = new World({ copies: 3, nodes: limits.length, store: "file", commands: "same" }, seed);
     const cluster = new Cluster(world, policy);
-    let hasEnded = false;
-    const done = cluster.add(limits).then(() => use(cluster)).finally(() => hasEnded = true);
-    await Promise.allSettled([done, world.clock.until(() => hasEnded, Infinity)]);
-    for (const machine of world.machines) machine.kill();
-    assertEquals(world.violation, undefined);
-    return await done;
+    return await world.check(cluster.add(limits).then(() => use(cluster)), Infinity);
   }
 
   async add(limits: readonly number[]): Promise<void> {

@@ -1,8 +1,8 @@
 /** The faults, and what `status` may call each. None of them ever ends. */
+import { PACKET_BYTES, type Path } from "../../support/sim_packets.ts";
+import { FOREVER_MS } from "../../support/sim_process.ts";
 import type { Machine } from "../operator/machine.ts";
 import type { Layout } from "../operator/world.ts";
-import { FOREVER_MS } from "./event_loop.ts";
-import { PACKET_BYTES, type Path } from "./network.ts";
 import { BULK_BYTES_PER_SECOND } from "./workload.ts";
 import type { LivenessWorld } from "./world.ts";
 
@@ -106,12 +106,12 @@ const table = {
   "low-bandwidth": {
     phrases: [LEFT_BEHIND, SLOW],
     needsBulkLoad: true,
-    inject: ({ world, victim }) => world.tcp.limit(victim.host, 0.6 * BULK_BYTES_PER_SECOND),
+    inject: ({ world, victim }) => world.network.packets.limit(victim.host, 0.6 * BULK_BYTES_PER_SECOND),
   },
   "packet-loss": {
     phrases: [SLOW, UNSTABLE],
     inject({ world, victim }) {
-      world.tcp.rules.push((path, bytes) => {
+      world.network.packets.rules.push((path, bytes) => {
         if (bytes === 0 || !touches(path, victim)) return 0;
         // The retransmission timeout doubles with each loss.
         let delayMs = 0;
@@ -122,9 +122,9 @@ const table = {
   },
   "flapping-link": {
     phrases: [UNSTABLE, DOWN],
-    inject({ world: { tcp, clock }, victim }) {
+    inject({ world: { network, clock }, victim }) {
       const start = clock.now();
-      tcp.rules.push((path) =>
+      network.packets.rules.push((path) =>
         touches(path, victim) ? Math.max(0, FLAP_MS - (clock.now() - start) % (2 * FLAP_MS)) : 0
       );
     },
@@ -143,9 +143,10 @@ const table = {
     phrases: [SLOW_DISK],
     needs: { store: "file" },
     inject(target) {
-      target.world.hostOf(target.victim).isFsyncHanging = true;
+      const disk = target.victim.volume.store.disk!;
+      disk.delay = () => new Promise(() => {});
       // Only a synchronous fsync gets this far.
-      target.victim.volume.store.disk!.onStep = (step) => step.startsWith("flush") && block(target, FOREVER_MS);
+      disk.onStep = (step) => step.startsWith("flush") && block(target, FOREVER_MS);
     },
   },
   "failed-disk": onDisk([FAILED_DISK], () => {
@@ -158,7 +159,7 @@ const table = {
     phrases: [BROKEN_LINK, UNSTABLE],
     isCurable: true,
     inject(target) {
-      target.world.areLookupsHanging = true;
+      target.world.names.isHanging = true;
       block(target, 3_000);
     },
   },
@@ -166,7 +167,7 @@ const table = {
     phrases: [WRONG_NODE],
     inject({ world, victim, other }) {
       victim.kill();
-      world.records.set(victim.host, world.ipOf(other));
+      world.names.records.set(victim.host, world.ipOf(other));
     },
   },
 } satisfies Record<string, Fault>;
@@ -179,7 +180,7 @@ function touches({ from, to }: Path, { host }: Machine): boolean {
 }
 /** Drops the matching packets from and to the victim. */
 function drop({ world, victim }: Target, matches: (path: Path, bytes: number) => boolean): void {
-  world.tcp.rules.push((path, bytes) => touches(path, victim) && matches(path, bytes) ? Infinity : 0);
+  world.network.packets.rules.push((path, bytes) => touches(path, victim) && matches(path, bytes) ? Infinity : 0);
 }
 function dropExcept(target: Target, reachable: readonly Machine[]): void {
   drop(target, (path) => !reachable.some((machine) => machine !== target.victim && touches(path, machine)));
@@ -190,15 +191,15 @@ function forgetting(matches: (path: Path, target: Target) => boolean): Fault {
     phrases: [BROKEN_LINK, UNSTABLE],
     isCurable: true,
     inject(target) {
-      const { connections } = target.world.tcp;
+      const { connects } = target.world.network;
       const isForgotten: boolean[] = [];
-      drop(target, (path) => path.connection < connections && (isForgotten[path.connection] ??= matches(path, target)));
+      drop(target, (path) => path.connection < connects && (isForgotten[path.connection] ??= matches(path, target)));
     },
   };
 }
 
-function block({ world, victim }: Target, ms: number): void {
-  world.clockOf(victim.host).block(ms);
+function block({ victim }: Target, ms: number): void {
+  victim.process!.block(ms);
 }
 function blockRepeatedly(target: Target, ms: number, periodMs: number): void {
   block(target, ms);

@@ -55,9 +55,9 @@ export async function main(argv: string[]): Promise<void> {
     for (const plan of plans) {
       const result = await simulate(plan, seed, args.trace ? console.log : undefined);
       console.log(`seed ${seed}: ${describe(plan, result)}`);
-      for (const [kind, text] of Object.entries(result.violations)) console.log(`    ${kind}: ${text}`);
+      for (const { kind, text } of result.violations) console.log(`    ${kind}: ${text}`);
       runs++;
-      if (Object.keys(result.violations).length > 0) failed++;
+      if (result.violations.length > 0) failed++;
     }
   }
   console.log(`${runs} runs in ${Math.round(performance.now() / 1000)} s; ${failed || "none"} with a violation`);
@@ -81,6 +81,6 @@ function describe(plan: Plan, { victims, service, primaryChanges, violations }: 
       ? [`gap ${seconds(service.gapMs)}`, `latency ${format(service.before)} -> ${format(service.after)} ms`]
       : [],
     `primary changes ${primaryChanges}`,
-    Object.keys(violations).join(", ").toUpperCase() || "ok",
+    violations.map(({ kind }) => kind).join(", ").toUpperCase() || "ok",
   ].join("; ");
 }

@@ -7,6 +7,6 @@ import { simulate } from "./simulate.ts";
 for (const seed of simSeeds(2)) {
   Deno.test(`a healthy majority serves (seed ${seed})`, async () => {
     const { violations } = await simulate(generate(seed), seed);
-    assertEquals(violations, {}, `more: deno task sim liveness --from ${seed} --trace`);
+    assertEquals(violations, [], `more: deno task sim liveness --from ${seed} --trace`);
   });
 }

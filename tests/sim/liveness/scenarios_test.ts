@@ -5,6 +5,6 @@ import { simulate } from "./simulate.ts";
 for (const [name, plan] of Object.entries(scenarios)) {
   Deno.test(`a healthy majority serves: ${name}`, async () => {
     const { violations } = await simulate(plan, 1);
-    assertEquals(violations, {}, `more: deno task sim liveness --scenario ${name} --trace`);
+    assertEquals(violations, [], `more: deno task sim liveness --scenario ${name} --trace`);
   });
 }

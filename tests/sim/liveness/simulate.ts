@@ -4,9 +4,7 @@
  *
  *     found the cluster --> measure the usual latency --> faults.ts --> watch for a minute --> read the counters
  */
-import { catchUncaught } from "../../support/catch_uncaught.ts";
-import { settled } from "../../support/settled.ts";
-import { ProcessEnded } from "../../support/sim_disk.ts";
+import type { Violation } from "../../support/sim_world.ts";
 import type { Machine } from "../operator/machine.ts";
 import { found } from "../operator/simulate.ts";
 import {
@@ -44,37 +42,29 @@ export interface Result {
   service: Service | undefined;
   /** Of the shard that has had the most. */
   primaryChanges: number;
-  /** The first of each kind. Times count from the fault. */
-  readonly violations: Partial<Record<ViolationKind, string>>;
+  /** The first of each kind. The times in their texts count from the fault. */
+  readonly violations: readonly Violation<ViolationKind>[];
 }
 
 /** Only one run at a time is possible. `print` gets the logs of the nodes, slow requests, and what `status` says. */
 export async function simulate(plan: Plan, seed: number, print?: (line: string) => void): Promise<Result> {
   const world = new LivenessWorld(layouts[plan.layout], seed, print);
   const run = new Run(world, plan);
-  const onError = (error: unknown) => {
-    if (!(error instanceof ProcessEnded)) world.report("crash", error instanceof Error ? error.stack! : String(error));
-  };
-  using _errors = catchUncaught(onError);
-  let hasEnded = false;
-  run.perform().then(() => hasEnded = true, onError);
-  await world.clock.until(() => hasEnded || world.violation !== undefined, RUN_MS_MAX).catch(onError);
-  for (const machine of world.machines) machine.kill();
-  await settled();
-  if (world.violation !== undefined) run.result.violations.crash = world.violation.text;
+  await world.run(run.perform(), RUN_MS_MAX, () => world.has("crash")).catch((error) => world.reportCrash(error));
   return run.result;
 }
 
 class Run {
-  readonly result: Result = { victims: [], service: undefined, primaryChanges: 0, violations: {} };
+  readonly result: Result;
   readonly #world: LivenessWorld;
   readonly #plan: Plan;
-  readonly #report: Report = (kind, text) => void (this.result.violations[kind] ??= text);
+  readonly #report: Report = (kind, text) => this.#world.report(kind, text);
   #faultAt = 0;
 
   constructor(world: LivenessWorld, plan: Plan) {
     this.#world = world;
     this.#plan = plan;
+    this.result = { victims: [], service: undefined, primaryChanges: 0, violations: world.violations };
   }
 
   async perform(): Promise<void> {
@@ -119,11 +109,11 @@ class Run {
     const machines = Array.from({ length: nodes }, () => world.addMachine());
     const siteOf = (i: number) => i === this.#plan.distant ? "distant" : hasRemote && i >= copies ? "remote" : "local";
     const sites = new Map(machines.map(({ host }, i) => [host, siteOf(i)]));
-    world.tcp.rules.push(({ from, to }) => sites.get(from) === sites.get(to) ? NEAR_MS : FAR_MS);
+    world.network.packets.rules.push(({ from, to }) => sites.get(from) === sites.get(to) ? NEAR_MS : FAR_MS);
     return machines;
   }
   async #startWorkload(): Promise<Workload> {
-    const workload = new Workload(this.#world, this.#report);
+    const workload = new Workload(this.#world);
     for (const [i, machine] of this.#world.machines.entries()) {
       const shards = await shardsAt(machine);
       const findKeys = async (prefix: string) =>
@@ -175,7 +165,7 @@ class Run {
       const expected = victims.map((victim, i): Diagnosis => {
         const { phrases, isCurable = false, isMutual } = faults[this.#plan.faults[i]![0]];
         // A synchronous fsync that hangs stops the whole process.
-        const isBlocked = victim.isUp && world.isStopped(victim);
+        const isBlocked = victim.isUp && victim.process!.isStopped;
         return {
           host: victim.host,
           phrases: isBlocked ? [...new Set([...phrases, DOWN])] : phrases,

@@ -1,8 +1,8 @@
 /** A light load at every node: counters, values of several packets, messages, and for some faults a bulk load. */
 import type { Reply } from "../../../conf/tools/torture/client.ts";
-import { type Client, type Command, describeReply, isFailure } from "../membership/client.ts";
+import { type Client, type Command, describeReply, isFailure } from "../../support/concurrent_client.ts";
 import type { Machine } from "../operator/machine.ts";
-import type { Report, Sample } from "./checks.ts";
+import type { Sample } from "./checks.ts";
 import type { LivenessWorld } from "./world.ts";
 import { ALL_FORMS, Audience, ENABLE_EVENTS } from "../../support/audience.ts";
 
@@ -30,15 +30,13 @@ interface Counter {
 export class Workload {
   readonly samples: Sample[] = [];
   readonly #world: LivenessWorld;
-  readonly #report: Report;
   readonly #counters: Counter[] = [];
   readonly #clients: Promise<void>[] = [];
   readonly #audience: Audience;
   #isStopping = false;
 
-  constructor(world: LivenessWorld, report: Report) {
+  constructor(world: LivenessWorld) {
     this.#world = world;
-    this.#report = report;
     const { hasRemote, store } = world.layout;
     // Other datacenters keep only the order of each source. The simulated server runs no scripts.
     const forms = hasRemote ? ["plain"] as const : store === "file" ? ALL_FORMS : ["plain", "transaction"] as const;
@@ -62,10 +60,10 @@ export class Workload {
     });
   }
   async startMessages(machine: Machine): Promise<void> {
-    const [world, audience, { host }] = [this.#world, this.#audience, machine];
-    const publisher = (await world.connect(machine))!;
+    const [audience, { host }] = [this.#audience, machine];
+    const publisher = (await machine.connect())!;
     if (audience.forms.includes("event")) await publisher.call(...ENABLE_EVENTS);
-    void audience.subscribe(host, (await world.connect(machine))!);
+    void audience.subscribe(host, (await machine.connect())!);
     const publish = () => audience.publish(host, publisher, 1);
     this.#startClient(machine, MESSAGE_PERIOD_MS, false, () => this.#measure(machine, "a message", publish, false));
   }
@@ -84,7 +82,7 @@ export class Workload {
     await Promise.all(this.#clients);
     await Promise.all(this.#counters.map(async (counter) => {
       const reader = healthy.find(({ flags }) => flags.datacenter === counter.machine.flags.datacenter)!;
-      using client = await this.#world.connect(reader);
+      using client = await reader.connect();
       this.#check(counter, await this.#call(reader, client, ["GET", counter.key], false), 0);
     }));
     await this.#checkMessages(healthy);
@@ -94,10 +92,10 @@ export class Workload {
     await this.#world.sleep(DELIVERY_MS);
     const served = audience.subscribers.filter(({ name }) => healthy.some(({ host }) => host === name));
     const lost = served.find(({ isConnected }) => !isConnected);
-    using reader = await this.#world.connect(healthy[0]!);
+    using reader = await healthy[0]!.connect();
     const problem = await audience.findViolation(reader!) ?? audience.findMissing(served) ??
       (lost && `${lost.name} has disconnected its subscriber`);
-    if (problem !== undefined) this.#report("messages", problem);
+    if (problem !== undefined) this.#world.report("messages", problem);
   }
 
   #startClient(
@@ -109,13 +107,13 @@ export class Workload {
     const world = this.#world;
     let client: Client | undefined;
     const call = async (command: Command) => {
-      client ??= await world.connect(machine);
+      client ??= await machine.connect();
       const reply = await this.#call(machine, client, command, isBulk);
       if (reply === undefined) client = undefined;
       return reply;
     };
     const run = async () => {
-      for (let turn = 0; !this.#isStopping && !world.isStopped(machine); turn++) {
+      for (let turn = 0; !this.#isStopping && !machine.process!.isStopped; turn++) {
         await Promise.all([step(call, turn), world.sleep(periodMs / 2 + world.random.below(periodMs))]);
       }
     };
@@ -137,7 +135,7 @@ export class Workload {
   #check(counter: Counter, reply: Reply | undefined, increment: number): void {
     if (isFailure(reply)) return;
     const [value, min, { key, max }] = [Number(reply), counter.min + increment, counter];
-    if (!(value >= min && value <= max)) this.#report("wrong-count", `${key} is ${value}, expected ${min} to ${max}`);
+    if (!(value >= min && value <= max)) this.#world.report("wrong-count", `${key} is ${value}, expected ${min} to ${max}`);
     counter.min = value;
   }
 }

@@ -1,9 +1,9 @@
 /** Checks of the members, the datastores and the settings. They use only the stats port, clients and stored keys. */
 import type { OwnerBody } from "../../../core/reports/admin_bodies.ts";
 import { majority } from "../../../core/pipeline/consistency.ts";
-import { describeReply } from "./client.ts";
+import { describeReply } from "../../support/concurrent_client.ts";
 import { type Machine, pendingOf, ringOf } from "./machine.ts";
-import type { Store } from "./stores.ts";
+import type { Store } from "../../support/sim_stores.ts";
 import { RESTING_PATTERN, restingKeys } from "./workload.ts";
 import type { World } from "./world.ts";
 

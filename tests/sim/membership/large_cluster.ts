@@ -49,8 +49,7 @@ export async function joinLargeCluster(count: number, print?: (line: string) => 
     await settle("another node has joined");
     join = { ms: world.clock.now() - begunAt, announcements: sent.count / count, announcedBytes: sent.bytes / count };
   };
-  await world.run(main(), 3 * STEP_MS_MAX);
-  assert(world.violations.length === 0, world.violations[0]?.text);
+  await world.check(main(), 3 * STEP_MS_MAX);
   return join!;
 }
 

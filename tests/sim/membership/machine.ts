@@ -1,42 +1,31 @@
-/**
- * One machine: its configuration, its store, and the process of its node. Nothing here advances the clock, so nodes can
- * start and stop at the same time, and be killed while they do.
- */
+/** One machine: its configuration, its store, and its node. */
 import { defaultConf } from "../../../conf/options/mod.ts";
 import type { Conf } from "../../../conf/options/schema.ts";
 import { responderOf } from "../../../core/admin/admin_server.ts";
 import type { TopologyBody } from "../../../core/reports/admin_bodies.ts";
 import { Consistency } from "../../../core/pipeline/consistency.ts";
 import type { NodeDescription } from "../../../core/ring/topology.ts";
-import type { Clock } from "../../../core/system/clock.ts";
-import { formatMessage, type LogFields, type Logger, messageOf } from "../../../core/system/logger.ts";
-import { SeededRandom } from "../../../core/system/random.ts";
+import { messageOf } from "../../../core/system/logger.ts";
 import { type RunningNode, startNode } from "../../../mod.ts";
-import { MemoryArchive } from "../../support/memory_archive.ts";
+import type { Client } from "../../support/concurrent_client.ts";
 import { redisRequest } from "../../support/redis_request.ts";
 import { parseReply } from "../../support/resp_value.ts";
-import { SimHost } from "../../support/sim_host.ts";
-import { Client } from "./client.ts";
+import { type NodeProcess, SimMachine } from "../../support/sim_machine.ts";
+import type { Store } from "../../support/sim_stores.ts";
+import { CLIENT_PORT, PEER_PORT } from "../../support/sim_world.ts";
 import { hasGossip, type Place } from "./plan.ts";
-import type { Store } from "./stores.ts";
 import type { World } from "./world.ts";
 
-const PEER_PORT = 8101;
-const CLIENT_PORT = 8102;
-
-export interface Process {
-  readonly host: SimHost;
-  readonly store: Store;
+interface State {
   /** Undefined until it accepts clients. */
   running?: RunningNode;
   runningSince?: number;
   /** Why `startNode` has failed. */
   failure?: string;
-  /** Its timers no longer fire. */
-  hasEnded: boolean;
 }
+export type Process = NodeProcess<State>;
 
-export class Machine {
+export class Machine extends SimMachine<State> {
   /** What the operator wants it to be. A `lost` node is down for good, and not yet out of the ring. */
   role: "member" | "leaving" | "lost" | "removed" = "member";
   store: Store;
@@ -46,25 +35,16 @@ export class Machine {
   options: Partial<Conf> = {};
   /** Its store is that of another cluster, so it knows only its seeds of this one. */
   hasForeignStore = false;
-  /** The current or last one. */
-  process: Process | undefined;
-  readonly host: string;
   readonly #world: World;
 
   constructor(readonly number: number, readonly place: Place, world: World) {
-    this.host = `10.0.0.${number}`;
+    super(`10.0.0.${number}`, world);
     this.store = world.createStore();
     this.#world = world;
   }
 
   get datacenter(): string {
     return this.place[0];
-  }
-  get address(): string {
-    return `${this.host}:${PEER_PORT}`;
-  }
-  get isUp(): boolean {
-    return this.process?.hasEnded === false;
   }
   get #running(): RunningNode | undefined {
     return this.isUp ? this.process!.running : undefined;
@@ -82,7 +62,7 @@ export class Machine {
     return process !== undefined &&
       (process.store !== store || role !== "member" || this.#world.layout.store === "memory");
   }
-  toString(): string {
+  override toString(): string {
     return `node ${this.number}`;
   }
 
@@ -118,18 +98,10 @@ export class Machine {
   /** Returns at once. The process shows how the start has ended. */
   start(): Process {
     const world = this.#world;
-    const host = new SimHost(this.host, world.network);
-    const process: Process = this.process = { host, store: this.store, hasEnded: false };
-    world.applyCuts();
+    const process = this.startProcess(this.store, {});
     const seeds = { name: "list", getSeeds: () => Promise.resolve([this.#description, ...this.#peers]) };
     startNode(this.#conf, {
-      archive: new MemoryArchive(),
-      files: this.store.disk?.files,
-      transport: process.host,
-      clock: this.#clockOf(process),
-      random: new SeededRandom(world.random.below(2 ** 32)),
-      servesStats: false,
-      ...world.isTraced ? { logger: this.#loggerOf(process) } : {},
+      ...this.nodeParts(),
       ...world.layout.discovery === "provider" ? { seeds } : {},
     }).then((running) => {
       process.running = running;
@@ -141,13 +113,6 @@ export class Machine {
       this.kill();
     });
     return process;
-  }
-  /** SIGKILL. The node isn't closed: without timers, network and disk it can do nothing more. */
-  kill(): void {
-    if (!this.isUp) return;
-    this.process!.hasEnded = true;
-    this.process!.host.crash();
-    this.store.disk?.kill();
   }
   /** SIGTERM. It ends a node that is still starting at once. */
   async stop(): Promise<void> {
@@ -191,9 +156,8 @@ export class Machine {
   }
 
   /** Returns a client that has logged in; undefined if the node or the password is refused. */
-  async connect(password = this.#world.password): Promise<Client | undefined> {
-    const { network, clock } = this.#world;
-    const client = await Client.open(network, clock, { kind: "tcp", host: this.host, port: CLIENT_PORT });
+  override async connect(password = this.#world.password): Promise<Client | undefined> {
+    const client = await super.connect();
     if (await client?.call("AUTH", password) === "OK") return client;
     client?.close();
   }
@@ -213,29 +177,6 @@ export class Machine {
       onFailure: () => resolve(undefined),
     }, 0);
     return promise.finally(cancel);
-  }
-
-  #clockOf(process: Process): Clock {
-    const { clock } = this.#world;
-    const set = (kind: "after" | "every") => (ms: number, task: () => void) => {
-      const cancel = clock[kind](ms, () => {
-        if (process.hasEnded) return cancel();
-        try {
-          task();
-        } catch (error) {
-          this.#world.report("crash", `${this}: ${(error as Error).stack}`);
-          this.kill();
-        }
-      });
-      return cancel;
-    };
-    return { now: () => clock.now(), wall: () => clock.wall(), after: set("after"), every: set("every") };
-  }
-  #loggerOf(process: Process): Logger {
-    const log = (text: string, fields?: LogFields) => {
-      if (!process.hasEnded) this.#world.trace(`  ${this}: ${formatMessage(text, fields)}`);
-    };
-    return { error: log, warn: log, notice: log, info: log, debug() {} };
   }
 }
 

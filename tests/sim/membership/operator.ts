@@ -1,10 +1,10 @@
 /** Carries out the steps of a plan, with what an operator has: files, signals, the stats port and a client. */
 import { assert } from "../../../core/lib/assert.ts";
 import { checkReplicas, checkSettings, findUnsettled } from "./checks.ts";
-import { type Command, describeReply } from "./client.ts";
+import { type Command, describeReply } from "../../support/concurrent_client.ts";
 import { Machine, pendingOf, type Process, ringOf } from "./machine.ts";
 import { hasGossip, type Place, placesOf, type Step, type WrongData } from "./plan.ts";
-import type { Store } from "./stores.ts";
+import type { Store } from "../../support/sim_stores.ts";
 import { foreignWrites, ownWrites, type Workload } from "./workload.ts";
 import type { World } from "./world.ts";
 

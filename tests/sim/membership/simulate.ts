@@ -7,13 +7,11 @@
  *
  * The checks see what clients and operators see, so they don't depend on how the nodes agree on their members.
  */
-import { catchUncaught } from "../../support/catch_uncaught.ts";
-import { ProcessEnded } from "../../support/sim_disk.ts";
-import { settled } from "../../support/settled.ts";
+import type { Violation } from "../../support/sim_world.ts";
 import { watch } from "./checks.ts";
 import { Operator } from "./operator.ts";
 import { describe, type Plan } from "./plan.ts";
-import type { Violation, ViolationKind } from "./violations.ts";
+import type { ViolationKind } from "./violations.ts";
 import { Workload } from "./workload.ts";
 import { World } from "./world.ts";
 
@@ -23,7 +21,7 @@ const WARM_UP_MS = 1_000;
 
 export interface Result {
   /** The first one of each kind, in the order in which they were found. */
-  readonly violations: readonly Violation[];
+  readonly violations: readonly Violation<ViolationKind>[];
   readonly answered: number;
   readonly virtualMs: number;
 }
@@ -58,10 +56,6 @@ export async function simulate(
     }
     await workload.audit();
   };
-  using _ = catchUncaught((error) => {
-    if (!(error instanceof ProcessEnded)) world.report("crash", error instanceof Error ? error.stack! : String(error));
-  });
-  await world.run(main(), RUN_MS_MAX, stopAt);
-  await settled();
+  await world.run(main(), RUN_MS_MAX, () => world.has(stopAt));
   return { violations: world.violations, answered: workload.answered, virtualMs: world.elapsedMs };
 }

@@ -1,4 +1,5 @@
 /** What a run can find, and the invariant that each finding breaks. */
+import type { Violation } from "../../support/sim_world.ts";
 
 const OVERLAP = "every majority before a change overlaps every majority after it, and no timeout gives up a key";
 const PROVEN_DATA = "a node serves only data of this cluster, this node and this placement of keys";
@@ -27,13 +28,6 @@ export const invariants = {
 
 export type ViolationKind = keyof typeof invariants;
 
-export interface Violation {
-  readonly kind: ViolationKind;
-  /** Virtual time since the start of the run. */
-  readonly atMs: number;
-  readonly text: string;
-}
-
-export function describeViolation({ kind, atMs, text }: Violation): string {
+export function describeViolation({ kind, atMs, text }: Violation<ViolationKind>): string {
   return `${kind} at ${(atMs / 1000).toFixed(1)} s: ${text}\n  invariant: ${invariants[kind]}`;
 }

@@ -12,7 +12,7 @@ import type { RecordedOperation } from "../../../conf/tools/torture/histories.ts
 import { ElementLedger, type Finding, outcomeOf } from "../../../conf/tools/torture/ledger.ts";
 import { findViolation, type Value } from "../../../conf/tools/torture/linearizability.ts";
 import { SeededRandom } from "../../../core/system/random.ts";
-import { type Client, type Command, describeReply, isFailure } from "./client.ts";
+import { type Client, type Command, describeReply, isFailure } from "../../support/concurrent_client.ts";
 import type { Machine } from "./machine.ts";
 import type { World } from "./world.ts";
 

@@ -4,7 +4,7 @@ import { UnreadableValue } from "../../../core/storage/embedded/file/damage.ts";
 import type { EmbeddedDataStore } from "../../../core/storage/embedded/mod.ts";
 import { dataOf } from "../../../core/replication/cluster/roster.ts";
 import { addressOf } from "../../../core/system/transport.ts";
-import { describeReply } from "../membership/client.ts";
+import { describeReply } from "../../support/concurrent_client.ts";
 import type { Machine } from "./machine.ts";
 import type { World } from "./world.ts";
 

@@ -33,8 +33,6 @@ async function cloneAll(world: World): Promise<void> {
 for (const nodes of [3, 6]) {
   Deno.test(`the copies of all ${nodes} nodes become a new cluster with all keys`, async () => {
     const world = new World({ copies: 3, nodes, store: "file", commands: "same" }, 1);
-    let hasEnded = false;
-    await Promise.all([cloneAll(world).finally(() => hasEnded = true), world.clock.until(() => hasEnded, 300_000)]);
-    for (const machine of world.machines) machine.kill();
+    await world.check(cloneAll(world), 300_000);
   });
 }

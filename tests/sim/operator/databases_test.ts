@@ -19,12 +19,7 @@ async function selectLast(world: World, isStandalone: boolean): Promise<boolean[
 for (const isStandalone of [false, true]) {
   Deno.test(`a cluster ${isStandalone ? "has database 15 with" : "lacks database 15 without"} standalone_port`, async () => {
     const world = new World({ copies: 3, nodes: 3, store: "file", commands: "same" }, 1);
-    let hasEnded = false;
-    const [accepted] = await Promise.all([
-      selectLast(world, isStandalone).finally(() => hasEnded = true),
-      world.clock.until(() => hasEnded, 300_000),
-    ]);
-    for (const machine of world.machines) machine.kill();
+    const accepted = await world.check(selectLast(world, isStandalone), 300_000);
     assertEquals(accepted, [isStandalone, isStandalone, isStandalone]);
   });
 }

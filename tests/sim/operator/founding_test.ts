@@ -20,13 +20,7 @@ function testFounding(
       machine.start(machine.flags = { secret: world.secret, join: machines.join(), ...flags[i] });
     }
     await world.clock.until(() => machines[0]!.node !== undefined);
-    let hasEnded = false;
-    await Promise.all([
-      run(world, machines[0]!).finally(() => hasEnded = true),
-      world.clock.until(() => hasEnded, 300_000),
-    ]);
-    for (const machine of machines) machine.kill();
-    assertEquals(world.violation, undefined);
+    await world.check(run(world, machines[0]!), 300_000);
   });
 }
 async function write(machine: Machine): Promise<string> {

@@ -12,7 +12,6 @@ import { emptyNodeFile } from "../../../conf/options/node_file.ts";
 import type { Settings } from "../../../conf/options/settings.ts";
 import { JoinedNode } from "../../../conf/setup/join/joined_node.ts";
 import type { CallHandler, PeerPort } from "../../../conf/setup/join/peer_port.ts";
-import { denoProcess } from "../../../core/system/deno_process.ts";
 import { responderOf } from "../../../core/admin/admin_server.ts";
 import { topologyBody } from "../../../core/reports/admin_bodies.ts";
 import { withNameCache } from "../../../core/net/name_cache.ts";
@@ -20,16 +19,14 @@ import type { Node } from "../../../core/node/node.ts";
 import { isMember, readMap } from "../../../core/replication/cluster/cluster_map.ts";
 import { dataOf } from "../../../core/replication/cluster/roster.ts";
 import { Engine } from "../../../core/storage/embedded/mod.ts";
-import { type Clock, sleep } from "../../../core/system/clock.ts";
-import { formatMessage, type LogFields, messageOf } from "../../../core/system/logger.ts";
+import { sleep } from "../../../core/system/clock.ts";
+import { messageOf } from "../../../core/system/logger.ts";
 import { randomId, SeededRandom } from "../../../core/system/random.ts";
 import { addressOf, formatAddress } from "../../../core/system/transport.ts";
 import { CallError } from "../../../gossip/join/calls.ts";
-import { MemoryArchive } from "../../support/memory_archive.ts";
-import { DATA_FILE } from "../../support/sim_cluster.ts";
 import { SimDisk } from "../../support/sim_disk.ts";
-import type { SimHost } from "../../support/sim_host.ts";
-import { Client } from "../membership/client.ts";
+import { type NodeProcess, SimMachine } from "../../support/sim_machine.ts";
+import { DATA_FILE } from "../../support/sim_stores.ts";
 import type { Volume, World } from "./world.ts";
 
 const CALL_MS = 3;
@@ -37,44 +34,32 @@ const CALL_TIMEOUT_MS = 2_000;
 
 const commands: Readonly<Record<string, Command>> = { remove: removeCommand, replace: replaceCommand, ring, config };
 
-interface Process {
-  readonly host: SimHost;
+interface State {
   readonly volume: Volume;
   port?: { secrets: readonly string[]; readonly handler: CallHandler };
   isListening: boolean;
   /** Undefined until it accepts clients. */
   joined?: JoinedNode;
-  hasEnded: boolean;
   /** The error with which it has exited. */
   error?: string | undefined;
 }
 
-export class Machine {
+export class Machine extends SimMachine<State> {
   /** The flags with which it is usually started, besides `--host` and `--data`. */
   flags: Settings = {};
   volume: Volume;
-  /** The current or last one. */
-  process: Process | undefined;
-  readonly #world: World;
+  readonly #world: World<string>;
 
-  constructor(readonly host: string, world: World) {
+  constructor(host: string, world: World<string>) {
+    super(host, world);
     this.#world = world;
     this.volume = world.createVolume();
   }
 
-  get address(): string {
-    return `${this.host}:8101`;
-  }
-  get isUp(): boolean {
-    return this.process?.hasEnded === false;
-  }
   /** Undefined unless it accepts clients. */
   get node(): Node | undefined {
     const node = this.isUp ? this.process!.joined?.node : undefined;
     return node?.ports.serving ? node : undefined;
-  }
-  toString(): string {
-    return this.host;
   }
 
   /** Returns at once. Does nothing if it is up. */
@@ -82,13 +67,8 @@ export class Machine {
     if (this.isUp) return;
     const [world, { host, volume, volume: { store: { server, disk } } }] = [this.#world, this];
     world.trace(`start ${this} ${JSON.stringify(flags)}, ${volume.nodeFile?.memberId ?? "no place"}`);
-    const process: Process = { host: world.createHost(host), volume, isListening: false, hasEnded: false };
-    this.process = process;
-    world.isolate();
-    const [clock, random] = [this.#clockOf(process), new SeededRandom(world.random.below(2 ** 32))];
-    const log = (text: string, fields?: LogFields) => {
-      if (world.print && !process.hasEnded) world.trace(`  ${this}: ${formatMessage(text, fields)}`);
-    };
+    const process = this.startProcess(volume.store, { volume, isListening: false });
+    const parts = this.nodeParts();
     const ports = { listen: `${host}:8102`, dyn_listen: this.address, insecure: "true" };
     const servers = server.kind === "tcp" && { servers: addressOf(server) };
     const memory = world.layout.values === "cold" && { data_store_maxmemory: "100000" };
@@ -99,16 +79,7 @@ export class Machine {
       if (/unknown change|invariant/.test(error ?? "")) world.report("crash", `${this}: ${error}`);
       this.kill();
     };
-    JoinedNode.start({ host, data: DATA_FILE, ...ports, ...servers, ...memory, ...flags }, {
-      archive: new MemoryArchive(),
-      files: disk?.files,
-      transport: process.host,
-      clock,
-      random,
-      servesStats: false,
-      ...world.heapLimitBytes && { processInfo: { ...denoProcess(), heapLimitBytes: world.heapLimitBytes } },
-      logger: { error: log, warn: log, notice: log, info: log, debug() {} },
-    }, {
+    JoinedNode.start({ host, data: DATA_FILE, ...ports, ...servers, ...memory, ...flags }, parts, {
       loadConf: (flags, known) => loadProgramConf(flags, known ?? volume.nodeFile ?? emptyNodeFile),
       writeNodeFile: (_, file) => {
         if (process.hasEnded) return;
@@ -118,10 +89,10 @@ export class Machine {
       },
       readNodeFile: () => undefined,
       needsIpv6: () => Promise.resolve(false),
-      createSecret: () => randomId(random),
+      createSecret: () => randomId(parts.random),
       openPeerPort: (secrets, handler) => {
         process.port = { secrets, handler };
-        return Promise.resolve(this.#portOf(process, clock));
+        return Promise.resolve(this.#portOf(process));
       },
     }).then(async (joined) => {
       process.joined = joined;
@@ -134,14 +105,11 @@ export class Machine {
       exit(messageOf(error));
     });
   }
-  /** SIGKILL. */
-  kill(): void {
+  override kill(): void {
     if (!this.isUp) return;
-    const process = this.process!;
-    process.hasEnded = true;
-    process.host.crash();
-    process.volume.store.disk?.kill();
-    process.volume.use ??= this.#useInData(process.volume);
+    super.kill();
+    const { volume } = this.process!;
+    volume.use ??= this.#useInData(volume);
   }
   /** The data has the ids of a new member a moment before its node file. */
   #useInData({ store: { disk }, nodeFile }: Volume): Volume["use"] {
@@ -167,10 +135,6 @@ export class Machine {
     await this.#world.until(() => process.hasEnded, Infinity);
   }
 
-  connect(): Promise<Client | undefined> {
-    const { network, clock } = this.#world;
-    return Client.open(network, clock, { kind: "tcp", host: this.host, port: 8102 });
-  }
   /** What `dynomite status` finds, besides that all machines run with `--insecure`. */
   async status(): Promise<Finding[]> {
     if (this.node === undefined) return [{ level: "unknown", text: `${this} doesn't answer` }];
@@ -224,8 +188,8 @@ export class Machine {
     });
   }
 
-  #portOf(process: Process, clock: Clock): PeerPort {
-    const world = this.#world;
+  #portOf(process: NodeProcess<State>): PeerPort {
+    const [world, clock] = [this.#world, process];
     const sockets = withNameCache(process.host, clock);
     const portAt = (address: string) => {
       const other = world.find(address);
@@ -267,14 +231,6 @@ export class Machine {
             : sockets.connect(address, timeoutMs),
       }),
     };
-  }
-  #clockOf(process: Process): Clock {
-    const clock = this.#world.clockOf(this.host);
-    const set = (kind: "after" | "every") => (ms: number, task: () => void) => {
-      const cancel = clock[kind](ms, () => process.hasEnded ? cancel() : task());
-      return cancel;
-    };
-    return { now: () => clock.now(), wall: () => clock.wall(), after: set("after"), every: set("every") };
   }
 }
 

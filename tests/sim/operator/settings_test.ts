@@ -25,10 +25,7 @@ function testOn(
       for (const own of flags) await add(world, own);
       await test(world, ...world.machines);
     };
-    let hasEnded = false;
-    await Promise.all([run().finally(() => hasEnded = true), world.clock.until(() => hasEnded, 600_000)]);
-    for (const machine of world.machines) machine.kill();
-    assertEquals(world.violation, undefined);
+    await world.check(run(), 600_000);
   });
 }
 async function add(world: World, flags: Settings = {}): Promise<Machine> {

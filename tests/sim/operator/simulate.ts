@@ -6,15 +6,13 @@
  */
 import { dataOf } from "../../../core/replication/cluster/roster.ts";
 import { SeededRandom } from "../../../core/system/random.ts";
-import { catchUncaught } from "../../support/catch_uncaught.ts";
-import { settled } from "../../support/settled.ts";
-import { ProcessEnded } from "../../support/sim_disk.ts";
+import type { Violation } from "../../support/sim_world.ts";
 import { Checks } from "./checks.ts";
 import { checkForeignFiles, diskFaults } from "./disk_faults.ts";
 import type { Machine } from "./machine.ts";
 import { Recovery } from "./recovery.ts";
 import { type Episode, joinFlags, slips } from "./slips.ts";
-import { type Layout, type Volume, World } from "./world.ts";
+import { type Layout, type ViolationKind, type Volume, World } from "./world.ts";
 import { SettingChanges } from "./settings.ts";
 
 const RUN_MS_MAX = 3_600_000;
@@ -32,7 +30,8 @@ export interface Plan {
   readonly changesSettings?: boolean;
 }
 export interface Result {
-  readonly violation: World["violation"];
+  /** The first one, which ends the run. */
+  readonly violation: Violation<ViolationKind> | undefined;
   readonly acknowledged: number;
   /** The episodes after which the operator had to accept a loss. */
   readonly consents: number;
@@ -87,17 +86,10 @@ export function generateWithDisks(seed: number): Plan {
 export async function simulate(plan: Plan, seed: number, print?: (line: string) => void): Promise<Result> {
   const world = new World(plan.layout, seed, print);
   const checks = new Checks(world);
-  const onError = (error: unknown) => {
-    if (!(error instanceof ProcessEnded)) world.report("crash", error instanceof Error ? error.stack! : String(error));
-  };
-  using _errors = catchUncaught(onError);
   using _output = captureConsole((line) => world.trace(`    ${line}`));
-  let hasEnded = false;
-  operate(world, checks, plan).then(() => hasEnded = true, onError);
-  await world.clock.until(() => hasEnded || world.violation !== undefined, RUN_MS_MAX).catch(onError);
-  for (const machine of world.machines) machine.kill();
-  await settled();
-  return { violation: world.violation, acknowledged: checks.acknowledged, consents: checks.consents };
+  await world.run(operate(world, checks, plan), RUN_MS_MAX, () => world.violations.length > 0)
+    .catch((error) => world.reportCrash(error));
+  return { violation: world.violations[0], acknowledged: checks.acknowledged, consents: checks.consents };
 }
 
 async function operate(world: World, checks: Checks, { layout, episodes, changesSettings }: Plan): Promise<void> {
@@ -160,7 +152,7 @@ function deleteOldCopies({ volumes, owners }: World): void {
 }
 
 /** With the commands of the README. */
-export async function found(world: World, machines: readonly Machine[]): Promise<void> {
+export async function found(world: World<string>, machines: readonly Machine[]): Promise<void> {
   const [{ commands, copies }, first] = [world.layout, machines[0]!];
   if (commands === "first") {
     first.start(first.flags = { copies: `${copies}` });

@@ -23,7 +23,7 @@ export interface Episode {
   victim?: Machine | undefined;
 }
 
-export function joinFlags(world: World, contacts: readonly Machine[]): Settings {
+export function joinFlags(world: World<string>, contacts: readonly Machine[]): Settings {
   return { join: contacts.join(), secret: world.secret };
 }
 

@@ -1,12 +1,8 @@
-/** The machines of one run with `--host`, their volumes, network and clock, and the first violation. */
+/** The machines of one run with `--host`, and their volumes. */
 import type { NodeFile } from "../../../conf/options/node_file.ts";
-import { type Clock, sleep } from "../../../core/system/clock.ts";
-import { SeededRandom } from "../../../core/system/random.ts";
-import { MemoryNetwork } from "../../support/memory_transport.ts";
-import { SimClock } from "../../support/sim_clock.ts";
 import type { SimDisk } from "../../support/sim_disk.ts";
-import { SimHost } from "../../support/sim_host.ts";
-import { fileStore, redisStore, type Store } from "../membership/stores.ts";
+import { fileStore, redisStore, type Store } from "../../support/sim_stores.ts";
+import { SimWorld } from "../../support/sim_world.ts";
 import { Machine } from "./machine.ts";
 
 export const invariants = {
@@ -44,11 +40,7 @@ export interface Volume {
   use?: { readonly cluster: string | undefined; readonly memberId: string; readonly machine: Machine } | undefined;
 }
 
-export class World {
-  readonly clock = new SimClock(0, Date.UTC(2026, 0, 1));
-  readonly network = new MemoryNetwork({ clock: this.clock, delayMs: 1 });
-  readonly random: SeededRandom;
-  readonly machines: Machine[] = [];
+export class World<Kind extends string = ViolationKind> extends SimWorld<Machine, Kind> {
   /** Those that haven't been destroyed. */
   readonly volumes = new Set<Volume>();
   readonly foreignFiles: { readonly disk: SimDisk; readonly path: string; readonly content: string }[] = [];
@@ -57,40 +49,15 @@ export class World {
   secret = "the-secret-of-the-cluster";
   /** A copy of the first node's files from before any other node joined. */
   firstCopy: Volume | undefined;
-  /** What new processes take as the size of their heap. Default: the real one. */
-  heapLimitBytes: number | undefined;
-  violation: { readonly kind: ViolationKind; readonly text: string } | undefined;
-  /** These machines reach only each other. */
-  #isolated: readonly Machine[] = [];
   #servers = 0;
 
-  constructor(readonly layout: Layout, seed: number, readonly print?: (line: string) => void) {
-    this.random = new SeededRandom(seed);
+  constructor(readonly layout: Layout, seed: number, print?: (line: string) => void, delayMs = 1) {
+    super({ seed, print, delayMs, startMs: 0, pollMs: 200 });
   }
 
-  trace(line: string): void {
-    this.print?.(`${(this.clock.now() / 1000).toFixed(3).padStart(8)} ${line}`);
-  }
-  report(kind: ViolationKind, text: string): void {
-    this.violation ??= { kind, text: `at ${(this.clock.now() / 1000).toFixed(1)} s, ${text}` };
-  }
-  pick<T>(items: readonly T[]): T {
-    return items[this.random.below(items.length)]!;
-  }
-  chance(probability: number): boolean {
-    return this.random.next() < probability;
-  }
-
-  /** The network of a new process. */
-  createHost(name: string): SimHost {
-    return new SimHost(name, this.network);
-  }
-  clockOf(_host: string): Clock {
-    return this.clock;
-  }
   createVolume(): Volume {
     const { layout, random, network, clock } = this;
-    const store = layout.store === "file" ? fileStore(random, clock) : redisStore(network, clock, this.#servers++);
+    const store = layout.store === "file" ? fileStore(random) : redisStore(network, clock, this.#servers++);
     const volume = { store, nodeFile: undefined };
     this.volumes.add(volume);
     return volume;
@@ -118,25 +85,8 @@ export class World {
     return this.serving.filter(({ node }) => node!.topology.local.tokens.length > 0);
   }
 
-  areLinked(a: Machine, b: Machine): boolean {
-    return this.#isolated.includes(a) === this.#isolated.includes(b);
-  }
-  /** Also to be called for each new process. */
-  isolate(machines = this.#isolated): void {
-    this.#isolated = machines;
-    for (const a of this.machines) {
-      for (const b of this.machines) a.process?.host[this.areLinked(a, b) ? "heal" : "cut"](b.host);
-    }
-  }
-
-  sleep(ms: number): Promise<void> {
-    return sleep(ms, this.clock);
-  }
-  /** Returns false if `condition` doesn't hold within `limitMs`. */
-  async until(condition: () => boolean | Promise<boolean>, limitMs: number): Promise<boolean> {
-    for (const end = this.clock.now() + limitMs; !await condition(); await this.sleep(200)) {
-      if (this.clock.now() >= end) return false;
-    }
-    return true;
+  /** These machines reach only each other. */
+  isolate(machines: readonly Machine[]): void {
+    this.partition((a, b) => machines.includes(a) !== machines.includes(b));
   }
 }

@@ -1,7 +1,7 @@
 /** The oracle's publishers, and a subscriber at each node. */
 import { assert, assertEquals } from "@std/assert";
 import { SeededRandom } from "../../../core/system/random.ts";
-import { Client } from "../../sim/membership/client.ts";
+import { Client } from "../concurrent_client.ts";
 import { ALL_FORMS, Audience, ENABLE_EVENTS } from "../audience.ts";
 import type { SimCluster } from "../sim_cluster.ts";
 

@@ -1,17 +1,21 @@
 /** Where a node has its data. A store outlives the node's process, and can be given to another node. */
-import type { Conf } from "../../../conf/options/schema.ts";
-import type { FileSystem } from "../../../core/system/file_system.ts";
-import type { Random } from "../../../core/system/random.ts";
-import type { MemoryNetwork } from "../../support/memory_transport.ts";
-import type { SimClock } from "../../support/sim_clock.ts";
-import { DATA_FILE } from "../../support/sim_cluster.ts";
-import { SimDisk } from "../../support/sim_disk.ts";
-import { SimRedis } from "../../support/sim_redis.ts";
-import { Client } from "./client.ts";
+import type { Conf } from "../../conf/options/schema.ts";
+import type { FileSystem } from "../../core/system/file_system.ts";
+import type { Random } from "../../core/system/random.ts";
+import type { MemoryNetwork } from "./memory_transport.ts";
+import type { SimClock } from "./sim_clock.ts";
+import { SimDisk } from "./sim_disk.ts";
+import { SimRedis } from "./sim_redis.ts";
+import { Client } from "./concurrent_client.ts";
+
+/** The path of a node's file on its simulated disk. */
+export const DATA_FILE = "/node.db";
 
 export interface Store {
   readonly server: Conf["server"];
   readonly disk?: SimDisk;
+  /** How long an fsync in the background takes. Default: no time. */
+  readonly flushMs?: number;
   readonly redis?: SimRedis;
   /** All that it contains, as a text to compare. */
   dump(): Promise<string>;
@@ -26,12 +30,12 @@ const UNIT_BYTES = 16 * 1024;
 /** Long enough for faults to strike while a segment begins. */
 const FLUSH_MS = 50;
 
-export function fileStore(random: Random, clock: SimClock, unitBytes = UNIT_BYTES): Store {
+export function fileStore(random: Random, unitBytes = UNIT_BYTES, flushMs = FLUSH_MS): Store {
   const disk = new SimDisk(random, unitBytes);
-  disk.delay = () => new Promise((resolve) => clock.after(FLUSH_MS, resolve));
   return {
     server: { kind: "embedded", path: DATA_FILE, name: "embedded" },
     disk,
+    flushMs,
     dump: () => Promise.resolve(dumpFolder(disk.files, "")),
   };
 }

@@ -1,11 +1,11 @@
 /** A Redis client that doesn't advance the clock, so that many can run at the same time. */
-import { decodeReply, type Reply } from "../../../conf/tools/torture/client.ts";
-import type { Clock } from "../../../core/system/clock.ts";
-import type { Address, Connection, Transport } from "../../../core/system/transport.ts";
-import { ErrorReply, RespParser } from "../../../protocols/redis/client/resp.ts";
-import { commandOf } from "../../../protocols/redis/wire/build_request.ts";
-import { Input } from "../../../protocols/redis/wire/input.ts";
-import { joined } from "../../support/resp_client.ts";
+import { decodeReply, type Reply } from "../../conf/tools/torture/client.ts";
+import type { Clock } from "../../core/system/clock.ts";
+import type { Address, Connection, Transport } from "../../core/system/transport.ts";
+import { ErrorReply, RespParser } from "../../protocols/redis/client/resp.ts";
+import { commandOf } from "../../protocols/redis/wire/build_request.ts";
+import { Input } from "../../protocols/redis/wire/input.ts";
+import { joined } from "./resp_client.ts";
 
 /** Longer than the default `timeout` of a node. */
 const TIMEOUT_MS = 8_000;
