@@ -2,7 +2,6 @@
  * A clock that only the test advances. Timers fire in order of their time, and in the order in which they were set if
  * the time is equal. During its task a timer sees exactly its own time.
  */
-import { BinaryHeap } from "@std/data-structures/binary-heap";
 import type { Clock } from "../../core/system/clock.ts";
 import { settled } from "./settled.ts";
 
@@ -10,16 +9,17 @@ interface Timer {
   time: number;
   readonly order: number;
   readonly periodMs: number;
-  readonly task: () => void;
+  /** Undefined once the timer is cancelled or over. */
+  task: (() => void) | undefined;
 }
 
 export class SimClock implements Clock {
   #now: number;
   #wallOffset: number;
   #order = 0;
-  readonly #timers = new Set<Timer>();
-  /** Also has cancelled ones. */
-  readonly #queue = new BinaryHeap<Timer>((a: Timer, b: Timer) => a.time - b.time || a.order - b.order);
+  #timerCount = 0;
+  /** A binary heap, the next timer first. Also has cancelled ones. */
+  readonly #heap: Timer[] = [];
 
   /** `now`: monotonic ms; `wall`: ms since 1970. */
   constructor(now = 1000, wall = 1_700_000_000_000) {
@@ -43,7 +43,7 @@ export class SimClock implements Clock {
 
   /** Pending timers, including periodic ones. */
   get timerCount(): number {
-    return this.#timers.size;
+    return this.#timerCount;
   }
   /** Time until the next timer fires; Infinity if there is none. */
   get nextInMs(): number {
@@ -65,8 +65,11 @@ export class SimClock implements Clock {
 
   /** Advances time and fires the timers that are due. Promises that depend on them settle after the test awaits. */
   advance(ms: number): void {
-    const end = this.#now + ms;
-    while (this.#fire(end));
+    this.advanceTo(this.#now + ms);
+  }
+  /** `advance` until the time `end`. Stops earlier, right after a timer, if `isDone` returns true. */
+  advanceTo(end: number, isDone?: () => boolean): void {
+    while (this.#fire(end)) if (isDone?.()) return;
     this.#now = Math.max(this.#now, end);
   }
 
@@ -90,14 +93,19 @@ export class SimClock implements Clock {
 
   #set(delayMs: number, periodMs: number, task: () => void): () => void {
     const timer: Timer = { time: this.#now + Math.max(0, delayMs), order: this.#order++, periodMs, task };
-    this.#timers.add(timer);
-    this.#queue.push(timer);
-    return () => void this.#timers.delete(timer);
+    this.#timerCount++;
+    this.#push(timer);
+    return () => this.#cancel(timer);
+  }
+  #cancel(timer: Timer): void {
+    if (timer.task !== undefined) this.#timerCount--;
+    timer.task = undefined;
   }
 
   #next(): Timer | undefined {
-    while (!this.#queue.isEmpty() && !this.#timers.has(this.#queue.peek()!)) this.#queue.pop();
-    return this.#queue.peek();
+    const heap = this.#heap;
+    while (heap.length > 0 && heap[0]!.task === undefined) this.#removeFirst();
+    return heap[0];
   }
 
   /** Fires the next timer if it is due by `end`. */
@@ -105,11 +113,41 @@ export class SimClock implements Clock {
     const timer = this.#next();
     if (timer === undefined || timer.time > end) return false;
     this.#now = Math.max(this.#now, timer.time);
-    this.#queue.pop();
+    const task = timer.task!;
+    this.#removeFirst();
     timer.time += timer.periodMs;
-    if (timer.periodMs > 0) this.#queue.push(timer);
-    else this.#timers.delete(timer);
-    timer.task();
+    if (timer.periodMs > 0) this.#push(timer);
+    else this.#cancel(timer);
+    task();
     return true;
   }
+
+  #push(timer: Timer): void {
+    const heap = this.#heap;
+    let index = heap.length;
+    while (index > 0) {
+      const parent = (index - 1) >> 1;
+      if (isBefore(heap[parent]!, timer)) break;
+      heap[index] = heap[parent]!;
+      index = parent;
+    }
+    heap[index] = timer;
+  }
+  #removeFirst(): void {
+    const heap = this.#heap;
+    const last = heap.pop()!;
+    if (heap.length === 0) return;
+    let index = 0;
+    for (let child = 1; child < heap.length; child = 2 * index + 1) {
+      if (child + 1 < heap.length && isBefore(heap[child + 1]!, heap[child]!)) child++;
+      if (isBefore(last, heap[child]!)) break;
+      heap[index] = heap[child]!;
+      index = child;
+    }
+    heap[index] = last;
+  }
+}
+
+function isBefore(a: Timer, b: Timer): boolean {
+  return a.time < b.time || (a.time === b.time && a.order < b.order);
 }

@@ -135,7 +135,9 @@ export class Workload {
   #check(counter: Counter, reply: Reply | undefined, increment: number): void {
     if (isFailure(reply)) return;
     const [value, min, { key, max }] = [Number(reply), counter.min + increment, counter];
-    if (!(value >= min && value <= max)) this.#world.report("wrong-count", `${key} is ${value}, expected ${min} to ${max}`);
+    if (!(value >= min && value <= max)) {
+      this.#world.report("wrong-count", `${key} is ${value}, expected ${min} to ${max}`);
+    }
     counter.min = value;
   }
 }

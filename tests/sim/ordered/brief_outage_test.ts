@@ -12,7 +12,7 @@ function interruptDatastore(seed: number, level: Consistency): readonly number[]
   const topology = { datacenters: 1, racks: 3, level, storage: "datastore", hasMovingPrimaries: false } as const;
   const cluster = new Cluster(seed, { ...settingsOf(1), ...topology, hasSlowDatastores: false });
   const { network, nodes, ids } = cluster;
-  const run = (ms: number) => network.runUntil(network.now + ms);
+  const run = (ms: number) => network.clock.advance(ms);
   const increment = (id: number, done: (reply: unknown) => void) =>
     cluster.event(id, () => nodes.get(id)!.submit(REPLICA_SET, { name: "incr", key: "counter" }, level, done));
   for (const id of ids) cluster.start(id);

@@ -13,7 +13,7 @@ Deno.test("an interrupted copy goes on where it was, also after a takeover, and 
   const cluster = new Cluster(1, settings);
   const { network, nodes } = cluster;
   const replicas = cluster.replicaSets[0]![REPLICA_SET]!.replicas;
-  const run = (ms: number) => network.runUntil(network.now + ms);
+  const run = (ms: number) => network.clock.advance(ms);
   const write = (key: string, value: string) =>
     nodes.get(replicas[0]!)!.submit(REPLICA_SET, { name: "set", key, value }, Consistency.Quorum, () => {});
   for (const id of cluster.ids) cluster.start(id);

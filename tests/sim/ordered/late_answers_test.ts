@@ -14,7 +14,7 @@ function start(settings: Partial<Settings> = {}) {
   const topology = { datacenters: 1, racks: 3, storage: "datastore", hasMovingPrimaries: false } as const;
   const cluster = new Cluster(1, { ...settingsOf(1), ...topology, hasSlowDatastores: false, ...settings });
   const { network, nodes } = cluster;
-  const run = (ms: number) => network.runUntil(network.now + ms);
+  const run = (ms: number) => network.clock.advance(ms);
   const replies: unknown[] = [];
   const command = { name: "incr", key: "counter" } as const;
   const increment = (id: number) =>

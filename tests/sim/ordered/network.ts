@@ -1,11 +1,12 @@
 /**
- * A simulated network with its processes and their time. Everything that happens is an event in one queue, and every
- * random choice comes from the seed, so the same seed always gives the same run.
+ * A network of whole messages between logs that run without their nodes. Unlike in a `SimWorld`, no promise is involved,
+ * and a script can hold or deliver a single message. The same seed always gives the same run.
  *
  * Links behave like TCP connections: messages keep their order, and after a lost one nothing arrives until there is a
  * new connection. What a killed process had sent still arrives. What a machine had sent when its power failed doesn't.
  */
 import { type Random, SeededRandom } from "../../../core/system/random.ts";
+import { SimClock } from "../../support/sim_clock.ts";
 
 export interface Process<M> {
   receive(from: number, message: M): void;
@@ -15,12 +16,6 @@ export interface Process<M> {
   opened(peer: number): void;
   /** `peer` has died and refuses connections. Everything that it had sent was received. */
   closed(peer: number): void;
-}
-
-interface Event {
-  readonly time: number;
-  readonly order: number;
-  readonly run: () => void;
 }
 
 /** One direction of a connection. */
@@ -43,16 +38,13 @@ interface Link {
 const PART_MS = 20;
 
 export class Network<M> {
-  /** ms */
-  now = 0;
+  readonly clock = new SimClock(0);
   /** A hash of all deliveries, to compare runs. */
   trace = 0;
   messages = 0;
   readonly random: Random;
   /** Told about messages and faults, for `--trace`. */
   onEvent: ((text: string, message?: M) => void) | undefined;
-  readonly #events: Event[] = [];
-  #order = 0;
   readonly #processes = new Map<number, Process<M>>();
   /** How often each process was started: its events from before a restart don't run. */
   readonly #generations = new Map<number, number>();
@@ -69,6 +61,10 @@ export class Network<M> {
     this.#rate = rate;
   }
 
+  /** ms */
+  get now(): number {
+    return this.clock.now();
+  }
   /** Calls `run` after `ms`. With `node`: only if that process is still the same, and not before it is thawed. */
   after(ms: number, run: () => void, node?: number): void {
     const generation = node === undefined ? 0 : this.#generations.get(node);
@@ -79,18 +75,7 @@ export class Network<M> {
       if (deferred === undefined) run();
       else deferred.push(step);
     };
-    this.#push({ time: this.now + ms, order: this.#order++, run: step });
-  }
-
-  /** Stops earlier, right after an event, if `isDone` returns true. */
-  runUntil(time: number, isDone?: () => boolean): void {
-    while (this.#events.length > 0 && this.#events[0]!.time <= time) {
-      const event = this.#pop();
-      this.now = event.time;
-      event.run();
-      if (isDone?.()) return;
-    }
-    this.now = time;
+    this.clock.after(ms, step);
   }
 
   /** `create` makes the process; it may already set timers. */
@@ -135,7 +120,7 @@ export class Network<M> {
     if (deferred === undefined) return;
     this.onEvent?.(`node ${node} goes on`);
     this.#frozen.delete(node);
-    for (const step of deferred) this.#push({ time: this.now, order: this.#order++, run: step });
+    for (const step of deferred) this.clock.after(0, step);
   }
 
   /** Loses everything that `from` sends to `to`, until `heal`. */
@@ -224,39 +209,4 @@ export class Network<M> {
     }
     return link;
   }
-
-  // The events are a binary heap, the next one first.
-  #push(event: Event): void {
-    const heap = this.#events;
-    let index = heap.length;
-    heap.push(event);
-    while (index > 0) {
-      const parent = (index - 1) >> 1;
-      if (isBefore(heap[parent]!, event)) break;
-      heap[index] = heap[parent]!;
-      index = parent;
-    }
-    heap[index] = event;
-  }
-  #pop(): Event {
-    const heap = this.#events;
-    const first = heap[0]!;
-    const last = heap.pop()!;
-    if (heap.length === 0) return first;
-    let index = 0;
-    for (;;) {
-      let child = 2 * index + 1;
-      if (child >= heap.length) break;
-      if (child + 1 < heap.length && isBefore(heap[child + 1]!, heap[child]!)) child++;
-      if (isBefore(last, heap[child]!)) break;
-      heap[index] = heap[child]!;
-      index = child;
-    }
-    heap[index] = last;
-    return first;
-  }
-}
-
-function isBefore(a: Event, b: Event): boolean {
-  return a.time < b.time || (a.time === b.time && a.order < b.order);
 }

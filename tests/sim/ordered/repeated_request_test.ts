@@ -11,7 +11,7 @@ for (const datacenter of [0, 1]) {
     const topology = { datacenters: 2, racks: 2, level: Consistency.One, storage: "file" } as const;
     const cluster = new Cluster(1, { ...settingsOf(1), ...topology, hasShortLogs: false });
     const { network, nodes } = cluster;
-    const run = (ms: number) => network.runUntil(network.now + ms);
+    const run = (ms: number) => network.clock.advance(ms);
     const replicas = cluster.replicaSets.map((logs) => logs[REPLICA_SET]!.replicas);
     const values = (ids: readonly number[]) =>
       ids.map((id) => cluster.datastoreOf(id).storedOf(REPLICA_SET).data.get("counter"));

@@ -28,7 +28,7 @@ class Restart {
     return this.#cluster.network;
   }
   run(ms: number): void {
-    this.network.runUntil(this.network.now + ms);
+    this.network.clock.advance(ms);
   }
   increment(node: number): void {
     this.#cluster.nodes.get(node)!.submit(REPLICA_SET, { name: "incr", key: "counter" }, this.#level, () => {});

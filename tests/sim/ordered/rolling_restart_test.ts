@@ -19,7 +19,7 @@ Deno.test("a key that was deleted during a cut is deleted everywhere, also after
   } as const;
   const cluster = new Cluster(1, settings);
   const { network, ids, replicaSets, nodes } = cluster;
-  const run = (ms: number) => network.runUntil(network.now + ms);
+  const run = (ms: number) => network.clock.advance(ms);
   const call = (command: Command) => {
     let reply: Reply | undefined;
     nodes.get(0)!.submit(REPLICA_SET, command, settings.level, (value) => reply = value);

@@ -48,7 +48,7 @@ export class ScriptRun extends ScriptedCluster {
   /** Sends a request that must get a reply, and stops at the moment of that reply. */
   call(node: string, level: Consistency, command: Command): void {
     const call = this.send(node, level, command, 0);
-    if (!isAnswered(call)) this.cluster.network.runUntil(this.now + FAILOVER_MS, () => isAnswered(call));
+    if (!isAnswered(call)) this.cluster.network.clock.advanceTo(this.now + FAILOVER_MS, () => isAnswered(call));
     if (isAnswered(call)) return;
     this.#report("unavailable", `${command.name} ${command.key} at ${node} got no reply in ${FAILOVER_MS} ms`);
   }

@@ -80,11 +80,11 @@ export class ScriptedCluster {
     return this.cluster.network.now;
   }
   wait(ms: number): void {
-    this.cluster.network.runUntil(this.now + ms);
+    this.cluster.network.clock.advance(ms);
   }
   /** Stops right after the event that makes the condition true. Throws if none does. */
   until(what: string, isDone: () => boolean): void {
-    if (!isDone()) this.cluster.network.runUntil(this.now + UNTIL_MS_MAX, isDone);
+    if (!isDone()) this.cluster.network.clock.advanceTo(this.now + UNTIL_MS_MAX, isDone);
     if (!isDone()) throw new Error(`timed out waiting until ${what}`);
   }
   /** Stops while the next such message is in flight. */

@@ -77,12 +77,12 @@ export function simulate(seed: number, options: RunOptions = {}): Result {
     for (const workload of [...workloads, ...leases, ...streams]) workload.start();
     if (settings.hasResets) { for (const id of REPLICA_SETS) startResets(cluster, id); }
     faults.start();
-    network.runUntil(LAST_REQUEST + 1000);
+    network.clock.advanceTo(LAST_REQUEST + 1000);
     faults.repair();
     const repairedAt = network.now;
     const areEqual = () => REPLICA_SETS.every((id) => findDifference(cluster, id) === undefined);
     while (network.now < END) {
-      network.runUntil(network.now + 100);
+      network.clock.advance(100);
       if (!areEqual()) equalAfter = Infinity;
       else if (equalAfter === Infinity) equalAfter = network.now - repairedAt;
       // They stay equal for a while.

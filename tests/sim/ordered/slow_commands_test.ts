@@ -14,7 +14,7 @@ for (const state of ["working", "frozen"] as const) {
     const settings = { ...settingsOf(2), ...topology, hasJournal: true, hasShortLogs: false, hasSlowDatastores: true };
     const cluster = new Cluster(1, settings);
     const { network, nodes } = cluster;
-    const run = (ms: number) => network.runUntil(network.now + ms);
+    const run = (ms: number) => network.clock.advance(ms);
     for (const id of cluster.ids) cluster.start(id);
     run(1000);
     const { replicas } = cluster.replicaSets[0]![REPLICA_SET]!;
@@ -55,7 +55,7 @@ Deno.test("a long pipeline is sent once more after a takeover, and its requests 
   const cluster = new Cluster(1, settings);
   const { network, nodes } = cluster;
   for (const id of cluster.ids) cluster.start(id);
-  network.runUntil(1000);
+  network.clock.advanceTo(1000);
   const { replicas } = cluster.replicaSets[0]![REPLICA_SET]!;
   const primary = replicas.find((id) => nodes.get(id)!.replicaOf(REPLICA_SET).isPrimary)!;
   const node = nodes.get(replicas.at(-1)!)!;
@@ -65,6 +65,6 @@ Deno.test("a long pipeline is sent once more after a takeover, and its requests 
   for (let i = 0; i < count; i++) {
     node.submit(REPLICA_SET, { name: "incr", key: "counter" }, Consistency.Quorum, (reply) => replies.push(reply));
   }
-  network.runUntil(network.now + 2 * TIMINGS.primaryTimeout);
+  network.clock.advance(2 * TIMINGS.primaryTimeout);
   assertEquals(replies, Array.from({ length: count }, (_, i) => i + 1));
 });

@@ -44,7 +44,7 @@ class StaleVoter {
     assertEquals(acknowledged, increments);
   }
   run(ms: number): void {
-    this.cluster.network.runUntil(this.cluster.network.now + ms);
+    this.cluster.network.clock.advance(ms);
   }
   increment(id: number, acknowledged: () => void): void {
     const done = (reply: unknown) => void (reply !== undefined && acknowledged());
