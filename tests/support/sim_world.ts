@@ -49,6 +49,14 @@ export interface Violation<Kind extends string = string> {
   readonly text: string;
 }
 
+/** `invariants`: what each kind of violation breaks. */
+export function describeViolation<Kind extends string>(
+  { kind, atMs, text }: Violation<NoInfer<Kind>>,
+  invariants: Readonly<Record<Kind | "crash", string>>,
+): string {
+  return `${kind} at ${(atMs / 1000).toFixed(1)} s: ${text}\n  invariant: ${invariants[kind]}`;
+}
+
 export const PEER_PORT = 8101;
 export const CLIENT_PORT = 8102;
 

@@ -1,5 +1,5 @@
 /** What a run can find, and the invariant that each finding breaks. */
-import type { Violation } from "../../support/sim_world.ts";
+import { describeViolation as describeWith, type Violation } from "../../support/sim_world.ts";
 
 const OVERLAP = "every majority before a change overlaps every majority after it, and no timeout gives up a key";
 const PROVEN_DATA = "a node serves only data of this cluster, this node and this placement of keys";
@@ -28,6 +28,6 @@ export const invariants = {
 
 export type ViolationKind = keyof typeof invariants;
 
-export function describeViolation({ kind, atMs, text }: Violation<ViolationKind>): string {
-  return `${kind} at ${(atMs / 1000).toFixed(1)} s: ${text}\n  invariant: ${invariants[kind]}`;
+export function describeViolation(violation: Violation<ViolationKind>): string {
+  return describeWith(violation, invariants);
 }

@@ -1,11 +1,5 @@
 /** `deno task sim`: runs the log of replica sets in simulated clusters. `--help` prints the options. */
-import { parseArgs } from "node:util";
-import { main as runEviction } from "../eviction/main.ts";
-import { main as runLiveness } from "../liveness/main.ts";
-import { integer, main as runMembership } from "../membership/main.ts";
-import { main as runOperator } from "../operator/main.ts";
-import { main as runOracle } from "../oracle_main.ts";
-import { main as runTransactions } from "../transactions_main.ts";
+import { commandLineOf, integer, runSeeds, type Seeds } from "../command_line.ts";
 import { bugs } from "./bugs.ts";
 import { findAtRandom, findByScript } from "./find_bug.ts";
 import { runScript } from "./script.ts";
@@ -15,21 +9,12 @@ import { type Result, simulate } from "./simulate.ts";
 import { traceRun } from "./trace.ts";
 import { describeViolation } from "./violations.ts";
 
-const HELP = `Usage: deno task sim [options]
-       deno task sim membership --help
-       deno task sim transactions --help
-       deno task sim operator --help
-       deno task sim liveness --help
-       deno task sim oracle --help
-       deno task sim eviction --help
-
-  --seeds N       number of seeds to run (default 300)
-  --from S        first seed (default 1)
-  --datacenters   only seeds with two or three datacenters
-  --bug NAME      break one rule, and run its script, or with --seeds random runs; "all" for each rule
-  --list-bugs     print the names of the bugs
-  --script NAME   print the messages of a script
-  --trace SEED    print the messages and faults of one run
+const HELP = `
+  --datacenters    only seeds with two or three datacenters
+  --bug NAME       break one rule, and run its script, or with --seeds random runs; "all" for each rule
+  --list-bugs      print the names of the bugs
+  --script NAME    print the messages of a script
+  --trace SEED     print the messages and faults of one run
     --after MS, --before MS    only this part of it
     --replica-set N            only this replica set
     --types A,B                only messages of these types`;
@@ -37,68 +22,50 @@ const HELP = `Usage: deno task sim [options]
 /** Events that are printed with a failed seed. */
 const TRACE_LINES = 12;
 
-async function main(): Promise<void> {
-  const { values: args } = parseArgs({
-    options: {
-      seeds: { type: "string" },
-      from: { type: "string", default: "1" },
-      datacenters: { type: "boolean" },
-      script: { type: "string" },
-      bug: { type: "string" },
-      "list-bugs": { type: "boolean" },
-      trace: { type: "string" },
-      after: { type: "string", default: "0" },
-      before: { type: "string", default: "1000000" },
-      "replica-set": { type: "string" },
-      types: { type: "string" },
-      help: { type: "boolean", short: "h" },
-    },
-  });
-  const seeds = integer("seeds", args.seeds ?? "300");
-  const from = integer("from", args.from);
-  if (args.help) console.log(HELP);
-  else if (args["list-bugs"]) {
-    for (const { name, description } of bugs) console.log(`${name.padEnd(30)}${description}`);
-  } else if (args.trace !== undefined) {
-    const { settings, violations } = traceRun(integer("trace", args.trace), {
-      after: integer("after", args.after),
-      before: integer("before", args.before),
-      replicaSet: args["replica-set"] === undefined ? undefined : integer("replica-set", args["replica-set"]),
-      types: args.types?.split(","),
-      print: console.log,
-    });
-    console.log(`${describe(settings)}\n${violations.map(describeViolation).join("\n") || "no check failed"}`);
-  } else if (args.bug !== undefined) await findBugs(args.bug, from, args.seeds === undefined ? undefined : seeds);
-  else if (args.script !== undefined) traceScript(args.script, from);
-  else runSeeds(from, seeds, args.datacenters ? 2 : 1);
-}
+export const ordered = commandLineOf({
+  help: HELP,
+  flags: ["datacenters", "list-bugs"],
+  options: ["script", "bug", "trace", "after", "before", "replica-set", "types"],
+  seedCount: 300,
+  async main(args, seeds) {
+    const { from, count } = seeds;
+    if (args["list-bugs"]) {
+      for (const { name, description } of bugs) console.log(`${name.padEnd(30)}${description}`);
+    } else if (args.trace !== undefined) {
+      const { settings, violations } = traceRun(integer("trace", args.trace), {
+        after: integer("after", args.after ?? "0"),
+        before: integer("before", args.before ?? "1000000"),
+        replicaSet: args["replica-set"] === undefined ? undefined : integer("replica-set", args["replica-set"]),
+        types: args.types?.split(","),
+        print: console.log,
+      });
+      console.log(`${describe(settings)}\n${violations.map(describeViolation).join("\n") || "no check failed"}`);
+    } else if (args.bug !== undefined) await findBugs(args.bug, from, args.seeds === undefined ? undefined : count);
+    else if (args.script !== undefined) traceScript(args.script, from);
+    else await runAtRandom(seeds, args.datacenters ? 2 : 1);
+  },
+});
 
-function runSeeds(from: number, seeds: number, datacentersMin: number): void {
-  const startedAt = performance.now();
-  const results: Result[] = [];
-  for (let seed = from; results.length < seeds; seed++) {
-    if (settingsOf(seed).datacenters < datacentersMin) continue;
+async function runAtRandom({ from, count }: Seeds, datacentersMin: number): Promise<void> {
+  // Seeds with too few datacenters don't count.
+  let end = from;
+  for (let found = 0; found < count; end++) if (settingsOf(end).datacenters >= datacentersMin) found++;
+  let [slowestMs, equalAfterMs] = [0, 0];
+  await runSeeds({ from, count: end - from }, (seed, record) => {
+    if (settingsOf(seed).datacenters < datacentersMin) return;
     const result = simulate(seed);
-    results.push(result);
-    if (result.violations.length > 0) {
-      console.log(
-        `seed ${seed} (${describe(result.settings)})\n  ${
-          result.violations.slice(0, 4).map(describeViolation).join("\n  ")
-        }`,
-      );
-      printLastEvents(seed, result);
-    }
-  }
-  const failed = results.filter(({ violations }) => violations.length > 0).length;
-  const sum = (value: (result: Result) => number) => results.reduce((total, result) => total + value(result), 0);
-  const max = (value: (result: Result) => number) => Math.max(...results.map(value)).toFixed(0);
+    const { answered, unanswered, violations, settings } = result;
+    record({ "requests answered": answered, "not answered": unanswered }, violations);
+    [slowestMs, equalAfterMs] = [Math.max(slowestMs, result.slowest), Math.max(equalAfterMs, result.equalAfter)];
+    if (violations.length === 0) return;
+    console.log(
+      `seed ${seed} (${describe(settings)})\n  ${violations.slice(0, 4).map(describeViolation).join("\n  ")}`,
+    );
+    printLastEvents(seed, result);
+  });
   console.log(
-    `${seeds} seeds in ${((performance.now() - startedAt) / 1000).toFixed(1)} s, ` +
-      `${sum(({ answered }) => answered)} requests answered, ${sum(({ unanswered }) => unanswered)} not; ` +
-      `slowest ${max(({ slowest }) => slowest)} ms; copies equal ${max(({ equalAfter }) => equalAfter)} ms after the ` +
-      `last repair or sooner; ${failed === 0 ? "no check failed" : `${failed} seeds failed`}`,
+    `slowest ${slowestMs.toFixed(0)} ms; copies equal ${equalAfterMs.toFixed(0)} ms after the last repair or sooner`,
   );
-  if (failed > 0) Deno.exitCode = 1;
 }
 
 /** What happened before the first check failed. */
@@ -136,20 +103,4 @@ function traceScript(name: string, seed: number): void {
   const violations = runScript(scripts[name as ScriptName], seed, console.log);
   console.log(violations.map(describeViolation).join("\n") || "no check failed");
   if (violations.length > 0) Deno.exitCode = 1;
-}
-
-try {
-  const [name = "", ...args] = Deno.args;
-  const others = new Map([
-    ["membership", runMembership],
-    ["transactions", runTransactions],
-    ["operator", runOperator],
-    ["liveness", runLiveness],
-    ["oracle", runOracle],
-    ["eviction", runEviction],
-  ]);
-  await (others.get(name) ?? main)(args);
-} catch (error) {
-  console.error((error as Error).message);
-  Deno.exitCode = 2;
 }

@@ -1,0 +1,54 @@
+/** `deno task sim [NAME]`: runs many seeds of a simulator. `--help` prints its options. */
+import { simulateSessions } from "../support/oracle/simulation.ts";
+import { runSpanningHistory } from "../support/spanning_history.ts";
+import { runSplitHistory } from "../support/split_history.ts";
+import { commandLineOf, integer, runSeeds } from "./command_line.ts";
+import { simulateCache } from "./eviction/simulate.ts";
+import { liveness } from "./liveness/main.ts";
+import { membership } from "./membership/main.ts";
+import { operator } from "./operator/main.ts";
+import { ordered } from "./ordered/main.ts";
+
+const eviction = commandLineOf({
+  help: "",
+  flags: [],
+  options: [],
+  main: (_, seeds) => runSeeds(seeds, async (seed, record) => record(await simulateCache(seed))),
+});
+
+const oracle = commandLineOf({
+  help: `
+  --regroup        automatic groups form and dissolve in every seed, not only in each sixth`,
+  flags: ["regroup"],
+  options: [],
+  main: ({ regroup }, seeds) => runSeeds(seeds, async (seed, record) => record(await simulateSessions(seed, regroup))),
+});
+
+const transactions = commandLineOf({
+  help: `
+  --steps N        length of each history (default 40)
+  --single-rack    one rack in place of three
+  --split          MSET, DEL and MGET in place of transactions
+  --regroup        keys are kept together and released meanwhile`,
+  flags: ["single-rack", "split", "regroup"],
+  options: ["steps"],
+  main(args, seeds) {
+    const racks = args["single-rack"] ? 1 : 3;
+    const steps = integer("steps", args.steps ?? "40");
+    const run = (seed: number) =>
+      args.split ? runSplitHistory(seed, racks, steps) : runSpanningHistory(seed, racks, args.regroup, steps);
+    return runSeeds(seeds, async (seed, record) => record(await run(seed)));
+  },
+});
+
+const named = new Map(Object.entries({ membership, transactions, operator, liveness, oracle, eviction }));
+
+try {
+  const [name = "", ...args] = Deno.args;
+  const simulator = named.get(name);
+  const others = [...named.keys()].map((other) => `deno task sim ${other} --help\n       `).join("");
+  await (simulator?.(`deno task sim ${name}`, args) ?? ordered(`${others}deno task sim`, Deno.args));
+} catch (error) {
+  console.error((error as Error).message);
+  Deno.exitCode = 2;
+}
