@@ -50,7 +50,7 @@ export class SeedsCluster extends SimWorld {
     } as const;
     const machine = new SimMachine(host, this);
     this.machines.push(machine);
-    machine.startProcess(undefined, {});
+    machine.startProcess({}, {});
     return startNode(conf, { ...machine.nodeParts(1), logger: this.logger, seeds: this.#provider });
   }
   async start(host: string, dynSeeds: readonly string[] = []): Promise<RunningNode> {

@@ -137,7 +137,7 @@ export class SimCluster extends SimWorld {
   async #start(index: number, conf: Conf): Promise<void> {
     this.#datacenters.set(hostOf(index), conf.datacenter);
     const machine = this.machines[index] ??= new SimMachine(hostOf(index), this);
-    const { host } = machine.startProcess(undefined, {});
+    const { host } = machine.startProcess({ disk: this.disks[index], redis: this.servers[index] }, {});
     const starting = startNode(conf, {
       // Another process has other random numbers.
       ...machine.nodeParts(this.#seed + index + 1000 * this.started.length),
@@ -166,7 +166,7 @@ export class SimCluster extends SimWorld {
     await this.#start(index, confOf(index, location, seeds, locations, { ...this.#conf, ...server, ...conf }));
   }
 
-  /** Like kill -9: the node's data is lost, unless it is in a file. */
+  /** Like kill -9: the node's data is lost, unless it is in a file. Unlike `SimMachine.kill`, it closes real files. */
   async crash(index: number): Promise<void> {
     const { host, running } = this.nodes[index]!;
     host.crash();
@@ -253,7 +253,7 @@ export class SimCluster extends SimWorld {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const { running } of this.nodes) await this.#stop(running);
+    for (const { host, running } of this.nodes) if (!host.process.hasEnded) await this.#stop(running);
     for (const server of this.servers) server.stop();
     await settled();
   }

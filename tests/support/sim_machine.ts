@@ -12,10 +12,12 @@ import { SimProcess } from "./sim_process.ts";
 import type { Store } from "./sim_stores.ts";
 import { CLIENT_PORT, PEER_PORT, type SimWorld } from "./sim_world.ts";
 
+type Storage = Pick<Store, "disk" | "flushMs" | "redis">;
+
 /** `State`: what a simulator records about each process. */
 export type NodeProcess<State = unknown> = SimProcess & State & {
   readonly host: SimHost;
-  readonly store: Store | undefined;
+  readonly store: Storage;
 };
 
 export class SimMachine<State = unknown> {
@@ -39,7 +41,7 @@ export class SimMachine<State = unknown> {
   }
 
   /** The caller starts a node in the process, with `nodeParts`. */
-  startProcess(store: Store | undefined, state: State): NodeProcess<State> {
+  startProcess(store: Storage, state: State): NodeProcess<State> {
     const world = this.#world;
     const index = world.machines.indexOf(this);
     const process = new SimProcess({
@@ -48,7 +50,7 @@ export class SimMachine<State = unknown> {
       onError: (error) => world.onTimerError(this, error),
     });
     const host = new SimHost(this.host, process, world.network, world.names);
-    const { disk, flushMs } = store ?? {};
+    const { disk, flushMs } = store;
     if (disk !== undefined && flushMs !== undefined) {
       disk.delay = () => new Promise((resolve) => world.clock.after(flushMs, () => process.deliver(resolve)));
     }
@@ -64,7 +66,7 @@ export class SimMachine<State = unknown> {
     };
     return {
       archive: new MemoryArchive(),
-      files: process.store?.disk?.files,
+      files: process.store.disk?.files,
       transport: process.host,
       clock: process,
       random: new SeededRandom(seed),
@@ -79,7 +81,7 @@ export class SimMachine<State = unknown> {
     const process = this.process!;
     process.hasEnded = true;
     process.host.crash();
-    process.store?.disk?.kill();
+    process.store.disk?.kill();
   }
 
   /** Returns undefined if the connection is refused. Cuts and faults of packets don't affect clients. */
