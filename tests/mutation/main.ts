@@ -78,7 +78,7 @@ async function findFailure(tests: readonly string[], sources: [string, string][]
   );
   const command = [Deno.execPath(), "test", "--no-check", "--fail-fast", "--allow-read", ...UNIT.args, module];
   const { failures, output } = await runTests({ command, env: {}, limitMs });
-  if (output.includes("could not be parsed")) fail(`a change to ${sources[0]?.[0]} isn't valid code:\n${output}`);
+  if (output.includes("could not be parsed")) fail(`a change to ${sources[0]![0]} isn't valid code:\n${output}`);
   return failures[0];
 }
 
@@ -92,7 +92,8 @@ mutants.sort((a, b) => a.file.localeCompare(b.file) || a.line - b.line);
 
 await inTemporaryFolder(async (work) => {
   const testsOf = new Map([...new Set(mutants.map(({ file }) => file))].map((file) => [file, nearestTests(file)]));
-  const broken = await findFailure([...new Set([...testsOf.values()].flat())], [], work);
+  const unchanged = [...testsOf.keys()].map((file): [string, string] => [file, Deno.readTextFileSync(file)]);
+  const broken = await findFailure([...new Set([...testsOf.values()].flat())], unchanged, work);
   if (broken !== undefined) fail(`a test fails without any change: ${broken}`);
   let caught = 0;
   for (const mutant of mutants) {
