@@ -8,8 +8,9 @@
  *
  * The last two take --skip-quick, --skip-core, --shard i/n and --minutes N.
  *
- * Each file with real servers is a process. Several run at the same time, and the simulations use the CPU time that
- * those leave. Nothing is repeated: a failure, a hang and the time limit fail the run.
+ * Each file with real servers is a process. At most one file with a real cluster runs for each core, beside one without
+ * a cluster, and the simulations use the CPU time that those leave. Nothing is repeated: a failure, a hang and the time
+ * limit fail the run.
  */
 import process from "node:process";
 import { bundle } from "../conf/tools/build/bundle.ts";
@@ -19,7 +20,7 @@ import { batchModule, withoutPassed } from "./runner/batch.ts";
 import { type Job, planJobs } from "./runner/plan.ts";
 import { findIsolation, runTests } from "./runner/process.ts";
 import { describeProgress, describeRun, type Result, total } from "./runner/report.ts";
-import { ANY_PORTS, findTestFiles, matches } from "./runner/suites.ts";
+import { ANY_PORTS, findTestFiles, matches, startsCluster } from "./runner/suites.ts";
 import { corePrograms, redisPackages } from "./support/conda_packages.ts";
 import { LANES } from "./support/program.ts";
 import { isInstalled } from "./support/real_servers.ts";
@@ -89,18 +90,22 @@ async function runJobs(jobs: readonly Job[], options: RunOptions, work: string):
     if (outcome.failed > 0 && jobs.length > 1) console.log(withoutPassed(outcome.output));
   }
 
-  function runInLanes(queue: readonly Job[], lanes: number): Promise<unknown> {
-    const remaining = queue.values();
-    return Promise.all(Array.from({ length: lanes }, async (_, lane) => {
-      for (const job of remaining) await runJob(job, lane);
+  /** Each lane takes jobs from its queues, the first one first, until all are empty. */
+  function runInLanes(lanes: readonly (readonly Job[][])[]): Promise<unknown> {
+    return Promise.all(lanes.map(async (queues, lane) => {
+      for (const queue of queues) while (queue.length > 0) await runJob(queue.shift()!, lane);
     }));
   }
 
   const alone = real.filter(({ name }) => isolation === undefined && matches(ANY_PORTS, name));
-  const together = real.filter((job) => !alone.includes(job));
+  const { clusters = [], others = [] } = Object.groupBy(
+    real.filter((job) => !alone.includes(job)),
+    ({ files }) => files.some(startsCluster) ? "clusters" : "others",
+  );
+  const clusterLanes = Array(Math.min(cores, LANES - 1)).fill([clusters, others]);
   await Promise.all([
-    runInLanes(together, Math.min(cores + 1, LANES)).then(() => runInLanes(alone, 1)),
-    runInLanes(virtual, cores),
+    runInLanes([...clusterLanes, [others]]).then(() => runInLanes([[alone]])),
+    runInLanes(Array(cores).fill([virtual])),
   ]);
   return results;
 }

@@ -6,7 +6,7 @@ import { batchModule, withoutPassed } from "../runner/batch.ts";
 import { planJobs } from "../runner/plan.ts";
 import { runTests } from "../runner/process.ts";
 import { describeRun } from "../runner/report.ts";
-import { ANY_PORTS, findTestFiles, matches, ON_WORKERS, SLOW } from "../runner/suites.ts";
+import { ANY_PORTS, findTestFiles, matches, ON_WORKERS, SLOW, startsCluster } from "../runner/suites.ts";
 import { CORE, LONG_SIMULATIONS, QUICK, QUICK_RANDOM, tierOf } from "../runner/tiers.ts";
 
 const files = findTestFiles();
@@ -38,6 +38,11 @@ Deno.test("the lists of the runner name existing files", () => {
   ) {
     assert(files.some((file) => matches([path], file)), path);
   }
+});
+
+Deno.test("the runner knows which files start a cluster", () => {
+  const names = ["integration/readme_cluster", "integration/torture", "frameworks/bull", "integration/data_file"];
+  assertEquals(names.map((name) => startsCluster(`tests/${name}_test.ts`)), [true, true, true, false]);
 });
 
 Deno.test("a path selects all of its tests, however it is typed", () => {

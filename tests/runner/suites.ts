@@ -1,5 +1,5 @@
 /** The test suites, and how their files are run. A path stands for all files that begin with it. */
-import { readdirSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 
 /** All test files, relative to the repository. */
 export function findTestFiles(): string[] {
@@ -9,6 +9,12 @@ export function findTestFiles(): string[] {
 
 export function matches(paths: readonly string[], file: string): boolean {
   return paths.some((path) => file.startsWith(path));
+}
+
+/** True if the test file imports something that starts several nodes as processes. */
+export function startsCluster(file: string): boolean {
+  return file.endsWith("_test.ts") &&
+    /from "(\.\.\/support\/(cluster\/|framework_nodes|torture)|\.\/deployments)/.test(readFileSync(file, "utf8"));
 }
 
 export interface Suite {
