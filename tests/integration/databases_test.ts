@@ -226,6 +226,21 @@ testWith(
   },
 );
 
+testWith([LOOPBACK_ADDRESSES, ...redis], "three racks run a transaction whose MOVE or SELECT fails", async () => {
+  await withCluster(["r1", "r2", "r3"].map((rack) => ({ rack, tokens: [0] })), async (cluster, servers) => {
+    using client = await cluster.node(0).connect();
+    for (const [i, failing] of ["MOVE k 99", "COPY k l DB 99", "SELECT -1"].entries()) {
+      const [result] = (await client.pipeline(["MULTI", failing, "INCR n", "EXEC"].map((line) => line.split(" "))))
+        .slice(-1);
+      assertEquals(result!.items?.map(({ text }) => text), ["ERR DB index is out of range", String(i + 1)], failing);
+    }
+    for (const server of servers) {
+      using direct = await RespClient.connect(server.port);
+      await until("the server has all increments", async () => (await direct.call("GET", "n")).text === "3");
+    }
+  });
+});
+
 testWith(redis, "a blocked client gets an element that comes from another database", async () => {
   await using server = await startRedis();
   await using node = await startEngineNode(server);
