@@ -11,10 +11,12 @@ export function matches(paths: readonly string[], file: string): boolean {
   return paths.some((path) => file.startsWith(path));
 }
 
-/** True if the test file imports something that starts several nodes as processes. */
+/** True if the test file imports a launcher of clusters, or runs the command `torture`. */
 export function startsCluster(file: string): boolean {
   return file.endsWith("_test.ts") &&
-    /from "(\.\.\/support\/(cluster\/|framework_nodes|torture)|\.\/deployments)/.test(readFileSync(file, "utf8"));
+    /from "(\.\.\/support\/(cluster\/|framework_nodes|torture)|\.\/deployments)|"torture"/.test(
+      readFileSync(file, "utf8"),
+    );
 }
 
 export interface Suite {

@@ -36,16 +36,13 @@ export const CORE: readonly string[] = [
   ...filesIn(
     "integration",
     `readme join_life credentials damaged_files replica_crash replica_file stored_archive sqlite_file peer_tls
-    ordered_replication databases memcached memcached_log releases publish workflows`,
+    ordered_replication databases memcached memcached_log torture releases publish workflows`,
   ),
   ...filesIn("upgrade", "host_upgrade data_files"),
   "tests/package/",
 ];
 
-/** Simulations that take too long for the gate. */
-export const LONG_SIMULATIONS: readonly string[] = [];
-
 export function tierOf(file: string): Tier {
   if (matches(QUICK, file)) return "quick";
-  return matches(CORE, file) && !matches(LONG_SIMULATIONS, file) ? "core" : "all";
+  return matches(CORE, file) ? "core" : "all";
 }
