@@ -2,7 +2,7 @@
  * Which run has which tests. Each tier adds to the one before it:
  *
  * - `quick`, the README's command, needs only Node.js.
- * - `core` completes the gate, `.ci/run`: the simulations, and the real processes that guard the core.
+ * - `core` completes the gate, `.ci/run`: nearly all simulations, and the real processes that guard the core.
  * - `all` has the rest, which `.ci/run --all` runs nightly and before a release.
  *
  * A path stands for all files that begin with it.
@@ -35,14 +35,21 @@ export const CORE: readonly string[] = [
   "tests/sim/",
   ...filesIn(
     "integration",
-    `readme join_life credentials damaged_files replica_crash replica_file stored_archive sqlite_file peer_tls
-    ordered_replication databases memcached memcached_log torture releases publish workflows`,
+    `readme replica_crash replica_file stored_archive sqlite_file peer_tls ordered_replication databases memcached
+    memcached_log torture releases publish workflows`,
   ),
   ...filesIn("upgrade", "host_upgrade data_files"),
   "tests/package/",
 ];
 
+/** Scenarios that each take more than 25 s of CPU time. Without them, the gate has room to grow. */
+export const LONG_SIMULATIONS: readonly string[] = filesIn(
+  "sim",
+  `auto_repair bystanders datacenter_expiry datacenter_pairs gossip_convergence history keep_together locked_keys
+  readiness relay resting_cluster ring_changes spanning_requests`,
+);
+
 export function tierOf(file: string): Tier {
   if (matches(QUICK, file)) return "quick";
-  return matches(CORE, file) ? "core" : "all";
+  return matches(CORE, file) && !matches(LONG_SIMULATIONS, file) ? "core" : "all";
 }
