@@ -68,7 +68,7 @@ Deno.test("MemoryKeeper repeats a request only at a heartbeat, or after a change
   assertEquals(run("flush", 625), ["0 to rank 0", "625 to rank 0"]);
 });
 
-Deno.test("MemoryKeeper divides the excess anew when it loses a shard", () => {
+Deno.test("MemoryKeeper divides the excess again when it loses a shard", () => {
   const { keeper, cold, warm, run } = setUp();
   warm.sample = sampleOf(1);
   assertEquals(run("flush", 1250), ["625 to rank 1", "625 to rank 1"]);
