@@ -22,7 +22,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: backup
-          image: ghcr.io/dynomite/dynomite:0.6.0
+          image: ghcr.io/dynomite/dynomite:0.7.0
           args:
             - backup
             - --follow

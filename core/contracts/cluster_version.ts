@@ -11,7 +11,7 @@
 export type Version = number;
 
 /** The release of this program. */
-export const OWN_VERSION: Version = 6;
+export const OWN_VERSION: Version = 7;
 /** The version of a cluster that hasn't agreed on one. It also stands for all releases that announce none. */
 export const BASE_VERSION: Version = 5;
 

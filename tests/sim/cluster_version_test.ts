@@ -50,7 +50,7 @@ Deno.test("finish() is refused while a node is down, and isn't remembered", asyn
   assertEquals(metrics(), ['dynomite_cluster_version_info{version="0.5"} 1', "dynomite_upgrade_holding_nodes 3"]);
   assertEquals(nodeOf(cluster, 0).logs.version.finish(), undefined);
   await untilRaised(cluster);
-  assertEquals(metrics(), ['dynomite_cluster_version_info{version="0.6"} 1', "dynomite_upgrade_holding_nodes 0"]);
+  assertEquals(metrics(), ['dynomite_cluster_version_info{version="0.7"} 1', "dynomite_upgrade_holding_nodes 0"]);
 });
 
 Deno.test("a version that was in use survives a crash of all nodes at any moment", async () => {
@@ -86,7 +86,7 @@ Deno.test("a node refuses the data of a later cluster version", async () => {
   const version = { accepted: OWN_VERSION + 1, agreed: OWN_VERSION };
   void dataStore.logDatastore!.mapStore!.write(writeMap({ ...map!, agreement: { ...map!.agreement!, version } }));
   await cluster.stop(0);
-  await assertRejects(() => cluster.restart(0), Error, "this node runs a release before 0.7, the cluster version");
+  await assertRejects(() => cluster.restart(0), Error, "this node runs a release before 0.8, the cluster version");
 });
 
 Deno.test("without an agreed ring, only a single node without a hold has its own version", async () => {

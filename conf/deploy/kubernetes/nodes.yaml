@@ -47,7 +47,7 @@ spec:
             matchLabels: { app.kubernetes.io/name: dynomite-db }
       containers:
         - name: dynomite
-          image: ghcr.io/dynomite/dynomite:0.6.0
+          image: ghcr.io/dynomite/dynomite:0.7.0
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
