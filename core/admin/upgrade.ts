@@ -9,18 +9,21 @@ import { okUnless, text } from "./responses.ts";
 const AGREE_MS = 1_500;
 const CHECK_MS = 10;
 
-export function noticesOfUpgrade({ version, outdated, unready, holding, isAlone }: UpgradeStatus): Notice[] {
+export function noticesOfUpgrade(status: UpgradeStatus): Notice[] {
+  const refusals = status.refused.map((name): Notice => ({
+    about: "members",
+    name,
+    state: "outdated",
+    problem: true,
+    text: `${name} runs an earlier release than the cluster version, ${formatVersion(status.version)}, and is refused`,
+    remedy: "Upgrade it.",
+  }));
+  return [...refusals, ...noticesOfProgress(status)];
+}
+
+function noticesOfProgress({ version, outdated, unready, holding, isAlone }: UpgradeStatus): Notice[] {
+  if (version === OWN_VERSION) return [];
   const [current, own] = [formatVersion(version), formatVersion(OWN_VERSION)];
-  if (version === OWN_VERSION) {
-    return outdated.map((name) => ({
-      about: "members",
-      name,
-      state: "outdated",
-      problem: true,
-      text: `${name} runs an earlier release than the cluster version, ${current}, and is refused`,
-      remedy: "Upgrade it.",
-    }));
-  }
   const lists = { "not upgraded": outdated, "down or catching up": unready, "held by": holding };
   const reasons = Object.entries(lists).filter(([, names]) => names.length > 0)
     .map(([what, names]) => `${what}: ${names.join(", ")}`);
@@ -33,7 +36,7 @@ export function noticesOfUpgrade({ version, outdated, unready, holding, isAlone 
     state: "upgrading",
     problem: false,
     text: `the upgrade from cluster version ${current} to ${own} is unfinished; ${reasons.join("; ")}`,
-    ...isOnlyHeld && { remedy: `${step}. After that, no node can return to ${current}.` },
+    ...isOnlyHeld && { remedy: `${step}. After that, no node can return to an earlier release.` },
   }];
 }
 

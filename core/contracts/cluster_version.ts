@@ -12,6 +12,8 @@ export type Version = number;
 
 /** The release of this program. */
 export const OWN_VERSION: Version = 7;
+/** The release before it. With `hold_upgrade`, a new cluster and a single node have this version. */
+export const PREVIOUS_VERSION: Version = 6;
 /** The version of a cluster that hasn't agreed on one. It also stands for all releases that announce none. */
 export const BASE_VERSION: Version = 5;
 
@@ -65,6 +67,8 @@ export interface UpgradeStatus {
   readonly isAlone: boolean;
   /** They run an earlier release than this node. */
   readonly outdated: readonly string[];
+  /** Those of `outdated` whose release is even earlier than the cluster version. */
+  readonly refused: readonly string[];
   /** They are down or catching up, while the cluster version is below this node's release. */
   readonly unready: readonly string[];
   /** They keep the cluster version from rising, with `hold_upgrade`. */

@@ -1,8 +1,9 @@
 /** The cluster version among nodes of this release. tests/upgrade has the tests with the previous one. */
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { renderMetrics } from "../../core/admin/metrics.ts";
-import { BASE_VERSION, OWN_VERSION } from "../../core/contracts/cluster_version.ts";
+import { BASE_VERSION, OWN_VERSION, PREVIOUS_VERSION } from "../../core/contracts/cluster_version.ts";
 import { writeMap } from "../../core/replication/cluster/cluster_map.ts";
+import { foundAtBaseVersion } from "../support/base_version.ts";
 import { racks, SimCluster } from "../support/sim_cluster.ts";
 import { nodeOf } from "../support/state_cluster.ts";
 
@@ -10,7 +11,9 @@ const HELD = { holdUpgrade: true };
 const versionsOf = (
   { nodes }: SimCluster,
 ) => [...new Set(nodes.map(({ running }) => running.node.logs.version.current))];
-const formatsOf = ({ nodes }: SimCluster) => nodes.map(({ running }) => running.node.map.map!.format);
+/** A release opens a node's data unless it is earlier than this version. */
+const acceptedOf = ({ nodes }: SimCluster) =>
+  nodes.map(({ running }) => running.node.map.map!.agreement!.version!.accepted);
 const untilRaised = (cluster: SimCluster) => cluster.clock.until(() => versionsOf(cluster).join() === `${OWN_VERSION}`);
 
 const stores = { files: { hasDisks: true }, Redis: { hasRedis: true }, memory: {} };
@@ -27,8 +30,8 @@ for (const [name, store] of Object.entries(stores)) {
       for (const index of locations.keys()) {
         await cluster.ready();
         await cluster.clock.run(1_000);
-        assertEquals(versionsOf(cluster), [BASE_VERSION]);
-        assertEquals(new Set(formatsOf(cluster)), new Set([1]));
+        assertEquals(versionsOf(cluster), [PREVIOUS_VERSION]);
+        assertEquals(new Set(acceptedOf(cluster)), new Set([PREVIOUS_VERSION]));
         await cluster.reconfigure(index, { holdUpgrade: false });
       }
       await untilRaised(cluster);
@@ -37,6 +40,35 @@ for (const [name, store] of Object.entries(stores)) {
     });
   }
 }
+
+for (const [name, store] of Object.entries(stores)) {
+  Deno.test(`a hold keeps a cluster of 0.5 at that version while nodes restart and join (${name})`, async () => {
+    await using cluster = await foundAtBaseVersion(() => SimCluster.start(racks(3), { ...store, conf: HELD }));
+    await cluster.call(0, "SET", "key", "value");
+    for (const index of [0, 1, 2]) {
+      await cluster.reconfigure(index, { enableGossip: true });
+      await cluster.ready();
+    }
+    await cluster.add(racks(4)[3]!, [0, 1, 2], { enableGossip: true });
+    await cluster.ready();
+    await cluster.clock.run(1_000);
+    assertEquals(versionsOf(cluster), [BASE_VERSION]);
+    assertEquals(cluster.nodes.map(({ running }) => running.node.map.map!.format), [1, 1, 1, 1]);
+    await cluster.clock.until(() => nodeOf(cluster, 0).logs.version.finish() === undefined);
+    await untilRaised(cluster);
+  });
+}
+
+Deno.test("a single node with a hold keeps the previous version when it gets a peer", async () => {
+  const conf = { enableGossip: true };
+  await using cluster = await SimCluster.start(racks(1), { hasDisks: true, conf });
+  await cluster.reconfigure(0, HELD);
+  await cluster.call(0, "SET", "key", "value");
+  await cluster.add(racks(2)[1]!, [0]);
+  await cluster.ready();
+  await cluster.clock.run(3_000);
+  assertEquals([versionsOf(cluster), acceptedOf(cluster)], [[PREVIOUS_VERSION], [PREVIOUS_VERSION, PREVIOUS_VERSION]]);
+});
 
 Deno.test("finish() is refused while a node is down, and isn't remembered", async () => {
   await using cluster = await SimCluster.start(racks(3), { hasDisks: true, conf: HELD });
@@ -47,7 +79,7 @@ Deno.test("finish() is refused while a node is down, and isn't remembered", asyn
   await cluster.restart(2);
   await cluster.clock.run(3_000);
   const metrics = () => renderMetrics(nodeOf(cluster, 1)).match(/^dynomite_(cluster_version|upgrade_holding).*/gm);
-  assertEquals(metrics(), ['dynomite_cluster_version_info{version="0.5"} 1', "dynomite_upgrade_holding_nodes 3"]);
+  assertEquals(metrics(), ['dynomite_cluster_version_info{version="0.6"} 1', "dynomite_upgrade_holding_nodes 3"]);
   assertEquals(nodeOf(cluster, 0).logs.version.finish(), undefined);
   await untilRaised(cluster);
   assertEquals(metrics(), ['dynomite_cluster_version_info{version="0.7"} 1', "dynomite_upgrade_holding_nodes 0"]);
@@ -67,13 +99,13 @@ Deno.test("a version that was in use survives a crash of all nodes at any moment
     let refusing = 0;
     for (const index of [0, 1, 2]) {
       await cluster.restart(index);
-      if (formatsOf(cluster)[index] === 4) refusing++;
+      if (acceptedOf(cluster)[index] === OWN_VERSION) refusing++;
       await cluster.stop(index);
     }
     assert(!wasUsed || refusing >= 2, `after ${ms} ms, the previous release would open a majority of the files`);
     for (const index of [0, 1, 2]) await cluster.restart(index);
     await cluster.clock.run(3_000);
-    assertEquals(versionsOf(cluster), [refusing > 0 ? OWN_VERSION : BASE_VERSION]);
+    assertEquals(versionsOf(cluster), [refusing > 0 ? OWN_VERSION : PREVIOUS_VERSION]);
   }
   assertEquals(outcomes.size, 2);
 });
@@ -93,7 +125,7 @@ Deno.test("without an agreed ring, only a single node without a hold has its own
   await using single = await SimCluster.start(racks(1));
   assertEquals(versionsOf(single), [OWN_VERSION]);
   await single.reconfigure(0, HELD);
-  assertEquals(versionsOf(single), [BASE_VERSION]);
+  assertEquals(versionsOf(single), [PREVIOUS_VERSION]);
   assertStringIncludes(nodeOf(single, 0).logs.version.finish()!, "restart it with hold_upgrade: false");
   await using leaderless = await SimCluster.leaderless(racks(2));
   await leaderless.clock.run(3_000);

@@ -2,6 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import type { AutomaticGroups } from "../../core/contracts/automatic_groups.ts";
 import { Consistency } from "../../core/pipeline/consistency.ts";
+import { foundAtBaseVersion } from "../support/base_version.ts";
 import { racks, SimCluster, type SimClusterOptions } from "../support/sim_cluster.ts";
 import { exec, findMove, keysOf, untilGrouped } from "../support/spanning_keys.ts";
 
@@ -79,7 +80,7 @@ Deno.test("WATCH aborts a transaction after a regrouping if the entry of a chang
 });
 
 Deno.test("a regrouping replaces all logs, and aborts WATCH, while the cluster version is 0.5", async () => {
-  await using cluster = await start({ conf: { holdUpgrade: true } });
+  await using cluster = await foundAtBaseVersion(() => start({ conf: { holdUpgrade: true } }));
   const { routing } = cluster.nodes[0]!.running.node.logs;
   const [{ ids }, client] = [routing, await watch(cluster, 0, "a")];
   request(cluster, [GROUP]);

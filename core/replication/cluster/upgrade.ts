@@ -10,7 +10,7 @@
  * So once any node uses a new format, earlier releases can't form a majority with the members' data. A node that is
  * downgraded between the two steps is refused, and loses nothing.
  */
-import { BASE_VERSION, OWN_VERSION, type Version } from "../../contracts/cluster_version.ts";
+import { BASE_VERSION, OWN_VERSION, PREVIOUS_VERSION, type Version } from "../../contracts/cluster_version.ts";
 import { assert } from "../../lib/assert.ts";
 import { majority } from "../../pipeline/consistency.ts";
 
@@ -36,6 +36,17 @@ export interface UpgradeNode {
   /** It is up, and has its keys. */
   readonly isReady: boolean;
   readonly isVoter: boolean;
+}
+
+/**
+ * The vote of a node that has just founded a cluster with `nodes`. A hold keeps the way back open for one release, so
+ * it doesn't keep a new cluster at the base version. Without a hold, `nextVote` goes straight to the common release.
+ */
+export function foundingVote(own: VersionVote, nodes: readonly UpgradeNode[]): VersionVote {
+  const versions = nodes.map(({ version = UNVERSIONED }) => version);
+  if (!versions.some(({ isHeld }) => isHeld)) return own;
+  const accepted = Math.min(PREVIOUS_VERSION, ...versions.map(({ program, isHeld }) => isHeld ? program - 1 : program));
+  return accepted > own.accepted ? { ...own, accepted } : own;
 }
 
 /** This node's next vote, or `own` if nothing changes. `nodes` includes this node. `isRequested` overrides holds. */

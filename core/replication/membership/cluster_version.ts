@@ -2,14 +2,15 @@
  * Owns the cluster version on one node: it votes by the rules of upgrade.ts, answers `VersionGate`, and reports the
  * progress. `Reconfigurator` stores and announces the vote, which lasts as long as the cluster has an agreed ring.
  *
- * Without such a ring nothing is stored. A node without peers then has its own version, unless it holds the upgrade,
- * and a leaderless cluster has the base version.
+ * Without such a ring nothing is stored. A node without peers then has its own version, or the previous one if it
+ * holds the upgrade. A leaderless cluster has the base version.
  */
 import {
   BASE_VERSION,
   describeOutdated,
   formatVersion,
   OWN_VERSION,
+  PREVIOUS_VERSION,
   type UpgradeStatus,
   type Version,
   type VersionGate,
@@ -24,6 +25,7 @@ import type { ClusterMapManager } from "./cluster_map_manager.ts";
 import {
   type AnnouncedVersion,
   BASE_VOTE,
+  foundingVote,
   nextVote,
   UNVERSIONED,
   type UpgradeNode,
@@ -61,16 +63,17 @@ export class ClusterVersion implements VersionGate {
   }
 
   get current(): Version {
-    return !this.#isHeld && this.#membership.isAlone ? OWN_VERSION : this.#stored.agreed;
+    if (!this.#membership.isAlone) return this.#stored.agreed;
+    return this.#isHeld ? PREVIOUS_VERSION : OWN_VERSION;
   }
   allows(feature: Version): boolean {
     return feature <= this.current;
   }
-  /** True if a member is known to run an earlier release. */
-  get hasOutdated(): boolean {
+  /** True if a member is known to run a release that lacks a `Feature`. */
+  hasMemberWithout(feature: Version): boolean {
     return this.#membership.topology.nodes.some((node) => {
       const last = node.index === 0 ? undefined : this.#parts.peers.lastAnnouncementOf(node);
-      return last !== undefined && (last.version ?? UNVERSIONED).program < OWN_VERSION;
+      return last !== undefined && (last.version ?? UNVERSIONED).program < feature;
     });
   }
   /** The earliest release that can join. */
@@ -93,6 +96,10 @@ export class ClusterVersion implements VersionGate {
   /** Starts from a restored vote, or from none in another cluster. */
   reset(vote = BASE_VOTE): void {
     this.#vote = this.#stored = vote;
+  }
+  /** This node has taken part in the agreement on the cluster's first ring. */
+  onFounded(): void {
+    this.#vote = foundingVote(this.#vote, this.#nodes);
   }
   onStored(vote: VersionVote): void {
     // The vote was reset or has risen in the meantime, and is stored again.
@@ -142,6 +149,7 @@ export class ClusterVersion implements VersionGate {
       version,
       isAlone,
       outdated: namesOf((node) => (node.version?.program ?? OWN_VERSION) < OWN_VERSION),
+      refused: namesOf((node) => (node.version?.program ?? OWN_VERSION) < version),
       unready: namesOf(({ isReady }) => version < OWN_VERSION && !isReady),
       holding: namesOf((node) => this.#vote.accepted < OWN_VERSION && node.version?.isHeld === true),
     };

@@ -622,6 +622,7 @@ export class Reconfigurator {
     else if (isAgreed(last) && haveSameOrigin(config, last)) this.hasOrphanedKeys ||= lost.length > 0 && mayDelete;
     const complete = former.participation.name === "frozen" ? former.participation.logs : undefined;
     enter({ last, before, isPrepared, complete, source: config.phase === Phase.Running ? source : undefined });
+    if (isPrepared && !isAgreed(last) && isAgreed(config)) this.version.onFounded();
   }
 
   /** Stores the configuration and the vote, if they have changed. */

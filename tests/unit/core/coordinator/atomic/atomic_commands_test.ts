@@ -1,4 +1,5 @@
 import { assertEquals, assertStrictEquals } from "@std/assert";
+import { OWN_VERSION } from "../../../../../core/contracts/cluster_version.ts";
 import { AtomicCommands, atomicSupportOf } from "../../../../../core/coordinator/atomic/atomic_commands.ts";
 import { Consistency } from "../../../../../core/pipeline/consistency.ts";
 import { settled } from "../../../../support/settled.ts";
@@ -19,7 +20,7 @@ Deno.test("atomicSupportOf() offers what all nodes of the datacenter can do", ()
     canHandOver: true,
     haveLocks: true,
     validate: true,
-    hasOutdated: false,
+    oldest: OWN_VERSION,
   };
   const cases: [name: string, changes: Partial<typeof usual>, support: string][] = [
     ["logs on current nodes", {}, "validation"],
@@ -28,15 +29,17 @@ Deno.test("atomicSupportOf() offers what all nodes of the datacenter can do", ()
     ["logs on demand that can't start", { hasLogs: false, handsOver: true, canHandOver: false }, "nothing"],
     ["a node without locks", { haveLocks: false }, "nothing"],
     ["an upgrade that isn't finalized", { validate: false }, "locks"],
-    ["an older member", { validate: false, hasOutdated: true }, "nothing"],
+    ["a member of 0.6", { validate: false, oldest: 6 }, "locks"],
+    ["a member of 0.5", { validate: false, oldest: 5 }, "nothing"],
   ];
   for (const [name, changes, support] of cases) {
-    const { hasLogs, handsOver, canHandOver, haveLocks, validate, hasOutdated } = { ...usual, ...changes };
+    const { hasLogs, handsOver, canHandOver, haveLocks, validate, oldest } = { ...usual, ...changes };
     const cluster = clusterOf(hasLogs ? {} : { ids: [], handsOver });
     const router = new FakeRouter();
     router.canHandOver = canHandOver;
     if (!haveLocks) router.nodeWithoutLocks = cluster.topology.nodes[1];
-    assertEquals(atomicSupportOf(router, { allows: () => validate, hasOutdated })(cluster), support, name);
+    const version = { allows: () => validate, hasMemberWithout: (feature: number) => oldest < feature };
+    assertEquals(atomicSupportOf(router, version)(cluster), support, name);
   }
 });
 

@@ -1,8 +1,14 @@
 import { assertEquals, assertStrictEquals } from "@std/assert";
-import { BASE_VERSION, formatVersion, OWN_VERSION } from "../../../../../core/contracts/cluster_version.ts";
+import {
+  BASE_VERSION,
+  formatVersion,
+  OWN_VERSION,
+  PREVIOUS_VERSION,
+} from "../../../../../core/contracts/cluster_version.ts";
 import {
   type AnnouncedVersion,
   BASE_VOTE,
+  foundingVote,
   nextVote,
   UNVERSIONED,
   type UpgradeNode,
@@ -21,6 +27,26 @@ const [down, accepted] = [{ ...upgraded, isReady: false }, nodeWith(ACCEPTED)];
 
 Deno.test("OWN_VERSION is the program's release", () => {
   assertEquals(formatVersion(OWN_VERSION), denoJson.version.replace(/\.\d+$/, ""));
+  assertEquals(PREVIOUS_VERSION, OWN_VERSION - 1);
+});
+
+Deno.test("foundingVote() accepts the previous release despite a hold, unless a founder needs an earlier one", () => {
+  const previous = nodeWith({ program: PREVIOUS_VERSION });
+  for (const third of [held, down, previous, nodeWith({ program: OWN_VERSION + 1, isHeld: true })]) {
+    assertEquals(foundingVote(BASE_VOTE, [upgraded, held, third]), { ...BASE_VOTE, accepted: PREVIOUS_VERSION });
+  }
+  for (const third of [old, { ...down, version: undefined }, nodeWith({ program: 6, isHeld: true })]) {
+    assertStrictEquals(foundingVote(BASE_VOTE, [upgraded, held, third]), BASE_VOTE);
+  }
+  assertStrictEquals(foundingVote(BASE_VOTE, [upgraded, upgraded]), BASE_VOTE);
+  assertStrictEquals(foundingVote(ACCEPTED, [accepted, held]), ACCEPTED);
+});
+
+Deno.test("nextVote() rises to the oldest release of a mixed cluster, and a hold stops that too", () => {
+  const previous = nodeWith({ program: PREVIOUS_VERSION });
+  assertStrictEquals(nextVote(BASE_VOTE, [upgraded, previous, old], false), BASE_VOTE);
+  assertStrictEquals(nextVote(BASE_VOTE, [held, previous, previous], false), BASE_VOTE);
+  assertEquals(nextVote(BASE_VOTE, [upgraded, upgraded, previous], false).accepted, PREVIOUS_VERSION);
 });
 
 Deno.test("nextVote() accepts a release only when all nodes are ready and run it", () => {
