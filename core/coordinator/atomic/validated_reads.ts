@@ -128,6 +128,8 @@ export class ValidatedReads {
     return this.#repeatedKeys.size > 0 && hashes.some((part) => part.some((hash) => this.#repeatedKeys.has(hash)));
   }
   readonly #repeat = (): void => {
+    // If a read is refused while it is being sent, this is queued before the round has all its reads.
+    if (this.#sent.length > 0 || this.#repeated.length === 0) return;
     const { span: { router, cluster, stats }, planner, plan, locked } = this.#parts;
     const reads = this.#repeated.splice(0);
     this.#repeatedKeys.clear();

@@ -130,3 +130,25 @@ Deno.test("ValidatedReads reuses its buffer, unless a large read has grown it", 
   add(`MGET a1 ${"b".repeat(70_000)}`);
   assertEquals(parts.out.bytes.length, bytes.length);
 });
+
+Deno.test("ValidatedReads completes a round even if reads are refused while they are being sent", async () => {
+  for (const refused of [["a1", "b1"], ["a1", "b1", "a2", "b2"]]) {
+    const { node, router, client, add, inFlight, round } = setUp();
+    add("MGET a1 b1");
+    add("MGET a2 b2");
+    const send = router.sendValidated.bind(router);
+    let refusals = refused.length;
+    router.sendValidated = (...args) => {
+      send(...args);
+      const key = inFlight().at(-1)!.split(" ")[1]!;
+      if (refused.includes(key) && refusals-- > 0) router.answer(key, "changed");
+    };
+    await round("a1", "a2");
+    if (refused.length === 2) {
+      assertEquals(inFlight(), ["MGET a2", "MGET b2"]);
+      await round();
+    }
+    await round();
+    assertEquals([client.take(), node.stats.repeated_reads], ["A1 B1 A2 B2", 2 + refused.length / 2]);
+  }
+});
