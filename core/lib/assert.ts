@@ -14,6 +14,11 @@ export function assert(condition: boolean, invariant: string): asserts condition
   if (!condition) throw new InvariantError(invariant);
 }
 
+/** True for a failed assert, and for the errors that JavaScript throws at faulty code. A retry doesn't fix them. */
+export function isBug(error: unknown): error is Error {
+  return error instanceof InvariantError || error instanceof TypeError || error instanceof RangeError;
+}
+
 /** For code that recovers from the errors of a disk: a failed assert must still stop the node. */
 export function rethrowIfBug(error: unknown): void {
   if (error instanceof InvariantError) throw error;

@@ -10,6 +10,7 @@
  */
 import { type CommittedChanges, FeedGap, type SnapshotCut } from "../../../core/contracts/change_feed.ts";
 import type { ClientView } from "../../../core/contracts/client_view.ts";
+import { isBug } from "../../../core/lib/assert.ts";
 import { encode } from "../../../core/lib/bytes.ts";
 import { Deque } from "../../../core/lib/deque.ts";
 import type { Spool } from "../../../core/contracts/rack_data.ts";
@@ -161,6 +162,11 @@ export class Feed {
         await changes.next(writer);
       } catch (error) {
         if (error instanceof FeedGap) return this.end(error.message);
+        // The merge may have skipped changes, so the replica starts over.
+        if (isBug(error)) {
+          this.#parts.logger.error("internal error, ending a feed: {reason}", { reason: error.stack ?? error.message });
+          return this.end(error.message);
+        }
         // The replica shows that its link is down, and resumes later.
         this.outage = messageOf(error);
         if (this.state === "streaming") this.client.close();

@@ -3,10 +3,11 @@
  * ends with it: the reader has the cursor.
  */
 import { type CommittedChanges, FeedGap, type SnapshotCut } from "../../../core/contracts/change_feed.ts";
+import { isBug } from "../../../core/lib/assert.ts";
 import { encode, NO_BYTES } from "../../../core/lib/bytes.ts";
 import type { ClientView } from "../../../core/contracts/client_view.ts";
 import { type Clock, sleep } from "../../../core/system/clock.ts";
-import { messageOf } from "../../../core/system/logger.ts";
+import { type Logger, messageOf } from "../../../core/system/logger.ts";
 import { ChangeWriter } from "./change_writer.ts";
 import type { FrameHeader } from "./frames.ts";
 import type { RackSource } from "./rack_reader.ts";
@@ -15,6 +16,7 @@ import type { LibraryWatch } from "./library_watch.ts";
 
 interface FrameParts {
   readonly clock: Clock;
+  readonly logger: Pick<Logger, "error">;
   readonly libraries: LibraryWatch;
   openChanges(start: string | SnapshotCut): CommittedChanges;
   /** Throws if no rack has all keys. */
@@ -71,7 +73,7 @@ export class FrameFeed {
     if (this.#state !== "changes") return;
     this.#state = "snapshot";
     const abandon = (error: unknown): FrameHeader => {
-      if (error instanceof FeedGap || this.#changes === undefined) throw error;
+      if (error instanceof FeedGap || isBug(error) || this.#changes === undefined) throw error;
       return { type: "abandoned", reason: messageOf(error) };
     };
     this.#sendSnapshot().catch(abandon).then((header) => {
@@ -81,6 +83,9 @@ export class FrameFeed {
   }
   end(cause: unknown): void {
     if (this.#state === "ended") return;
+    if (isBug(cause)) {
+      this.#parts.logger.error("internal error, ending a feed: {reason}", { reason: cause.stack ?? cause.message });
+    }
     const type = cause instanceof FeedGap ? "gap" : cause instanceof Refused ? "refused" : "unavailable";
     this.#send({ type, reason: messageOf(cause) }).then(() => this.#client.drain?.(), () => this.#client.close());
     this.#state = "ended";

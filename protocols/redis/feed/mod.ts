@@ -136,6 +136,7 @@ export class Feeds {
     if (this.#frameFeeds.length >= FEEDS_MAX) return `NOMASTERLINK this node serves ${FEEDS_MAX} backups already`;
     reader.frames = new FrameFeed(client, cursor === "?" ? undefined : cursor, {
       clock: this.#clock,
+      logger: call.node.logger,
       libraries: this.#watchLibraries(call),
       openChanges: (start) => logs.open(start, feedCodec(table), this.#clock),
       openRack: this.#rackOpener(call, () => choose(true), false),

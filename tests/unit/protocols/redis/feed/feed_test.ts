@@ -1,5 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import { FeedGap } from "../../../../../core/contracts/change_feed.ts";
+import { InvariantError } from "../../../../../core/lib/assert.ts";
 import { decode, decodeLatin1 } from "../../../../../core/lib/bytes.ts";
 import { LATEST_VERSION, Type } from "../../../../../protocols/redis/engine/dump/payload.ts";
 import { QUEUED_BYTES_MAX } from "../../../../../protocols/redis/feed/change_queue.ts";
@@ -237,6 +238,14 @@ Deno.test("Feed disconnects its reader while the logs are unavailable, and retri
   assertEquals(feed.outage, "no quorum");
   await clock.run(1);
   assertEquals(feed.outage, undefined);
+});
+
+Deno.test("Feed ends if an assert fails, so that its reader can't resume", async () => {
+  const { clock, client, changes, feed, reason } = await streaming();
+  changes.error = new InvariantError("an example");
+  await clock.until(() => client.isClosed, 100);
+  assertEquals([feed.state, feed.resume(fakeClient(), readerOf(), OFFSET)], ["ended", false]);
+  assert(/^error: internal error, ending a feed: .*an example/.test(reason()));
 });
 
 Deno.test("Feed keeps a reader that waits for keys while the logs are unavailable", async () => {

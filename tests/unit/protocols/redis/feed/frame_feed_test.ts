@@ -1,8 +1,10 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { FeedGap, type SnapshotCut } from "../../../../../core/contracts/change_feed.ts";
+import { InvariantError } from "../../../../../core/lib/assert.ts";
 import { encodeLatin1 } from "../../../../../core/lib/bytes.ts";
 import { FrameFeed } from "../../../../../protocols/redis/feed/frame_feed.ts";
 import type { FrameHeader } from "../../../../../protocols/redis/feed/frames.ts";
+import { RecordingLogger } from "../../../../support/recording_logger.ts";
 import { SimClock } from "../../../../support/sim_clock.ts";
 import {
   arraysOf,
@@ -31,7 +33,8 @@ function setUp(cursor?: string, settings: Partial<FakeRack> = {}) {
   const { store, libraries } = fakeLibraries(clock);
   const opened: (string | SnapshotCut)[] = [];
   const openChanges = (start: string | SnapshotCut) => (opened.push(start), changes);
-  const feed = new FrameFeed(client, cursor, { clock, libraries, openChanges, openRack: () => rack });
+  const logger = new RecordingLogger();
+  const feed = new FrameFeed(client, cursor, { clock, logger, libraries, openChanges, openRack: () => rack });
   const headers: FrameHeader[] = [];
   /** The frames of the next `ms`, without those that have no changes. */
   const receive = async (ms = 200) => {
@@ -42,7 +45,7 @@ function setUp(cursor?: string, settings: Partial<FakeRack> = {}) {
       return describe(headers.at(-1)!, encodeLatin1(body));
     }).filter((frame) => frame !== "");
   };
-  return { clock, client, changes, rack, store, opened, feed, headers, receive };
+  return { clock, client, changes, rack, store, opened, feed, headers, logger, receive };
 }
 
 Deno.test("FrameFeed resumes at a cursor, and sends a frame for each point", async () => {
@@ -129,6 +132,15 @@ for (const [name, cause, frames] of abandoned) {
     assertEquals([await parts.receive(), parts.rack.isClosed], [["SELECT 0; INCR a"], true]);
   });
 }
+
+Deno.test("FrameFeed ends, and logs the error, if an assert fails during a snapshot", async () => {
+  const { feed, rack, logger, receive } = setUp("position");
+  await receive(0);
+  rack.error = new InvariantError("an example");
+  feed.requestSnapshot();
+  assertEquals([(await receive()).at(-1), feed.hasEnded], ["unavailable: invariant violated: an example", true]);
+  assertMatch(logger.lines.join(), /^error: internal error, ending a feed: .*an example/);
+});
 
 Deno.test("FrameFeed ends if its first snapshot is denied", async () => {
   const { feed, receive } = setUp(undefined, { readiness: "denied" });
