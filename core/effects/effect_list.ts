@@ -1,6 +1,7 @@
 /**
  * A sequence of encoded effects, with a cursor. It carries a write's effects from the primary's datastore into the log,
- * and from there into the datastores of the followers, without allocating objects.
+ * and from there into the datastores of the followers, without allocating objects. An effect is added whole or not at
+ * all, and the cursor never leaves the list's bytes.
  *
  * ```ts
  * import { assertEquals } from "@std/assert";
@@ -21,7 +22,7 @@
  * while (effects.next()) assertEquals(effects.bytes.slice(effects.start, effects.end), request);
  * ```
  */
-import { BinaryReader, flag, integer, latin1 } from "../lib/binary_codec.ts";
+import { BinaryError, BinaryReader, flag, integer, latin1 } from "../lib/binary_codec.ts";
 import { type ByteRange, ByteWriter, decodeLatin1, NO_BYTES } from "../lib/bytes.ts";
 import { type Effect, EffectKind } from "./effect.ts";
 import { effect } from "./log_codec.ts";
@@ -79,7 +80,13 @@ export class EffectList {
 
   // ---- Writing
   add(value: Effect): void {
-    effect.write(value, this.#own);
+    const { length } = this.#own;
+    try {
+      effect.write(value, this.#own);
+    } catch (error) {
+      this.#own.length = length;
+      throw error;
+    }
     this.added();
   }
   /** Adds the current effect of another list. */
@@ -90,13 +97,14 @@ export class EffectList {
   /** Like `addFrom`, as `EffectKind.Exact` without elements. */
   addExactFrom(list: EffectList): void {
     const out = this.#own;
+    out.reserve(list.#offset - list.#start);
     out.byte(EffectKind.Exact);
     out.copy(list.bytes, list.#start + 1, list.#elements);
     integer.write(0, out);
     flag.write(list.readsOtherKeys, out);
     this.added();
   }
-  /** The buffer for `writeEffect`. Call `added` after writing to it. */
+  /** The buffer for `writeEffect`. Write only whole effects to it, and then call `added`. */
   get out(): ByteWriter {
     return this.#own;
   }
@@ -106,7 +114,7 @@ export class EffectList {
     this.#parts[1] = this.#own.length;
     this.#partsLength = 2;
   }
-  /** Removes the effects that were added since `out` had this length. */
+  /** Removes the effects that were added since `byteCount` was `length`. */
   truncate(length: number): void {
     this.#own.length = length;
     if (length === 0) this.clear();
@@ -119,6 +127,7 @@ export class EffectList {
   }
   addPart(start: number, end: number): void {
     if (start === end) return;
+    if (!(start < end && end <= this.bytes.length)) throw new BinaryError("log entry with effects that are too long");
     const index = this.#partsLength;
     if (index === this.#parts.length) this.#reserveParts(2 * index);
     this.#parts[index] = start;
@@ -148,7 +157,7 @@ export class EffectList {
   rewind(): void {
     this.#next = this.#partEnd = this.#offset = 0;
   }
-  /** Moves to the next effect. Returns false after the last one. */
+  /** Moves to the next effect. Returns false after the last one. Throws `BinaryError` if it is malformed. */
   next(): boolean {
     if (this.#offset === this.#partEnd) {
       if (this.#next === this.#partsLength) return false;
@@ -167,6 +176,7 @@ export class EffectList {
     this.#elements = this.#offset;
     this.#skipTexts();
     this.readsOtherKeys = this.bytes[this.#offset++] === 1;
+    if (!(this.#offset <= this.#partEnd && this.kind <= EffectKind.Expiry)) throw malformed();
     return true;
   }
   /** The command of the next effect, if that is `Exact` and in the same part. The cursor stays. */
@@ -177,20 +187,22 @@ export class EffectList {
     const length = this.#integer();
     const end = this.#offset += length;
     const database = this.#integer();
+    const isWhole = this.#offset < this.#partEnd;
     this.#offset = offset;
+    if (!isWhole) throw malformed();
     return length === 0 ? undefined : { bytes: this.bytes, start: end - length, end, database };
   }
-  /** Reads what `integer` has written. The bytes were checked when they arrived. */
+  /** Reads what `integer` has written. The caller checks that it ends within the part. */
   #integer(): number {
     const byte = this.bytes[this.#offset++]!;
     if (byte < 128) return byte;
     const second = this.bytes[this.#offset]!;
-    if (second > 127) return this.#longInteger();
+    if (!(second < 128)) return this.#longInteger();
     this.#offset++;
     return second << 7 | byte & 127;
   }
   #longInteger(): number {
-    const input = this.#input.set(this.bytes, this.#offset - 1);
+    const input = this.#input.set(this.bytes, this.#offset - 1, this.#partEnd);
     const value = integer.read(input);
     this.#offset = input.offset;
     return value;
@@ -199,6 +211,7 @@ export class EffectList {
     for (let count = this.#integer(); count > 0; count--) {
       const length = this.#integer();
       this.#offset += length;
+      if (this.#offset > this.#partEnd) throw malformed();
     }
   }
   /** False for an effect that may change all keys, such as FLUSHALL. */
@@ -261,9 +274,13 @@ export class EffectList {
   }
 }
 
+function malformed(): BinaryError {
+  return new BinaryError("a malformed effect");
+}
+
 /**
  * Encodes a request as an effect. `keys` and `elements` select arguments of the request; `elements` can also be a
- * string.
+ * string. If it throws, it has written nothing.
  */
 export function writeEffect(
   kind: EffectKind,
@@ -275,16 +292,22 @@ export function writeEffect(
   out: ByteWriter,
 ): void {
   const { bytes, start, end } = request;
-  out.byte(kind);
-  integer.write(end - start, out);
-  out.copy(bytes, start, end);
-  integer.write(database, out);
-  writeArgs(request, keys, out);
-  if (typeof elements === "string") {
-    integer.write(1, out);
-    latin1.write(elements, out);
-  } else writeArgs(request, elements, out);
-  flag.write(readsOtherKeys, out);
+  const { length } = out;
+  try {
+    out.byte(kind);
+    integer.write(end - start, out);
+    out.copy(bytes, start, end);
+    integer.write(database, out);
+    writeArgs(request, keys, out);
+    if (typeof elements === "string") {
+      integer.write(1, out);
+      latin1.write(elements, out);
+    } else writeArgs(request, elements, out);
+    flag.write(readsOtherKeys, out);
+  } catch (error) {
+    out.length = length;
+    throw error;
+  }
 }
 /** Writes some arguments in latin-1, as `Effect` has them. */
 function writeArgs({ bytes, start, offsets }: Request, { args, count }: KeyList, out: ByteWriter): void {

@@ -5,7 +5,8 @@
  *     length of the rest (4 bytes) | flags (1) | epoch, position, timestamp, request origin and number (7 each) |
  *     length of the effects (4) | effects | length and operations, if these aren't the effects | reply
  *
- * The functions below read fields of the entry that begins at `offset`.
+ * The functions below read fields of the entry that begins at `offset`. Entries from a peer or a file must pass
+ * `checkEntries` first.
  */
 import {
   BinaryError,
@@ -118,7 +119,7 @@ export function copyRequest(bytes: Uint8Array, offset: number, position: number,
   writeLength(out.length - start - LENGTH_BYTES, out.bytes, start);
 }
 
-/** Writes the entry of a write at the end of the log. Its operations are its effects. */
+/** Writes the entry of a write. Its operations are its effects. */
 export function writeEntry(
   out: ByteWriter,
   flags: number,

@@ -1,5 +1,6 @@
 /** What a feed asks the nodes of its datacenter. A node answers from its logs, and keeps nothing for the feed. */
 import type { LogPrefix } from "../../contracts/change_feed.ts";
+import { checkEntries } from "../../effects/entry_codec.ts";
 import { byteString, type Codec, flag, integer, list, optional, struct, text, union } from "../../lib/binary_codec.ts";
 import { NO_BYTES } from "../../lib/bytes.ts";
 import type { EndedLogs, ReadableLog } from "../log/ended_logs.ts";
@@ -22,8 +23,15 @@ export const logQuery: Codec<LogQuery> = union<LogQuery>({
   entries: { after: prefix, end: optional(prefix) },
   successors: { logs: list(integer) },
 });
+const entries: Codec<Uint8Array> = {
+  write: byteString.write,
+  read(input) {
+    const bytes = byteString.read(input);
+    return checkEntries({ bytes, start: 0, end: bytes.length }).bytes;
+  },
+};
 export const logAnswer: Codec<LogAnswer> = union<LogAnswer>({
-  entries: { end: prefix, bytes: byteString },
+  entries: { end: prefix, bytes: entries },
   successors: { logs: list(integer) },
   none: { isFinal: flag, reason: text },
 });

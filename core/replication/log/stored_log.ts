@@ -6,10 +6,18 @@
  * datacenter receives dropped entries from the archive, if there is one.
  */
 import { assert } from "../../lib/assert.ts";
+import { BinaryError } from "../../lib/binary_codec.ts";
 import type { ByteRange } from "../../lib/bytes.ts";
 import type { Effect, EntryId, KeyName, WatchedKeys } from "../../effects/effect.ts";
 import type { EffectList } from "../../effects/effect_list.ts";
-import { endOfEntry, entry as entryCodec, ENTRY_HEAD_BYTES, epochOf, writeEntry } from "../../effects/entry_codec.ts";
+import {
+  checkEntries,
+  endOfEntry,
+  entry as entryCodec,
+  ENTRY_HEAD_BYTES,
+  epochOf,
+  writeEntry,
+} from "../../effects/entry_codec.ts";
 import type { Entry, EpochStart, LogBase, RequestId } from "../../effects/log_entry.ts";
 import {
   ANY_KEY,
@@ -105,6 +113,8 @@ export class StoredLog extends EntryLog implements LogPosition {
   }
   #addStored(entries: readonly Uint8Array[]): void {
     for (const bytes of entries) {
+      const { count } = checkEntries({ bytes, start: 0, end: bytes.length });
+      if (count !== 1) throw new BinaryError(`expected one stored log entry, got ${count}`);
       const out = this.next(bytes.length);
       const start = out.length;
       out.copy(bytes);
@@ -259,10 +269,16 @@ export class StoredLog extends EntryLog implements LogPosition {
   nextId(): EntryId {
     return { epoch: this.epoch.epoch, position: this.end + 1 };
   }
+  /** If the entry can't be encoded, this throws and leaves the log unchanged. So does `appendWrite`. */
   append(entry: Entry): void {
     const out = this.next(sizeOf(entry));
     const start = out.length;
-    entryCodec.write(entry, out);
+    try {
+      entryCodec.write(entry, out);
+    } catch (error) {
+      out.length = start;
+      throw error;
+    }
     this.#append(out.bytes, start);
   }
   /** Appends a write that the primary has executed. `request` and `reply` are undefined if it can't be retried. */
@@ -275,10 +291,15 @@ export class StoredLog extends EntryLog implements LogPosition {
   ): void {
     const out = this.next(ENTRY_HEAD_BYTES + effects.byteCount + (reply?.length ?? 0));
     const start = out.length;
-    writeEntry(out, flags, this.epoch.epoch, this.end + 1, timestamp, request, effects, reply);
+    try {
+      writeEntry(out, flags, this.epoch.epoch, this.end + 1, timestamp, request, effects, reply);
+    } catch (error) {
+      out.length = start;
+      throw error;
+    }
     this.#append(out.bytes, start);
   }
-  /** Appends entries in their binary form. */
+  /** Appends entries that have passed `checkEntries`. */
   appendRange({ bytes, start, end }: ByteRange): void {
     while (start < end) {
       // Split the range at the end of a segment, because only segments of the standard size are pooled.

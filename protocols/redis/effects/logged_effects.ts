@@ -267,7 +267,13 @@ export class LoggedEffects extends RedisEffects {
     if (name === "mset") {
       for (let arg = 1; arg < argCount; arg += 2) this.#addWithArgs("SET", command, arg, 2, database, effects);
     } else if (name === "del" || name === "unlink") {
-      for (let arg = 1; arg < argCount; arg++) writeDeletion(command, arg, database, effects.out);
+      const { length } = effects.out;
+      try {
+        for (let arg = 1; arg < argCount; arg++) writeDeletion(command, arg, database, effects.out);
+      } catch (error) {
+        effects.truncate(length);
+        throw error;
+      }
       effects.added();
     } else {
       this.#describe(this.#copyOf(command), database, effects);

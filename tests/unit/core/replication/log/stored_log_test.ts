@@ -1,5 +1,6 @@
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertThrows } from "@std/assert";
 import type { Entry, EpochStart, RequestId } from "../../../../../core/effects/log_entry.ts";
+import { checkEntries } from "../../../../../core/effects/entry_codec.ts";
 import { equalBytes } from "../../../../../core/lib/bytes.ts";
 import { isDerived } from "../../../../../core/replication/log/entry_log.ts";
 import { LogMemory } from "../../../../../core/replication/log/log_memory.ts";
@@ -22,6 +23,14 @@ Deno.test("StoredLog finds entries by position and by request", () => {
   assertEquals([log.after, log.end, log.at(3).timestamp], [0, 5, 3]);
   assertEquals(log.findRequest({ origin: 5, number: 4 })?.position, 4);
   assertEquals(log.findRequest({ origin: 6, number: 4 }), undefined);
+});
+
+Deno.test("StoredLog.append() takes nothing of an entry that can't be encoded", () => {
+  const log = logOf(1);
+  assertThrows(() => log.append(entryAt(2, [overwrite("a"), { ...overwrite("b"), database: -1 }])));
+  log.append(entryAt(2, [overwrite("c")]));
+  assertEquals([log.end, checkEntries(log.rangeAfter(0, Infinity)).count], [2, 2]);
+  assertEquals(namesOf(log.changedKeys(0)), ["0:c", "0:k1"]);
 });
 
 Deno.test("StoredLog finds requests that are out of order, while it grows, drops and replaces entries", () => {
