@@ -2,8 +2,10 @@
 import { type Launch, v8Flags } from "./program.ts";
 import { isInstalled, LOOPBACK_ADDRESSES, testWith } from "./real_servers.ts";
 
-/** The commit of 0.5.0, to which a node can return during an upgrade. */
-export const PREVIOUS_RELEASE = "2f73d507";
+/** The commit of 0.6.0, to which a node can return during an upgrade. */
+export const PREVIOUS_RELEASE = "69919bd2";
+/** The commit of 0.5.0, the last release without a cluster version. */
+export const RELEASE_0_5 = "2f73d507";
 
 const root = new URL("../../", import.meta.url).pathname;
 
@@ -39,9 +41,19 @@ export function testWithRelease(
   name: string,
   fn: (release: Launch) => Promise<void>,
 ): void {
-  const history = hasCommit(commit) ? [] : [`the commit ${commit}`];
+  testWithReleases([commit], needs, name, ([release]) => fn(release!));
+}
+
+/** `testWithRelease` for several releases. */
+export function testWithReleases(
+  commits: readonly string[],
+  needs: readonly string[],
+  name: string,
+  fn: (releases: readonly Launch[]) => Promise<void>,
+): void {
+  const history = commits.filter((commit) => !hasCommit(commit)).map((commit) => `the commit ${commit}`);
   testWith([LOOPBACK_ADDRESSES, "tar", ...history, ...needs], name, async () => {
-    if (!releases.has(commit)) releases.set(commit, await checkOut(commit));
-    await fn(releases.get(commit)!);
+    for (const commit of commits) if (!releases.has(commit)) releases.set(commit, await checkOut(commit));
+    await fn(commits.map((commit) => releases.get(commit)!));
   });
 }

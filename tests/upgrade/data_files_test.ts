@@ -2,7 +2,7 @@
 import { assertEquals } from "@std/assert";
 import { RealCluster } from "../support/cluster/real_cluster.ts";
 import { EmbeddedRedis } from "../support/embedded_redis.ts";
-import { PREVIOUS_RELEASE, testWithRelease } from "../support/releases.ts";
+import { PREVIOUS_RELEASE, RELEASE_0_5, testWithRelease } from "../support/releases.ts";
 import type { RespValue } from "../support/resp_value.ts";
 import { until } from "../support/until.ts";
 
@@ -55,38 +55,40 @@ const forSizes = (lines: (size: number) => string[]) =>
   SIZES.flatMap((size) => lines(size).map((line) => line.replace("%", `${size}`).split(" ")));
 const flatten = (reply: RespValue): string[] => reply.items?.flatMap(flatten) ?? [reply.text];
 
-testWithRelease(PREVIOUS_RELEASE, [], "packing changes no collection of the last release's file", async (release) => {
-  await using machines = new RealCluster();
-  const a = machines.get("a");
-  const readAfter = async (program: typeof release.program | undefined, writes: string[][] = []) => {
-    await a.start("--host a.example --data node.db", program).ready();
-    using client = await a.connect();
-    const replies = await client.pipeline([...writes, ...forSizes(() => READS)]);
-    assertEquals(replies.filter(({ type }) => type === "-"), []);
-    await a.stop("SIGTERM");
-    return replies.slice(writes.length).map(flatten);
-  };
-  await machines.explain(async () => {
-    const fill = (i: number) => WRITES.map((line) => line.replace("@", elementOf(i)).replaceAll("#", `${i}`));
-    const writes = forSizes((
-      size,
-    ) => [...Array(size).keys().flatMap(fill), ...LAST_WRITES, "XREADGROUP GROUP g c STREAMS x% >"]);
-    const expected = await readAfter(release.program, writes);
-    assertEquals(await readAfter(undefined), expected);
-    {
-      // This version writes each key again, and undoes the removal of a field.
-      await using redis = new EmbeddedRedis(`${a.disk}/node.db`);
-      for (const [key] of forSizes(() => [..."hiszlx"].map((type) => `${type}%`))) {
-        redis.check([[`COPY ${key} copy`, "1"], [`RENAME copy ${key}`, "OK"]]);
+for (const commit of [RELEASE_0_5, PREVIOUS_RELEASE]) {
+  testWithRelease(commit, [], `this release and ${commit} find the same collections in a file`, async (release) => {
+    await using machines = new RealCluster();
+    const a = machines.get("a");
+    const readAfter = async (program: typeof release.program | undefined, writes: string[][] = []) => {
+      await a.start(`--host a.example --data node.db${program ? "" : " --hold-upgrade"}`, program).ready();
+      using client = await a.connect();
+      const replies = await client.pipeline([...writes, ...forSizes(() => READS)]);
+      assertEquals(replies.filter(({ type }) => type === "-"), []);
+      await a.stop("SIGTERM");
+      return replies.slice(writes.length).map(flatten);
+    };
+    await machines.explain(async () => {
+      const fill = (i: number) => WRITES.map((line) => line.replace("@", elementOf(i)).replaceAll("#", `${i}`));
+      const writes = forSizes((
+        size,
+      ) => [...Array(size).keys().flatMap(fill), ...LAST_WRITES, "XREADGROUP GROUP g c STREAMS x% >"]);
+      const expected = await readAfter(release.program, writes);
+      assertEquals(await readAfter(undefined), expected);
+      {
+        // This version writes each key again, and undoes the removal of a field.
+        await using redis = new EmbeddedRedis(`${a.disk}/node.db`);
+        for (const [key] of forSizes(() => [..."hiszlx"].map((type) => `${type}%`))) {
+          redis.check([[`COPY ${key} copy`, "1"], [`RENAME copy ${key}`, "OK"]]);
+        }
+        const savepoint = redis.engine.undo.open();
+        redis.check([["HDEL h3 0", "1"]]);
+        redis.engine.undo.rollBack(savepoint);
+        redis.engine.undo.close();
+        redis.engine.commit();
       }
-      const savepoint = redis.engine.undo.open();
-      redis.check([["HDEL h3 0", "1"]]);
-      redis.engine.undo.rollBack(savepoint);
-      redis.engine.undo.close();
-      redis.engine.commit();
-    }
-    assertEquals(await readAfter(undefined), expected);
-    const [fields, ...others] = await readAfter(release.program);
-    assertEquals([fields!.sort(), others], [expected[0]!.toSorted(), expected.slice(1)]);
+      assertEquals(await readAfter(undefined), expected);
+      const [fields, ...others] = await readAfter(release.program);
+      assertEquals([fields!.sort(), others], [expected[0]!.toSorted(), expected.slice(1)]);
+    });
   });
-});
+}

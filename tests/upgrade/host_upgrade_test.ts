@@ -3,55 +3,46 @@ import { assertEquals, assertStringIncludes } from "@std/assert";
 import { CheckedLoad } from "../support/checked_load.ts";
 import type { Machine } from "../support/cluster/machine.ts";
 import { RealCluster } from "../support/cluster/real_cluster.ts";
-import { PREVIOUS_RELEASE, testWithRelease } from "../support/releases.ts";
+import { PREVIOUS_RELEASE, RELEASE_0_5, testWithRelease } from "../support/releases.ts";
 import { until } from "../support/until.ts";
 
 const HEALTHY = "healthy: dc1 has 3 nodes and 3 copies of each key";
 
 testWithRelease(
-  "56150d35",
+  PREVIOUS_RELEASE,
   [],
-  "a cluster with --host loses nothing in an upgrade, and then knows its members",
+  "a held upgrade keeps all writes, features and the way back",
   async ({ program }) => {
     await using machines = new RealCluster();
-    const [a, b, c] = [..."abc"].map((letter) => machines.get(letter)) as [Machine, Machine, Machine];
+    const nodes = [..."abc"].map((letter) => machines.get(letter)) as [Machine, Machine, Machine];
+    const [a, b, c] = nodes;
     await machines.explain(async () => {
-      await a.start("--host a.example --data node.db --password pw", program).ready();
-      const secret = /--secret (\w+)/.exec(a.output)![1]!;
-      const lineOf = ({ name }: Machine) => `--host ${name} --data node.db --join a.example --secret ${secret}`;
-      for (const node of [b, c]) await node.start(lineOf(node), program).ready();
-      await using load = new CheckedLoad([a, b, c], "pw");
-      await load.check(a);
+      const join = "--data node.db --join a.example --secret 0123456789abcdef --password pw";
+      for (const node of nodes) await node.start(`--host ${node.name} ${join}`, program).ready();
+      for (const node of nodes) await node.says("the cluster version is 0.6");
+      await using load = new CheckedLoad(nodes, "pw");
       const restart = async (node: Machine, version?: readonly string[]) => {
         await node.succeed("healthcheck --safe-to-stop --wait=60");
         assertEquals(await node.stop(), 0);
         await node.start(`--data node.db${version ? "" : " --hold-upgrade"}`, version).ready();
         await load.check(node);
       };
-      for (const node of [b, a, c]) await restart(node);
-      // One node goes back, and forth again.
+      for (const node of nodes) await restart(node);
+      await a.shell("echo second-0123456789 > new.txt");
+      // This needs cluster version 0.6.
+      await a.succeed("rotate secret new.txt");
       await restart(b, program);
+      assertStringIncludes(machines.toShown((await a.run("finish-upgrade")).stderr), "upgrade b.example:8101 first");
       await restart(b);
-      await until("only the hold remains", async () => (await a.run("status")).stdout.includes("finish-upgrade"));
-      await a.succeed("finish-upgrade");
+      await until("only the hold remains", async () => (await c.run("status")).stdout.includes("finish-upgrade"));
+      assertEquals(await c.succeed("finish-upgrade"), "the cluster version is 0.7\n");
+      await load.check(a);
       await a.reports(HEALTHY);
-
-      await Promise.all([b, c].map((node) => node.stop()));
-      for (const node of [b, c]) node.start(lineOf(node).replace("node.db", "empty.db"));
-      await until(
-        "the empty nodes wait",
-        async () => (await a.run("status")).stdout.match(/has started without the data/g)?.length === 2,
-      );
-      assertStringIncludes((await a.run("replace b.example")).stderr, "--lose-keys");
-      await b.stop();
-      await b.start("--data node.db").ready();
-      await c.reports(HEALTHY);
-      await load.check(c);
     });
   },
 );
 
-testWithRelease(PREVIOUS_RELEASE, [], "settings, users and credentials survive an upgrade", async ({ program }) => {
+testWithRelease(RELEASE_0_5, [], "settings, users and credentials survive an upgrade from 0.5", async ({ program }) => {
   await using machines = new RealCluster();
   const [a, b, c] = [..."abc"].map((letter) => machines.get(letter)) as [Machine, Machine, Machine];
   const start = (node: Machine, version?: readonly string[]) =>
@@ -92,7 +83,7 @@ testWithRelease(PREVIOUS_RELEASE, [], "settings, users and credentials survive a
     for (const node of [a, b]) await check(node, all);
 
     await Promise.all([a, b, c].map((node) => node.stop()));
-    // The first node has nothing but the files that the previous release wrote.
+    // The first node has nothing but the files that 0.5 wrote.
     await start(a);
     await check(a, all);
     assertStringIncludes(await a.succeed("config get timeout --token second-0123456789"), "7000");

@@ -1,11 +1,11 @@
-/** The previous release doesn't share its diagnostics. The other nodes say so, and still cover each other. */
+/** Release 0.5 doesn't share its diagnostics. The other nodes say so, and still cover each other. */
 import { assertEquals, assertMatch } from "@std/assert";
 import { startConfiguredCluster } from "../support/cluster/configured.ts";
 import { waitForReplicas } from "../support/cluster/redis_racks.ts";
-import { PREVIOUS_RELEASE, testWithRelease } from "../support/releases.ts";
+import { RELEASE_0_5, testWithRelease } from "../support/releases.ts";
 import { until } from "../support/until.ts";
 
-testWithRelease(PREVIOUS_RELEASE, [], "diagnostics name the node that isn't upgraded", async (release) => {
+testWithRelease(RELEASE_0_5, [], "diagnostics name the node that isn't upgraded", async (release) => {
   await using cluster = await startConfiguredCluster(
     ["a", "b", "c"].map((rack) => ({ rack, tokens: [0] })),
     [],

@@ -7,7 +7,7 @@ import { laterGenerators } from "../../protocols/redis/oracle/generators/later.t
 import { generators } from "../../protocols/redis/oracle/generators/mod.ts";
 import { startConfiguredCluster } from "../support/cluster/configured.ts";
 import { until } from "../support/program.ts";
-import { PREVIOUS_RELEASE, testWithRelease } from "../support/releases.ts";
+import { PREVIOUS_RELEASE, RELEASE_0_5, testWithRelease } from "../support/releases.ts";
 import type { Arg, Args, RespClient } from "../support/resp_client.ts";
 import { showValue } from "../support/resp_value.ts";
 import { seed } from "../support/seed.ts";
@@ -40,7 +40,7 @@ async function contentsOf(client: RespClient): Promise<string[]> {
   return contents;
 }
 
-for (const commit of ["cffb1bb", "e9b09821", PREVIOUS_RELEASE]) {
+for (const commit of ["cffb1bb", "e9b09821", RELEASE_0_5, PREVIOUS_RELEASE]) {
   testWithRelease(commit, [], `a follower of ${commit} has the same data as its upgraded primary`, async (release) => {
     await using cluster = await startConfiguredCluster(
       [{ rack: "a", tokens: [0] }, { rack: "b", tokens: [0] }],
@@ -99,9 +99,9 @@ for (const commit of ["cffb1bb", "e9b09821", PREVIOUS_RELEASE]) {
 }
 
 testWithRelease(
-  PREVIOUS_RELEASE,
+  RELEASE_0_5,
   [],
-  "this release and the previous one read each other's consumers",
+  "this release and 0.5 read each other's consumers",
   async (release) => {
     await using cluster = await startConfiguredCluster([{ rack: "a", tokens: [0], isDurable: true }], [], release);
     /** Runs the commands, stops the node, and returns the times of the consumers. */
@@ -123,21 +123,23 @@ testWithRelease(
   },
 );
 
-testWithRelease(
-  PREVIOUS_RELEASE,
-  [],
-  "leaderless replicas store the same number during an upgrade",
-  async (release) => {
-    await using cluster = await startConfiguredCluster(
-      [{ rack: "a", tokens: [0] }, { rack: "b", tokens: [0] }],
-      ["replication: leaderless", "write_consistency: dc_safe_quorum"],
-      release,
-    );
-    const script = "redis.call('SET', KEYS[1], 0.1) return redis.call('GET', KEYS[1])";
-    await cluster.node(0).stop();
-    await cluster.node(0).startFromFile();
-    using client = await cluster.node(0).connect();
-    await until("both replicas answer", async () => (await client.call("SET", "k", 1)).text === "OK");
-    assertEquals((await client.call("EVAL", script, 1, "k")).text, "0.10000000000000001");
-  },
-);
+for (const commit of [RELEASE_0_5, PREVIOUS_RELEASE]) {
+  testWithRelease(
+    commit,
+    [],
+    `leaderless replicas store the same number during an upgrade from ${commit}`,
+    async (release) => {
+      await using cluster = await startConfiguredCluster(
+        [{ rack: "a", tokens: [0] }, { rack: "b", tokens: [0] }],
+        ["replication: leaderless", "write_consistency: dc_safe_quorum"],
+        release,
+      );
+      const script = "redis.call('SET', KEYS[1], 0.1) return redis.call('GET', KEYS[1])";
+      await cluster.node(0).stop();
+      await cluster.node(0).startFromFile();
+      using client = await cluster.node(0).connect();
+      await until("both replicas answer", async () => (await client.call("SET", "k", 1)).text === "OK");
+      assertEquals((await client.call("EVAL", script, 1, "k")).text, "0.10000000000000001");
+    },
+  );
+}

@@ -6,7 +6,7 @@ import { type NodeLocation, startConfiguredCluster } from "../support/cluster/co
 import type { RealCluster } from "../support/cluster/real_cluster.ts";
 import { type Launch, until } from "../support/program.ts";
 import { startRedis } from "../support/real_servers.ts";
-import { testWithRelease } from "../support/releases.ts";
+import { PREVIOUS_RELEASE, testWithRelease } from "../support/releases.ts";
 import type { Args, RespClient } from "../support/resp_client.ts";
 import { halfInTurn } from "../support/turn.ts";
 
@@ -162,7 +162,12 @@ const cases: readonly [name: string, racks: readonly string[], order: readonly n
 ];
 
 /** Each turn has half of a release's cases. The first two releases together have all. */
-const casesByRelease = { "cffb1bb": cases, "e9b09821": cases.toReversed(), "56150d35": cases.slice(0, 2) };
+const casesByRelease = {
+  "cffb1bb": cases,
+  "e9b09821": cases.toReversed(),
+  "56150d35": cases.slice(0, 2),
+  [PREVIOUS_RELEASE]: cases,
+};
 
 for (const [commit, ownCases] of Object.entries(casesByRelease)) {
   for (const [name, racks, order, datastore] of halfInTurn("upgrades", ownCases)) {
