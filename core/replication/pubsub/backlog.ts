@@ -12,6 +12,8 @@ const KEEP_MS = 30_000;
 /** Messages that a failover or a burst may still need can use this many times the usual memory. */
 const BURST_MS = 3_000;
 const BURST_FACTOR = 4;
+/** The share of the usual memory that a log can keep during its outage. The node's other logs need the rest. */
+const HELD_SHARE = 1 / 4;
 
 /** The messages of one entry. */
 export interface Logged {
@@ -35,11 +37,15 @@ export interface BacklogMemory {
 export class Backlog {
   /** The index of the first item. An item keeps its index. */
   start = 0;
+  /** The item before the first one, unless its entry has been discarded. */
+  lastDropped: Pick<Logged, "position" | "id"> | undefined;
   readonly #memory: BacklogMemory;
   readonly #items = new Deque<Logged>();
   /** The entries whose messages are unknown, and when the last of them was published. */
   readonly #unknown = new VersionVector();
   #unknownAt = -Infinity;
+  #bytes = 0;
+  #heldAt = -Infinity;
 
   constructor(memory: BacklogMemory) {
     this.#memory = memory;
@@ -78,29 +84,38 @@ export class Backlog {
 
   add(item: Logged): void {
     this.#items.push(item);
+    this.#bytes += item.bytes;
     this.#memory.bytes += item.bytes;
     this.trim(item.addedAt);
+  }
+  /** Keeps the last items as if they were added now, even if other logs fill the memory. */
+  hold(now: number): void {
+    this.#heldAt = now;
   }
   trim(now: number): void {
     const memory = this.#memory;
     for (let item; (item = this.#items.at(0)) !== undefined; this.start++) {
+      if (now - this.#heldAt < KEEP_MS && this.#bytes <= HELD_SHARE * memory.bytesMax) return;
       const ageMs = now - item.addedAt;
       const bytesMax = memory.bytesMax * (ageMs < BURST_MS ? BURST_FACTOR : 1);
       if (ageMs < KEEP_MS && memory.bytes <= bytesMax) return;
       this.#items.shift();
       this.#release(item);
       this.addUnknown([item.id], item.publishedAt);
+      this.lastDropped = { position: item.position, id: item.id };
     }
   }
   /** Removes the items after this position of the log. */
   truncate(position: number): void {
     const items = this.#items;
+    if (position < (this.lastDropped?.position ?? 0)) this.lastDropped = undefined;
     while (items.length > 0 && items.at(items.length - 1)!.position > position) {
       this.#release(items.at(items.length - 1)!);
       items.truncate(items.length - 1);
     }
   }
   #release({ bytes }: Logged): void {
+    this.#bytes -= bytes;
     this.#memory.bytes -= bytes;
     assert(this.#memory.bytes >= 0, "the backlogs release no more memory than they have taken");
   }

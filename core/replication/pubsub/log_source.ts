@@ -1,6 +1,9 @@
 /**
  * One replica as a source of messages. It collects them from the log's entries. While the replica is the primary, it
  * *feeds* the committed ones to each node that follows the log (followed_log.ts).
+ *
+ * All later messages of the datacenter wait for a cause. So an entry becomes one only when its messages can be sent, or
+ * its client gets a reply: an entry that waits for a majority holds back no other log.
  */
 import { EffectKind, type EntryId } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
@@ -71,8 +74,10 @@ export class LogSource implements ReplicaMessages {
   /** The epoch that the feeds and `#causesVersion` belong to. */
   #epoch: number | undefined;
   #causesVersion = 0;
-  /** The position of the last messages that need no majority: those of `dc_one`, and expirations. */
-  #earlyEnd = 0;
+  /** The messages up to this position need no more votes: they are committed, of `dc_one`, or expirations. */
+  #decidedEnd = 0;
+  /** The index of the first item of the backlog that hasn't been made a cause. */
+  #nextCause = 0;
   /** The messages from before this time aren't news. */
   #resumedAt = Infinity;
   /** Messages for this rack, while the datacenter has a node of version 0.5. */
@@ -155,18 +160,13 @@ export class LogSource implements ReplicaMessages {
     return this.#node.clock.now() - (ageMs > skewMs ? ageMs : 0);
   }
   #add(item: Logged, hasClient: boolean): void {
-    const { causes, cluster } = this.#node;
-    const { replicaSet, isPrimary, isLearner, primary } = this.#replica;
+    const { isPrimary, isLearner, primary } = this.#replica;
     this.#backlog.add(item);
     if (item.isRepliedEarly || (isPrimary && primary.followers.lacksMajority && !hasClient)) {
-      this.#earlyEnd = item.position;
+      this.acknowledge(this.#decidedEnd = item.position);
     }
-    if (!cluster.allHaveStreams) {
-      if (item.publishedAt >= this.#resumedAt && !isLearner) {
-        for (const frame of item.frames) this.#forRack.push(frame);
-      }
-    } else if (datacenterOf(item.id.epoch) === replicaSet.datacenter) {
-      causes.add({ source: replicaSet.id, receiver: ALL_NODES, ...item.id });
+    if (!this.#node.cluster.allHaveStreams && item.publishedAt >= this.#resumedAt && !isLearner) {
+      for (const frame of item.frames) this.#forRack.push(frame);
     }
     // Otherwise the primary may learn only with the next heartbeat that the entry is committed.
     if (isPrimary && this.#feeds.size > 0) primary.followers.requestRound();
@@ -175,7 +175,8 @@ export class LogSource implements ReplicaMessages {
   truncated(end: number): void {
     this.#feeds.clear();
     this.#backlog.truncate(end);
-    this.#earlyEnd = Math.min(this.#earlyEnd, end);
+    this.#decidedEnd = Math.min(this.#decidedEnd, end);
+    this.#nextCause = Math.min(this.#nextCause, this.#backlog.end);
   }
   replaced({ version, timestamp }: LogBase): void {
     this.truncated(0);
@@ -187,7 +188,38 @@ export class LogSource implements ReplicaMessages {
     this.endedAt = this.#node.clock.now();
     this.#epoch = isComplete ? ENDED : undefined;
     if (!isComplete) this.#feeds.clear();
+    // The messages of the keys' next log must follow these.
+    this.acknowledge(Infinity);
     this.wake();
+  }
+
+  // ---- Causes
+  /**
+   * A coordinator's own vote could commit an entry before the primary knows. If the log then lost its majority, an
+   * acknowledged message would be stuck, and all later ones behind it.
+   */
+  get withheldFrom(): number {
+    const backlog = this.#backlog;
+    if (this.#feeds.size === 0 || this.#nextCause === backlog.end) return Infinity;
+    const released = this.#release();
+    let index = Math.max(this.#nextCause, backlog.start);
+    while (index < backlog.end && backlog.at(index)!.position <= released) index++;
+    return backlog.at(index)?.position ?? Infinity;
+  }
+  acknowledge(position: number): void {
+    const backlog = this.#backlog;
+    if (this.#nextCause < backlog.start) {
+      this.#nextCause = backlog.start;
+      if (backlog.lastDropped !== undefined) this.#addCause(backlog.lastDropped.id);
+    }
+    while (this.#nextCause < backlog.end && backlog.at(this.#nextCause)!.position <= position) {
+      this.#addCause(backlog.at(this.#nextCause++)!.id);
+    }
+  }
+  #addCause(id: EntryId): void {
+    const [{ causes, cluster }, { replicaSet }] = [this.#node, this.#replica];
+    if (!cluster.allHaveStreams || datacenterOf(id.epoch) !== replicaSet.datacenter) return;
+    causes.add({ source: replicaSet.id, receiver: ALL_NODES, ...id });
   }
 
   // ---- Feeds
@@ -260,14 +292,13 @@ export class LogSource implements ReplicaMessages {
   unfollow(peer: number, session?: number): void {
     if (session === undefined || this.#feeds.get(peer)?.session === session) this.#feeds.delete(peer);
   }
-  /** The messages up to this position can be sent. Without a majority, that takes a write at `dc_one`. */
-  get #released(): number {
-    const { primary } = this.#replica;
-    return this.#epoch === ENDED
-      ? Infinity
-      : primary.followers.lacksMajority
-      ? this.#earlyEnd
-      : primary.followers.committed;
+  /** Returns the position up to which messages can be sent. Without a majority, only a write at `dc_one` raises it. */
+  #release(): number {
+    const { primary: { followers }, log } = this.#replica;
+    if (this.#epoch === ENDED) return Infinity;
+    const committed = Math.min(followers.committed, log.end);
+    this.#decidedEnd = Math.max(this.#decidedEnd, committed);
+    return followers.lacksMajority ? this.#decidedEnd : committed;
   }
 
   wake(): void {
@@ -280,10 +311,13 @@ export class LogSource implements ReplicaMessages {
     this.#isScheduled = false;
     for (const frame of this.#forRack.splice(0)) subscribers.deliverInRack(codec.read(frame)!);
     this.#checkEpoch();
-    for (const [peer, feed] of this.#feeds) if (this.#node.hasRoom(peer)) this.#send(peer, feed);
+    if (this.#feeds.size === 0) return;
+    const released = this.#release();
+    this.acknowledge(released);
+    for (const [peer, feed] of this.#feeds) if (this.#node.hasRoom(peer)) this.#send(peer, feed, released);
   }
-  #send(peer: number, feed: Feed): void {
-    const [node, backlog, released] = [this.#node, this.#backlog, this.#released];
+  #send(peer: number, feed: Feed, released: number): void {
+    const [node, backlog] = [this.#node, this.#backlog];
     if (feed.next < backlog.start) return this.#refuse(peer, feed.session);
     for (let item; (item = backlog.at(feed.next)) !== undefined && item.position <= released && node.hasRoom(peer);) {
       const { id, causes } = item;
@@ -322,10 +356,16 @@ export class LogSource implements ReplicaMessages {
     });
   }
 
-  /** To be called a few times per second. Cursors must advance without messages too, or resyncs would overtake them. */
-  update(now: number): void {
+  /**
+   * To be called a few times per second. Cursors must advance without messages too, or resyncs would overtake them.
+   * `wasPaused`: this process has stood still since the last call.
+   */
+  update(now: number, wasPaused = false): void {
+    const { isPrimary, primary } = this.#replica;
+    // The end of an outage may commit entries. Without their messages, all subscribers would be disconnected.
+    if (wasPaused || primary.followers.lacksMajority) this.#backlog.hold(now);
     this.#backlog.trim(now);
-    if (this.#feeds.size === 0) return;
+    if (this.#feeds.size === 0) return void (isPrimary && this.#release());
     this.flush();
     for (const [peer, feed] of this.#feeds) {
       if (feed.reportedEnd !== this.#replica.log.end && this.#node.hasRoom(peer)) this.#report(peer, feed);

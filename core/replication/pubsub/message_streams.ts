@@ -306,7 +306,7 @@ export class MessageStreams implements OutboxNode, InboxNode, FollowingNode {
     if (now - this.#updatedAt < UPDATE_MS) return;
     if (now - this.#updatedAt > PAUSE_MS) this.#pausedAt = now;
     this.#updatedAt = now;
-    for (const source of this.#sources.values()) source.update(now);
+    for (const source of this.#sources.values()) source.update(now, this.#pausedAt === now);
     if (this.subscribers.areAny && (this.subscribers.areUnconfirmed || this.#isUnannounced)) this.#askForAll();
     this.#forgetOld(now);
   }

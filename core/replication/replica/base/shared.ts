@@ -17,6 +17,13 @@ import type { EffectList } from "../../../effects/effect_list.ts";
 export interface ReplicaMessages extends LogObserver {
   /** Returns the effects to log. If they publish, these also name the messages that must be delivered first. */
   withCauses(effects: EffectList): EffectList;
+  /**
+   * The position of the first entry whose messages subscribers can't be sent yet; Infinity if there is none. A reply
+   * from there on must wait until the primary knows that the entry is committed.
+   */
+  readonly withheldFrom: number;
+  /** Call before a reply that depends on the log up to `position`. Later messages then follow those of the entries. */
+  acknowledge(position: number): void;
   /** Called when more entries may be committed. */
   wake(): void;
   /** Called when the ring stops using the log. `isComplete`: this replica has all its entries. */

@@ -520,8 +520,9 @@ export class Primary {
     const { log, node, datastore, replicaSet } = this.#replica;
     const needsOthers = level === Consistency.EachSafeQuorum && replicaSet.remote.length > 0;
     if (command.isRepeatable !== true || level === Consistency.One || needsOthers) return false;
-    if (datastore.deletesExpired || !this.followers.bringUpToDate(from)) return false;
-    this.replies.acknowledged = Math.max(this.replies.acknowledged, log.end);
+    if (datastore.deletesExpired || log.end >= this.replies.withheldFrom) return false;
+    if (!this.followers.bringUpToDate(from)) return false;
+    this.replies.acknowledge(log.end);
     const end = { epoch: log.epoch.epoch, position: log.end };
     this.#replica.send(from, {
       type: "readOwn",

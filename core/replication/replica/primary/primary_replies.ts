@@ -97,12 +97,23 @@ export class PrimaryReplies {
     const position = waiting.positionAt(count - 1);
     assert(position <= this.#replica.log.end, "a write is logged before it is acknowledged");
     const hasMajority = this.#followers.hasMajority(position, waiting.roundAt(count - 1));
-    this.acknowledged = Math.max(this.acknowledged, position);
+    this.acknowledge(position);
     this.#send(from, waiting, count, hasMajority ? undefined : position);
+  }
+  /** Replies that depend on the log from this position on wait for the primary's own majority (`ReplicaMessages`). */
+  get withheldFrom(): number {
+    return this.#replica.messages?.withheldFrom ?? Infinity;
+  }
+  /** Call before a reply at a quorum level that depends on the log up to `position`. */
+  acknowledge(position: number): void {
+    this.acknowledged = Math.max(this.acknowledged, position);
+    this.#replica.messages?.acknowledge(position);
   }
   /** Counts the replies at the head of the queue that have reached their quorum. Usually all or none have. */
   #countReady(waiting: WaitingReplies, voter: number): number {
+    const { withheldFrom } = this;
     const isReady = (offset: number) => {
+      if (waiting.positionAt(offset) >= withheldFrom) return false;
       const round = waiting.roundAt(offset);
       // The entries of a later round weren't sent yet.
       if (round > this.#replica.round || !this.#followers.hasMajority(waiting.positionAt(offset), round, voter)) {

@@ -41,6 +41,14 @@ Deno.test("Backlog.trim() drops the oldest items by age and memory, and the othe
   }
 });
 
+Deno.test("Backlog.hold() keeps the last items, up to a quarter of the memory, whatever other logs use", () => {
+  const { backlog, memory } = create(IDS);
+  backlog.hold(50_000);
+  memory.bytes += 1000;
+  backlog.trim(50_000);
+  assertEquals([backlog.start, backlog.lastDropped], [2, { position: 2, id: IDS[1]! }]);
+});
+
 Deno.test("Backlog.reaches() is false if a dropped message is still needed", () => {
   const { backlog } = create(IDS, 50);
   backlog.trim(5000);

@@ -56,6 +56,13 @@ class Scene {
       return record.isFinal ? "final" : record.isCaughtUp ? "caught up" : "catching up";
     });
   }
+  loseMajority(): void {
+    Object.assign(this.replica.followers, { committed: 0, lacksMajority: true });
+  }
+  /** The position of the log's last cause. */
+  get cause(): number | undefined {
+    return this.node.causes.since(0)[0]?.position;
+  }
   /** Logs a message as the primary does. */
   publish(text: string): void {
     this.replica.append(this.source.withCauses(EffectList.of([published(text)])).decode());
@@ -163,7 +170,7 @@ Deno.test("LogSource sends without a majority only up to a write that needs none
   ];
   for (const [name, changes, sent] of cases) {
     const scene = new Scene().feed();
-    scene.replica.followers.lacksMajority = true;
+    scene.loseMajority();
     scene.replica.append("a");
     scene.replica.append("b", changes);
     scene.replica.append("c");
@@ -226,10 +233,83 @@ Deno.test("LogSource logs the causes of other sources with the next message, and
 });
 
 Deno.test("LogSource makes only the entries of its own datacenter causes", () => {
-  const { node, replica } = new Scene();
+  const { node, replica, source } = new Scene();
   replica.append("a");
   replica.append("b", { id: id(NEWER + 64, 9) });
+  source.acknowledge(2);
   assertEquals(node.causes.since(0), [logCause(LOG, NEW, 1)]);
+});
+
+Deno.test("LogSource makes an entry a cause only when a subscriber or a client can learn of it", () => {
+  const cases: [string, (scene: Scene) => void, number | undefined][] = [
+    ["it waits for a majority", () => {}, undefined],
+    ["it is committed", ({ replica }) => replica.followers.committed = 1, 1],
+    ["it is acknowledged", ({ source }) => source.acknowledge(1), 1],
+    ["a write at dc_one follows", ({ replica }) => replica.append("c", { isRepliedEarly: true }), 3],
+    ["the log ends", ({ source }) => source.ended(false), 2],
+    ["it was dropped", ({ source, node }) => (source.update(node.now + 30_000), source.acknowledge(2)), 2],
+    ["it was discarded", ({ source }) => (source.truncated(1), source.acknowledge(2)), 1],
+    ["it was dropped and discarded", ({ source, node }) => {
+      source.unfollow(PEER);
+      source.update(node.now + 30_000);
+      source.truncated(0);
+      source.acknowledge(2);
+    }, undefined],
+  ];
+  for (const [name, change, cause] of cases) {
+    const scene = new Scene().feed();
+    scene.replica.followers.committed = 0;
+    for (const text of "ab") scene.replica.append(text);
+    change(scene);
+    scene.records();
+    assertEquals(scene.cause, cause, name);
+  }
+});
+
+Deno.test("LogSource makes an entry a cause that has replaced a discarded one", () => {
+  const scene = new Scene();
+  const { replica, source } = scene;
+  replica.append("discarded", { isRepliedEarly: true });
+  source.truncated(replica.log.end = 0);
+  replica.elect(NEWER);
+  replica.append("a");
+  source.acknowledge(1);
+  assertEquals(scene.node.causes.since(0), [logCause(LOG, NEWER, 1)]);
+});
+
+Deno.test("LogSource withholds replies from the first message that it can't send yet, if it has a feed", () => {
+  const scene = new Scene();
+  const { replica, source } = scene;
+  replica.followers.committed = 0;
+  for (const content of ["a", [write], "b"]) replica.append(content);
+  assertEquals(source.withheldFrom, Infinity);
+  scene.feed();
+  const from = [0, 1, 2, 3].map((committed) => (replica.followers.committed = committed, source.withheldFrom));
+  assertEquals(from, [1, 3, 3, Infinity]);
+});
+
+Deno.test("LogSource still sends what was committed when the majority is lost", () => {
+  const scene = new Scene();
+  scene.replica.append("a");
+  scene.source.update(scene.node.now);
+  scene.loseMajority();
+  scene.replica.append("b");
+  assertEquals(scene.follow().sent(), ["caught up", "1 a"]);
+});
+
+Deno.test("LogSource keeps its messages until after an outage or a pause", () => {
+  for (const wasPaused of [false, true]) {
+    const scene = new Scene().feed();
+    const { replica, source, node: { now } } = scene;
+    Object.assign(replica.followers, { committed: 0, lacksMajority: !wasPaused });
+    replica.append("a");
+    source.update(now + 60_000, wasPaused);
+    Object.assign(replica.followers, { committed: 1, lacksMajority: false });
+    source.update(now + 89_000);
+    assertEquals(scene.sent().filter((record) => record !== "caught up"), ["1 a"]);
+    source.update(now + 90_000);
+    assertEquals(scene.memory.bytes, 0);
+  }
 });
 
 Deno.test("LogSource delivers new messages in its rack while a node has no streams", () => {
@@ -267,13 +347,13 @@ Deno.test("LogSource ends a feed with its epoch, its entries or its session", ()
 Deno.test("LogSource forgets truncated entries, and that they needed no majority", () => {
   const scene = new Scene();
   const { replica, source } = scene;
-  replica.followers.lacksMajority = true;
+  scene.loseMajority();
   replica.append("a", { isRepliedEarly: true });
   replica.append("discarded", { isRepliedEarly: true });
   source.truncated(replica.log.end = 1);
   replica.append("b");
   assertEquals(scene.follow().sent(), ["caught up", "1 a"]);
-  replica.followers.lacksMajority = false;
+  Object.assign(replica.followers, { committed: 2, lacksMajority: false });
   source.wake();
   assertEquals(scene.sent(), ["2 b"]);
 });

@@ -159,6 +159,7 @@ Deno.test("MessageStreams delivers the messages of its own log through the loopb
   const replica = scene.addReplica();
   scene.useLog(0);
   replica.append("before the subscription");
+  replica.source!.acknowledge(1);
   streams.listen();
   let isListening = false;
   streams.whenListening(() => isListening = true);
@@ -166,6 +167,7 @@ Deno.test("MessageStreams delivers the messages of its own log through the loopb
   cluster.flush();
   assertEquals(isListening, true);
   replica.append("a");
+  replica.source!.acknowledge(2);
   assertEquals(streams.holds(message("b")), true);
   cluster.flush();
   assertEquals([subscribers.delivered, cluster.sent], [["a", "b"], []]);
