@@ -48,6 +48,8 @@ export interface LogRouter {
   readsHere(log: number): boolean;
   /** True if this node has no replica of the set, and `send` reaches its primary without waiting. */
   readsAtPrimary(log: number): boolean;
+  /** True if the set has too few replicas for this level, as far as this node knows. A request may still succeed. */
+  seemsUnavailable(log: number, level: Consistency): boolean;
   /**
    * Calls `done` when `nodes` (indexes into the topology) have all previously acknowledged writes, or with a failure if
    * they don't receive them. At a quorum level that covers the writes of all clients; at `dc_one`, those of this node's

@@ -10,6 +10,9 @@
  *
  * Before the commit, the attempt can be aborted without a trace. After it, the primaries complete the transaction even
  * if this node fails.
+ *
+ * An attempt doesn't wait for a range that seems unavailable, because its locks would spread that outage to other
+ * ranges. It ends, and the request waits without locks (`Outage`).
  */
 import { assert } from "../../lib/assert.ts";
 import { Consistency } from "../../pipeline/consistency.ts";
@@ -44,7 +47,21 @@ export class Restart {
   /** `keys` are the undeclared keys that the attempt has discovered. */
   constructor(readonly failure: Failure, readonly keys: readonly KeyName[]) {}
 }
-type Outcome = Reply | Failure | Restart;
+/** The attempt has changed nothing, because a range seems unable to serve this level. */
+export class Outage {
+  constructor(readonly range: number, readonly level: Consistency, readonly keys: readonly KeyName[]) {}
+
+  /** Waits like any request for the range. Returns the transaction's failure, or undefined if the range serves. */
+  async wait(ranges: Ranges): Promise<Failure | undefined> {
+    const outcome = await ranges.run(this.range, PROBE, this.level);
+    // After a ring change, the next attempt has other ranges.
+    return outcome instanceof Failure && outcome.kind !== FailureKind.NotConnected ? notDone(outcome) : undefined;
+  }
+}
+type Outcome = Reply | Failure | Restart | Outage;
+
+/** Reads only the end of a log. */
+const PROBE = emptyCommand(CommandKind.Watch);
 
 interface StepParts {
   readonly commands?: ClientCommand | undefined;
@@ -69,6 +86,10 @@ export class Attempt {
   #unlocked: [range: number, keys: KeyName[]][] = [];
   /** The ranges that may hold this attempt's locks or record, each with the ticket that proves its locks. */
   readonly #tickets = new Map<number, EntryId | undefined>();
+  /** Those of them that may have a record. */
+  readonly #recorded = new Set<number>();
+  /** The ranges that have just served this request, however they seem from this node. */
+  #probed: readonly Outage[] = [];
   readonly #readBytes = new Map<number, number>();
   #discovered: readonly KeyName[] = [];
   /** `committing`: the deciding range has been sent `Commit`, and hasn't confirmed it. */
@@ -83,14 +104,20 @@ export class Attempt {
     this.#transaction = name ?? nameTransaction(parts);
   }
 
-  /** Runs the attempt. `discovered` lists the undeclared keys that the previous attempt discovered. */
-  async run({ keys, reads, decide, mayTakeLong, isBlind }: Program, discovered: readonly KeyName[]): Promise<Outcome> {
+  /**
+   * Runs the attempt. `discovered` lists the undeclared keys that the previous attempt discovered, and `probed` the
+   * outages that the request has waited for.
+   */
+  async run(program: Program, discovered: readonly KeyName[], probed: readonly Outage[]): Promise<Outcome> {
+    const { keys, reads, decide, mayTakeLong, isBlind } = program;
     const watched = [...this.#watches.values()].flatMap(({ watched }) => watched.keys);
     if (keys.length > KEYS_MAX && distinct(keys).length > KEYS_MAX) return tooMany;
     this.#discovered = discovered;
+    this.#probed = probed;
     this.#unlocked = [...this.#byRange([...keys, ...watched, ...discovered])].sort(([a], [b]) => a - b);
     if (mayTakeLong) this.#startRenewals();
     try {
+      for (const [range] of this.#unlocked) this.#checkOutage(range, this.#level);
       let next = decide(reads.size === 0 ? new Map() : await this.#lock(reads));
       for (let round = 0; "decide" in next; round++) {
         if (round === ROUNDS_MAX) throw new Ended(tooMany);
@@ -102,7 +129,10 @@ export class Attempt {
       if (used.length > 0 && !used.includes(ANY_KEY)) this.#parts.advice.add(used);
       return await this.#decide(next);
     } catch (error) {
-      for (const range of this.#tickets.keys()) void this.#run(range, StepKind.Abort, this.#safeLevel);
+      // A lock without a record is only in its primary's memory, so releasing it needs no majority.
+      for (const range of this.#tickets.keys()) {
+        void this.#run(range, StepKind.Abort, this.#recorded.has(range) ? this.#safeLevel : Consistency.One);
+      }
       if (error instanceof Ended) return error.outcome;
       throw error;
     } finally {
@@ -110,6 +140,11 @@ export class Attempt {
     }
   }
 
+  #checkOutage(range: number, level: Consistency): void {
+    if (!this.#parts.router.seemsUnavailable(range, level)) return;
+    if (this.#probed.some((outage) => outage.range === range && outage.level === level)) return;
+    throw new Ended(new Outage(range, level, this.#discovered));
+  }
   #checkSize(byteCount: number): void {
     if (byteCount > this.#parts.stepBytesMax) throw new Ended(tooLarge);
     if (byteCount >= LARGE_STEP_BYTES) this.#startRenewals();
@@ -160,6 +195,7 @@ export class Attempt {
     return replies;
   }
   async #lockRange(range: number, kind: StepKind, parts: StepParts): Promise<Uint8Array> {
+    this.#checkOutage(range, this.#level);
     // `dc_one` is enough, because the next step in this range detects a stale primary.
     const { reply, entry } = this.#check(await this.#run(range, kind, Consistency.One, parts));
     this.#tickets.set(range, entry);
@@ -180,22 +216,28 @@ export class Attempt {
     const areLogged = messages.length > 0 && decider !== undefined && this.#parts.logsMessages();
     if (areLogged) commands = withMessages!(decider);
     const replies = new Map<number, Uint8Array>();
+    // Called before each phase, because the last one may have waited for a lock.
+    const checkWriters = () => {
+      for (const range of writers) this.#checkOutage(range, prepared.length > 0 ? this.#safeLevel : this.#level);
+    };
     const prepare = async (range: number, keys: readonly KeyName[] = []) => {
       const own = { commands: commands.get(range), keys };
       if (prepared.includes(range)) {
-        return void this.#check(
-          await this.#run(range, StepKind.Prepare, this.#safeLevel, { ...own, others: [decider!] }),
-        );
+        return void this.#check(await this.#record(range, StepKind.Prepare, { ...own, others: [decider!] }));
       }
+      this.#checkOutage(range, this.#level);
       replies.set(range, this.#check(await this.#run(range, StepKind.Commit, this.#level, own)).reply);
       this.#tickets.delete(range);
     };
     // The last range can get its locks with its next step, because it waits for no later one.
     const last = this.#unlocked.at(-1)?.[0] === decider ? undefined : this.#unlocked.pop();
+    checkWriters();
     await this.#lock();
+    checkWriters();
     const others = [...this.#tickets.keys()].filter((range) => range !== decider);
     if (last !== undefined) await prepare(...last);
     await all(others.map((range) => prepare(range)));
+    checkWriters();
     const failure = decider === undefined ? undefined : await this.#commit(decider, prepared, commands, replies);
     if (failure !== undefined) return failure;
     if (!needsNoReplies && !prepared.every((range) => replies.has(range))) return unanswered;
@@ -216,11 +258,11 @@ export class Attempt {
     assert(this.#unlocked.length === 0, "all ranges are locked before the commit");
     assert(this.#tickets.size <= prepared.length + 1, "only ranges that write hold locks at the commit");
     this.#phase = "committing";
-    const level = prepared.length > 0 ? this.#safeLevel : this.#level;
-    const outcome = await this.#run(decider, StepKind.Commit, level, {
-      commands: commands.get(decider),
-      others: prepared,
-    });
+    const parts = { commands: commands.get(decider), others: prepared };
+    const outcome =
+      await (prepared.length > 0
+        ? this.#record(decider, StepKind.Commit, parts)
+        : this.#run(decider, StepKind.Commit, this.#level, parts));
     // The outcome is unknown, so nothing is aborted. The prepared ranges will ask the deciding range.
     if (outcome instanceof Failure && !outcome.canRetry) return outcome;
     replies.set(decider, this.#check(outcome).reply);
@@ -254,6 +296,13 @@ export class Attempt {
   }
 
   // ---- Steps
+  /** Runs a step that writes a record. */
+  async #record(range: number, kind: StepKind, parts: StepParts): Promise<StepReply | Failure> {
+    const outcome = await this.#run(range, kind, this.#safeLevel, parts);
+    const wasRefused = outcome instanceof Failure && outcome.canRetry;
+    if (!wasRefused) this.#recorded.add(range);
+    return outcome;
+  }
   #run(range: number, kind: StepKind, level: Consistency, parts: StepParts = {}): Promise<StepReply | Failure> {
     const { commands = emptyCommand(CommandKind.Read), keys = [], others = [] } = parts;
     assert(kind !== StepKind.Finish || this.#phase === "committed", "only a committed transaction is finished");

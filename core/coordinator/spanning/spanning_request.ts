@@ -5,7 +5,7 @@ import { type Request, Routing } from "../../pipeline/request.ts";
 import type { ByRange, Program } from "../../contracts/spanning.ts";
 import { BLIND } from "../../replication/replica/transactions/steps.ts";
 import { sleep } from "../../system/clock.ts";
-import { Attempt, exceedsLimits, nameTransaction, type RangeWatch, Restart } from "./attempt.ts";
+import { Attempt, exceedsLimits, nameTransaction, Outage, type RangeWatch, Restart } from "./attempt.ts";
 import { carryWatches } from "./carried_watches.ts";
 import { Ranges, type SpanParts } from "./ranges.ts";
 
@@ -45,6 +45,7 @@ export async function runAttempts(
   const { clock, random } = parts;
   const deadline = clock.now() + parts.limitMs();
   let discovered: Restart["keys"] = [];
+  const probed: Outage[] = [];
   for (let pauseMs = 1;; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
     const ranges = new Ranges(parts);
     const { refusal } = ranges;
@@ -53,11 +54,16 @@ export async function runAttempts(
     if (carried === undefined) return Reply.of([...watches.values()][0]!.watched.changedReply);
     const program = programOf(ranges);
     if (!(program instanceof Failure) && program.isBlind) name = BLIND + nameTransaction(parts);
-    const outcome: Reply | Failure | Restart = program instanceof Failure
+    const outcome: Reply | Failure | Restart | Outage = program instanceof Failure
       ? program
-      : await new Attempt(parts, ranges, level, carried, name).run(program, discovered);
-    if (!(outcome instanceof Restart)) return outcome;
-    if (clock.now() >= deadline) return outcome.failure;
+      : await new Attempt(parts, ranges, level, carried, name).run(program, discovered, probed);
+    if (outcome instanceof Outage) {
+      const failure = await outcome.wait(ranges);
+      if (failure !== undefined) return failure;
+      // Each range and level is probed once, which bounds these attempts.
+      probed.push(outcome);
+    } else if (!(outcome instanceof Restart)) return outcome;
+    else if (clock.now() >= deadline) return outcome.failure;
     discovered = outcome.keys;
     name = undefined;
     parts.stats.spanning_restarts++;

@@ -5,7 +5,7 @@
  *
  * A *blocked* request is a command such as BLPOP that is waiting for a key to change.
  */
-import type { Consistency } from "../../pipeline/consistency.ts";
+import { Consistency } from "../../pipeline/consistency.ts";
 import type { ClientCommand } from "../../effects/effect.ts";
 import type { RequestId } from "../../effects/log_entry.ts";
 import { KeySelection } from "../../ring/key_selection.ts";
@@ -318,6 +318,7 @@ export class LogManager {
           return log === undefined || ended.hasChanged(watch, id, log, isIgnored);
         },
         logOf: (token) => this.#routing.ids[this.#routing.topology.replicaSetOf(token).id]!,
+        lacksMajority: (log) => this.running?.table.coordinatorOf(log)?.seemsUnavailable(Consistency.Quorum) === true,
         submit: (log, command, level, sink) => void this.#owner.submit(log, command, level, sink),
       },
     });

@@ -16,6 +16,7 @@ import type { LogLinks } from "../messages/log_links.ts";
 import type { ReplicationOptions, ReplicationParts } from "./replication_parts.ts";
 import { BorrowedCommand } from "../messages/batched_request.ts";
 import { awaitLatestWrites } from "../running/latest_writes.ts";
+import type { LogCoordinator } from "../requests/log_coordinator.ts";
 import type { LogRequestSink } from "../requests/pending_request.ts";
 import { frozen, noLog } from "../requests/request_failures.ts";
 import type { RingControl } from "./ring_control.ts";
@@ -93,12 +94,23 @@ export class RequestRouter {
     if (runningLogs === undefined || coordinator === undefined) return noLog;
     if (coordinator.isFrozen) return frozen;
     this.#links.scheduleFlush();
-    if (runningLogs.node.requestBytes > this.#options.requestBytesMax) this.#parts.onBusy(this);
+    if (runningLogs.node.requestBytes > this.#options.requestBytesMax) this.#throttle(coordinator);
     return runningLogs;
   }
-  /** True while too many bytes of requests await their replies, so that clients should be held back. */
-  throttles(): boolean {
-    return this.#logs.running !== undefined && this.#logs.running.node.requestBytes > this.#options.requestBytesMax / 2;
+  /** Holds back the client of the current request, until half of the bytes have their replies. */
+  #throttle(log: LogCoordinator): void {
+    const { requestBytesMax } = this.#options;
+    if (this.#exceeds(log, requestBytesMax)) {
+      this.#parts.onBusy({ throttles: () => this.#exceeds(log, requestBytesMax / 2) });
+    }
+  }
+  /**
+   * True if more than `bytes` of requests await their replies, and the log has its part in that. Each log can always use
+   * half of an equal share, so one that doesn't answer holds back only its own clients.
+   */
+  #exceeds(log: LogCoordinator, bytes: number): boolean {
+    return (this.#logs.running?.node.requestBytes ?? 0) > bytes &&
+      log.requestBytes > bytes / (2 * this.#routing.ids.length);
   }
   /** Unblocks a blocked command, even if a ring change has moved it to another log. */
   cancel(id: number, request: RequestId): void {
@@ -113,6 +125,10 @@ export class RequestRouter {
   /** True if this node has no replica of the log, and can reach its primary without waiting. */
   readsAtPrimary(id: number): boolean {
     return this.#logs.running?.table.coordinatorOf(id)?.readsAtPrimary === true;
+  }
+  /** True if the log has too few replicas for this level, as far as this node knows. */
+  seemsUnavailable(id: number, level: Consistency): boolean {
+    return this.#logs.running?.table.coordinatorOf(id)?.seemsUnavailable(level) === true;
   }
   /** Calls `done` when `nodes` have all writes that were acknowledged before this call. */
   awaitLatestWrites(nodes: readonly number[], level: Consistency, done: (failure: Failure | undefined) => void): void {

@@ -113,6 +113,10 @@ export class BatchedRequests implements Flushable {
   get nextNumber(): number {
     return this.#first + this.#ring.count;
   }
+  /** What the queue adds to `LogNode.requestBytes`. */
+  get byteCount(): number {
+    return this.#bytes.length + this.#ring.count * REQUEST_OVERHEAD_BYTES;
+  }
   get isEmpty(): boolean {
     return this.#ring.count === 0;
   }

@@ -9,7 +9,7 @@
 import { assert } from "../../lib/assert.ts";
 import { BinaryReader } from "../../lib/binary_codec.ts";
 import { copyRange, NO_BYTES } from "../../lib/bytes.ts";
-import { Consistency } from "../../pipeline/consistency.ts";
+import { Consistency, majority } from "../../pipeline/consistency.ts";
 import {
   type ClientCommand,
   CommandKind,
@@ -58,6 +58,7 @@ export class LogCoordinator {
   readonly statuses: ReplicaStatuses;
   readonly vote: OwnVote;
   readonly #pending = new Map<number | string, PendingRequest>();
+  #pendingBytes = 0;
   readonly batched: BatchedRequests;
   readonly returned: ReturnedRequests = new ReturnedRequests();
   /** True while the log is frozen for a possible ring change, and drops its messages. */
@@ -126,6 +127,19 @@ export class LogCoordinator {
   }
   get replicaSet(): LogReplicaSet {
     return this.#replicaSet;
+  }
+  /** This log's part of `LogNode.requestBytes`. */
+  get requestBytes(): number {
+    return this.#pendingBytes + this.batched.byteCount;
+  }
+  /** True if too few replicas are up for this level, as far as this node knows. Only a request can tell for sure. */
+  seemsUnavailable(level: Consistency): boolean {
+    const { replica, statuses, known, replicaSet: { replicas } } = this;
+    let upCount = 0;
+    for (const peer of replicas) if (!this.#node.isDown(peer)) upCount++;
+    if (level === Consistency.One) return upCount === 0;
+    const isDegraded = replica?.isPrimary ? replica.log.epoch.isDegraded : statuses.isDegraded(known.peer);
+    return isDegraded || upCount < majority(replicas.length);
   }
 
   /** Submits a client's command, and returns its id for `cancel`. `reader` pins a `dc_one` read to one replica. */
@@ -232,6 +246,7 @@ export class LogCoordinator {
     assert(!this.#pending.has(key), "no two requests share an id");
     this.#pending.set(key, pending);
     pending.bytes = pending.command.bytes.length + REQUEST_OVERHEAD_BYTES;
+    this.#pendingBytes += pending.bytes;
     this.#node.requestBytes += pending.bytes;
   }
   #remove(key: number | string, pending: PendingRequest): void {
@@ -240,6 +255,7 @@ export class LogCoordinator {
     this.#release(pending);
   }
   #free(pending: PendingRequest): void {
+    this.#pendingBytes -= pending.bytes;
     this.#node.requestBytes -= pending.bytes;
     pending.bytes = 0;
   }

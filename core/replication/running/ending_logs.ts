@@ -1,21 +1,17 @@
 /** Brings the logs that a ring change replaces to a common end. `kept` are the ids of the logs that continue. */
+import { Consistency } from "../../pipeline/consistency.ts";
 import type { LogCoordinator } from "../requests/log_coordinator.ts";
 import type { LogNode } from "../replica/base/log_node.ts";
 import type { LogEnd } from "../cluster/announcement.ts";
 import { type Ending, findLogEnd } from "../replica/log_end.ts";
 import type { LogTable } from "./log_table.ts";
 
-/** True if the log's primary was elected without a majority. */
-function isDegraded({ known, replica, statuses }: LogCoordinator): boolean {
-  return replica?.isPrimary ? replica.log.epoch.isDegraded : statuses.isDegraded(known.peer);
-}
-
 export class EndingLogs {
-  readonly #node: Pick<LogNode, "self" | "isDown">;
+  readonly #node: Pick<LogNode, "self">;
   readonly #table: LogTable;
   readonly #loop: { wake(): void };
 
-  constructor(node: Pick<LogNode, "self" | "isDown">, table: LogTable, loop: { wake(): void }) {
+  constructor(node: Pick<LogNode, "self">, table: LogTable, loop: { wake(): void }) {
     this.#node = node;
     this.#table = table;
     this.#loop = loop;
@@ -28,10 +24,7 @@ export class EndingLogs {
   /** The last entries of the local logs that a ring change ends; undefined until their replicas are in sync. */
   findEnds(kept: readonly number[], ending: Ending): readonly LogEnd[] | undefined {
     this.#loop.wake();
-    const canTransactionsEnd = [...this.#table.coordinators()].every((log) => {
-      const { replicas } = log.replicaSet;
-      return !isDegraded(log) && 2 * replicas.filter((peer) => !this.#node.isDown(peer)).length > replicas.length;
-    });
+    const canTransactionsEnd = !this.#table.coordinators().some((log) => log.seemsUnavailable(Consistency.Quorum));
     const ends = this.#others(kept).flatMap(({ replica }) => replica ?? [])
       .filter(({ isLearner }) => ending.needs(this.#node.self, isLearner))
       .map((replica) => findLogEnd(replica, ending, canTransactionsEnd));

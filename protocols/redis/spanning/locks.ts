@@ -8,6 +8,7 @@ import type { CommandTable } from "../commands/command_table.ts";
 import { isDeletion } from "../effects/deletions.ts";
 import type { LoggedEffects } from "../effects/logged_effects.ts";
 import { parseLogged } from "../effects/replica_requests.ts";
+import type { ScriptFacts } from "../lua/script_facts.ts";
 import { expiryTimeOf } from "../watched.ts";
 import { commandOf } from "../wire/build_request.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
@@ -21,6 +22,10 @@ const TEMPORARY = /^-(?:EXECABORT [^:]*: )?(?:OOM|MISCONF|READONLY|NOREPLICAS|LO
 
 function replacesKeys({ command: { name }, argCount }: Request): boolean {
   return name === "del" || name === "unlink" || name === "mset" || (name === "set" && argCount === 3);
+}
+/** True if a script can touch only the keys of its request. */
+function usesOnlyItsKeys(facts: ScriptFacts | undefined): boolean {
+  return facts?.keys === "declared" && !facts.selects && !facts.commands.some(({ isLearned }) => isLearned);
 }
 function setExpiry(key: Uint8Array, { expiresAt }: ExpiringKey): Word[] {
   return expiresAt === Infinity ? ["PERSIST", key] : ["PEXPIREAT", key, String(expiresAt)];
@@ -39,7 +44,7 @@ export function lockCodec(table: CommandTable, effects: LoggedEffects, parser: R
   const usesAnyKey = (request: Request) => {
     const { routing, scripts } = request.command;
     return routing === Routing.AllNodes || request.isWord(0, TRY) || !keyArgsOf(request).isComplete ||
-      (scripts === "run" && effects.scriptOf(request)?.facts.isSimple !== true);
+      (scripts === "run" && !usesOnlyItsKeys(effects.scriptOf(request)?.facts));
   };
   return {
     keysOf(command) {

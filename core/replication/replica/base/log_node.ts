@@ -86,6 +86,8 @@ export interface LockHost {
   hasChanged(watch: LogWatch, id: number, isIgnored: (effect: Effect) => boolean): boolean;
   /** The id of the log of a token. */
   logOf(token: number): number;
+  /** True if the log has no majority, as far as this node knows. */
+  lacksMajority(log: number): boolean;
   submit(
     log: number,
     command: ClientCommand,

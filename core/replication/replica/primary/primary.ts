@@ -97,6 +97,7 @@ export class Primary {
     this.replies = new PrimaryReplies(replica, this.followers);
     this.#flow = new FlowControl(replica, this.followers, this.replies, this.#admit.bind(this));
     this.transactions = new Participant(replica, {
+      serves: this.#serves.bind(this),
       admitted: this.#execute.bind(this),
       run: this.#run.bind(this),
       reply: (from, request, reply, isLogged) =>

@@ -41,6 +41,8 @@ import { isFlush } from "../../log/merge.ts";
 
 /** What a participant needs of its `Primary`. */
 export interface StepRunner {
+  /** False if a request of this level would be refused now. */
+  serves(level: Consistency): boolean;
   /** Resumes a request that was waiting for locks. */
   admitted(from: number, request: LogRequest): void;
   /** Executes the result of `Participant.commandFor` in the datastore. */
@@ -203,13 +205,15 @@ export class Participant {
 
   // ---- Requests that wait
   /**
-   * Returns true if the request, which is borrowed, was queued or has failed. Otherwise it may run, and has any locks
-   * that it asked for.
+   * Returns true if the request, which is borrowed, was queued or has failed. Otherwise it has any locks that it
+   * asked for, unless the primary has to refuse it.
    */
   holds(from: number, request: LogRequest): boolean {
     const takesLocks = this.#takesLocks(request.command);
     const { step } = request.command;
     if (step !== undefined && this.#joinsRead(from, request)) return true;
+    // The step will be refused, and its locks would only delay the next transaction, which has locks elsewhere.
+    if (takesLocks && !this.#primary.serves(request.level)) return false;
     if (this.#phase === "serving" && step?.kind === StepKind.TryLock) this.#tryLock(from, step);
     // Steps that acquire no new locks never wait.
     if (this.#phase === "serving" && !takesLocks && step !== undefined && step.kind !== StepKind.Wake) return false;
@@ -264,7 +268,11 @@ export class Participant {
   }
   #isStuck(names: Names): boolean {
     const holder = this.#locks.findHolder(names);
-    return holder !== undefined && this.#isOlder(holder, STUCK_TIMEOUTS);
+    if (holder === undefined) return false;
+    if (this.#isOlder(holder, STUCK_TIMEOUTS)) return true;
+    // A script probably doesn't need the locked keys. Its coordinator then runs it with locks on those that it uses.
+    return names === undefined && holder.state.type === "prepared" &&
+      this.#host.lacksMajority(this.#host.logOf(holder.state.decider));
   }
   #isOlder({ since }: Pick<Part, "since">, timeouts: number): boolean {
     const { now, timings } = this.#replica.node;

@@ -135,6 +135,7 @@ export class FakeRouter implements LogRouter {
     this.spanningCount++;
   }
   readonly isPausedAlone = () => false;
+  readonly seemsUnavailable = () => false;
   readonly send = unused;
   readonly readsHere = unused;
   readonly readsAtPrimary = unused;
