@@ -149,6 +149,8 @@ export interface DatastoreStatus {
    * How long the datastore may be silent because of a slow command, in ms. 0 or undefined if it should answer promptly.
    */
   readonly patience?: number;
+  /** Asks a server for the CPU time that it has used. Undefined if it fails or refuses to answer. */
+  askCpuMs?(): Promise<number | undefined>;
   /** Undefined unless this process writes the data to a disk. */
   readonly disk?: DiskHealth | undefined;
   /** Undefined for a server, which keeps its memory limit by itself. */

@@ -302,6 +302,8 @@ export interface ServerCodec {
   readonly settingsCommand?: Command;
   /** Asks how full the server is. */
   readonly usage?: { query(): Request; read(reply: Reply): DataUsage };
+  /** Asks for the CPU time that the server has used. `readMs` returns NaN if the reply doesn't have it. */
+  readonly cpuTime?: { query(): Request; readMs(reply: Reply): number };
   /** Asks whether the server runs in cluster mode. `read` returns why a node can't use it, or undefined. */
   readonly clusterMode?: { readonly query: Request; read(reply: Reply): string | undefined };
 }

@@ -36,6 +36,8 @@ export interface ServerHost extends UpstreamPoolOptions {
    * reply, copied; undefined after a failure.
    */
   ask(request: Request, isBrief?: boolean): Promise<Reply | undefined>;
+  /** See `DatastoreStatus.askCpuMs`. */
+  readonly askCpuMs?: () => Promise<number | undefined>;
 }
 export interface ServerReplicas extends LogDatastore {
   readonly isStarted: boolean;
@@ -170,7 +172,7 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
     }
     const { stats, hop } = this;
     this.#scripts = replication?.scripts;
-    const others = { heardAt: () => this.lastByteAt, otherWork: this.#work };
+    const others = { heardAt: () => this.lastByteAt, otherWork: this.#work, askCpuMs: this.#askCpuMs };
     this.logDatastore = replication?.open({ ...options, ...others, stats, hop, ask: this.#ask });
   }
   readonly #ask = async (request: Request, isBrief = false): Promise<Reply | undefined> => {
@@ -187,6 +189,12 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
     );
     await link?.close?.();
     return reply;
+  };
+  readonly #askCpuMs = async (): Promise<number | undefined> => {
+    const { cpuTime } = this.#protocol.server;
+    const reply = cpuTime && await this.#ask(cpuTime.query());
+    const ms = reply === undefined ? NaN : cpuTime!.readMs(reply);
+    return Number.isFinite(ms) ? ms : undefined;
   };
 
   get neededEvents(): string {

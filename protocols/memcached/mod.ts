@@ -19,7 +19,7 @@ import { findKeys, mergeReplies, writePart } from "./multi_key.ts";
 import { errorText, readOutage } from "./failures.ts";
 import { isError, MemcachedReplyParser, startsWith } from "./reply_parser.ts";
 import { MemcachedRequestParser } from "./request_parser.ts";
-import { usage } from "./usage.ts";
+import { cpuTime, usage } from "./usage.ts";
 
 const legacyWrites = new Set([
   "set",
@@ -46,6 +46,7 @@ export class MemcachedProtocol implements Protocol {
     probes: [encode("append dynomite:alive? 0 0 0\r\n\r\n")],
     queries: [],
     usage,
+    cpuTime,
   };
   readonly peers = {
     probe: encode("version\r\n"),

@@ -1,4 +1,4 @@
-/** Asks a Memcached server how full it is. */
+/** Asks a Memcached server how full and how busy it is. */
 import type { ServerCodec } from "../../core/frontend/protocol.ts";
 import { decode, encode } from "../../core/lib/bytes.ts";
 import { MemcachedRequestParser } from "./request_parser.ts";
@@ -23,5 +23,14 @@ export const usage: NonNullable<ServerCodec["usage"]> = {
       misses: field("get_misses"),
       evicted: field("evictions"),
     };
+  },
+};
+
+export const cpuTime: NonNullable<ServerCodec["cpuTime"]> = {
+  query: usage.query,
+  readMs({ bytes, start, end }) {
+    const text = decode(bytes, start, end);
+    const seconds = (name: string) => Number(new RegExp(`^STAT ${name} ([\\d.]+)`, "m").exec(text)?.[1]);
+    return 1000 * (seconds("rusage_user") + seconds("rusage_system"));
   },
 };

@@ -13,7 +13,8 @@ import { isResp3, ReplyFormat } from "./wire/encode.ts";
 import type { DataUsage } from "../../core/contracts/capacity.ts";
 
 export function serverCodec(table: CommandTable, scriptPermissions: ScriptPermissions): ServerCodec {
-  const query = (...words: string[]) => buildRequest(table.passedOn, ...words);
+  // Not `passedOn`, which counts as a slow command, and would excuse a server that hangs.
+  const query = (...words: string[]) => buildRequest(table.info, ...words);
   return {
     handshake,
     // A read and a write are probed, because Redis replies READONLY to a write even if it also refuses reads.
@@ -28,8 +29,15 @@ export function serverCodec(table: CommandTable, scriptPermissions: ScriptPermis
     ],
     settingsCommand: table.configSet,
     usage: { query: () => query("INFO"), read: readUsage },
+    cpuTime: { query: () => query("INFO", "cpu"), readMs: readCpuMs },
     clusterMode: { query: query("CLUSTER", "NODES"), read: readClusterMode },
   };
+}
+
+function readCpuMs({ bytes, start, end }: Reply): number {
+  const text = decode(bytes, start, end);
+  const seconds = (name: string) => Number(new RegExp(`^${name}:([\\d.]+)`, "m").exec(text)?.[1]);
+  return 1000 * (seconds("used_cpu_user") + seconds("used_cpu_sys"));
 }
 
 function readUsage({ bytes, start, end }: Reply): DataUsage {

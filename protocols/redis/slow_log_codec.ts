@@ -39,7 +39,7 @@ export function slowLogCodec(table: CommandTable, secretArgs: SecretArgs): SlowL
       const shown = rest.slice(0, title === "EXEC" ? 2 : 1);
       return [title, ...shown.map((arg) => JSON.stringify(decode(arg.subarray(0, SUMMARY_BYTES_MAX))))].join(" ");
     },
-    askServer: () => buildRequest(table.passedOn, "SLOWLOG", "GET", SERVER_ENTRIES),
+    askServer: () => buildRequest(table.info, "SLOWLOG", "GET", SERVER_ENTRIES),
     readServer: (reply) => readEntries(reply)?.map((entry) => ({ ...entry, args: redact(entry.args) })),
     isTemporary: (error) => readOutage(error) !== undefined,
   };

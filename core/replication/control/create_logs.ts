@@ -54,6 +54,7 @@ export function createRunningLogs(
     get patience() {
       return datastore!.patience ?? 0;
     },
+    askCpuMs: async () => await datastore!.askCpuMs?.(),
   };
   const logs: RunningLogs = new RunningLogs({
     clock,

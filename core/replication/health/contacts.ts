@@ -9,14 +9,17 @@ import type { LogTimings } from "../cluster/log_types.ts";
 import type { HeartbeatPace } from "./heartbeat_pace.ts";
 import type { Echo } from "../messages/messages.ts";
 
+/** A report on this node's heartbeats can be this many intervals old: one each to send, report and evaluate. */
+export const REPORT_TICKS = 3;
+
 // In units of `primaryTimeout`:
-/** A timer may be this late before this node counts as too busy to hear its peers. */
+/** A timer that is later, by about a heartbeat interval, shows that this node is too busy to hear its peers. */
 const LATE_TIMEOUTS = 1 / 8;
-/** A link that carries nothing for this long is replaced. TCP would wait much longer. */
+/** A link that carries nothing is replaced after a timeout, and one more for TCP to recover. TCP waits minutes. */
 const RESET_TIMEOUTS = 2;
 /**
  * If only the outbound link is dead, it is replaced before that causes an election. A link that keeps dying should
- * cause one, so this happens only once in `EARLY_RESET_PERIOD`.
+ * cause one, so this happens only once in `EARLY_RESET_PERIOD`, which no firewall's idle limit is below.
  */
 const EARLY_RESET_TIMEOUTS = 1 / 2;
 const EARLY_RESET_PERIOD = 30;
@@ -89,7 +92,7 @@ export class Contacts {
     const contact = this.#peers[peer];
     if (contact === undefined || contact.isRefusing || contact.isDeaf || !contact.hasDatastore) return true;
     // If one direction has failed before the other, the timeout began with the first.
-    const leftMs = this.#timeout - Math.max(0, contact.unheardMs - 3 * this.#interval);
+    const leftMs = this.#timeout - Math.max(0, contact.unheardMs - REPORT_TICKS * this.#interval);
     return now - contact.heardAt > leftMs && this.#silentMs(peer, now) > leftMs;
   }
   hasDatastore(peer: number): boolean {
@@ -223,7 +226,7 @@ export class Contacts {
     const { unheardMs, linkedAt, resetEarlyAt } = contact;
     const silentMs = Math.min(this.#silentMs(peer, now), now - linkedAt);
     const isEarly = !isPatient && now - resetEarlyAt > EARLY_RESET_PERIOD * this.#timeout &&
-      unheardMs > Math.max(EARLY_RESET_TIMEOUTS * this.#timeout, 3 * this.#interval);
+      unheardMs > Math.max(EARLY_RESET_TIMEOUTS * this.#timeout, REPORT_TICKS * this.#interval);
     if (!isEarly && Math.max(silentMs, unheardMs) <= RESET_TIMEOUTS * this.#timeout) return undefined;
     if (unheardMs > silentMs) contact.resetEarlyAt = now;
     contact.resetAt = now;

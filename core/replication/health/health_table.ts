@@ -14,25 +14,22 @@ import type { Fault } from "../../reports/health.ts";
 import type { LogTimings } from "../cluster/log_types.ts";
 import type { HeartbeatPace } from "./heartbeat_pace.ts";
 import type { HealthReport, Heartbeat } from "../messages/messages.ts";
-import { Contacts } from "./contacts.ts";
+import { Contacts, REPORT_TICKS } from "./contacts.ts";
 import { LinkDelay } from "./link_delay.ts";
 import { Probation } from "./probation.ts";
 import { type Sample, SelfCheck } from "./self_check.ts";
 import { faultOf, type Observation } from "./verdict.ts";
 
 // In units of `primaryTimeout`:
-/** A peer that has stalled twice within this time is unstable. */
+/** A peer that stalls twice within this time is unstable. A stall and its recovery take about three. */
 const UNSTABLE_TIMEOUTS = 12;
-const SHAKY_TIMEOUTS = 3;
-/** A loss of contact that has lasted this long is known to all nodes that share it. */
-const LASTING_TIMEOUTS = 3;
-/** A loss of contact is held against a peer after this time, unless this node has lost most peers by then. */
+/** By then, all nodes know of a lost link: one timeout to notice it, one for an alarm, and one to report it. */
+const SETTLE_TIMEOUTS = 3;
+/** A lost peer is blamed only after this time, in which a node that is cut off itself loses its other peers, too. */
 const BLAME_TIMEOUTS = 1 / 2;
-/** How long it is remembered that another node has answered at a peer's address. Each attempt renews that. */
+/** Another node's answer at a peer's address counts for this long, which is the longest attempt to connect. */
 const MISDIRECTED_MS = 5_000;
-/** A node that has lost most members is at fault if others still reach them after this many heartbeat intervals. */
-const CUT_OFF_TICKS = 3;
-/** The shortest period over which slowness is measured. It is usually `primaryTimeout`. */
+/** Slowness is measured over `primaryTimeout`, but a shorter period than this has too few samples. */
 const PERIOD_MS_MIN = 1_000;
 
 /** What the table needs of its node. */
@@ -131,7 +128,7 @@ export class HealthTable {
   /** True if the peer reports contact with a node that this node hasn't reached for a while. */
   bridges(peer: number, other: number): boolean {
     const { now, timings } = this.#node;
-    return now - this.#row(other).reachedAt > LASTING_TIMEOUTS * timings.primaryTimeout &&
+    return now - this.#row(other).reachedAt > SETTLE_TIMEOUTS * timings.primaryTimeout &&
       this.#rows[peer]?.report !== undefined && this.areConnected(peer, other);
   }
   #reportsLoss(reporter: number, peer: number): boolean {
@@ -151,7 +148,7 @@ export class HealthTable {
   /** True if the link to a peer on probation has just been replaced, and may well die again. */
   isShaky(peer: number): boolean {
     const { now, timings } = this.#node;
-    return now - this.contacts.resetAt(peer) < SHAKY_TIMEOUTS * timings.primaryTimeout && this.isOnProbation(peer);
+    return now - this.contacts.resetAt(peer) < SETTLE_TIMEOUTS * timings.primaryTimeout && this.isOnProbation(peer);
   }
   /** Returns a reason if the outbound link to the peer must be replaced now. */
   takeReset(peer: number): string | undefined {
@@ -239,10 +236,10 @@ export class HealthTable {
   onMisdirected(peer: number): void {
     this.#row(peer).misdirectedAt = this.#node.now;
   }
-  /** Called every heartbeat interval, `lateMs` after it was due. If `isAnnounced`, a slow command has delayed it. */
-  tick(sample: Sample, lateMs: number, isAnnounced: boolean): void {
-    const { now } = this.#node;
-    this.#own.add(sample, lateMs, isAnnounced);
+  /** Called every heartbeat interval. */
+  tick(sample: Sample): void {
+    const { now, timings } = this.#node;
+    this.#own.add(sample, timings.heartbeatInterval);
     if (now - this.#period.startedAt >= this.#periodMs) this.#endPeriod();
     const [unreachable, { fault, isBusy }] = [this.#unreachable, this.#own];
     if (
@@ -259,7 +256,7 @@ export class HealthTable {
     for (const peer of this.#remote) this.#noteOutage(peer, isRemoteCut);
     const isCutOff = this.#isolatedAt === now && unreachable.every((id) => this.#isReachedByOthers(id));
     this.#cutOffTicks = isCutOff ? this.#cutOffTicks + 1 : 0;
-    this.hasBadNetwork = this.#cutOffTicks >= CUT_OFF_TICKS || this.#hasBadNetwork(this.report);
+    this.hasBadNetwork = this.#cutOffTicks >= REPORT_TICKS || this.#hasBadNetwork(this.report);
     this.isSick = fault !== undefined || this.hasBadNetwork;
   }
   #noteOutage(peer: number, isExcused = false): void {
@@ -291,13 +288,11 @@ export class HealthTable {
     const others = this.#members.filter((peer) =>
       node.pace.neighbors.has(peer) && !this.contacts.isDown(peer, node.now)
     );
-    const reports = others.flatMap((peer) => this.#row(peer).report ?? []);
-    this.#own.endPeriod(ms, reports.map(({ speed }) => speed), Math.max(rate, ...reports.map(({ rate }) => rate)));
+    this.#own.endPeriod(ms, others.flatMap((peer) => this.#row(peer).report?.speed ?? []));
     const { speed } = this.#own;
     for (const peer of this.#members) {
       const { delay, report } = this.#row(peer);
-      if (report === undefined) continue;
-      delay.endPeriod(speed, report.speed, Math.max(rate, report.rate));
+      if (report !== undefined) delay.endPeriod(speed, report.speed, Math.max(rate, report.rate));
     }
     this.report = {
       ...this.report,

@@ -4,29 +4,23 @@
  */
 import { assert } from "../../lib/assert.ts";
 import type { Speed } from "../messages/messages.ts";
-import { Average, Symptom } from "./symptom.ts";
+import { Average, Symptom, unexplainedMs } from "./symptom.ts";
 
-const PERIODS_MIN = 4;
+/** A lost packet costs 200 ms, so this mean delay is a loss of 2 % in each direction. Longer routes get more. */
 const DELAY_MS_MAX = 8;
-const SEVERE_FACTOR = 5;
+/** A delay of this many limits is no jitter, but a queue, which grows while the check waits for more periods. */
 const CONGESTED_FACTOR = 10;
-/** A heartbeat may wait this many times as long as a timer for a node's event loop, or for a busy one. */
-const LAG_FACTOR = 2.5;
-const BUSY_LAG_FACTOR = 8;
-const BUSY_CPU_PERCENT = 15;
-/** Above this, heartbeats may be queued behind work that a node has yet to read. */
-const LOADED_CPU_PERCENT = 35;
-/** The shortest round trip grows by this much per period, so that a longer route becomes the usual one. */
+/** The shortest round trip grows by this much per period, so that a route 10 ms longer is usual after minutes. */
 const DRIFT_MS = 0.02;
-/** A link that carries more bytes per ms than this is busy, not slow. */
-const BUSY_RATE = 10_000;
+/** What the slowest network that is fit for a cluster (100 Mbit/s) carries per ms. */
+const LINK_BYTES_PER_MS = 10_000;
 
 export class LinkDelay {
-  readonly symptom = new Symptom(PERIODS_MIN);
+  readonly symptom = new Symptom();
   readonly #excess = new Average();
   #shortestMs = Infinity;
-  /** The limit of the last period. */
-  #limit = Infinity;
+  /** The load of the last period; undefined if it has risen since. */
+  #load: readonly [nodes: readonly Speed[], linkShare: number] | undefined;
   /** Since when all round trips have been far above the limit; Infinity if the last one wasn't. */
   #congestedSince = Infinity;
 
@@ -35,25 +29,24 @@ export class LinkDelay {
     assert(ms >= 0, "a round trip isn't negative");
     this.#shortestMs = Math.min(this.#shortestMs, ms);
     this.#excess.add(ms - this.#shortestMs);
-    const isCongested = ms - this.#shortestMs > CONGESTED_FACTOR * this.#limit;
+    const isCongested = this.#exceedsLimit((ms - this.#shortestMs) / CONGESTED_FACTOR);
     this.#congestedSince = isCongested ? Math.min(this.#congestedSince, now) : Infinity;
     if (this.symptom.isPresent || now - this.#congestedSince < congestedMs) return false;
     this.symptom.confirm();
     return true;
   }
-  /** Called when either node is busy. The last period's limit doesn't allow for that. */
+  /** Called when either node has more to do than in the last period. */
   noteBusy(): void {
-    this.#limit = Infinity;
+    this.#load = undefined;
   }
   /** `rate` is what the busier of the two nodes sends, in bytes per ms. */
   endPeriod(own: Speed, peer: Speed, rate: number): void {
-    const isLoaded = rate > BUSY_RATE || Math.max(own.cpuPercent, peer.cpuPercent) > LOADED_CPU_PERCENT;
-    const limit = this.#limit = isLoaded ? Infinity : DELAY_MS_MAX + this.#shortestMs + waitAt(own) + waitAt(peer);
-    this.symptom.note(this.#excess.take(), limit, SEVERE_FACTOR * limit);
+    this.#load = [[own, peer], rate / LINK_BYTES_PER_MS];
+    const ms = this.#excess.take();
+    this.symptom.note(ms, this.#exceedsLimit(ms));
     this.#shortestMs += DRIFT_MS;
   }
-}
-
-function waitAt({ lagMs, cpuPercent }: Speed): number {
-  return lagMs * (cpuPercent > BUSY_CPU_PERCENT ? BUSY_LAG_FACTOR : LAG_FACTOR);
+  #exceedsLimit(ms: number): boolean {
+    return this.#load !== undefined && unexplainedMs(ms, ...this.#load) > DELAY_MS_MAX + this.#shortestMs;
+  }
 }

@@ -4,8 +4,9 @@
  */
 import { assert } from "../../lib/assert.ts";
 
+/** A handover interrupts requests for up to a second, so a flapping peer then costs under 2 % of the time. */
 const PROBATION_MS = 60_000;
-/** A relapse soon after a probation doubles the next one, up to this length. */
+/** A relapse soon after a probation doubles the next one, up to a length after which an operator has been alerted. */
 const PROBATION_MS_MAX = 16 * PROBATION_MS;
 
 export class Probation {

@@ -1,73 +1,65 @@
 /**
- * Finds out whether this node is slow for reasons of its own. Work is no such reason: only time in which the process
- * waits for its machine, disk or datastore counts. Each limit grows with the best peer's measurement, because another
- * primary doesn't help if all machines are slow.
+ * Finds out whether this node waits too long for its machine, disk or server. Each limit grows with the best peer's
+ * measurement, because another primary doesn't help if all machines are slow.
  */
 import type { DiskHealth } from "../../effects/replica_datastore.ts";
 import { assert } from "../../lib/assert.ts";
 import type { Fault } from "../../reports/health.ts";
 import type { Speed } from "../messages/messages.ts";
-import { Average, Symptom } from "./symptom.ts";
+import { Average, CPU_STRETCH, Symptom, unexplainedMs } from "./symptom.ts";
 
-const PERIODS_MIN = 3;
+/** On equal machines, a primary can wait a few times as long as its followers, which have less to do. */
 const PEER_FACTOR = 4;
-const DISK_MS_MAX = 25;
-const DATASTORE_MS_MAX = 40;
+/** A wait that healthy machines stay below: a spinning disk's fsync, or a few turns of other processes on a core. */
+export const WAIT_MS_MAX = 25;
+/** Stalls for this share of the time cost clients more than a handover does. */
 const STALLED_PERCENT_MAX = 20;
-/** A timer that is less late than this shows no stall. */
-const STALL_MS_MIN = 50;
-/** A process is busy rather than stalled while it gets at least this share of a core. */
-const BUSY_SHARE = 1 / 4;
-/** The CPU time and delay per heartbeat interval above which the event loop is busy. */
-const BUSY_MS = 15;
-/** The age at which an unfinished fsync counts as hanging. One begins every second. */
+/** The age at which an unfinished fsync hangs. One begins every second, and may take a few after a burst of writes. */
 const SYNC_MS_MAX = 5_000;
-/** With more calls per second, or more replicated bytes per ms, a datastore's latency is probably time in its queue. */
-const BUSY_CALLS = 1_000;
-const BUSY_RATE = 500;
 
 /** What the node measures at each heartbeat interval. */
 export interface Sample {
-  /** The CPU time that the process has used since its start. */
+  /** The CPU time that the process has used since its start, and the time for which it has been stalled. */
   readonly cpuMs: number;
+  readonly stalledMs: number;
+  /** The delay of the heartbeat's timer. */
+  readonly lateMs: number;
   readonly disk: DiskHealth | undefined;
   readonly isDatastoreDown: boolean;
-  /** The time of the datastore's fastest answer since the last sample, or Infinity. 0 during a slow command. */
+  /** The time of the datastore's fastest answer since the last sample, or Infinity. */
   readonly datastoreMs: number;
-  /** The number of calls to the datastore so far. */
-  readonly calls: number;
+  /** The share of a core that the server has used lately; undefined if it is unknown. */
+  readonly serverCpu: number | undefined;
 }
 
 export class SelfCheck {
   /** The measurements of the last period. */
   speed: Speed = { lagMs: 0, cpuPercent: 0, stalledPercent: 0, diskMs: 0, datastoreMs: 0 };
   fault: Fault | undefined;
-  /** True if the event loop has had much to do since the last sample, so that messages may have waited for it. */
+  /** True if the event loop has had more to do since the last sample than `speed` says. */
   isBusy = false;
-  readonly #slowDisk = new Symptom(PERIODS_MIN);
-  readonly #slowProcess = new Symptom(PERIODS_MIN);
-  readonly #slowDatastore = new Symptom(PERIODS_MIN);
+  readonly #slowDisk = new Symptom();
+  readonly #slowProcess = new Symptom();
+  readonly #slowDatastore = new Symptom();
   readonly #lag = new Average();
   #datastoreMs = Infinity;
-  #stalledMs = 0;
   /** The first sample of the period, and the latest one. */
   #first: Sample | undefined;
   #last: Sample | undefined;
 
-  /** `lateMs` is the delay of the timer. If `isAnnounced`, a slow command has caused it. */
-  add(sample: Sample, lateMs: number, isAnnounced: boolean): void {
-    const cpuMs = sample.cpuMs - (this.#last?.cpuMs ?? 0);
-    this.isBusy = lateMs + cpuMs > BUSY_MS;
-    const stalledMs = lateMs - cpuMs / BUSY_SHARE;
-    if (stalledMs > STALL_MS_MIN && !isAnnounced) this.#stalledMs += stalledMs;
-    this.#lag.add(lateMs);
-    this.#datastoreMs = Math.min(this.#datastoreMs, isAnnounced ? 0 : sample.datastoreMs);
+  add(sample: Sample, intervalMs: number): void {
+    const { cpuMs, stalledMs } = this.#last ?? sample;
+    assert(sample.stalledMs >= stalledMs && sample.lateMs >= 0, "time doesn't run backwards");
+    const usualMs = intervalMs * this.speed.cpuPercent / 100 + this.speed.lagMs;
+    this.isBusy = sample.cpuMs - cpuMs + sample.lateMs > usualMs + WAIT_MS_MAX;
+    this.#lag.add(sample.lateMs);
+    this.#datastoreMs = Math.min(this.#datastoreMs, sample.datastoreMs);
     this.#first ??= sample;
     this.#last = sample;
     this.fault = this.#findFault(sample);
   }
-  /** Ends a period of `ms`. `peers` has the speeds of the nodes that could take over, `rate` is in bytes per ms. */
-  endPeriod(ms: number, peers: readonly Speed[], rate: number): void {
+  /** Ends a period of `ms`. `peers` has the speeds of the nodes that could take over. */
+  endPeriod(ms: number, peers: readonly Speed[]): void {
     const [first, last] = [this.#first, this.#last];
     assert(first !== undefined && last !== undefined && ms > 0, "a period has a sample and a length");
     const writes = (last.disk?.writes ?? 0) - (first.disk?.writes ?? 0);
@@ -76,20 +68,16 @@ export class SelfCheck {
     const speed = this.speed = {
       lagMs: Math.round(this.#lag.take()),
       cpuPercent: Math.max(0, Math.round(100 * (last.cpuMs - first.cpuMs) / ms)),
-      stalledPercent: Math.round(100 * this.#stalledMs / ms),
+      stalledPercent: Math.round(100 * (last.stalledMs - first.stalledMs) / ms),
       // An idle disk isn't a fast one.
       diskMs: writes > 0 ? Math.round(diskMs) : this.speed.diskMs,
       datastoreMs: hasAnswered ? Math.round(this.#datastoreMs) : this.speed.datastoreMs,
     };
     const usual = (name: keyof Speed) => PEER_FACTOR * Math.min(...peers.map((peer) => peer[name]));
-    const isBusy = (last.calls - first.calls) * 1000 / ms > BUSY_CALLS || rate > BUSY_RATE;
-    this.#slowDisk.note(diskMs, DISK_MS_MAX + usual("diskMs"));
-    this.#slowProcess.note(speed.stalledPercent, STALLED_PERCENT_MAX + usual("stalledPercent"));
-    this.#slowDatastore.note(
-      isBusy || !hasAnswered ? 0 : speed.datastoreMs,
-      DATASTORE_MS_MAX + usual("datastoreMs") + PEER_FACTOR * speed.lagMs,
-    );
-    this.#stalledMs = 0;
+    const serverMs = hasAnswered ? unexplainedMs(speed.datastoreMs, [speed], CPU_STRETCH * (last.serverCpu ?? 1)) : 0;
+    this.#slowDisk.note(diskMs, diskMs > WAIT_MS_MAX + usual("diskMs"));
+    this.#slowProcess.note(speed.stalledPercent, speed.stalledPercent > STALLED_PERCENT_MAX + usual("stalledPercent"));
+    this.#slowDatastore.note(speed.datastoreMs, serverMs > WAIT_MS_MAX + usual("datastoreMs"));
     this.#datastoreMs = Infinity;
     this.#first = last;
   }

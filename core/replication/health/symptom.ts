@@ -1,31 +1,46 @@
+/**
+ * Tells sickness from load. Load makes a process or a link work, and requests wait behind that work. Sickness makes
+ * them wait while nothing works. So the checks count only the part of a delay that work doesn't explain.
+ */
 import { assert } from "../../lib/assert.ts";
+import type { Speed } from "../messages/messages.ts";
 
-/** The number of recent periods that count. */
-const PERIODS = 6;
+/** On a shared machine, a ms of CPU time may take this many. A process that gets less is starved, not busy. */
+export const CPU_STRETCH = 3;
+/** A timer waits half a turn of the event loop. A round trip waits that, and a turn each to be read and written. */
+const LAG_FACTOR = 5;
+/** A hiccup, such as a fork, can span two periods. Twice that window lets an intermittent fault count, too. */
+const PERIODS_MIN = 3;
+const PERIODS = 2 * PERIODS_MIN;
+
+/**
+ * The part of a round trip's delay that work doesn't explain. It has passed the event loops of `nodes`, and a link or a
+ * server that works for `busyShare` of the time. A lasting queue forms at the busiest of these, which then never idles.
+ */
+export function unexplainedMs(delayMs: number, nodes: readonly Speed[], busyShare: number): number {
+  assert(delayMs >= 0 && busyShare >= 0, "neither a delay nor a share is negative");
+  const busiest = Math.max(busyShare, ...nodes.map((node) => (node.cpuPercent + node.stalledPercent) / 100));
+  return Math.max(0, nodes.reduce((ms, { lagMs }) => ms - LAG_FACTOR * lagMs, delayMs * (1 - busiest)));
+}
 
 /** A condition that is checked once per period. It begins when it recurs, and ends when it has stayed away. */
 export class Symptom {
   isPresent = false;
   /** The measurement of the last period in which the condition held. */
   value = 0;
-  readonly #periodsMin: number;
-  readonly #recent: number[] = [];
+  readonly #recent: boolean[] = [];
 
-  /** The symptom begins when the condition has held in `periodsMin` of the recent periods. */
-  constructor(periodsMin: number) {
-    assert(periodsMin >= 1 && periodsMin <= PERIODS, "a symptom can begin within the periods that count");
-    this.#periodsMin = periodsMin;
-  }
   /** Makes the symptom begin at once. */
   confirm(): void {
     this.isPresent = true;
-    this.#recent.splice(-1, 1, this.#periodsMin);
+    this.#recent.splice(-1, 1, true);
   }
-  /** Ends a period. The condition has held if `value` exceeds `limit`. Above `severeLimit`, it counts twice. */
-  note(value: number, limit: number, severeLimit = Infinity): void {
-    if (value > limit) this.value = Math.round(value);
-    if (this.#recent.push(Number(value > limit) + Number(value > severeLimit)) > PERIODS) this.#recent.shift();
-    this.isPresent = this.#recent.reduce((sum, count) => sum + count) >= (this.isPresent ? 1 : this.#periodsMin);
+  /** Ends a period, in which `value` was measured. */
+  note(value: number, hasHeld: boolean): void {
+    assert(Number.isFinite(value) || !hasHeld, "a symptom has a measurement");
+    if (hasHeld) this.value = Math.round(value);
+    if (this.#recent.push(hasHeld) > PERIODS) this.#recent.shift();
+    this.isPresent = this.#recent.filter(Boolean).length >= (this.isPresent ? 1 : PERIODS_MIN);
   }
 }
 

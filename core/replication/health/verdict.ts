@@ -19,7 +19,7 @@ export interface Observation {
   readonly isUnstable: boolean;
 }
 
-/** The most nodes that one fault names. */
+/** The most nodes that one fault names, so that it fits on a line. */
 const NAMES_MAX = 3;
 
 /** `nodes` are the members of the node's datacenter, including the node. */

@@ -122,7 +122,7 @@ export interface HealthReport {
   /** The followers for which the node's primaries have stopped waiting. */
   readonly leftBehind: readonly number[];
   readonly isPrimary: boolean;
-  /** True if its event loop has had much to do in the last heartbeat interval. */
+  /** True if its event loop has had more to do in the last heartbeat interval than `speed` says. */
   readonly isBusy: boolean;
 }
 

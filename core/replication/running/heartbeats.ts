@@ -4,6 +4,7 @@
  */
 import type { LogHost } from "./log_host.ts";
 import type { LogTable } from "./log_table.ts";
+import { ServerMeter, StallMeter } from "./meters.ts";
 import type { RunningLogsOptions } from "./options.ts";
 
 /** How long `pause` waits for its notice to be sent to the peers. */
@@ -21,6 +22,8 @@ export class Heartbeats {
   readonly #node: LogHost;
   readonly #table: LogTable;
   readonly #loop: { wake(): void };
+  readonly #stalls: StallMeter;
+  readonly #server: ServerMeter;
   /** At the last heartbeat, the datastore worked on a long command. */
   #worksLong = false;
   /** The calls of `pause` that have yet to end. One that has run may have begun the next. */
@@ -33,6 +36,8 @@ export class Heartbeats {
     this.#node = node;
     this.#table = table;
     this.#loop = loop;
+    this.#stalls = new StallMeter(options.clock, node.after, () => this.#hasPaused);
+    this.#server = new ServerMeter(options.clock, options.datastore);
   }
 
   /** The largest difference between this node's clock and that of a node that is up, ms. */
@@ -57,15 +62,13 @@ export class Heartbeats {
     this.#worksLong = worksLong;
   }
   #checkHealth(lateMs: number): void {
-    const { clock, datastore: { disk, patience = 0 }, isInService } = this.#options;
-    let [datastoreMs, calls] = [patience > 0 ? 0 : Infinity, 0];
-    for (const { datastore } of this.#table.replicas) {
-      datastoreMs = Math.min(datastoreMs, datastore.takeFastestMs());
-      calls += datastore.callCount;
-    }
+    const { datastore: { disk }, isInService } = this.#options;
+    let datastoreMs = Infinity;
+    for (const { datastore } of this.#table.replicas) datastoreMs = Math.min(datastoreMs, datastore.takeFastestMs());
     const isDatastoreDown = this.#node.isDatastoreDown && isInService?.() !== false;
-    const sample = { cpuMs: clock.cpuMs?.() ?? 0, disk, isDatastoreDown, datastoreMs, calls };
-    this.#node.health.tick(sample, lateMs, this.#hasPaused);
+    const [cpuMs, serverCpu] = [this.#stalls.tick(lateMs), this.#server.tick(datastoreMs)];
+    const { stalledMs } = this.#stalls;
+    this.#node.health.tick({ cpuMs, stalledMs, lateMs, disk, isDatastoreDown, datastoreMs, serverCpu });
     this.#hasPaused = false;
     for (const peer of this.#node.peers) this.#checkLink(peer);
     for (const peer of this.#node.remotePeers) this.#checkLink(peer);

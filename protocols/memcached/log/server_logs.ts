@@ -106,6 +106,9 @@ export class ServerLogs implements ServerReplicas, Server {
   get patience(): number {
     return this.slowCalls > 0 ? Infinity : 0;
   }
+  async askCpuMs(): Promise<number | undefined> {
+    return await this.#host.askCpuMs?.();
+  }
   get isEmpty(): boolean {
     return this.#host.stats.write_requests === this.#writesWhenEmpty;
   }

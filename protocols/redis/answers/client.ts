@@ -85,7 +85,7 @@ export function askNoTouch(args: readonly string[], session: RedisSession, table
   if (mode !== "on" && mode !== "off") return undefined;
   session.noTouch = mode === "on";
   return {
-    parts: [{ request: buildRequest(table.passedOn, "COMMAND", "INFO", "client|no-touch"), isLocal: true }],
+    parts: [{ request: buildRequest(table.info, "COMMAND", "INFO", "client|no-touch"), isLocal: true }],
     answer([reply], out) {
       const writer = new RespWriter(out, session.replyFormat);
       const isKnown = reply!.kind !== ReplyKind.Error && !new ReplyCursor().begin(reply!).next().isNull;

@@ -59,7 +59,7 @@ const LAST_RECORDS_MS = 1_000;
 export interface RedisLogDatastoreOptions
   extends
     Omit<WriteLinkOptions, "handshake" | "transactions">,
-    Pick<ServerHost, "heardAt" | "otherWork" | "ask">,
+    Pick<ServerHost, "heardAt" | "otherWork" | "ask" | "askCpuMs">,
     Pick<RedisReplicaParts, "cursors" | "codec" | "effects" | "scripts" | "databases"> {
   readonly protocol: RedisProtocol;
   readonly credentials: Credentials;
@@ -234,6 +234,9 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     // After 5 s, a server that is running a script replies BUSY on the other connections.
     if (slowCalls > 0 && this.#parts.clock.now() - heardAt() < HEARD_MS) return Infinity;
     return patienceFor({ slowCalls, linearCalls: this.#link.linearCalls + otherWork.linearCalls }, timeoutMs);
+  }
+  async askCpuMs(): Promise<number | undefined> {
+    return await this.#options.askCpuMs?.();
   }
   workOf(request: Request): keyof ServerWork | undefined {
     return this.#options.codec.workOf(request);

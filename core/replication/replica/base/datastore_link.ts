@@ -80,7 +80,6 @@ export class DatastoreLink implements ExecuteTask, ApplyTask, CopyTask {
   readonly #deferred = new Deque<DeferredTask>();
   /** The total number of tasks that have ever been deferred. */
   deferredCount = 0;
-  callCount = 0;
   #fastestMs = Infinity;
   /** The number of deferred tasks that are barriers. */
   #barriers = 0;
@@ -273,7 +272,6 @@ export class DatastoreLink implements ExecuteTask, ApplyTask, CopyTask {
   }
   #sent(call: DatastoreCall): void {
     call.sentAt = this.#now();
-    this.callCount++;
     this.#inFlight.push(call);
   }
 

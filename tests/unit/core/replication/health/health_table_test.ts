@@ -45,7 +45,15 @@ class TestNode implements HealthNode {
   rate = 0;
   readonly links = { sentBytes: () => this.rate * this.now };
   readonly logs = { isPrimary: false, leavesBehind: (_peer: number) => false };
-  sample: Sample = { cpuMs: 0, disk: undefined, isDatastoreDown: false, datastoreMs: 0, calls: 0 };
+  sample: Sample = {
+    cpuMs: 0,
+    stalledMs: 0,
+    lateMs: 0,
+    disk: undefined,
+    isDatastoreDown: false,
+    datastoreMs: 0,
+    serverCpu: 0,
+  };
   lateMs = 0;
   readonly table: HealthTable;
   readonly #peers: readonly number[];
@@ -63,7 +71,7 @@ class TestNode implements HealthNode {
     for (const end = this.now + ms; this.now < end;) {
       this.now += TIMINGS.heartbeatInterval;
       for (const peer of this.#peers) this.hear(peer, peers[peer]);
-      this.table.tick(this.sample, this.lateMs, false);
+      this.table.tick({ ...this.sample, lateMs: this.lateMs });
       for (const peer of this.#peers) this.table.contacts.echoFor(peer, this.now);
     }
     return this;
@@ -104,7 +112,7 @@ Deno.test("HealthTable reports losses, faults and load with the next heartbeat",
   const { table } = node;
   assertEquals(node.run(100, { 1: STOPPED }).table.report.unreachable, ids(1));
   assertEquals(node.run(100).table.report, HEALTHY);
-  node.lateMs = 20;
+  node.lateMs = 30;
   assertEquals(node.run(100).table.report.isBusy, true);
   node.sample = { ...node.sample, isDatastoreDown: true };
   node.run(100);
@@ -273,14 +281,14 @@ Deno.test("HealthTable remembers a wrong address for five seconds, or until the 
 Deno.test("HealthTable reports a slow link unless work explains the delay", () => {
   const congested = { roundTripMs: 200 };
   const cases: [name: string, ms: number, peer: Peer, isSlow: boolean, own?: { lateMs?: number; rate?: number }][] = [
-    ["a lasting delay", 4000, DELAYED, true],
-    ["a brief delay", 3000, DELAYED, false],
+    ["a lasting delay", 3000, DELAYED, true],
+    ["a brief delay", 2000, DELAYED, false],
     ["the peer sends much", 4000, { ...DELAYED, rate: 20_000 }, false],
     ["this node sends much", 4000, DELAYED, false, { rate: 10_000 }],
     ["a queue for half a period", 600, congested, true],
     ["a briefer queue", 500, congested, false],
     ["a queue at a busy peer", 900, { ...congested, isBusy: true }, false],
-    ["a queue at this busy node", 900, congested, false, { lateMs: 20 }],
+    ["a queue at this busy node", 900, congested, false, { lateMs: 30 }],
   ];
   for (const [name, ms, peer, isSlow, own] of cases) {
     const { table } = Object.assign(new TestNode(), own).run(ms, { 1: peer });
@@ -324,7 +332,7 @@ Deno.test("HealthTable compares this node's speed with that of the peers that co
     ["one neighbor is fast", { 1: slow }, true],
     ["only a node without a common log is fast", { 1: slow, 2: slow }, false],
     ["the fast neighbor is down", { 1: slow, 2: STOPPED }, false],
-    ["a neighbor replicates much", { 1: { rate: 501 } }, false],
+    ["a neighbor replicates much", { 1: { rate: 50_000 } }, true],
   ];
   for (const [name, peers, isSick] of cases) {
     const node = new TestNode([1, 2, 3]);

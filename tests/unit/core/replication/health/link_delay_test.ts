@@ -29,17 +29,15 @@ Deno.test("LinkDelay finds a lasting delay that neither distance nor work explai
   const cases: [name: string, shortestMs: number, periods: number, ms: number, isSlow: boolean, load?: Load][] = [
     ["a distant peer", 100, 6, 100, false],
     ["twice the shortest round trip plus 8 ms", 100, 6, 208, false],
-    ["more than that", 100, 4, 209, true],
-    ["too briefly", 100, 3, 209, false],
-    ["a severe delay counts twice", 1, 2, 50, true],
-    ["late timers here", 1, 6, 30, false, { own: { lagMs: 10 } }],
-    ["late timers at the peer", 1, 6, 30, false, { peer: { lagMs: 10 } }],
-    ["more than late timers explain", 1, 6, 60, true, { peer: { lagMs: 10, cpuPercent: 15 } }],
-    ["late timers of a busy node", 1, 6, 60, false, { peer: { lagMs: 10, cpuPercent: 16 } }],
-    ["this node is loaded", 1, 6, 900, false, { own: { cpuPercent: 36 } }],
-    ["the peer is loaded", 1, 6, 900, false, { peer: { cpuPercent: 36 } }],
-    ["the link is busy", 1, 6, 900, false, { rate: 10_001 }],
-    ["just below these loads", 1, 6, 900, true, { rate: 10_000, own: { cpuPercent: 35 } }],
+    ["more than that", 100, 3, 209, true],
+    ["too briefly", 100, 2, 900, false],
+    ["late timers here", 1, 6, 60, false, { own: { lagMs: 10 } }],
+    ["late timers at the peer", 1, 6, 60, false, { peer: { lagMs: 10 } }],
+    ["more than late timers explain", 1, 6, 61, true, { peer: { lagMs: 10 } }],
+    ["this node is saturated", 1, 6, 900, false, { own: { cpuPercent: 100 } }],
+    ["the peer is saturated", 1, 6, 900, false, { peer: { cpuPercent: 100 } }],
+    ["the link is saturated", 1, 6, 900, false, { rate: 10_000 }],
+    ["all are loaded", 1, 6, 100, true, { rate: 8_000, own: { cpuPercent: 80 }, peer: { cpuPercent: 80 } }],
   ];
   for (const [name, shortestMs, periods, ms, isSlow, load] of cases) {
     assertEquals(isSlowAfter(linkOf(shortestMs), periods, ms, load), isSlow, name);

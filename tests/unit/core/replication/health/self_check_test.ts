@@ -3,55 +3,43 @@ import { type Sample, SelfCheck } from "../../../../../core/replication/health/s
 
 const FAST = { lagMs: 0, cpuPercent: 0, stalledPercent: 0, diskMs: 0, datastoreMs: 0 };
 /** What happens in each heartbeat interval. */
-const IDLE = { lateMs: 0, cpuMs: 0, writeMs: 0, datastoreMs: 0, calls: 1, isAnnounced: false };
+const IDLE = { lateMs: 0, cpuMs: 0, stalledMs: 0, writeMs: 0, datastoreMs: 0, serverCpu: 0 as number | undefined };
 
 function kindAfter(periods: number, changes: Partial<typeof IDLE>, peer = FAST) {
-  const { lateMs, cpuMs, writeMs, datastoreMs, calls, isAnnounced } = { ...IDLE, ...changes };
+  const { cpuMs, stalledMs, writeMs, ...sample } = { ...IDLE, ...changes };
   const check = new SelfCheck();
-  for (let tick = 1; tick <= 10 * periods + 1; tick++) {
+  for (let tick = 0; tick <= 10 * periods + 1; tick++) {
     const disk = { failure: undefined, writes: tick, waitedMs: tick * writeMs, syncMs: 0 };
-    check.add(
-      { cpuMs: tick * cpuMs, disk, isDatastoreDown: false, datastoreMs, calls: tick * calls },
-      lateMs,
-      isAnnounced,
-    );
-    if (tick % 10 === 0) check.endPeriod(10 * (100 + lateMs), [peer], 0);
+    check.add({ ...sample, cpuMs: tick * cpuMs, stalledMs: tick * stalledMs, disk, isDatastoreDown: false }, 100);
+    if (tick > 0 && tick % 10 === 0) check.endPeriod(10 * (100 + sample.lateMs), [peer]);
   }
   return check.fault?.kind;
 }
 
-Deno.test("SelfCheck names a lasting cause of slowness", () => {
-  assertEquals(kindAfter(3, { lateMs: 300, cpuMs: 40 }), "slow-process");
-  assertEquals(kindAfter(3, { lateMs: 300, writeMs: 100 }), "slow-disk");
-  assertEquals(kindAfter(3, { datastoreMs: 100 }), "slow-datastore");
-  assertEquals(kindAfter(2, { lateMs: 300, writeMs: 100 }), undefined);
-});
-
-Deno.test("SelfCheck finds no fault in a node that is busy", () => {
-  assertEquals(kindAfter(9, { lateMs: 300, cpuMs: 200, datastoreMs: 300 }), undefined);
-  assertEquals(kindAfter(9, { lateMs: 3000, isAnnounced: true }), undefined);
-  assertEquals(kindAfter(9, { datastoreMs: 100, calls: 5000 }), undefined);
-});
-
-Deno.test("SelfCheck finds no fault if the peers are slow, too", () => {
-  assertEquals(kindAfter(9, { writeMs: 100 }, { ...FAST, diskMs: 40 }), undefined);
-  assertEquals(kindAfter(9, { lateMs: 300 }, { ...FAST, stalledPercent: 30 }), undefined);
+Deno.test("SelfCheck names a cause of slowness after three periods", () => {
+  assertEquals(kindAfter(3, { stalledMs: 50, writeMs: 100 }), "slow-disk");
+  assertEquals(kindAfter(2, { stalledMs: 50, writeMs: 100 }), undefined);
 });
 
 const DISK = { failure: undefined, writes: 0, waitedMs: 0, syncMs: 0 };
-const SAMPLE: Sample = { cpuMs: 0, disk: DISK, isDatastoreDown: false, datastoreMs: Infinity, calls: 0 };
+const SAMPLE: Sample = { ...IDLE, disk: DISK, isDatastoreDown: false, datastoreMs: Infinity };
 
-Deno.test("SelfCheck tolerates measurements up to their limits", () => {
+Deno.test("SelfCheck tolerates work, slow peers, and waits up to their limits", () => {
   const cases: [name: string, changes: Partial<typeof IDLE>, kind: string | undefined, peer?: typeof FAST][] = [
     ["writes of 25 ms", { writeMs: 25 }, undefined],
     ["writes of 26 ms", { writeMs: 26 }, "slow-disk"],
-    ["answers after 40 ms", { datastoreMs: 40 }, undefined],
-    ["answers after 41 ms", { datastoreMs: 41 }, "slow-datastore"],
+    ["slow writes at the peer, too", { writeMs: 100 }, undefined, { ...FAST, diskMs: 40 }],
+    ["answers after 25 ms", { datastoreMs: 25 }, undefined],
+    ["answers after 26 ms", { datastoreMs: 26 }, "slow-datastore"],
     ["no answers", { datastoreMs: Infinity }, undefined],
-    ["slow answers to a slow command", { datastoreMs: 900, isAnnounced: true }, undefined],
-    ["slow answers at the peer, too", { datastoreMs: 80 }, undefined, { ...FAST, datastoreMs: 10 }],
-    ["timers that are 50 ms late", { lateMs: 50 }, undefined],
-    ["timers that are 51 ms late", { lateMs: 51 }, "slow-process"],
+    ["slow answers at the peer, too", { datastoreMs: 65 }, undefined, { ...FAST, datastoreMs: 10 }],
+    ["slow answers under load", { datastoreMs: 300, serverCpu: 0.2, cpuMs: 70, lateMs: 3 }, "slow-datastore"],
+    ["a saturated server that shares its core", { datastoreMs: 900, serverCpu: 0.35 }, undefined],
+    ["a server whose load is unknown", { datastoreMs: 900, serverCpu: undefined }, undefined],
+    ["a saturated node", { datastoreMs: 900, cpuMs: 100 }, undefined],
+    ["stalls for a fifth of the time", { stalledMs: 20 }, undefined],
+    ["more stalls", { stalledMs: 21, cpuMs: 70 }, "slow-process"],
+    ["stalls at the peer, too", { stalledMs: 90 }, undefined, { ...FAST, stalledPercent: 30 }],
   ];
   for (const [name, changes, kind, peer] of cases) assertEquals(kindAfter(4, changes, peer), kind, name);
 });
@@ -78,28 +66,29 @@ Deno.test("SelfCheck reports a failure at once, and the worst one first", () => 
   ];
   for (const [name, sample, text] of cases) {
     const check = new SelfCheck();
-    check.add({ ...SAMPLE, ...sample }, 0, false);
+    check.add({ ...SAMPLE, ...sample }, 100);
     assertEquals(check.fault?.text, text, name);
-    check.add(SAMPLE, 0, false);
+    check.add(SAMPLE, 100);
     assertEquals(check.fault, undefined, name);
   }
 });
 
-Deno.test("SelfCheck is busy after an interval with much work or delay", () => {
+Deno.test("SelfCheck is busy after an interval with more work or delay than the last period had", () => {
   const check = new SelfCheck();
-  const intervals: [cpuMs: number, lateMs: number][] = [[15, 0], [31, 0], [31, 0], [39, 8]];
-  const isBusy = intervals.map(([cpuMs, lateMs]) => (check.add({ ...SAMPLE, cpuMs }, lateMs, false), check.isBusy));
-  assertEquals(isBusy, [false, true, false, true]);
+  const isBusy = (cpuMs: number, lateMs = 0) => (check.add({ ...SAMPLE, cpuMs, lateMs }, 100), check.isBusy);
+  assertEquals([isBusy(0), isBusy(25), isBusy(51), isBusy(71, 6), isBusy(500)], [false, false, true, true, true]);
+  check.endPeriod(1000, [FAST]);
+  assertEquals([isBusy(576), isBusy(653)], [false, true]);
 });
 
 Deno.test("SelfCheck measures each period by itself, but keeps the speed of an idle disk or datastore", () => {
   const check = new SelfCheck();
   const period = (cpuMs: number, writes: number, waitedMs: number, datastoreMs: number, lateMs: number) => {
-    check.add({ ...SAMPLE, cpuMs, disk: { ...DISK, writes, waitedMs }, datastoreMs }, lateMs, false);
-    check.endPeriod(1000, [FAST], 0);
+    check.add({ ...SAMPLE, cpuMs, stalledMs: 200, lateMs, disk: { ...DISK, writes, waitedMs }, datastoreMs }, 100);
+    check.endPeriod(1000, [FAST]);
     return check.speed;
   };
-  check.add(SAMPLE, 0, false);
+  check.add(SAMPLE, 100);
   assertEquals(period(50, 4, 40, 3, 400), {
     lagMs: 200,
     cpuPercent: 5,

@@ -1,0 +1,70 @@
+import { assert, assertEquals } from "@std/assert";
+import { ServerMeter, StallMeter } from "../../../../../core/replication/running/meters.ts";
+import { SimClock } from "../../../../support/sim_clock.ts";
+import { SimProcess } from "../../../../support/sim_process.ts";
+
+/** A process with a heartbeat timer, whose `step` runs every ms in which it isn't blocked. */
+function runProcess(step: (process: SimProcess) => void, isExcused = false) {
+  const clock = new SimClock();
+  const process = new SimProcess({ clock, wallOffset: () => 0, onError: (error) => assert(false, String(error)) });
+  let probes = 0;
+  const meter = new StallMeter(process, (ms, task) => void (probes++, process.after(ms, task)), () => isExcused);
+  const beat = (dueAt = process.now() + 100) => process.after(100, () => (meter.tick(process.now() - dueAt), beat()));
+  beat();
+  process.cpuMsPerByte = 1;
+  const stop = process.every(1, () => step(process));
+  clock.advance(10_000);
+  stop();
+  clock.advance(1_000);
+  const before = probes;
+  clock.advance(1_000);
+  assertEquals(probes, before, "an idle process isn't probed");
+  return Math.round(meter.stalledMs / 100);
+}
+
+Deno.test("StallMeter counts the time in which a process neither works nor idles", () => {
+  const limited = (cpuLimit: number) => (process: SimProcess) => Object.assign(process, { cpuLimit }).onRead(1);
+  const stopped = (process: SimProcess) => process.now() % 1000 < 2 && process.block(500);
+  const cases: [name: string, step: (process: SimProcess) => void, min: number, max: number][] = [
+    ["idle", () => {}, 0, 0],
+    ["saturated", (process) => process.onRead(1), 0, 0],
+    ["slow commands", (process) => process.onRead(400), 0, 0],
+    ["a core that two others share", (process) => (process.onRead(100), process.block(200)), 0, 0],
+    ["a limit of a quarter of a core", limited(0.25), 40, 75],
+    ["a limit of 0.4 cores", limited(0.4), 25, 60],
+    ["stopped half of the time", stopped, 40, 55],
+    ["stopped in step with the heartbeats", (process) => process.now() % 110 < 1 && process.block(99), 75, 90],
+    ["stopped while it works", (process) => (stopped(process), process.onRead(0.2)), 40, 55],
+  ];
+  for (const [name, step, min, max] of cases) {
+    const percent = runProcess(step);
+    assert(percent >= min && percent <= max, `${name}: ${percent} %`);
+  }
+  assertEquals(runProcess(stopped, true), 0, "an announced pause");
+});
+
+Deno.test("ServerMeter measures a server's load while it answers slowly", async () => {
+  const clock = new SimClock();
+  let [queries, cpuMs]: [number, number | undefined] = [0, 0];
+  const meter = new ServerMeter(clock, { askCpuMs: () => (queries++, Promise.resolve(cpuMs)) });
+  const run = async (ms: number, fastestMs: number, share = 0) => {
+    for (let elapsed = 0; elapsed < ms; elapsed += 100) {
+      clock.advance(100);
+      if (cpuMs !== undefined) cpuMs += 100 * share;
+      meter.tick(fastestMs);
+      await Promise.resolve();
+    }
+    return [meter.tick(0), queries];
+  };
+  assertEquals(await run(1000, 25), [undefined, 0], "a fast server");
+  assertEquals(await run(1000, Infinity), [undefined, 0], "no answers");
+  assertEquals(await run(500, 26, 0.5), [undefined, 1]);
+  assertEquals(await run(100, 26, 0.5), [0.5, 2]);
+  assertEquals(await run(5100, 0), [undefined, 2], "the load is outdated");
+  assertEquals(await run(100, 26, 1), [undefined, 3], "the last reading is too old to compare with");
+  assertEquals(await run(500, 26, 1), [1, 4]);
+  cpuMs = 0;
+  assertEquals(await run(500, 26), [undefined, 5], "a restart");
+  cpuMs = undefined;
+  assertEquals(await run(1000, 26), [undefined, 7], "a refusal");
+});
