@@ -443,6 +443,7 @@ class Pipe {
     copyBytes(this.#bytes.bytes, this.#start, this.#start + count, read.into, 0);
     this.#remove(count);
     this.#arrived -= count;
+    this.reader?.onRead(count);
     read.settle.resolve(count);
   }
 

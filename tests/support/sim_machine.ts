@@ -23,6 +23,8 @@ export type NodeProcess<State = unknown> = SimProcess & State & {
 export class SimMachine<State = unknown> {
   /** The current or last one. */
   process: NodeProcess<State> | undefined;
+  peerPort = PEER_PORT;
+  clientPort = CLIENT_PORT;
   readonly #world: SimWorld;
 
   /** `host`: its IP address, or a name that `world.names` has. */
@@ -31,7 +33,7 @@ export class SimMachine<State = unknown> {
   }
 
   get address(): string {
-    return `${this.host}:${PEER_PORT}`;
+    return `${this.host}:${this.peerPort}`;
   }
   get isUp(): boolean {
     return this.process?.hasEnded === false;
@@ -87,6 +89,6 @@ export class SimMachine<State = unknown> {
   /** Returns undefined if the connection is refused. Cuts and faults of packets don't affect clients. */
   connect(): Promise<Client | undefined> {
     const { network, clock } = this.#world;
-    return Client.open(network, clock, { kind: "tcp", host: this.host, port: CLIENT_PORT });
+    return Client.open(network, clock, { kind: "tcp", host: this.host, port: this.clientPort });
   }
 }

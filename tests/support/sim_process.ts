@@ -9,6 +9,9 @@ import type { SimClock } from "./sim_clock.ts";
 /** Longer than any run. */
 export const FOREVER_MS = 3_600_000;
 
+/** Linux enforces a CPU limit in periods of this length. */
+const QUOTA_PERIOD_MS = 100;
+
 export interface SimProcessParts {
   readonly clock: SimClock;
   /** How far the machine's wall clock is ahead, ms. */
@@ -20,6 +23,13 @@ export interface SimProcessParts {
 export class SimProcess implements Clock {
   /** Its timers no longer fire. */
   hasEnded = false;
+  /** The CPU time that it takes for each byte that it reads from a connection, so that load keeps it busy. */
+  cpuMsPerByte = 0;
+  /** The share of a core that it may use. */
+  cpuLimit = 1;
+  #workedMs = 0;
+  /** The number of the limit's current period, and the CPU time that was used in it. */
+  #quota = { period: 0, usedMs: 0 };
   readonly #clock: SimClock;
   readonly #parts: SimProcessParts;
   #blockedUntil = 0;
@@ -46,6 +56,20 @@ export class SimProcess implements Clock {
   block(ms: number): void {
     this.#blockedUntil = this.now() + ms;
   }
+  /** Charges the CPU time for what it has read. */
+  onRead(bytes: number): void {
+    let ms = bytes * this.cpuMsPerByte;
+    this.#workedMs += ms;
+    while (ms > 0) {
+      const period = Math.floor(this.now() / QUOTA_PERIOD_MS);
+      if (period !== this.#quota.period) this.#quota = { period, usedMs: 0 };
+      const leftMs = this.cpuLimit < 1 ? this.cpuLimit * QUOTA_PERIOD_MS - this.#quota.usedMs : Infinity;
+      this.#quota.usedMs += ms;
+      if (ms < leftMs) return this.block(ms);
+      ms -= leftMs;
+      this.#blockedUntil = (period + 1) * QUOTA_PERIOD_MS;
+    }
+  }
   /** Completes an I/O operation as soon as the process runs. */
   deliver(event: () => void): void {
     if (this.isBlocked) this.#defer(event, this.#dueEvents);
@@ -59,7 +83,7 @@ export class SimProcess implements Clock {
     return this.#clock.wall() + Math.floor(this.blockedMs) + this.#parts.wallOffset();
   }
   cpuMs(): number {
-    return this.#clock.spentMs;
+    return this.#clock.spentMs + this.#workedMs;
   }
   after(delayMs: number, task: () => void): () => void {
     return this.#set("after", this.blockedMs + Math.max(0, delayMs), task);

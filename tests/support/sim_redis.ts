@@ -52,10 +52,16 @@ const flagsOf = new Map(Object.entries(commands).map(([name, { flags }]) => [nam
 
 export class SimRedis {
   condition: Condition | undefined;
+  /** It answers SLOWLOG GET, though without entries. */
+  hasSlowLog = false;
   /** A connection gets no further than to this command, as if its client were killed while it sent that. */
   stallsAt: string | undefined;
   /** How long the server takes for each read from a connection. */
   delayMs = 0;
+  /** The CPU time that the server takes for each byte that it reads. Its connections take turns. */
+  cpuMsPerByte = 0;
+  #cpuMs = 0;
+  #worksUntil = -Infinity;
   /** A command after which the server sends nothing for `ms`, and how often it has been received. */
   slow: { readonly name: string; readonly ms: number; runs: number } | undefined;
   #busyUntil = -Infinity;
@@ -124,6 +130,7 @@ export class SimRedis {
         const count = await connection.read(buffer.subarray(end));
         if (count === null) break;
         if (this.delayMs > 0) await sleep(this.delayMs, this.#clock);
+        if (this.cpuMsPerByte > 0) await this.#work(count * this.cpuMsPerByte);
         end += count;
         let start = 0;
         for (let next = 0; start < end; start = next) {
@@ -150,6 +157,12 @@ export class SimRedis {
     }
     this.#connections.delete(served);
     connection.close();
+  }
+
+  async #work(ms: number): Promise<void> {
+    this.#worksUntil = Math.max(this.#worksUntil, this.#clock.now()) + ms;
+    await sleep(this.#worksUntil - this.#clock.now(), this.#clock);
+    this.#cpuMs += ms;
   }
 
   #execute(request: Request, served: ServedConnection): void {
@@ -181,7 +194,11 @@ export class SimRedis {
       new RespWriter(out, served.replyFormat).bulkText(
         `redis_version:${embeddedVersion.version}\r\nrun_id:${this.#runs}\r\n`,
       );
-    } else if (name === "client|id") out.ascii(`:${++this.#clientIds}\r\n`);
+    } else if (name === "info" && request.argCount === 2 && decode(request.arg(1)) === "cpu") {
+      const text = `used_cpu_sys:0.000000\r\nused_cpu_user:${(this.#cpuMs / 1000).toFixed(6)}\r\n`;
+      new RespWriter(out, served.replyFormat).bulkText(text);
+    } else if (name === "slowlog|get" && this.hasSlowLog) out.ascii("*0\r\n");
+    else if (name === "client|id") out.ascii(`:${++this.#clientIds}\r\n`);
     // A simulated connection delivers nothing after its end.
     else if (name === "client|kill") out.ascii(":0\r\n");
     else if (name === "hello") {

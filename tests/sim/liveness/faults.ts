@@ -13,6 +13,7 @@ const DATASTORE_DOWN = "its datastore is down";
 const FAILED_DISK = "its disk has failed";
 const SLOW_DISK = "its disk is slow";
 const SLOW = "is slow";
+const SLOW_SERVER = "its datastore answers after";
 const UNSTABLE = "is unstable";
 const LEFT_BEHIND = "can't keep up";
 
@@ -33,6 +34,8 @@ export interface Fault {
   /** It is between the victim and `other`, so `status` may blame either. */
   readonly isMutual?: true;
   readonly needsBulkLoad?: true;
+  /** The only load with which it is a fault. */
+  readonly load?: "light" | "busy";
   /** What it requires of the layout. */
   readonly needs?: Partial<Pick<Layout, "store" | "copies">>;
   inject(target: Target): void;
@@ -106,6 +109,7 @@ const table = {
   "low-bandwidth": {
     phrases: [LEFT_BEHIND, SLOW],
     needsBulkLoad: true,
+    load: "light",
     inject: ({ world, victim }) => world.network.packets.limit(victim.host, 0.6 * BULK_BYTES_PER_SECOND),
   },
   "packet-loss": {
@@ -137,6 +141,7 @@ const table = {
       blockRepeatedly(target, 0.9 * periodMs, periodMs);
     },
   },
+  "cpu-limit": { phrases: [SLOW], load: "busy", inject: ({ victim }) => victim.process!.cpuLimit = 0.25 },
   // Most writes have two steps.
   "slow-disk": onDisk([SLOW_DISK], (step, target) => step.startsWith("write") && block(target, 50)),
   "hanging-fsync": {
@@ -152,8 +157,20 @@ const table = {
   "failed-disk": onDisk([FAILED_DISK], () => {
     throw Object.assign(new Error("Input/output error (os error 5)"), { code: "EIO" });
   }),
-  "slow-server": delayingServer([SLOW], 100),
-  "hung-server": delayingServer([DATASTORE_DOWN], FOREVER_MS),
+  "slow-server": delayingServer([SLOW_SERVER], (world) => world.pick([60, 100])),
+  "hung-server": delayingServer([DATASTORE_DOWN], () => FOREVER_MS),
+  // A slow reply makes the nodes query their servers' slow logs, and the server hangs during that query.
+  "late-then-hung-server": {
+    phrases: [DATASTORE_DOWN],
+    needs: { store: "redis" },
+    inject({ world, victim }) {
+      const redis = victim.volume.store.redis!;
+      redis.delayMs = 50;
+      redis.slow = { name: "slowlog|get", ms: FOREVER_MS, runs: 0 };
+      // A follower's server may never delay a reply.
+      world.clock.after(2_000, () => redis.delayMs = FOREVER_MS);
+    },
+  },
   // They hang at all nodes. The victim pauses once, so that its links have to be opened again.
   "hanging-lookups": {
     phrases: [BROKEN_LINK, UNSTABLE],
@@ -213,6 +230,7 @@ function onDisk(phrases: readonly string[], onStep: (step: string, target: Targe
     inject: (target) => target.victim.volume.store.disk!.onStep = (step) => onStep(step, target),
   };
 }
-function delayingServer(phrases: readonly string[], delayMs: number): Fault {
-  return { phrases, needs: { store: "redis" }, inject: ({ victim }) => victim.volume.store.redis!.delayMs = delayMs };
+function delayingServer(phrases: readonly string[], delayMs: (world: LivenessWorld) => number): Fault {
+  const inject = ({ world, victim }: Target) => victim.volume.store.redis!.delayMs = delayMs(world);
+  return { phrases, needs: { store: "redis" }, inject };
 }

@@ -22,7 +22,12 @@ export async function shardsAt(machine: Machine): Promise<Shard[]> {
 }
 
 /** Finds `count` keys of a shard that begin with `prefix`. */
-export async function keysOf(machine: Machine, { replicas }: Shard, prefix: string, count: number): Promise<string[]> {
+export async function keysOf(
+  machine: Machine,
+  { replicas }: Pick<Shard, "replicas">,
+  prefix: string,
+  count: number,
+): Promise<string[]> {
   const keys = [];
   for (let i = 0; keys.length < count; i++) {
     const { key, owners } = await machine.adminClient().getObject(`/owner?key=${prefix}-${i}`, ownerBody);

@@ -10,11 +10,22 @@ export const layouts = {
   "six-nodes": { ...readme, nodes: 6 },
   "servers": { ...readme, store: "redis" },
   "two-datacenters": { ...readme, nodes: 6, hasRemote: true },
-} as const satisfies Record<string, Layout>;
+  "workers": { ...readme, nodes: 6, hasWorkers: true },
+} as const satisfies Record<string, Layout & { hasWorkers?: true }>;
 export type LayoutName = keyof typeof layouts;
 
 export const roles = ["primary", "follower"] as const;
 export type Role = typeof roles[number];
+
+/**
+ * "busy": writes keep the struck shard's nodes about half busy. The others are controls, in which the writers never
+ * pause, and either the nodes or their servers are the bottleneck.
+ */
+export const loads = ["light", "busy", "saturated", "saturated-servers"] as const;
+export type Load = typeof loads[number];
+
+export const ringChanges = ["none", "join", "remove"] as const;
+export type RingChange = typeof ringChanges[number];
 
 export interface Plan {
   readonly layout: LayoutName;
@@ -22,6 +33,10 @@ export interface Plan {
   readonly faults: readonly (readonly [fault: FaultName, victim: Role])[];
   /** The index of a machine that is far from all others, from the start. That is no fault. */
   readonly distant?: number;
+  /** Default: "light". */
+  readonly load?: Load;
+  /** It begins within a few seconds of the faults, before or after them. Default: "none". */
+  readonly ring?: RingChange;
 }
 
 export const scenarios: Readonly<Record<string, Plan>> = {
@@ -40,6 +55,18 @@ export const scenarios: Readonly<Record<string, Plan>> = {
     layout: "five-copies",
     faults: [["cut-off-then-killed", "primary"], ["reaches-one-node", "follower"]],
   },
+  "slow-server-under-load": { layout: "servers", faults: [["slow-server", "primary"]], load: "busy" },
+  "server-hangs-after-slow-reply": { layout: "servers", faults: [["late-then-hung-server", "primary"]] },
+};
+
+/** The gate has no time for these. */
+export const longScenarios: Readonly<Record<string, Plan>> = {
+  "saturated-nodes": { layout: "readme", faults: [], load: "saturated" },
+  "saturated-servers": { layout: "servers", faults: [], load: "saturated-servers" },
+  "cpu-limit": { layout: "readme", faults: [["cpu-limit", "primary"]], load: "busy" },
+  "packet-loss-under-load": { layout: "readme", faults: [["packet-loss", "primary"]], load: "busy" },
+  "frozen-worker": { layout: "workers", faults: [["frozen", "primary"]] },
+  "dead-primary-during-join": { layout: "readme", faults: [["powered-off", "primary"]], ring: "join" },
 };
 
 /** The parts of a random plan that are given. */
@@ -47,25 +74,48 @@ export interface Choices {
   readonly fault?: FaultName | undefined;
   readonly layout?: LayoutName | undefined;
   readonly role?: Role | undefined;
+  readonly load?: Load | undefined;
+  readonly ring?: RingChange | undefined;
 }
 
 export function generate(seed: number, given: Choices = {}): Plan {
   const random = new SeededRandom(seed);
   const pick = <T>(items: readonly T[]) => items[random.below(items.length)]!;
-  const weighted = given.layout ? [given.layout] : ["readme", "readme", ...Object.keys(layouts)] as LayoutName[];
+  const plan = chooseFaults(random, pick, given);
+  const { layout } = plan;
+  const needed = plan.faults.map(([name]) => faults[name].load).find(Boolean);
+  const saturated = layouts[layout].store === "redis" ? pick(loads.slice(2)) : "saturated";
+  // A run under load costs more, so most runs have a light one.
+  const usual = plan.faults.length === 0 ? pick([saturated, saturated, "light"]) : pick(["busy", "light", "light"]);
+  const changes = ringChanges.filter((ring) => ring === "none" || canChange(layout, ring));
+  const ring = given.ring ?? pick<RingChange>(["none", "none", ...changes]);
+  return { ...plan, load: needed ?? given.load ?? usual as Load, ring: changes.includes(ring) ? ring : "none" };
+}
+
+function chooseFaults(random: SeededRandom, pick: <T>(items: readonly T[]) => T, given: Choices): Plan {
+  const weighted = given.layout ? [given.layout] : ["readme", "servers", ...Object.keys(layouts)] as LayoutName[];
   const possible = weighted.filter((layout) => given.fault === undefined || fits(given.fault, layout));
   const layout = pick(possible);
   const role = given.role ?? pick(["primary", ...roles] as const);
   if (given.fault !== undefined) return { layout, faults: [[given.fault, role]] };
-  if (random.below(20) === 0) return { layout, faults: [], ...pick([true, false]) && { distant: random.below(3) } };
+  if (random.below(10) === 0 || given.load?.startsWith("saturated")) {
+    return { layout, faults: [], ...pick([true, false, false]) && { distant: random.below(3) } };
+  }
   const names = (Object.keys(faults) as FaultName[]).filter((fault) => fits(fault, layout));
-  const first = [pick(names), role] as const;
+  // Only one layout has servers, so their faults would be rare otherwise.
+  const ofServers = names.filter((fault) => faults[fault].needs?.store === "redis");
+  const first = [pick(ofServers.length > 0 ? pick([ofServers, names]) : names), role] as const;
   if (first[0] === "cut-off-then-killed") return scenarios["best-log-in-minority"]!;
   const hasSecond = layouts[layout].copies === 5 && pick([true, false]);
   const second = [pick(names), "follower"] as const;
   // A wrong record has no effect while lookups hang.
   const isMasked = [first[0], second[0]].sort().join() === "hanging-lookups,wrong-node";
   return { layout, faults: hasSecond && !isMasked ? [first, second] : [first] };
+}
+
+/** A removal needs a rack with two machines. */
+function canChange(name: LayoutName, ring: RingChange): boolean {
+  return ring === "join" ? name !== "workers" : name === "six-nodes";
 }
 
 export function fits(fault: FaultName, name: LayoutName): boolean {

@@ -21,13 +21,17 @@ import {
 import { DOWN, faults } from "./faults.ts";
 import { keysOf, type Shard, shardsAt, statusAt } from "./observer.ts";
 import { layouts, type Plan } from "./plan.ts";
-import { BULK_HEAP_BYTES, BULK_KEYS, Workload } from "./workload.ts";
+import { BULK_HEAP_BYTES, BULK_KEYS, LOAD_KEYS, Workload } from "./workload.ts";
 import { LivenessWorld } from "./world.ts";
 
 /** After the founding, the role goes to the preferred primaries. */
 const REST_MS = 3_000;
 const BASELINE_MS = 4_000;
 const WATCH_MS = 60_000;
+/** Under load, each second costs several times as much CPU time. */
+const LOADED_WATCH_MS = 20_000;
+/** A ring change begins up to this long before or after the faults. */
+const RING_SPREAD_MS = 1_500;
 const RUN_MS_MAX = 300_000;
 const PRIMARY_POLL_MS = 450;
 const STATUS_POLL_MS = 1_300;
@@ -60,6 +64,10 @@ class Run {
   readonly #plan: Plan;
   readonly #report: Report = (kind, text) => this.#world.report(kind, text);
   #faultAt = 0;
+  /** By host. */
+  #sites = new Map<string, string>();
+  /** The machine that joins or leaves. */
+  #changed: Machine | undefined;
 
   constructor(world: LivenessWorld, plan: Plan) {
     this.#world = world;
@@ -74,14 +82,26 @@ class Run {
     await found(world, this.#addMachines());
     await world.sleep(REST_MS);
     const workload = await this.#startWorkload();
+    const { replicas } = world.pick(await shardsAt(world.pick(world.machines)));
+    const machines = replicas.map((address) => world.find(address)!);
+    const { load = "light" } = plan;
+    if (load !== "light") {
+      workload.startLoad(load, machines, await keysOf(machines[0]!, { replicas }, "load", LOAD_KEYS));
+    }
     await world.sleep(BASELINE_MS + world.random.below(1_000));
 
-    const shard = world.pick(await shardsAt(world.pick(world.machines)));
+    const shard = (await shardsAt(machines[0]!)).find((shard) =>
+      shard.replicas.every((one) => replicas.includes(one))
+    )!;
     const { victims, others } = this.#chooseVictims(shard);
     const other = others[0]!;
-    const healthy = world.machines.filter((machine) => !victims.includes(machine));
+    const healthy = world.machines.filter((machine) => !victims.some(({ host }) => host === machine.host));
     if (hasBulkLoad) workload.startBulk(world.pick(others), await keysOf(other, shard, "bulk", BULK_KEYS));
     this.result.victims = victims.map(String);
+    if ((plan.ring ?? "none") !== "none") {
+      world.clock.after(world.random.below(2 * RING_SPREAD_MS), () => this.#changeRing(others, healthy));
+      await world.sleep(RING_SPREAD_MS);
+    }
     this.#faultAt = world.clock.now();
     for (const [i, [name, role]] of plan.faults.entries()) {
       world.trace(`FAULT ${name} at the ${role} ${victims[i]}; the other node is ${other}`);
@@ -99,6 +119,20 @@ class Run {
     this.result.service = checkRequests(samples, this.#faultAt, this.#report);
     for (const { isUp, host, process } of healthy) if (!isUp) this.#report("crash", `${host}: ${process!.error}`);
   }
+  #changeRing(others: readonly Machine[], healthy: readonly Machine[]): void {
+    const world = this.#world;
+    if (this.#plan.ring === "join") {
+      const machine = this.#changed = world.addMachine();
+      this.#sites.set(machine.host, this.#sites.get(others[0]!.host)!);
+      machine.start(machine.flags = { ...others[0]!.flags, join: others.join() });
+    } else {
+      this.#changed = world.pick(healthy.filter((machine) => !others.includes(machine)));
+      world.spawn(others[0]!.run(`remove ${this.#changed}`, this.#watchMs / 2).then(() => {}));
+    }
+  }
+  get #watchMs(): number {
+    return (this.#plan.load ?? "light") === "light" ? WATCH_MS : LOADED_WATCH_MS;
+  }
   get #elapsedMs(): number {
     return this.#world.clock.now() - this.#faultAt;
   }
@@ -106,10 +140,15 @@ class Run {
   #addMachines(): Machine[] {
     const world = this.#world;
     const { nodes, copies, hasRemote } = world.layout;
-    const machines = Array.from({ length: nodes }, () => world.addMachine());
+    const hosts = this.#plan.layout === "workers" ? Array.from({ length: copies }, () => world.addWorker()) : undefined;
+    const machines = hosts === undefined
+      ? Array.from({ length: nodes }, () => world.addMachine())
+      : [...hosts, ...hosts.map((first) => world.addWorker(first))];
     const siteOf = (i: number) => i === this.#plan.distant ? "distant" : hasRemote && i >= copies ? "remote" : "local";
-    const sites = new Map(machines.map(({ host }, i) => [host, siteOf(i)]));
-    world.network.packets.rules.push(({ from, to }) => sites.get(from) === sites.get(to) ? NEAR_MS : FAR_MS);
+    this.#sites = new Map((hosts ?? machines).map(({ host }, i) => [host, siteOf(i)]));
+    world.network.packets.rules.push(({ from, to }) =>
+      this.#sites.get(from) === this.#sites.get(to) ? NEAR_MS : FAR_MS
+    );
     return machines;
   }
   async #startWorkload(): Promise<Workload> {
@@ -136,7 +175,7 @@ class Run {
 
   async #watchPrimaries(observer: Machine): Promise<void> {
     const histories: string[][] = [];
-    for (; this.#elapsedMs < WATCH_MS; await this.#world.sleep(PRIMARY_POLL_MS)) {
+    for (; this.#elapsedMs < this.#watchMs; await this.#world.sleep(PRIMARY_POLL_MS)) {
       for (const [i, { primary }] of (await shardsAt(observer)).entries()) {
         const history = histories[i] ??= [];
         if (primary === null || primary === history.at(-1)) continue;
@@ -156,7 +195,7 @@ class Run {
     const world = this.#world;
     const lastOutputs = new Map<Machine, string>();
     if (victims.length > 0) await world.sleep(SETTLE_MS);
-    for (let turn = 0; this.#elapsedMs < WATCH_MS; turn++, await world.sleep(STATUS_POLL_MS)) {
+    for (let turn = 0; this.#elapsedMs < this.#watchMs; turn++, await world.sleep(STATUS_POLL_MS)) {
       const machine = healthy[turn % healthy.length]!;
       const findings = await statusAt(machine);
       const output = findings.map(({ level, text }) => `${level}: ${text}`).join(" | ") || "healthy";

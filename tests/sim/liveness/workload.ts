@@ -1,8 +1,12 @@
-/** A light load at every node: counters, values of several packets, messages, and for some faults a bulk load. */
+/**
+ * A light load at every node: counters, values of several packets, and messages. Some runs add a bulk load, or writers
+ * that keep one shard busy.
+ */
 import type { Reply } from "../../../conf/tools/torture/client.ts";
 import { type Client, type Command, describeReply, isFailure } from "../../support/concurrent_client.ts";
 import type { Machine } from "../operator/machine.ts";
 import type { Sample } from "./checks.ts";
+import type { Load } from "./plan.ts";
 import type { LivenessWorld } from "./world.ts";
 import { ALL_FORMS, Audience, ENABLE_EVENTS } from "../../support/audience.ts";
 
@@ -17,6 +21,14 @@ export const BULK_HEAP_BYTES = 8 * 2 ** 20;
 export const BULK_BYTES_PER_SECOND = 80_000;
 const BULK_VALUE = "b".repeat(8_000);
 export const BULK_KEYS = 40;
+
+/** Bytes are cheaper to simulate than requests, so the writers have large values, and reading them takes CPU time. */
+const LOAD_VALUE = "v".repeat(8_000);
+const LOAD_MS_PER_VALUE = 8;
+const LOAD_WRITERS = 12;
+/** 400 KB/s, which the primary sends to each follower. That takes 40 % of each replica's time. */
+const BUSY_WRITES_PER_SECOND = 50;
+export const LOAD_KEYS = LOAD_WRITERS;
 
 /** Only one client increments it. */
 interface Counter {
@@ -76,6 +88,18 @@ export class Workload {
       (call, turn) => call(["SET", keys[turn % keys.length]!, turn + BULK_VALUE]),
     );
   }
+  /** Adds writers at the `replicas` of the shard that has the `keys`. */
+  startLoad(load: Exclude<Load, "light">, replicas: readonly Machine[], keys: readonly string[]): void {
+    const msPerByte = LOAD_MS_PER_VALUE / LOAD_VALUE.length;
+    for (const { process, volume: { store: { redis } } } of this.#world.machines) {
+      process!.cpuMsPerByte = load === "saturated-servers" ? msPerByte / 8 : msPerByte;
+      if (redis !== undefined) redis.cpuMsPerByte = load === "saturated-servers" ? 2 * msPerByte : msPerByte / 4;
+    }
+    const periodMs = load === "busy" ? 1000 * LOAD_WRITERS / BUSY_WRITES_PER_SECOND : 0;
+    for (const [i, key] of keys.entries()) {
+      this.#startClient(replicas[i % replicas.length]!, periodMs, false, (call) => call(["SET", key, LOAD_VALUE]));
+    }
+  }
   /** Waits for the last replies, and reads each counter at a healthy node of its datacenter. */
   async finish(healthy: readonly Machine[]): Promise<void> {
     this.#isStopping = true;
@@ -114,7 +138,7 @@ export class Workload {
     };
     const run = async () => {
       for (let turn = 0; !this.#isStopping && !machine.process!.isStopped; turn++) {
-        await Promise.all([step(call, turn), world.sleep(periodMs / 2 + world.random.below(periodMs))]);
+        await Promise.all([step(call, turn), world.sleep(1 + periodMs * (0.5 + world.random.next()))]);
       }
     };
     this.#clients.push(run());

@@ -3,10 +3,11 @@ import { fileStore } from "../../support/sim_stores.ts";
 import type { Machine } from "../operator/machine.ts";
 import { type Layout, type Volume, World } from "../operator/world.ts";
 import type { ViolationKind } from "./checks.ts";
+import { Worker } from "./workers.ts";
 
 const FSYNC_MS = 5;
 /** Large enough that a run has only a few compactions. */
-const UNIT_BYTES = 128 * 1024;
+const UNIT_BYTES = 1024 * 1024;
 
 export class LivenessWorld extends World<ViolationKind> {
   constructor(layout: Layout, seed: number, print?: (line: string) => void) {
@@ -18,11 +19,22 @@ export class LivenessWorld extends World<ViolationKind> {
     this.names.add(machine.host, this.ipOf(machine));
     return machine;
   }
+  /** Adds the first worker of a new host, or the second one of `first`'s host. */
+  addWorker(first?: Worker): Worker {
+    const worker = new Worker(first?.host ?? `node${this.machines.length + 1}.test`, this, first);
+    this.machines.push(worker);
+    if (first === undefined) this.names.add(worker.host, this.ipOf(worker));
+    return worker;
+  }
   override createVolume(): Volume {
-    if (this.layout.store !== "file") return super.createVolume();
-    return { store: fileStore(this.random, UNIT_BYTES, FSYNC_MS), nodeFile: undefined };
+    if (this.layout.store === "file") {
+      return { store: fileStore(this.random, UNIT_BYTES, FSYNC_MS), nodeFile: undefined };
+    }
+    const volume = super.createVolume();
+    volume.store.redis!.hasSlowLog = true;
+    return volume;
   }
   ipOf(machine: Machine): string {
-    return `10.0.0.${this.machines.indexOf(machine) + 1}`;
+    return `10.0.0.${this.machines.findIndex(({ host }) => host === machine.host) + 1}`;
   }
 }

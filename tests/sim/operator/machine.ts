@@ -27,6 +27,7 @@ import { CallError } from "../../../gossip/join/calls.ts";
 import { SimDisk } from "../../support/sim_disk.ts";
 import { type NodeProcess, SimMachine } from "../../support/sim_machine.ts";
 import { DATA_FILE } from "../../support/sim_stores.ts";
+import { PEER_PORT } from "../../support/sim_world.ts";
 import type { Volume, World } from "./world.ts";
 
 const CALL_MS = 3;
@@ -69,7 +70,7 @@ export class Machine extends SimMachine<State> {
     world.trace(`start ${this} ${JSON.stringify(flags)}, ${volume.nodeFile?.memberId ?? "no place"}`);
     const process = this.startProcess(volume.store, { volume, isListening: false });
     const parts = this.nodeParts();
-    const ports = { listen: `${host}:8102`, dyn_listen: this.address, insecure: "true" };
+    const ports = { listen: `${host}:${this.clientPort}`, dyn_listen: `${host}:${PEER_PORT}`, insecure: "true" };
     const servers = server.kind === "tcp" && { servers: addressOf(server) };
     const memory = world.layout.values === "cold" && { data_store_maxmemory: "100000" };
     const exit = (error: string | undefined) => {
@@ -79,7 +80,7 @@ export class Machine extends SimMachine<State> {
       if (/unknown change|invariant/.test(error ?? "")) world.report("crash", `${this}: ${error}`);
       this.kill();
     };
-    JoinedNode.start({ host, data: DATA_FILE, ...ports, ...servers, ...memory, ...flags }, parts, {
+    this.join({ host, data: DATA_FILE, ...ports, ...servers, ...memory, ...flags }, parts, {
       loadConf: (flags, known) => loadProgramConf(flags, known ?? volume.nodeFile ?? emptyNodeFile),
       writeNodeFile: (_, file) => {
         if (process.hasEnded) return;
@@ -104,6 +105,9 @@ export class Machine extends SimMachine<State> {
       }
       exit(messageOf(error));
     });
+  }
+  protected join(...args: Parameters<typeof JoinedNode.start>): Promise<JoinedNode> {
+    return JoinedNode.start(...args);
   }
   override kill(): void {
     if (!this.isUp) return;

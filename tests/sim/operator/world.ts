@@ -74,7 +74,8 @@ export class World<Kind extends string = ViolationKind> extends SimWorld<Machine
   }
   /** `name`: a host, with or without a port. */
   find(name: string): Machine | undefined {
-    return this.machines.find(({ host }) => host === name.split(":")[0]);
+    return this.machines.find(({ address }) => address === name) ??
+      this.machines.find(({ host }) => host === name.split(":")[0]);
   }
   /** The machines whose nodes accept clients as a part of the cluster. */
   get serving(): Machine[] {
