@@ -58,6 +58,8 @@ export class SimRedis {
   stallsAt: string | undefined;
   /** How long the server takes for each read from a connection. */
   delayMs = 0;
+  /** Its replies are held for this long, as by a slow network, while it goes on reading. */
+  lateMs = 0;
   /** The CPU time that the server takes for each byte that it reads. Its connections take turns. */
   cpuMsPerByte = 0;
   #cpuMs = 0;
@@ -150,7 +152,8 @@ export class SimRedis {
         if (this.#busyUntil > this.#clock.now()) await sleep(this.#busyUntil - this.#clock.now(), this.#clock);
         // A subscriber gets its events without asking.
         for (const other of this.#connections) if (other !== served && other.getsEvents) other.flush().catch(() => {});
-        await served.flush();
+        if (this.lateMs > 0) served.flush(() => sleep(this.lateMs, this.#clock)).catch(() => {});
+        else await served.flush();
       }
     } catch {
       // The connection broke.
@@ -251,12 +254,13 @@ class ServedConnection {
 
   constructor(readonly connection: Connection) {}
 
-  async flush(): Promise<void> {
+  async flush(hold?: () => Promise<void>): Promise<void> {
     if (this.#isFlushing) return;
     this.#isFlushing = true;
     while (this.out.length > 0) {
       const bytes = this.out.take();
       this.out.clear();
+      if (hold !== undefined) await hold();
       for (let sent = 0; sent < bytes.length;) sent += await this.connection.write(bytes.subarray(sent));
     }
     this.#isFlushing = false;

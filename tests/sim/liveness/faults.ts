@@ -1,6 +1,7 @@
 /** The faults, and what `status` may call each. None of them ever ends. */
 import { PACKET_BYTES, type Path } from "../../support/sim_packets.ts";
 import { FOREVER_MS } from "../../support/sim_process.ts";
+import type { SimRedis } from "../../support/sim_redis.ts";
 import type { Machine } from "../operator/machine.ts";
 import type { Layout } from "../operator/world.ts";
 import { BULK_BYTES_PER_SECOND } from "./workload.ts";
@@ -157,20 +158,15 @@ const table = {
   "failed-disk": onDisk([FAILED_DISK], () => {
     throw Object.assign(new Error("Input/output error (os error 5)"), { code: "EIO" });
   }),
-  "slow-server": delayingServer([SLOW_SERVER], (world) => world.pick([60, 100])),
-  "hung-server": delayingServer([DATASTORE_DOWN], () => FOREVER_MS),
+  "slow-server": onServer([SLOW_SERVER], (redis, world) => redis.lateMs = world.pick([60, 100, 200])),
+  "hung-server": onServer([DATASTORE_DOWN], (redis) => redis.delayMs = FOREVER_MS),
   // A slow reply makes the nodes query their servers' slow logs, and the server hangs during that query.
-  "late-then-hung-server": {
-    phrases: [DATASTORE_DOWN],
-    needs: { store: "redis" },
-    inject({ world, victim }) {
-      const redis = victim.volume.store.redis!;
-      redis.delayMs = 50;
-      redis.slow = { name: "slowlog|get", ms: FOREVER_MS, runs: 0 };
-      // A follower's server may never delay a reply.
-      world.clock.after(2_000, () => redis.delayMs = FOREVER_MS);
-    },
-  },
+  "late-then-hung-server": onServer([DATASTORE_DOWN], (redis, world) => {
+    redis.lateMs = 50;
+    redis.slow = { name: "slowlog|get", ms: FOREVER_MS, runs: 0 };
+    // A follower's server may never delay a client's reply.
+    world.clock.after(2_000, () => redis.delayMs = FOREVER_MS);
+  }),
   // They hang at all nodes. The victim pauses once, so that its links have to be opened again.
   "hanging-lookups": {
     phrases: [BROKEN_LINK, UNSTABLE],
@@ -230,7 +226,10 @@ function onDisk(phrases: readonly string[], onStep: (step: string, target: Targe
     inject: (target) => target.victim.volume.store.disk!.onStep = (step) => onStep(step, target),
   };
 }
-function delayingServer(phrases: readonly string[], delayMs: (world: LivenessWorld) => number): Fault {
-  const inject = ({ world, victim }: Target) => victim.volume.store.redis!.delayMs = delayMs(world);
-  return { phrases, needs: { store: "redis" }, inject };
+function onServer(phrases: readonly string[], inject: (redis: SimRedis, world: LivenessWorld) => void): Fault {
+  return {
+    phrases,
+    needs: { store: "redis" },
+    inject: ({ world, victim }) => inject(victim.volume.store.redis!, world),
+  };
 }

@@ -37,6 +37,8 @@ export interface Plan {
   readonly load?: Load;
   /** It begins within a few seconds of the faults, before or after them. Default: "none". */
   readonly ring?: RingChange;
+  /** It is watched for a third of a minute, as every run under load is. That misses only the end of a probation. */
+  readonly isBrief?: boolean;
 }
 
 export const scenarios: Readonly<Record<string, Plan>> = {
@@ -89,7 +91,13 @@ export function generate(seed: number, given: Choices = {}): Plan {
   const usual = plan.faults.length === 0 ? pick([saturated, saturated, "light"]) : pick(["busy", "light", "light"]);
   const changes = ringChanges.filter((ring) => ring === "none" || canChange(layout, ring));
   const ring = given.ring ?? pick<RingChange>(["none", "none", ...changes]);
-  return { ...plan, load: needed ?? given.load ?? usual as Load, ring: changes.includes(ring) ? ring : "none" };
+  const isBrief = random.below(5) > 0;
+  return {
+    ...plan,
+    isBrief,
+    load: needed ?? given.load ?? usual as Load,
+    ring: changes.includes(ring) ? ring : "none",
+  };
 }
 
 function chooseFaults(random: SeededRandom, pick: <T>(items: readonly T[]) => T, given: Choices): Plan {

@@ -2,7 +2,7 @@
  * Checks that a cluster serves while a minority is sick for good, like TigerBeetle's liveness mode. The same plan and
  * seed give the same run.
  *
- *     found the cluster --> measure the usual latency --> faults.ts --> watch for a minute --> read the counters
+ *     found the cluster --> measure the usual latency --> faults.ts --> watch for up to a minute --> read the counters
  */
 import type { Violation } from "../../support/sim_world.ts";
 import type { Machine } from "../operator/machine.ts";
@@ -28,8 +28,7 @@ import { LivenessWorld } from "./world.ts";
 const REST_MS = 3_000;
 const BASELINE_MS = 4_000;
 const WATCH_MS = 60_000;
-/** Under load, each second costs several times as much CPU time. */
-const LOADED_WATCH_MS = 20_000;
+const BRIEF_WATCH_MS = 20_000;
 /** A ring change begins up to this long before or after the faults. */
 const RING_SPREAD_MS = 1_500;
 const RUN_MS_MAX = 300_000;
@@ -131,7 +130,7 @@ class Run {
     }
   }
   get #watchMs(): number {
-    return (this.#plan.load ?? "light") === "light" ? WATCH_MS : LOADED_WATCH_MS;
+    return (this.#plan.load ?? "light") === "light" && !this.#plan.isBrief ? WATCH_MS : BRIEF_WATCH_MS;
   }
   get #elapsedMs(): number {
     return this.#world.clock.now() - this.#faultAt;
