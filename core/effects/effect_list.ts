@@ -24,7 +24,7 @@
  */
 import { BinaryError, BinaryReader, flag, integer, latin1 } from "../lib/binary_codec.ts";
 import { type ByteRange, ByteWriter, decodeLatin1, NO_BYTES } from "../lib/bytes.ts";
-import { type Effect, EffectKind } from "./effect.ts";
+import { type Effect, EffectKind, type KeyName } from "./effect.ts";
 import { effect } from "./log_codec.ts";
 import type { KeyList, Request } from "../pipeline/request.ts";
 
@@ -256,6 +256,15 @@ export class EffectList {
     this.#next = next;
     this.#partEnd = partEnd;
     return count;
+  }
+  /** The keys of all effects; undefined if one of them may change any key. */
+  keyNames(): KeyName[] | undefined {
+    const names: KeyName[] = [];
+    for (this.rewind(); this.next();) {
+      if (!this.hasKeys) return undefined;
+      this.forEachKey((database, bytes, start, end) => names.push({ database, key: decodeLatin1(bytes, start, end) }));
+    }
+    return names;
   }
   /** Copies all effects to `out`. */
   copyTo(out: ByteWriter): void {

@@ -334,6 +334,11 @@ export interface ReplicaDatastore {
    * They are returned once, when the oldest has been wrong for `ageMs`.
    */
   takeWrongKeys?(ageMs: number): readonly KeyName[];
+  /**
+   * Set by the replica. Called just before an answer, if an internal error has left these keys, or `ANY_KEY`, with
+   * values that the answer doesn't explain. The replica then fetches them from a primary.
+   */
+  onDamage?: ((keys: readonly KeyName[]) => void) | undefined;
   /** Switches to follower mode until the next `execute`: `apply` now receives a primary's entries. */
   follow?(): void;
   /** Executes a client's command on the primary, and reports its reply and effects. */

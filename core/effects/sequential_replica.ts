@@ -7,11 +7,12 @@ import { assert } from "../lib/assert.ts";
 import { Deque } from "../lib/deque.ts";
 import { type ClientCommand, copyCommand, type KeyName } from "./effect.ts";
 import { EffectList } from "./effect_list.ts";
-import type { ApplyTask, CopyTask, ExecuteTask } from "./replica_datastore.ts";
+import type { ApplyTask, CopyTask, ExecuteTask, ReplicaDatastore } from "./replica_datastore.ts";
 
 export abstract class SequentialReplica {
   /** `blocked`: a slow call has no answer yet. `resuming`: it is answered, or the deferred calls run. */
   #state: "idle" | "blocked" | "resuming" = "idle";
+  onDamage: ReplicaDatastore["onDamage"];
   readonly #deferred = new Deque<() => void>();
 
   // A subclass does the work in these methods. Each is called when that call's turn comes.
@@ -53,6 +54,13 @@ export abstract class SequentialReplica {
   }
   protected get isBlocked(): boolean {
     return this.#state === "blocked";
+  }
+  /** Answers a call that has damaged these keys. Calls that the answer causes wait until the replica has reacted. */
+  protected answerDamaged(keys: readonly KeyName[], answer: () => void): void {
+    this.onDamage?.(keys);
+    if (this.#state !== "idle") return answer();
+    this.deferCalls();
+    this.resumeCalls(answer);
   }
   protected deferCalls(): void {
     assert(this.#state !== "blocked", "a call ran while a slow one had no answer");

@@ -19,6 +19,14 @@ export function isBug(error: unknown): error is Error {
   return error instanceof InvariantError || error instanceof TypeError || error instanceof RangeError;
 }
 
+/**
+ * Treats an error as uncaught even if a caller would catch it, which ends the process before the tick is committed or
+ * sent. Only for errors after which the data may not match the log.
+ */
+export function halt(error: unknown): void {
+  reportError(error);
+}
+
 /** For code that recovers from the errors of a disk: a failed assert must still stop the node. */
 export function rethrowIfBug(error: unknown): void {
   if (error instanceof InvariantError) throw error;

@@ -21,6 +21,8 @@ import type { Backpressure, Throttled } from "./backpressure.ts";
 export const DATASTORE_IDLE_MS = 2_000;
 
 export interface UpstreamOptions {
+  /** Called if a sink throws, so that its request will never be answered. The connection then ends. */
+  readonly onSinkError?: (error: unknown) => void;
   readonly address: Address;
   /** Index in `Protocol.replyFormats`. */
   readonly replyFormat: number;

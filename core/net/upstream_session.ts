@@ -13,7 +13,7 @@ import { type ByteWriter, decode } from "../lib/bytes.ts";
 import { messageOf } from "../system/logger.ts";
 import type { Outage } from "../contracts/outage.ts";
 import { INCOMPLETE, INVALID } from "../frontend/protocol.ts";
-import { ReplyKind, type ReplySink } from "../pipeline/reply.ts";
+import { type Reply, ReplyKind, type ReplySink } from "../pipeline/reply.ts";
 import { Access, type Request } from "../pipeline/request.ts";
 import type { Connection } from "../system/transport.ts";
 import { Throttled } from "./backpressure.ts";
@@ -271,6 +271,14 @@ export class UpstreamSession implements WriteOwner {
     if (this.#state === State.Paused) this.#state = State.Open;
   }
 
+  #pass(reply: Reply, sink: ReplySink, target: number): boolean {
+    try {
+      return sink.onReply(target, reply);
+    } catch (error) {
+      this.#options.onSinkError?.(error);
+      throw error;
+    }
+  }
   #deliver(now: number): void {
     const { framing, coalesces, stats, hop } = this.#options;
     const { parser, numbered } = framing;
@@ -328,7 +336,7 @@ export class UpstreamSession implements WriteOwner {
       const target = queue.takenTarget;
       // A transaction ends with a reply of its own, which names the error.
       if (outage !== undefined && !(sink instanceof TransactionReplies)) sink.onFailure(target, outage.failure);
-      else if (sink.onReply(target, reply)) {
+      else if (this.#pass(reply, sink, target)) {
         stats.used_responses++;
         stats.used_response_bytes += length;
       }

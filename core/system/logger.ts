@@ -100,3 +100,8 @@ export function messageOf(error: unknown): string {
   const message = error instanceof Error ? error.message : String(error);
   return message.replace(SYSTEM_PATH, "$1 belongs to the system, and can't be used");
 }
+
+/** Like `messageOf`, with the stack, for the errors of bugs. */
+export function stackOf(error: unknown): string {
+  return error instanceof Error ? error.stack ?? error.message : String(error);
+}

@@ -3,6 +3,9 @@ import { assert, assertEquals } from "@std/assert";
 import type { Conf } from "../../conf/options/schema.ts";
 import { Consistency } from "../../core/pipeline/consistency.ts";
 import { SeededRandom } from "../../core/system/random.ts";
+import { CasMask } from "../../protocols/memcached/log/cas_mask.ts";
+import { RequestReader } from "../../protocols/memcached/log/commands.ts";
+import { InjectedErrors } from "../support/injected_errors.ts";
 import { randomItemWrite } from "../support/item_writes.ts";
 import { MemcachedClient } from "../support/memcached_client.ts";
 import { freePort, until } from "../support/program.ts";
@@ -154,3 +157,27 @@ testWith(
     assertEquals(await call(node.port, "set k 0 0 1\r\n1\r\n"), ["STORED\r\n"]);
   },
 );
+
+testWith(["memcached"], "Memcached servers have all of a write or none after an exception in a node", async () => {
+  await using stack = new AsyncDisposableStack();
+  const servers = await startServers(stack, [1, 1, 1]);
+  const nodes = await start(stack, servers);
+  using errors = new InjectedErrors([[CasMask, "toClient"], [RequestReader, "ofCommand", "all"]]);
+  const cases = [
+    ["RequestReader.ofCommand", "SERVER_ERROR", "old"],
+    // The primary's server has run the write.
+    ["CasMask.toClient", "SERVER_ERROR", "old"],
+    // A follower hasn't sent it to its server.
+    ["RequestReader.all", "STORED", "oldnew"],
+  ] as const;
+  for (const [step, reply, value] of cases) {
+    assertEquals(await call(nodes[0]!.port, "set k 0 0 3\r\nold\r\n"), ["STORED\r\n"]);
+    await untilEqual(servers, ["k"], "set");
+    errors.throwAt(step, 0);
+    assertEquals((await call(nodes[0]!.port, "append k 0 0 3\r\nnew\r\n"))[0]!.split(/\s/)[0], reply, step);
+    await until("the exception is thrown", () => errors.thrown === step);
+    await untilEqual(servers, ["k"], step);
+    assertEquals(await call(servers[0]![0]!.port, "mg k v\r\n"), [`VA ${value.length}\r\n${value}\r\n`], step);
+    await untilReady(nodes);
+  }
+});

@@ -49,6 +49,9 @@ const INITIAL_STATE: ReplicaState = {
   base: EMPTY_BASE,
 };
 
+/** With more damaged keys, a full resync is used instead of listing them in one message. */
+const DAMAGED_KEYS_MAX = 10_000;
+
 export interface LogObserver {
   /** The entry at `offset` is borrowed. */
   appended(bytes: Uint8Array, offset: number, position: number): void;
@@ -209,6 +212,16 @@ export class StoredLog extends EntryLog implements LogPosition {
     if (keys.length === 0) return;
     this.uncertainKeys = [...this.uncertainKeys, ...keys];
     this.#datastore.saveState(this.#state);
+  }
+  /**
+   * Records that these keys, or `ANY_KEY`, don't match the log. The replica is then in the state of an interrupted
+   * resync: it has no vote, and its next primary sends the values of these keys and of all that change meanwhile.
+   */
+  addDamagedKeys(keys: readonly KeyName[]): void {
+    const all = [...this.uncertainKeys, ...keys];
+    this.uncertainKeys = all.length > DAMAGED_KEYS_MAX || all.includes(ANY_KEY) ? [ANY_KEY] : all;
+    if (this.isConsistent) this.partial = { since: this.end, lacksKeys: false };
+    this.update({ isConsistent: false, canVote: false, candidateFor: -1 });
   }
   #setUncertain(stored: StoredReplica | undefined): void {
     this.uncertainKeys = stored?.uncertainKeys ?? [];

@@ -10,6 +10,7 @@
  *     election.ts           a replica without a primary asks the others for a higher epoch
  *     catch_up.ts           a replica joins a new primary: it sends its divergent entries, and receives what it missed
  *     datastore_link.ts     the datastore, which may answer later
+ *     guarded_link.ts       what follows an exception while the data is ahead of the log
  *     disk_room.ts          which writes the disks of a majority have room for
  *     memory/               evicts keys, or refuses writes, for the replica with the least memory
  *     log/stored_log.ts     the log, and the persistent election state
@@ -18,13 +19,14 @@
  *
  * None of these parts uses a socket, a clock or a promise: running_logs.ts calls them with messages and time.
  */
+import type { KeyName } from "../../effects/effect.ts";
 import type { ReplicaDatastore } from "../../effects/replica_datastore.ts";
 import { assert } from "../../lib/assert.ts";
 import { majority } from "../../pipeline/consistency.ts";
 import { CatchUp } from "./follower/catch_up.ts";
 import { Datacenters } from "./datacenters/datacenters.ts";
 import { Election } from "./follower/election.ts";
-import { DatastoreLink } from "./base/datastore_link.ts";
+import { GuardedLink } from "./base/guarded_link.ts";
 import { DiskRoom } from "./primary/disk_room.ts";
 import { Follower } from "./follower/follower.ts";
 import type { KnownPrimary } from "./base/known_primary.ts";
@@ -50,7 +52,7 @@ export class LogReplica implements SharedReplica {
   readonly majority: number;
   readonly isLearner: boolean;
   readonly log: StoredLog;
-  readonly datastore: DatastoreLink;
+  readonly datastore: GuardedLink;
   readonly room: DiskRoom;
   /** Undefined in front of a server. */
   readonly memory: ShardMemory | undefined;
@@ -88,6 +90,7 @@ export class LogReplica implements SharedReplica {
     datastore: ReplicaDatastore,
     memory: LogMemory,
     coordinator: ReplicaCoordinator,
+    halt: (error: unknown) => void,
   ) {
     this.node = node;
     this.replicaSet = replicaSet;
@@ -96,7 +99,7 @@ export class LogReplica implements SharedReplica {
     this.isLearner = replicaSet.learners?.includes(node.self) === true;
     this.log = new StoredLog(datastore, memory);
     this.log.needsNames = (position) => this.#mayBeLacked(position);
-    this.datastore = new DatastoreLink(datastore, () => node.now);
+    this.datastore = new GuardedLink(datastore, () => node.now, { damaged: (keys) => this.#damaged(keys), halt });
     this.room = new DiskRoom(this, datastore.disk);
     const { datastoreMemory } = node;
     this.memory = datastore.memory && datastoreMemory && new ShardMemory(this, datastore.memory, datastoreMemory);
@@ -278,6 +281,18 @@ export class LogReplica implements SharedReplica {
   }
   datastoreUp(): void {
     this.datastore.setDown(false);
+  }
+  get isDamaged(): boolean {
+    return this.datastore.isDamaged;
+  }
+  /** A primary steps down, because only another replica has the right values. */
+  #damaged(keys: readonly KeyName[]): void {
+    this.election.abandon();
+    this.leaveEpoch();
+    this.log.addDamagedKeys(keys);
+    // As after a restart, the data is no longer what this replica has joined with.
+    this.catchUp.datastoreRestarted();
+    this.votesChanged();
   }
   /** Called when the datastore has restarted, and may have lost writes. */
   datastoreRestarted(): void {

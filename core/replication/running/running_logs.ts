@@ -2,7 +2,7 @@
  * Runs the replication logs of a node: starts them, gives them clients' requests, and drives them with one timer and one
  * flush per tick. The other jobs have their parts in running/.
  */
-import { assert } from "../../lib/assert.ts";
+import { assert, halt } from "../../lib/assert.ts";
 import type { Flushable } from "../../system/clock.ts";
 import type { Consistency } from "../../pipeline/consistency.ts";
 import type { ClientCommand } from "../../effects/effect.ts";
@@ -84,7 +84,15 @@ export class RunningLogs implements Flushable {
       table.add(coordinator);
       if (!membersOf(replicaSet).includes(self)) continue;
       const datastore = this.#options.datastoreOf(replicaSet);
-      const replica = coordinator.replica = new LogReplica(node, replicaSet, datastore, this.#memory, coordinator);
+      const replica = new LogReplica(
+        node,
+        replicaSet,
+        datastore,
+        this.#memory,
+        coordinator,
+        this.#options.halt ?? halt,
+      );
+      coordinator.replica = replica;
       table.addReplica(replica);
       replica.messages = replica.log.observer = this.#options.sourceOf?.(replica);
       if (node.isDatastoreDown) replica.datastoreDown();

@@ -1,8 +1,9 @@
 /** The commands that Memcached replicas execute: client requests, and an internal check whether a key exists. */
 import { type ClientCommand, CommandKind, type KeyName } from "../../../core/effects/effect.ts";
 import { type ByteRange, decodeLatin1, encode, encodeLatin1 } from "../../../core/lib/bytes.ts";
-import { Reply } from "../../../core/pipeline/reply.ts";
+import { Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
+import { messageOf } from "../../../core/system/logger.ts";
 import { MemcachedExpiry } from "../expiry.ts";
 import { MemcachedRequestParser } from "../request_parser.ts";
 import { type Item, storeRequest } from "./item_effects.ts";
@@ -59,4 +60,10 @@ export class RequestReader {
     if (next < 0) throw new Error(`a logged command is malformed: ${parser.problem}`);
     return next;
   }
+}
+
+/** The reply to a request that has failed because of this node. */
+export function internalError(error: unknown): Reply {
+  const line = `SERVER_ERROR internal error: ${messageOf(error).replace(/[\r\n]/g, " ")}\r\n`;
+  return Reply.of(encodeLatin1(line), ReplyKind.Error);
 }

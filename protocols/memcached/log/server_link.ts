@@ -1,4 +1,5 @@
 /** The connection to the Memcached server. All replicas of this node share it, so their requests run in order. */
+import { halt } from "../../../core/lib/assert.ts";
 import { CR, decodeLatin1 } from "../../../core/lib/bytes.ts";
 import { Throttled } from "../../../core/net/backpressure.ts";
 import { UpstreamConnection } from "../../../core/net/upstream_connection.ts";
@@ -46,6 +47,7 @@ export class ServerLink {
         queuesUntilConnected: false,
         coalesces: true,
         probeAfterMs: DATASTORE_IDLE_MS,
+        onSinkError: halt,
       },
       parts,
       { ...ignored, ...owner },

@@ -4,20 +4,23 @@
  */
 import type { ClientCommand, Effect, KeyName } from "../../../core/effects/effect.ts";
 import { EffectList } from "../../../core/effects/effect_list.ts";
-import type {
-  ApplyTask,
-  CopyTask,
-  ExecuteTask,
-  KeyRange,
-  ReplicaDatastore,
+import { type Logger, stackOf } from "../../../core/system/logger.ts";
+import {
+  ANY_KEY,
+  type ApplyTask,
+  type CopyTask,
+  type ExecuteTask,
+  type KeyRange,
+  type ReplicaDatastore,
 } from "../../../core/effects/replica_datastore.ts";
 import { SequentialReplica } from "../../../core/effects/sequential_replica.ts";
+import { isBug } from "../../../core/lib/assert.ts";
 import { decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
-import { ReplyKind } from "../../../core/pipeline/reply.ts";
+import { type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import { Access, type Request } from "../../../core/pipeline/request.ts";
 import type { Clock } from "../../../core/system/clock.ts";
 import type { CasMask } from "./cas_mask.ts";
-import { existsReply, keyOfExistsCommand, OK, RequestReader } from "./commands.ts";
+import { existsReply, internalError, keyOfExistsCommand, OK, RequestReader } from "./commands.ts";
 import { copyOf, deletionOf, metaRequest, readEffect, requestOf } from "./item_effects.ts";
 import type { KeyDumps } from "./key_dump.ts";
 import type { KeyScans } from "./key_scans.ts";
@@ -36,7 +39,7 @@ export interface Server {
   readonly scans: KeyScans;
   /** The CAS mask of the current connection. */
   readonly mask: CasMask;
-  readonly parts: { readonly clock: Clock };
+  readonly parts: { readonly clock: Clock; readonly logger: Pick<Logger, "error"> };
   /** The number of pending calls that may take a long time. */
   slowCalls: number;
 }
@@ -62,7 +65,13 @@ export class ServerReplica extends SequentialReplica implements ReplicaDatastore
       return link.exists(key, (is) => is === undefined ? task.failed() : task.executed(existsReply(is), NO_EFFECTS));
     }
     const now = clock.wall();
-    const request = this.#requests.ofCommand(command, now);
+    let request;
+    try {
+      request = this.#requests.ofCommand(command, now);
+    } catch (error) {
+      const reply = this.#replyFor(error);
+      return link.whenAnswered((isAnswered) => isAnswered ? task.executed(reply, NO_EFFECTS) : task.failed());
+    }
     if (request.command.name !== "flush_all") return this.#run(request, task);
     const time = flushTimeOf(request, now);
     this.#inSteps(() => this.#flush(time), () => task.executed(OK, EffectList.of([flushEffect(time)])), task);
@@ -78,9 +87,27 @@ export class ServerReplica extends SequentialReplica implements ReplicaDatastore
     if (write !== undefined && mayCreate(write)) link.exists(decodeLatin1(write.arg(1)), (is) => existed = is === true);
     link.send(mask.toServer(request) ?? request, (reply) => {
       if (reply === undefined) return task.failed();
-      const effects = write && effectsOf(write, { reply, existed, cas: 0, evictsSilently: true });
-      task.executed(mask.toClient(name, reply), effects === undefined ? NO_EFFECTS : EffectList.of(effects));
+      let effects = NO_EFFECTS;
+      try {
+        if (write !== undefined) {
+          effects = EffectList.of(effectsOf(write, { reply, existed, cas: 0, evictsSilently: true }));
+        }
+        reply = mask.toClient(name, reply);
+      } catch (error) {
+        const refusal = this.#replyFor(error);
+        const answer = () => task.executed(refusal, NO_EFFECTS);
+        if (write === undefined) return answer();
+        return this.answerDamaged([{ database: 0, key: decodeLatin1(write.arg(1)) }], answer);
+      }
+      task.executed(reply, effects);
     });
+  }
+  #replyFor(error: unknown): Reply {
+    this.#log(error);
+    return internalError(error);
+  }
+  #log(error: unknown): void {
+    this.#server.parts.logger.error("internal error in a call to the datastore: {reason}", { reason: stackOf(error) });
   }
 
   protected applyNow(effects: EffectList, task: ApplyTask): void {
@@ -89,8 +116,18 @@ export class ServerReplica extends SequentialReplica implements ReplicaDatastore
       const all = effects.decode();
       return this.#inSteps(() => this.#applyWithFlush(all), () => task.applied(false), task);
     }
-    for (effects.rewind(); effects.next();) this.#apply(effects.bytes, effects.start, effects.end);
-    this.#server.link.whenAnswered((isAnswered) => isAnswered ? task.applied(false) : task.failed());
+    let damaged: readonly KeyName[] | undefined;
+    try {
+      for (effects.rewind(); effects.next();) this.#apply(effects.bytes, effects.start, effects.end);
+    } catch (error) {
+      this.#log(error);
+      damaged = effects.keyNames() ?? [ANY_KEY];
+    }
+    this.#server.link.whenAnswered((isAnswered) => {
+      if (!isAnswered) task.failed();
+      else if (damaged === undefined) task.applied(false);
+      else this.answerDamaged(damaged, () => task.applied(false));
+    });
   }
   #apply(bytes: Uint8Array, start: number, end: number): void {
     const { link } = this.#server;
@@ -147,11 +184,7 @@ export class ServerReplica extends SequentialReplica implements ReplicaDatastore
     for (let isTruncated = true; isTruncated;) {
       const { dump, ended } = dumps.begin((key) => this.#owns(key));
       await ended;
-      if (dump.state === "failed") {
-        // Some keys may have been deleted without a log entry. Reconnecting forces a full resync.
-        link.reset();
-        throw dump.error;
-      }
+      if (dump.state === "failed") throw dump.error;
       while (!dump.isExhausted) {
         for (const key of dump.take(DELETED_AT_ONCE)) link.send(metaRequest("md", key, []));
         await link.ask(requestOf(["mn"]));
@@ -168,7 +201,12 @@ export class ServerReplica extends SequentialReplica implements ReplicaDatastore
       this.#server.slowCalls--;
       this.resumeCalls(answer);
     };
-    run().then(() => end(answer), () => end(() => task.failed()));
+    run().then(() => end(answer), (error) => {
+      if (isBug(error)) this.#log(error);
+      // Some keys may have changed without a log entry. Reconnecting forces a full resync.
+      if (this.#server.link.up) this.#server.link.reset();
+      end(() => task.failed());
+    });
   }
 
   // Returns nothing: the server doesn't store the replication log.

@@ -15,7 +15,7 @@ import { encode } from "../../../core/lib/bytes.ts";
 import { Deque } from "../../../core/lib/deque.ts";
 import type { Spool } from "../../../core/contracts/rack_data.ts";
 import { type Clock, sleep } from "../../../core/system/clock.ts";
-import { type Logger, messageOf } from "../../../core/system/logger.ts";
+import { type Logger, messageOf, stackOf } from "../../../core/system/logger.ts";
 import { commandOf } from "../wire/build_request.ts";
 import { QUEUED_BYTES_MAX } from "./change_queue.ts";
 import { ChangeWriter } from "./change_writer.ts";
@@ -164,7 +164,7 @@ export class Feed {
         if (error instanceof FeedGap) return this.end(error.message);
         // The merge may have skipped changes, so the replica starts over.
         if (isBug(error)) {
-          this.#parts.logger.error("internal error, ending a feed: {reason}", { reason: error.stack ?? error.message });
+          this.#parts.logger.error("internal error, ending a feed: {reason}", { reason: stackOf(error) });
           return this.end(error.message);
         }
         // The replica shows that its link is down, and resumes later.

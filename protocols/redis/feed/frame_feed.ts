@@ -7,7 +7,7 @@ import { isBug } from "../../../core/lib/assert.ts";
 import { encode, NO_BYTES } from "../../../core/lib/bytes.ts";
 import type { ClientView } from "../../../core/contracts/client_view.ts";
 import { type Clock, sleep } from "../../../core/system/clock.ts";
-import { type Logger, messageOf } from "../../../core/system/logger.ts";
+import { type Logger, messageOf, stackOf } from "../../../core/system/logger.ts";
 import { ChangeWriter } from "./change_writer.ts";
 import type { FrameHeader } from "./frames.ts";
 import type { RackSource } from "./rack_reader.ts";
@@ -84,7 +84,7 @@ export class FrameFeed {
   end(cause: unknown): void {
     if (this.#state === "ended") return;
     if (isBug(cause)) {
-      this.#parts.logger.error("internal error, ending a feed: {reason}", { reason: cause.stack ?? cause.message });
+      this.#parts.logger.error("internal error, ending a feed: {reason}", { reason: stackOf(cause) });
     }
     const type = cause instanceof FeedGap ? "gap" : cause instanceof Refused ? "refused" : "unavailable";
     this.#send({ type, reason: messageOf(cause) }).then(() => this.#client.drain?.(), () => this.#client.close());

@@ -9,7 +9,7 @@
  *
  * The commands of a tick are sent at its end, preceded by a journal record that lists the keys they may change.
  */
-import { assert } from "../../../core/lib/assert.ts";
+import { assert, halt } from "../../../core/lib/assert.ts";
 import type { ByteWriter } from "../../../core/lib/bytes.ts";
 import { Deque } from "../../../core/lib/deque.ts";
 import type { Flushable } from "../../../core/system/clock.ts";
@@ -139,6 +139,7 @@ export class WriteLink implements UpstreamObserver, Flushable {
         retryMsMax,
         pendingMax: Infinity,
         ratePerSecond: 0,
+        onSinkError: halt,
         onPush: (push) => this.#owner.onMessage(push),
         stats,
         hop,

@@ -17,8 +17,12 @@ import { commandsOf, encodeTransaction, keyArgsOf, keysOf, textOf, type Word, wo
 import { TRY } from "../try_codec.ts";
 import { isConsumerEffect } from "../effects/streams.ts";
 
-/** Temporary errors, such as full memory or disk, or a read-only server. The cause may follow `EXECABORT`. */
-const TEMPORARY = /^-(?:EXECABORT [^:]*: )?(?:OOM|MISCONF|READONLY|NOREPLICAS|LOADING|BUSY|MASTERDOWN) /;
+/**
+ * Temporary errors, such as full memory or disk, or a read-only server. The cause may follow `EXECABORT`. An internal
+ * error counts too, because giving up would leave half of a committed transaction.
+ */
+const TEMPORARY =
+  /^-(?:EXECABORT [^:]*: )?(?:OOM|MISCONF|READONLY|NOREPLICAS|LOADING|BUSY|MASTERDOWN|ERR internal error:) /;
 
 function replacesKeys({ command: { name }, argCount }: Request): boolean {
   return name === "del" || name === "unlink" || name === "mset" || (name === "set" && argCount === 3);

@@ -87,6 +87,8 @@ export class SimNode implements Process<Packet> {
     this.runningLogs = new RunningLogs({
       clock: { now: () => network.now, wall: () => Date.UTC(2026, 0, 1) + network.now + skew, after },
       tick,
+      // The exception reaches the simulator, which reports it as a crash.
+      halt() {},
       random: network.random,
       links: {
         send: (to, replicaSet, sent) => {

@@ -37,6 +37,8 @@ import { CHANGED, ReadValidator } from "../transactions/read_validation.ts";
 interface PrimaryReplica extends SharedReplica {
   readonly election: { readonly isRunning: boolean; start(): void };
   readonly catchUp: { cancel(): void };
+  /** True while the datastore answers a call that has damaged keys. */
+  readonly isDamaged: boolean;
   /** True if the log reaches back far enough to deduplicate a request first sent at `wall` (`HybridClock.wall`). */
   remembersSince(wall: number): boolean;
   readonly datacenters: ReplyingReplica["datacenters"] & {
@@ -473,7 +475,9 @@ export class Primary {
     const isRetry = request.isRetry || isAwaited || log.wasRetried(id);
     // A retry is logged even without effects, so that its first attempt is deduplicated if it arrives later. A write
     // whose coordinator was told to retry is logged too, because the data includes it.
-    const isLogged = !effects.isEmpty || isRecorded || (isRetry && kind !== CommandKind.Read);
+    // So is the error of a write that has damaged keys, which must not do the same to the next primary.
+    const isLogged = !effects.isEmpty || isRecorded || (isRetry && kind !== CommandKind.Read) ||
+      replica.isDamaged;
     if (isLogged) {
       // After a split brain, `dc_one` writes are merged into the surviving primary's log. Reads aren't: their only
       // effect is to delete expired keys, and the other primary may have extended the TTL of those keys.

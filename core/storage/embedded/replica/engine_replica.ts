@@ -7,14 +7,17 @@
  */
 import { asExpired, type Effect, type KeyName } from "../../../effects/effect.ts";
 import type { EffectList } from "../../../effects/effect_list.ts";
-import type {
-  ApplyTask,
-  CopyTask,
-  KeyRange,
-  LogPosition,
-  ReplicaDatastore,
-  ReplicaState,
-  StoredReplica,
+import type { Reply } from "../../../pipeline/reply.ts";
+import {
+  ANY_KEY,
+  type ApplyTask,
+  type CopyTask,
+  type ExecuteTask,
+  type KeyRange,
+  type LogPosition,
+  type ReplicaDatastore,
+  type ReplicaState,
+  type StoredReplica,
 } from "../../../effects/replica_datastore.ts";
 import { SequentialReplica } from "../../../effects/sequential_replica.ts";
 import { decodeLatin1, encodeLatin1 } from "../../../lib/bytes.ts";
@@ -43,6 +46,8 @@ export abstract class EngineReplica extends SequentialReplica implements Replica
   readonly largeValues: EngineParts;
   readonly memory: EngineRangeMemory;
   followerRoom = Infinity;
+  /** The keys that an exception in the current call has left with wrong values. */
+  protected damage: readonly KeyName[] | undefined;
   readonly #parts: EngineReplicaParts;
   readonly #range: KeyRange;
   /** Undefined for an engine in memory: its log would be lost with it. */
@@ -73,6 +78,25 @@ export abstract class EngineReplica extends SequentialReplica implements Replica
   get keyCount(): number | undefined {
     const share = this.#range.isWhole ? 1 : this.#range.share;
     return share && Math.round(share * this.#parts.engine.keyCount);
+  }
+
+  protected answerCommand(task: ExecuteTask, reply: Reply | undefined, effects: EffectList): void {
+    if (this.damage === undefined) task.executed(reply, effects);
+    else this.#answerWithDamage(task.executed.bind(task, reply, effects));
+  }
+  protected answerEffects(task: ApplyTask, isRefused: boolean): void {
+    if (this.damage === undefined) task.applied(isRefused);
+    else this.#answerWithDamage(task.applied.bind(task, false));
+  }
+  #answerWithDamage(answer: () => void): void {
+    const keys = this.damage!;
+    this.damage = undefined;
+    this.answerDamaged(keys, answer);
+  }
+  /** Effects that were applied in part can't be applied again, so they count as applied, and their keys as damaged. */
+  protected failApplying(error: unknown, effects: EffectList): void {
+    this.#parts.onFailure(error);
+    this.damage = effects.keyNames() ?? [ANY_KEY];
   }
 
   /** The logged form of a removal that no client has asked for. */
@@ -151,7 +175,7 @@ export abstract class EngineReplica extends SequentialReplica implements Replica
     try {
       this.removeKeys(this.#parts.engine.datasets);
     } catch (error) {
-      return this.#fail(error, task);
+      return this.answerDamaged([ANY_KEY], () => this.#fail(error, task));
     }
     task.applied(false);
   }
@@ -185,6 +209,14 @@ export abstract class EngineReplica extends SequentialReplica implements Replica
   trimEntries(after: number, end: number): void {
     this.#stored?.trim(this.#range.replicaSet, after, end);
   }
+}
+
+/**
+ * True if a write that has thrown may have left a value half changed, which not even the undo log reverses. Only a
+ * `TypeError` before its first change is harmless: an allocation or an assert can fail before the change is counted.
+ */
+export function mayBeTorn(error: unknown, hasBegun: boolean): boolean {
+  return hasBegun || !(error instanceof TypeError);
 }
 
 /** Deletes the keys of a range. In a large database, their memory is freed later. */
