@@ -36,7 +36,6 @@ const NO_KEYS = new Int32Array(0);
 const KEYS_MAX = 1024;
 /** Reads are recorded once this many writes of their pipeline have had to wait. */
 const WAITS_MAX = 2;
-const HASHED_BYTES_MAX = 64;
 
 export class PendingOrder {
   /** The last request has to finish before any other begins. */
@@ -202,7 +201,6 @@ export class PendingOrder {
 /** Different keys may have the same hash, but seldom do. */
 export function hashKey(bytes: Uint8Array, start: number, end: number): number {
   let hash = end - start;
-  // Most long keys differ at their end.
-  for (let i = Math.max(start, end - HASHED_BYTES_MAX); i < end; i++) hash = Math.imul(hash, 31) + bytes[i]! | 0;
+  for (let i = start; i < end; i++) hash = Math.imul(hash, 31) + bytes[i]! | 0;
   return hash;
 }

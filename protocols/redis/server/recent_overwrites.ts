@@ -10,8 +10,6 @@ import { LATE_MS } from "../../../core/effects/replica_datastore.ts";
 const SKEW_MS = 20;
 /** The size of the table, which must be a power of two. */
 const SLOTS = 1 << 16;
-/** Bytes at the end of a key that its hash includes. */
-const HASHED_BYTES = 48;
 
 export class RecentOverwrites {
   readonly #hashes = new Int32Array(SLOTS);
@@ -39,7 +37,7 @@ export class RecentOverwrites {
 
   has({ database, key }: KeyName): boolean {
     let hash = database + key.length;
-    for (let i = Math.max(0, key.length - HASHED_BYTES); i < key.length; i++) hash = mix(hash, key.charCodeAt(i));
+    for (let i = 0; i < key.length; i++) hash = mix(hash, key.charCodeAt(i));
     const slot = slotOf(hash);
     return this.#hashes[slot] === hash && this.#wall() < this.#until[slot]!;
   }
@@ -47,7 +45,7 @@ export class RecentOverwrites {
 
 export function hashOfKey(database: number, bytes: Uint8Array, start: number, end: number): number {
   let hash = database + end - start;
-  for (let i = Math.max(start, end - HASHED_BYTES); i < end; i++) hash = mix(hash, bytes[i]!);
+  for (let i = start; i < end; i++) hash = mix(hash, bytes[i]!);
   return hash;
 }
 /** FNV-1a. */

@@ -19,3 +19,12 @@ Deno.test("RecentOverwrites.has() finds a key for a second, unless it expires", 
   clock.now = 1000;
   assertEquals(found(2), [false, false, false]);
 });
+
+Deno.test("RecentOverwrites.has() tells apart long keys that differ in any one byte", () => {
+  const overwrites = new RecentOverwrites(() => 0);
+  const key = "x".repeat(200);
+  overwrites.begin();
+  overwrites.add(0, encodeLatin1(key), 0, key.length, Infinity);
+  const others = Array.from(key, (_, i) => `${key.slice(0, i)}y${key.slice(i + 1)}`);
+  assertEquals([key, ...others].filter((key) => overwrites.has({ database: 0, key })), [key]);
+});
