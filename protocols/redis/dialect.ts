@@ -49,6 +49,8 @@ const changes = {
   hasLaterEffects: ["8.8", undefined],
   /** A few more errors are reworded, such as the one for an unknown command without arguments. */
   hasLatestErrors: ["8.8", undefined],
+  /** `cjson` has `decode_array_with_array_mt`. */
+  marksJsonArrays: ["8.8", undefined],
   /** BITCOUNT accepts a start without an end. */
   hasOpenBitRanges: [undefined, "9.1"],
   /** The library `redis` is also called `server`. */

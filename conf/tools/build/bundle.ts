@@ -6,10 +6,10 @@ import { join } from "node:path";
 import denoJson from "../../../deno.json" with { type: "json" };
 import { inTemporaryFolder, root, run } from "./checkout.ts";
 
-/** The bundler doesn't support `import source`, so the module that uses it is replaced by LUA_AS_BYTES. */
+/** A bundle contains Lua's bytes, so the module that looks for them at startup is replaced by LUA_AS_BYTES. */
 const LUA = new URL("protocols/redis/engine/lua/wasm.js", root).href;
 const LUA_AS_BYTES = `import bytes from "lua5.1.wasm" with { type: "bytes" };
-export default new WebAssembly.Module(bytes);
+export default bytes;
 `;
 
 /** Bundles each entry into `output`: `main.ts` becomes `main.js`. Dynamic imports become separate chunks. */

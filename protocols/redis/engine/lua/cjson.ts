@@ -1,11 +1,13 @@
 /** The library `cjson` (https://www.kyne.com.au/~mark/software/lua-cjson-manual.html), version 2.1. */
 import { formatDouble } from "../../../../core/lib/format_double.ts";
 import { ByteWriter, QUOTE } from "../../../../core/lib/bytes.ts";
-import { type Lua, LuaType } from "./interpreter.ts";
-import { type JsonOptions, JsonReader } from "./json_reader.ts";
+import { type HostFunction, type Lua, LuaType } from "./interpreter.ts";
+import { arraySettings, InvalidNumbers, JsonOption, optionOf, pushOptions, settings } from "./json_options.ts";
+import { JsonReader } from "./json_reader.ts";
 import { pushLibrary } from "./library.ts";
 
-const INT_MAX = 2 ** 31 - 1;
+/** A table is an array if this field of its metatable is true. */
+export const ARRAY_MARK = "__is_cjson_array";
 
 /** How a character is written in a string, if not as itself. */
 const escapes: readonly (string | undefined)[] = Array.from({ length: 256 }, (_, code) => {
@@ -25,17 +27,36 @@ const escapes: readonly (string | undefined)[] = Array.from({ length: 256 }, (_,
 class JsonWriter {
   readonly out = new ByteWriter();
   readonly #lua: Lua;
-  readonly #options: JsonOptions;
+  readonly #arrayMetatable: number;
+  /** The options of the running call. */
+  #block = 0;
 
-  constructor(lua: Lua, options: JsonOptions) {
+  constructor(lua: Lua, arrayMetatable: number) {
     this.#lua = lua;
-    this.#options = options;
+    this.#arrayMetatable = arrayMetatable;
   }
 
+  /** Pushes the value on top of the stack as JSON. */
+  encode(): void {
+    const { out } = this;
+    this.#block = this.#lua.block;
+    // An error handler can encode a value before the failed call has ended.
+    out.clear();
+    try {
+      this.value(0);
+      this.#lua.pushBytes(out.bytes, 0, out.length);
+    } finally {
+      out.reset();
+    }
+  }
+  #option(option: JsonOption): number {
+    return optionOf(this.#lua, this.#block, option);
+  }
   /** Writes the value on top of the stack, which stays. */
   value(depth: number): void {
     const lua = this.#lua;
     const type = lua.typeOf(-1);
+    lua.checkSize(this.out.length);
     if (type === LuaType.String) this.#string(-1);
     else if (type === LuaType.Number) this.#number(-1);
     else if (type === LuaType.Boolean) this.out.ascii(lua.toBoolean(-1) ? "true" : "false");
@@ -58,26 +79,32 @@ class JsonWriter {
       const byte = memory[i]!;
       const escape = escapes[byte];
       if (escape === undefined) out.byte(byte);
-      else out.ascii(escape);
+      else {
+        this.#lua.checkSize(out.length);
+        out.ascii(escape);
+      }
     }
     out.byte(QUOTE);
   }
   #number(index: number): void {
-    const { encodeInvalid, precision } = this.#options;
+    const invalid = this.#option(JsonOption.EncodeInvalid);
     const value = this.#lua.toNumber(index);
-    if (Number.isFinite(value) || encodeInvalid === "on") this.out.ascii(formatDouble(value, precision));
-    else if (encodeInvalid === "null") this.out.ascii("null");
+    if (Number.isFinite(value) || invalid === InvalidNumbers.Number) {
+      this.out.ascii(formatDouble(value, this.#option(JsonOption.Precision)));
+    } else if (invalid === InvalidNumbers.Null) this.out.ascii("null");
     else this.#refuse(index, "must not be NaN or Inf");
   }
   #table(depth: number): void {
     const { out } = this;
     const lua = this.#lua;
-    if (depth > this.#options.encodeDepth) lua.error(`Cannot serialise, excessive nesting (${depth})`);
+    if (depth > this.#option(JsonOption.EncodeDepth)) lua.error(`Cannot serialise, excessive nesting (${depth})`);
     lua.reserve(4);
-    const length = this.#arrayLength();
-    if (length > 0) {
+    const isMarked = this.#isMarkedArray();
+    const length = isMarked ? lua.lengthOf(-1) : this.#arrayLength();
+    if (isMarked || length > 0) {
+      out.ascii("[");
       for (let index = 1; index <= length; index++) {
-        out.ascii(index === 1 ? "[" : ",");
+        if (index > 1) out.ascii(",");
         lua.rawGetIndex(-1, index);
         this.value(depth);
         lua.pop();
@@ -103,10 +130,19 @@ class JsonWriter {
     }
     out.ascii("}");
   }
+  /** Whether the metatable of the table on top is the one for arrays, or has the same mark. */
+  #isMarkedArray(): boolean {
+    const lua = this.#lua;
+    if (this.#arrayMetatable === 0 || !lua.getMetatable(-1)) return false;
+    lua.rawGetField(-1, ARRAY_MARK);
+    lua.pushReference(this.#arrayMetatable);
+    const isMarked = lua.toBoolean(-2) || lua.addressOf(-1) === lua.addressOf(-3);
+    lua.pop(3);
+    return isMarked;
+  }
   /** The highest index of the table on top. 0 or less if it isn't an array. */
   #arrayLength(): number {
     const lua = this.#lua;
-    const { sparseRatio, sparseSafe, convertsSparse } = this.#options;
     let highest = 0;
     let count = 0;
     lua.pushNil();
@@ -120,99 +156,44 @@ class JsonWriter {
       highest = Math.max(highest, key);
       count++;
     }
-    if (sparseRatio === 0 || highest <= count * sparseRatio || highest <= sparseSafe) return highest;
-    return convertsSparse ? -1 : this.#refuse(-1, "excessively sparse array");
+    const ratio = this.#option(JsonOption.SparseRatio);
+    if (ratio === 0 || highest <= count * ratio || highest <= this.#option(JsonOption.SparseSafe)) return highest;
+    return this.#option(JsonOption.ConvertsSparse) !== 0 ? -1 : this.#refuse(-1, "excessively sparse array");
   }
 }
 
-/** Argument `arg` if it isn't nil, an integer within the limits. */
-function integerOption(lua: Lua, arg: number, value: number, min: number, max: number): number {
-  if (lua.typeOf(arg) <= LuaType.Nil) return value;
-  const chosen = Math.trunc(lua.checkNumber(arg));
-  if (chosen < min || chosen > max) lua.argumentError(1, `expected integer between ${min} and ${max}`);
-  return chosen;
-}
-/** Argument `arg` if it isn't nil: a boolean, or one of the words. */
-function wordOption<Word extends string>(lua: Lua, arg: number, value: Word, words: readonly Word[]): Word {
-  const type = lua.typeOf(arg);
-  if (type <= LuaType.Nil) return value;
-  if (type === LuaType.Boolean) return words[lua.toBoolean(arg) ? 1 : 0]!;
-  lua.checkBytes(arg);
-  const text = lua.toText(arg);
-  return words.find((word) => word === text) ?? lua.argumentError(arg, `invalid option '${text}'`);
-}
-const switches = ["off", "on"] as const;
-const switchOption = (lua: Lua, arg: number, value: boolean) =>
-  wordOption(lua, arg, value ? "on" : "off", switches) === "on";
-
-function checkArguments(lua: Lua, max: number): void {
-  if (lua.top > max) lua.argumentError(max + 1, "found too many arguments");
+function decode(lua: Lua): number {
+  if (lua.top !== 1) lua.argumentError(1, "expected 1 argument");
+  new JsonReader(lua, lua.findBytes(1) || lua.typeError(1, "string")).read(lua.foundLength);
+  return 1;
 }
 
-export function openCjson(lua: Lua): void {
-  const options: JsonOptions = {
-    convertsSparse: false,
-    sparseRatio: 2,
-    sparseSafe: 10,
-    encodeDepth: 1000,
-    decodeDepth: 1000,
-    encodeInvalid: "off",
-    decodesInvalid: true,
-    precision: 14,
-    keepsBuffer: true,
-  };
-  const writer = new JsonWriter(lua, options);
-  const pushed = (push: (lua: Lua) => void, max = 1) => (lua: Lua) => {
-    checkArguments(lua, max);
-    push(lua);
-    return max;
-  };
-  pushLibrary(lua, {
+/** `arrayMetatable`: a reference to the metatable that marks arrays, or 0 if the imitated server has none. */
+export function openCjson(lua: Lua, arrayMetatable: number): void {
+  const writer = new JsonWriter(lua, arrayMetatable);
+  const functions = Object.entries<HostFunction>({
     encode(lua) {
       if (lua.top !== 1) lua.argumentError(1, "expected 1 argument");
-      writer.out.clear();
-      writer.value(0);
-      lua.pushBytes(writer.out.bytes, 0, writer.out.length);
-      writer.out.reset();
+      writer.encode();
       return 1;
     },
-    decode(lua) {
-      if (lua.top !== 1) lua.argumentError(1, "expected 1 argument");
-      new JsonReader(lua, options, lua.findBytes(1) || lua.typeError(1, "string")).read(lua.foundLength);
-      return 1;
-    },
-    encode_sparse_array: pushed((lua) => {
-      lua.pushBoolean(options.convertsSparse = switchOption(lua, 1, options.convertsSparse));
-      lua.pushNumber(options.sparseRatio = integerOption(lua, 2, options.sparseRatio, 0, INT_MAX));
-      lua.pushNumber(options.sparseSafe = integerOption(lua, 3, options.sparseSafe, 0, INT_MAX));
-    }, 3),
-    encode_max_depth: pushed((lua) =>
-      lua.pushNumber(options.encodeDepth = integerOption(lua, 1, options.encodeDepth, 1, INT_MAX))
-    ),
-    decode_max_depth: pushed((lua) =>
-      lua.pushNumber(options.decodeDepth = integerOption(lua, 1, options.decodeDepth, 1, INT_MAX))
-    ),
-    encode_number_precision: pushed((lua) =>
-      lua.pushNumber(options.precision = integerOption(lua, 1, options.precision, 1, 14))
-    ),
-    encode_keep_buffer: pushed((lua) =>
-      lua.pushBoolean(options.keepsBuffer = switchOption(lua, 1, options.keepsBuffer))
-    ),
-    encode_invalid_numbers: pushed((lua) => {
-      options.encodeInvalid = wordOption(lua, 1, options.encodeInvalid, ["off", "on", "null"]);
-      if (options.encodeInvalid === "null") lua.pushText("null");
-      else lua.pushBoolean(options.encodeInvalid === "on");
-    }),
-    decode_invalid_numbers: pushed((lua) =>
-      lua.pushBoolean(options.decodesInvalid = switchOption(lua, 1, options.decodesInvalid))
-    ),
-    new(lua) {
-      openCjson(lua);
-      return 1;
-    },
-    _NAME: "cjson",
-    _VERSION: "2.1.0",
+    decode,
+    new: create,
+    ...settings,
+    ...arrayMetatable === 0 ? {} : arraySettings,
   });
-  lua.pushPointer(0);
-  lua.setField(-2, "null");
+  function create(lua: Lua): number {
+    pushLibrary(lua, { _NAME: "cjson", _VERSION: "2.1.0" });
+    lua.pushPointer(0);
+    lua.setField(-2, "null");
+    pushOptions(lua, arrayMetatable);
+    for (const [name, call] of functions) {
+      lua.copy(-1);
+      lua.pushFunction(call, true);
+      lua.setField(-3, name);
+    }
+    lua.pop();
+    return 1;
+  }
+  create(lua);
 }

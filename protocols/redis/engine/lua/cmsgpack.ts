@@ -60,6 +60,7 @@ function writeCount(out: ByteWriter, count: number, few: number, many: number): 
 /** Writes the value on top of the stack, and pops it. */
 function writeValue(lua: Lua, out: ByteWriter, level: number): void {
   const type = lua.typeOf(-1);
+  lua.checkSize(out.length);
   if (type === LuaType.String) writeString(out, lua.toBytes(-1)!);
   else if (type === LuaType.Boolean) out.byte(lua.toBoolean(-1) ? 0xc3 : 0xc2);
   else if (type === LuaType.Number) writeNumber(out, lua.toNumber(-1));
@@ -141,7 +142,7 @@ function pushValue(lua: Lua, reader: PackedReader): void {
 /** Pushes up to `limit` values of argument 1 from `offset` on. Returns how many, and the offset after them. */
 function unpackValues(lua: Lua, limit: number, offset: number): { count: number; next: number } {
   const bytes = lua.checkBytes(1).slice();
-  if (offset < 0 || limit < 0) {
+  if (!(offset >= 0 && limit >= 0)) {
     lua.error(`Invalid request to unpack with offset of ${offset} and limit of ${bytes.length}.`);
   }
   if (offset > bytes.length) lua.error(`Start offset ${offset} greater than input length ${bytes.length}.`);

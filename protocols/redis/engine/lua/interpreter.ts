@@ -4,12 +4,12 @@
  *
  * The module (lua_module.ts) is the sandbox: it has its own memory, with a limit, and no access to anything else.
  *
- * An error in Lua unwinds the stack with a JavaScript exception, through host functions too. Other exceptions of a host
- * function pass through Lua, whose state is then undefined: `isBroken`.
+ * An error in Lua unwinds the stack with a JavaScript exception, through host functions too. Any other exception, such
+ * as a trap or a stack overflow, can interrupt Lua anywhere. The interpreter must not be used after one.
  */
 import { readLength } from "../../../../core/lib/binary_codec.ts";
 import { copyBytes, decodeToZero, encode, isAscii } from "../../../../core/lib/bytes.ts";
-import { type LuaFunctions, LuaModule, wrap } from "./lua_module.ts";
+import { type LuaFunctions, LuaModule, MEMORY_BYTES_MAX, wrap } from "./lua_module.ts";
 
 /** Types of values, as `typeOf` returns them. */
 export const LuaType = {
@@ -29,23 +29,29 @@ export type HostFunction = (lua: Lua) => number;
 const REGISTRY = -10000;
 const GLOBALS = -10002;
 const FIRST_UPVALUE = GLOBALS - 1;
+const SECOND_UPVALUE = GLOBALS - 2;
 const MULTIPLE_RESULTS = -1;
 /** The first byte of compiled code. */
 const COMPILED = 27;
 const MASK_LINE = 4;
 const MASK_COUNT = 8;
+/** The operations of `lua_gc`. */
+const Collector = { Restart: 1, Collect: 2, Count: 3, Step: 5, SetPause: 6, SetStepMultiplier: 7 } as const;
+/** Lua's default for the collector's pause and step multiplier, in percent. */
+const COLLECTOR_DEFAULT = 200;
+/** Lua refuses this size without asking for more memory (patches.ts). */
+const IMPOSSIBLE_BYTES = 2 ** 31;
 
 /** `pushBytes` keeps a buffer of this size. */
 const RETAINED_BYTES = 64 * 1024;
 
 export class Lua {
-  /** A host function has thrown an exception of its own, or Lua has crashed. The interpreter can't be used any more. */
-  isBroken = false;
   readonly #module = new LuaModule();
   readonly #wasm: LuaFunctions = this.#module.functions;
   /** The Lua state (lua_State) of the running coroutine. */
   #state: number;
   readonly #hostFunctions: HostFunction[] = [];
+  readonly #hostIndexes = new Map<HostFunction, number>();
   readonly #callHost: number;
   readonly #hook: number;
   #onInterrupt: (() => void) | undefined;
@@ -71,10 +77,6 @@ export class Lua {
     this.#state = state;
     try {
       return this.#hostFunctions[this.#wasm.lua_tonumber(state, FIRST_UPVALUE)]!(this);
-    } catch (error) {
-      // Values that are nested too deeply for JavaScript's stack.
-      if (error instanceof RangeError) this.error("stack overflow");
-      throw error;
     } finally {
       this.#state = before;
     }
@@ -128,7 +130,20 @@ export class Lua {
   toBoolean(index: number): boolean {
     return this.#wasm.lua_toboolean(this.#state, index) !== 0;
   }
-  /** Returns the pointer of light userdata. */
+  /** The address of a table or a function, which identifies it while it exists. 0 for simple values. */
+  addressOf(index: number): number {
+    return this.#wasm.lua_topointer(this.#state, index);
+  }
+  /** The length of a table, as by `#`. */
+  lengthOf(index: number): number {
+    return this.#wasm.lua_objlen(this.#state, index);
+  }
+  /** Returns a host function that calls the C function at `index`, which must have no upvalues. */
+  toFunction(index: number): HostFunction {
+    const call = this.#module.functionAt(this.#wasm.lua_tocfunction(this.#state, index));
+    return () => call(this.#state);
+  }
+  /** Returns the pointer of light userdata, or the offset of a block in `memory`. */
   toPointer(index: number): number {
     return this.#wasm.lua_touserdata(this.#state, index);
   }
@@ -188,13 +203,27 @@ export class Lua {
     for (let i = 0; i < text.length; i++) memory[this.#buffer + i] = text.charCodeAt(i);
     this.#wasm.lua_pushlstring(this.#state, this.#buffer, text.length);
   }
-  pushFunction(call: HostFunction): void {
-    this.pushNumber(this.#hostFunctions.push(call) - 1);
-    this.#wasm.lua_pushcclosure(this.#state, this.#callHost, 1);
+  /** Pushes a block of memory (full userdata), and returns its offset in `memory`. */
+  pushBlock(bytes: number): number {
+    return this.#wasm.lua_newuserdata(this.#state, bytes);
+  }
+  /**
+   * `call` is kept forever, so it must not be created for a script. Its state can be in a block: `hasBlock` pops one,
+   * which `call` finds as `block`.
+   */
+  pushFunction(call: HostFunction, hasBlock = false): void {
+    if (!this.#hostIndexes.has(call)) this.#hostIndexes.set(call, this.#hostFunctions.push(call) - 1);
+    this.pushNumber(this.#hostIndexes.get(call)!);
+    if (hasBlock) this.insert(-2);
+    this.#wasm.lua_pushcclosure(this.#state, this.#callHost, hasBlock ? 2 : 1);
+  }
+  /** The offset in `memory` of the running host function's block. */
+  get block(): number {
+    return this.toPointer(SECOND_UPVALUE);
   }
   #allocate(bytes: number): number {
     const pointer = this.#wasm.malloc(bytes);
-    if (pointer === 0) this.error("not enough memory");
+    if (pointer === 0) this.abort();
     return pointer;
   }
 
@@ -226,6 +255,15 @@ export class Lua {
   next(table: number): boolean {
     return this.#wasm.lua_next(this.#state, table) !== 0;
   }
+  /** Pushes the metatable of the value at `index`, if it has one. */
+  getMetatable(index: number): boolean {
+    return this.#wasm.lua_getmetatable(this.#state, index) !== 0;
+  }
+  /** Pops a table, and makes it the metatable of the value at `index`. */
+  setMetatable(index: number): void {
+    this.#wasm.lua_setmetatable(this.#state, index);
+  }
+  /** `name` is kept forever, so it must not come from a script. */
   #name(name: string): number {
     let pointer = this.#names.get(name);
     if (pointer === undefined) {
@@ -280,12 +318,7 @@ export class Lua {
    * whether it succeeded. `handler`: the index of an error handler. `results`: by default all.
    */
   call(args: number, results: number = MULTIPLE_RESULTS, handler = 0): boolean {
-    try {
-      return this.#wasm.lua_pcall(this.#state, args, results, handler) === 0;
-    } catch (error) {
-      this.isBroken = true;
-      throw error;
-    }
+    return this.#wasm.lua_pcall(this.#state, args, results, handler) === 0;
   }
   /** Calls `onInterrupt` after every `instructions` instructions, or before each line if that is 0. */
   setInterrupt(instructions: number, onInterrupt: (() => void) | undefined): void {
@@ -293,9 +326,31 @@ export class Lua {
     const mask = onInterrupt === undefined ? 0 : instructions === 0 ? MASK_LINE : MASK_COUNT;
     this.#wasm.lua_sethook(this.#state, onInterrupt === undefined ? 0 : this.#hook, mask, instructions);
   }
-  /** Frees some of the memory that isn't used any more. */
-  collectGarbage(): void {
-    this.#wasm.lua_gc(this.#state, 5, 50);
+
+  // ---- Memory
+  get hasRunOutOfMemory(): boolean {
+    return this.#module.hasRunOutOfMemory;
+  }
+  /** The memory of all values, including garbage. */
+  get usedBytes(): number {
+    return this.#wasm.lua_gc(this.#state, Collector.Count, 0) * 1024;
+  }
+  /** Frees some of the memory that isn't used any more, or all of it. */
+  collectGarbage(amount: "some" | "all"): void {
+    this.#wasm.lua_gc(this.#state, amount === "all" ? Collector.Collect : Collector.Step, 50);
+  }
+  /** Undoes what a script can set with `collectgarbage`. */
+  resetCollector(): void {
+    this.#wasm.lua_gc(this.#state, Collector.SetPause, COLLECTOR_DEFAULT);
+    this.#wasm.lua_gc(this.#state, Collector.SetStepMultiplier, COLLECTOR_DEFAULT);
+    this.#wasm.lua_gc(this.#state, Collector.Restart, 0);
+  }
+  /**
+   * Raises `not enough memory` if a string of this size can't exist. A host function calls it while it builds one,
+   * because a small table can refer to the same values many times.
+   */
+  checkSize(bytes: number): void {
+    if (bytes > MEMORY_BYTES_MAX) this.abort();
   }
 
   // ---- Errors. They never return.
@@ -303,6 +358,11 @@ export class Lua {
   raise(): never {
     this.#wasm.lua_error(this.#state);
     throw new Error("invariant violated: lua_error doesn't return");
+  }
+  /** Raises `not enough memory`. It is the only error for which Lua calls no handler, so no code runs. */
+  abort(): never {
+    this.pushBlock(IMPOSSIBLE_BYTES);
+    throw new Error("invariant violated: a block of 2 GB can't be allocated");
   }
   /** Raises a message that begins with the position in the script. */
   error(text: string): never {
@@ -313,7 +373,8 @@ export class Lua {
   }
   /** Raises an error about argument number `arg`. */
   argumentError(arg: number, text: string): never {
-    this.#wasm.luaL_argerror(this.#state, arg, this.#name(text));
+    this.pushText(text);
+    this.#wasm.luaL_argerror(this.#state, arg, this.findBytes(-1));
     throw new Error("invariant violated: luaL_argerror doesn't return");
   }
   typeError(arg: number, expected: string): never {

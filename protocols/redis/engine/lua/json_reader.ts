@@ -13,21 +13,7 @@ import {
   ZERO,
 } from "../../../../core/lib/bytes.ts";
 import type { Lua } from "./interpreter.ts";
-
-export interface JsonOptions {
-  /** An array with more gaps than `sparseRatio` allows becomes an object, or else is an error. */
-  convertsSparse: boolean;
-  sparseRatio: number;
-  /** An array of up to this length is never too sparse. */
-  sparseSafe: number;
-  encodeDepth: number;
-  decodeDepth: number;
-  /** What to do with infinity and NaN: an error, the number, or null. */
-  encodeInvalid: "off" | "on" | "null";
-  decodesInvalid: boolean;
-  precision: number;
-  keepsBuffer: boolean;
-}
+import { JsonOption, optionOf } from "./json_options.ts";
 
 /** Named in errors as cjson names them. */
 const punctuation: Readonly<Record<number, string>> = {
@@ -61,7 +47,10 @@ const escapes: Readonly<Record<string, number>> = {
 
 export class JsonReader {
   readonly #lua: Lua;
-  readonly #options: JsonOptions;
+  readonly #depthMax: number;
+  readonly #decodesInvalid: boolean;
+  /** A reference to the metatable for arrays, or 0. */
+  readonly #arrayMetatable: number;
   /** The text is a string in Lua's memory, so it ends with a zero byte. */
   readonly #textStart: number;
   #offset: number;
@@ -73,9 +62,13 @@ export class JsonReader {
   #string: ByteWriter | undefined;
   #hasEscapes = false;
 
-  constructor(lua: Lua, options: JsonOptions, start: number) {
+  constructor(lua: Lua, start: number) {
     this.#lua = lua;
-    this.#options = options;
+    const { block } = lua;
+    this.#depthMax = optionOf(lua, block, JsonOption.DecodeDepth);
+    this.#decodesInvalid = optionOf(lua, block, JsonOption.DecodesInvalid) !== 0;
+    const marksArrays = optionOf(lua, block, JsonOption.MarksArrays) !== 0;
+    this.#arrayMetatable = marksArrays ? optionOf(lua, block, JsonOption.ArrayMetatable) : 0;
     this.#textStart = this.#offset = start;
   }
 
@@ -149,7 +142,7 @@ export class JsonReader {
       return;
     }
     const isInvalid = INVALID_NUMBER.test(text);
-    if (isDigit ? isInvalid && !this.#options.decodesInvalid : !isInvalid || !this.#options.decodesInvalid) {
+    if (isDigit ? isInvalid && !this.#decodesInvalid : !isInvalid || !this.#decodesInvalid) {
       return this.#invalid(isDigit ? "invalid number" : "invalid token");
     }
     const number = NUMBER.exec(text)?.[0];
@@ -239,7 +232,7 @@ export class JsonReader {
     else this.#lua.pushBytes(this.#bytes, this.#start + 1, this.#offset - 1);
   }
   #descend(depth: number): number {
-    if (depth >= this.#options.decodeDepth) {
+    if (depth >= this.#depthMax) {
       this.#lua.error(
         `Found too many nested data structures (${depth + 1}) at character ${this.#offset - this.#textStart}`,
       );
@@ -267,6 +260,10 @@ export class JsonReader {
   }
   #array(depth: number): void {
     this.#lua.pushTable();
+    if (this.#arrayMetatable !== 0) {
+      this.#lua.pushReference(this.#arrayMetatable);
+      this.#lua.setMetatable(-2);
+    }
     if (this.#next() === "T_ARR_END") return;
     for (let index = 1;; index++) {
       this.#value(depth);

@@ -2,11 +2,13 @@
  * Lua 5.1 as a WebAssembly module: its memory, its functions, and its system imports. C code handles errors with setjmp
  * and longjmp, which are emulated with an exception here.
  */
-import wasm from "./wasm.js";
+import { patchLua } from "./patches.ts";
+import bytes from "./wasm.js";
 
 const PAGE_BYTES = 64 * 1024;
 /** The interpreter's memory limit. A script that exceeds it fails with `not enough memory`. */
-const MEMORY_PAGES_MAX = 256 * 16;
+export const MEMORY_BYTES_MAX = 256 * 1024 * 1024;
+const MEMORY_PAGES_MAX = MEMORY_BYTES_MAX / PAGE_BYTES;
 type Functions =
   | "lua_gettop"
   | "lua_settop"
@@ -19,6 +21,12 @@ type Functions =
   | "lua_toboolean"
   | "lua_touserdata"
   | "lua_tolstring"
+  | "lua_topointer"
+  | "lua_tocfunction"
+  | "lua_objlen"
+  | "lua_newuserdata"
+  | "lua_getmetatable"
+  | "lua_setmetatable"
   | "lua_pushnil"
   | "lua_pushnumber"
   | "lua_pushboolean"
@@ -68,6 +76,20 @@ interface Exports extends LuaFunctions {
 /** Thrown to unwind the stack to the last protected call, as longjmp does in C. */
 const longJump = { name: "longjmp" };
 
+/** Lua has raised an error outside of a protected call, where C would exit the process. */
+export class LuaPanic extends Error {}
+
+let compiled: WebAssembly.Module | undefined;
+/** Compiles the module when the first script needs it. */
+function compile(): WebAssembly.Module {
+  if (bytes instanceof Error) {
+    throw new Error(`failed to load Lua, which needs --unstable-raw-imports or read access: ${bytes.message}`, {
+      cause: bytes,
+    });
+  }
+  return compiled ??= new WebAssembly.Module(patchLua(bytes));
+}
+
 /**
  * A module that exports the function that it imports. Only functions of WebAssembly can be called through a pointer.
  * `type` is its signature: the counts and types of parameters and results; 0x7f is a 32-bit integer.
@@ -93,10 +115,13 @@ export class LuaModule {
   readonly #exports: Exports;
   /** A view of the module's memory. It is replaced when the memory grows, which any call can cause. */
   memory: Uint8Array;
+  /** An allocation has failed. */
+  hasRunOutOfMemory = false;
   /** The functions that run in protected calls, by pointer. Reading the module's table is slow. */
   readonly #protected = new Map<number, (first: number, second: number) => void>();
 
   constructor() {
+    const wasm = compile();
     const imports = this.#imports(wasm);
     this.functions = this.#exports = new WebAssembly.Instance(wasm, imports).exports as unknown as Exports;
     this.memory = new Uint8Array(this.#exports.memory.buffer);
@@ -111,6 +136,11 @@ export class LuaModule {
     return pointer;
   }
 
+  /** The function behind a pointer. */
+  functionAt(pointer: number): (...args: number[]) => number {
+    return this.#exports.__indirect_function_table.get(pointer) as (...args: number[]) => number;
+  }
+
   /** The module's imports. There is no access to files, the environment or the time: unlisted imports return -1. */
   #imports(module: WebAssembly.Module): WebAssembly.Imports {
     const env: Record<string, (...args: number[]) => number | void> = {
@@ -121,7 +151,7 @@ export class LuaModule {
       emscripten_memcpy_js: (target, source, count) => void this.memory.copyWithin(target!, source!, source! + count!),
       emscripten_resize_heap: (bytes) => this.#grow(bytes! >>> 0),
       exit: () => {
-        throw new Error("the Lua interpreter has exited");
+        throw new LuaPanic("the Lua interpreter has exited");
       },
     };
     const refuse = () => -1;
@@ -129,9 +159,9 @@ export class LuaModule {
     return Object.fromEntries(WebAssembly.Module.imports(module).map(({ module }) => [module, functions]));
   }
   #callProtected(pointer: number, first: number, second: number): void {
-    const { stackSave, stackRestore, setThrew, __indirect_function_table: table } = this.#exports;
+    const { stackSave, stackRestore, setThrew } = this.#exports;
     const stack = stackSave();
-    if (!this.#protected.has(pointer)) this.#protected.set(pointer, table.get(pointer) as () => void);
+    if (!this.#protected.has(pointer)) this.#protected.set(pointer, this.functionAt(pointer));
     try {
       this.#protected.get(pointer)!(first, second);
     } catch (error) {
@@ -145,7 +175,10 @@ export class LuaModule {
     const { memory } = this.#exports;
     const pages = Math.ceil(bytes / PAGE_BYTES);
     const current = memory.buffer.byteLength / PAGE_BYTES;
-    if (pages > MEMORY_PAGES_MAX) return 0;
+    if (pages > MEMORY_PAGES_MAX) {
+      this.hasRunOutOfMemory = true;
+      return 0;
+    }
     memory.grow(Math.min(MEMORY_PAGES_MAX, Math.max(pages, Math.ceil(current * 1.5))) - current);
     this.memory = new Uint8Array(memory.buffer);
     return 1;

@@ -100,6 +100,7 @@ function pack(lua: Lua): number {
       const bytes = lua.checkBytes(arg++);
       const length = size === 0 ? bytes.length : size;
       if (bytes.length < length) lua.argumentError(arg, "string too short");
+      lua.checkSize(out.length + length);
       out.copy(bytes, 0, length);
       if (option === "s") out.byte(0);
     } else format.control();
@@ -119,7 +120,7 @@ function unpack(lua: Lua): number {
   const format = new Format(lua);
   const data = lua.checkBytes(2).slice();
   let position = lua.typeOf(3) <= 0 ? 0 : Math.trunc(lua.checkNumber(3)) - 1;
-  if (position < 0) lua.argumentError(3, "offset must be 1 or greater");
+  if (!(position >= 0)) lua.argumentError(3, "offset must be 1 or greater");
   const view = new DataView(data.buffer);
   let results = 0;
   const check = (size: number) => {
@@ -145,7 +146,7 @@ function unpack(lua: Lua): number {
         size = Math.trunc(lua.toNumber(-1));
         lua.pop();
         results--;
-        if (size < 0) lua.argumentError(2, "data string too short");
+        if (!(size >= 0)) lua.argumentError(2, "data string too short");
         check(size);
       }
       lua.pushBytes(data, position, position + size);

@@ -11,8 +11,8 @@ import { ScriptRunner } from "./runner.ts";
 interface Script {
   readonly text: Uint8Array;
   readonly header: Header;
-  /** The compiled function. */
-  readonly reference: number;
+  /** The compiled function; undefined if the interpreter was replaced since the last run. */
+  reference: number | undefined;
 }
 
 /** Size limit of the script cache. Above it, the oldest scripts are evicted, and clients send them again. */
@@ -71,7 +71,9 @@ export class EvalScripts {
   }
   #find(hash: string): Script | undefined {
     // After a script that has crashed the interpreter, all are compiled again.
-    if (this.#sandbox !== this.#runner.sandbox) this.#clear();
+    if (this.#sandbox !== this.#runner.sandbox) {
+      for (const script of this.#scripts.values()) script.reference = undefined;
+    }
     this.#sandbox = this.#runner.sandbox;
     return this.#scripts.get(hash);
   }
@@ -87,18 +89,20 @@ export class EvalScripts {
     const hash = this.#lastHash = createHash("sha1").update(text).digest("hex");
     if (this.#find(hash) !== undefined) return hash;
     const header = readHeader(text);
-    const code = text.subarray(header.codeStart);
-    const reference = this.#runner.compile(code, "@user_script", "Error compiling script (new function)");
-    this.#scripts.set(hash, { text: text.slice(), header, reference });
+    this.#scripts.set(hash, { text: text.slice(), header, reference: this.#compile(text, header) });
     this.#bytes += text.length;
     for (const [old, { text, reference }] of this.#scripts) {
       if (this.#bytes <= BYTES_MAX || old === hash) break;
       this.#scripts.delete(old);
       this.#bytes -= text.length;
-      this.#runner.sandbox.lua.release(reference);
+      if (reference !== undefined) this.#runner.sandbox.lua.release(reference);
     }
     this.#engine.cachedScripts = this.#scripts.size;
     return hash;
+  }
+
+  #compile(text: Uint8Array, { codeStart }: Header): number {
+    return this.#runner.compile(text.subarray(codeStart), "@user_script", "Error compiling script (new function)");
   }
 
   /** `find` returns the hash of the script. */
@@ -106,7 +110,9 @@ export class EvalScripts {
     const keyCount = call.count(2);
     checkKeyCount(keyCount, call.argCount);
     const name = find();
-    const { reference, header: { flags } } = this.#find(name)!;
+    const script = this.#find(name)!;
+    const { flags } = script.header;
+    const reference = script.reference ??= this.#compile(script.text, script.header);
     if (isReadOnly && flags !== undefined && !flags.has("no-writes")) throw new CommandError(cannotWrite);
     isReadOnly ||= flags?.has("no-writes") === true;
     this.#runner.run(reference, call, { name, keyCount, isReadOnly, flags }, true);

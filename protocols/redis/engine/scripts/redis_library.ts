@@ -52,6 +52,8 @@ export const logLevels = {
   LOG_WARNING: 3,
 };
 const REPLICATION_MAX = 3;
+/** A message of `redis.log` is cut to this length, as in Redis. */
+const LOG_LENGTH_MAX = 1024;
 
 function sha1hex(lua: Lua): number {
   const bytes = lua.top === 1 ? lua.toBytes(1) : undefined;
@@ -102,8 +104,11 @@ export function logFunction({ logger, dialect }: ScriptHost): HostFunction {
       return raise(lua, `Invalid ${dialect.namesLogLevel ? "log" : "debug"} level.`);
     }
     if (level < logLevels.LOG_NOTICE) return 0;
-    const words = Array.from({ length: count - 1 }, (_, i) => decode(lua.toBytes(i + 2) ?? new Uint8Array(0)));
-    logger?.notice("script log: {text}", { text: words.join(" ") });
+    const words = Array.from(
+      { length: count - 1 },
+      (_, i) => decode(lua.toBytes(i + 2)?.subarray(0, LOG_LENGTH_MAX) ?? new Uint8Array(0)),
+    );
+    logger?.notice("script log: {text}", { text: words.join(" ").slice(0, LOG_LENGTH_MAX) });
     return 0;
   };
 }

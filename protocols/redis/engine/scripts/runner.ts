@@ -8,13 +8,14 @@ import { Access, type Command, Request } from "../../../../core/pipeline/request
 import { CommandError, outOfMemory } from "../../../../core/storage/embedded/command_error.ts";
 import { writeBulk, writeLine } from "../../wire/build_request.ts";
 import { type HostFunction, type Lua, LuaType } from "../lua/interpreter.ts";
+import { LuaPanic } from "../lua/lua_module.ts";
 import { denialText, markerOf, type ScriptDenial } from "../../acl/script_denials.ts";
 import type { User } from "../../acl/user.ts";
 import type { Call } from "../call.ts";
 import type { ScriptFlag } from "./flags.ts";
 import { logFunction, logLevels, redisLibrary, type ScriptHost } from "./redis_library.ts";
 import { Sandbox } from "./sandbox.ts";
-import { LuaValueWriter, pushError, raise, writeResult } from "./values.ts";
+import { LuaValueWriter, MESSAGE_BYTES_MAX, pushError, raise, writeResult } from "./values.ts";
 import type { Dialect } from "../../dialect.ts";
 
 /** Redis never stops a script that has written, so a low `lua-time-limit` leaves it at least this many ms. */
@@ -26,8 +27,6 @@ const FIRST_KEY = 3;
 /** Instructions, and commands, between two checks of the clock. */
 const INSTRUCTIONS = 100_000;
 const COMMANDS = 16;
-/** The number of script runs between garbage collection steps. */
-const COLLECTION_PERIOD = 50;
 /** ACL LOG gets at most this many denials of one run, the last ones. */
 const DENIALS_MAX = 128;
 const needsMemory = "OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'";
@@ -63,7 +62,8 @@ export class ScriptRunner {
   #commandCount = 0;
   /** The limit that it has exceeded, in ms. */
   #exceeded: number | undefined;
-  #count = 0;
+  /** One of its commands is running, so an exception comes from the engine and not from Lua. */
+  #isInCommand = false;
   /** Chosen by redis.setresp: 0 or 1. */
   #replyFormat = 0;
 
@@ -98,6 +98,7 @@ export class ScriptRunner {
       {
         names: dialect.hasServer ? ["redis", "server"] : ["redis"],
         os: dialect.hasClock ? { clock: readClock } : undefined,
+        marksArrays: dialect.marksJsonArrays,
       },
     );
     this.#writer = new LuaValueWriter(this.#sandbox.lua, this.host.formatNumber);
@@ -112,10 +113,30 @@ export class ScriptRunner {
   /** Compiles code. Throws a CommandError if it is invalid. Returns a reference to the function. */
   compile(code: Uint8Array, name: string, problem: string): number {
     const { lua } = this.sandbox;
-    if (lua.load(code, name)) return lua.reference();
-    const text = lua.toText(-1);
-    lua.pop();
-    throw new CommandError(`ERR ${problem}: ${text}`);
+    try {
+      if (lua.load(code, name)) return lua.reference();
+      const text = lua.toText(-1);
+      lua.pop();
+      throw new CommandError(`ERR ${problem}: ${text}`);
+    } catch (error) {
+      throw error instanceof CommandError ? error : new CommandError(`ERR ${problem}: ${this.#crash(lua, error)}`);
+    } finally {
+      if (lua.hasRunOutOfMemory) this.#sandbox = undefined;
+    }
+  }
+  /**
+   * Discards the interpreter, which an exception has interrupted. Returns the cause as a text if it lies in the script.
+   * Otherwise it is an internal error, and is thrown again.
+   */
+  #crash(lua: Lua, error: unknown): string {
+    const isInternal = this.#isInCommand;
+    this.#sandbox = undefined;
+    this.#isInCommand = false;
+    if (isInternal) throw error;
+    if (error instanceof RangeError && error.message.includes("call stack")) return "stack overflow";
+    if (error instanceof LuaPanic && lua.hasRunOutOfMemory) return "not enough memory";
+    if (error instanceof WebAssembly.RuntimeError) return `the interpreter has crashed: ${error.message}`;
+    throw error;
   }
 
   /**
@@ -131,35 +152,53 @@ export class ScriptRunner {
     const { sandbox } = this;
     const { lua } = sandbox;
     this.#caller = this.host.callers.of(call.request);
-    sandbox.setRestricted(this.#caller !== undefined);
     const bottom = lua.top;
     this.#isReadOnly = isReadOnly;
     this.#replyFormat = 0;
     const seed = this.host.nextSeed();
     if (seed !== undefined) this.#numbers.begin(seed);
     this.#request.database = call.dataset.number;
-    sandbox.pushHandler();
-    lua.pushReference(reference);
-    pushArguments(lua, call, FIRST_KEY, FIRST_KEY + keyCount);
-    if (hasGlobals) sandbox.setGlobal("KEYS");
-    pushArguments(lua, call, FIRST_KEY + keyCount, call.argCount);
-    if (hasGlobals) sandbox.setGlobal("ARGV");
     const { expiry } = call.dataset;
     const { undo } = this.host;
     const savepoint = undo.open();
     try {
+      sandbox.setRestricted(this.#caller !== undefined);
+      sandbox.pushHandler();
+      lua.pushReference(reference);
+      pushArguments(lua, call, FIRST_KEY, FIRST_KEY + keyCount);
+      if (hasGlobals) sandbox.setGlobal("KEYS");
+      pushArguments(lua, call, FIRST_KEY + keyCount, call.argCount);
+      if (hasGlobals) sandbox.setGlobal("ARGV");
       const succeeded = expiry.stopDuring(() => this.#limited(lua, () => lua.call(hasGlobals ? 0 : 2, 1, bottom + 1)));
       if (this.#exceeded !== undefined) {
-        const outcome = undo.rollBack(savepoint) ? "it has changed nothing" : "its writes could not be undone";
-        call.out.error(`ERR Script stopped: it took longer than lua-time-limit, ${this.#exceeded} ms; ${outcome}`);
+        call.out.error(this.#undo(savepoint, `it took longer than lua-time-limit, ${this.#exceeded} ms`));
       } else if (succeeded) writeResult(lua, call.out, this.#replyFormat);
       else call.out.error(this.#withDenial(describeError(lua, name, this.host.dialect)));
+    } catch (error) {
+      if (error instanceof CommandError && !this.#isInCommand) throw error;
+      throw new CommandError(this.#undo(savepoint, this.#crash(lua, error)));
     } finally {
       while (this.#denials.length > 0) this.host.onCaughtDenial(this.#denials.shift()!);
       undo.close();
+      this.#cleanUp(sandbox, bottom);
     }
-    lua.top = bottom;
-    if (++this.#count % COLLECTION_PERIOD === 0) lua.collectGarbage();
+  }
+  /** Undoes a script that was stopped, and returns its error. */
+  #undo(savepoint: number, cause: string): string {
+    const outcome = this.host.undo.rollBack(savepoint) ? "it has changed nothing" : "its writes could not be undone";
+    return `ERR Script stopped: ${cause}; ${outcome}`;
+  }
+  /** Prepares the interpreter for the next script. If it has run out of memory, it is replaced, which frees it all. */
+  #cleanUp(sandbox: Sandbox, bottom: number): void {
+    if (sandbox.lua.hasRunOutOfMemory) this.#sandbox = undefined;
+    if (this.#sandbox !== sandbox) return;
+    try {
+      sandbox.lua.top = bottom;
+      sandbox.cleanUp();
+    } catch (error) {
+      // The collector allocates memory too.
+      this.#crash(sandbox.lua, error);
+    }
   }
   /** Marks the error of a script if its last denial has ended it. */
   #withDenial(error: string): string {
@@ -173,15 +212,22 @@ export class ScriptRunner {
   load(reference: number): void {
     const { sandbox } = this;
     const { lua } = sandbox;
-    sandbox.setLoading(true);
-    lua.pushReference(reference);
-    const succeeded = this.#limited(lua, () => lua.call(0, 0), LOADING_MS_MAX);
-    sandbox.setLoading(false);
-    lua.release(reference);
-    if (succeeded) return;
-    const text = this.#exceeded === undefined ? textOf(lua) : "ERR FUNCTION LOAD timeout";
-    lua.pop();
-    throw new CommandError(`ERR Error registering functions: ${text}`);
+    const bottom = lua.top;
+    let problem: string | undefined;
+    try {
+      sandbox.setLoading(true);
+      lua.pushReference(reference);
+      const succeeded = this.#limited(lua, () => lua.call(0, 0), LOADING_MS_MAX);
+      sandbox.setLoading(false);
+      lua.release(reference);
+      if (!succeeded) problem = this.#exceeded === undefined ? textOf(lua) : "ERR FUNCTION LOAD timeout";
+    } catch (error) {
+      problem = `ERR ${this.#crash(lua, error)}`;
+    }
+    this.#cleanUp(sandbox, bottom);
+    // The functions that it has registered were lost with the interpreter.
+    if (this.#sandbox !== sandbox) problem ??= "ERR not enough memory";
+    if (problem !== undefined) throw new CommandError(`ERR Error registering functions: ${problem}`);
   }
 
   /** Calls `run` under the time limit. `limitMs` replaces `lua-time-limit`. */
@@ -192,11 +238,11 @@ export class ScriptRunner {
     this.#startedAt = this.#checkedAt = this.host.clock.now();
     lua.setInterrupt(INSTRUCTIONS, () => this.#checkTime(lua, limitMs));
     try {
-      return run();
+      const succeeded = run();
+      lua.setInterrupt(0, undefined);
+      return succeeded;
     } finally {
       this.#isRunning = false;
-      if (lua.isBroken) this.#sandbox = undefined;
-      else lua.setInterrupt(0, undefined);
     }
   }
   #checkTime(lua: Lua, limitMs = Math.max(this.host.timeMax(), this.#hasWritten ? WRITING_MS_MIN : 0)): void {
@@ -207,10 +253,13 @@ export class ScriptRunner {
   get #isStopped(): boolean {
     return this.#exceeded !== undefined || this.host.isStopped(this.#checkedAt);
   }
-  /** Raises an error now and at every line of this coroutine, so that the script can't catch it and continue. */
+  /**
+   * Raises an error now and at every line of this coroutine, so that the script can't catch it and continue. The
+   * handler of an `xpcall` must not run either: within an interrupt, nothing could stop it.
+   */
   #stop(lua: Lua): void {
     lua.setInterrupt(0, () => this.#stop(lua));
-    raise(lua, "the script is being undone");
+    lua.abort();
   }
 
   // ---- Commands of a script
@@ -226,7 +275,10 @@ export class ScriptRunner {
     if (request.command.access === Access.Write) this.#hasWritten = true;
     const writer = this.#writer!;
     writer.begin(this.#replyFormat);
+    this.#isInCommand = true;
     this.host.execute(request, writer);
+    this.#isInCommand = false;
+    writer.end();
     if (this.#isStopped) this.#stop(lua);
     return raises && writer.isError ? lua.raise() : 1;
   }
@@ -238,7 +290,7 @@ export class ScriptRunner {
     const request = this.#request;
     const out = this.#arguments;
     // A whole frame, because the message of a PUBLISH is forwarded.
-    out.clear();
+    out.reset();
     writeLine(STAR, count, out);
     for (let index = 1; index <= count; index++) {
       const type = lua.typeOf(index);
@@ -248,6 +300,7 @@ export class ScriptRunner {
       const offset = type === LuaType.Number
         ? writeText(this.#formatArgument(lua.toNumber(index)), out)
         : writeString(lua, index, out);
+      if (out.length > MESSAGE_BYTES_MAX) return `the command is larger than ${MESSAGE_BYTES_MAX} bytes`;
       request.setArg(index - 1, offset, out.length - "\r\n".length);
     }
     lua.top = 0;
@@ -339,7 +392,7 @@ function pushArguments(lua: Lua, call: Call, start: number, end: number): void {
 function textOf(lua: Lua): string {
   if (lua.typeOf(-1) !== LuaType.Table) return `ERR ${lua.toText(-1)}`;
   lua.rawGetField(-1, "err");
-  const text = lua.toText(-1);
+  const text = lua.findBytes(-1) === 0 ? "ERR unknown error" : lua.toText(-1);
   lua.pop();
   return text;
 }

@@ -7,59 +7,63 @@
  */
 import { encode } from "../../../../core/lib/bytes.ts";
 import { openBit } from "../lua/bit.ts";
-import { openCjson } from "../lua/cjson.ts";
+import { ARRAY_MARK, openCjson } from "../lua/cjson.ts";
 import { openCmsgpack } from "../lua/cmsgpack.ts";
 import { Lua } from "../lua/interpreter.ts";
 import { type Library, pushLibrary, setFields } from "../lua/library.ts";
 import { openStruct } from "../lua/struct.ts";
 
-const libraries = { cjson: openCjson, struct: openStruct, cmsgpack: openCmsgpack, bit: openBit };
+const libraries = { struct: openStruct, cmsgpack: openCmsgpack, bit: openBit };
 const readOnly = "Attempt to modify a readonly table";
+/** The number of script runs between garbage collection steps. */
+const COLLECTION_PERIOD = 50;
+/** All garbage is collected after a script if the memory in use has grown by this much since the last time. */
+const GARBAGE_BYTES_MAX = 16 * 1024 * 1024;
 
 /**
  * Lua code that sets up the sandbox. Its arguments are the handlers for a write to a protected table and for a missing
- * global, and the globals for loading a function library. It returns the error handler, the real globals, their proxy,
- * the proxy's metatable, the globals for loading, and the function behind `setRestricted`.
+ * global, the globals for loading a function library, cjson's metatable for arrays, and a function that is told of each
+ * proxy. It returns the error handler, the real globals, their proxy, the proxy's metatable, the globals for loading,
+ * and the function behind `setRestricted`.
  */
 const protection = `
-local refuse, missing, loading = ...
+local refuse, missing, loading, array_metatable, on_proxy = ...
 local globals = _G
-local raw_pcall, raw_pairs, raw_rawset, raw_setfenv, raw_setmetatable = pcall, pairs, rawset, setfenv, setmetatable
-local type, tostring, next, error, getinfo = type, tostring, next, error, debug.getinfo
+local raw_pcall, raw_pairs, raw_setfenv, setmetatable = pcall, pairs, setfenv, setmetatable
+local type, tonumber, tostring, next, error, getinfo = type, tonumber, tostring, next, error, debug.getinfo
 local getmetatable, loadstring, byte, concat = getmetatable, loadstring, string.byte, table.concat
 
--- From each table that scripts have to the real one.
-local real = setmetatable({}, { __mode = "k" })
-local function protect(target)
-  local proxy = {}
-  real[proxy] = target
-  return raw_setmetatable(proxy, { __index = target, __newindex = refuse })
-end
-local function seal(proxy)
-  getmetatable(proxy).__metatable = protect({})
-  return proxy
-end
-local function check(target)
-  if real[target] then error("${readOnly}", 0) end
-end
+local source = getinfo(1, "S").source
 
-local environment = protect(globals)
-local metatable = getmetatable(environment)
-seal(environment)
-raw_setmetatable(globals, { __index = missing })
-raw_setmetatable(loading, { __index = missing })
-raw_setmetatable(loading.redis, { __index = missing })
-loading.redis = seal(protect(loading.redis))
+-- From each table that scripts have to the real one.
+local real = {}
+local hidden = {}
+-- Scripts get the proxy "hidden" as the metatable of every proxy. Returns the proxy and its real metatable.
+local function protect(target, proxy)
+  local metatable = { __index = target, __newindex = refuse, __metatable = hidden }
+  proxy = setmetatable(proxy or {}, metatable)
+  real[proxy] = target
+  on_proxy(proxy)
+  return proxy, metatable
+end
+protect({}, hidden)
+protect({ ${ARRAY_MARK} = true }, array_metatable)
+
+local environment, metatable = protect(globals)
+setmetatable(globals, { __index = missing })
+setmetatable(loading, { __index = missing })
+setmetatable(loading.redis, { __index = missing })
+loading.redis = protect(loading.redis)
 loading.server = rawget(globals, "server") and loading.redis
--- The functions below belong to this environment, too.
+-- Only the functions below run during scripts. They get this environment, so getfenv can't find the real globals.
 raw_setfenv(1, environment)
 
 for _, name in raw_pairs({ "dofile", "loadfile", "print", "debug" }) do globals[name] = nil end
 local strings = getmetatable("")
 for name, value in raw_pairs(globals) do
-  if type(value) == "table" and value ~= globals then globals[name] = seal(protect(value)) end
+  if type(value) == "table" and value ~= globals then globals[name] = protect(value) end
 end
-strings.__metatable = seal(protect({ __index = globals.string }))
+strings.__metatable = protect({ __index = globals.string })
 globals._G = environment
 
 -- An error of redis.call is a table, but older scripts expect a text.
@@ -76,17 +80,15 @@ function globals.pairs(target)
   if values == nil then return raw_pairs(target) end
   return function(_, key) return next(values, key) end, target, nil
 end
-function globals.rawset(target, key, value)
-  check(target)
-  return raw_rawset(target, key, value)
-end
-function globals.setmetatable(target, metatable)
-  check(target)
-  return raw_setmetatable(target, metatable)
-end
 function globals.setfenv(target, variables)
-  if target == 0 then error("${readOnly}", 0) end
-  if type(target) == "number" then target = target + 1 end
+  local level = tonumber(target)
+  if level then
+    -- Level 0 is the environment of all later scripts.
+    if not (level >= 1) then error("${readOnly}", 0) end
+    target = level + 1
+  end
+  local info = (level or type(target) == "function") and getinfo(target, "S")
+  if info and info.source == source then error("${readOnly}", 0) end
   return raw_setfenv(target, variables)
 end
 
@@ -95,6 +97,7 @@ function globals.loadstring(code, name)
   if byte(code) == 27 then return nil, "attempt to load compiled code" end
   return loadstring(code, name)
 end
+-- The parser never calls the reader, which could have the collector free the chunk's name.
 function globals.load(reader, name)
   local parts = {}
   for part in reader do
@@ -104,7 +107,6 @@ function globals.load(reader, name)
   return globals.loadstring(concat(parts), name or "=(load)")
 end
 
-local source = getinfo(1, "S").source
 local function describe(err)
   local level = 2
   local info = getinfo(level, "Sl")
@@ -120,7 +122,7 @@ local function describe(err)
   return err
 end
 
--- With these, a script could leave code behind that runs during the script of another user, such as a finalizer.
+-- Redis has removed these. A cached script can change its own environment with them, which outlasts the run.
 local privileged = { getfenv = globals.getfenv, setfenv = globals.setfenv, newproxy = globals.newproxy }
 local function restrict(is_restricted)
   for name, value in raw_pairs(privileged) do globals[name] = not is_restricted and value or nil end
@@ -136,19 +138,29 @@ export class Sandbox {
   readonly #metatable: number;
   readonly #loading: number;
   readonly #restrict: number;
+  /** The addresses of the proxies. */
+  readonly #proxies = new Set<number>();
   #isRestricted = false;
+  #hasUsedCollector = false;
+  #runCount = 0;
+  /** The memory in use after the last full collection. */
+  #survivingBytes = 0;
 
   /**
    * `redis`: the functions of the library `redis`. `whileLoading`: those that a library of functions has while it is
-   * loaded. `names`: the global variables with that library.
+   * loaded. `names`: the global variables with that library. `marksArrays`: cjson has a metatable for arrays.
    */
   constructor(
     redis: Library,
     whileLoading: Library,
     random: Library,
-    { names, os }: { names: readonly string[]; os: Library | undefined },
+    { names, os, marksArrays }: { names: readonly string[]; os: Library | undefined; marksArrays: boolean },
   ) {
     const { lua } = this;
+    lua.pushTable();
+    const arrayMetatable = lua.reference();
+    openCjson(lua, marksArrays ? arrayMetatable : 0);
+    lua.setGlobal("cjson");
     for (const [name, open] of Object.entries(libraries)) {
       open(lua);
       lua.setGlobal(name);
@@ -164,19 +176,67 @@ export class Sandbox {
     lua.getGlobal("math");
     setFields(lua, random);
     lua.pop();
+    // These ignore metatables, so they would change the proxy itself. Other functions of `table` leave it empty.
+    const refuseProxy = () => {
+      if (!this.#proxies.has(lua.addressOf(1))) return;
+      lua.pushText(readOnly);
+      lua.raise();
+    };
+    this.#intercept("_G", "rawset", refuseProxy);
+    this.#intercept("_G", "setmetatable", refuseProxy);
+    this.#intercept("table", "insert", refuseProxy);
+    this.#intercept("_G", "collectgarbage", () => this.#hasUsedCollector = true);
     if (!lua.load(encode(protection), "=sandbox")) throw new Error(lua.toText(-1));
     lua.pushFunction((lua) => lua.error(readOnly));
     lua.pushFunction((lua) => lua.error(`Script attempted to access nonexistent global variable '${lua.toText(2)}'`));
     lua.pushTable();
     pushLibrary(lua, whileLoading);
     lua.setField(-2, "redis");
-    if (!lua.call(3, 6)) throw new Error(lua.toText(-1));
+    lua.pushReference(arrayMetatable);
+    lua.pushFunction((lua) => {
+      this.#proxies.add(lua.addressOf(1));
+      return 0;
+    });
+    if (!lua.call(5, 6)) throw new Error(lua.toText(-1));
     this.#restrict = lua.reference();
     this.#loading = lua.reference();
     this.#metatable = lua.reference();
     lua.replaceGlobals();
     this.#globals = lua.reference();
     this.#handler = lua.reference();
+  }
+
+  /** Makes a library's C function call `before` first. Unlike a wrapper in Lua, this doesn't change its errors. */
+  #intercept(library: string, name: string, before: () => void): void {
+    const { lua } = this;
+    lua.getGlobal(library);
+    lua.rawGetField(-1, name);
+    const call = lua.toFunction(-1);
+    lua.pop();
+    lua.pushFunction((lua) => {
+      before();
+      return call(lua);
+    });
+    lua.setField(-2, name);
+    lua.pop();
+  }
+
+  /**
+   * To be called after each script. Lua doesn't collect garbage when an allocation fails, so the next script would
+   * otherwise lack the memory that this one has used.
+   */
+  cleanUp(): void {
+    const { lua } = this;
+    if (this.#hasUsedCollector) lua.resetCollector();
+    this.#hasUsedCollector = false;
+    if (lua.usedBytes > this.#survivingBytes + GARBAGE_BYTES_MAX) {
+      for (const name of ["KEYS", "ARGV"]) {
+        lua.pushNil();
+        this.setGlobal(name);
+      }
+      lua.collectGarbage("all");
+      this.#survivingBytes = lua.usedBytes;
+    } else if (++this.#runCount % COLLECTION_PERIOD === 0) lua.collectGarbage("some");
   }
 
   /** Removes the functions that restricted users may not call, or puts them back. */

@@ -7,7 +7,8 @@
  *     array        table                     double   { double = n }      map     { map = {} }      set  { set = {} }
  */
 import { ByteWriter, encode } from "../../../../core/lib/bytes.ts";
-import type { ReusableValueWriter, ValueWriter } from "../../../../core/pipeline/reply_writer.ts";
+import type { ReusableValueWriter } from "../../../../core/pipeline/reply_writer.ts";
+import { CommandError } from "../../../../core/storage/embedded/command_error.ts";
 import { type Lua, LuaType } from "../lua/interpreter.ts";
 
 const Kind = { Array: 0, Map: 1, Set: 2 } as const;
@@ -20,7 +21,10 @@ interface Aggregate {
   index: number;
 }
 
-/** Pushes the reply of a command. */
+/**
+ * Pushes the reply of a command. If Lua runs out of memory, the rest of the reply is dropped, and `end` raises the
+ * error. The command isn't interrupted, so its change is complete, and logged.
+ */
 export class LuaValueWriter implements ReusableValueWriter {
   /** Not used. */
   out = new ByteWriter();
@@ -29,6 +33,8 @@ export class LuaValueWriter implements ReusableValueWriter {
   readonly #lua: Lua;
   #bottom = 0;
   readonly #open: Aggregate[] = [];
+  /** The exception that has interrupted Lua. Nothing may call Lua until it is thrown again. */
+  #exception: unknown;
 
   constructor(lua: Lua, readonly formatNumber: (value: number) => string) {
     this.#lua = lua;
@@ -38,8 +44,13 @@ export class LuaValueWriter implements ReusableValueWriter {
   begin(replyFormat: number): void {
     this.replyFormat = replyFormat;
     this.isError = false;
+    this.#exception = undefined;
     this.#bottom = this.#lua.top;
     if (this.#open.length > 0) this.#open.length = 0;
+  }
+  /** To be called after each reply. */
+  end(): void {
+    if (this.#exception !== undefined) throw this.#exception;
   }
 
   status(text: string): void {
@@ -47,23 +58,23 @@ export class LuaValueWriter implements ReusableValueWriter {
   }
   /** Pushes an error, and discards any partial reply. */
   error(text: string): void {
-    this.#lua.top = this.#bottom;
     this.#open.length = 0;
     this.isError = true;
-    pushError(this.#lua, text);
+    this.#value(() => {
+      this.#lua.top = this.#bottom;
+      pushError(this.#lua, text);
+    });
   }
   integer(value: number | bigint): void {
-    this.#lua.pushNumber(Number(value));
-    this.#complete();
+    this.#value(() => this.#lua.pushNumber(Number(value)));
   }
   double(value: number, text: string = this.formatNumber(value)): void {
     if (this.replyFormat === 0) this.bulkText(text);
     else this.#field("double", () => this.#lua.pushNumber(value));
   }
   boolean(value: boolean): void {
-    if (this.replyFormat === 0) return this.integer(value ? 1 : 0);
-    this.#lua.pushBoolean(value);
-    this.#complete();
+    if (this.replyFormat === 0) this.integer(value ? 1 : 0);
+    else this.#value(() => this.#lua.pushBoolean(value));
   }
   bigNumber(text: string): void {
     if (this.replyFormat === 0) this.bulkText(text);
@@ -82,17 +93,13 @@ export class LuaValueWriter implements ReusableValueWriter {
     });
   }
   bulk(bytes: Uint8Array, start = 0, end: number = bytes.length): void {
-    this.#lua.pushBytes(bytes, start, end);
-    this.#complete();
+    this.#value(() => this.#lua.pushBytes(bytes, start, end));
   }
   bulkText(text: string): void {
-    this.#lua.pushText(text);
-    this.#complete();
+    this.#value(() => this.#lua.pushText(text));
   }
   nil(): void {
-    if (this.replyFormat === 0) this.#lua.pushBoolean(false);
-    else this.#lua.pushNil();
-    this.#complete();
+    this.#value(() => this.replyFormat === 0 ? this.#lua.pushBoolean(false) : this.#lua.pushNil());
   }
   nilArray(): void {
     this.nil();
@@ -107,18 +114,31 @@ export class LuaValueWriter implements ReusableValueWriter {
     this.#begin(this.replyFormat === 0 ? Kind.Array : Kind.Set, count, count);
   }
 
+  /** All calls of Lua go through here. `isComplete`: `push` leaves a whole value on the stack. */
+  #value(push: () => void, isComplete = true): void {
+    if (this.#exception !== undefined) return;
+    try {
+      push();
+      if (isComplete) this.#complete();
+    } catch (exception) {
+      this.#exception = exception;
+    }
+  }
   #field(name: string, push: () => void): void {
-    this.#lua.reserve(4);
-    this.#lua.pushTable(0, 1);
-    push();
-    this.#lua.setField(-2, name);
-    this.#complete();
+    this.#value(() => {
+      this.#lua.reserve(4);
+      this.#lua.pushTable(0, 1);
+      push();
+      this.#lua.setField(-2, name);
+    });
   }
   #begin(kind: Aggregate["kind"], size: number, values: number): void {
-    this.#lua.reserve(6);
-    this.#lua.pushTable(kind === Kind.Array ? values : 0, kind === Kind.Array ? 0 : size);
-    this.#open.push({ kind, missing: values, index: 0 });
-    if (values === 0) this.#end();
+    this.#value(() => {
+      this.#lua.reserve(6);
+      this.#lua.pushTable(kind === Kind.Array ? values : 0, kind === Kind.Array ? 0 : size);
+      this.#open.push({ kind, missing: values, index: 0 });
+      if (values === 0) this.#close();
+    }, false);
   }
   /** A value is complete, and on top of the stack. */
   #complete(): void {
@@ -131,9 +151,9 @@ export class LuaValueWriter implements ReusableValueWriter {
       lua.pushBoolean(true);
       lua.rawSet(-3);
     } else if (aggregate.missing % 2 === 0) lua.rawSet(-3);
-    if (aggregate.missing === 0) this.#end();
+    if (aggregate.missing === 0) this.#close();
   }
-  #end(): void {
+  #close(): void {
     const lua = this.#lua;
     const { kind } = this.#open.pop()!;
     if (kind !== Kind.Array) {
@@ -161,9 +181,30 @@ export function raise(lua: Lua, text: string): never {
 
 /** Tables may be nested this deep in a reply. */
 const DEPTH_MAX = 500;
+/**
+ * The limit of a script's reply, and of a command that it calls. That is twice Lua's memory, but a table or a list of
+ * arguments can refer to the same values many times.
+ */
+export const MESSAGE_BYTES_MAX = 512 * 1024 * 1024;
 
-/** Writes the top value as a reply, and pops it. `scriptFormat`: what the script has chosen with redis.setresp. */
-export function writeResult(lua: Lua, out: ValueWriter, scriptFormat: number, depth = 0): void {
+interface Result {
+  readonly out: ReusableValueWriter;
+  /** What the script has chosen with redis.setresp. */
+  readonly scriptFormat: number;
+  /** The length of the output before the reply. */
+  readonly start: number;
+}
+
+/** Writes the top value as a reply, and pops it. Throws a CommandError if the reply is too large. */
+export function writeResult(lua: Lua, out: ReusableValueWriter, scriptFormat: number): void {
+  writeValue(lua, { out, scriptFormat, start: out.out.length }, 0);
+}
+
+function writeValue(lua: Lua, result: Result, depth: number): void {
+  const { out, scriptFormat, start } = result;
+  if (out.out.length - start > MESSAGE_BYTES_MAX) {
+    throw new CommandError(`ERR the reply of the script is larger than ${MESSAGE_BYTES_MAX} bytes`);
+  }
   if (depth > DEPTH_MAX) {
     lua.pop();
     return out.error("ERR reached lua stack limit");
@@ -177,7 +218,7 @@ export function writeResult(lua: Lua, out: ValueWriter, scriptFormat: number, de
     if (scriptFormat !== 0) out.boolean(value);
     else if (value) out.integer(1);
     else out.nil();
-  } else if (type === LuaType.Table) writeTable(lua, out, scriptFormat, depth + 1);
+  } else if (type === LuaType.Table) writeTable(lua, result, depth + 1);
   else out.nil();
   lua.pop();
 }
@@ -188,7 +229,8 @@ function toInteger(value: number): number | bigint {
   return Math.abs(value) < 2 ** 63 ? BigInt(Math.trunc(value)) : -(2n ** 63n);
 }
 
-function writeTable(lua: Lua, out: ValueWriter, scriptFormat: number, depth: number): void {
+function writeTable(lua: Lua, result: Result, depth: number): void {
+  const { out } = result;
   const hasField = (name: string, type: number) => {
     lua.rawGetField(-1, name);
     if (lua.typeOf(-1) === type) return true;
@@ -211,8 +253,8 @@ function writeTable(lua: Lua, out: ValueWriter, scriptFormat: number, depth: num
     lua.pushNil();
     while (lua.next(-2)) {
       lua.copy(-2);
-      writeResult(lua, out, scriptFormat, depth);
-      writeResult(lua, out, scriptFormat, depth);
+      writeValue(lua, result, depth);
+      writeValue(lua, result, depth);
     }
   } else if (hasField("set", LuaType.Table)) {
     out.set(countFields(lua));
@@ -220,24 +262,24 @@ function writeTable(lua: Lua, out: ValueWriter, scriptFormat: number, depth: num
     while (lua.next(-2)) {
       lua.pop();
       lua.copy(-1);
-      writeResult(lua, out, scriptFormat, depth);
+      writeValue(lua, result, depth);
     }
-  } else return writeArray(lua, out, scriptFormat, depth);
+  } else return writeArray(lua, result, depth);
   lua.pop();
 }
 
 /** Writes the table on top as an array, up to its first nil. */
-function writeArray(lua: Lua, out: ValueWriter, scriptFormat: number, depth: number): void {
+function writeArray(lua: Lua, result: Result, depth: number): void {
   let count = 0;
   for (let isNil = false; !isNil; lua.pop()) {
     lua.rawGetIndex(-1, count + 1);
     isNil = lua.typeOf(-1) === LuaType.Nil;
     if (!isNil) count++;
   }
-  out.array(count);
+  result.out.array(count);
   for (let index = 1; index <= count; index++) {
     lua.rawGetIndex(-1, index);
-    writeResult(lua, out, scriptFormat, depth);
+    writeValue(lua, result, depth);
   }
 }
 
