@@ -1,3 +1,7 @@
+// Without a static import, Deno may not install the package.
+// deno-lint-ignore no-import-prefix
+import "npm:wasmoon-lua5.1@1.18.10/package.json" with { type: "json" };
+
 // Importing bytes needs --unstable-raw-imports, which a program that embeds the sources may lack. It reads the file.
 async function read() {
   try {
