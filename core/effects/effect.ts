@@ -2,7 +2,7 @@
  * Commands and effects, as they appear in a replication log. The primary runs a client's command and logs its effects,
  * which are deterministic: a successful `SET k v NX` is logged as `SET k v`.
  */
-import { NO_BYTES } from "../lib/bytes.ts";
+import { NO_BYTES, sliceBytes } from "../lib/bytes.ts";
 import type { Request } from "../pipeline/request.ts";
 
 /** The epoch and position at which an entry was first logged. It never changes. */
@@ -170,7 +170,7 @@ export function copyCommand(command: ClientCommand): ClientCommand {
   const { kind, bytes, start, end, database, replyFormat, awaited, watched, client, deadline, exceedsLimit } = command;
   return {
     kind,
-    bytes: bytes.slice(start, end),
+    bytes: sliceBytes(bytes, start, end),
     start: 0,
     end: end - start,
     database,

@@ -9,7 +9,7 @@
  * bytes that are left, and throws `BinaryError` for everything that a writer can't have written.
  */
 import { assert } from "./assert.ts";
-import { type ByteRange, ByteWriter, decode, decodeLatin1, encode, equalBytes, NO_BYTES } from "./bytes.ts";
+import { type ByteRange, ByteWriter, decode, decodeLatin1, encode, equalBytes, NO_BYTES, sliceBytes } from "./bytes.ts";
 import { memoized } from "./memoized.ts";
 
 export class BinaryError extends Error {}
@@ -146,7 +146,7 @@ export const byteString: Codec<Uint8Array> = {
     const length = input.count();
     if (length === 0) return NO_BYTES;
     const start = input.take(length);
-    return input.bytes.slice(start, start + length);
+    return sliceBytes(input.bytes, start, start + length);
   },
 };
 

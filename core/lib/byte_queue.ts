@@ -57,8 +57,10 @@ export class ByteQueue {
     const head = this.indexOf(position);
     assert(head >= this.#head && head <= out.length, "bytes leave a queue once");
     this.#head = head;
-    if (head === out.length) out.reset();
-    else if (head > GAP_MIN && 2 * head > out.length) {
+    if (head === out.length) {
+      out.recycle();
+      out.reset();
+    } else if (head > GAP_MIN && 2 * head > out.length) {
       out.bytes.copyWithin(0, head, out.length);
       out.length -= head;
     } else return;

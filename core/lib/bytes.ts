@@ -1,4 +1,6 @@
 /** Functions for ranges of bytes, and `ByteWriter`, a growable buffer. */
+import { allocateLarge, LARGE_BYTES, recycleLarge, takeLarge } from "./large_buffers.ts";
+
 export const CR = 13;
 export const LF = 10;
 export const SPACE = 32;
@@ -163,8 +165,19 @@ export interface Loans {
   count: number;
 }
 
+/** Like `slice`. A large copy uses mapped memory if there is some, so its `buffer` can be longer. */
+export function sliceBytes(bytes: Uint8Array, start: number, end: number): Uint8Array<ArrayBuffer> {
+  const copy = end - start < LARGE_BYTES ? undefined : takeLarge(end - start)?.subarray(0, end - start);
+  copy?.set(bytes.subarray(start, end));
+  return copy ?? bytes.slice(start, end);
+}
+
 export function copyRange({ bytes, start, end }: ByteRange): ByteRange {
-  return { bytes: bytes.slice(start, end), start: 0, end: end - start };
+  return { bytes: sliceBytes(bytes, start, end), start: 0, end: end - start };
+}
+
+function allocate(size: number): Uint8Array<ArrayBuffer> {
+  return size < LARGE_BYTES ? new Uint8Array(size) : allocateLarge(size);
 }
 
 /** A growable buffer. Its content is `bytes[0, length)`; `bytes` is replaced when it grows. */
@@ -175,7 +188,7 @@ export class ByteWriter {
   #released: WeakRef<Uint8Array<ArrayBuffer>> | undefined;
 
   constructor(capacity = 0) {
-    this.bytes = capacity === 0 ? NO_BYTES : new Uint8Array(capacity);
+    this.bytes = capacity === 0 ? NO_BYTES : allocate(capacity);
   }
 
   /** Empties the buffer, and keeps its memory. */
@@ -191,14 +204,26 @@ export class ByteWriter {
     this.bytes = NO_BYTES;
   }
 
+  /** Like `clear`, but large memory goes to other buffers: nothing may refer to the content any more. */
+  recycle(): void {
+    this.length = 0;
+    if (this.bytes.length < LARGE_BYTES) return;
+    recycleLarge(this.bytes);
+    this.bytes = NO_BYTES;
+  }
+
   /** Makes room for `count` more bytes. */
   reserve(count: number): void {
     const needed = this.length + count;
-    if (needed > this.bytes.length) this.#grow(Math.max(needed, this.bytes.length * 2, FIRST_BYTES));
+    if (needed > this.bytes.length) this.#grow(needed);
   }
-  #grow(size: number): void {
+  #grow(needed: number): void {
+    const size = Math.max(needed, this.bytes.length * 2, FIRST_BYTES);
     const released = size > RETAINED_BYTES_MAX / 4 ? this.#released?.deref() : undefined;
-    const grown = released !== undefined && released.length >= size ? released : new Uint8Array(size);
+    const isReused = released !== undefined && released.length >= size;
+    // `recycle` may give it away.
+    if (isReused) this.#released = undefined;
+    const grown = isReused ? released : (needed < LARGE_BYTES ? undefined : takeLarge(needed)) ?? allocate(size);
     copyBytes(this.bytes, 0, this.length, grown, 0);
     this.bytes = grown;
   }

@@ -5,10 +5,11 @@
  *     | spaces | envelope | message | message | ...
  *
  * The first large payload of a tick is in one piece, so that it is sent before the replies to clients. Later ones have
- * to wait for it anyway. They have a gap in place of their entries, which are sent from the memory of the replication
- * log.
+ * to wait for it anyway, and no socket takes megabytes at once. Those have a gap in place of their entries, which are
+ * sent from the memory of the replication log.
  */
 import { type ByteRange, ByteWriter, type Loans, SPACE } from "../lib/bytes.ts";
+import { LARGE_BYTES } from "../lib/large_buffers.ts";
 import { type PeerCodec, PeerMessage } from "../contracts/peer_codec.ts";
 import type { BufferPool } from "./buffer_pool.ts";
 import { newEnvelope } from "./peer_messages.ts";
@@ -48,7 +49,7 @@ export class LogPayloads extends PooledWriter {
   }
 
   override range({ bytes, start, end, loans }: ByteRange): void {
-    const canWait = this.#large.length > 0 && this.#gap === undefined;
+    const canWait = (this.#large.length > 0 || end - start >= LARGE_BYTES) && this.#gap === undefined;
     if (!canWait || loans === undefined || end - start < PooledWriter.LARGE_BYTES) return this.copy(bytes, start, end);
     loans.count++;
     this.#gap = { offset: this.length, bytes: bytes.subarray(start, end), loans };

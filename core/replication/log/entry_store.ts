@@ -204,8 +204,9 @@ export class EntryStore {
       last.archived = undefined;
     }
     // A link may still be sending the entries that the next ones overwrite.
-    last.out.bytes = last.out.bytes.slice();
     last.out.length = last.offsetOf(end + 1);
+    // A large entry that stays is never overwritten, because the next one begins a new segment.
+    if (last.out.length <= SEGMENT_BYTES) last.out.bytes = last.out.bytes.slice(0, SEGMENT_BYTES);
     last.count = end - last.after;
   }
   /** Removes all entries. The next entry will have the position `after + 1`. */

@@ -130,7 +130,10 @@ export class ChangeBuffer {
   }
   /** Removes all changes. */
   clear(): void {
-    if (this.out.bytes.length > RETAINED_BYTES_MAX) this.out = new ByteWriter(INITIAL_BYTES);
+    if (this.out.bytes.length > RETAINED_BYTES_MAX) {
+      this.out.recycle();
+      this.out = new ByteWriter(INITIAL_BYTES);
+    }
     this.out.length = BATCH_HEAD_BYTES;
     this.values.clear();
     this.#database = -1;

@@ -23,6 +23,7 @@
  */
 import { assert } from "../../../lib/assert.ts";
 import { copyBytes, NO_BYTES } from "../../../lib/bytes.ts";
+import { LARGE_BYTES, takeLarge } from "../../../lib/large_buffers.ts";
 
 const UNIT_BITS = 3;
 const SEGMENT_BITS = 20;
@@ -315,14 +316,15 @@ export class Arena {
 
   #allocateLarge(bytes: number): number {
     const index = this.#freeLarge.pop() ?? this.#largeBytes.length;
-    this.#setLarge(index, new ArrayBuffer((bytes + 7) & ~7));
+    const size = (bytes + 7) & ~7;
+    this.#setLarge(index, (size < LARGE_BYTES ? undefined : takeLarge(size)?.buffer) ?? new ArrayBuffer(size), size);
     return ~index;
   }
-  #setLarge(index: number, buffer: ArrayBuffer): void {
-    this.#largeBytes[index] = new Uint8Array(buffer);
-    this.#largeWords[index] = new Int32Array(buffer);
-    this.#usedUnits += buffer.byteLength >>> UNIT_BITS;
-    this.#reservedUnits += buffer.byteLength >>> UNIT_BITS;
+  #setLarge(index: number, buffer: ArrayBuffer, size = buffer.byteLength): void {
+    this.#largeBytes[index] = new Uint8Array(buffer, 0, size);
+    this.#largeWords[index] = new Int32Array(buffer, 0, size >>> 2);
+    this.#usedUnits += size >>> UNIT_BITS;
+    this.#reservedUnits += size >>> UNIT_BITS;
   }
   #clearLarge(index: number): void {
     const units = this.#largeBytes[index]!.length >>> UNIT_BITS;

@@ -1,5 +1,6 @@
 /** Runs the commands of Redis, and applies their effects, for a replica in the embedded engine. */
 import { ByteWriter, decodeLatin1, NO_BYTES } from "../../../../core/lib/bytes.ts";
+import { LARGE_BYTES } from "../../../../core/lib/large_buffers.ts";
 import {
   type ClientCommand,
   CommandKind,
@@ -173,6 +174,16 @@ export class EmbeddedReplica extends EngineReplica {
     if (this.#pauseMs !== undefined) return this.#callLater(this.executeNow.bind(this, copyCommand(command), task));
     const reply = this.#reply;
     task.executed(reply.start === reply.end ? undefined : reply, this.#effects);
+    this.#recycleLarge();
+  }
+  /** The next copies of a large reply or write need this memory. */
+  #recycleLarge(): void {
+    this.#out.recycle();
+    const { out } = this.#effects;
+    // A postponed script's evictions are still to be logged.
+    if (out.bytes.length < LARGE_BYTES || this.isBlocked) return;
+    this.#effects.borrow(NO_BYTES);
+    out.recycle();
   }
   protected recordEvictions(evict: () => void): EffectList {
     const { engine: { expiry }, executor } = this.#parts;
@@ -283,7 +294,11 @@ export class EmbeddedReplica extends EngineReplica {
       return effects.addEffects(recorded.record, now, this.#reply, undefined, this.#effects);
     }
     if (isTry(request) || effects.runsScript(request)) {
-      if (!this.#isAnnounced && effects.mayTakeLong(request)) return void (this.#pauseMs = pauseMsOf(engine));
+      // Lua copies large arguments into its own memory, which may have to grow.
+      const isLarge = request.end - request.start >= LARGE_BYTES;
+      if (!this.#isAnnounced && (isLarge || effects.mayTakeLong(request))) {
+        return void (this.#pauseMs = pauseMsOf(engine));
+      }
       this.#parts.executor.recorder = this.#recorder;
       const begunAt = engine.clock.now();
       this.#runScripts(request);
@@ -398,6 +413,7 @@ export class EmbeddedReplica extends EngineReplica {
     this.#parts.engine.expiry.stopAt(undefined);
     if (this.#pauseMs !== undefined) return this.#callLater(this.readNow.bind(this, copyCommand(command), task));
     task.executed(this.#reply, this.#effects);
+    if (task !== noTask) this.#recycleLarge();
   }
 
   readAt(command: ClientCommand, wallMs: number): Reply | undefined {

@@ -1,0 +1,97 @@
+/**
+ * The allocator of buffers for large values. Copying 60 MB takes about 4 ms if the target has been used before, and 30
+ * to 250 ms if it hasn't: the system maps each page at its first use. A command can't be interrupted, so it should get
+ * memory that is mapped already:
+ *
+ *     Reservation.touch (in steps) --+
+ *                                    +--> stock --> allocateLarge
+ *     recycleLarge ------------------+
+ *
+ * The stock only affects speed. Like any allocator's, it belongs to the process. It refers to its buffers weakly, so the
+ * garbage collector frees those that no reservation holds.
+ */
+import { assert } from "./assert.ts";
+
+/** A value, request or buffer of this size is large. Mapping a smaller one takes at most a few milliseconds. */
+export const LARGE_BYTES = 4 * 2 ** 20;
+/** How much of a large value is received or prepared in one step. */
+export const STEP_BYTES = 2 ** 18;
+/** A replica copies a value into its datastore, the batch of its data file, and its log. */
+export const STORED_COPIES = 3;
+/** A new buffer is larger by this share, so that it isn't copied for what follows the value. Unused pages are free. */
+const SPARE_SHARE = 1 / 16;
+/** A buffer of the stock is used only if at most this share is left over. */
+const WASTE_SHARE = 1 / 8;
+const PAGE_BYTES = 4096;
+const STOCK_MAX = 64;
+
+type Memory = Uint8Array<ArrayBuffer>;
+interface Stocked {
+  readonly memory: WeakRef<Memory>;
+  /** True while a reservation counts on it. */
+  isReserved: boolean;
+}
+
+const stock: Stocked[] = [];
+
+/** Returns a mapped buffer of at least `size` bytes with arbitrary content, if the stock has one. */
+export function takeLarge(size: number): Memory | undefined {
+  return take(size, true);
+}
+/** Returns a buffer of at least `size` bytes with arbitrary content. */
+export function allocateLarge(size: number): Memory {
+  return takeLarge(size) ?? create(size);
+}
+/** Offers a buffer for reuse. Nothing may use it afterwards. */
+export function recycleLarge(memory: Memory): void {
+  assert(stock.every((other) => other.memory.deref() !== memory), "a buffer is recycled once");
+  add(memory, false);
+}
+
+function take(size: number, mayBeReserved: boolean): Memory | undefined {
+  for (let i = stock.length - 1; i >= 0; i--) {
+    const memory = stock[i]!.memory.deref();
+    const fits = memory !== undefined && memory.length >= size && memory.length <= size * (1 + WASTE_SHARE) &&
+      (mayBeReserved || !stock[i]!.isReserved);
+    if (fits || memory === undefined) stock.splice(i, 1);
+    if (fits) return memory;
+  }
+  return undefined;
+}
+function create(size: number): Memory {
+  return new Uint8Array(Math.ceil(size * (1 + SPARE_SHARE)));
+}
+function add(memory: Memory, isReserved: boolean): Stocked {
+  const stocked = { memory: new WeakRef(memory), isReserved };
+  if (stock.push(stocked) > STOCK_MAX) stock.shift();
+  return stocked;
+}
+
+/** Maps the buffers for the copies of one value in steps, and puts them in the stock. */
+export class Reservation {
+  readonly size: number;
+  readonly #buffers: readonly Memory[];
+  #stocked: Stocked[] = [];
+  #touched = 0;
+
+  constructor(size: number, count: number) {
+    this.size = size;
+    // The copies have a few more bytes than the value.
+    this.#buffers = Array.from({ length: count }, () => take(size + PAGE_BYTES, false) ?? create(size));
+  }
+
+  /** Maps the first `end` bytes of each buffer. At `size`, the buffers enter the stock. */
+  touch(end: number): void {
+    end = Math.min(end, this.size);
+    if (end <= this.#touched) return;
+    for (const buffer of this.#buffers) {
+      for (let offset = this.#touched; offset < end; offset += PAGE_BYTES) buffer[offset] = 0;
+    }
+    this.#touched = end;
+    if (end === this.size) this.#stocked = this.#buffers.map((buffer) => add(buffer, true));
+  }
+  /** Leaves the buffers to other reservations. They aren't freed while this object is referenced. */
+  release(): void {
+    for (const stocked of this.#stocked) stocked.isReserved = false;
+  }
+}
