@@ -2,7 +2,8 @@
  * Appends the changes of each tick to the last segment, as one batch. Changes that can't be written wait in memory, and
  * are written with the next ones.
  */
-import { assert } from "../../../lib/assert.ts";
+import { assert, rethrowIfBug } from "../../../lib/assert.ts";
+import { STEP_BYTES } from "../../../lib/large_buffers.ts";
 import type { BackgroundWork } from "./background_work.ts";
 import type { ChangeBuffer } from "./change_buffer.ts";
 import type { DiskSpace } from "./disk_space.ts";
@@ -16,6 +17,11 @@ import { type SegmentChain, slotOfSegment } from "./segment_chain.ts";
 export const synchronousLevels = ["full", "normal", "off"] as const;
 export type Synchronous = typeof synchronousLevels[number];
 
+/** After a rotation, the hole of the new segment grows this many times as fast as values arrive. */
+const CATCH_UP_FACTOR = 4;
+/** The hole is removed if no more of a value has arrived for this long. */
+const EXPECTED_MS = 5000;
+
 export class BatchWriter {
   synchronous: Synchronous;
   readonly #buffer: ChangeBuffer;
@@ -28,6 +34,8 @@ export class BatchWriter {
   /** The next batch is fsynced, regardless of `synchronous`. */
   #isFlushDue = false;
   #isSealDue = false;
+  /** The large values that are arriving: the bytes that aren't written yet, and when the last ones were announced. */
+  #expected: { bytes: number; at: number; readonly scratch: Uint8Array } | undefined;
 
   constructor(parts: FileParts, synchronous: Synchronous) {
     this.synchronous = synchronous;
@@ -74,6 +82,7 @@ export class BatchWriter {
       throw error;
     }
     this.#condition.failedLength = 0;
+    if (this.#expected !== undefined) this.#expected.bytes = Math.max(0, this.#expected.bytes - out.length);
     this.#buffer.clear();
     if (!this.#isFlushDue) return;
     if (this.#isSealDue) this.#seal.begin(this.#segments.last);
@@ -83,6 +92,31 @@ export class BatchWriter {
   writeAll(): void {
     if (this.#condition.abandonedFor !== undefined) throw this.#condition.abandonedFor;
     if (!this.#buffer.isEmpty) this.#write();
+  }
+
+  /** Prepares the file for `bytes` more of a large value, so that its batch is written quickly (segment.ts). */
+  expect(bytes: number, now: number): void {
+    if (this.#condition.problem !== undefined || this.#condition.isClosed || this.#condition.isBehind) return;
+    const expected = this.#expected ??= { bytes: 0, at: now, scratch: new Uint8Array(STEP_BYTES) };
+    expected.bytes += bytes;
+    expected.at = now;
+    const { last } = this.#segments;
+    try {
+      for (let left = CATCH_UP_FACTOR * bytes; left > 0 && last.holeBytes < expected.bytes; left -= STEP_BYTES) {
+        last.extendHole(expected.scratch);
+      }
+    } catch (error) {
+      rethrowIfBug(error);
+      // If the problem lasts, the next write reports it.
+      expected.bytes = 0;
+    }
+  }
+  /** Removes the hole if its values haven't come. Throws if that fails. */
+  endExpectation(now: number): void {
+    if (this.#expected === undefined || now - this.#expected.at < EXPECTED_MS) return;
+    this.#segments.last.removeHole();
+    this.#expected = undefined;
+    this.#seal.renew(this.#segments.sealed);
   }
 
   /** Fsyncs what has been committed, in the background. Resolves to false if any of it may not be on the disk. */

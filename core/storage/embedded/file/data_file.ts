@@ -98,6 +98,7 @@ export class DataFile {
         throw new Error(`${lost.path} was deleted or replaced; BGREWRITEAOF writes all data again`);
       }
       writer.writeAll();
+      writer.endExpectation(now);
       this.rotation.runSteps();
       // If the disk has failed, this finds out whether it works again.
       if (condition.problem !== undefined) segments.last.sync();
@@ -136,6 +137,7 @@ export class DataFile {
   /** Fsyncs and seals the file at shutdown. A file without changes isn't modified. */
   finish(hasChanged: boolean): void {
     this.#steps.finish();
+    this.segments.last.removeHole();
     if (hasChanged) this.segments.last.writeHeader({ keys: this.rotation.countKeys() });
     else this.segments.last.sync();
     this.#seal.finish(this.segments.last);

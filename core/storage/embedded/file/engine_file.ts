@@ -47,7 +47,7 @@ export class EngineFile {
   readonly space: DiskSpace;
   readonly segments: Pick<SegmentChain, "bytes" | "firstNumber" | "lastNumber">;
   readonly condition: Readonly<Pick<FileCondition, "isFull" | "isBehind" | "problem">>;
-  readonly writer: Pick<BatchWriter, "hasChanges">;
+  readonly writer: Pick<BatchWriter, "hasChanges" | "expect">;
   readonly logs: StoredLogs;
   readonly repair: Repair;
   readonly syncs: RequestedSyncs;

@@ -75,6 +75,7 @@ export class Rotation {
     this.#writer.writeAll();
     this.#steps.finish();
     assert(this.#buffer.isEmpty, "addresses in the buffer belong to the segment that ends");
+    this.#segments.last.removeHole();
     try {
       this.onSegment?.();
       this.#segments.all.push(this.#space.use(this.#buffer.out.length, () => this.#createSegment()));

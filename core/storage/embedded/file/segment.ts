@@ -4,6 +4,11 @@
  * The header and each batch record how much of the file was fsynced when they were written. So startup can tell the two
  * reasons for an invalid batch apart. If its offset was fsynced, the file is damaged. Otherwise the process or the
  * machine has stopped before the batch was complete, and the rest of the file is cut off.
+ *
+ * Most of the time for writing a large batch goes into mapping the pages of the system's cache. That can be done
+ * beforehand in steps, by reading a hole at the end of the file. To every release, it looks like an incomplete batch:
+ *
+ *     header | batch | batch | head of an endless batch | hole
  */
 import { randomInt } from "node:crypto";
 import { assert, rethrowIfBug } from "../../../lib/assert.ts";
@@ -20,6 +25,7 @@ import {
   digestOfFile,
   digestWithBatch,
   encodeHeader,
+  endlessBatchHead,
   FORMAT_VERSION,
   type Header,
   HEADER_BYTES,
@@ -75,6 +81,8 @@ export class Segment {
   readonly #sharedWindow: Window = { bytes: NO_BYTES, start: 0 };
   /** True if a partial batch may follow `size`. */
   #isTorn = false;
+  /** The end of the hole, if that is after `size`. */
+  #holeEnd = 0;
   /** An fsync has failed, and the batches after `synced` haven't been written again. */
   #isRewriteDue = false;
 
@@ -279,17 +287,41 @@ export class Segment {
     if (this.#isTorn) this.#removeTorn();
     writeBatchHead(bytes, this.size, this.synced);
     this.#isTorn = true;
+    const end = this.size + bytes.length;
+    if (end < this.#holeEnd) this.#file.write(endlessBatchHead(end), end);
     this.#file.write(bytes, this.size);
     if (isSynced) this.#flush();
     this.#isTorn = false;
     this.#add(bytes, 0, bytes.length);
     if (isSynced) this.synced = this.size;
   }
+  /** How many bytes can be appended to pages that are mapped. */
+  get holeBytes(): number {
+    return Math.max(0, this.#holeEnd - this.size);
+  }
+  /** Makes the hole longer by the size of `scratch`, which is overwritten. */
+  extendHole(scratch: Uint8Array): void {
+    if (this.#isTorn) return;
+    const isNew = this.holeBytes === 0;
+    const start = isNew ? this.size + BATCH_HEAD_BYTES : this.#holeEnd;
+    this.#isTorn = true;
+    if (isNew) this.#file.write(endlessBatchHead(this.size), this.size);
+    this.#file.truncate(start + scratch.length);
+    this.#isTorn = false;
+    this.#holeEnd = start + scratch.length;
+    this.#file.read(scratch, start);
+  }
+  /** Must be called, and followed by an fsync, before another segment takes this one's name. */
+  removeHole(): void {
+    if (this.holeBytes > 0) this.#file.truncate(this.size);
+    this.#holeEnd = 0;
+  }
   /**
    * Truncates a torn batch, and fsyncs: otherwise a power failure could bring back old valid batches after new ones.
    */
   #removeTorn(): void {
     this.#file.truncate(this.size);
+    this.#holeEnd = 0;
     this.#flush();
     this.#isTorn = false;
   }

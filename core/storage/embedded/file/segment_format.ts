@@ -105,6 +105,13 @@ export function writeBatchHead(batch: Uint8Array, offset: number, synced: number
   writeFixed(synced, batch, 15);
   writeLength(crc32(batch.subarray(8)), batch, 4);
 }
+/** The head of a batch at `offset` that no file is long enough for, so that what follows counts as incomplete. */
+export function endlessBatchHead(offset: number): Uint8Array {
+  const head = new Uint8Array(BATCH_HEAD_BYTES);
+  writeLength(2 ** 32 - 1, head, 0);
+  writeFixed(offset, head, 8);
+  return head;
+}
 /** How much of the file was fsynced when the batch at `start` was written. */
 export function syncedOfBatch(bytes: Uint8Array, start: number): number {
   return readFixed(bytes, start + 15);

@@ -99,6 +99,11 @@ export abstract class EngineLogs implements EmbeddedReplicas {
     return this.#parts.engine.datasets.some(({ removal }) => removal.needsSweep);
   }
 
+  /** See `ExpectingDatastore` in replication/control/replication_parts.ts. */
+  expectWrite(bytes: number): void {
+    const { engine } = this.#parts;
+    engine.file?.writer.expect(bytes, engine.clock.now());
+  }
   commit(): boolean {
     this.#parts.commit();
     return this.#parts.engine.file?.condition.isBehind !== true;
