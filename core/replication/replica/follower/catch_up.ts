@@ -27,6 +27,8 @@ import type { Follower } from "./follower.ts";
 import type { Primary } from "../primary/primary.ts";
 import { RoleKind } from "../base/role.ts";
 import { NO_BYTES } from "../../../lib/bytes.ts";
+import { LARGE_BYTES } from "../../../lib/large_buffers.ts";
+import { sizeOf } from "../../log/log_memory.ts";
 import { Reading } from "../base/local_reads.ts";
 import { datacenterOf } from "../../cluster/epochs.ts";
 import type { LogSizes } from "../../cluster/log_sizes.ts";
@@ -176,7 +178,7 @@ export class CatchUp {
         areKeysKnown &&= !changesAllKeys(effect);
         for (const name of namesOf(effect)) keys.add(name);
       }
-      const divergent = entries.filter(({ id }) => !incomplete.includes(id.epoch));
+      const divergent = entries.filter(({ id }) => !incomplete.includes(id.epoch)).map(withoutDiscardedValues);
       const isLast = after + entries.length === log.end;
       const needs = this.#needs(epochs, shared, areKeysKnown && epoch !== this.#startsOverIn, isLast);
       if (log.hasKeptVote) this.#replica.sendStatus(primary);
@@ -314,12 +316,16 @@ export class CatchUp {
       // The log no longer has these entries.
       if (plan.after < log.after) return this.#answer(from, join, divergent);
       // The values are those after the last entry, so all entries must be in the same message.
-      const isWhole = !hasLarge && portionAfter(this.#replica, plan.after).length === log.end - plan.after &&
+      const isWhole = !hasLarge && this.#entriesAfter(plan.after).length === log.end - plan.after &&
         log.changedKeys(plan.copy.since, isDerived)?.size === 0;
       if (isWhole) this.#send(from, join, plan, copies, true);
       else this.#sendPartly(from, join, plan);
     };
     datastore.copyKeys(keys, new Copying(copied, () => hasLarge = join.takesParts === true));
+  }
+  /** The entries of a `catchup`. A large one follows in an `append`, which neither side has to decode. */
+  #entriesAfter(after: number): Entry[] {
+    return portionAfter(this.#replica, after, LARGE_BYTES);
   }
   /** Sends a `catchup` and starts a resync, whose values follow in `copy` messages. */
   #sendPartly(from: number, join: Join, plan: CatchupPlan): void {
@@ -338,7 +344,7 @@ export class CatchUp {
   ): void {
     const { log, round, primary, node, room: { dataBytes } } = this.#replica;
     const { epoch: { epoch }, epochs, isConsistent, end } = log;
-    const entries = portionAfter(this.#replica, after);
+    const entries = this.#entriesAfter(after);
     const data = { after, base, entries, applyAfter, copies, hasAllKeys, isLast, isConsistent };
     this.#replica.send(from, { type: "catchup", number, epoch, epochs, ...data, round, end, dataBytes });
     primary.followers.add(from, after + entries.length, copy);
@@ -502,6 +508,13 @@ export class CatchUp {
     if (parts?.length && !replica.datastore.largeValues!.apply(parts)) return applied(true);
     replica.datastore.apply(EffectList.of(copies), new Applying(applied));
   }
+}
+
+/** The primary discards an entry that no client saw acknowledged, and needs only its keys. */
+function withoutDiscardedValues(entry: Entry): Entry {
+  if (entry.isRepliedEarly || sizeOf(entry) < LARGE_BYTES) return entry;
+  const strip = (effect: Effect) => ({ ...effect, bytes: NO_BYTES, elements: [] });
+  return { ...entry, effects: entry.effects.map(strip), operations: entry.operations.map(strip), reply: NO_BYTES };
 }
 
 /**

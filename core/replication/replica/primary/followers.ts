@@ -559,11 +559,13 @@ function atOneReplica(request: LogRequest): LogRequest {
   return request;
 }
 
-/** The next entries following `after`, as many as fit into one message. */
-export function portionAfter({ log, node: { sizes: { portion } } }: SharedReplica, after: number): Entry[] {
+/** The next entries following `after`, as many as fit into one message. They end before one of `entryBytesMax`. */
+export function portionAfter(replica: SharedReplica, after: number, entryBytesMax = Infinity): Entry[] {
+  const { log, node: { sizes: { portion } } } = replica;
   let [end, bytes] = [after, 0];
   while (end < log.end && bytes < portion) {
     const range = log.rangeAfter(end, portion - bytes);
+    if (range.count === 1 && range.end - range.start >= entryBytesMax) break;
     end += range.count;
     bytes += range.end - range.start;
   }
