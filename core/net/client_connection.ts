@@ -8,6 +8,7 @@
  * (backpressure.ts).
  */
 import { InvariantError } from "../lib/assert.ts";
+import { LARGE_BYTES } from "../lib/large_buffers.ts";
 import type { NodeView } from "../frontend/node_view.ts";
 import type { Clock } from "../system/clock.ts";
 import { CHECK_UNITS } from "../system/time_budget.ts";
@@ -28,6 +29,7 @@ import { type Budget, CONNECTION_BYTES_MIN } from "./budget.ts";
 import type { ClientQueueOwner } from "./client_reply_queue.ts";
 import type { Evictable } from "./eviction.ts";
 import type { ClientParts, InboundRole } from "./inbound_role.ts";
+import { isLargeWrite, LargeFrames } from "./large_frames.ts";
 import { OutputMeter } from "./output_meter.ts";
 import { ReadAhead } from "./read_ahead.ts";
 import { ReadBuffer } from "./read_buffer.ts";
@@ -55,7 +57,7 @@ const State = {
 type State = typeof State[keyof typeof State];
 
 /** Why a connection has stopped submitting requests. */
-const Stop = { Done: 0, Blocked: 1, NoTime: 2 } as const;
+const Stop = { Done: 0, Blocked: 1, NoTime: 2, Large: 3 } as const;
 type Stop = typeof Stop[keyof typeof Stop];
 
 export class ClientConnection implements Client, Evictable, WriteOwner, ClientQueueOwner {
@@ -105,6 +107,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
   #busyLink: BusyLink | undefined;
   #resume: (() => void) | undefined;
   #ahead: ReadAhead | undefined;
+  #large: LargeFrames | undefined;
 
   constructor(id: number, connection: Connection, pendingMax: number, parts: ClientParts, affinity: number = id) {
     this.id = id;
@@ -201,7 +204,8 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
       while (this.#state === State.Open) {
         this.#isReading = true;
         this.#parser.shrink?.();
-        const memory = input.makeRoom(this.#parser.needed, this.#role.isUrgent);
+        const { needed } = this.#parser;
+        const memory = input.makeRoom(needed, this.#role.isUrgent);
         if (memory !== undefined) await memory;
         const count = input.commit(await (this.#ahead ?? this.#connection).read(input.room));
         this.#isReading = false;
@@ -213,6 +217,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
         if (!isPeer) tick.budget.countRead();
         stats.bytes_in += count;
         this.lastRequestAt = tick.now;
+        if (needed >= LARGE_BYTES) this.#expectFrame(needed, count);
         const wasIdle = this.replies.count === 0;
         // A large read is worth a tick of its own.
         const batch = wasIdle && input.end < READ_BYTES_IDLE ? coalescer?.join(this.#waitedAt) : undefined;
@@ -222,6 +227,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
         }
         for (let stop = this.#submitRequests(); stop !== Stop.Done; stop = this.#submitRequests()) {
           if (stop === Stop.Blocked) await this.#waitToSubmit();
+          else if (stop === Stop.Large) await this.#prepareLarge();
           else if (await this.#submitInTurn()) break;
           tick.begin();
         }
@@ -231,6 +237,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
         if (beginsToWait && this.#joinsReplies) this.#out.delayFlush();
         if (input.start < input.end) this.#role.receivePart?.();
         measures.outQueue.record(this.replies.count);
+        if (needed >= LARGE_BYTES) await this.#largeFrames.endRead(count);
         const pause = this.#role.pause?.();
         if (pause === undefined) continue;
         await pause;
@@ -249,6 +256,30 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
       if (this.#state !== State.Closed) stats.client_err++;
     }
     this.close();
+  }
+
+  get #largeFrames(): LargeFrames {
+    return this.#large ??= new LargeFrames(this.#parts.node.clock);
+  }
+  /** `count` more bytes of a large frame have arrived. */
+  #expectFrame(frameBytes: number, count: number): void {
+    // A stranger could make this node map a multiple of the memory that the budget grants it.
+    if (this.kind === "client" || !this.#role.isIdentified) return;
+    this.#largeFrames.map(frameBytes, this.#in.end - this.#in.start);
+    this.#parts.expectWrite?.(count);
+  }
+  /** The postponed request stays in the read buffer meanwhile. */
+  async #prepareLarge(): Promise<void> {
+    const { request } = this.#parser;
+    request.database = this.session.database;
+    const release = await this.#parts.prepareLarge!(request, this.session);
+    this.#releaseLarge();
+    this.#largeFrames.add(release);
+    this.#postponed.isPrepared = true;
+  }
+  /** The values of a transaction are needed until EXEC, and those of a postponed request until it is submitted. */
+  #releaseLarge(): void {
+    if (this.replies.count === 0 && !this.session.localOnly && !this.#postponed.isPrepared) this.#large?.release();
   }
 
   /** The first replies of a pipeline wait for the next one, which comes from another worker: that saves a write. */
@@ -291,6 +322,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
     this.replies.close();
     this.#in.close();
     this.#out.close();
+    this.#large?.close();
     this.#role.close?.();
     this.#parts.node.pubsub.unsubscribeAll(this);
     this.#parts.node.gate.forget(this);
@@ -335,6 +367,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
     this.#wake();
   }
   onDrained(): void {
+    if (this.#large !== undefined) this.#releaseLarge();
     this.#closeIfDrained();
   }
   /** As in Redis, the requests that have been read are executed even if their client has left. */
@@ -410,6 +443,10 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
         postponed.begin(request, input, next);
         return Stop.Blocked;
       }
+      if (isLarge && this.#needsPreparing(request)) {
+        postponed.begin(request, input, next);
+        return Stop.Large;
+      }
       if (this.#isNewRead) {
         this.#isNewRead = false;
         if (next < input.end) this.#parts.dataStore?.lookAhead?.(input.bytes, input.start, input.end, session.database);
@@ -435,6 +472,12 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
       if (hasOwnLink || replies.isBlocked || hasChanged) this.#waitsForReplies = true;
     }
     return Stop.Done;
+  }
+
+  #needsPreparing(request: Request): boolean {
+    const { isPrepared } = this.#postponed;
+    this.#postponed.isPrepared = false;
+    return !isPrepared && this.#parts.prepareLarge !== undefined && this.session.authenticated && isLargeWrite(request);
   }
 
   /** Sets the database of a client's request. Requests of peers name their databases. */
@@ -559,6 +602,8 @@ async function linger(connection: Connection, clock: Clock, close: () => void): 
 class PostponedRequest {
   /** Length of its frame; 0 if no request waits. */
   frameBytes = 0;
+  /** True if it is large, and the replicas are ready for it. */
+  isPrepared = false;
   /** Where the request starts in its frame; -1 if its bytes aren't in the read buffer. */
   #offset = 0;
 

@@ -13,6 +13,7 @@ import type { Stats } from "../stats/stats.ts";
 import type { QueueGauges } from "../stats/upstream_stats.ts";
 import type { Backpressure } from "./backpressure.ts";
 import { type ClientQueueOwner, ClientReplyQueue, type RequestStats } from "./client_reply_queue.ts";
+import type { PrepareLarge } from "./large_frames.ts";
 import { countRequests, PeerRequestParser, writeNotice } from "./peer_messages.ts";
 import { PeerReplyQueue } from "./peer_reply_queue.ts";
 import type { Ends } from "../contracts/client_view.ts";
@@ -83,6 +84,10 @@ export interface ClientParts {
   readonly sink: RequestSink;
   /** Receives clients' pipelines in advance, for prefetching. */
   readonly dataStore?: Pick<DataStore, "lookAhead"> | undefined;
+  /** For the connections of clients. */
+  readonly prepareLarge?: PrepareLarge | undefined;
+  /** For the connections of peers: called with the size of each part of a large frame. */
+  readonly expectWrite?: ((bytes: number) => void) | undefined;
   readonly coalescer?: RequestCoalescer | undefined;
   readonly node: NodeView;
   readonly tick: Tick;

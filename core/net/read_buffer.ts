@@ -9,6 +9,7 @@
  * soon as the frame is parsed.
  */
 import { assert } from "../lib/assert.ts";
+import { LARGE_BYTES } from "../lib/large_buffers.ts";
 import type { Connection } from "../system/transport.ts";
 import type { Budget } from "./budget.ts";
 import { pooledSize } from "./buffer_pool.ts";
@@ -24,6 +25,8 @@ const GROWTH = 4;
  * The initial size for connections that keep their usual buffer once needed: most links of a large cluster are idle.
  */
 const FIRST_BYTES = 4 * 1024;
+/** A large frame is read in steps of this size. */
+export const LARGE_READ_BYTES = 2 ** 20;
 
 export class ReadBuffer {
   bytes: Uint8Array<ArrayBuffer>;
@@ -36,7 +39,7 @@ export class ReadBuffer {
   #small: Uint8Array<ArrayBuffer>;
   readonly #keepsUsual: boolean;
   readonly #usualBytes: number;
-  /** Maximum size of one read. The rest of a larger frame is read at once. */
+  /** Maximum size of one read. It doesn't limit the rest of a frame. */
   #readBytesMax: number;
   readonly #budget: Budget;
   readonly #trustsLengths: boolean;
@@ -96,7 +99,9 @@ export class ReadBuffer {
     this.#readBytesMax = Math.min(bytes, this.#usualBytes);
   }
   get room(): Uint8Array {
-    const endMax = Math.max(this.start + this.#frameBytes, this.end + this.#readBytesMax);
+    const frameEnd = this.start + this.#frameBytes;
+    const stepEnd = this.#frameBytes < LARGE_BYTES ? frameEnd : Math.min(frameEnd, this.end + LARGE_READ_BYTES);
+    const endMax = Math.max(stepEnd, this.end + this.#readBytesMax);
     const length = Math.min(this.bytes.length, endMax) - this.end;
     return length === this.bytes.length ? this.bytes : this.bytes.subarray(this.end, this.end + length);
   }

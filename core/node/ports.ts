@@ -7,6 +7,7 @@ import type { NodeView } from "../frontend/node_view.ts";
 import type { Replication } from "../replication/replication.ts";
 import type { RequestSink } from "../frontend/request_sink.ts";
 import { clientIds } from "./client_ids.ts";
+import { type LargeRequestsNode, prepareLarge } from "./large_requests.ts";
 import { inboundPeersMax } from "./options.ts";
 import { type PeersNode, receiveReport } from "./peers.ts";
 import type { DataStore } from "../contracts/datastore.ts";
@@ -18,9 +19,9 @@ import { RequestCoalescer } from "../net/request_coalescer.ts";
 import type { ClientConnection } from "../net/client_connection.ts";
 
 /** What the ports need of their node. */
-type PortsNode = NodeView & PeersNode & {
+type PortsNode = NodeView & PeersNode & LargeRequestsNode & {
   readonly coordinator: Coordinator;
-  readonly logs: Pick<Replication, "openInput" | "routing">;
+  readonly logs: Pick<Replication, "openInput" | "routing" | "expectWrite">;
   readonly metrics: { readonly peerStats: Stats };
   readonly dataStore: DataStore;
   readonly clusterClients: RequestSink | undefined;
@@ -172,5 +173,9 @@ function serve(
   const coalesces = options.kind === "client" && node.options.coalesceRequests;
   const coalescer = coalesces ? new RequestCoalescer(node.clock, tick) : undefined;
   const parts = { protocol, createRole, sink, dataStore, coalescer, node, tick, backpressure, stats, replies };
-  return new ClientListener(listener, options, parts, nodeParts);
+  const large = {
+    prepareLarge: options.kind === "client" ? prepareLarge.bind(undefined, node) : undefined,
+    expectWrite: node.logs.expectWrite,
+  };
+  return new ClientListener(listener, options, { ...parts, ...large }, nodeParts);
 }

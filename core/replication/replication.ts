@@ -18,7 +18,7 @@
 import type { KeyPage, LogDatastore } from "../effects/replica_datastore.ts";
 import type { NodeState } from "../contracts/node_state.ts";
 import type { LogReport } from "../frontend/node_view.ts";
-import type { Topology } from "../ring/topology.ts";
+import type { Topology, TopologyNode } from "../ring/topology.ts";
 import { sleep } from "../system/clock.ts";
 import { locationOf } from "./cluster/locations.ts";
 import { LogPeers } from "./membership/log_peers.ts";
@@ -44,6 +44,7 @@ import { RingControl } from "./control/ring_control.ts";
 import { RoutingState } from "./control/routing_state.ts";
 import { MessageStreams } from "./pubsub/message_streams.ts";
 import { processOf, ReplicatedCluster } from "./control/stream_cluster.ts";
+import { STORED_COPIES } from "../lib/large_buffers.ts";
 import { Feature } from "../contracts/cluster_version.ts";
 import { FeedSource } from "./control/feed_source.ts";
 
@@ -109,6 +110,13 @@ export class Replication {
     this.#links = new LogLinks({
       clock,
       tick,
+      staging: {
+        idPrefix: () => `${processOf({ location, startedAt })}/${parts.random.below(2 ** 30)}`,
+        bytesMax: options.sizes.log,
+        primaryTimeout: options.timings.primaryTimeout,
+        expectWrite: this.expectWrite,
+        isDown: (peer) => this.#logs.running?.node.isDown(peer) !== false,
+      },
       handshake: () => ({
         location,
         address: topology.local,
@@ -225,6 +233,33 @@ export class Replication {
     return this.#reports.report(this.#logs.running, this.routing.ids, this.routing.topology, this.#peers.numberOf);
   }
 
+  /**
+   * Gets `replicas` ready for a client's large value, as `StagedValues.stage` does. `log` is their log, if they have
+   * one. `extra` counts the copies that the request needs beyond those of a plain SET.
+   */
+  stage(
+    bytes: Uint8Array,
+    log: number | undefined,
+    replicas: readonly TopologyNode[],
+    extra: { readonly coordinator: number; readonly primary: number },
+  ): Promise<() => void> {
+    const { running } = this.#logs;
+    const hasReplica = replicas.some(({ index }) => index === 0);
+    const primary = log === undefined ? undefined : running?.table.coordinatorOf(log)?.known.peer;
+    const isSent = log !== undefined && this.version.allows(Feature.StagedValues);
+    const peers = isSent ? replicas.filter(({ index }) => index !== 0).map(this.#peers.numberOf) : [];
+    // A call to a server keeps its entry until the answer.
+    const stored = STORED_COPIES + (log === undefined || this.#parts.datastore?.hasRollback ? 0 : 1);
+    // The coordinator keeps the request for retries, and writes it to a message. The primary writes an effect.
+    const own = log === undefined ? stored : 2 + (hasReplica ? stored : 0);
+    return this.#links.staged.stage({
+      bytes,
+      hasReplica,
+      copies: own + extra.coordinator + (primary === running?.node.self ? extra.primary : 0),
+      replicas: new Map(peers.map((peer) => [peer, stored + (peer === primary ? 1 + extra.primary : 0)])),
+    });
+  }
+
   // ---- Startup and shutdown
   /** Connects to the peers. Resolves when it is known whether this node uses logs, or after about `limitMs`. */
   async start(limitMs: number): Promise<void> {
@@ -276,6 +311,7 @@ export class Replication {
     this.#reconfigurator.close();
     this.#logs.close();
     this.streams?.close();
+    this.#links.staged.close();
     await this.#peers.close();
   }
   /** Prepares the datastore for logs, on the first call. Returns true once it is ready. */
@@ -295,6 +331,8 @@ export class Replication {
   // ---- Events
   /** Returns the receiver for a replication link that a peer has opened. */
   readonly openInput = (): LogInput => this.#links.openInput();
+  /** See `ExpectingDatastore`. */
+  readonly expectWrite = (bytes: number): void => this.#parts.datastore?.expectWrite?.(bytes);
   /** Applies the node's state. In STANDBY, its replicas take no part in their logs. */
   set nodeState(state: NodeState) {
     const wasInService = this.#isInService;

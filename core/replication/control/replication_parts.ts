@@ -54,6 +54,12 @@ export interface MessageParts {
   useRoute(node: TopologyNode, route: MessageRoute | undefined): void;
 }
 
+/** A datastore that can prepare for large values. */
+export interface ExpectingDatastore {
+  /** A hint that `bytes` more of a large value have arrived, which will probably be written soon. */
+  expectWrite?(bytes: number): void;
+}
+
 export interface ReplicationParts extends
   Pick<
     LogPeersParts,
@@ -72,7 +78,7 @@ export interface ReplicationParts extends
   /** Retains the entries that another datacenter hasn't received yet. */
   readonly archive?: LogArchive | undefined;
   /** Undefined if this node's datastore can't be replicated by a log. */
-  readonly datastore: LogDatastore | undefined;
+  readonly datastore: LogDatastore & ExpectingDatastore | undefined;
   readonly partitioner: Pick<Partitioner, "tokenOf" | "useGroups" | "hashName" | "hashTag" | "rules" | "automatic">;
   readonly messages?: MessageParts | undefined;
   readonly sampler?: KeySampler | undefined;

@@ -13,17 +13,26 @@
  * before its client receives the reply.
  */
 import { BinaryError, BinaryReader, integer, latin1, struct, text } from "../../lib/binary_codec.ts";
-import type { ByteWriter } from "../../lib/bytes.ts";
+import { ByteWriter } from "../../lib/bytes.ts";
 import { memoized } from "../../lib/memoized.ts";
 import { type Clock, type Flushable, sleep, type Tick } from "../../system/clock.ts";
 import type { RunningLogsLinks } from "./links.ts";
 import { hash48 } from "../cluster/locations.ts";
 import { abridge } from "../cluster/abridged.ts";
 import { type Announcement, announcement } from "../cluster/announcement.ts";
-import { type MessageReceiver, readMessages, writeMessage, writeNodeMessage } from "./message_codec.ts";
+import {
+  type MessageReceiver,
+  readMessages,
+  writeMessage,
+  writeNodeMessage,
+  writeValueMessage,
+} from "./message_codec.ts";
 import type { Heartbeat, Message, NodeMessage, Progress } from "./messages.ts";
 import { Causes } from "./causes.ts";
 import type { Cause, Packet } from "./packets.ts";
+import { StagedValues, type StagedValuesParts } from "./staged_values.ts";
+import { cutValues } from "./value_cuts.ts";
+import type { ValueMessage } from "./value_messages.ts";
 
 /** The first message on each connection, which identifies the sender. */
 export interface LogHandshake {
@@ -74,6 +83,7 @@ export interface PeerObserver extends MessageReceiver {
 export interface LogLinksParts {
   readonly clock: Pick<Clock, "now" | "after">;
   readonly tick: Pick<Tick, "scheduleFirst">;
+  readonly staging: Omit<StagedValuesParts, "clock" | "send" | "idOf" | "peerOf">;
   /** Returns this node's handshake. */
   handshake(): Omit<LogHandshake, "connection">;
   /** Writes this tick's changes to disk. Returns false if they are still pending. */
@@ -154,7 +164,10 @@ class PeerState {
 
 export class LogLinks implements RunningLogsLinks, Flushable {
   readonly causes: Causes = new Causes();
+  readonly staged: StagedValues;
   readonly #parts: LogLinksParts;
+  /** A message from which staged values may be cut. */
+  readonly #uncut = new ByteWriter();
   readonly #numbers = new Map<string, number>();
   readonly #peers: PeerState[] = [];
   readonly #written: PeerState[] = [];
@@ -169,6 +182,13 @@ export class LogLinks implements RunningLogsLinks, Flushable {
 
   constructor(parts: LogLinksParts) {
     this.#parts = parts;
+    this.staged = new StagedValues({
+      ...parts.staging,
+      clock: parts.clock,
+      send: (peer, message) => this.#sendValue(peer, message),
+      idOf: (peer) => this.idOf(peer),
+      peerOf: (id) => this.#numbers.values().find((peer) => this.idOf(peer) === id && this.hasLink(peer)),
+    });
   }
 
   /** Returns the peer number for a location (datacenter, rack and tokens). Numbers never change. */
@@ -268,8 +288,27 @@ export class LogLinks implements RunningLogsLinks, Flushable {
     if (this.isUnwritten && !STATELESS.has(message.type)) return;
     const link = this.#use(this.#peers[peer]!);
     if (link === undefined) return;
-    writeMessage(replicaSet, message, link.payload);
+    if (this.staged.isEmpty) writeMessage(replicaSet, message, link.payload);
+    else this.#writeCut(peer, replicaSet, message, link.payload);
     link.endMessage();
+  }
+  #writeCut(peer: number, replicaSet: number, message: Message, out: ByteWriter): void {
+    const values = this.staged.heldBy(peer);
+    if (values.length === 0) return writeMessage(replicaSet, message, out);
+    const uncut = this.#uncut;
+    writeMessage(replicaSet, message, uncut);
+    const cut = cutValues(uncut.bytes.subarray(0, uncut.length), values);
+    if (cut === undefined) out.copy(uncut.bytes, 0, uncut.length);
+    else writeValueMessage(cut, out);
+    uncut.recycle();
+  }
+  /** These messages reveal nothing of this node's replicas. */
+  #sendValue(peer: number, message: ValueMessage): boolean {
+    const link = this.#use(this.#peers[peer]!);
+    if (link === undefined) return false;
+    writeValueMessage(message, link.payload);
+    link.endMessage();
+    return true;
   }
   /** Returns false if there is no connection. */
   #tell(peer: number, message: NodeMessage): boolean {
@@ -326,6 +365,7 @@ export class LogLinks implements RunningLogsLinks, Flushable {
   opened(peer: number): void {
     this.#peers[peer]!.announced = undefined;
     this.#peers[peer]!.causesVersion = 0;
+    this.staged.opened(peer);
     this.#peers[peer]!.observer.opened(false);
   }
   refused(peer: number): void {
@@ -362,6 +402,7 @@ export class LogLinks implements RunningLogsLinks, Flushable {
     peer.input = input;
     peer.isRemote = handshake.address.datacenter !== this.#parts.handshake().address.datacenter;
     peer.heardAt = this.#parts.clock.now();
+    this.staged.opened(number);
     peer.observer.opened(true);
     peer.observer.onHandshake(handshake);
     return peer;
@@ -418,7 +459,7 @@ export class LogInput {
       this.#links.heard(this.#sender);
       this.#links.scheduleFlush();
       const begunAt = this.#sender.isRemote ? this.#clock.now() : undefined;
-      readMessages(bytes, start, end, this.#sender.observer);
+      readMessages(bytes, start, end, this.#sender.observer, this.#onValue);
       if (begunAt !== undefined) this.#busyMs += this.#clock.now() - begunAt;
       return undefined;
     } catch (error) {
@@ -426,6 +467,11 @@ export class LogInput {
       throw error;
     }
   }
+  readonly #onValue = (message: ValueMessage): void => {
+    const { location, observer } = this.#sender!;
+    const restored = this.#links.staged.receive(this.#links.numberOf(location), message);
+    if (restored !== undefined) readMessages(restored.bytes, restored.start, restored.end, observer);
+  };
   /** Called when more of an incomplete payload has arrived. */
   receivePart(): void {
     if (this.#sender?.input === this) this.#links.heardPart(this.#sender);

@@ -59,6 +59,7 @@ import {
   type Speed,
 } from "./messages.ts";
 import { causes, packet } from "./packets.ts";
+import { type ValueMessage, valueMessage } from "./value_messages.ts";
 
 const LENGTH_BYTES = 4;
 const REPLICA_SET_BYTES = 6;
@@ -78,7 +79,9 @@ const outcome = union<Outcome>({
 
 /** `Progress` on the wire: the followers' resync rates come last, after the fields that older versions know. */
 type WrittenProgress = Progress & { readonly rates: readonly (CopyRate | undefined)[] | undefined };
-type WrittenNodeMessage = Exclude<NodeMessage, Progress> | WrittenProgress;
+/** Only the links see this one. */
+type WrappedValue = { readonly type: "value"; readonly message: ValueMessage };
+type WrittenNodeMessage = Exclude<NodeMessage, Progress> | WrittenProgress | WrappedValue;
 
 /**
  * The messages that concern the node as a whole. Add new types only at the end, because a message's type on the wire is
@@ -132,13 +135,14 @@ const nodeMessage: UnionCodec<WrittenNodeMessage> = union<WrittenNodeMessage>({
   misdirected: { location: latin1 },
   packet: { packet },
   causes: { causes },
+  value: { message: valueMessage },
 });
 
 function toWritten(value: NodeMessage): WrittenNodeMessage {
   if (value.type !== "progress") return value;
   return { ...value, rates: value.replicaSets.flatMap(({ followers }) => followers.map(({ rate }) => rate)) };
 }
-function fromWritten(value: WrittenNodeMessage): NodeMessage {
+function fromWritten(value: Exclude<WrittenNodeMessage, WrappedValue>): NodeMessage {
   if (value.type !== "progress") return value;
   const { rates, ...progress } = value;
   let next = 0;
@@ -284,6 +288,9 @@ export function writeMessage(replicaSet: number, value: Message, out: ByteWriter
 export function writeNodeMessage(value: NodeMessage, out: ByteWriter): void {
   write(NO_REPLICA_SET, nodeMessage, toWritten(value), out);
 }
+export function writeValueMessage(message: ValueMessage, out: ByteWriter): void {
+  write(NO_REPLICA_SET, nodeMessage, { type: "value", message }, out);
+}
 
 /** All releases encode `rejoin` as an empty `append` with this value in place of its position. */
 const REJOIN = Number.MAX_SAFE_INTEGER;
@@ -316,7 +323,13 @@ export interface MessageReceiver {
 }
 
 /** Reads the payload `bytes[start, end)`. Throws `BinaryError` for one that `writeMessage` can't have written. */
-export function readMessages(bytes: Uint8Array, start: number, end: number, receiver: MessageReceiver): void {
+export function readMessages(
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+  receiver: MessageReceiver,
+  onValue?: (message: ValueMessage) => void,
+): void {
   for (let offset = start; offset < end;) {
     const next = offset + LENGTH_BYTES + (end - offset < LENGTH_BYTES ? 0 : readBytes(bytes, offset, LENGTH_BYTES));
     const fields = offset + LENGTH_BYTES + REPLICA_SET_BYTES;
@@ -324,7 +337,9 @@ export function readMessages(bytes: Uint8Array, start: number, end: number, rece
     const replicaSet = readBytes(bytes, offset + LENGTH_BYTES, REPLICA_SET_BYTES);
     const input = new BinaryReader(bytes, fields, next);
     if (replicaSet === NO_REPLICA_SET) {
-      if (nodeMessage.knows(bytes[fields]!)) receiver.heard(fromWritten(nodeMessage.read(input)));
+      const value = nodeMessage.knows(bytes[fields]!) ? nodeMessage.read(input) : undefined;
+      if (value?.type === "value") onValue?.(value.message);
+      else if (value !== undefined) receiver.heard(fromWritten(value));
     } else if (message.knows(bytes[fields]!)) receiver.receive(replicaSet, fromWrittenMessage(message.read(input)));
     offset = next;
   }

@@ -49,6 +49,13 @@ function createNode(location: string, startedAt = 1, datacenter = "dc") {
   const links = new LogLinks({
     clock,
     tick,
+    staging: {
+      idPrefix: () => location,
+      bytesMax: 2 ** 26,
+      primaryTimeout: 1000,
+      isDown: () => false,
+      expectWrite() {},
+    },
     handshake: () => ({ location, address: { ...address, datacenter }, startedAt, announcement }),
     commit() {
       events.push("commit");
