@@ -48,7 +48,7 @@ export class RoutingState {
    * datacenter has cross-shard requests, because only primaries know which keys those have locked.
    * - undefined: no node of the datacenter has had a cross-shard request recently.
    * - "here": this node reads from the primaries, but other nodes may not do so yet.
-   * - "everywhere": this node has cross-shard requests, and all running nodes of its datacenter have confirmed that
+   * - "everywhere": this node has cross-shard requests, and all reachable nodes of its datacenter have confirmed that
    *   they read from the primaries. The cross-shard requests wait for this state.
    */
   readsAtPrimaries: "here" | "everywhere" | undefined;
@@ -146,7 +146,7 @@ export class RoutingState {
     if (!this.isSpanning && !this.#peers.all.some(({ isSpanning }) => isSpanning)) return undefined;
     const home = topology.homeOf(topology.local.datacenter);
     const announced = topology.nodes.filter((node) => node.index > 0 && topology.homeOf(node.datacenter) === home)
-      .flatMap((node) => this.#peers.announcementOf(node) ?? []);
+      .flatMap((node) => this.#peers.isUnreachable(node) ? [] : this.#peers.announcementOf(node) ?? []);
     if (!this.isSpanning) return announced.some(({ isSpanning }) => isSpanning) ? "here" : undefined;
     return announced.every(({ readsAtPrimaries }) => readsAtPrimaries) ? "everywhere" : "here";
   }

@@ -52,7 +52,7 @@ interface PeerListener {
   };
   readonly node: {
     isPaused(peer: number): boolean;
-    readonly health: { onMisdirected(peer: number): void };
+    readonly health: { onMisdirected(peer: number): void; isReachable(peer: number): boolean };
   };
 }
 
@@ -236,6 +236,10 @@ export class LogPeers {
     if (this.#standingOf(number) !== "member") return false;
     return this.#parts.isUp(node) || this.#isPaused(number) ||
       this.#parts.now() - this.#parts.links.heardAt(number) < SILENCE_MS_MAX;
+  }
+  /** True if the node misses its heartbeats. Its connections can stay open for much longer. */
+  isUnreachable(node: TopologyNode): boolean {
+    return this.#parts.runningLogs()?.node.health.isReachable(this.numberOf(node)) === false;
   }
   #isPaused(peer: number): boolean {
     return this.#parts.runningLogs()?.node.isPaused(peer) === true;
