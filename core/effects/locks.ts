@@ -54,6 +54,8 @@ export interface LockCodec {
   mayAddData(command: ClientCommand): boolean;
   /** The keys that a command reads or writes; undefined if it may use any. */
   keysOf(command: ClientCommand): readonly KeyName[] | undefined;
+  /** A command without keys whose reply says that the script's try `command` was undone; undefined if it is no try. */
+  undoneTry(command: ClientCommand): ClientCommand | undefined;
   /** True if the effect only deletes a key. */
   isDeletion(effect: Effect): boolean;
   /** True if the effect aborts no transaction that watches its key. */

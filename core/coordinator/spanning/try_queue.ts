@@ -14,7 +14,6 @@ import { Failure, type Reply, type ReplySink } from "../../pipeline/reply.ts";
 import { KeyList, type Request, Routing } from "../../pipeline/request.ts";
 import type { Client } from "../../frontend/request_sink.ts";
 import type { WatchedKeys } from "../../frontend/watched_keys.ts";
-import { LOCKED_ACTION } from "../../replication/requests/request_failures.ts";
 import type { ReplicaSet } from "../../ring/replica_set.ts";
 import { isUnready } from "../cluster_view.ts";
 import { Action, differentOwners, Plan, type Planner } from "../planner.ts";
@@ -188,12 +187,7 @@ export class TryQueue {
   }
 
   #tried(shared: readonly Entry[], outcome: TryOutcome | Failure): void {
-    if (outcome instanceof Failure) {
-      if (outcome.action !== LOCKED_ACTION) return this.#finish(shared.map(() => outcome));
-      // Any lock stops a try. A transaction needs only the keys that the script uses.
-      for (const entry of shared) entry.state = "undone";
-      return queueMicrotask(this.#next);
-    }
+    if (outcome instanceof Failure) return this.#finish(shared.map(() => outcome));
     if (outcome.type === "done") {
       for (const { hint, metKeys } of shared) hint?.succeeded(metKeys);
       return this.#finish(outcome.replies);

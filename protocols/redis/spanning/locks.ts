@@ -14,7 +14,7 @@ import { commandOf } from "../wire/build_request.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
 import { INTEGER } from "../wire/type_bytes.ts";
 import { commandsOf, encodeTransaction, keyArgsOf, keysOf, textOf, type Word, wordsOf } from "./commands.ts";
-import { TRY } from "../try_codec.ts";
+import { TRY, undoneError } from "../try_codec.ts";
 import { isConsumerEffect } from "../effects/streams.ts";
 
 /**
@@ -23,6 +23,8 @@ import { isConsumerEffect } from "../effects/streams.ts";
  */
 const TEMPORARY =
   /^-(?:EXECABORT [^:]*: )?(?:OOM|MISCONF|READONLY|NOREPLICAS|LOADING|BUSY|MASTERDOWN|ERR internal error:) /;
+
+const UNDONE_SCRIPT = `return {err='${undoneError(0, "a locked key")}'}`;
 
 function replacesKeys({ command: { name }, argCount }: Request): boolean {
   return name === "del" || name === "unlink" || name === "mset" || (name === "set" && argCount === 3);
@@ -50,10 +52,16 @@ export function lockCodec(table: CommandTable, effects: LoggedEffects, parser: R
     return routing === Routing.AllNodes || request.isWord(0, TRY) || !keyArgsOf(request).isComplete ||
       (scripts === "run" && !usesOnlyItsKeys(effects.scriptOf(request)?.facts));
   };
+  const marksTry = (request: Request) =>
+    request.isWord(0, TRY) || (request.command.scripts === "run" && effects.scriptOf(request)?.facts.isGuard === true);
   return {
     keysOf(command) {
       const commands = command.start === command.end ? [] : parse(command);
       return commands.some(usesAnyKey) ? undefined : commands.flatMap(keysOf);
+    },
+    undoneTry(command) {
+      if (command.start === command.end || !parse(command).some(marksTry)) return undefined;
+      return plainCommand(command.kind, commandOf("EVAL", UNDONE_SCRIPT, "0"), command.database, command.replyFormat);
     },
     mayAddData: (command) =>
       command.start < command.end && parse(command).some(({ command }) => command.denyOom || command.scripts === "run"),

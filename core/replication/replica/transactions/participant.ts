@@ -236,6 +236,7 @@ export class Participant {
   #holds(waiter: WaitingRequest): boolean {
     const { from, request, names, takesLocks, transaction } = waiter;
     if (this.#phase !== "serving" || this.#locks.mustWait(waiter)) {
+      if (names === undefined && this.#undoesTry(from, request)) return true;
       if (this.#isStuck(names)) this.#primary.failed(from, request, LOCKED);
       else this.#locks.add({ ...waiter, request: keepRequest(request) });
       if (takesLocks) this.#unreserve(this.#locks.reserved.keys());
@@ -268,11 +269,21 @@ export class Participant {
   }
   #isStuck(names: Names): boolean {
     const holder = this.#locks.findHolder(names);
-    if (holder === undefined) return false;
-    if (this.#isOlder(holder, STUCK_TIMEOUTS)) return true;
-    // A script probably doesn't need the locked keys. Its coordinator then runs it with locks on those that it uses.
-    return names === undefined && holder.state.type === "prepared" &&
-      this.#host.lacksMajority(this.#host.logOf(holder.state.decider));
+    return holder !== undefined && this.#isOlder(holder, STUCK_TIMEOUTS);
+  }
+  /**
+   * A script's try waits for all locks, although it rarely needs their keys. If they won't be released soon, the try is
+   * answered as undone, and its coordinator locks only the keys that the script uses. Returns false if it wasn't.
+   */
+  #undoesTry(from: number, request: LogRequest): boolean {
+    const state = this.#locks.findHolder(undefined)?.state;
+    const awaitsOutage = state?.type === "prepared" && this.#host.lacksMajority(this.#host.logOf(state.decider));
+    const undone = awaitsOutage || this.#isStuck(undefined) ? this.#host.codec.undoneTry(request.command) : undefined;
+    if (undone === undefined) return false;
+    // It runs under the request's id, so a retry still gets the reply of an attempt that has run.
+    const kept = keepRequest(request);
+    this.#primary.admitted(from, { ...kept, command: { ...undone, client: kept.command.client } });
+    return true;
   }
   #isOlder({ since }: Pick<Part, "since">, timeouts: number): boolean {
     const { now, timings } = this.#replica.node;
