@@ -44,7 +44,9 @@ export function createRedis(): NodeProtocol {
     forServer({ credentials, replyBytesMax, databases, configuredDatabases, connect }, parts) {
       table.scanAtOneReplica();
       const database = credentials.database ?? 0;
-      const scripts = new RedisScriptRecorder(table, effects, scriptChannel(database));
+      // With `datastore_database`, a script may select that database by its number.
+      const ofScripts = Math.max(configuredDatabases, database + 1);
+      const scripts = new RedisScriptRecorder(table, effects, scriptChannel(database), ofScripts);
       const codec = new RedisReplicaCodec(protocol, configuredDatabases);
       const journalCodec = new RedisJournalCodec(protocol, database, configuredDatabases);
       const options = { credentials, replyBytesMax, databases, protocol, codec, journalCodec, effects, scripts };

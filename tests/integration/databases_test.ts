@@ -3,6 +3,7 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { SeededRandom } from "../../core/system/random.ts";
 import { type NodeLocation, startConfiguredCluster } from "../support/cluster/configured.ts";
 import type { RealCluster } from "../support/cluster/real_cluster.ts";
+import { withRedisRacks } from "../support/cluster/redis_racks.ts";
 import { contentsOf, sortedContents } from "../support/contents.ts";
 import { until } from "../support/program.ts";
 import { LOOPBACK_ADDRESSES, type RealServer, startRedis, testWith } from "../support/real_servers.ts";
@@ -238,6 +239,19 @@ testWith([LOOPBACK_ADDRESSES, ...redis], "three racks run a transaction whose MO
       using direct = await RespClient.connect(server.port);
       await until("the server has all increments", async () => (await direct.call("GET", "n")).text === "3");
     }
+  });
+});
+
+testWith([LOOPBACK_ADDRESSES, ...redis], "a replicated script can't use the reserved database", async () => {
+  await withRedisRacks(async ({ client }) => {
+    await client.call("SET", "k", "v");
+    for (const line of ["SELECT 15", "SWAPDB 0 15", "move k 15", "COPY k l REPLACE db 15"]) {
+      const reply = await client.call("EVAL", "return redis.pcall(unpack(ARGV))", 1, "k", ...line.split(" "));
+      assertEquals(reply.text, "ERR DB index is out of range", line);
+    }
+    const script = "redis.pcall('SELECT', 15) return redis.call('COPY', KEYS[1], '15', 'DB', 14)";
+    assertEquals(show(await client.call("EVAL", script, 1, "k")), "1");
+    assertEquals(await replies(client, "KEYS *", "SELECT 14", "GET 15"), ['*[$"k"]', "+OK", '$"v"']);
   });
 });
 

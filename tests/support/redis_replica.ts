@@ -44,7 +44,7 @@ export class TestRedisReplica implements AsyncDisposable {
       codec: new RedisReplicaCodec(protocol),
       journalCodec: new RedisJournalCodec(protocol, 0, DATABASES),
       effects,
-      scripts: new RedisScriptRecorder(protocol.table, effects, scriptChannel(0)),
+      scripts: new RedisScriptRecorder(protocol.table, effects, scriptChannel(0), DATABASES),
       cursors: new ServerCursors(systemRandom()),
       databases: DATABASES,
       credentials: {},

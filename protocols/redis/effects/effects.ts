@@ -159,6 +159,7 @@ export class RedisEffects {
   learn(request: Request): void {
     const { name } = request.command;
     if (name === "script|load") this.scripts.learn(request, 2);
+    else if (name.endsWith("|flush") && !hasFlushSyntax(request)) return;
     else if (name === "script|flush") this.scripts.clear();
     else if (name.startsWith("function|")) this.scripts.learnFunctions(request);
   }
@@ -373,6 +374,10 @@ export class RedisEffects {
 
 export function isScript({ command }: Request): boolean {
   return (command as RedisCommand).effect === "script";
+}
+/** False for a SCRIPT FLUSH or FUNCTION FLUSH that the datastore refuses. */
+function hasFlushSyntax(flush: Request): boolean {
+  return flush.argCount === 2 || (flush.argCount === 3 && (flush.isWord(2, "sync") || flush.isWord(2, "async")));
 }
 function isFieldIncrement({ command }: Request): boolean {
   return fieldIncrements.has(command.name);

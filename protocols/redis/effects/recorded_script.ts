@@ -75,10 +75,11 @@ return lost or {told,result}`,
  * Kinds of commands: 0 reads, 1 has an effect that follows from its reply. Versions differ in how they write a number
  * that isn't a small integer, so `digits` asks the server. After `redis.setresp(3)` a missing value is nil, which would
  * shorten a list, and false otherwise. `addedTo` returns something that XADD changes unless it finds a duplicate. It
- * asks XINFO last, which takes time for each producer.
+ * asks XINFO last, which takes time for each producer. `hideDatabases` makes the server refuse the databases that
+ * clients can't use, one of which has the journal.
  */
 const RUNTIME = `
-local redis,run,kinds,known=redis,ARGV[#ARGV],{},{}
+local redis,run,kinds,known,selects=redis,ARGV[#ARGV],{},{},{}
 ARGV[#ARGV]=nil
 local call,pack,find,upper,format=redis.pcall,cmsgpack.pack,string.find,string.upper,string.format
 local lost
@@ -154,6 +155,15 @@ local function addedTo(args)
   if facts.map then return facts.map['entries-added'] end
   for i=1,#facts,2 do if facts[i]=='entries-added' then return facts[i+1] end end
 end
+local function hideDatabases(args)
+  local name,found=upper(args[1])
+  for i=2,#args do
+    local text=tostring(args[i])
+    local isIndex=name=='SELECT' or name=='SWAPDB' or name=='MOVE' and i==3 or i>4 and upper(tostring(args[i-1]))=='DB'
+    if isIndex and #text<10 and find(text,'^[1-9]%d*$') and tonumber(text)>=DATABASES then args[i],found='-1',true end
+  end
+  return found
+end
 local function wrap(raises)
   return function(...)
     local name=...
@@ -163,6 +173,7 @@ local function wrap(raises)
       if name then
         kinds[name]=kind
         known[name]=kind>0 and optionsOf(upper(name))
+        selects[name]=kind>0 and find(' SELECT SWAPDB MOVE COPY ',' '..upper(name)..' ',1,true)
       end
     end
     local args,value=kind~=0 and {...}
@@ -172,6 +183,7 @@ local function wrap(raises)
         local text=type(args[i])=='number' and digits(args[i])
         if text then args[i]=text converted=true end
       end
+      if selects[name] and hideDatabases(args) then converted=true end
     end
     local added=kind==4 and upper(name)=='XADD' and select(2,pcall(hasUnknown,args,known[name]))==true and addedTo(args)
     local denial=kind==6 and call('COMMAND','GETKEYS','GET','k').err
@@ -263,13 +275,16 @@ export class ScriptWriter {
   /** The channel of the messages; undefined if scripts return them. */
   readonly #channel: string | undefined;
   readonly #effects: EffectForms;
+  readonly #databases: number;
   /** What `#runtime` was built for. */
   #rowCount = 0;
   #usesLaterCommands = false;
   #repeatsModules = false;
   #runtime: Uint8Array = new Uint8Array(0);
 
-  constructor(table: CommandTable, effects: EffectForms, channel: string | undefined) {
+  /** Scripts can use the first `databases` of the server. */
+  constructor(table: CommandTable, effects: EffectForms, channel: string | undefined, databases: number) {
+    this.#databases = databases;
     this.#effects = effects;
     this.#table = table;
     this.#channel = channel;
@@ -314,12 +329,13 @@ export class ScriptWriter {
       WRITES: `' ${writes.join(" ")} '`,
       OPTIONS: optionsOf(usesLaterCommands),
       LATER_STREAMS,
+      DATABASES: String(this.#databases),
       USES_LATER: String(usesLaterCommands),
       FIELD_WRITES: `' ${fields.join(" ")} '`,
     };
     const form = this.#channel === undefined ? RETURNING : PUBLISHING;
     const code = RUNTIME.replace(/\b(?:TELL|RUN)\b/g, (name) => form[name as keyof typeof form]).replace(
-      /CHANNEL|READS|WRITES|OPTIONS|FIELD_WRITES|LATER_STREAMS|USES_LATER/g,
+      /CHANNEL|READS|WRITES|OPTIONS|FIELD_WRITES|LATER_STREAMS|USES_LATER|DATABASES/g,
       (name) => names[name as keyof typeof names],
     );
     // The runtime is a single line that follows the script.

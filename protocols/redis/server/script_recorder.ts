@@ -69,6 +69,7 @@ export class RedisScriptRecorder {
   readonly publishCommand: Uint8Array;
   readonly subscribeCommand: Uint8Array;
   readonly #channel: string;
+  readonly #databases: number;
   readonly #table: CommandTable;
   readonly #effects: LoggedEffects;
   #writer: ScriptWriter;
@@ -104,14 +105,18 @@ export class RedisScriptRecorder {
   readonly #partState = new ByteWriter(64);
   readonly #reply = new Reply();
 
-  /** `channel`: the shard channel in which scripts publish, and that the link is subscribed to. */
-  constructor(table: CommandTable, effects: LoggedEffects, channel: string) {
+  /**
+   * `channel`: the shard channel in which scripts publish, and that the link is subscribed to. They can use the first
+   * `databases` of the server.
+   */
+  constructor(table: CommandTable, effects: LoggedEffects, channel: string, databases: number) {
+    this.#databases = databases;
     this.#table = table;
     this.#effects = effects;
     this.#channel = channel;
     this.publishCommand = commandOf("SPUBLISH", channel, "");
     this.subscribeCommand = commandOf("SSUBSCRIBE", channel);
-    this.#writer = new ScriptWriter(table, effects, channel);
+    this.#writer = new ScriptWriter(table, effects, channel, databases);
     this.#out = new CommandWriter(table);
     this.#command = new CommandWriter(table);
     this.#part = new Request(table.unknown);
@@ -123,7 +128,12 @@ export class RedisScriptRecorder {
   /** Resets the recorder for a new connection. Unless `canPublish`, scripts return their messages in the reply. */
   connected(canPublish: boolean): void {
     this.#canPublish = canPublish;
-    this.#writer = new ScriptWriter(this.#table, this.#effects, canPublish ? this.#channel : undefined);
+    this.#writer = new ScriptWriter(
+      this.#table,
+      this.#effects,
+      canPublish ? this.#channel : undefined,
+      this.#databases,
+    );
     this.#recorded = new WeakMap();
     this.#functions = new WeakMap();
     this.#originals.clear();

@@ -383,7 +383,7 @@ Deno.test("learnKeyspace() notices hashes whose fields expire", () => {
 
 Deno.test("runOf() records each script whose code is known", () => {
   const codec = new LoggedEffects(table);
-  const recorder = new RedisScriptRecorder(table, codec, "channel");
+  const recorder = new RedisScriptRecorder(table, codec, "channel", 15);
   const library = "#!lua name=l\nredis.register_function('f', function(keys) return redis.call('INCR', keys[1]) end)";
   codec.learn(requestOf("FUNCTION", "LOAD", library).copy());
   codec.learn(requestOf("SCRIPT", "LOAD", "return redis.call('INCR', KEYS[1])").copy());
@@ -484,4 +484,15 @@ Deno.test("effectOf() has the command of a module itself if what it names isn't 
     assertEquals(effects.needsOf(write), Needs.State);
     assertEquals(show(effects.effectOf(write, NOW, reply("+OK"), reply(state))), effect, line);
   }
+});
+
+Deno.test("learn() keeps the scripts and functions if the datastore refuses the flush", () => {
+  const effects = new RedisEffects(table);
+  const { hash } = effects.scripts.learn(requestOf("SCRIPT", "LOAD", "return 1").copy(), 2);
+  const known = () => [effects.scripts.get(hash), effects.scriptOf(request("FCALL f 0"))].map(Boolean);
+  effects.learn(requestOf("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() end)").copy());
+  for (const line of ["SCRIPT FLUSH x", "SCRIPT FLUSH SYNC x", "FUNCTION FLUSH x"]) effects.learn(request(line));
+  assertEquals(known(), [true, true]);
+  for (const line of ["SCRIPT FLUSH async", "FUNCTION FLUSH"]) effects.learn(request(line));
+  assertEquals(known(), [false, false]);
 });
