@@ -1,7 +1,7 @@
 /** The databases that clients select, and commands that refer to other databases. */
 import { decode } from "../../core/lib/bytes.ts";
 import type { Request } from "../../core/pipeline/request.ts";
-import { numberAt } from "./transaction_codec.ts";
+import { integerAt } from "./transaction_codec.ts";
 
 export const outOfRange = "ERR DB index is out of range";
 export const legacyPeersError =
@@ -16,7 +16,7 @@ export function namesMissingDatabase(request: Request, databases: number): boole
   const { name } = request.command;
   const isMissing = (arg: number) => {
     const text = decode(request.arg(arg));
-    return /^\d{1,9}$/.test(text) && (Number(text) >= databases || (databases === 1 && name !== "select"));
+    return /^(0|[1-9]\d{0,8})$/.test(text) && (Number(text) >= databases || (databases === 1 && name !== "select"));
   };
   if (name === "select") return isMissing(1);
   if (name === "move") return isMissing(2);
@@ -25,9 +25,12 @@ export function namesMissingDatabase(request: Request, databases: number): boole
     return (isMissing(1) || isMissing(2)) &&
       [1, 2].every((arg) => /^(0|-?[1-9]\d{0,9})$/.test(decode(request.arg(arg))));
   }
+  // The datastore reports the first mistake in the options of COPY.
   for (let arg = 3; arg + 1 < request.argCount; arg++) {
-    if (!request.isWord(arg, "db")) continue;
+    if (request.isWord(arg, "replace")) continue;
+    if (!request.isWord(arg, "db")) return false;
     if (isMissing(++arg)) return true;
+    if (integerAt(request, arg) < 0) return false;
   }
   return false;
 }
@@ -36,11 +39,11 @@ export function namesMissingDatabase(request: Request, databases: number): boole
 export function otherDatabaseOf(command: Request): number | undefined {
   const { command: { name }, argCount } = command;
   let found = -1;
-  if (name === "move") found = numberAt(command, 2);
+  if (name === "move") found = integerAt(command, 2);
   else if (name === "copy") {
     for (let arg = 3; arg + 1 < argCount; arg++) {
       if (!command.isWord(arg, "db")) continue;
-      found = numberAt(command, arg + 1);
+      found = integerAt(command, arg + 1);
     }
   }
   return found < 0 ? undefined : found;

@@ -35,6 +35,12 @@ export function numberAt(request: Request, arg: number): number {
   return value;
 }
 
+/** `numberAt` for an argument of a client: Redis refuses a leading zero, which the counts of a transaction can have. */
+export function integerAt(request: Request, arg: number): number {
+  const start = request.argStart(arg);
+  return request.bytes[start] === ZERO && request.argEnd(arg) > start + 1 ? -1 : numberAt(request, arg);
+}
+
 /** The number of commands in a transaction. */
 export function countCommands(transaction: Request): number {
   return numberAt(transaction, 1);

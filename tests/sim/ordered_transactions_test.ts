@@ -161,6 +161,15 @@ testOrdered("a command that names no valid database fails alone in its transacti
   }
 });
 
+testOrdered("a cross-shard transaction refuses a database number with a leading zero", async (start) => {
+  await using cluster = await start(racks(3, 2), quorum);
+  const keys = [..."abcdefgh"];
+  const client = await cluster.connect(0);
+  const replies = await client.pipeline([["MULTI"], ["SELECT", "01"], ...keys.map((key) => ["INCR", key]), ["EXEC"]]);
+  assertEquals(replies.at(-1)!.items![0]!.text, "ERR value is not an integer or out of range");
+  assertEquals(await client.call("EXISTS", ...keys), String(keys.length));
+});
+
 testOrdered("transactions run over several replica sets, without a key, and over all keys", async (start) => {
   await using cluster = await start(racks(3, 2));
   const client = await cluster.connect(3);

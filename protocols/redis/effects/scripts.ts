@@ -10,7 +10,7 @@ import { decode, equalBytes, LF } from "../../../core/lib/bytes.ts";
 import { WordCache } from "../../../core/lib/word_cache.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
-import { numberAt } from "../transaction_codec.ts";
+import { integerAt } from "../transaction_codec.ts";
 import { readFirstLine } from "../engine/scripts/flags.ts";
 import { factsOf, type ScriptFacts, UNKNOWN_FACTS } from "../lua/script_facts.ts";
 
@@ -167,7 +167,7 @@ export function functionNameOf(request: Request): string {
 
 /** True if the script's key count is valid. Otherwise the server refuses to run it. */
 export function hasValidKeys(script: Request): boolean {
-  const keyCount = numberAt(script, 2);
+  const keyCount = integerAt(script, 2);
   return keyCount >= 0 && keyCount <= script.argCount - 3;
 }
 

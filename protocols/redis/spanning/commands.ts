@@ -8,7 +8,7 @@ import type { ByRange } from "../../../core/contracts/spanning.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { findKeys } from "../commands/multi_key.ts";
 import { otherDatabaseOf } from "../databases.ts";
-import { FIRST_COMMAND, numberAt, readCommand } from "../transaction_codec.ts";
+import { FIRST_COMMAND, integerAt, readCommand } from "../transaction_codec.ts";
 import { encodeCommands } from "../wire/build_request.ts";
 import { elementsOf } from "../wire/reply_cursor.ts";
 import { isError } from "../wire/reply_parser.ts";
@@ -28,7 +28,7 @@ export function commandsOf(request: Request, table: CommandTable): Request[] {
     const command = new Request(table.unknown);
     arg = readCommand(table, request, arg, command);
     command.database = database;
-    if (command.command.name === "select" && numberAt(command, 1) >= 0) database = numberAt(command, 1);
+    if (command.command.name === "select" && integerAt(command, 1) >= 0) database = integerAt(command, 1);
     commands.push(command);
   }
   return commands;

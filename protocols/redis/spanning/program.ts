@@ -20,7 +20,7 @@ import { renamed } from "../caller_codec.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
 import { hasKeyPattern, mergeReplies } from "../commands/multi_key.ts";
 import { Problem } from "../problem.ts";
-import { numberAt } from "../transaction_codec.ts";
+import { integerAt } from "../transaction_codec.ts";
 import { resolvedRequest } from "../wire/build_request.ts";
 import { ReplyFormat } from "../wire/encode.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
@@ -299,7 +299,7 @@ const withoutKeys: Rule = {
   *apply({ command, run }) {
     yield;
     // Each later command names its database.
-    const selects = command.command.name === "select" && numberAt(command, 1) >= 0;
+    const selects = command.command.name === "select" && integerAt(command, 1) >= 0;
     return selects ? () => replyOf("+OK\r\n") : run(undefined, wordsOf(command));
   },
 };

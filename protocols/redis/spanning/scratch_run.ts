@@ -21,7 +21,7 @@ import { databasesRefusal } from "../effects/replica_requests.ts";
 import { KeyPattern } from "../engine/commands/sort.ts";
 import type { RedisExecutor } from "../engine/executor.ts";
 import { copyOf } from "../engine/replica/key_copies.ts";
-import { numberAt } from "../transaction_codec.ts";
+import { integerAt } from "../transaction_codec.ts";
 import { encodeCommands, resolvedRequest } from "../wire/build_request.ts";
 import { isResp3, ReplyFormat, RespWriter } from "../wire/encode.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
@@ -322,7 +322,7 @@ export class ScratchRun implements AllKeys, WriteRecorder {
   }
   /** SWAPDB rewrites every key of both databases, because a datastore can't swap the keys of only one range. */
   #swap(command: Request): Reply {
-    const databases = [numberAt(command, 1), numberAt(command, 2)];
+    const databases = [integerAt(command, 1), integerAt(command, 2)];
     const isValid = databases.every((database) => database >= 0 && database < this.databases);
     const names = !isValid || databases[0] === databases[1]
       ? []

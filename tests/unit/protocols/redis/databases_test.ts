@@ -26,7 +26,8 @@ Deno.test("RedisSession.admit() finds requests that name a database which client
     assertEquals([isRefused(line, 15), isRefused(line, 100)], [true, false], line);
   }
   // The server's own errors are better.
-  for (const line of ["MOVE k x", "MOVE k -1", "SWAPDB 0 14", "COPY a b DB", "COPY db 15"]) {
+  const malformed = ["SELECT 099", "COPY a b x DB 15", "COPY a b DB x DB 15"];
+  for (const line of ["MOVE k x", "MOVE k -1", "SWAPDB 0 14", "COPY a b DB", "COPY db 15", ...malformed]) {
     assertEquals(isRefused(line, 15), false, line);
   }
   // The server may know the only database by another number.
