@@ -301,7 +301,7 @@ export function shareSettings(args: readonly string[], node: NodeView, client: s
 }
 
 function set({ args, node, client, out }: Call): void {
-  if (args.length % 2 !== 0) return out.error("ERR wrong number of arguments for 'config|set' command");
+  if (args.length % 2 !== 0) return out.error("ERR syntax error");
   const tooLong = checkLengths(args, node);
   if (tooLong !== undefined) return out.error(tooLong);
   const { own, stored } = parametersIn(args);

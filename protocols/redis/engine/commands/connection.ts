@@ -4,7 +4,10 @@ import { fail } from "../../../../core/storage/embedded/command_error.ts";
 import { parseWait, parseWaitAof } from "../../wait_arguments.ts";
 import { writeData } from "../reply_data.ts";
 
-export const ping: Handler = (call) => call.argCount > 1 ? call.out.bulk(call.arg(1)) : call.out.status("PONG");
+export const ping: Handler = (call) => {
+  if (call.argCount > 2) fail("ERR wrong number of arguments for 'ping' command");
+  return call.argCount > 1 ? call.out.bulk(call.arg(1)) : call.out.status("PONG");
+};
 export const echo: Handler = (call) => call.out.bulk(call.arg(1));
 
 export function time({ dataset, out }: Call): void {

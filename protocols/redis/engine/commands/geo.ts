@@ -33,7 +33,13 @@ function readPoint(call: Call, index: number): Point {
   const isValid = longitude >= LONGITUDES.min && longitude <= LONGITUDES.max && latitude >= LATITUDES.min &&
     latitude <= LATITUDES.max;
   if (isValid) return { longitude, latitude };
-  throw new CommandError(`ERR invalid longitude,latitude pair ${longitude.toFixed(6)},${latitude.toFixed(6)}`);
+  throw new CommandError(`ERR invalid longitude,latitude pair ${formatFixed(longitude)},${formatFixed(latitude)}`);
+}
+/** C's `%f`. */
+function formatFixed(value: number): string {
+  if (!Number.isFinite(value)) return value > 0 ? "inf" : "-inf";
+  // `toFixed` writes larger numbers with an exponent.
+  return Math.abs(value) < 1e21 ? value.toFixed(6) : `${BigInt(value)}.000000`;
 }
 
 /** Converts the coordinates to scores, and adds them as ZADD does. */

@@ -89,7 +89,7 @@ Deno.test("CONFIG SET sets all parameters or none, and answers with Redis' error
       ["maxclients 5 timeout_x 1", `${failed("timeout_x")} can't set immutable config`],
       ["maxclients x", `${failed("maxclients")} argument couldn't be parsed into an integer`],
       ["maxclients -1", `${failed("maxclients")} argument must be between 0 and 1000000 inclusive`],
-      ["maxclients 5 maxclients", "-ERR wrong number of arguments for 'config|set' command"],
+      ["maxclients 5 maxclients", "-ERR syntax error"],
     ] as const
   ) {
     assertEquals(client.line(`CONFIG SET ${line}`), `${error}\r\n`);
