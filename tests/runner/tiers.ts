@@ -45,7 +45,7 @@ export const CORE: readonly string[] = [
 /** Scenarios that each take more than 25 s of CPU time. Without them, the gate has room to grow. */
 export const LONG_SIMULATIONS: readonly string[] = filesIn(
   "sim",
-  `auto_repair bystanders datacenter_expiry datacenter_pairs gossip_convergence history keep_together locked_keys
+  `auto_repair bystanders datacenter_expiry datacenter_pairs gossip_convergence history keep_together locked_keys oracle_mistakes
   liveness/long_scenarios readiness relay resting_cluster ring_changes spanning_requests`,
 );
 

@@ -18,10 +18,14 @@ const eviction = commandLineOf({
 
 const oracle = commandLineOf({
   help: `
-  --regroup        automatic groups form and dissolve in every seed, not only in each sixth`,
-  flags: ["regroup"],
+  --regroup        automatic groups form and dissolve in every seed, not only in each sixth
+  --mistakes       each command fails in each form before one failover, in place of the random faults`,
+  flags: ["regroup", "mistakes"],
   options: [],
-  main: ({ regroup }, seeds) => runSeeds(seeds, async (seed, record) => record(await simulateSessions(seed, regroup))),
+  main({ regroup, mistakes }, seeds) {
+    const scenario = { regroups: regroup, episodes: mistakes ? ["allMistakes"] as const : undefined };
+    return runSeeds(seeds, async (seed, record) => record(await simulateSessions(seed, scenario)));
+  },
 });
 
 const transactions = commandLineOf({

@@ -27,6 +27,10 @@ export const ALL_FORMS = Object.keys(forms) as readonly Form[];
 /** The form `event` needs this command first. */
 export const ENABLE_EVENTS: Command = ["CONFIG", "SET", "notify-keyspace-events", "K$"];
 
+export function isOfPublisher(key: string): boolean {
+  return LISTS.includes(key) || key.startsWith("event ");
+}
+
 interface Message {
   readonly text: string;
   readonly publisher: Client;

@@ -213,11 +213,17 @@ export class SimRedis {
       out.ascii(">3\r\n$10\r\nssubscribe\r\n+channel\r\n:1\r\n");
     } else if (name === "config|set") out.ascii("+OK\r\n");
     else if (name === "select") out.ascii(this.#select(decode(request.arg(1)), served));
-    else if (name === "config|get") out.ascii("*2\r\n$22\r\nnotify-keyspace-events\r\n$2\r\nAE\r\n");
+    else if (name === "unwatch") {
+      this.#engine.watches.clear(served.watch);
+      out.ascii("+OK\r\n");
+    } else if (name === "config|get") out.ascii("*2\r\n$22\r\nnotify-keyspace-events\r\n$2\r\nAE\r\n");
     else this.#run(request, served);
   }
   #select(index: string, served: ServedConnection): string {
     if (!isInteger(index)) return "-ERR value is not an integer or out of range\r\n";
+    if (Number(index) !== (Number(index) | 0)) {
+      return "-ERR value is out of range, value must between -2147483648 and 2147483647\r\n";
+    }
     if (Number(index) < 0 || Number(index) >= this.#databases) return "-ERR DB index is out of range\r\n";
     served.database = Number(index);
     return "+OK\r\n";

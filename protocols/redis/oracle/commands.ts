@@ -30,6 +30,7 @@ export const EXCLUDED: Readonly<Record<string, string>> = {
 
 /** A script that runs the command in its arguments. */
 const ANY_COMMAND = "return redis.pcall(unpack(ARGV))";
+export const ANY_COMMAND_DIGEST = createHash("sha1").update(ANY_COMMAND).digest("hex");
 const LIBRARY = `#!lua name=oracle
 local function run(keys, args) return redis.pcall(unpack(args)) end
 redis.register_function('oracle_write', run)
@@ -97,7 +98,6 @@ export class Commands {
   readonly protocol = new RedisProtocol();
   /** The commands of one generator use the same few keys. */
   readonly generators: readonly Generator[];
-  readonly #digest = createHash("sha1").update(ANY_COMMAND).digest("hex");
 
   /** `has` returns whether the datastore supports a command. Redis 7.0 commands are always generated. */
   constructor(has: (name: string) => boolean = () => true) {
@@ -135,8 +135,8 @@ export class Commands {
 
   /** The first two arguments of each way to run a command in a script. */
   scriptCalls(isRead: boolean): readonly Args[] {
-    const calls = [["EVAL", ANY_COMMAND], ["EVALSHA", this.#digest], ["FCALL", "oracle_write"]];
-    const reads = [["EVAL_RO", ANY_COMMAND], ["EVALSHA_RO", this.#digest], ["FCALL_RO", "oracle_read"]];
+    const calls = [["EVAL", ANY_COMMAND], ["EVALSHA", ANY_COMMAND_DIGEST], ["FCALL", "oracle_write"]];
+    const reads = [["EVAL_RO", ANY_COMMAND], ["EVALSHA_RO", ANY_COMMAND_DIGEST], ["FCALL_RO", "oracle_read"]];
     return isRead ? [...calls, ...reads] : calls;
   }
 }

@@ -4,12 +4,12 @@
  * part.
  */
 import { agree, commandName, comparisonOf } from "./comparisons.ts";
-import type { Reference } from "./reference.ts";
+import { ANY_ERROR, type Reference } from "./reference.ts";
 import { type Args, showCommand } from "./resp_client.ts";
 import { isNull, type RespValue, showValue } from "./resp_value.ts";
 import { type Exchange, type History, isFailure, outcomeOf } from "./session.ts";
 
-const LINE_LENGTH_MAX = 300;
+const LINE_LENGTH_MAX = 600;
 
 interface Difference {
   readonly exchange: Exchange;
@@ -18,10 +18,14 @@ interface Difference {
 
 /** Returns undefined if `reference` could produce this history, or else the history up to the impossible reply. */
 export async function findViolation(
-  { exchanges, expiresAt }: History,
+  { exchanges, expiresAt, refused }: History,
   reference: Reference,
 ): Promise<string | undefined> {
-  const possible = exchanges.filter((exchange) => outcomeOf(exchange) !== "not done");
+  const accepted = exchanges.find(({ unit, replies }) =>
+    refused?.has(unit) && (replies[unit.length - 1]?.type ?? "-") !== "-"
+  );
+  if (accepted !== undefined) return `${describe(accepted)}\n    ^ expected an error`;
+  const possible = exchanges.filter((exchange) => outcomeOf(exchange) !== "not done" && !refused?.has(exchange.unit));
   const unknown = possible.filter((exchange) => outcomeOf(exchange) === "unknown");
   let furthest = { index: -1, expected: "" };
   for (let mask = 0; mask < 2 ** unknown.length; mask++) {
@@ -71,6 +75,7 @@ function skewOf(exchanges: readonly Exchange[], times: readonly number[], refere
 }
 
 function matches(command: Args, actual: RespValue, expected: RespValue, skewMs: number): boolean {
+  if (expected === ANY_ERROR) return actual.type === "-" && !isFailure(actual);
   // These commands return a different type of null in a transaction than after a timeout.
   if (isNull(expected) && ["blmove", "brpoplpush"].includes(commandName(command))) return isNull(actual);
   const comparison = comparisonOf(command);
@@ -104,5 +109,8 @@ function describe({ unit, replies, sentAt, answeredAt }: Exchange): string {
 }
 
 function shorten(text: string): string {
-  return text.replaceAll(/(.)\1{20,}/g, "$1$1$1...").slice(0, LINE_LENGTH_MAX);
+  return text.replaceAll(/"(\w+ \w+)[^"]{100,}"(\.\.\. \(\d+ bytes\))?/g, '"$1..."').replaceAll(
+    /(.)\1{20,}/g,
+    "$1$1$1...",
+  ).slice(0, LINE_LENGTH_MAX);
 }

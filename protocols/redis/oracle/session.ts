@@ -20,6 +20,8 @@ export interface History {
   readonly exchanges: readonly Exchange[];
   /** The only expiry time that passes during the history, if any. */
   readonly expiresAt?: number | undefined;
+  /** Units that have to get an error and change nothing, such as a transaction with an unknown command. */
+  readonly refused?: ReadonlySet<Unit> | undefined;
 }
 
 /** Classifies a reply as docs/concepts/guarantees.md prescribes. A failover may abort a transaction with WATCH. */
@@ -41,47 +43,52 @@ export function isFailure({ type, text }: RespValue): boolean {
   return type === "-" && /^(LOADING |\w+ (Dynomite|Peer|Storage): )/.test(text);
 }
 
-const readOfType: Readonly<Record<string, (key: Uint8Array) => Args>> = {
-  string: (key) => ["GET", key],
-  hash: (key) => ["HGETALL", key],
-  list: (key) => ["LRANGE", key, 0, -1],
-  set: (key) => ["SMEMBERS", key],
-  zset: (key) => ["ZRANGE", key, 0, -1, "WITHSCORES"],
-  stream: (key) => ["XRANGE", key, "-", "+"],
-  array: (key) => ["ARSCAN", key, 0, "18446744073709551614"],
+const readsOfType: Readonly<Record<string, (key: Uint8Array) => Args[]>> = {
+  string: (key) => [["GET", key]],
+  hash: (key) => [["HGETALL", key]],
+  list: (key) => [["LRANGE", key, 0, -1]],
+  set: (key) => [["SMEMBERS", key]],
+  zset: (key) => [["ZRANGE", key, 0, -1, "WITHSCORES"]],
+  stream: (key) => [["XRANGE", key, "-", "+"], ["XINFO", "GROUPS", key], ["XPENDING", key, "g"]],
+  array: (key) => [["ARSCAN", key, 0, "18446744073709551614"]],
 };
 
-/** `mixed` sends random pipelines. Each other kind sends one, built by the `Requests` method of that name. */
-export type SessionKind = "mixed" | "write" | "appends" | "bulk";
+/** What a session sends. */
+export interface Plan extends Omit<History, "exchanges"> {
+  /** A first pipeline. The session ends unless all of it is done. */
+  readonly setUp?: readonly Unit[];
+  readonly pipelines: readonly (readonly Unit[])[];
+  readonly keys: readonly Uint8Array[];
+  /** The databases in which it can have keys. Default: it never selects one. */
+  readonly databases?: readonly number[];
+}
 
-export class OracleSession implements History {
+export class Session implements History {
   readonly exchanges: Exchange[] = [];
   readonly expiresAt: number | undefined;
+  readonly refused: History["refused"];
+  readonly keys: readonly Uint8Array[];
+  readonly databases: Plan["databases"];
   readonly #clock: Pick<Clock, "wall">;
-  readonly #requests: Requests;
-  readonly #pipelines: readonly Unit[][];
+  readonly #plan: Plan;
 
-  /** `name` must be unique. */
-  constructor(name: string, choose: Choose, mix: Mix, clock: Pick<Clock, "wall">, kind: SessionKind = "mixed") {
+  constructor(plan: Plan, clock: Pick<Clock, "wall">) {
     this.#clock = clock;
-    const requests = this.#requests = new Requests(name, choose, mix, kind !== "appends" && choose.onceIn(2));
-    if (kind !== "mixed") this.#pipelines = [requests[kind]()];
-    else if (choose.onceIn(4)) {
-      this.expiresAt = clock.wall() + 10 + choose.below(60);
-      this.#pipelines = [requests.expiring(this.expiresAt)];
-    } else this.#pipelines = choose.some(1, PIPELINES_MAX, () => requests.pipeline());
-  }
-
-  get keys(): Uint8Array[] {
-    return [...this.#requests.keys].map(fromLatin1);
+    this.#plan = plan;
+    this.expiresAt = plan.expiresAt;
+    this.refused = plan.refused;
+    this.keys = plan.keys;
+    this.databases = plan.databases;
   }
 
   /** Ends early after a pipeline with an unknown outcome, because each one doubles the work of the check. */
   async run(client: RespClient): Promise<void> {
-    for (const units of this.#pipelines) {
+    const { setUp, pipelines } = this.#plan;
+    for (const units of setUp === undefined ? pipelines : [setUp, ...pipelines]) {
       const exchanges = await this.#send(client, units);
       this.exchanges.push(...exchanges);
-      if (exchanges.some((exchange) => outcomeOf(exchange) === "unknown")) return;
+      const outcomes = exchanges.map(outcomeOf);
+      if (outcomes.includes("unknown") || (units === setUp && outcomes.includes("not done"))) return;
     }
   }
 
@@ -97,8 +104,11 @@ export class OracleSession implements History {
       return exchanges.map(({ replies }) => replies[0]?.text ?? "none");
     };
     const { keys } = this;
-    const readers = (await read(keys.map((key) => ["TYPE", key]))).map((type) => readOfType[type]);
-    await read(keys.flatMap((key, i) => readers[i] === undefined ? [] : [readers[i](key), ["EXPIRETIME", key]]));
+    for (const database of this.databases ?? [undefined]) {
+      if (database !== undefined) await read([["SELECT", database]]);
+      const readers = (await read(keys.map((key) => ["TYPE", key]))).map((type) => readsOfType[type]);
+      await read(keys.flatMap((key, i) => readers[i] === undefined ? [] : [...readers[i](key), ["PEXPIRETIME", key]]));
+    }
     return error;
   }
 
@@ -114,5 +124,23 @@ export class OracleSession implements History {
     // If the connection ends, the missing replies show it.
     await Promise.allSettled([client.sendAll(units.flat()), receive()]);
     return exchanges;
+  }
+}
+
+/** `mixed` sends random pipelines. Each other kind sends one, built by the `Requests` method of that name. */
+export type SessionKind = "mixed" | "write" | "appends" | "bulk";
+
+/** A session of commands that are mostly valid. */
+export class OracleSession extends Session {
+  /** `name` must be unique. */
+  constructor(name: string, choose: Choose, mix: Mix, clock: Pick<Clock, "wall">, kind: SessionKind = "mixed") {
+    const requests = new Requests(name, choose, mix, kind !== "appends" && choose.onceIn(2));
+    const expiresAt = kind === "mixed" && choose.onceIn(4) ? clock.wall() + 10 + choose.below(60) : undefined;
+    const pipelines = kind !== "mixed"
+      ? [requests[kind]()]
+      : expiresAt !== undefined
+      ? [requests.expiring(expiresAt)]
+      : choose.some(1, PIPELINES_MAX, () => requests.pipeline());
+    super({ pipelines, expiresAt, keys: [...requests.keys].map(fromLatin1) }, clock);
   }
 }

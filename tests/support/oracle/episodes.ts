@@ -5,12 +5,12 @@
  */
 import { assert, assertEquals } from "@std/assert";
 import type { Choose } from "../../../protocols/redis/oracle/generators/choose.ts";
-import type { SessionKind } from "../../../protocols/redis/oracle/session.ts";
+import { outcomeOf } from "../../../protocols/redis/oracle/session.ts";
 import { Faults } from "../cluster_faults.ts";
 import { restartAll, untilUnlocked } from "../faulty_run.ts";
 import type { SimCluster } from "../sim_cluster.ts";
 import { findMove, regroupAtRandom } from "../spanning_keys.ts";
-import type { Clients } from "./clients.ts";
+import type { Clients, Kind } from "./clients.ts";
 
 const PEER_PORT = 8101;
 /** Longer than `primary_timeout`, and than `timeout`. */
@@ -67,6 +67,24 @@ export class Episodes {
     }
     await this.#untilAnswered(FAILOVER_MS);
     await this.#recover();
+  }
+
+  /** Failing commands run, and a primary is killed. Its successor must have the right keys. */
+  async mistakes(): Promise<void> {
+    const first = this.clients.sessions.length;
+    await this.#send(6, "wrong");
+    await this.#readAfterFailover(first);
+  }
+  /** Like `mistakes`, with each command in each form. */
+  async allMistakes(): Promise<void> {
+    const { clients, cluster: { clock } } = this;
+    const first = clients.sessions.length;
+    await this.#send(1, "wrong");
+    for (const session of clients.wrong.all(clock)) {
+      await clients.run(session, this.members);
+      if (clients.sessions.length % 20 === 0) await this.#untilAnswered(TIMEOUT_MS);
+    }
+    await this.#readAfterFailover(first);
   }
 
   async restartAll(): Promise<void> {
@@ -173,6 +191,22 @@ export class Episodes {
     await this.#recover();
   }
 
+  /** Reads the keys of the sessions from index `first` on, while the rack of a former primary is down. */
+  async #readAfterFailover(first: number): Promise<void> {
+    const { clients, choose } = this;
+    await this.#untilAnswered(TIMEOUT_MS);
+    assert(clients.isAnswered, "a client still waits");
+    // A request with an unknown outcome could still run after the reads.
+    const sessions = clients.sessions.slice(first)
+      .filter(({ exchanges }) => exchanges.every((exchange) => outcomeOf(exchange) !== "unknown"));
+    const primaries = this.members.filter((node) => this.#node(node).logs.report()!.replicaSetsLed > 0);
+    const rack = this.#rackOf(choose.of(primaries));
+    for (const node of rack) await this.#faults.end(node, "kill");
+    const others = this.members.filter((node) => !rack.includes(node));
+    await clients.readKeys(others, sessions);
+    await this.#recover();
+  }
+
   /** Breaks the links of a node, or restarts it. */
   async #interrupt(node: number): Promise<void> {
     const { cluster, choose } = this;
@@ -187,7 +221,7 @@ export class Episodes {
     this.cluster.clock.after(5 + this.choose.below(50), () => host.thaw());
   }
   /** Returns while the requests are on their way. */
-  async #send(count: number, kind?: SessionKind): Promise<void> {
+  async #send(count: number, kind?: Kind): Promise<void> {
     await this.clients.begin(count, this.members.filter((node) => !this.#faults.state.has(node)), kind);
     await this.cluster.clock.run(this.choose.random.next() * 12);
   }

@@ -12,28 +12,43 @@ import { countGroups } from "../spanning_keys.ts";
 import { Clients } from "./clients.ts";
 import { Episodes } from "./episodes.ts";
 import { Messages } from "./messages.ts";
+import { DATABASES, WrongCommands } from "./wrong_commands.ts";
+import { WrongSessions } from "./wrong_session.ts";
 
 type Episode = Exclude<keyof Episodes, "members" | "cluster" | "clients" | "choose">;
 
 /** The smallest cluster with two ranges of keys. */
 const FOUR_NODES = [...racks(1, 2), ...racks(3).slice(1)];
 const commands = { embedded: new Commands(), server: new Commands(() => false) };
+const wrongCommands = { embedded: new WrongCommands(), server: new WrongCommands(() => false) };
+
+/** What a seed doesn't decide. */
+export interface Scenario {
+  /** Automatic groups form and dissolve meanwhile. */
+  readonly regroups?: boolean | undefined;
+  readonly datastore?: "file" | "memory" | "server";
+  readonly isSharded?: boolean;
+  readonly episodes?: readonly Episode[] | undefined;
+}
 
 /**
  * Throws if a history isn't that of one engine, a message is wrong, or the replicas differ in the end. Returns the
- * number of requests that were answered under faults. With `regroups`, automatic groups form and dissolve meanwhile.
+ * number of requests that were answered under faults.
  */
-export async function simulateSessions(
-  seed: number,
-  regroups = seed % 6 === 0,
-) {
+export async function simulateSessions(seed: number, scenario: Scenario = {}) {
+  const { regroups = seed % 6 === 0, isSharded } = scenario;
   const choose = new Choose(new SeededRandom(seed * 37 + 11));
-  const datastore = choose.of(["file", "file", "memory", "memory", "server"] as const);
-  const locations = choose.of([racks(3), racks(3), FOUR_NODES, FOUR_NODES, FOUR_NODES, racks(3, 2)]);
+  const datastore = scenario.datastore ?? choose.of(["file", "file", "memory", "memory", "server"] as const);
+  const locations = choose.of(
+    [racks(3), racks(3), FOUR_NODES, FOUR_NODES, FOUR_NODES, racks(3, 2)].filter(({ length }) =>
+      isSharded !== (length === 3)
+    ),
+  );
   const [isEmbedded, isStrict] = [datastore !== "server", choose.onceIn(4)];
   const atomicCommands = seed % 5 !== 0;
   // With a file, the engine moves values out of its memory in place of refusing writes.
-  const plan = planEpisodes(choose, locations.length > 3, datastore !== "memory", datastore === "memory");
+  const plan = scenario.episodes?.slice() ??
+    planEpisodes(choose, locations.length > 3, datastore !== "memory", datastore === "memory");
   if (regroups) {
     const growth: Episode[] = locations.length > 3 ? [] : ["join"];
     plan.splice(1, 0, "regroupAutomatically", ...growth, "regroupAutomatically");
@@ -59,12 +74,20 @@ export async function simulateSessions(
   for (const command of isEmbedded ? LOAD_SCRIPTS : []) await cluster.call(0, ...command);
   const messages = new Messages(cluster, seed);
   await messages.start();
-  const clients = new Clients(cluster, choose, messages, {
-    commands: commands[isEmbedded ? "embedded" : "server"],
+  const kind = isEmbedded ? "embedded" : "server";
+  const mix = {
+    commands: commands[kind],
     hasScripts: isEmbedded,
     isAtomic: isStrict || atomicCommands,
     bytesMax: !plan.includes("killSender") ? 20_000 : isEmbedded ? 2 ** 21 : 2 ** 18,
-  });
+  };
+  const clients = new Clients(
+    cluster,
+    choose,
+    messages,
+    mix,
+    new WrongSessions(wrongCommands[kind], choose, isEmbedded),
+  );
   try {
     return { answered: await runAndCheck(new Episodes(cluster, clients, choose), plan), ...countGroups(cluster) };
   } catch (error) {
@@ -78,6 +101,7 @@ export async function simulateSessions(
 function planEpisodes(choose: Choose, hasRanges: boolean, keepsData: boolean, fills: boolean): Episode[] {
   const plan: Episode[] = ["failRack", "failRack", "failRack"];
   const insert = (episode: Episode) => plan.splice(1 + choose.below(plan.length), 0, episode);
+  insert("mistakes");
   if (choose.onceIn(6)) insert("killSender");
   if (choose.onceIn(3)) insert("pause");
   if (keepsData && choose.onceIn(4)) insert("restartAll");
@@ -96,7 +120,8 @@ async function runAndCheck(episodes: Episodes, plan: readonly Episode[]): Promis
   const exchanges = clients.sessions.flatMap(({ exchanges }) => exchanges);
   assert(plan.includes("fill") || !exchanges.some(({ replies }) => replies.some(isOutOfMemory)), "OOM without a limit");
   await clients.readKeys(episodes.members);
-  using reference = new EngineReference(commands.embedded);
+  await clients.assertNoOtherKeys(episodes.members[0]!);
+  using reference = new EngineReference(commands.embedded, DATABASES);
   for (const session of clients.sessions) {
     const violation = await findViolation(session, reference);
     assert(violation === undefined, `no engine has this history:\n${violation}`);

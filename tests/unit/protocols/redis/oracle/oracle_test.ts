@@ -16,7 +16,8 @@ async function isPossible(...lines: string[]): Promise<boolean> {
     return { unit, replies: frames.map((bytes) => parseReply(bytes, 0, bytes.length)!), sentAt: 90, answeredAt: 110 };
   });
   using reference = new EngineReference(new Commands());
-  return await findViolation({ exchanges, expiresAt: 100 }, reference) === undefined;
+  const refused = new Set(exchanges.map(({ unit }) => unit).filter((unit) => unit.flat().includes("UNKNOWN")));
+  return await findViolation({ exchanges, expiresAt: 100, refused }, reference) === undefined;
 }
 
 Deno.test("findViolation() rejects requests that ran out of order or twice", async () => {
@@ -59,4 +60,17 @@ Deno.test("Requests draws each command of the table that names keys, unless it i
     }
   }
   assertEquals([...missing].sort(), Object.keys(EXCLUDED).sort());
+});
+
+Deno.test("findViolation() follows SELECT, unless it fails", async () => {
+  const write = ["SELECT 1 -> +OK", "SELECT 99 -> -ERR DB index is out of range", "INCR k -> :1"];
+  assertEquals(await isPossible(...write, "SELECT 1 -> +OK", "EXISTS k -> :1"), true);
+  assertEquals(await isPossible(...write, "SELECT 0 -> +OK", "EXISTS k -> :1"), false);
+});
+
+Deno.test("findViolation() expects an error for a refused unit, and no effect", async () => {
+  const queued = "MULTI; INCR k; UNKNOWN; EXEC -> +OK; +QUEUED; -ERR unknown";
+  assertEquals(await isPossible(`${queued}; -EXECABORT discarded`, "EXISTS k -> :0"), true);
+  assertEquals(await isPossible(`${queued}; -EXECABORT discarded`, "EXISTS k -> :1"), false);
+  assertEquals(await isPossible(`${queued}; *0`, "EXISTS k -> :0"), false);
 });
