@@ -44,6 +44,7 @@ import { evenTokens } from "./core/ring/even_tokens.ts";
 import { seedVariables } from "./gossip/seeds/mod.ts";
 import { openDataFiles } from "./conf/setup/workers/data_files.ts";
 import { type Conf, type RunningNode, startNode, version } from "./mod.ts";
+import { WatchdogThread } from "./conf/setup/process/watchdog.ts";
 
 /** A node, or the supervisor of several workers. */
 interface Running extends Pick<RunningNode, "addresses" | "stop" | "finished" | "reload" | "reloadCertificates"> {
@@ -213,6 +214,11 @@ async function runNode(flags: Flags, { conf, notices, warnings, source, readAgai
     if (flags.pidFile !== undefined) pidFile = PidFile.create(flags.pidFile);
     if (conf.server.kind === "embedded" && conf.server.path !== undefined) readPageCaches();
     const platform = readPlatform();
+    const watchdog = conf.host === undefined || conf.workers > 1 ? undefined : new WatchdogThread({
+      log: () => ({ format: log.format, path: flags.output }),
+      logger: log,
+      proxyOffset: flags.proxyOffset,
+    });
     // From here on, only a supervisor of workers needs the permission to run programs.
     if (conf.workers === 1) await Deno.permissions.revoke({ name: "run" });
     for (const notice of [...flags.notices, ...notices]) log.notice(notice);
@@ -222,7 +228,7 @@ async function runNode(flags: Flags, { conf, notices, warnings, source, readAgai
     if (conf.host !== undefined) void inputEnd?.then(() => node ?? Deno.exit(0));
     await log.queue.flush();
     log.queue.isStarting = true;
-    node = await start(flags, conf, log, reload);
+    node = await start(flags, conf, log, reload, watchdog);
     log.queue.isStarting = false;
     void inputEnd?.then(() => node!.stop());
     for (const line of findShortcomings(node.joined?.conf ?? conf, platform)) log.warn(line);
@@ -276,7 +282,14 @@ async function reloadNode(node: Running, read: () => Promise<Conf>, log: Log): P
   }
 }
 
-async function start(flags: Flags, conf: Conf, log: Log, reload: () => Promise<string>): Promise<Running> {
+/** A node with `host` has a `watchdog`, unless it has several workers. */
+async function start(
+  flags: Flags,
+  conf: Conf,
+  log: Log,
+  reload: () => Promise<string>,
+  watchdog: WatchdogThread | undefined,
+): Promise<Running> {
   if (conf.workers > 1) {
     const { Supervisor } = await import("./conf/setup/workers/supervisor.ts");
     const supervisor = new Supervisor(conf, log, reload);
@@ -285,10 +298,10 @@ async function start(flags: Flags, conf: Conf, log: Log, reload: () => Promise<s
   }
   (await openDataFiles(conf, log)).close();
   const overrides = { logger: log, logLevel: log, reload };
-  if (conf.host !== undefined) {
+  if (watchdog !== undefined) {
     const { JoinedNode } = await import("./conf/setup/join/joined_node.ts");
     const { thisMachine } = await import("./conf/setup/join/machine.ts");
-    return await JoinedNode.start(flags.options, overrides, thisMachine(flags.proxyOffset));
+    return await JoinedNode.start(flags.options, overrides, thisMachine(flags.proxyOffset, watchdog));
   }
   const running = await startNode(conf, overrides);
   return { ...running, keyCount: running.node.dataStore.keyCount?.() };

@@ -249,6 +249,11 @@ dyn_o_mite:
   # writes then wait longer when a machine fails.
   #primary_timeout: 1000 # ms
 
+  # With host, a node that is stuck for this long logs the request that it runs and exits, so that its
+  # supervisor restarts it. auto is 2 minutes, or 4 times lua-time-limit if that is longer, and never
+  # if scripts have no limit. Raise it if single commands take longer.
+  #watchdog_timeout: auto
+
   # How long a request waits for the datastore; for another node it waits slightly longer. Lower it to
   # report a stuck datastore sooner; if it is too low, slow commands fail.
   #timeout: 5000 # ms

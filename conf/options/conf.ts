@@ -302,6 +302,12 @@ export type Conf = {
    */
   readonly primaryTimeoutMs: number;
   /**
+   * `watchdog_timeout`: With host, a node that is stuck for this long logs the request that it runs and exits, so that
+   * its supervisor restarts it. auto is 2 minutes, or 4 times lua-time-limit if that is longer, and never if scripts have
+   * no limit. Raise it if single commands take longer.
+   */
+  readonly watchdogTimeoutMs: number;
+  /**
    * `read_repairs_enabled`: Accepted for C Dynomite's configuration files, but has no effect: there is no read repair.
    * Use replication: ordered or dynomite verify --repair.
    */

@@ -113,6 +113,7 @@ export const options = {
   }),
   ...group("Timeouts and failures", {
     primaryTimeoutMs: scalar("primary_timeout", duration(100, 60_000), { default: "1000" }),
+    watchdogTimeoutMs: scalar("watchdog_timeout", autoOr(duration(1000, INT_MAX)), { default: "auto", isLater: true }),
     timeoutMs: scalar("timeout", duration(1, INT_MAX), { default: "5000", zeroIsUnset: true }),
     autoEjectHosts: scalar("auto_eject_hosts", boolean, { default: "true" }),
     serverRetryTimeoutMs: scalar("server_retry_timeout", duration(1, INT_MAX), { default: "10000", zeroIsUnset: true }),

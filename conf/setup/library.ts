@@ -34,6 +34,11 @@ export async function startNode(conf: Conf | JoinOptions, overrides: Overrides =
   // Loading these on demand saves other nodes memory.
   const { JoinedNode } = await import("./join/joined_node.ts");
   const { thisMachine } = await import("./join/machine.ts");
+  const { WatchdogThread } = await import("./process/watchdog.ts");
   const flags = { ...options, host, secret, join: join.join(), ...data !== undefined && { data } };
-  return await JoinedNode.start(flags, { logger: silentLogger, ...overrides }, thisMachine(undefined));
+  const { logger = silentLogger } = overrides;
+  const watchdog = new WatchdogThread({ logger });
+  const starting = JoinedNode.start(flags, { ...overrides, logger }, thisMachine(undefined, watchdog));
+  starting.then((node) => node.finished).then(watchdog.close, watchdog.close);
+  return await starting;
 }

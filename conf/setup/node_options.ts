@@ -13,6 +13,7 @@ import { describeWorkers } from "../../core/ring/worker_tokens.ts";
 import { stateByPath } from "../../core/contracts/node_state.ts";
 import type { Topology } from "../../core/ring/topology.ts";
 import denoJson from "../../deno.json" with { type: "json" };
+import { AUTO } from "../options/value_types.ts";
 
 /** This program's version. */
 export const version: string = denoJson.version;
@@ -98,6 +99,7 @@ export function nodeOptions(
       copyRate: conf.copyRate,
       holdsUpgrade: conf.holdUpgrade,
     },
+    watchdogTimeoutMs: conf.watchdogTimeoutMs === AUTO ? undefined : conf.watchdogTimeoutMs,
     startState: stateByPath[conf.startState]!,
     deferredWrites: { count: conf.maxHeldWrites, bytes: conf.maxHeldBytes },
     configuration: describeConf(machine),

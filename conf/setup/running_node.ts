@@ -18,6 +18,7 @@ import type { SettingsFile } from "../../core/node/settings/cluster_settings.ts"
 import type { Notice } from "../../core/reports/admin_bodies.ts";
 import type { DataOptions } from "../../core/replication/membership/cluster_map_manager.ts";
 import type { Transport } from "../../core/system/transport.ts";
+import type { Watchdog } from "../../core/contracts/request_guard.ts";
 
 /** Replacements for parts that depend on the machine. */
 export interface Overrides {
@@ -76,6 +77,7 @@ export interface Overrides {
     onDamage(): void;
     /** The network for the links to its peers. */
     links(logger: Logger): Transport;
+    readonly watchdog?: Watchdog | undefined;
     /** Returns why the node at this address can't be replaced, or undefined. */
     replace(address: string, losesKeys: boolean): Promise<string | undefined>;
     /** Status notices about spares and unfinished joins. */

@@ -161,6 +161,7 @@ export async function startNode(configured: Conf, overrides: Overrides = {}): Pr
       ...parts,
       worker,
       settingsFile: joined?.settingsFile,
+      watchdog: joined?.watchdog,
       archive: overrides.archive ?? ownArchive,
       remoteOutages,
       auditLogger: overrides.logger,

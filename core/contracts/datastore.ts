@@ -9,6 +9,7 @@ import type { Command, Request } from "../pipeline/request.ts";
 import type { DatastoreStats, QueueGauges } from "../stats/upstream_stats.ts";
 import type { DataUsage } from "./capacity.ts";
 import type { Histogram } from "../stats/histogram.ts";
+import type { RequestGuard } from "./request_guard.ts";
 
 /** The kind of a message of `PubSubCodec.datastoreChanges`. */
 export const ChangeKind = {
@@ -124,6 +125,10 @@ export interface EngineMetrics {
   resetStats?(): void;
   /** The slow commands of the embedded engine, for LATENCY. */
   readonly latencySpikes?: LatencySpikes;
+  /** The time after which the embedded engine ends a script; 0 for never. */
+  readonly scriptLimitMs?: number;
+  /** Called once, if the node guards the requests that run in its process. */
+  useGuard?(guard: RequestGuard): void;
   /** Measures what keys cost the embedded engine, for HOTKEYS. */
   readonly meter?: CostMeter;
 }

@@ -1,6 +1,7 @@
 /** What the commands of the embedded engine need to know about their node. */
 import type { ChannelKind, Request } from "../pipeline/request.ts";
 import type { Spool } from "./rack_data.ts";
+import type { RequestGuard } from "./request_guard.ts";
 
 export interface ExecutionTimer {
   /** Called after each request that may be slow, which is borrowed. */
@@ -9,6 +10,7 @@ export interface ExecutionTimer {
 
 export interface EngineHost {
   readonly timer?: ExecutionTimer | undefined;
+  readonly guard?: RequestGuard | undefined;
   /** Opens a temporary file beside the node's data. */
   openSpool?(): Spool;
   /** False while other replicas may run a release before 0.6, whose engine follows Redis 7.0. */

@@ -68,6 +68,8 @@ export interface ClientCommand {
    * among all commands from their node.
    */
   readonly client?: number | undefined;
+  /** The client's `host:port`, if it is connected to this node. It isn't sent to other nodes. */
+  readonly sender?: string | undefined;
   /** A transaction that can't run before this Unix time in ms, by the datastore's clock, replies with null instead. */
   readonly deadline?: number | undefined;
   /** The write runs even if the datastore has reached its memory limit. This flag isn't sent to other nodes. */
@@ -110,7 +112,7 @@ export const NO_CLIENT = 0;
 /** Connections share their numbers beyond this count, so that a number takes at most two bytes. */
 const CLIENTS_MAX = 2 ** 14 - 1;
 
-export function clientOf({ affinity }: Request): number {
+export function clientOf({ affinity }: Pick<Request, "affinity">): number {
   return 1 + affinity % CLIENTS_MAX;
 }
 
@@ -181,6 +183,7 @@ export function copyCommand(command: ClientCommand): ClientCommand {
     deadline,
     exceedsLimit,
     addsNoData: command.addsNoData,
+    sender: command.sender,
   };
 }
 

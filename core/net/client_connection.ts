@@ -74,7 +74,8 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
   onClose: (() => void) | undefined;
   readonly #connection: Connection;
   readonly #pendingMax: number;
-  readonly #affinity: number;
+  /** The `Request.affinity` of its requests. */
+  readonly affinity: number;
   readonly #parts: ClientParts;
   readonly #role: InboundRole;
   readonly #requestBudget: Budget;
@@ -111,7 +112,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
 
   constructor(id: number, connection: Connection, pendingMax: number, parts: ClientParts, affinity: number = id) {
     this.id = id;
-    this.#affinity = affinity;
+    this.affinity = affinity;
     this.#connection = connection;
     this.#pendingMax = pendingMax;
     this.#parts = parts;
@@ -120,6 +121,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
     const role = this.#role = parts.createRole(connection);
     this.session = role.session;
     this.#parser = role.parser;
+    if (role.kind === "client") role.parser.request.sender = this.remote;
     const { backpressure, tick } = parts;
     this.#requestBudget = role.kind === "peer" ? backpressure.peerRequests : backpressure.requests;
     this.#replyBudget = role.kind === "peer" ? backpressure.peerReplies : backpressure.replies;
@@ -460,7 +462,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
         measures.writeBytes.record(request.end - request.start);
       }
       request.replyFormat = session.replyFormat;
-      request.affinity = this.#affinity;
+      request.affinity = this.affinity;
       if (!isPeer) this.#setDatabase(request);
       replies.order.isFollowed = next < input.end;
       budget.spend(request.command.isBrief === true ? BRIEF_UNITS : OTHER_UNITS);

@@ -5,10 +5,12 @@ import type { ClusterView } from "../coordinator/cluster_view.ts";
 import type { ChannelKind } from "../pipeline/request.ts";
 import type { PubSub } from "../pubsub/pubsub.ts";
 import type { RackData } from "../contracts/rack_data.ts";
+import type { RequestGuard } from "../contracts/request_guard.ts";
 
 interface HostNode {
   readonly logs: { readonly version: VersionGate };
   readonly pubsub: PubSub;
+  readonly stallGuard?: RequestGuard | undefined;
   readonly rackData: Pick<RackData, "openSpool">;
   readonly datacenterView: { readonly slowCommands: ExecutionTimer | undefined };
   readonly coordinator: { readonly cluster: ClusterView };
@@ -19,6 +21,7 @@ export function engineHostOf(node: HostNode): EngineHost {
     node.coordinator.cluster.replicas.filter((replica) => replica.hasSubscribers?.(kind, name)).length;
   return {
     timer: node.datacenterView.slowCommands,
+    guard: node.stallGuard,
     openSpool: () => node.rackData.openSpool(),
     isUpgraded() {
       const { logs, hasPrimaries } = node.coordinator.cluster;

@@ -73,6 +73,8 @@ import { NodeRing } from "./ring.ts";
 import { NodeStates } from "./states.ts";
 import { Timeouts } from "./timeouts.ts";
 import type { NodeState } from "../contracts/node_state.ts";
+import { NodeCluster } from "./stalls/guarded_cluster.ts";
+import { StallGuard } from "./stalls/stall_guard.ts";
 
 const SWEEP_MS = 250;
 const REPORT_MS = 5_000;
@@ -142,6 +144,8 @@ export class Node implements NodeView {
   readonly verifier: Verifier;
   readonly refetch: Refetch;
   readonly autoRepair: AutoRepair;
+  /** Undefined without a watchdog. */
+  readonly stallGuard: StallGuard | undefined;
   /** The local datastore, restricted by the node's state. */
   readonly localStore: DeferringDataStore;
   readonly #storedMap: StoredMap;
@@ -271,6 +275,15 @@ export class Node implements NodeView {
     };
     dataStore.onMessage = messageReceiver(this);
     dataStore.ownsKey = (key, database) => ownsKey(key, this, database);
+    this.stallGuard = parts.watchdog && new StallGuard({
+      protocol,
+      clock,
+      cluster: new NodeCluster(this),
+      events: this.eventLog,
+      slowLog: this.metrics.slowLog,
+      watchdog: parts.watchdog,
+    });
+    if (this.stallGuard !== undefined) dataStore.useGuard?.(this.stallGuard);
     parts.protocol.useHost?.(engineHostOf(this));
     dataStore.isMonitored = () => this.gate.isMonitored;
     dataStore.countReceivers = (message) => estimateReceivers(message, this);
@@ -313,6 +326,7 @@ export class Node implements NodeView {
     await this.#abortIfRefused();
     warnIfEmpty(this);
     this.ring.refreshOutage();
+    this.stallGuard?.update(clock.now());
     this.ports.serveClients();
     this.clientAddresses.reportChange();
     this.#timers.push(
@@ -349,6 +363,7 @@ export class Node implements NodeView {
     await this.ports.clients?.close(patienceMs);
     await flushWrites(this, patienceMs);
     for (const cancel of this.#timers) cancel();
+    this.stallGuard?.close();
     this.ringChanges.stop();
     this.datacenterView.close();
     await this.logs.close();
@@ -387,6 +402,7 @@ export class Node implements NodeView {
     this.clusterClients?.update();
     const now = this.clock.now();
     this.#healthWatch.update(now);
+    this.stallGuard?.update(now);
     this.peers.sweep(now);
     this.groupedKeys.update(now);
     this.autoGrouping.update(now);

@@ -29,6 +29,7 @@ import type { DeferredWriteLimits } from "../storage/deferred_writes.ts";
 import type { Tracer } from "../contracts/tracer.ts";
 import type { Address, Transport } from "../system/transport.ts";
 import type { SettingsFile } from "./settings/cluster_settings.ts";
+import type { Watchdog } from "../contracts/request_guard.ts";
 
 /** The client ports in protected mode. `plain` exempts the TLS ports, because they require client certificates. */
 export type ProtectedPorts = "all" | "plain" | "none";
@@ -92,6 +93,8 @@ export interface NodeOptions extends FixedOptions {
     /** The option `hold_upgrade`. */
     readonly holdsUpgrade?: boolean;
   };
+  /** The option `watchdog_timeout`; undefined for `auto`. */
+  readonly watchdogTimeoutMs?: number | undefined;
   /** The machines with several workers (`describeWorkers`), on which all nodes have to agree. */
   readonly workerLayout?: string | undefined;
   /** The workers of this machine are the whole cluster, and need transactions over their keys. */
@@ -165,6 +168,8 @@ export interface NodeParts {
   readonly archive?: LogArchive | undefined;
   /** Undefined unless the node is one of several workers. */
   readonly worker?: WorkerRole | undefined;
+  /** Only a node with `host` has one. */
+  readonly watchdog?: Watchdog | undefined;
   /** Undefined: the ring changes only through `changeTopology`. */
   readonly gossip?: GossipPort | undefined;
   /** Called when the cluster map has been read, and after each change. */

@@ -224,6 +224,8 @@ export class Request {
   scope: Scope = Scope.Ring;
   /** A number that all requests of one connection share. A pool chooses the link by it, which keeps their order. */
   affinity = 0;
+  /** The client's `host:port`, if it is connected to this node. */
+  sender = "";
   /** A read has to go to the primary: a write of its client is pending, or keys may be locked there. */
   followsWrite = false;
   /** The primary logs its reply even if it changes nothing (pending_order.ts). */
@@ -283,6 +285,7 @@ export class Request {
     this.database = other.database;
     this.linkDatabase = other.linkDatabase;
     this.affinity = other.affinity;
+    this.sender = other.sender;
     this.followsWrite = other.followsWrite;
     this.isRecorded = other.isRecorded;
     this.scope = other.scope;

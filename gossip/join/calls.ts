@@ -5,16 +5,20 @@ import {
   type InferOutput,
   integer,
   literal,
+  maxLength,
   maxValue,
+  minLength,
   minValue,
   number,
   object,
   optional,
+  picklist,
   pipe,
   record,
   string,
   variant,
 } from "valibot";
+import { SLOT } from "../../core/contracts/request_guard.ts";
 import { rejectionSchema } from "../../core/reports/node_report.ts";
 import { memberSchema, placeSchema } from "../../core/ring/place_schema.ts";
 import { WORKERS_MAX } from "../../core/ring/worker_tokens.ts";
@@ -57,6 +61,16 @@ export const callSchema = variant("type", [
   object({ type: literal("grow"), ...sender }),
   /** An operator wants the next new node to replace `node`. */
   object({ type: literal("replace"), ...sender, node: string(), losesKeys: optional(boolean()) }),
+  /** A `StallReport` from a member's watchdog. Releases before 0.7 don't answer it. */
+  object({
+    type: literal("stall"),
+    ...sender,
+    stall: string(),
+    state: picklist(["running", "crashed", "ended"]),
+    subject: pipe(array(pipe(string(), maxLength(SLOT.wordBytesMax))), minLength(1), maxLength(SLOT.wordsMax)),
+    ms: number(),
+    client: string(),
+  }),
 ]);
 export const answerSchema = object({
   ...sender,
@@ -93,6 +107,8 @@ export const answerSchema = object({
   place: optional(grantSchema),
   /** Why the caller's request can't be granted yet. */
   obstacle: optional(string()),
+  /** The answer to `stall`: the address of the request's client, if this node knows it. */
+  client: optional(string()),
 });
 
 export type Place = InferOutput<typeof placeSchema>;

@@ -103,7 +103,7 @@ export class JoinCoordinator {
 
   async #decide(call: Call): Promise<Grant | JoinBlocked | undefined> {
     if (call.type === "hello") return void this.#noteWaiting(call);
-    if (call.type === "search") return undefined;
+    if (call.type === "search" || call.type === "stall") return undefined;
     if (call.type === "replace") return this.#replace(call.node, call.losesKeys === true);
     const required = this.#parts.requiredVersion();
     if (call.type === "place" && (call.wish.version ?? BASE_VERSION) < required) {

@@ -228,6 +228,12 @@ export class JoinedNode implements RunningNode {
   // ---- Calls
   async #answer(call: Call): Promise<Answer> {
     const state = this.#state;
+    if (call.type === "stall") {
+      return {
+        ...this.#parts.self,
+        client: state.name === "running" ? this.node.stallGuard?.receive(call) : undefined,
+      };
+    }
     if (state.name !== "running" || !this.node.map.isOpen) return this.#joiner.answer(call);
     if (call.type === "search" && areOtherClusters(call.clusterId, this.node.map.cluster)) {
       void this.#onMissed(call.address, true);
@@ -404,6 +410,7 @@ export class JoinedNode implements RunningNode {
           ),
         onDamage: () => void (this.#state.name !== "stopped" && (this.#state = { name: "damaged" })),
         links: this.#parts.links,
+        watchdog: this.#machine.watchdog,
         replace: this.replace,
         notices: this.notices,
       },

@@ -12,6 +12,8 @@ import type { Conf } from "../../options/schema.ts";
 import type { Overrides } from "../running_node.ts";
 import { assignedFile, type Assignment, forWorker } from "./own_workers.ts";
 import { type CallHandler, openPeerPort, type PeerPort } from "./peer_port.ts";
+import type { Watchdog } from "../../../core/contracts/request_guard.ts";
+import type { WatchdogThread } from "../process/watchdog.ts";
 
 export interface WorkerHost {
   /** The worker's number, from 1. */
@@ -32,6 +34,7 @@ export interface Machine {
   readonly readNodeFile: typeof readNodeFile;
   /** Set in the process of a worker. */
   readonly worker?: WorkerHost;
+  readonly watchdog?: Watchdog | undefined;
   createSecret(): string;
   /** True if other machines may reach this name only with IPv6. */
   needsIpv6(host: string): Promise<boolean>;
@@ -39,12 +42,13 @@ export interface Machine {
 }
 
 /** The real machine. `proxyOffset` is added to peer ports when connecting, for the proxies of `dynomite torture`. */
-export function thisMachine(proxyOffset: number | undefined): Machine {
+export function thisMachine(proxyOffset: number | undefined, watchdog: WatchdogThread): Machine {
   const sockets = new NameCache(new DenoTransport(), new SystemClock());
   return {
     loadConf: loadProgramConf,
     writeNodeFile,
     readNodeFile,
+    watchdog,
     createSecret: () => randomBytes(20).toString("hex"),
     async needsIpv6(host) {
       const addresses = (await sockets.lookUp(host)).filter((address) => !isLoopback(address));
@@ -54,7 +58,7 @@ export function thisMachine(proxyOffset: number | undefined): Machine {
         family === "IPv6" && !/^(::1$|fe80:)/.test(address)
       );
     },
-    openPeerPort: (secrets, handler) => openPeerPort(sockets, secrets, handler, proxyOffset),
+    openPeerPort: (secrets, handler) => openPeerPort(sockets, secrets, handler, proxyOffset, watchdog.useIdentity),
   };
 }
 

@@ -8,7 +8,7 @@
 import { type GenericSchema, type InferOutput, parse } from "valibot";
 import { ByteWriter, decode, encode, LF } from "../../../core/lib/bytes.ts";
 import type { NameCache } from "../../../core/net/name_cache.ts";
-import { EndedHandshake, type Tls, UntrustedCertificate } from "../../../core/net/tls.ts";
+import { EndedHandshake, type Tls, type TlsFiles, UntrustedCertificate } from "../../../core/net/tls.ts";
 import { finishWithin, type Handshake, listenWith, TlsTransport } from "../../../core/net/tls_transport.ts";
 import { type Logger, messageOf } from "../../../core/system/logger.ts";
 import { type Connection, isRefusal, type Transport } from "../../../core/system/transport.ts";
@@ -45,14 +45,18 @@ const CONNECT_MS = 2_000;
 const ANSWER_MS = 8_000;
 const LINE_BYTES_MAX = 4 * 1024 * 1024;
 
-/** Sets up TLS from `secrets`. `proxyOffset` is added to peer ports when connecting, for `dynomite torture`. */
+/**
+ * Sets up TLS from `secrets`. `proxyOffset` is added to peer ports when connecting, for `dynomite torture`.
+ * `onIdentity` gets the certificates now, and whenever they change.
+ */
 export async function openPeerPort(
   sockets: NameCache,
   secrets: readonly string[],
   handler: CallHandler,
   proxyOffset?: number,
+  onIdentity?: (identity: TlsFiles) => void,
 ): Promise<PeerPort> {
-  const { tls, useSecrets } = await tlsOfSecrets(secrets, sockets);
+  const { tls, useSecrets } = await tlsOfSecrets(secrets, sockets, onIdentity);
   const transport = proxiedNetwork(sockets, proxyOffset);
   const handshake: Handshake = async (connection, received) => {
     if (received[0] === MISSING && received.length === 1) {

@@ -24,6 +24,7 @@ import type { Changes, SupervisorCalls, WorkerCalls, WorkerStart } from "./calls
 import { Channel } from "./channel.ts";
 import { SharedPorts, WorkerLinks } from "./networks.ts";
 import { sleep } from "../../../core/system/clock.ts";
+import { WatchdogThread } from "../process/watchdog.ts";
 
 /** Time between two checks of the links to the other workers. */
 const CHECK_MS = 5;
@@ -69,7 +70,6 @@ export class Worker implements WorkerCalls {
       () => this.#running?.node.insight.countClientWork() ?? 0,
       () => this.#workerCount,
     );
-    await Deno.permissions.revoke({ name: "run" });
     await this.#supervisor.serve<WorkerCalls>(Deno.stdin.readable, this);
     if (this.#folder !== undefined) await Deno.remove(this.#folder, { recursive: true }).catch(() => {});
     return 1;
@@ -85,7 +85,10 @@ export class Worker implements WorkerCalls {
     this.#folder = start.folder;
     this.#workerCount = conf.workers;
     const supervisor = this.#supervisor;
-    const joined = this.#joined = joining && await this.#join(start, joining);
+    const watchdog = joining &&
+      new WatchdogThread({ log: () => ({ format: "worker" }), logger: this.logger, proxyOffset: joining.proxyOffset });
+    await Deno.permissions.revoke({ name: "run" });
+    const joined = this.#joined = joining && await this.#join(start, joining, watchdog!);
     this.#running = joined ?? await startNode(conf, this.#prepare(start, conf, ownWorkers(conf, gossipHost(conf))));
     // Exit if the node stops itself. Without `host`, the supervisor restarts the worker, and logs why that fails.
     const { finished, whyStopped } = this.#running;
@@ -116,10 +119,11 @@ export class Worker implements WorkerCalls {
   async #join(
     start: WorkerStart,
     { flags, assignment, proxyOffset }: NonNullable<WorkerStart["joining"]>,
+    watchdog: WatchdogThread,
   ): Promise<JoinedNode> {
     const { JoinedNode } = await import("../join/joined_node.ts");
     const { machineOfWorker, thisMachine } = await import("../join/machine.ts");
-    const machine = machineOfWorker(thisMachine(proxyOffset), {
+    const machine = machineOfWorker(thisMachine(proxyOffset, watchdog), {
       number: start.number,
       assignment,
       // A restarted worker must fit the others, even if the number of cores or the configuration has changed.

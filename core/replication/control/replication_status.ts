@@ -16,6 +16,7 @@ import type { RingControl } from "./ring_control.ts";
 import type { RoutingState } from "./routing_state.ts";
 import { describeOldLocks } from "../replica/transactions/part.ts";
 import type { LogTable } from "../running/log_table.ts";
+import type { ClientCommand } from "../../effects/effect.ts";
 
 interface Dependencies {
   readonly options: ReplicationOptions;
@@ -96,6 +97,10 @@ export class ReplicationStatus {
     const marks = (this.#logs.running?.table.replicas ?? []).map(markEntries);
     return () => marks.every((isReached) => isReached());
   }
+  /** The commands that this node has sent to primaries. Each is valid until the next. */
+  *unansweredCommands(): Iterable<ClientCommand> {
+    for (const coordinator of this.#logs.running?.table.coordinators() ?? []) yield* coordinator.unansweredCommands();
+  }
   /** The locks that cross-shard requests have held on this node's primaries for unusually long. */
   get oldLocks(): OldLocks | undefined {
     const parts = this.#logs.running?.table.replicas.flatMap(({ primary }) => primary.transactions.oldParts);
@@ -175,6 +180,10 @@ export class ReplicationStatus {
     if (this.#logs.running?.node.health.isSick !== true) return undefined;
     const isSpare = this.copies.every(({ healthy, total }) => 2 * healthy > total);
     return isSpare ? this.faults.get(addressOf(this.#routing.topology.local)) : undefined;
+  }
+  /** True if the node, which may be this one, or its datastore has failed. False without logs. */
+  isDown(node: TopologyNode): boolean {
+    return this.#logs.running?.node.isDown(this.#peers.numberOf(node)) === true;
   }
   /** True while the peer is blocked by work that it has announced. */
   isPaused(node: TopologyNode): boolean {

@@ -65,6 +65,7 @@ export class BorrowedCommand implements ClientCommand {
   isRepeatable = false;
   isRecorded = false;
   client: number | undefined = undefined;
+  sender: string | undefined = undefined;
   bytes: Uint8Array = NO_BYTES;
   start = 0;
   end = 0;
@@ -87,6 +88,7 @@ export class BorrowedCommand implements ClientCommand {
       cursorArg === undefined && !request.isRecorded && !request.mayBeSlow && condition === undefined;
     this.isRecorded = request.isRecorded;
     this.client = clientOf(request);
+    this.sender = request.sender;
     this.bytes = request.bytes;
     this.start = request.start;
     this.end = request.end;
@@ -126,6 +128,7 @@ export class BatchedRequest implements LogRequest {
     command.isRepeatable = false;
     command.isRecorded = source.isRecorded === true;
     command.client = source.client;
+    command.sender = source.sender;
     command.condition = source.condition;
     command.bytes = source.bytes;
     command.start = source.start;
@@ -146,6 +149,7 @@ export class BatchedRequest implements LogRequest {
     command.isRepeatable = (flags & REPEATABLE) !== 0;
     command.isRecorded = (flags & RECORDED) !== 0;
     command.client = client;
+    command.sender = undefined;
     const hasSettings = (flags & SETTINGS) !== 0;
     command.database = hasSettings ? integer.read(input) : 0;
     command.replyFormat = hasSettings ? integer.read(input) : 0;

@@ -261,6 +261,12 @@ export class BatchedRequests implements Flushable {
   commandOf(number: number, peer: number): ClientCommand | undefined {
     return this.#isAt(peer, number) ? this.#read(number).command : undefined;
   }
+  /** The commands that have no reply yet. Each is valid until the next. */
+  *unanswered(): Iterable<ClientCommand> {
+    for (let i = 0; i < this.#ring.count; i++) {
+      if (this.#peers[this.#ring.indexAt(i)] !== DONE) yield this.#read(this.#first + i).command;
+    }
+  }
   #isAt(peer: number, number: number): boolean {
     const offset = number - this.#first;
     return offset >= 0 && offset < this.#ring.count && this.#peers[this.#ring.indexAt(offset)] === peer;

@@ -125,6 +125,11 @@ export class LogCoordinator {
   get isIdle(): boolean {
     return this.batched.isEmpty && this.#pending.values().every(({ isBlocked }) => isBlocked);
   }
+  /** The commands that have no reply yet, other than blocked ones. Each is valid until the next. */
+  *unansweredCommands(): Iterable<ClientCommand> {
+    for (const { command, isBlocked } of this.#pending.values()) if (!isBlocked) yield command;
+    yield* this.batched.unanswered();
+  }
   get replicaSet(): LogReplicaSet {
     return this.#replicaSet;
   }

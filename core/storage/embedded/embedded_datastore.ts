@@ -37,6 +37,7 @@ import { CHECK_UNITS, type TimeBudget } from "../../system/time_budget.ts";
 import type { Watch } from "./watches.ts";
 import type { DataUsage } from "../../contracts/capacity.ts";
 import { usageOf } from "./data_usage.ts";
+import type { RequestGuard } from "../../contracts/request_guard.ts";
 
 /** Records the effects of each write inside a transaction or a script. */
 export interface WriteRecorder {
@@ -307,6 +308,12 @@ export class EmbeddedDataStore implements DataStore {
   get latencySpikes(): Engine["latencySpikes"] {
     return this.#parts.engine.latencySpikes;
   }
+  get scriptLimitMs(): number {
+    return this.#parts.engine.settings.values["lua-time-limit"];
+  }
+  useGuard(guard: RequestGuard): void {
+    this.#parts.engine.guard = guard;
+  }
   get meter(): CostMeter {
     return this.#parts.engine;
   }
@@ -377,13 +384,17 @@ export class EmbeddedDataStore implements DataStore {
     const isWrite = request.command.access === Access.Write;
     if (this.#closed || (engine.file !== undefined && (isWrite || engine.hasChanges))) return undefined;
     if (request.mayBeSlow && this.#costOfRead(request) > SLOW_COST) return undefined;
+    const refusal = engine.guard?.refusalOf(request);
+    if (refusal !== undefined) return refusal;
     if (isWrite) this.logDatastore?.onOtherWrite();
     // Write the reply after those of the batch, where the next reply overwrites it.
     const { out } = this.#batch;
     const start = out.length;
     out.beginReply(isWrite);
+    engine.guard?.enter(request, request.sender);
     try {
       executor.execute(request, request.replyFormat, out);
+      engine.guard?.leave();
     } catch (error) {
       out.length = start;
       // The caller retries a read through `send`, which reports the failure.
@@ -424,14 +435,17 @@ export class EmbeddedDataStore implements DataStore {
     try {
       const { executor } = this.#parts;
       const isRefused = engine.lacksRoom(request.end - request.start) && executor.refuse(request, watch);
+      const refusal = isRefused ? this.#refusal() : engine.guard?.refusalOf(request);
       const replyFormat = (flags & SendFlags.FirstReplyFormat) === 0 ? request.replyFormat : 0;
-      if (!isRefused) executor.execute(request, replyFormat, batch.out, watch);
+      engine.guard?.enter(request, request.sender);
+      if (refusal === undefined) executor.execute(request, replyFormat, batch.out, watch);
+      engine.guard?.leave();
       if (watch === undefined && this.#largeReads.mustWait(request, batch.out.length - start)) {
         batch.out.length = start;
         return this.#largeReads.add(request, sink, target, flags);
       }
       if (batch.firstWrite < 0 && engine.hasChanges) batch.firstWrite = batch.count;
-      batch.add(sink, target, isRefused ? this.#refusal() : undefined);
+      batch.add(sink, target, refusal);
     } catch (error) {
       batch.out.length = start;
       batch.add(sink, target, new Failure(FailureKind.Storage, "Storage", messageOf(error)));

@@ -25,6 +25,7 @@ import { Usage } from "./memory/usage.ts";
 import { EngineSettings, type EvictionPolicy } from "./settings.ts";
 import { UndoLog } from "./undo_log.ts";
 import { Watches } from "./watches.ts";
+import type { RequestGuard } from "../../contracts/request_guard.ts";
 
 /** The path of an engine without a file. */
 export const IN_MEMORY = ":memory:";
@@ -60,6 +61,8 @@ export interface EngineOptions {
 export class Engine {
   /** Counts the ranges whose keys were removed here and still exist elsewhere: for a resync, or after a ring change. */
   discardedRanges = 0;
+  /** Is told which request runs, and may refuse it. */
+  guard: RequestGuard | undefined = undefined;
   readonly clock: Clock;
   readonly expiry: Expiry;
   readonly random: Random;

@@ -69,6 +69,7 @@ class ItemReplica extends EngineReplica {
     expiry.mode = ExpiryMode.Hide;
     expiry.onRemoved = eviction.scope = undefined;
     task.executed(reply, this.#effects);
+    this.#host.engine.guard?.leave();
   }
   protected recordEvictions(evict: () => void): EffectList {
     const { expiry } = this.#host.engine;
@@ -83,6 +84,7 @@ class ItemReplica extends EngineReplica {
 
   protected readNow(command: ClientCommand, task: ExecuteTask): void {
     task.executed(this.#answer(command), this.#effects);
+    this.#host.engine.guard?.leave();
   }
 
   #answer(command: ClientCommand): Reply {
@@ -94,6 +96,9 @@ class ItemReplica extends EngineReplica {
       if (key !== undefined) return existsReply(engine.items.load(encodeLatin1(key)) !== 0);
       const now = engine.clock.wall();
       request = this.#requests.ofCommand(command, now);
+      const refusal = engine.guard?.refusalOf(request);
+      if (refusal !== undefined) return this.#refuse(`SERVER_ERROR ${refusal}`);
+      engine.guard?.enter(request, command.sender ?? "");
       if (request.command.access !== Access.Write) return this.#run(request);
       if (request.command.name !== "flush_all") return this.#write(request, now);
       const time = flushTimeOf(request, now);

@@ -361,6 +361,7 @@ export class RedisExecutor implements Executor {
       if (call === this.#call) attempt.index = index;
       arg = readCommand(transaction, arg, part);
       part.database = database;
+      if (call === this.#call) this.#engine.guard?.step(part);
       const command = unwrapped(part, this.#protocol.table);
       const write = part.command.access === Access.Write || command !== part ? recorder?.prepare(command) : undefined;
       const { out } = call.out;

@@ -51,7 +51,7 @@ import type { ServerCursors } from "./server_cursors.ts";
 import { isDenied, reasonOf, refusalOf } from "./server_rights.ts";
 import type { ServerWork } from "../../../core/storage/server_work.ts";
 import { isBriefEffect } from "../commands/cost_estimator.ts";
-import { SlowCall } from "./slow_call.ts";
+import { followed, SlowCall } from "./slow_call.ts";
 import type { DeletedKey } from "./deleted_keys.ts";
 import { SCAN_START, timeOfExpiry } from "./replica_codec.ts";
 import { asWrite, deletionOf } from "../effects/key_commands.ts";
@@ -61,6 +61,7 @@ import {
   findRecordedFlush,
   flushedBy,
   parseLogged,
+  stallRefusal,
 } from "../effects/replica_requests.ts";
 import { readOutage } from "../failures.ts";
 import { withoutDiscarded } from "../transaction_codec.ts";
@@ -148,6 +149,8 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     this.#reported.lead();
     if (command.exceedsLimit === true) return this.#executePastLimit(copyCommand(command), task);
     const request = this.#parse(command);
+    const refusal = stallRefusal(request, this.parts.protocol.host?.guard);
+    if (refusal !== undefined) return this.refuse(refusal, task);
     const { deadline } = command;
     if (deadline !== undefined && !this.parts.canLock() && clock.wall() >= deadline) {
       return this.#answerInTurn(Reply.of(codec.transactions.changedReply(command.replyFormat)), task);
@@ -206,8 +209,13 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     this.#send(write, this);
   }
   #withPatience(request: Request, task: ExecuteTask): ExecuteTask {
-    const work = this.parts.codec.workOf(request);
-    return work === undefined ? task : new SlowCall(this.parts.link, task, work);
+    const { codec, effects, link, protocol: { host } } = this.parts;
+    const work = codec.workOf(request);
+    // A server that hangs looks the same as a busy one, so requests that are usually quick are never blamed.
+    if (host?.guard !== undefined && (work === "slowCalls" || effects.mayTakeLong(request))) {
+      task = followed(task, host.guard.follow(request));
+    }
+    return work === undefined ? task : new SlowCall(link, task, work);
   }
   #executePastLimit(command: ClientCommand, task: ExecuteTask): void {
     const execute = () => this.executeNow({ ...command, exceedsLimit: false }, task);

@@ -21,6 +21,7 @@ import type { RedisReplicaCodec } from "./replica_codec.ts";
 import { decode } from "../../../core/lib/bytes.ts";
 import { commandOf } from "../wire/build_request.ts";
 import { copyReply } from "./datastore_calls.ts";
+import type { EngineHost } from "../../../core/contracts/engine_host.ts";
 
 export interface ScriptParts {
   readonly link: WriteLink;
@@ -29,7 +30,7 @@ export interface ScriptParts {
   readonly effects: LoggedEffects;
   readonly scripts: RedisScriptRecorder;
   readonly rights: ServerRights;
-  readonly protocol: Protocol;
+  readonly protocol: Protocol & { readonly host?: EngineHost | undefined };
   readonly clock: Pick<Clock, "wall" | "now">;
   /** Number of databases that clients can select. */
   readonly databases: number;

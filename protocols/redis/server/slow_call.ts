@@ -24,3 +24,17 @@ export class SlowCall<Task extends ApplyTask | ExecuteTask> {
     this.#task.failed();
   }
 }
+
+/** Calls `onEnd` before the task (`RequestGuard.follow`). */
+export function followed(task: ExecuteTask, onEnd: (isAnswered: boolean) => void): ExecuteTask {
+  return {
+    executed(reply, effects) {
+      onEnd(true);
+      task.executed(reply, effects);
+    },
+    failed() {
+      onEnd(false);
+      task.failed();
+    },
+  };
+}

@@ -81,13 +81,18 @@ export function spanningCodec(
     countRequests,
     locks: lockCodec(table, effects, protocol.createRequestParser({ maxRequestBytes: Infinity })),
     programOf: (request, context) =>
-      programOf(request, {
+      protocol.host?.guard?.refusalOf(request) ?? programOf(request, {
         table,
         scripts,
         context,
         limitMs: limitMs(),
         onCaughtDenial: (denial) => protocol.scriptPermissions.noteCaught(denial, context.clock.now()),
-        runOnCopies: (work, ms) => scratchFor(context).run(work, ms, protocol.allowsDeniedCommands),
+        runOnCopies(work, ms) {
+          protocol.host?.guard?.enter(request, request.sender);
+          const result = scratchFor(context).run(work, ms, protocol.allowsDeniedCommands);
+          protocol.host?.guard?.leave();
+          return result;
+        },
       }),
     splitProgramOf,
     flushReplyOf: (request) =>

@@ -73,6 +73,7 @@ export class Scratch {
     });
     // A run that fails is discarded whole, so scripts need neither their own time limit nor an undo log.
     engine.settings.values["lua-time-limit"] = 0;
+    engine.guard = protocol.host?.guard;
     engine.undo.open();
     engine.undo.keepAll();
     const { dialect } = datastore;

@@ -328,6 +328,12 @@ const ours: readonly Row[] = [
     valid: [["100", "100"], ["60000", "60000"]],
     invalid: [...notIntegers, "99", "60001"],
   },
+  {
+    key: "watchdog_timeout",
+    default: "auto",
+    valid: [own("auto"), own("1000"), ["5m", "300000"]],
+    invalid: [...notIntegers, "0", "999"],
+  },
   { key: "enable_debug_command", default: "false", valid: [own("true"), own("false")], invalid: notBooleans },
   { key: "workers", default: "1", valid: [own("1")], invalid: ["0", "129", ...notIntegers] },
   {
