@@ -124,6 +124,7 @@ export class Replication {
         announcement: this.#announced ?? this.#reconfigurator.announcement,
       }),
       commit: () => datastore === undefined || datastore.commit(),
+      isOverdue: (now) => this.#logs.running?.node.health.contacts.isOverdue(now) === true,
       onUnwritten: () => {
         parts.onUnwritten();
         this.#logs.running?.wake();
@@ -160,6 +161,7 @@ export class Replication {
       peers: this.#peers,
       status: () => this.#dataStatus,
       isLeaving: () => this.ring.isLeaving,
+      faults: () => this.status.faults,
       inferConfigFromLogs: () => this.#logs.inferConfig(),
       logEnds: (plan) => this.#logs.logEnds(plan),
       onFrozen: () => this.#logs.freeze(),

@@ -149,6 +149,9 @@ export class Contacts {
     }
     return busyMs;
   }
+  isOverdue(now: number): boolean {
+    return now > this.#busyFrom;
+  }
   /** Restarts the timeouts after a long pause of this process, during which any peer may have come back. */
   paused(now: number): void {
     for (const contact of this.#peers) if (contact !== undefined) contact.heardAt = Math.max(contact.heardAt, now);

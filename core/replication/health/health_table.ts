@@ -74,8 +74,6 @@ export class HealthTable {
   readonly contacts: Contacts;
   /** What this node's heartbeats report. */
   report: HealthReport;
-  /** True if this node is much slower than its peers, or its disk or datastore has failed. */
-  isSick = false;
   /** True if this node is sick because its links are slow or unstable. */
   hasBadNetwork = false;
   readonly #node: HealthNode;
@@ -90,6 +88,7 @@ export class HealthTable {
   /** When this node last had no contact with most members. */
   #isolatedAt = -Infinity;
   #cutOffTicks = 0;
+  #sickSince = Infinity;
   #period: { readonly startedAt: number; readonly sentBytes: number };
 
   constructor(node: HealthNode, logs: HealthLogs) {
@@ -118,6 +117,13 @@ export class HealthTable {
   }
 
   // ---- Queries
+  /** True if this node is much slower than its peers, or its disk or datastore has failed. */
+  get isSick(): boolean {
+    return this.#sickSince < Infinity;
+  }
+  get sickMs(): number {
+    return Math.max(0, this.#node.now - this.#sickSince);
+  }
   isReachable(peer: number): boolean {
     return peer === this.#node.self || !this.contacts.isUnreachable(peer, this.#node.now);
   }
@@ -239,7 +245,7 @@ export class HealthTable {
   /** Called every heartbeat interval. */
   tick(sample: Sample): void {
     const { now, timings } = this.#node;
-    this.#own.add(sample, timings.heartbeatInterval);
+    this.#own.add(sample, now, timings.heartbeatInterval, this.#periodMs / 2);
     if (now - this.#period.startedAt >= this.#periodMs) this.#endPeriod();
     const [unreachable, { fault, isBusy }] = [this.#unreachable, this.#own];
     if (
@@ -257,7 +263,7 @@ export class HealthTable {
     const isCutOff = this.#isolatedAt === now && unreachable.every((id) => this.#isReachedByOthers(id));
     this.#cutOffTicks = isCutOff ? this.#cutOffTicks + 1 : 0;
     this.hasBadNetwork = this.#cutOffTicks >= REPORT_TICKS || this.#hasBadNetwork(this.report);
-    this.isSick = fault !== undefined || this.hasBadNetwork;
+    this.#sickSince = fault !== undefined || this.hasBadNetwork ? Math.min(this.#sickSince, now) : Infinity;
   }
   #noteOutage(peer: number, isExcused = false): void {
     const { now, timings: { primaryTimeout } } = this.#node;

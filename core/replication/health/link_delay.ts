@@ -8,7 +8,7 @@ import { Average, Symptom, unexplainedMs } from "./symptom.ts";
 
 /** A lost packet costs 200 ms, so this mean delay is a loss of 2 % in each direction. Longer routes get more. */
 const DELAY_MS_MAX = 8;
-/** A delay of this many limits is no jitter, but a queue, which grows while the check waits for more periods. */
+/** A delay of this many limits is no jitter, but a queue, which is severe. */
 const CONGESTED_FACTOR = 10;
 /** The shortest round trip grows by this much per period, so that a route 10 ms longer is usual after minutes. */
 const DRIFT_MS = 0.02;
@@ -21,8 +21,6 @@ export class LinkDelay {
   #shortestMs = Infinity;
   /** The load of the last period; undefined if it has risen since. */
   #load: readonly [nodes: readonly Speed[], linkShare: number] | undefined;
-  /** Since when all round trips have been far above the limit; Infinity if the last one wasn't. */
-  #congestedSince = Infinity;
 
   /** Returns true if the link has just turned out to be slow: a queue on it has lasted for `congestedMs`. */
   addRoundTrip(ms: number, now: number, congestedMs: number): boolean {
@@ -30,10 +28,7 @@ export class LinkDelay {
     this.#shortestMs = Math.min(this.#shortestMs, ms);
     this.#excess.add(ms - this.#shortestMs);
     const isCongested = this.#exceedsLimit((ms - this.#shortestMs) / CONGESTED_FACTOR);
-    this.#congestedSince = isCongested ? Math.min(this.#congestedSince, now) : Infinity;
-    if (this.symptom.isPresent || now - this.#congestedSince < congestedMs) return false;
-    this.symptom.confirm();
-    return true;
+    return this.symptom.noteSample(ms, isCongested, now, congestedMs);
   }
   /** Called when either node has more to do than in the last period. */
   noteBusy(): void {

@@ -43,15 +43,22 @@ export class SelfCheck {
   readonly #slowDatastore = new Symptom();
   readonly #lag = new Average();
   #datastoreMs = Infinity;
+  #peers: readonly Speed[] = [];
   /** The first sample of the period, and the latest one. */
   #first: Sample | undefined;
   #last: Sample | undefined;
 
-  add(sample: Sample, intervalMs: number): void {
-    const { cpuMs, stalledMs } = this.#last ?? sample;
-    assert(sample.stalledMs >= stalledMs && sample.lateMs >= 0, "time doesn't run backwards");
+  /** Takes the sample of a timer of `intervalMs`. A fault is severe if it takes most of the time for `severeMs`. */
+  add(sample: Sample, now: number, intervalMs: number, severeMs: number): void {
+    const before = this.#last ?? sample;
+    assert(sample.stalledMs >= before.stalledMs && sample.lateMs >= 0, "time doesn't run backwards");
     const usualMs = intervalMs * this.speed.cpuPercent / 100 + this.speed.lagMs;
-    this.isBusy = sample.cpuMs - cpuMs + sample.lateMs > usualMs + WAIT_MS_MAX;
+    this.isBusy = sample.cpuMs - before.cpuMs + sample.lateMs > usualMs + WAIT_MS_MAX;
+    const { diskMs, diskPercent, stalledPercent } = waitsBetween(before, sample, intervalMs + sample.lateMs);
+    const isSevere = (name: keyof Speed, value: number) =>
+      diskPercent + stalledPercent > 50 && this.#exceeds(name, value);
+    this.#slowDisk.noteSample(diskMs, isSevere("diskMs", diskMs), now, severeMs);
+    this.#slowProcess.noteSample(stalledPercent, isSevere("stalledPercent", stalledPercent), now, severeMs);
     this.#lag.add(sample.lateMs);
     this.#datastoreMs = Math.min(this.#datastoreMs, sample.datastoreMs);
     this.#first ??= sample;
@@ -62,26 +69,29 @@ export class SelfCheck {
   endPeriod(ms: number, peers: readonly Speed[]): void {
     const [first, last] = [this.#first, this.#last];
     assert(first !== undefined && last !== undefined && ms > 0, "a period has a sample and a length");
-    const writes = (last.disk?.writes ?? 0) - (first.disk?.writes ?? 0);
-    const diskMs = writes > 0 ? (last.disk!.waitedMs - first.disk!.waitedMs) / writes : 0;
+    const { writes, diskMs, stalledPercent } = waitsBetween(first, last, ms);
     const hasAnswered = this.#datastoreMs < Infinity;
     const speed = this.speed = {
       lagMs: Math.round(this.#lag.take()),
       cpuPercent: Math.max(0, Math.round(100 * (last.cpuMs - first.cpuMs) / ms)),
-      stalledPercent: Math.round(100 * (last.stalledMs - first.stalledMs) / ms),
+      stalledPercent: Math.round(stalledPercent),
       // An idle disk isn't a fast one.
       diskMs: writes > 0 ? Math.round(diskMs) : this.speed.diskMs,
       datastoreMs: hasAnswered ? Math.round(this.#datastoreMs) : this.speed.datastoreMs,
     };
-    const usual = (name: keyof Speed) => PEER_FACTOR * Math.min(...peers.map((peer) => peer[name]));
+    this.#peers = peers;
     const serverMs = hasAnswered ? unexplainedMs(speed.datastoreMs, [speed], CPU_STRETCH * (last.serverCpu ?? 1)) : 0;
-    this.#slowDisk.note(diskMs, diskMs > WAIT_MS_MAX + usual("diskMs"));
-    this.#slowProcess.note(speed.stalledPercent, speed.stalledPercent > STALLED_PERCENT_MAX + usual("stalledPercent"));
-    this.#slowDatastore.note(speed.datastoreMs, serverMs > WAIT_MS_MAX + usual("datastoreMs"));
+    this.#slowDisk.note(diskMs, this.#exceeds("diskMs", diskMs));
+    this.#slowProcess.note(stalledPercent, this.#exceeds("stalledPercent", stalledPercent));
+    this.#slowDatastore.note(speed.datastoreMs, this.#exceeds("datastoreMs", serverMs));
     this.#datastoreMs = Infinity;
     this.#first = last;
   }
 
+  #exceeds(name: keyof Speed, value: number): boolean {
+    const best = Math.min(...this.#peers.map((peer) => peer[name]));
+    return value > (name === "stalledPercent" ? STALLED_PERCENT_MAX : WAIT_MS_MAX) + PEER_FACTOR * best;
+  }
   #findFault({ disk, isDatastoreDown }: Sample): Fault | undefined {
     if (disk?.failure !== undefined) {
       return { kind: "failed-disk", text: `can't store writes, because its disk has failed: ${disk.failure}` };
@@ -101,4 +111,12 @@ export class SelfCheck {
     if (!this.#slowDatastore.isPresent) return undefined;
     return { kind: "slow-datastore", text: `is slow: its datastore answers after ${this.#slowDatastore.value} ms` };
   }
+}
+
+/** The waits between two samples that are `ms` apart. A write stalls the process, too, but counts for the disk. */
+function waitsBetween(first: Sample, last: Sample, ms: number) {
+  const writes = (last.disk?.writes ?? 0) - (first.disk?.writes ?? 0);
+  const waitedMs = writes > 0 ? last.disk!.waitedMs - first.disk!.waitedMs : 0;
+  const stalledPercent = 100 * Math.max(0, last.stalledMs - first.stalledMs - waitedMs) / ms;
+  return { writes, diskMs: waitedMs / (writes || 1), diskPercent: 100 * waitedMs / ms, stalledPercent };
 }

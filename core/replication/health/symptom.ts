@@ -29,11 +29,19 @@ export class Symptom {
   /** The measurement of the last period in which the condition held. */
   value = 0;
   readonly #recent: boolean[] = [];
+  #severeSince = Infinity;
 
-  /** Makes the symptom begin at once. */
-  confirm(): void {
-    this.isPresent = true;
+  /**
+   * Takes one sample. A severe fault makes queues grow, so the symptom doesn't wait for more periods: it begins once all
+   * samples have been severe for `ms`. Returns true at that moment.
+   */
+  noteSample(value: number, isSevere: boolean, now: number, ms: number): boolean {
+    assert(ms > 0, "one sample isn't enough");
+    this.#severeSince = isSevere ? Math.min(this.#severeSince, now) : Infinity;
+    if (this.isPresent || now - this.#severeSince < ms) return false;
+    this.value = Math.round(value);
     this.#recent.splice(-1, 1, true);
+    return this.isPresent = true;
   }
   /** Ends a period, in which `value` was measured. */
   note(value: number, hasHeld: boolean): void {

@@ -9,6 +9,7 @@
 import { Feature } from "../../contracts/cluster_version.ts";
 import type { Standing } from "../../contracts/gossip_port.ts";
 import { isGranted } from "../../contracts/key_groups.ts";
+import type { Fault, FaultKind } from "../../reports/health.ts";
 import { describeRejection } from "../../reports/node_report.ts";
 import { hasCopy } from "../../ring/replica_set.ts";
 import type { LogDatastore } from "../../effects/replica_datastore.ts";
@@ -50,6 +51,7 @@ import {
   compareConfigs,
   findLater,
   haveSameOrigin,
+  includesPlace,
   isAgreed,
   NO_CONFIG,
   Phase,
@@ -81,6 +83,17 @@ const CHECK_MS = 5;
 const RESUME_MS_MAX = 500;
 /** A ring change that is blocked for this long is logged. */
 const REPORT_MS = 3_000;
+
+/** The attempts at a step while a participant has this fault. A slow machine has no limit: more nodes may be its cure. */
+const ATTEMPTS_DESPITE: Partial<Record<FaultKind, number>> = {
+  "down": 0,
+  "broken-link": 0,
+  "unstable": 0,
+  "datastore-down": 0,
+  "failed-disk": 0,
+  "slow-network": 1,
+  "lagging": 1,
+};
 
 export interface ReconfiguratorOptions {
   /** The node is configured with `replication: ordered`. */
@@ -119,6 +132,8 @@ export interface ReconfiguratorParts extends Omit<KeyspaceParts, "onMoved"> {
   readonly datastore: Pick<LogDatastore, "inspect" | "mapStore" | "canLock" | "storedLogs"> | undefined;
   status(): DataStatus;
   isLeaving(): boolean;
+  /** The nodes that have a fault, by the address of their peer port. */
+  faults(): ReadonlyMap<string, Fault>;
   /** Another node has a connection to this one. */
   isContacted(): boolean;
   /** Repairs all keys, using the value that most replicas have. Returns false if the repair failed. */
@@ -459,8 +474,9 @@ export class Reconfigurator {
   /** Plans the next step. Also records why a change is blocked, and starts the initial repair if it is due. */
   #plan(view: MembershipView): ChangePlan | undefined {
     const { clock, logger, peers } = this.#parts;
-    const step = planLeaderless(view) ??
+    const next = planLeaderless(view) ??
       (isAgreed(view.config) ? planNext(view) : planStart(view) ?? whyStartIsBlocked(view));
+    const step = next === undefined || next instanceof BlockedReason ? next : this.#findSick(view, next) ?? next;
     const late = view.topology.nodes.filter((node) => this.#state.failures.late.includes(identityOf(node)));
     const delay = step !== undefined && late.length > 0
       ? new BlockedReason(late, "wasn't ready in time; retrying")
@@ -478,6 +494,19 @@ export class Reconfigurator {
       this.#runRepair();
     }
     return step instanceof BlockedReason || !view.isCurrent ? undefined : step;
+  }
+  /** Each attempt pauses clients until all participants are ready. A sick one that is being removed gets its chances. */
+  #findSick({ topology, desired }: MembershipView, { participants, isForced }: ChangePlan): BlockedReason | undefined {
+    if (isForced) return undefined;
+    const faults = this.#parts.faults();
+    for (const node of topology.nodes) {
+      const fault = faults.get(addressOf(node));
+      if (fault === undefined || this.#state.failures.count < (ATTEMPTS_DESPITE[fault.kind] ?? Infinity)) continue;
+      if (participants.includes(identityOf(node)) && includesPlace(desired.owners, node)) {
+        return new BlockedReason(node, fault.text);
+      }
+    }
+    return undefined;
   }
   /** Runs the repair that precedes the first logs. One node runs it for all, and repeats it if a node was down. */
   async #runRepair(): Promise<void> {

@@ -90,6 +90,8 @@ export interface LogLinksParts {
   commit(): boolean;
   /** Called when commits begin to fail, before any reply of that tick is sent. */
   onUnwritten?(): void;
+  /** True if the heartbeat's timer should have fired well before `now`. */
+  isOverdue?(now: number): boolean;
   /** Checks a connection that was meant for the node at `addressee`, and returns true if it must be refused. */
   isMisdirected?(sender: string, addressee: string): boolean;
   /** True for the id of another cluster. */
@@ -412,6 +414,13 @@ export class LogLinks implements RunningLogsLinks, Flushable {
     const state = this.#peers[peer]!;
     state.input = state.handshake = undefined;
   }
+  /**
+   * True if reads keep the timers from firing. On a slow machine, more has always arrived by the next read, and the
+   * runtime then completes that read at once. The node would never notice that it is slow.
+   */
+  starvesTimers(peer: PeerState | undefined): boolean {
+    return peer !== undefined && this.#parts.isOverdue?.(peer.heardAt) === true;
+  }
   /** Resolves when the other connections have had their turn. */
   nextTurn(): Promise<void> {
     return sleep(0, this.#parts.clock);
@@ -479,7 +488,9 @@ export class LogInput {
   /** Called after each read. If it returns a promise, the next read waits for it. */
   pause(): Promise<void> | undefined {
     const turnBytes = this.#sender?.isRemote ? REMOTE_TURN_BYTES : TURN_BYTES;
-    if (this.#byteCount < turnBytes && this.#busyMs < REMOTE_TURN_MS) return undefined;
+    if (this.#byteCount < turnBytes && this.#busyMs < REMOTE_TURN_MS) {
+      return this.#links.starvesTimers(this.#sender) ? this.#links.nextTurn() : undefined;
+    }
     this.readBytesMax = Math.max(READ_BYTES_MIN, Math.floor(this.#byteCount * REMOTE_TURN_MS / this.#busyMs));
     this.#byteCount = this.#busyMs = 0;
     return this.#links.nextTurn();

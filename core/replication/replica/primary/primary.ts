@@ -720,9 +720,12 @@ export class Primary {
    */
   get mustResign(): boolean {
     const { node, peers, majority, log, coordinator: { statuses } } = this.#replica;
-    if (!node.health.hasBadNetwork || node.isChangingRing || log.epoch.isDegraded) return false;
+    const { hasBadNetwork, sickMs } = node.health;
+    // A handover loses no `dc_one` write, so it gets its chance. But its votes may be queued behind many requests.
+    const handoverMs = hasBadNetwork ? 0 : node.timings.primaryTimeout / 2;
+    if ((!hasBadNetwork && sickMs <= handoverMs) || node.isChangingRing || log.epoch.isDegraded) return false;
     const voters = peers.filter((peer) => !node.isDown(peer) && statuses.canVote(peer));
-    const ledMs = node.now - this.#begunAt;
+    const ledMs = node.now - this.#begunAt - handoverMs;
     return voters.length >= majority &&
       voters.some((peer) => statuses.isFit(peer) && mayRelieve(peer, ledMs, this.#replica));
   }

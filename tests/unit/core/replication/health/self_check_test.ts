@@ -8,17 +8,34 @@ const IDLE = { lateMs: 0, cpuMs: 0, stalledMs: 0, writeMs: 0, datastoreMs: 0, se
 function kindAfter(periods: number, changes: Partial<typeof IDLE>, peer = FAST) {
   const { cpuMs, stalledMs, writeMs, ...sample } = { ...IDLE, ...changes };
   const check = new SelfCheck();
-  for (let tick = 0; tick <= 10 * periods + 1; tick++) {
+  for (let tick = 0; tick <= Math.round(10 * periods); tick++) {
     const disk = { failure: undefined, writes: tick, waitedMs: tick * writeMs, syncMs: 0 };
-    check.add({ ...sample, cpuMs: tick * cpuMs, stalledMs: tick * stalledMs, disk, isDatastoreDown: false }, 100);
+    check.add(
+      { ...sample, cpuMs: tick * cpuMs, stalledMs: tick * stalledMs, disk, isDatastoreDown: false },
+      tick * (100 + sample.lateMs),
+      100,
+      500,
+    );
     if (tick > 0 && tick % 10 === 0) check.endPeriod(10 * (100 + sample.lateMs), [peer]);
   }
   return check.fault?.kind;
 }
 
-Deno.test("SelfCheck names a cause of slowness after three periods", () => {
-  assertEquals(kindAfter(3, { stalledMs: 50, writeMs: 100 }), "slow-disk");
-  assertEquals(kindAfter(2, { stalledMs: 50, writeMs: 100 }), undefined);
+Deno.test("SelfCheck names a cause of slowness after three periods, or sooner if it takes most of the time", () => {
+  const cases: [changes: Partial<typeof IDLE>, periods: number, kind: string][] = [
+    [{ stalledMs: 50, writeMs: 50 }, 3.1, "slow-disk"],
+    [{ stalledMs: 50 }, 3.1, "slow-process"],
+    [{ stalledMs: 300, writeMs: 300, lateMs: 400 }, 1.2, "slow-disk"],
+    [{ stalledMs: 300, lateMs: 400 }, 1.2, "slow-process"],
+    [{ stalledMs: 55, writeMs: 30 }, 1.6, "slow-disk"],
+  ];
+  for (const [changes, periods, kind] of cases) {
+    assertEquals(
+      [kindAfter(periods - 0.1, changes), kindAfter(periods, changes)],
+      [undefined, kind],
+      JSON.stringify(changes),
+    );
+  }
 });
 
 const DISK = { failure: undefined, writes: 0, waitedMs: 0, syncMs: 0 };
@@ -66,16 +83,16 @@ Deno.test("SelfCheck reports a failure at once, and the worst one first", () => 
   ];
   for (const [name, sample, text] of cases) {
     const check = new SelfCheck();
-    check.add({ ...SAMPLE, ...sample }, 100);
+    check.add({ ...SAMPLE, ...sample }, 0, 100, 500);
     assertEquals(check.fault?.text, text, name);
-    check.add(SAMPLE, 100);
+    check.add(SAMPLE, 0, 100, 500);
     assertEquals(check.fault, undefined, name);
   }
 });
 
 Deno.test("SelfCheck is busy after an interval with more work or delay than the last period had", () => {
   const check = new SelfCheck();
-  const isBusy = (cpuMs: number, lateMs = 0) => (check.add({ ...SAMPLE, cpuMs, lateMs }, 100), check.isBusy);
+  const isBusy = (cpuMs: number, lateMs = 0) => (check.add({ ...SAMPLE, cpuMs, lateMs }, 0, 100, 500), check.isBusy);
   assertEquals([isBusy(0), isBusy(25), isBusy(51), isBusy(71, 6), isBusy(500)], [false, false, true, true, true]);
   check.endPeriod(1000, [FAST]);
   assertEquals([isBusy(576), isBusy(653)], [false, true]);
@@ -84,15 +101,20 @@ Deno.test("SelfCheck is busy after an interval with more work or delay than the 
 Deno.test("SelfCheck measures each period by itself, but keeps the speed of an idle disk or datastore", () => {
   const check = new SelfCheck();
   const period = (cpuMs: number, writes: number, waitedMs: number, datastoreMs: number, lateMs: number) => {
-    check.add({ ...SAMPLE, cpuMs, stalledMs: 200, lateMs, disk: { ...DISK, writes, waitedMs }, datastoreMs }, 100);
+    check.add(
+      { ...SAMPLE, cpuMs, stalledMs: 200, lateMs, disk: { ...DISK, writes, waitedMs }, datastoreMs },
+      0,
+      100,
+      500,
+    );
     check.endPeriod(1000, [FAST]);
     return check.speed;
   };
-  check.add(SAMPLE, 100);
+  check.add(SAMPLE, 0, 100, 500);
   assertEquals(period(50, 4, 40, 3, 400), {
     lagMs: 200,
     cpuPercent: 5,
-    stalledPercent: 20,
+    stalledPercent: 16,
     diskMs: 10,
     datastoreMs: 3,
   });

@@ -1,12 +1,12 @@
 import { assertEquals } from "@std/assert";
 import { Average, Symptom, unexplainedMs } from "../../../../../core/replication/health/symptom.ts";
 
-/** One character per period: `.` is good, `x` bad, and `!` confirmed. `#` is present. */
+/** One character per period: `.` is good, `x` bad, and `!` severe. `#` is present. */
 function presenceOf(periods: string): string {
   const symptom = new Symptom();
   return [...periods].map((period) => {
     symptom.note(10, period === "x");
-    if (period === "!") symptom.confirm();
+    if (period === "!") { for (const now of [0, 500]) symptom.noteSample(10, true, now, 500); }
     return symptom.isPresent ? "#" : ".";
   }).join("");
 }

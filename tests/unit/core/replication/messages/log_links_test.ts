@@ -45,7 +45,7 @@ function createNode(location: string, startedAt = 1, datacenter = "dc") {
   const clock = new SimClock();
   const tick = new Tick(clock);
   const events: string[] = [];
-  const state = { isDurable: true, messageMs: 0 };
+  const state = { isDurable: true, messageMs: 0, isOverdue: false };
   const links = new LogLinks({
     clock,
     tick,
@@ -57,6 +57,7 @@ function createNode(location: string, startedAt = 1, datacenter = "dc") {
       expectWrite() {},
     },
     handshake: () => ({ location, address: { ...address, datacenter }, startedAt, announcement }),
+    isOverdue: () => state.isOverdue,
     commit() {
       events.push("commit");
       return state.isDurable;
@@ -190,6 +191,15 @@ Deno.test("LogInput lets other connections be served after much data, and earlie
     await settled();
     assertEquals(isOver, true);
   }
+});
+
+Deno.test("LogInput pauses after any read while the node's timer is overdue", () => {
+  const { links, state } = createNode("a");
+  const input = links.openInput();
+  receive(input, handshakeOf(createNode("b").links));
+  assertEquals(input.pause(), undefined);
+  state.isOverdue = true;
+  assertEquals([input.pause() instanceof Promise, input.readBytesMax], [true, Infinity]);
 });
 
 Deno.test("LogInput reads as much from another datacenter as it can merge in 10 ms", () => {
