@@ -4,9 +4,10 @@ import type { Finding } from "../../../conf/cli/status/status.ts";
 export const requirements = {
   "outage": "no request at a healthy node fails or takes over 3 s",
   "latency": "from 10 s after the fault, requests at healthy nodes have their usual latency",
-  "primary-changes": "a shard's primary changes at most twice a minute, and never without a fault",
+  "primary-changes": "a shard's primary changes at most twice a minute, and never without a fault or a ring change",
   "unreported": "from 10 s after the fault, status names the node and the kind of fault",
   "false-alarm": "status accuses no healthy node, and doesn't say that requests fail",
+  "ring-change": "a ring change ends if there is no fault, under any load",
   "wrong-count": "no acknowledged write is lost or applied twice",
   "messages": "subscribers get each message once and in order, and those at healthy nodes stay connected",
   "crash": "no node throws an uncaught error, and no healthy node exits",

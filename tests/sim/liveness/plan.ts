@@ -67,6 +67,9 @@ export const longScenarios: Readonly<Record<string, Plan>> = {
   "saturated-servers": { layout: "servers", faults: [], load: "saturated-servers" },
   "cpu-limit": { layout: "readme", faults: [["cpu-limit", "primary"]], load: "busy" },
   "packet-loss-under-load": { layout: "readme", faults: [["packet-loss", "primary"]], load: "busy" },
+  "slow-process-under-load": { layout: "readme", faults: [["slow-cpu", "primary"]], load: "busy" },
+  "slow-disk-under-load": { layout: "readme", faults: [["slow-disk", "primary"]], load: "busy" },
+  "broken-link-during-join": { layout: "readme", faults: [["link-cut", "follower"]], ring: "join" },
   "frozen-worker": { layout: "workers", faults: [["frozen", "primary"]] },
   "dead-primary-during-join": { layout: "readme", faults: [["powered-off", "primary"]], ring: "join" },
 };

@@ -65,8 +65,6 @@ class Run {
   #faultAt = 0;
   /** By host. */
   #sites = new Map<string, string>();
-  /** The machine that joins or leaves. */
-  #changed: Machine | undefined;
 
   constructor(world: LivenessWorld, plan: Plan) {
     this.#world = world;
@@ -94,11 +92,13 @@ class Run {
     )!;
     const { victims, others } = this.#chooseVictims(shard);
     const other = others[0]!;
-    const healthy = world.machines.filter((machine) => !victims.some(({ host }) => host === machine.host));
+    const spared = world.machines.filter((machine) => !victims.some(({ host }) => host === machine.host));
+    const leaving = plan.ring === "remove" ? world.pick(spared.filter((one) => !others.includes(one))) : undefined;
+    const healthy = spared.filter((machine) => machine !== leaving);
     if (hasBulkLoad) workload.startBulk(world.pick(others), await keysOf(other, shard, "bulk", BULK_KEYS));
     this.result.victims = victims.map(String);
     if ((plan.ring ?? "none") !== "none") {
-      world.clock.after(world.random.below(2 * RING_SPREAD_MS), () => this.#changeRing(others, healthy));
+      world.clock.after(world.random.below(2 * RING_SPREAD_MS), () => this.#changeRing(others, leaving));
       await world.sleep(RING_SPREAD_MS);
     }
     this.#faultAt = world.clock.now();
@@ -114,20 +114,26 @@ class Run {
       this.#watchStatus(healthy, victims, other),
     ]);
     await workload.finish(healthy);
-    const samples = workload.samples.filter(({ host }) => !this.result.victims.includes(host));
+    const samples = workload.samples.filter(({ host }) => healthy.some((machine) => machine.host === host));
+    this.#checkRing(healthy);
     this.result.service = checkRequests(samples, this.#faultAt, this.#report);
     for (const { isUp, host, process } of healthy) if (!isUp) this.#report("crash", `${host}: ${process!.error}`);
   }
-  #changeRing(others: readonly Machine[], healthy: readonly Machine[]): void {
+  /** Adds a machine next to `others`, unless one is `leaving`. */
+  #changeRing(others: readonly Machine[], leaving: Machine | undefined): void {
     const world = this.#world;
-    if (this.#plan.ring === "join") {
-      const machine = this.#changed = world.addMachine();
-      this.#sites.set(machine.host, this.#sites.get(others[0]!.host)!);
-      machine.start(machine.flags = { ...others[0]!.flags, join: others.join() });
-    } else {
-      this.#changed = world.pick(healthy.filter((machine) => !others.includes(machine)));
-      world.spawn(others[0]!.run(`remove ${this.#changed}`, this.#watchMs / 2).then(() => {}));
-    }
+    world.trace(`RING ${this.#plan.ring} ${leaving ?? ""}`);
+    if (leaving !== undefined) return world.spawn(leaving.process!.joined!.leave());
+    const machine = world.addMachine();
+    this.#sites.set(machine.host, this.#sites.get(others[0]!.host)!);
+    machine.start(machine.flags = { ...others[0]!.flags, join: others.join() });
+  }
+  #checkRing(healthy: readonly Machine[]): void {
+    const { ring = "none", faults } = this.#plan;
+    const expected = this.#world.layout.nodes + { none: 0, join: 1, remove: -1 }[ring];
+    const counts = healthy.map(({ node }) => node?.topology.owners.length);
+    if (faults.length > 0 || counts.every((count) => count === expected)) return;
+    this.#report("ring-change", `the nodes count ${counts.join(", ")} owners, expected ${expected}`);
   }
   get #watchMs(): number {
     return (this.#plan.load ?? "light") === "light" && !this.#plan.isBrief ? WATCH_MS : BRIEF_WATCH_MS;
@@ -185,7 +191,9 @@ class Run {
     for (const history of histories) {
       const changes = history.length - 1;
       this.result.primaryChanges = Math.max(this.result.primaryChanges, changes);
-      if (changes <= (this.#plan.faults.length > 0 ? CHANGES_MAX : 0)) continue;
+      // Both steps of a ring change begin new logs, which elect their primaries anew.
+      const newLogs = (this.#plan.ring ?? "none") === "none" ? 0 : 2;
+      if (changes <= newLogs + (this.#plan.faults.length > 0 ? CHANGES_MAX : 0)) continue;
       this.#report("primary-changes", `${changes} changes, beginning with ${history.slice(0, 4).join(" -> ")}`);
     }
   }
