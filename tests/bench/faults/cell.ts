@@ -1,6 +1,7 @@
 /**
- * `cell.ts SYSTEM FAULT SECONDS` measures one cell of the table on a new cluster, and prints it as JSON. mod.ts runs it
- * in its own network and process namespaces, so it reaches no other host, and its servers end with it.
+ * `cell.ts SYSTEM SECONDS FAULT RATE` measures one cell of the table on a new cluster, with `RATE` requests per second,
+ * and prints it as JSON. `cell.ts SYSTEM SECONDS` prints the capacity instead, in requests per second. mod.ts runs it in
+ * its own network and process namespaces, so it reaches no other host, and its servers end with it.
  */
 import { assert, assertEquals } from "@std/assert";
 import {
@@ -14,7 +15,7 @@ import type { Machine } from "../../support/cluster/machine.ts";
 import { NamespaceCluster } from "../../support/cluster/namespaces.ts";
 import { DnsServer } from "../../support/dns_server.ts";
 import { until } from "../../support/until.ts";
-import { Load } from "./clients.ts";
+import { CONNECTIONS, Load } from "./clients.ts";
 import { type Fault, faults, outputOf, type Scene } from "./faults.ts";
 import { type Member, type System, systems } from "./systems.ts";
 
@@ -24,10 +25,11 @@ export interface Cell extends Availability {
   readonly changes: number;
 }
 
-const REQUESTS_PER_SECOND = 10;
 const POLL_MS = 100;
-const WARM_UP_MS = 2_000;
-const END_MS = 4_000;
+const WARM_UP_MS = 3_000;
+/** The load runs for this long before the fault, so that requests are in flight. */
+const LEAD_MS = 500;
+const END_MS = 3_000;
 
 /** Gives the machines two name servers, and returns the first. */
 async function serveNames(network: NamespaceCluster, machines: readonly Machine[]): Promise<DnsServer> {
@@ -55,24 +57,33 @@ async function awaitPrimary(members: readonly Member[]): Promise<string> {
   return views[0]!;
 }
 
-function startLoads(members: readonly Member[], stack: DisposableStack): readonly Load[] {
-  return members.flatMap((member) => [
-    stack.use(new Load(REQUESTS_PER_SECOND, (i) => member.read(`key${i % 20}`))),
-    stack.use(new Load(REQUESTS_PER_SECOND, (i) => member.write(`key${i % 20}`, "x".repeat(100)))),
-  ]);
+function startLoads(members: readonly Member[], batchesPerSecond: number, stack: DisposableStack): readonly Load[] {
+  const clients = members.flatMap(({ clients }) => clients);
+  return clients.map((send) => stack.use(new Load(batchesPerSecond / clients.length, send)));
 }
 
-async function warmUp(members: readonly Member[]): Promise<void> {
-  using stack = new DisposableStack();
-  const loads = startLoads(members, stack);
-  await sleep(WARM_UP_MS);
-  const works = loads.every(({ attempts }) => attempts.some(({ successMs }) => successMs < Infinity));
-  assert(works, "requests fail without a fault");
+/**
+ * Each connection sends its next batch after the reply to the last one. Returns the batches per second in the
+ * `durationMs` after the warm-up.
+ */
+async function saturate(members: readonly Member[], durationMs: number): Promise<number> {
+  const fromMs = performance.now() + WARM_UP_MS;
+  let batches = 0;
+  const repeat = async (send: () => Promise<unknown>) => {
+    while (performance.now() < fromMs + durationMs) {
+      await send();
+      if (performance.now() >= fromMs) batches++;
+    }
+  };
+  const clients = members.flatMap(({ clients }) => clients);
+  await Promise.all(clients.flatMap((send) => Array.from({ length: CONNECTIONS }, () => repeat(send))));
+  return batches * 1000 / (performance.now() - fromMs);
 }
 
-async function observe(fault: Fault, scene: Scene, primary: string): Promise<Cell> {
+async function observe(fault: Fault, scene: Scene, primary: string, batchesPerSecond: number): Promise<Cell> {
   using stack = new DisposableStack();
-  const clients = startLoads(scene.healthy, stack).map(({ attempts }) => attempts);
+  const clients = startLoads(scene.healthy, batchesPerSecond, stack).map(({ attempts }) => attempts);
+  await sleep(LEAD_MS);
   const fromMs = performance.now();
   const toMs = fromMs + scene.durationMs;
   const watch = async (member: Member) => {
@@ -95,29 +106,40 @@ async function observe(fault: Fault, scene: Scene, primary: string): Promise<Cel
   };
 }
 
-async function measure(system: System, fault: Fault, durationMs: number): Promise<Cell> {
+async function measure(
+  system: System,
+  durationMs: number,
+  fault: Fault | undefined,
+  rate: number,
+): Promise<Cell | number> {
   assertEquals(await outputOf("ip", "route"), "", "expected a private network; run deno task bench faults");
   await outputOf("ip", "link", "set", "lo", "up");
   const network = await NamespaceCluster.create();
   const machines = [await network.addMachine("a"), await network.addMachine("b"), await network.addMachine("c")];
   const firstNameServer = await serveNames(network, machines);
-  const cluster = new Map(machines.map((one) => [fault.usesNames ? `${one.name}.example` : one.host, one]));
+  const cluster = new Map(machines.map((one) => [fault?.usesNames ? `${one.name}.example` : one.host, one]));
   const members = [...cluster].map(([host, machine]) => system.start(machine, host, cluster));
   return await network.explain(async () => {
     await awaitPrimary(members);
+    if (fault === undefined) return system.batchSize * await saturate(members, durationMs);
     await fault.prepare?.(members[0]!);
-    await warmUp(members);
+    await saturate(members, 0);
     const host = await awaitPrimary(members);
     const primary = members.find(({ machine }) => machine === cluster.get(host));
     assert(primary !== undefined, `unknown primary ${host}`);
     const healthy = [primary, ...members.filter((member) => member !== primary)];
     const victim = fault.hitsFollower ? healthy.pop()! : healthy.shift()!;
-    return await observe(fault, { victim, healthy, peerPort: system.peerPort, firstNameServer, durationMs }, host);
+    return await observe(
+      fault,
+      { victim, healthy, peerPort: system.peerPort, firstNameServer, durationMs },
+      host,
+      rate / system.batchSize,
+    );
   });
 }
 
 if (import.meta.main) {
-  const [system, fault, seconds] = Deno.args as [string, string, string];
-  console.log(JSON.stringify(await measure(systems[system]!, faults[fault]!, Number(seconds) * 1000)));
+  const [system, seconds, fault = "", rate] = Deno.args;
+  console.log(JSON.stringify(await measure(systems[system!]!, Number(seconds) * 1000, faults[fault], Number(rate))));
   Deno.exit(0);
 }

@@ -1,5 +1,6 @@
 /** The clients of the benchmark. */
 import type { TimedRequest } from "../../../conf/tools/torture/availability.ts";
+import { encode, LF } from "../../../core/lib/bytes.ts";
 import { type Args, RespClient } from "../../support/resp_client.ts";
 import type { RespReply } from "../../support/resp_value.ts";
 
@@ -34,6 +35,77 @@ export class RespPool {
     }
     return reply;
   }
+}
+
+const [DOLLAR, MINUS] = encode("$-");
+
+interface Batch extends PromiseWithResolvers<void> {
+  readonly sentMs: number;
+  repliesLeft: number;
+}
+
+/** A connection that sends without waiting for replies. It understands only replies whose values have no line break. */
+class Pipeline {
+  isClosed = false;
+  readonly #batches: Batch[] = [];
+  readonly #socket: Promise<Deno.TcpConn>;
+  #written: Promise<unknown> = Promise.resolve();
+
+  constructor(hostname: string, port: number) {
+    this.#socket = Deno.connect({ hostname, port });
+    this.#read().catch((error) => this.#close(error));
+  }
+
+  /** Rejects after an error reply. A timeout closes the connection. */
+  send(bytes: Uint8Array, count: number): Promise<void> {
+    const batch = { ...Promise.withResolvers<void>(), sentMs: performance.now(), repliesLeft: count };
+    this.#batches.push(batch);
+    if (batch.sentMs - this.#batches[0]!.sentMs > TIMEOUT_MS) this.#close(new Error("timeout"));
+    this.#written = this.#written.then(async () => {
+      for (let sent = 0; sent < bytes.length;) sent += await (await this.#socket).write(bytes.subarray(sent));
+    }).catch((error) => this.#close(error));
+    return batch.promise;
+  }
+  async #read(): Promise<never> {
+    const [socket, buffer] = [await this.#socket, new Uint8Array(65_536)];
+    socket.setNoDelay(true);
+    for (let end = 0;;) {
+      const count = await socket.read(buffer.subarray(end));
+      if (count === null || this.isClosed) throw new Error("the connection has ended");
+      const bytes = buffer.subarray(0, end += count);
+      let start = 0;
+      for (let next; (next = bytes.indexOf(LF, start) + 1) > 0; start = next) {
+        if (bytes[start] === DOLLAR && bytes[start + 1] !== MINUS) continue;
+        const batch = this.#batches[0]!;
+        if (bytes[start] === MINUS) batch.reject(new Error("an error reply"));
+        if (--batch.repliesLeft === 0) this.#batches.shift()!.resolve();
+      }
+      buffer.copyWithin(0, start, end);
+      end -= start;
+    }
+  }
+  #close(error: unknown): void {
+    for (const { reject } of this.#batches.splice(0)) reject(error);
+    if (!this.isClosed) this.#socket.then((socket) => socket.close(), () => {});
+    this.isClosed = true;
+  }
+}
+
+/** The connections of each reader and writer. */
+export const CONNECTIONS = 8;
+
+/** Returns a function that sends these commands at once, over the next of its connections to that server. */
+export function pipelineOf(commands: readonly (readonly string[])[]): (server: RespPool) => Promise<void> {
+  const encodeWords = (words: readonly string[]) => words.map((word) => `$${word.length}\r\n${word}\r\n`).join("");
+  const bytes = encode(commands.map((words) => `*${words.length}\r\n${encodeWords(words)}`).join(""));
+  const pipelines = new Map<RespPool, Pipeline[]>();
+  let turn = 0;
+  return (server) => {
+    if (!pipelines.has(server)) pipelines.set(server, []);
+    const [own, index] = [pipelines.get(server)!, turn++ % CONNECTIONS];
+    if (own[index]?.isClosed !== false) own[index] = new Pipeline(server.hostname, server.port);
+    return own[index].send(bytes, commands.length);
+  };
 }
 
 /** Sends a POST request if there is a body. Throws after an error status or a timeout. */

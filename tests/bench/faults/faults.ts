@@ -29,8 +29,6 @@ export interface Fault {
   readonly usesNames?: true;
   /** It has no meaning for a system without Redis' commands. */
   readonly needsRedis?: true;
-  /** It uses so much CPU time that only one system may run at a time. */
-  readonly isHeavy?: true;
   prepare?(member: Member): Promise<void>;
   inject(scene: Scene): Promise<unknown>;
 }
@@ -55,7 +53,7 @@ async function pause({ pid }: Machine, ms: number): Promise<void> {
 export const faults: Readonly<Record<string, Fault>> = {
   "dead-primary": {
     title: "The primary is powered off",
-    seconds: 12,
+    seconds: 7,
     async inject({ victim: { machine } }) {
       await machine.shell("ip link set eth0 down");
       await machine.stop("SIGKILL");
@@ -63,14 +61,14 @@ export const faults: Readonly<Record<string, Fault>> = {
   },
   "deaf-primary": {
     title: "A firewall drops what peers send to the primary's port",
-    seconds: 15,
+    seconds: 9,
     program: "nft",
     inject: ({ victim, healthy, peerPort }) =>
       drop(victim.machine, "input", healthy.map(({ machine }) => `ip saddr ${machine.host} tcp dport ${peerPort}`)),
   },
   "forgotten-connections": {
     title: "A firewall forgets the peers' connections to the primary",
-    seconds: 15,
+    seconds: 9,
     program: "nft",
     async inject({ victim: { machine }, healthy, peerPort }) {
       const sockets = await outputOf(...machine.prefix, "ss", "-Htn", `sport = :${peerPort}`);
@@ -83,7 +81,7 @@ export const faults: Readonly<Record<string, Fault>> = {
   },
   "dead-name-server": {
     title: "The first name server is dead, and the primary pauses for 3 s",
-    seconds: 15,
+    seconds: 9,
     usesNames: true,
     inject({ victim, firstNameServer }) {
       firstNameServer.mode = "silent";
@@ -92,10 +90,9 @@ export const faults: Readonly<Record<string, Fault>> = {
   },
   "slow-follower": {
     title: "A follower receives 3 MB/s during a bulk load of 5 MB/s",
-    seconds: 20,
+    seconds: 12,
     program: "tc",
     hitsFollower: true,
-    isHeavy: true,
     async inject({ victim, healthy, durationMs }) {
       const [own] = JSON.parse(await outputOf(...victim.machine.prefix, "ip", "-json", "link", "show", "eth0"));
       const links: { ifindex: number; ifname: string }[] = JSON.parse(await outputOf("ip", "-json", "link"));
@@ -109,9 +106,8 @@ export const faults: Readonly<Record<string, Fault>> = {
   },
   "slow-command": {
     title: "One `SORT_RO` of 250,000 members",
-    seconds: 12,
+    seconds: 7,
     needsRedis: true,
-    isHeavy: true,
     async prepare(member) {
       for (let first = 0; first < 250_000; first += 2000) {
         // The factor shuffles the members: sorted input would favor some algorithms.
@@ -123,9 +119,8 @@ export const faults: Readonly<Record<string, Fault>> = {
   },
   "reconnects": {
     title: "5,000 clients connect to the primary, each with `INFO`",
-    seconds: 12,
+    seconds: 7,
     needsRedis: true,
-    isHeavy: true,
     inject({ victim }) {
       const { hostname, port } = victim.redis!();
       // In this process, they would delay the clients that are measured.
@@ -134,7 +129,7 @@ export const faults: Readonly<Record<string, Fault>> = {
   },
   "stalls": {
     title: "The first primary stalls for 2 s in every 4 s",
-    seconds: 28,
+    seconds: 16,
     async inject({ victim, durationMs }) {
       for (let ms = 0; ms < durationMs; ms += 4000) {
         await pause(victim.machine, 2000);
@@ -144,7 +139,7 @@ export const faults: Readonly<Record<string, Fault>> = {
   },
   "slow-disk": {
     title: "The primary's disk takes 100 ms per write",
-    seconds: 20,
+    seconds: 12,
     program: "strace",
     // A preloaded library wouldn't affect etcd, which makes its system calls without libc.
     async inject({ victim: { machine: { pid, disk } }, durationMs }) {

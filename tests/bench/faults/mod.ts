@@ -13,6 +13,9 @@ import { type System, systems } from "./systems.ts";
 
 const NAMESPACES = ["--net", "--pid", "--mount-proc", "--kill-child"];
 const QUICK_SECONDS = 5;
+const CAPACITY_SECONDS = 4;
+/** The share of its own capacity with which each system is loaded. */
+const LOAD_SHARE = 1 / 3;
 const CELL_MS_MAX = 180_000;
 
 async function titleOf({ title, program }: System): Promise<string> {
@@ -24,13 +27,27 @@ function formatCell(cell: Cell): string {
   return [formatSeconds(cell.gapMs), formatServed(cell), median, cell.changes].join(" / ");
 }
 
-async function runCell(system: string, fault: string, seconds: number, stop: AbortSignal): Promise<string> {
+async function runCell(
+  system: string,
+  fault: string,
+  seconds: number,
+  rate: number,
+  stop: AbortSignal,
+): Promise<string> {
   const { needsRedis, program } = faults[fault]!;
   if (needsRedis && !systems[system]!.speaksRedis) return "has no such command";
   if (program !== undefined && !isInstalled(program)) return `needs \`${program}\``;
-  if (stop.aborted) return "no result";
+  const cell = rate > 0 ? await runScript<Cell>([system, `${seconds}`, fault, `${rate}`], stop) : undefined;
+  const text = cell === undefined ? "no result" : formatCell(cell);
+  console.error(`${fault}, ${system}: ${text}`);
+  return text;
+}
+
+/** Returns what cell.ts prints; undefined if it fails. */
+async function runScript<T>(args: readonly string[], stop: AbortSignal): Promise<T | undefined> {
+  if (stop.aborted) return undefined;
   const folder = Deno.makeTempDirSync({ prefix: "dynomite_faults_" });
-  const script = [`${import.meta.dirname}/cell.ts`, system, fault, String(seconds)];
+  const script = [`${import.meta.dirname}/cell.ts`, ...args];
   const child = new Deno.Command("unshare", {
     args: [...NAMESPACES, Deno.execPath(), "run", "-qA", "--unstable-net", ...script],
     env: { TMPDIR: folder, NO_PROXY: "*" },
@@ -44,9 +61,7 @@ async function runCell(system: string, fault: string, seconds: number, stop: Abo
   stop.removeEventListener("abort", end);
   clearTimeout(timer);
   await Deno.remove(folder, { recursive: true });
-  const text = success ? formatCell(JSON.parse(new TextDecoder().decode(stdout))) : "no result";
-  console.error(`${fault}, ${system}: ${text}`);
-  return text;
+  return success ? JSON.parse(new TextDecoder().decode(stdout)) : undefined;
 }
 
 export async function benchFaults(flags: BenchFlags, stop: AbortSignal): Promise<string> {
@@ -62,12 +77,17 @@ export async function benchFaults(flags: BenchFlags, stop: AbortSignal): Promise
   }
   const head = ["Fault", "Measured for", ...await Promise.all(columns.map((name) => titleOf(systems[name]!)))];
   const rows = [head, head.map(() => "---")];
+  const rates = await Array.fromAsync(columns, async (system) => {
+    const capacity = await runScript<number>([system, `${flags.quick ? 1 : CAPACITY_SECONDS}`], stop) ?? 0;
+    console.error(`capacity, ${system}: ${Math.round(capacity)} requests per second`);
+    return Math.round(LOAD_SHARE * capacity);
+  });
+  rows.push(["Requests per second: a third of the capacity", "", ...rates.map((rate) => rate.toLocaleString("en-US"))]);
   for (const name of chosen(faults, flags.faults)) {
     if (stop.aborted) break;
     const fault = faults[name]!;
     const seconds = flags.quick ? QUICK_SECONDS : fault.seconds;
-    const run = (system: string) => runCell(system, name, seconds, stop);
-    const cells = await (fault.isHeavy ? Array.fromAsync(columns, run) : Promise.all(columns.map(run)));
+    const cells = await Array.fromAsync(columns, (system, i) => runCell(system, name, seconds, rates[i]!, stop));
     rows.push([fault.title, `${seconds} s`, ...cells]);
   }
   return "Each cell: longest wait / requests that succeed within 1 s / median latency at the end / changes of primary.\n\n" +

@@ -1,7 +1,7 @@
 /** The systems that are compared. Each runs on three machines, and suspects a primary after one second. */
 import type { TopologyBody } from "../../../core/reports/admin_bodies.ts";
 import type { Machine } from "../../support/cluster/machine.ts";
-import { fetchJson, RespPool } from "./clients.ts";
+import { fetchJson, pipelineOf, RespPool } from "./clients.ts";
 
 /** A system as a client at one of its machines sees it. */
 export interface Member {
@@ -9,7 +9,8 @@ export interface Member {
   isReady(): Promise<boolean>;
   /** The host of the primary, in this member's view. */
   primary(): Promise<string | undefined>;
-  read(key: string): Promise<unknown>;
+  /** A reader and a writer. Each call sends `System.batchSize` requests. */
+  readonly clients: readonly (() => Promise<unknown>)[];
   write(key: string, value: string): Promise<unknown>;
   /** Where its Redis commands go; absent if the system has another protocol. */
   redis?(): RespPool;
@@ -21,17 +22,24 @@ export interface System {
   readonly program?: string;
   readonly peerPort: number;
   readonly speaksRedis: boolean;
+  readonly batchSize: number;
   /** `host` is the machine's name or address. `cluster` has all machines by their hosts. */
   start(machine: Machine, host: string, cluster: ReadonlyMap<string, Machine>): Member;
 }
 
-function redisRequests(redis: () => RespPool): Pick<Member, "read" | "write" | "redis"> {
-  return { redis, read: (key) => redis().call(["GET", key]), write: (key, value) => redis().call(["SET", key, value]) };
+const KEYS = Array.from({ length: 16 }, (_, i) => `key${i}`);
+const VALUE = "x".repeat(100);
+
+function redisRequests(redis: () => RespPool): Pick<Member, "clients" | "write" | "redis"> {
+  const pipelines = [KEYS.map((key) => ["GET", key]), KEYS.map((key) => ["SET", key, VALUE])].map(pipelineOf);
+  const clients = pipelines.map((send) => () => send(redis()));
+  return { redis, clients, write: (key, value) => redis().call(["SET", key, value]) };
 }
 
 const dynomite: System = {
   title: "Dynomite",
   peerPort: 8101,
+  batchSize: KEYS.length,
   speaksRedis: true,
   start(machine, host, cluster) {
     Deno.writeTextFileSync(`${machine.disk}/secret.txt`, "the-secret-of-a-cluster-in-a-private-network");
@@ -62,6 +70,7 @@ const etcd: System = {
   title: "etcd",
   program: "etcd",
   peerPort: 2380,
+  batchSize: 1,
   speaksRedis: false,
   start(machine, host, cluster) {
     const url = `http://${machine.host}:2379`;
@@ -73,10 +82,13 @@ const etcd: System = {
       ["etcd"],
     );
     let members: readonly { readonly ID: string; readonly name?: string }[] = [];
+    let turn = 0;
+    const nextKey = () => KEYS[turn++ % KEYS.length]!;
+    const write = (key: string, value: string) => fetchJson(`${url}/v3/kv/put`, { key: btoa(key), value: btoa(value) });
     return {
       machine,
-      read: (key) => fetchJson(`${url}/v3/kv/range`, { key: btoa(key) }),
-      write: (key, value) => fetchJson(`${url}/v3/kv/put`, { key: btoa(key), value: btoa(value) }),
+      clients: [() => fetchJson(`${url}/v3/kv/range`, { key: btoa(nextKey()) }), () => write(nextKey(), VALUE)],
+      write,
       async isReady() {
         ({ members } = await fetchJson<{ members: typeof members }>(`${url}/v3/cluster/member/list`, {}));
         return members.every(({ name }) => name !== undefined);
@@ -95,6 +107,7 @@ const sentinel: System = {
   title: "Redis with Sentinel",
   program: redisServer,
   peerPort: 6379,
+  batchSize: KEYS.length,
   speaksRedis: true,
   start(machine, host, cluster) {
     const first = [...cluster.keys()][0]!;
