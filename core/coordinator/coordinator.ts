@@ -270,8 +270,10 @@ export class Coordinator implements RequestSink {
   }
 
   /** Returns the form in which a script request is sent, adapted to the client's user and to a sharded keyspace. */
-  #withScript(received: Request, { session }: Client): Request {
+  #withScript(received: Request, { session, replies }: Client): Request {
     const { users, spanning } = this.#parts.protocol;
+    const watcher = users?.announce(received, session);
+    if (watcher !== undefined) replies.watch(watcher);
     const request = users?.forUser(received, session, this.#parts.node) ?? received;
     if (spanning === undefined || request.scope !== Scope.Ring || this.#scriptContext === undefined) return request;
     if (this.cluster.partitioned) return spanning.forAnyOwner(request, session, this.#scriptContext);

@@ -6,6 +6,7 @@
  * more bytes, and continues where it stopped. It checks a length against its limit before it uses it, and skips over
  * payload bytes without scanning them.
  */
+import type { RequestTrace } from "../contracts/tracer.ts";
 import type { BlockingCodec } from "../pipeline/blocked_request.ts";
 import type { ClientView } from "../contracts/client_view.ts";
 import type { ClientAddress, SlotCodec } from "../pipeline/slots.ts";
@@ -351,6 +352,11 @@ export interface UserCodec {
   readonly unauthenticatedError: string;
   /** Returns a request with `Command.scripts` as a datastore may run it for the client's user: usually unchanged. */
   forUser(request: Request, session: Session, node: NodeView): Request;
+  /**
+   * Notes the code that a request with `Command.scripts` is about to load or remove, before `forUser`. The result has
+   * to be told how the request ends.
+   */
+  announce(request: Request, session: Session): Pick<RequestTrace, "end"> | undefined;
   /** Returns an error of a datastore as the client gets it: usually unchanged. */
   explainError(error: Reply, client: ClientView, node: NodeView): Reply;
   /** Closes the connections that are no longer authorized after the users were replaced. */

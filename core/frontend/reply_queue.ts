@@ -292,8 +292,8 @@ export class ReplyQueue implements RetryingSink {
     return (time.now - time.begunAt) * 1000;
   }
 
-  /** Attaches a trace to the next request. */
-  watch(_trace: RequestTrace): void {}
+  /** Attaches a trace, or anything else that needs its outcome, to the next request. */
+  watch(_trace: Pick<RequestTrace, "end">): void {}
 
   /** Counts a request whose reply is an error of this kind. */
   countFailure(kind: FailureKind): void {

@@ -47,7 +47,7 @@ export class ClientReplyQueue extends ReplyQueue {
   /** Name of the error in the last reply, if it was one. */
   #error: string | undefined;
   /** Traced requests, oldest first, with the number of requests before each. */
-  readonly #traces: { readonly trace: RequestTrace; ahead: number }[] = [];
+  readonly #traces: { readonly trace: Pick<RequestTrace, "end">; ahead: number }[] = [];
   /** `#traces.length`, which is slower to read. */
   #traceCount = 0;
 
@@ -123,7 +123,7 @@ export class ClientReplyQueue extends ReplyQueue {
     if (wasCalled && durationUs >= slowLog.thresholdUs) this.#log(request.command.id, textOf(request), durationUs);
   }
 
-  override watch(trace: RequestTrace): void {
+  override watch(trace: Pick<RequestTrace, "end">): void {
     this.#traceCount = this.#traces.push({ trace, ahead: this.count - this.unrequested });
   }
 
@@ -175,12 +175,11 @@ export class ClientReplyQueue extends ReplyQueue {
   }
 
   #endTrace(error: string | undefined): void {
-    const { trace, ahead } = this.#traces[0]!;
     for (const traced of this.#traces) traced.ahead--;
-    if (ahead > 0) return;
-    this.#traces.shift();
-    this.#traceCount--;
-    trace.end(this.closed ? "the client disconnected" : error);
+    while (this.#traceCount > 0 && this.#traces[0]!.ahead < 0) {
+      this.#traceCount--;
+      this.#traces.shift()!.trace.end(this.closed ? "the client disconnected" : error);
+    }
   }
 
   #log(row: number, text: RequestText, durationUs: number): void {

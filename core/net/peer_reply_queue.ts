@@ -2,7 +2,8 @@
 import type { BlockedRequest, Unblock } from "../pipeline/blocked_request.ts";
 import { type Envelope, HANDSHAKE_ID, MOVES_KEYS, type PeerCodec, PeerMessage } from "../contracts/peer_codec.ts";
 import type { Replica } from "../contracts/replica.ts";
-import { type Failure, FailureKind, type Reply, type ReplySink } from "../pipeline/reply.ts";
+import type { RequestTrace } from "../contracts/tracer.ts";
+import { type Failure, FailureKind, type Reply, ReplyKind, type ReplySink } from "../pipeline/reply.ts";
 import { type Output, ReplyQueue, type ReplyQueueOwner, type ReplyQueueParts } from "../frontend/reply_queue.ts";
 import type { Request } from "../pipeline/request.ts";
 import { newEnvelope } from "./peer_messages.ts";
@@ -36,6 +37,10 @@ export class PeerReplyQueue extends ReplyQueue {
   /** The blocked requests, by the number that the other node gave them. */
   readonly #blocked = new Map<number, BlockedRequest>();
 
+  /** By request number. `#nextWatcher` is for the next `push`. */
+  readonly #watchers = new Map<number, Pick<RequestTrace, "end">>();
+  #nextWatcher: Pick<RequestTrace, "end"> | undefined;
+
   /** Each `push` is for the request that `next` holds then. */
   constructor(codec: PeerCodec, next: PeerRequest, out: Output, owner: ReplyQueueOwner, parts: ReplyQueueParts) {
     super(out, owner, parts);
@@ -52,7 +57,19 @@ export class PeerReplyQueue extends ReplyQueue {
     this.#sameDatacenter[index] = sameDatacenter ? 1 : 0;
     this.#lengths[index] = end - start;
     this.requestBytes += end - start;
+    if (this.#nextWatcher !== undefined) {
+      this.#watchers.set(number, this.#nextWatcher);
+      this.#nextWatcher = undefined;
+    }
     return number;
+  }
+
+  override watch(watcher: Pick<RequestTrace, "end">): void {
+    this.#nextWatcher = watcher;
+  }
+  #endWatcher(error: string | undefined): void {
+    this.#watchers.get(this.ring.head)?.end(error);
+    this.#watchers.delete(this.ring.head);
   }
 
   override replyAtOnce(reply: Reply): void {
@@ -83,6 +100,7 @@ export class PeerReplyQueue extends ReplyQueue {
 
   protected override emit(reply: Reply): void {
     const { head, headIndex } = this.ring;
+    if (this.#watchers.size > 0) this.#endWatcher(reply.kind === ReplyKind.Error ? "error" : undefined);
     const wideId = this.#wideIds.size > 0 ? this.#wideIds.get(head) : undefined;
     this.#write(wideId ?? this.#ids[headIndex]!, this.#sameDatacenter[headIndex] === 1, reply);
   }
@@ -98,6 +116,7 @@ export class PeerReplyQueue extends ReplyQueue {
 
   protected override leave(durationUs: number): void {
     super.leave(durationUs);
+    if (this.#watchers.size > 0) this.#endWatcher("the peer disconnected");
     this.requestBytes -= this.#lengths[this.ring.headIndex]!;
     if (this.#wideIds.size > 0) this.#wideIds.delete(this.ring.head);
   }

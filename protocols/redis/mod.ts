@@ -162,6 +162,11 @@ export class RedisProtocol implements Protocol {
       return users;
     },
     unauthenticatedError: "NOAUTH",
+    announce: (request, session) => {
+      if (request.command.scripts !== "change" || session.localOnly) return undefined;
+      if (request.command.name !== "function|load") return void this.effects.learn(request);
+      return this.effects.scripts.announceLibrary(request);
+    },
     forUser: (request, session, node) => this.#forUser(request, session as RedisSession, node),
     explainError: (error, client, node) =>
       (client.session as RedisSession).user.isUnrestricted
@@ -205,9 +210,8 @@ export class RedisProtocol implements Protocol {
     if (request.command.scripts === "run") transaction?.scriptCalls.set(transaction.commands.length, request.command);
     // `localOnly` covers clients that aren't logged in, and queued commands, which EXEC checks.
     if (localOnly || request.command.scripts === "ask") return request;
-    if (request.command.scripts === "change") this.effects.learn(request);
     // Clients use EVALSHA from now on, and `mayPublish` needs the text even on nodes where the script doesn't run.
-    else if (request.command.name === "eval") this.effects.scripts.learn(request, 1);
+    if (request.command.name === "eval") this.effects.scripts.learn(request, 1);
     return user.isUnrestricted || request.command.scripts !== "run"
       ? request
       : this.scriptPermissions.restricted(request, user, node);

@@ -170,6 +170,23 @@ testOrdered("a cross-shard transaction refuses a database number with a leading 
   assertEquals(await client.call("EXISTS", ...keys), String(keys.length));
 });
 
+Deno.test("a library that fails to load doesn't decide where the loaded one runs", async () => {
+  await using cluster = await SimCluster.start(racks(3, 2), { delayMs: 1, conf: quorum });
+  await cluster.ready();
+  const keys = [..."abcdefgh"];
+  const library = (body: string) => `#!lua name=l\nredis.register_function('f', function(keys, args) ${body} end)`;
+  const loaded = library("for _, key in ipairs(args) do redis.call('INCR', key) end");
+  assertEquals(await cluster.call(0, "FUNCTION", "LOAD", loaded), "l");
+  const [loader, caller] = [await cluster.connect(0), await cluster.connect(0)];
+  const call = ["FCALL", "f", 1, "a", ...keys];
+  loader.send([["FUNCTION", "LOAD", "REPLACE", `${library("return redis.call('GET', keys[1])")} local sum = nil + 1`]]);
+  await caller.pipeline([call]);
+  await cluster.clock.until(() => loader.arrived.length > 0);
+  assertMatch(loader.arrived[0]!.text, /^ERR Error registering functions/);
+  for (const node of cluster.nodes.keys()) await cluster.call(node, ...call);
+  assertEquals(await caller.call("MGET", ...keys), "[7 7 7 7 7 7 7 7]");
+});
+
 testOrdered("transactions run over several replica sets, without a key, and over all keys", async (start) => {
   await using cluster = await start(racks(3, 2));
   const client = await cluster.connect(3);

@@ -130,7 +130,11 @@ export class RedisEffects {
   /** Returns what the write's effect depends on. Call it once per write: it also records loaded scripts by hash. */
   needsOf(write: Request): Needs {
     const { command } = write;
-    if (command.ignoresDatabase === true) this.learn(write);
+    if (command.ignoresDatabase === true) {
+      // The library is learned from the effect, because the datastore may refuse it.
+      if (command.name === "function|load") this.scripts.doubtLibrary(write);
+      else this.learn(write);
+    }
     const { effect } = command as RedisCommand;
     if (effect === "set") return needsOfSet(write);
     if (this.#needsFields(write)) return Needs.State;

@@ -114,21 +114,60 @@ export class Scripts {
     const { name } = request.command;
     if (name === "function|flush" || name === "function|restore") this.#functions.clear();
     if (name === "function|delete") this.#removeLibrary(decode(request.arg(2)));
-    if (name !== "function|load") return;
-    const code = request.arg(request.argCount - 1);
-    const { functions } = this.#libraryOf(code).facts;
-    // The server refuses code that doesn't parse, and without REPLACE, a library that exists.
-    if (functions === UNKNOWN_FACTS.functions) return;
-    if (request.argCount > 3) this.#removeLibrary(libraryNameOf(code));
-    else if (functions.keys().some((name) => this.#functions.has(name))) return;
-    this.addLibrary(code);
+    const library = name === "function|load" ? this.#loadedBy(request) : undefined;
+    if (library !== undefined && !this.#isCurrent(library)) this.#put(library);
+  }
+  /**
+   * `learnFunctions` for a FUNCTION LOAD that can still fail: code that isn't loaded must not decide where a function
+   * runs. A replaced library counts as using any key until the request ends, because its calls can
+   * run either version.
+   */
+  announceLibrary(request: Request): { end(error: string | undefined): void } | undefined {
+    const library = this.#loadedBy(request);
+    if (library === undefined || this.#isCurrent(library)) return undefined;
+    const { text, facts: { functions } } = library;
+    const replaces = functions.keys().some((name) => this.#functions.has(name));
+    const announced = replaces ? new Script(text, "", { ...UNKNOWN_FACTS, functions }) : library;
+    this.#put(announced);
+    return {
+      end: (error) => {
+        // A later request may have replaced it.
+        if (!this.#functions.values().some((known) => known === announced)) return;
+        if (error === undefined) this.#put(library);
+        else this.#removeLibrary(libraryNameOf(text));
+      },
+    };
+  }
+  /** Forgets the library that a FUNCTION LOAD may replace. */
+  doubtLibrary(request: Request): void {
+    const library = this.#loadedBy(request);
+    if (library !== undefined && !this.#isCurrent(library)) this.#removeLibrary(libraryNameOf(library.text));
+  }
+  /** The library of a FUNCTION LOAD, unless the datastore is known to refuse it. */
+  #loadedBy(request: Request): Script | undefined {
+    const last = request.argCount - 1;
+    for (let arg = 2; arg < last; arg++) if (!request.isWord(arg, "replace")) return undefined;
+    const library = this.#libraryOf(request.arg(last));
+    const { functions } = library.facts;
+    if (functions === UNKNOWN_FACTS.functions) return undefined;
+    // Without REPLACE, the functions must be new.
+    return last === 2 && functions.keys().some((name) => this.#functions.has(name)) ? undefined : library;
+  }
+  #isCurrent({ text }: Script): boolean {
+    return this.#functions.values().some((known) => isSameText(known.text, text));
+  }
+  #put(library: Script): void {
+    this.#removeLibrary(libraryNameOf(library.text));
+    this.#addFunctions(library);
   }
   #removeLibrary(library: string | undefined): void {
     for (const [name, { text }] of this.#functions) if (libraryNameOf(text) === library) this.#functions.delete(name);
   }
   /** Records the functions of a library. */
   addLibrary(code: Uint8Array): void {
-    const library = this.#libraryOf(code);
+    this.#addFunctions(this.#libraryOf(code));
+  }
+  #addFunctions(library: Script): void {
     if (this.#functions.size >= FUNCTIONS_MAX) this.#functions.clear();
     for (const name of library.facts.functions.keys()) this.#functions.set(name, library);
   }

@@ -46,6 +46,7 @@ export const LISTED: Readonly<Record<string, readonly Args[]>> = {
     ["FUNCTION", "LOAD", `#!lua name=other\n${IMPOSTOR}`],
     ["FUNCTION", "LOAD", "x", `#!lua name=oracle\n${IMPOSTOR}`],
     ["FUNCTION", "LOAD", "REPLACE", `#!lua name=oracle\n${IMPOSTOR} ${IMPOSTOR}`],
+    ["FUNCTION", "LOAD", "REPLACE", `#!lua name=oracle\n${IMPOSTOR} local sum = nil + 1`],
   ],
   "script|load": [["SCRIPT", "LOAD", "return ("]],
   ...Object.fromEntries(
