@@ -126,8 +126,9 @@ export class WrongSessions {
       return [...call, declared.length, ...declared, ...rest];
     };
     if (form === "function") {
-      // A server lets functions and read-only scripts use the reserved database, and refuses PFCOUNT in the latter.
-      const calls = commands.scriptCalls(command.name !== "pfcount");
+      // In read-only scripts, servers refuse PFCOUNT, and versions differ in their error for a blocking write.
+      const calls = commands.scriptCalls(command.name !== "pfcount" && command.byPrimary !== "block");
+      // Only a script that the node wraps is kept out of the reserved database.
       const isReserved = args.some((arg) => String(arg) === String(DATABASES));
       return [{ unit: [inScript(isReserved ? calls[0]! : choose.of(calls), args, args)] }];
     }
