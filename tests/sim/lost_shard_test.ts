@@ -1,7 +1,9 @@
 /** What a shard without a majority must not take from the other one. liveness/lost_shard.ts tries random outages. */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import type { Conf } from "../../conf/options/schema.ts";
+import { StepKind } from "../../core/effects/effect.ts";
 import { Consistency } from "../../core/pipeline/consistency.ts";
+import { stepCommand } from "../../core/replication/replica/transactions/steps.ts";
 import { timeOf } from "../support/ordered_cluster.ts";
 import { racks, show, SimCluster } from "../support/sim_cluster.ts";
 import { callMemcached, connectMemcached } from "../support/sim_memcached.ts";
@@ -37,6 +39,25 @@ Deno.test("pending requests for a lost shard don't throttle the pipelines of ano
   const accepted = cluster.nodes[0]!.running.node.metrics.stats.client_write_requests - 100;
   assert(accepted < 300, `the lost shard's client isn't throttled: ${accepted} requests`);
   assertEquals(filler.arrived.map(show), []);
+});
+
+Deno.test("a step that a primary without a majority refuses takes no lock", async () => {
+  await using started = await start();
+  const { cluster, lost, freeze } = started;
+  const { logs } = cluster.nodes[1]!.running.node;
+  using _ = freeze(3, 5);
+  await cluster.clock.run(4_000);
+  // Sent by hand, as by a coordinator that hasn't noticed the outage.
+  const key = { database: 0, key: lost };
+  const step = stepCommand({ kind: StepKind.Prepare, transaction: "t", keys: [key], ranges: [0] });
+  let outcome = "";
+  logs.router.submit(logs.routing.logOfName(key), step, Consistency.Quorum, {
+    replied: () => outcome = "prepared",
+    failed: ({ text }) => outcome = text,
+  });
+  await cluster.clock.until(() => outcome !== "");
+  assertMatch(outcome, /needs 2 of 3 racks/);
+  assertEquals(logs.report()!.openTransactions, 0);
 });
 
 Deno.test("a node's first cross-shard request doesn't wait for a frozen node longer than a failover", async () => {
