@@ -4,6 +4,7 @@ import { runSpanningHistory } from "../support/spanning_history.ts";
 import { runSplitHistory } from "../support/split_history.ts";
 import { commandLineOf, integer, runSeeds } from "./command_line.ts";
 import { simulateCache } from "./eviction/simulate.ts";
+import { lostShard } from "./liveness/lost_shard.ts";
 import { liveness } from "./liveness/main.ts";
 import { membership } from "./membership/main.ts";
 import { operator } from "./operator/main.ts";
@@ -45,7 +46,9 @@ const transactions = commandLineOf({
   },
 });
 
-const named = new Map(Object.entries({ membership, transactions, operator, liveness, oracle, eviction }));
+const named = new Map(
+  Object.entries({ membership, transactions, operator, liveness, "lost-shard": lostShard, oracle, eviction }),
+);
 
 try {
   const [name = "", ...args] = Deno.args;
