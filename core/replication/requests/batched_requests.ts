@@ -39,6 +39,12 @@ const DONE = -2;
  * in flight, and retrying them after a failover would block the node for long enough to cause the next one.
  */
 export const REQUEST_OVERHEAD_BYTES = 512;
+/**
+ * The most requests that the queue releases without their replies. After a failover, each of them is retried at several
+ * times the usual cost, while the others stay batched. And the new primary answers the oldest requests before it has
+ * run the whole backlog. With a round trip of 10 ms, this allows 200,000 requests per second.
+ */
+const WINDOW = 2048;
 
 /** A request that was taken out of the queue, to be handled individually. */
 export interface TakenRequest {
@@ -169,10 +175,12 @@ export class BatchedRequests implements Flushable {
     this.#isScheduled = false;
     this.sendNew();
   }
-  /** Sends the unsent requests. If there is no primary, they stay queued until one is elected. */
-  sendNew(): void {
-    const count = this.#unsentCount;
-    if (count === 0) return;
+  /**
+   * Sends unsent requests until `window` are in flight. If there is no primary, they stay queued until one is elected.
+   */
+  sendNew(window = WINDOW): void {
+    const unsentCount = this.#unsentCount;
+    if (unsentCount === 0) return;
     const ring = this.#ring;
     const { self, batchedOrigin, sizes } = this.#node;
     const coordinator = this.#coordinator;
@@ -186,13 +194,18 @@ export class BatchedRequests implements Flushable {
       for (const request of this.takeUnsent()) coordinator.sendAlone(request);
       return;
     }
-    assert(this.#peers[ring.indexAt(ring.count - count)] === UNSENT, "a batched request is sent once");
-    this.#unsentCount = 0;
-    const first = this.#first + ring.count - count;
-    for (let i = ring.count - count; i < ring.count; i++) this.#peers[ring.indexAt(i)] = target;
+    // A primary that delays single clients must also get the requests of the others.
+    const count = coordinator.wasBusy ? unsentCount : Math.min(unsentCount, window - this.#sentCount);
+    if (count <= 0) return;
+    const offset = ring.count - unsentCount;
+    assert(this.#peers[ring.indexAt(offset)] === UNSENT, "a batched request is sent once");
+    this.#unsentCount -= count;
+    const first = this.#first + offset;
+    for (let i = offset; i < offset + count; i++) this.#peers[ring.indexAt(i)] = target;
     this.#sentCount += count;
-    const { out } = this.#bytes;
-    let requests: ByteRange = { bytes: out.bytes, start: this.#bytes.indexOf(this.#unsentStart), end: out.length };
+    const start = this.#bytes.indexOf(this.#unsentStart);
+    this.#unsentStart = this.#ends[ring.indexAt(offset + count - 1)]!;
+    let requests: ByteRange = { bytes: this.#bytes.out.bytes, start, end: this.#bytes.indexOf(this.#unsentStart) };
     // A request that is refused synchronously leaves the queue, which can move the queue's bytes.
     if (target === self) requests = copyRange(requests);
     const clients = this.#clientsOf(first, first + count);
@@ -294,7 +307,7 @@ export class BatchedRequests implements Flushable {
   }
   #removeReplied(): void {
     this.#removeDone();
-    if (this.#sentCount === 0) this.resume();
+    this.resume();
   }
   #removeDone(): void {
     const ring = this.#ring;

@@ -198,7 +198,7 @@ export class LogCoordinator {
   #accept(pending: PendingRequest): void {
     const { batched } = this;
     pending.order = batched.nextNumber - 0.5;
-    batched.sendNew();
+    batched.sendNew(Infinity);
     if (pending.isLocalRead || pending.command.client === NO_CLIENT) {
       this.#add(pending);
       return this.#send(pending);
