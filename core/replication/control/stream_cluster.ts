@@ -17,8 +17,9 @@ import type { MessageRoute } from "../../contracts/message_streams.ts";
 import { includesPlace, isAgreed } from "../cluster/cluster_config.ts";
 import type { HealthTable } from "../health/health_table.ts";
 
+/** Publishers don't wait for a node with one of these faults. */
 const SLOW: ReadonlySet<FaultKind> = new Set(
-  ["slow-disk", "slow-process", "slow-network", "unstable", "lagging"] as const,
+  ["datastore-down", "slow-datastore", "slow-disk", "slow-process", "slow-network", "unstable", "lagging"] as const,
 );
 /** How long the verdicts of the table of health are reused. */
 const VERDICT_MS = 500;

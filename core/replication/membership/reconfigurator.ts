@@ -84,16 +84,10 @@ const RESUME_MS_MAX = 500;
 /** A ring change that is blocked for this long is logged. */
 const REPORT_MS = 3_000;
 
-/** The attempts at a step while a participant has this fault. A slow machine has no limit: more nodes may be its cure. */
-const ATTEMPTS_DESPITE: Partial<Record<FaultKind, number>> = {
-  "down": 0,
-  "broken-link": 0,
-  "unstable": 0,
-  "datastore-down": 0,
-  "failed-disk": 0,
-  "slow-network": 1,
-  "lagging": 1,
-};
+/** No step is tried while a participant has one of these faults. With any other fault, it gets one attempt. */
+const DISABLING: ReadonlySet<FaultKind> = new Set(
+  ["down", "broken-link", "unstable", "datastore-down", "failed-disk"] as const,
+);
 
 export interface ReconfiguratorOptions {
   /** The node is configured with `replication: ordered`. */
@@ -501,7 +495,7 @@ export class Reconfigurator {
     const faults = this.#parts.faults();
     for (const node of topology.nodes) {
       const fault = faults.get(addressOf(node));
-      if (fault === undefined || this.#state.failures.count < (ATTEMPTS_DESPITE[fault.kind] ?? Infinity)) continue;
+      if (fault === undefined || (!DISABLING.has(fault.kind) && this.#state.failures.count === 0)) continue;
       if (participants.includes(identityOf(node)) && includesPlace(desired.owners, node)) {
         return new BlockedReason(node, fault.text);
       }

@@ -201,7 +201,8 @@ function dropExcept(target: Target, reachable: readonly Machine[]): void {
 /** A firewall loses the state of existing connections. New ones work. */
 function forgetting(matches: (path: Path, target: Target) => boolean): Fault {
   return {
-    phrases: [BROKEN_LINK, UNSTABLE],
+    // A connection that only forwards requests is replaced after their timeout. Until then, its far end seems down.
+    phrases: [BROKEN_LINK, UNSTABLE, "is down: no reply"],
     isCurable: true,
     inject(target) {
       const { connects } = target.world.network;

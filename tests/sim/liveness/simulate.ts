@@ -204,7 +204,9 @@ class Run {
     if (victims.length > 0) await world.sleep(SETTLE_MS);
     for (let turn = 0; this.#elapsedMs < this.#watchMs; turn++, await world.sleep(STATUS_POLL_MS)) {
       const machine = healthy[turn % healthy.length]!;
-      const findings = await statusAt(machine);
+      const findings = (await statusAt(machine)).filter(({ text }) =>
+        (this.#plan.ring ?? "none") === "none" || !text.startsWith("the ring is changing")
+      );
       const output = findings.map(({ level, text }) => `${level}: ${text}`).join(" | ") || "healthy";
       if (output !== lastOutputs.get(machine)) world.trace(`STATUS at ${machine}: ${output}`);
       lastOutputs.set(machine, output);
