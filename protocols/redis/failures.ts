@@ -1,4 +1,5 @@
 /** The errors with which a Redis server reports an outage, and the errors that this node sends to its clients. */
+import { messageOf } from "../../core/system/logger.ts";
 import { decode } from "../../core/lib/bytes.ts";
 import { Kinds } from "../../core/contracts/node_state.ts";
 import { findOutage, type Outage, type OutageTable } from "../../core/contracts/outage.ts";
@@ -58,4 +59,9 @@ export function errorText(failure: Failure): string {
   if (failure.kind === FailureKind.Keys) return `CROSSSLOT ${failure}`;
   if (!failure.canRetry) return `ERR ${failure}`;
   return failure.kind === FailureKind.Unavailable ? failure.text : `${RETRY_CODE} ${failure}`;
+}
+
+/** The error reply to a request that has failed because of this node. */
+export function internalError(error: unknown): string {
+  return `ERR internal error: ${messageOf(error)}`;
 }

@@ -100,6 +100,8 @@ export class Eviction {
   foundNothing = false;
   /** The running command may exceed the limit. */
   isExempt = false;
+  /** While true, `makeRoom` does nothing, and its last result stays. */
+  isSuspended = false;
   /** Number of evicted keys. */
   evicted = 0;
   /** Set while a primary runs a command. */
@@ -190,6 +192,7 @@ export class Eviction {
 
   /** To be called before each request of a client. Sets `isFull`. */
   makeRoom(): void {
+    if (this.isSuspended) return;
     const { arena, settings, expiry } = this.#parts;
     const { scope } = this;
     const limit = this.#target;

@@ -56,6 +56,9 @@ export class UndoLog {
     this.#bytes.reset();
     if (this.#whenKept.length > 0) { for (const run of this.#whenKept.splice(0)) run(); }
   }
+  get stepCount(): number {
+    return this.#steps.length;
+  }
   /** True if the next command must be preceded by `rollBack` or `keepAll`. */
   get isFull(): boolean {
     return this.#steps.length > STEPS_MAX || this.#bytes.length > BYTES_MAX;

@@ -4,7 +4,13 @@
  */
 import type { ClientCommand, Effect, KeyName } from "../../../core/effects/effect.ts";
 import { EffectList } from "../../../core/effects/effect_list.ts";
-import type { ApplyTask, CopyTask, ExecuteTask, KeyRange } from "../../../core/effects/replica_datastore.ts";
+import {
+  ANY_KEY,
+  type ApplyTask,
+  type CopyTask,
+  type ExecuteTask,
+  type KeyRange,
+} from "../../../core/effects/replica_datastore.ts";
 import { ByteWriter, decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import { Access, type Request } from "../../../core/pipeline/request.ts";
@@ -14,10 +20,17 @@ import type { ReplicaHost } from "../../../core/storage/embedded/embedded_datast
 import type { Engine } from "../../../core/storage/embedded/engine.ts";
 import { ExpiryMode } from "../../../core/storage/embedded/expiry.ts";
 import { EngineLogs } from "../../../core/storage/embedded/replica/engine_logs.ts";
-import { EngineReplica } from "../../../core/storage/embedded/replica/engine_replica.ts";
-import { messageOf } from "../../../core/system/logger.ts";
+import { EngineReplica, mayBeTorn } from "../../../core/storage/embedded/replica/engine_replica.ts";
 import { isError } from "../reply_parser.ts";
-import { createCommand, existsCommand, existsReply, keyOfExistsCommand, OK, RequestReader } from "./commands.ts";
+import {
+  createCommand,
+  existsCommand,
+  existsReply,
+  internalError,
+  keyOfExistsCommand,
+  OK,
+  RequestReader,
+} from "./commands.ts";
 import { copyOf, deletionOf, type Item, readEffect } from "./item_effects.ts";
 import { effectsOf, flushEffect, flushTimeOf, hasFlag, mayCreate } from "./write_effects.ts";
 
@@ -68,7 +81,7 @@ class ItemReplica extends EngineReplica {
     const reply = this.#answer(command);
     expiry.mode = ExpiryMode.Hide;
     expiry.onRemoved = eviction.scope = undefined;
-    task.executed(reply, this.#effects);
+    this.answerCommand(task, reply, this.#effects);
     this.#host.engine.guard?.leave();
   }
   protected recordEvictions(evict: () => void): EffectList {
@@ -90,6 +103,7 @@ class ItemReplica extends EngineReplica {
   #answer(command: ClientCommand): Reply {
     const { engine, onFailure } = this.#host;
     this.#effects.clear();
+    const { changeCount } = engine;
     let request: Request | undefined;
     try {
       const key = keyOfExistsCommand(command);
@@ -107,9 +121,10 @@ class ItemReplica extends EngineReplica {
       return OK;
     } catch (error) {
       onFailure(error);
-      // The failed write may have changed its key, so replicate the key's current state.
-      if (request?.command.access === Access.Write && request.keyArg > 0) this.#addCopy(request);
-      return this.#refuse(`SERVER_ERROR ${messageOf(error)}`);
+      if (request?.command.access === Access.Write && mayBeTorn(error, engine.changeCount !== changeCount)) {
+        this.damage = [request.keyArg > 0 ? { database: 0, key: decodeLatin1(request.arg(request.keyArg)) } : ANY_KEY];
+      }
+      return internalError(error);
     }
   }
   #write(write: Request, now: number): Reply {
@@ -162,24 +177,25 @@ class ItemReplica extends EngineReplica {
   }
 
   protected applyNow(effects: EffectList, task: ApplyTask): void {
-    const { engine, engine: { expiry, items }, onFailure } = this.#host;
-    if (engine.lacksMargin(effects.byteCount, this.followerRoom) && this.#addsData(effects)) return task.applied(true);
+    const { engine, engine: { expiry, items } } = this.#host;
+    let isRefused = false;
     expiry.mode = ExpiryMode.Ignore;
-    for (effects.rewind(); effects.next();) {
-      try {
+    try {
+      isRefused = engine.lacksMargin(effects.byteCount, this.followerRoom) && this.#addsData(effects);
+      for (effects.rewind(); !isRefused && effects.next();) {
         const { cas, start } = readEffect(effects);
         items.givenCas = cas;
         for (const request of this.#requests.all(effects.bytes, start, effects.end)) {
           if (request.command.name === "flush_all") this.#flush(flushTimeOf(request, this.#host.engine.clock.wall()));
           else this.#run(request);
         }
-      } catch (error) {
-        onFailure(error);
       }
+    } catch (error) {
+      this.failApplying(error, effects);
     }
     items.givenCas = 0;
     expiry.mode = ExpiryMode.Hide;
-    task.applied(false);
+    this.answerEffects(task, isRefused);
   }
   #addsData(effects: EffectList): boolean {
     for (effects.rewind(); effects.next();) {

@@ -48,6 +48,8 @@ const RETRY_MS = 100;
 export class Journal implements DatastoreStatus, ReplySink {
   isServing = false;
   restarts = 0;
+  /** Counts the `will...` calls. */
+  writeCount = 0;
   /** True if the server may have a `maxmemory` limit. Without one, records are written in a faster form. */
   hasMemoryLimit = true;
   readonly writtenKeys = new WrittenKeys();
@@ -258,6 +260,7 @@ export class Journal implements DatastoreStatus, ReplySink {
   }
   #sent(replicaSet: number, journal: ReplicaJournal): void {
     journal.sent();
+    this.writeCount++;
     if (!journal.isDue) this.#setDue(replicaSet, journal);
   }
   /** Replaces the records that say that any key may have changed. Returns false if there are none. */

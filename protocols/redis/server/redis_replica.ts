@@ -4,6 +4,9 @@
  *
  * The server expires and evicts keys on its own (reported_keys.ts). Such deletions are logged with the next command
  * that is answered, so that the replication log has them in the same order as the data.
+ *
+ * A server can't undo a write. If an exception comes before the write is sent, the client gets an error. If it comes
+ * afterwards, the node reconnects, and the replicas resume from the journal, which names the write's keys.
  */
 import { decode, encode, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import {
@@ -18,15 +21,17 @@ import {
 import { Needs } from "../effects/needs.ts";
 import { EffectList } from "../../../core/effects/effect_list.ts";
 import type { RequestParser } from "../../../core/frontend/protocol.ts";
-import type {
-  ApplyTask,
-  CopyTask,
-  ExecuteTask,
-  KeyRange,
-  LogPosition,
-  ReplicaDatastore,
-  StoredReplica,
-  WrittenKey,
+import { type Logger, stackOf } from "../../../core/system/logger.ts";
+import {
+  ANY_KEY,
+  type ApplyTask,
+  type CopyTask,
+  type ExecuteTask,
+  type KeyRange,
+  type LogPosition,
+  type ReplicaDatastore,
+  type StoredReplica,
+  type WrittenKey,
 } from "../../../core/effects/replica_datastore.ts";
 import { SequentialReplica } from "../../../core/effects/sequential_replica.ts";
 import { noSink, Reply, ReplyKind, type ReplySink } from "../../../core/pipeline/reply.ts";
@@ -63,12 +68,13 @@ import {
   parseLogged,
   stallRefusal,
 } from "../effects/replica_requests.ts";
-import { readOutage } from "../failures.ts";
+import { internalError, readOutage } from "../failures.ts";
 import { withoutDiscarded } from "../transaction_codec.ts";
 import { isOfConsumer } from "../effects/streams.ts";
 
 export interface RedisReplicaParts extends ScriptParts {
   readonly journal: Journal;
+  readonly logger: Pick<Logger, "error">;
   readonly memoryLimit: MemoryLimit;
   readonly cursors: ServerCursors;
   readonly overwrites: RecentOverwrites;
@@ -90,6 +96,9 @@ const LARGE_BYTES = 1024 * 1024;
 const NO_RECORD = { flush: undefined, record: undefined };
 const ONE = Reply.of(encode(":1\r\n"));
 const SUCCESS = Reply.of(encode("+OK\r\n"));
+
+/** The server has answered a command of the node itself with an error. */
+class ServerError extends Error {}
 
 export class RedisReplica extends SequentialReplica implements ReplicaDatastore, CallOwner, ScriptReplica, ReplySink {
   readonly deletesExpired = true;
@@ -148,15 +157,20 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     if (!link.isOpen) return task.failed();
     this.#reported.lead();
     if (command.exceedsLimit === true) return this.#executePastLimit(copyCommand(command), task);
-    const request = this.#parse(command);
+    const { deadline } = command;
+    let request, keys;
+    try {
+      request = this.#parse(command);
+      if (command.kind !== CommandKind.Read) keys = expiring.findKeys(request, deadline);
+    } catch (error) {
+      return this.#answerInTurn(this.#replyFor(error), task);
+    }
     const refusal = stallRefusal(request, this.parts.protocol.host?.guard);
     if (refusal !== undefined) return this.refuse(refusal, task);
-    const { deadline } = command;
     if (deadline !== undefined && !this.parts.canLock() && clock.wall() >= deadline) {
       return this.#answerInTurn(Reply.of(codec.transactions.changedReply(command.replyFormat)), task);
     }
     if (command.kind === CommandKind.Read) return this.#read(request, task, true, deadline);
-    const keys = expiring.findKeys(request, deadline);
     if (keys === undefined) this.#write(command, request, task);
     else this.#writeWithValues(command, request.copy(), new LoggedWithValues(keys, task));
   }
@@ -170,8 +184,18 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     link.sendCommand(task.ask(), sinkOf(finish, () => finish()));
   }
   #write(command: ClientCommand, request: Request, task: ExecuteTask): void {
+    const { journal, journal: { writeCount } } = this.parts;
+    try {
+      if (request.mayBeSlow) task = this.#withPatience(request, task);
+      this.#sendWrite(command, request, task);
+    } catch (error) {
+      // The journal hears of a write before any of it is sent.
+      if (journal.writeCount !== writeCount) throw error;
+      this.#answerInTurn(this.#replyFor(error), task);
+    }
+  }
+  #sendWrite(command: ClientCommand, request: Request, task: ExecuteTask): void {
     const { link, journal, codec, effects, clock, rights } = this.parts;
-    if (request.mayBeSlow) task = this.#withPatience(request, task);
     if (effects.isOwnEffect(request)) {
       journal.willChange(this.#range.replicaSet, request);
       this.#batched.pushOwn(request, effects, task);
@@ -252,12 +276,29 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
   refuse(error: string, task: ExecuteTask): void {
     this.#answerInTurn(this.parts.codec.statusReply(error), task);
   }
+  /** Only for a request that has changed nothing: after an error, a cross-shard transaction aborts its other parts. */
+  #replyFor(error: unknown): Reply {
+    this.#log(error);
+    return this.parts.codec.statusReply(internalError(error));
+  }
+  failUnlogged(error: unknown, task: ExecuteTask): void {
+    this.#reconnectFor(error);
+    this.failed(task);
+  }
+  #reconnectFor(error: unknown): void {
+    this.#log(error);
+    this.parts.journal.reopen();
+  }
+  #log(error: unknown): void {
+    this.parts.logger.error("internal error in a call to the datastore: {reason}", { reason: stackOf(error) });
+  }
   #answerInTurn(reply: Reply, task: ExecuteTask): void {
+    this.#inOrder(() => task.executed(reply, this.takeUnlogged()), () => task.failed());
+  }
+  /** Calls `answer` once the server has answered all earlier commands. */
+  #inOrder(answer: () => void, failed: () => void): void {
     const { link, protocol } = this.parts;
-    link.sendCommand(
-      protocol.peers.probe,
-      sinkOf(() => task.executed(reply, this.takeUnlogged()), () => task.failed()),
-    );
+    link.sendCommand(protocol.peers.probe, sinkOf(answer, failed));
   }
   loseTrack(reason: string): void {
     this.parts.onUntracked(reason);
@@ -283,7 +324,14 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
   }
   protected readNow(command: ClientCommand, task: ExecuteTask): void {
     if (!this.parts.link.isOpen) return task.failed();
-    this.#read(this.#parse(command), task, false, command.deadline);
+    let request;
+    try {
+      request = this.#parse(command);
+    } catch (error) {
+      const reply = this.#replyFor(error);
+      return this.#inOrder(() => task.executed(reply, this.#noEffects()), () => task.failed());
+    }
+    this.#read(request, task, false, command.deadline);
   }
   #read(request: Request, task: ExecuteTask, isAtPrimary: boolean, deadline?: number): void {
     if (deadline !== undefined) return this.sendBefore(deadline, this.#read.bind(this, request, task, isAtPrimary));
@@ -314,11 +362,20 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     if (this.refuses(reply)) task.failed();
     else {
       let changes = kind === BatchedKind.Read ? this.#noEffects() : this.takeUnlogged();
-      if (kind === BatchedKind.Write) {
-        effects.addEffects(this.#parse(batched), batched.now, reply, undefined, changes);
-        this.#noteEffects(changes);
-      } else if (kind >= BatchedKind.KnownWrite && reply.kind !== ReplyKind.Error) changes = this.#withKnown(changes);
-      task.executed(codec.toClientReply(command!, argCount, replyFormat, reply), changes);
+      try {
+        if (kind === BatchedKind.Write) {
+          effects.addEffects(this.#parse(batched), batched.now, reply, undefined, changes);
+          this.#noteEffects(changes);
+        } else if (kind >= BatchedKind.KnownWrite && reply.kind !== ReplyKind.Error) changes = this.#withKnown(changes);
+        reply = codec.toClientReply(command!, argCount, replyFormat, reply);
+      } catch (error) {
+        if (kind >= BatchedKind.Write) {
+          this.failUnlogged(error, task);
+          return true;
+        }
+        reply = this.#replyFor(error);
+      }
+      task.executed(reply, changes);
     }
     if (kind >= BatchedKind.Write) journal.answered(this.#range.replicaSet);
     return true;
@@ -365,14 +422,19 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
       if (isBlocked && !hasPolled) return this.#done(() => task.executed(undefined, this.#noEffects()));
     }
     const changes = this.takeUnlogged();
-    if (typeof query === "object") {
-      value = query.read(write, reply, (command, own, state) => {
-        // A transaction's messages are logged only if it carries them.
-        if (command.command.publishesTo === undefined) effects.addEffects(command, now, own, state, changes);
-      });
-    } else effects.addEffects(write, now, value, state, changes);
-    this.#noteEffects(changes);
-    this.#done(() => task.executed(isBlocked ? undefined : this.toClientReply(write, value), changes));
+    try {
+      if (typeof query === "object") {
+        value = query.read(write, reply, (command, own, state) => {
+          // A transaction's messages are logged only if it carries them.
+          if (command.command.publishesTo === undefined) effects.addEffects(command, now, own, state, changes);
+        });
+      } else effects.addEffects(write, now, value, state, changes);
+      this.#noteEffects(changes);
+      if (!isBlocked) value = this.toClientReply(write, value);
+    } catch (error) {
+      return this.failUnlogged(error, task);
+    }
+    this.#done(() => task.executed(isBlocked ? undefined : value, changes));
   }
   /** True if the server didn't run a write's state query, for example because the write used up its memory. */
   #isUnanswered(state: Reply): boolean {
@@ -382,7 +444,12 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
   }
   wasRead({ transaction, isAtPrimary, task }: Reading, reply: Reply): void {
     if (this.refuses(reply)) return task.failed();
-    task.executed(this.toClientReply(transaction, reply), isAtPrimary ? this.takeUnlogged() : this.#noEffects());
+    try {
+      reply = this.toClientReply(transaction, reply);
+    } catch (error) {
+      reply = this.#replyFor(error);
+    }
+    task.executed(reply, isAtPrimary ? this.takeUnlogged() : this.#noEffects());
   }
   toClientReply(request: Request, reply: Reply): Reply {
     const { command, argCount, replyFormat } = request;
@@ -494,16 +561,30 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     journal.willApply(this.#range.replicaSet, effects);
     this.#reported.sent(effects);
     const start = link.out.length;
-    const replyCount = codec.writeEffects(effects, link.out);
+    let replyCount;
     let work: keyof ServerWork | undefined = effects.byteCount > LARGE_BYTES ? "slowCalls" : undefined;
-    for (effects.rewind(); work !== "slowCalls" && effects.next();) {
-      if (!isBriefEffect(effects)) work = codec.workOf(parseLogged(this.#parser, effects, 0)) ?? work;
+    try {
+      replyCount = codec.writeEffects(effects, link.out);
+      for (effects.rewind(); work !== "slowCalls" && effects.next();) {
+        if (!isBriefEffect(effects)) work = codec.workOf(parseLogged(this.#parser, effects, 0)) ?? work;
+      }
+    } catch (error) {
+      link.out.length = start;
+      return this.#skip(error, effects.keyNames() ?? [ANY_KEY], task);
     }
     const applying = new Applying(this, replyCount, work === undefined ? task : new SlowCall(link, task, work));
     applying.hasUncheckedValues = codec.writesUncheckedValues;
     effects.rewind();
     applying.isScript = replyCount === 1 && effects.next() && codec.runsScript(effects);
     link.sentFrom(start, true, applying, 0, replyCount);
+  }
+  /** Leaves out effects that can't be sent. Refusing them would only bring the same effects again. */
+  #skip(error: unknown, keys: readonly KeyName[], task: ApplyTask): void {
+    this.#log(error);
+    this.#inOrder(() => {
+      this.#reported.refused();
+      this.#done(() => this.answerDamaged(keys, () => task.applied(false)));
+    }, () => this.failed(task));
   }
   applied(isRefused: boolean, reply: Reply, { task, hasUncheckedValues }: Applying): void {
     if (hasUncheckedValues) this.parts.codec.countRefused(reply);
@@ -538,8 +619,13 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     this.parts.journal.willChangeAll(this.#range.replicaSet);
   }
   scriptRan(write: Request, reply: Reply, changes: EffectList, task: ExecuteTask): void {
-    this.#noteEffects(changes);
-    this.#done(() => task.executed(this.toClientReply(write, reply), changes));
+    try {
+      this.#noteEffects(changes);
+      reply = this.toClientReply(write, reply);
+    } catch (error) {
+      return this.failUnlogged(error, task);
+    }
+    this.#done(() => task.executed(reply, changes));
   }
 
   // ---- Calls that need several steps
@@ -553,7 +639,10 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
       link.slowCalls--;
       this.resumeCalls(() => this.#done(answer));
     };
-    run().then(() => end(answer), () => end(() => task.failed()));
+    run().then(() => end(answer), (error) => {
+      if (this.parts.journal.isServing && !(error instanceof ServerError)) this.#reconnectFor(error);
+      end(() => task.failed());
+    });
   }
 
   /** Runs FLUSHDB or FLUSHALL. `record` is the accompanying write if the flush is part of a cross-shard request. */
@@ -640,7 +729,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
   #check(reply: Reply): Reply {
     if (reply.kind !== ReplyKind.Error) return reply;
     this.#refusesOwn(reply);
-    throw new Error(decode(reply.bytes));
+    throw new ServerError(decode(reply.bytes));
   }
 
   // ---- The replication log

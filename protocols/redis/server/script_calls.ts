@@ -4,7 +4,7 @@
  * position in the replication log.
  */
 import { unloggedMarks } from "./datastore_messages.ts";
-import type { KeyName } from "../../../core/effects/effect.ts";
+import type { Effect, KeyName } from "../../../core/effects/effect.ts";
 import { ScriptRun } from "../effects/needs.ts";
 import type { LoggedEffects } from "../effects/logged_effects.ts";
 import type { EffectList } from "../../../core/effects/effect_list.ts";
@@ -50,6 +50,8 @@ export interface ScriptReplica {
   refuse(error: string, task: ExecuteTask): void;
   /** The server has changed data, and hasn't reported how. The call has to fail afterwards. */
   loseTrack(reason: string): void;
+  /** Fails a write that has run, but whose effects can't be derived because of this exception. */
+  failUnlogged(error: unknown, task: ExecuteTask): void;
   /** Returns the server's unlogged expiries and evictions. The script's effects are appended to them. */
   takeUnlogged(): EffectList;
   toClientReply(request: Request, reply: Reply): Reply;
@@ -85,10 +87,11 @@ export function runScript(replica: ScriptReplica, request: Request, task: Execut
   const write = codec.toServer(effects.withAbsoluteTimes(request, now)).copy();
   if (run === ScriptRun.Watched) runWatched(replica, write, task, deadline);
   else {
-    if (scripts.mayUseAnyKey(write)) replica.willChangeAll();
+    const mayUseAnyKey = scripts.mayUseAnyKey(write);
+    const recorded = scripts.recordedForm(write, now, (command) => link.ask(command));
+    if (mayUseAnyKey) replica.willChangeAll();
     else replica.willChange(write);
     const call = new RecordedCall(replica, write, now, task);
-    const recorded = scripts.recordedForm(write, now, (command) => link.ask(command));
     replica.sendBefore(deadline, () => link.send(codec.toServerRequest(recorded), call, 0));
     link.sendCommand(protocol.peers.probe, call);
   }
@@ -134,8 +137,15 @@ class RecordedCall implements ReplySink {
       if (unrecorded !== undefined) replica.loseTrack(unrecorded);
       replica.failed(task);
     } else {
-      const changes = replica.takeUnlogged();
-      const own = scripts.readRecorded(this.#reply, changes);
+      let changes, own;
+      try {
+        changes = replica.takeUnlogged();
+        own = scripts.readRecorded(this.#reply, changes);
+      } catch (error) {
+        scripts.failed();
+        replica.failUnlogged(error, task);
+        return true;
+      }
       if (own === undefined) replica.failed(task);
       else replica.scriptRan(write, own, changes, task);
     }
@@ -153,8 +163,8 @@ class RecordedCall implements ReplySink {
 function runWatched(replica: ScriptReplica, write: Request, task: ExecuteTask, deadline: number | undefined): void {
   const { link, transactions, scripts, codec, databases } = replica.parts;
   let reply: Reply | undefined;
-  const copies: Reply[] = [];
   let keys: readonly KeyName[] = [];
+  const values: Effect[] = [];
   let changes: EffectList | undefined;
   let refusal: string | undefined;
   /** Checks a reply that follows the script. After an error, the script's changes are unknown. */
@@ -192,18 +202,18 @@ function runWatched(replica: ScriptReplica, write: Request, task: ExecuteTask, d
     const watched = link.watchedScript = link.watchedScript?.then(watch, watch) ?? watch();
     await watched.finally(() => link.watchedScript === watched && (link.watchedScript = undefined));
     for (let i = 0; i < keys.length; i += KEYS_MAX) {
-      copies.push(check(await transactions.run(codec.copyRequest(keys.slice(i, i + KEYS_MAX), undefined, 0))));
+      const part = keys.slice(i, i + KEYS_MAX);
+      const copy = check(await transactions.run(codec.copyRequest(part, undefined, 0)));
+      values.push(...codec.readCopies(part, undefined, copy).values);
     }
+    if (refusal !== undefined) return;
+    for (const value of values) changes!.add(value);
+    replica.parts.effects.addCarried(write, reply!, changes!);
+    reply = copyReply(replica.toClientReply(write, reply!));
   };
   const answer = () => {
     if (refusal !== undefined) return task.executed(codec.statusReply(refusal), replica.takeUnlogged());
-    copies.forEach((copy, i) => {
-      for (const value of codec.readCopies(keys.slice(i * KEYS_MAX, (i + 1) * KEYS_MAX), undefined, copy).values) {
-        changes!.add(value);
-      }
-    });
-    replica.parts.effects.addCarried(write, reply!, changes!);
-    task.executed(replica.toClientReply(write, reply!), changes!);
+    task.executed(reply, changes!);
   };
   replica.inSteps(run, answer, task);
 }

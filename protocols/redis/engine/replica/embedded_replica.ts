@@ -1,5 +1,5 @@
 /** Runs the commands of Redis, and applies their effects, for a replica in the embedded engine. */
-import { ByteWriter, decodeLatin1, NO_BYTES } from "../../../../core/lib/bytes.ts";
+import { ByteWriter, decodeLatin1, encodeLatin1, NO_BYTES } from "../../../../core/lib/bytes.ts";
 import { LARGE_BYTES } from "../../../../core/lib/large_buffers.ts";
 import {
   type ClientCommand,
@@ -8,16 +8,21 @@ import {
   type Effect,
   EffectKind,
   isBlocking,
+  type KeyName,
 } from "../../../../core/effects/effect.ts";
 import { LOCKS_DATABASE } from "../../../../core/effects/locks.ts";
 import { Needs } from "../../effects/needs.ts";
 import type { LoggedEffects } from "../../effects/logged_effects.ts";
 import { EffectList } from "../../../../core/effects/effect_list.ts";
-import { messageOf } from "../../../../core/system/logger.ts";
 import type { Protocol, RequestParser } from "../../../../core/frontend/protocol.ts";
-import type { ApplyTask, ExecuteTask, KeyRange } from "../../../../core/effects/replica_datastore.ts";
+import {
+  ANY_KEY,
+  type ApplyTask,
+  type ExecuteTask,
+  type KeyRange,
+} from "../../../../core/effects/replica_datastore.ts";
 import { Reply, ReplyKind } from "../../../../core/pipeline/reply.ts";
-import { Access, KeyList, type Request } from "../../../../core/pipeline/request.ts";
+import { Access, KeyList, Request } from "../../../../core/pipeline/request.ts";
 import type { DatastoreStats } from "../../../../core/stats/upstream_stats.ts";
 import type { Executor, ReplicaHost, WriteRecorder } from "../../../../core/storage/embedded/embedded_datastore.ts";
 import { UpcomingKeys } from "../../../../core/storage/embedded/upcoming_keys.ts";
@@ -27,11 +32,14 @@ import { pauseMsFor, SLOW_COST } from "../../../../core/storage/embedded/slow_re
 import { CHECK_UNITS } from "../../../../core/system/time_budget.ts";
 import { ARGUMENT_COST, isBriefEffect } from "../../commands/cost_estimator.ts";
 import { OF_MODULES } from "../../commands/modules.ts";
+import { otherDatabaseOf } from "../../databases.ts";
 import { copyOf } from "./key_copies.ts";
-import { EngineReplica } from "../../../../core/storage/embedded/replica/engine_replica.ts";
+import { EngineReplica, mayBeTorn } from "../../../../core/storage/embedded/replica/engine_replica.ts";
 import { ReplyFormat, RespWriter } from "../../wire/encode.ts";
 import { asWrite, deletionOf, overwrite } from "../../effects/key_commands.ts";
 import { databasesRefusal, findRecordedFlush, flushedBy, parseLogged } from "../../effects/replica_requests.ts";
+import { internalError } from "../../failures.ts";
+import { numberAt } from "../../transaction_codec.ts";
 import { setsResultOf } from "../../effects/sums.ts";
 import { isTry } from "../../try_codec.ts";
 import { pauseMsOf, UNANNOUNCED_MS } from "../scripts/attempt.ts";
@@ -74,6 +82,15 @@ export class EmbeddedReplica extends EngineReplica {
   readonly #effects = new EffectList();
   /** The write inside a script or a transaction that is running. */
   #running: Request | undefined;
+  /** Whether the current command can be undone: then `#savepoint` is open. `unchanged`: no write has begun. */
+  #stage: "unchanged" | "undoable" | "final" = "unchanged";
+  #savepoint = 0;
+  /** `#progress` when the last write began. */
+  #progressBefore = 0;
+  /** The executor has finished the current command. */
+  #hasRun = false;
+  /** How much of `#effects` stays after an exception: the removals of keys that can't be undone. */
+  #keptBytes = 0;
   /** Set if the current call is postponed: the pause to announce first, or 0 if it only waits for the next turn. */
   #pauseMs: number | undefined;
   /** What the current call has already waited for. */
@@ -163,6 +180,9 @@ export class EmbeddedReplica extends EngineReplica {
     } catch (error) {
       this.#recover(command, error);
     } finally {
+      if (this.#stage === "undoable") engine.undo.close();
+      eviction.isSuspended = false;
+      this.#stage = "unchanged";
       expiry.mode = ExpiryMode.Hide;
       expiry.stopAt(undefined);
       expiry.onRemoved = expiry.onFieldsRemoved = undefined;
@@ -173,7 +193,7 @@ export class EmbeddedReplica extends EngineReplica {
     }
     if (this.#pauseMs !== undefined) return this.#callLater(this.executeNow.bind(this, copyCommand(command), task));
     const reply = this.#reply;
-    task.executed(reply.start === reply.end ? undefined : reply, this.#effects);
+    this.answerCommand(task, reply.start === reply.end ? undefined : reply, this.#effects);
     this.#recycleLarge();
   }
   /** The next copies of a large reply or write need this memory. */
@@ -205,10 +225,12 @@ export class EmbeddedReplica extends EngineReplica {
   readonly #dropsEvent = (_: Request, isEvent: boolean): boolean => isEvent && this.#range.dropsEvent!();
   readonly #onExpired = (database: number, key: Uint8Array, isEvicted?: boolean): void => {
     this.#effects.add(this.removal(deletionOf({ database, key: decodeLatin1(key) }), isEvicted));
+    if (this.#stage === "final") this.#keptBytes = this.#effects.byteCount;
   };
   readonly #onFieldsExpired = (database: number, key: Uint8Array, fields: readonly Uint8Array[]): void => {
     const deletion = overwrite({ database, key: decodeLatin1(key) }, "HDEL", ...fields);
     this.#effects.add(this.removal({ ...deletion, kind: EffectKind.Other }));
+    if (this.#stage === "final") this.#keptBytes = this.#effects.byteCount;
   };
   protected override missingPart(removal: Effect): readonly Effect[] {
     if (removal.kind === EffectKind.Overwrite) return super.missingPart(removal);
@@ -230,9 +252,10 @@ export class EmbeddedReplica extends EngineReplica {
       const now = this.#runningSince = engine.clock.wall();
       const write = effects.withAbsoluteTimes(request, now);
       this.#runningNeeds = effects.needsOf(write);
+      this.#progressBefore = this.#progress;
       return this.#running = write;
     },
-    mark: () => this.#effects.truncate.bind(this.#effects, this.#effects.out.length),
+    mark: () => this.#effects.truncate.bind(this.#effects, this.#effects.byteCount),
     ran: (write, reply, query) => {
       this.#running = undefined;
       const { effects } = this.#parts;
@@ -247,21 +270,85 @@ export class EmbeddedReplica extends EngineReplica {
     },
   };
 
-  /**
-   * Handles a command that failed midway by replicating the current values of its keys. A script's earlier writes are
-   * already in the effects.
-   */
+  // ---- Exceptions
+  /** Opens a savepoint for a transaction or a script, unless its steps would make a slow transaction slower. */
+  #begin(write: Request): void {
+    const { engine, executor, effects } = this.#parts;
+    const isUndoable = write.command.byPrimary === "transaction"
+      ? this.#announcedMs === 0 || effects.runsScript(write) || executor.costOf!(write) <= SLOW_COST
+      : write.command.scripts === "run";
+    if (isUndoable) {
+      // Under a savepoint, an eviction would free nothing.
+      engine.eviction.makeRoom();
+      engine.eviction.isSuspended = true;
+      this.#savepoint = engine.undo.open();
+    }
+    this.#stage = isUndoable ? "undoable" : "final";
+    this.#hasRun = false;
+    this.#progressBefore = this.#progress;
+    this.#keptBytes = this.#effects.byteCount;
+  }
+  /** Rises with each change, and with the undo step that precedes one. */
+  get #progress(): number {
+    const { engine } = this.#parts;
+    return engine.changeCount + engine.undo.stepCount;
+  }
+  /** Handles an exception: the client gets an error, and the log gets all of the command or none of it. */
   #recover(command: ClientCommand, error: unknown): void {
     this.#parts.onFailure(error);
-    const isRecorded = this.#parts.executor.recorder !== undefined;
-    const request = isRecorded ? this.#running : this.#parseCommand(command);
-    if (request !== undefined && command.kind !== CommandKind.Read) {
-      const dataset = this.#parts.engine.dataset(request.database);
-      const keys = new KeyList();
-      this.#parts.protocol.findKeys(request, keys);
-      for (let i = 0; i < keys.count; i++) this.#effects.add(copyOf(dataset, request.arg(keys.args[i]!)));
+    this.#pauseMs = undefined;
+    if (this.#stage !== "unchanged") {
+      this.#effects.truncate(this.#keptBytes);
+      this.#effects.isCommand = false;
+      try {
+        this.damage = this.#repair(this.#parseCommand(command), error);
+      } catch (error) {
+        this.#parts.onFailure(error);
+        this.#effects.truncate(this.#keptBytes);
+        this.damage = [ANY_KEY];
+      }
     }
-    this.#answer(`ERR ${messageOf(error)}`);
+    this.#answer(internalError(error));
+  }
+  /** Undoes a write, or logs its keys' values if it has run to its end. Returns the keys for which neither works. */
+  #repair(request: Request, error: unknown): readonly KeyName[] | undefined {
+    const { engine, executor } = this.#parts;
+    const hasChanged = this.#progress !== this.#progressBefore;
+    const interrupted = executor.recorder !== undefined ? this.#running : this.#hasRun ? undefined : request;
+    const torn = interrupted !== undefined && mayBeTorn(error, hasChanged) ? this.#keysOf(interrupted) : undefined;
+    if (this.#stage === "undoable") return engine.undo.rollBack(this.#savepoint) ? torn : [ANY_KEY];
+    if (executor.recorder !== undefined) return this.#keysOf(request);
+    if (torn !== undefined || !hasChanged) return torn;
+    const keys = this.#keysOf(request);
+    // Other datacenters would take the values for newer than their own writes.
+    if (this.#range.isShared || keys.includes(ANY_KEY)) return keys;
+    for (const { database, key } of keys) {
+      this.#effects.add(engine.expiry.ignoreDuring(() => copyOf(engine.dataset(database), encodeLatin1(key))));
+    }
+    return undefined;
+  }
+  /** The keys that a write may change; `ANY_KEY` for those that it doesn't name. */
+  #keysOf(write: Request): readonly KeyName[] {
+    const { engine, protocol } = this.#parts;
+    if (write.command.byPrimary === "transaction") {
+      const [{ firstCommand, readCommand }, part] = [protocol.transactions!, new Request(write.command)];
+      const keys: (readonly KeyName[])[] = [];
+      for (let arg = firstCommand, { database } = write; arg < write.argCount;) {
+        arg = readCommand(write, arg, part);
+        part.database = database;
+        if (part.command.access === Access.Write) keys.push(this.#keysOf(part));
+        const selected = part.command.name === "select" ? numberAt(part, 1) : -1;
+        if (selected >= 0 && selected < engine.databases) database = selected;
+      }
+      return keys.flat();
+    }
+    const found = new KeyList();
+    protocol.findKeys(write, found);
+    if (found.count === 0 || !found.complete) return [ANY_KEY];
+    const other = otherDatabaseOf(write) ?? Infinity;
+    const names = Array.from({ length: found.count }, (_, i) => decodeLatin1(write.arg(found.args[i]!)));
+    const databases = other < engine.databases ? [write.database, other] : [write.database];
+    return databases.flatMap((database) => names.map((key) => ({ database, key })));
   }
 
   /** Fills `#reply`, which is empty if the command has to wait, and `#effects`. */
@@ -274,6 +361,7 @@ export class EmbeddedReplica extends EngineReplica {
     if ((request.mayBeSlow || !this.isIdle) && this.#postpones(request)) return;
     if (command.deadline !== undefined && this.#isLate(command)) return;
     if (command.kind === CommandKind.Read) return this.#read(request);
+    this.#begin(request);
     if (this.#executeFlush(request)) return;
     if (effects.isOwnEffect(request)) {
       this.#run(request);
@@ -351,6 +439,7 @@ export class EmbeddedReplica extends EngineReplica {
     const out = this.#out;
     out.clear();
     this.#parts.executor.execute(request, request.replyFormat, out);
+    this.#hasRun = true;
     this.#takeReply(request);
   }
   #read(request: Request): void {
@@ -427,18 +516,26 @@ export class EmbeddedReplica extends EngineReplica {
   /** Effects that wait for a postponed command aren't stored yet, so they mustn't be acknowledged. */
   readonly canRefuse = true;
   protected applyNow(effects: EffectList, task: ApplyTask): void {
-    if (this.#postponesEffects(effects)) {
-      const kept = new EffectList();
-      kept.store(effects);
-      return this.#callLater(this.applyNow.bind(this, kept, task));
+    let isRefused = false;
+    try {
+      if (!this.#postponesEffects(effects)) isRefused = !this.#applyAll(effects);
+    } catch (error) {
+      this.failApplying(error, effects);
     }
+    if (this.#pauseMs === undefined) return this.answerEffects(task, isRefused);
+    const kept = new EffectList();
+    kept.store(effects);
+    this.#callLater(this.applyNow.bind(this, kept, task));
+  }
+  /** Returns false, and applies nothing, if there is no room. */
+  #applyAll(effects: EffectList): boolean {
     const { engine, engine: { expiry }, executor } = this.#parts;
     const { refusesLaterWrites = false } = executor;
     expiry.mode = ExpiryMode.Ignore;
     executor.refusesLaterWrites = false;
     executor.logsMessage = this.#range.dropsEvent && this.#dropsEvent;
     try {
-      if (engine.lacksMargin(effects.byteCount, this.followerRoom) && this.#refuses(effects)) return task.applied(true);
+      if (engine.lacksMargin(effects.byteCount, this.followerRoom) && this.#refuses(effects)) return false;
       effects.rewind();
       for (let count; (count = this.#prefetch(effects)) > 0;) {
         while (count-- > 0 && effects.next()) {
@@ -451,7 +548,7 @@ export class EmbeddedReplica extends EngineReplica {
       executor.refusesLaterWrites = refusesLaterWrites;
       executor.logsMessage = undefined;
     }
-    task.applied(false);
+    return true;
   }
   /** Prefetches the keys of the next effects. Returns the number of these effects. */
   #prefetch(effects: EffectList): number {
@@ -469,11 +566,7 @@ export class EmbeddedReplica extends EngineReplica {
   #apply(request: Request): void {
     if (request.command.publishesTo !== undefined || this.#flush(request)) return;
     if (request.command.scripts === "change") this.#parts.effects.learn(request);
-    try {
-      this.#run(request);
-    } catch (error) {
-      return this.#parts.onFailure(error);
-    }
+    this.#run(request);
     if (this.#reply.kind !== ReplyKind.Error) return;
     if (request.command.name === "restore") this.#deleteUnreadable(request);
     else if (OF_MODULES.test(decodeLatin1(request.arg(0)))) {
