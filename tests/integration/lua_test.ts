@@ -5,6 +5,7 @@ import { luaFixes, wrongReplies } from "../support/examples/lua_fixes.ts";
 import { startRedis, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
 import type { RespValue } from "../support/resp_value.ts";
+import { runTool } from "../support/run_tool.ts";
 
 /** Formats a reply as `EmbeddedRedis` does. */
 function show({ type, text, items }: RespValue): string {
@@ -32,4 +33,30 @@ Deno.test("what a script builds from many references to one value has a limit", 
   ];
   for (const [code, error] of cases) assertMatch(redis.args("EVAL", `${many} return ${code}`, "0"), error);
   assertEquals(redis.args("EVAL", "return 1", "0"), "1");
+});
+
+Deno.test("a program that embeds the sources runs scripts with any permissions, and is warned without the fixes", async () => {
+  const folder = await Deno.makeTempDir();
+  try {
+    const root = new URL("../../", import.meta.url);
+    const { imports } = JSON.parse(await Deno.readTextFile(new URL("deno.json", root)));
+    await Deno.writeTextFile(`${folder}/deno.json`, JSON.stringify({ imports, lock: false }));
+    await Deno.writeTextFile(
+      `${folder}/main.ts`,
+      `import { EmbeddedRedis } from "${new URL("tests/support/embedded_redis.ts", root)}";
+      console.log(new EmbeddedRedis().args("EVAL", "return string.format('%d', 2^31) == '2147483648' and 2 or 1", "0"));`,
+    );
+    for (const [flag, reply, isWarned] of [["--allow-net", "1", true], ["--allow-read", "2", false]] as const) {
+      const { stdout, stderr } = await runTool(Deno.execPath(), [
+        "run",
+        "-q",
+        "--no-prompt",
+        flag,
+        `${folder}/main.ts`,
+      ]);
+      assertEquals([stdout.trim(), stderr.includes("Lua lacks its security fixes")], [reply, isWarned], stderr);
+    }
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
 });

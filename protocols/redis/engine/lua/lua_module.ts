@@ -82,12 +82,11 @@ export class LuaPanic extends Error {}
 let compiled: WebAssembly.Module | undefined;
 /** Compiles the module when the first script needs it. */
 function compile(): WebAssembly.Module {
-  if (bytes instanceof Error) {
-    throw new Error(`failed to load Lua, which needs --unstable-raw-imports or read access: ${bytes.message}`, {
-      cause: bytes,
-    });
+  if (bytes instanceof Uint8Array) return compiled ??= new WebAssembly.Module(patchLua(bytes));
+  if (compiled === undefined) {
+    console.warn("dynomite: Lua lacks its security fixes; run Deno with --unstable-raw-imports or --allow-read");
   }
-  return compiled ??= new WebAssembly.Module(patchLua(bytes));
+  return compiled = bytes;
 }
 
 /**

@@ -1,6 +1,7 @@
-// Without a static import, Deno may not install the package.
+// TypeScript doesn't know source phase imports yet (https://github.com/tc39/proposal-source-phase-imports).
+// Deno refuses to import one specifier in two ways, so this one is spelled differently.
 // deno-lint-ignore no-import-prefix
-import "npm:wasmoon-lua5.1@1.18.10/package.json" with { type: "json" };
+import source stock from "npm:wasmoon-lua5.1@1.18.10/./dist/liblua5.1.wasm";
 
 // Importing bytes needs --unstable-raw-imports, which a program that embeds the sources may lack. It reads the file.
 async function read() {
@@ -12,7 +13,7 @@ async function read() {
 }
 
 /**
- * The bytes of Lua's module, or why they can't be read. Only scripts need them.
- * @type {Uint8Array | Error}
+ * The bytes of Lua's module. A program that may not read them gets the compiled module, which can't be patched.
+ * @type {Uint8Array | WebAssembly.Module}
  */
-export default await read().catch((error) => error);
+export default await read().catch(() => stock);
