@@ -36,7 +36,7 @@ export const CORE: readonly string[] = [
   ...filesIn(
     "integration",
     `readme replica_crash replica_file stored_archive sqlite_file peer_tls ordered_replication databases memcached
-    memcached_log torture releases publish workflows`,
+    memcached_log stalls torture releases publish workflows`,
   ),
   ...filesIn("upgrade", "host_upgrade data_files"),
   "tests/package/",

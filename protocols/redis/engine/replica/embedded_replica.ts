@@ -37,7 +37,13 @@ import { copyOf } from "./key_copies.ts";
 import { EngineReplica, mayBeTorn } from "../../../../core/storage/embedded/replica/engine_replica.ts";
 import { ReplyFormat, RespWriter } from "../../wire/encode.ts";
 import { asWrite, deletionOf, overwrite } from "../../effects/key_commands.ts";
-import { databasesRefusal, findRecordedFlush, flushedBy, parseLogged } from "../../effects/replica_requests.ts";
+import {
+  databasesRefusal,
+  findRecordedFlush,
+  flushedBy,
+  parseLogged,
+  stallRefusal,
+} from "../../effects/replica_requests.ts";
 import { internalError } from "../../failures.ts";
 import { numberAt } from "../../transaction_codec.ts";
 import { setsResultOf } from "../../effects/sums.ts";
@@ -135,6 +141,7 @@ export class EmbeddedReplica extends EngineReplica {
   #callLater(call: () => void): void {
     const ms = this.#pauseMs!;
     this.#pauseMs = undefined;
+    this.#parts.engine.guard?.leave();
     this.deferCalls();
     const resume = () => {
       this.#announcedMs = ms;
@@ -194,6 +201,7 @@ export class EmbeddedReplica extends EngineReplica {
     if (this.#pauseMs !== undefined) return this.#callLater(this.executeNow.bind(this, copyCommand(command), task));
     const reply = this.#reply;
     this.answerCommand(task, reply.start === reply.end ? undefined : reply, this.#effects);
+    engine.guard?.leave();
     this.#recycleLarge();
   }
   /** The next copies of a large reply or write need this memory. */
@@ -355,8 +363,9 @@ export class EmbeddedReplica extends EngineReplica {
   #execute(command: ClientCommand): void {
     const { engine, effects } = this.#parts;
     const request = this.#parseCommand(command);
-    const refusal = this.#refusalOf(request);
+    const refusal = this.#refusalOf(request) ?? stallRefusal(request, engine.guard);
     if (refusal !== undefined) return this.#answer(refusal);
+    engine.guard?.enter(request, command.sender ?? "");
     // Even brief commands add up when many have waited.
     if ((request.mayBeSlow || !this.isIdle) && this.#postpones(request)) return;
     if (command.deadline !== undefined && this.#isLate(command)) return;
@@ -491,17 +500,22 @@ export class EmbeddedReplica extends EngineReplica {
   }
 
   protected readNow(command: ClientCommand, task: ExecuteTask): void {
+    const { guard } = this.#parts.engine;
     this.#effects.clear();
     try {
       const request = this.#parseCommand(command);
+      const refusal = stallRefusal(request, guard);
+      guard?.enter(request, command.sender ?? "");
       const isPostponed = task !== noTask && request.mayBeSlow && this.#postpones(request);
-      if (!isPostponed && (command.deadline === undefined || !this.#isLate(command))) this.#read(request);
+      if (refusal !== undefined) this.#answer(refusal);
+      else if (!isPostponed && (command.deadline === undefined || !this.#isLate(command))) this.#read(request);
     } catch (error) {
       this.#recover(command, error);
     }
     this.#parts.engine.expiry.stopAt(undefined);
     if (this.#pauseMs !== undefined) return this.#callLater(this.readNow.bind(this, copyCommand(command), task));
     task.executed(this.#reply, this.#effects);
+    guard?.leave();
     if (task !== noTask) this.#recycleLarge();
   }
 
