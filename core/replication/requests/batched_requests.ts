@@ -61,6 +61,7 @@ interface BatchOwner {
   readonly replica: LogReplica | undefined;
   readonly batchedTarget: number | undefined;
   readonly awaitsElection: boolean;
+  readonly isBusy: boolean;
   readonly wasBusy: boolean;
   readonly orderedCount: number;
   readonly returned: Pick<ReturnedRequests, "isUnknownTo">;
@@ -191,11 +192,11 @@ export class BatchedRequests implements Flushable {
       return;
     }
     if (target === undefined) {
-      for (const request of this.takeUnsent()) coordinator.sendAlone(request);
+      for (const request of this.takeUnsent(window)) coordinator.sendAlone(request);
       return;
     }
     // A primary that delays single clients must also get the requests of the others.
-    const count = coordinator.wasBusy ? unsentCount : Math.min(unsentCount, window - this.#sentCount);
+    const count = coordinator.isBusy ? unsentCount : Math.min(unsentCount, window - this.#sentCount);
     if (count <= 0) return;
     const offset = ring.count - unsentCount;
     assert(this.#peers[ring.indexAt(offset)] === UNSENT, "a batched request is sent once");
@@ -246,10 +247,12 @@ export class BatchedRequests implements Flushable {
     }
   }
 
-  /** Takes out the requests that weren't sent. */
-  takeUnsent(): TakenRequest[] {
+  /** Takes out the oldest requests that weren't sent. */
+  takeUnsent(countMax = Infinity): TakenRequest[] {
     const taken: TakenRequest[] = [];
-    while (this.#unsentCount > 0) taken.push(this.take(this.nextNumber - this.#unsentCount)!);
+    while (this.#unsentCount > 0 && taken.length < countMax) {
+      taken.push(this.take(this.nextNumber - this.#unsentCount)!);
+    }
     return taken;
   }
 

@@ -95,6 +95,8 @@ export class LogCoordinator {
   #upAt: number;
   /** When the primary last reported that it is delaying this node's requests. */
   #busyAt = -Infinity;
+  /** When the timeouts of pending requests were last restarted. */
+  #excusedAt = -Infinity;
   #backlogReportedAt = -Infinity;
   /** When the primary last sent replies. */
   #repliedAt = -Infinity;
@@ -384,15 +386,23 @@ export class LogCoordinator {
    */
   readonly #silenceSince = (sentAt: number): number => {
     const { now, timings: { requestTimeout } } = this.#node;
-    return now - Math.max(sentAt, this.#busyAt, Math.min(this.#repliedAt, sentAt + requestTimeout));
+    return now - Math.max(sentAt, this.#excusedAt, Math.min(this.#repliedAt, sentAt + requestTimeout));
   };
   /** True if the primary has recently delayed requests. It may then want to delay only some clients. */
   get wasBusy(): boolean {
-    return this.#node.now - this.#busyAt < 5 * this.#node.timings.primaryTimeout;
+    return this.#node.now - this.#excusedAt < 5 * this.#node.timings.primaryTimeout;
   }
-  /** Restarts the timeouts of all pending requests, because they are delayed rather than lost. */
+  /** True while the primary delays requests, which it reports every heartbeat interval. */
+  get isBusy(): boolean {
+    return this.#node.now - this.#busyAt < 2 * this.#node.timings.heartbeatInterval;
+  }
   onBusy(): void {
     this.#busyAt = this.#node.now;
+    this.#excuse();
+  }
+  /** Restarts the timeouts of all pending requests, because they are delayed rather than lost. */
+  #excuse(): void {
+    this.#excusedAt = this.#node.now;
     this.#relayed.onBusy();
   }
   /**
@@ -406,11 +416,11 @@ export class LogCoordinator {
     if (known.live !== undefined) known.relay = undefined;
     const relay = this.#relayPeer = known.relay;
     const peer = relay ?? known.peer;
-    if (peer !== undefined && (node.transfers.has(peer) || node.isPaused(peer))) this.onBusy();
+    if (peer !== undefined && (node.transfers.has(peer) || node.isPaused(peer))) this.#excuse();
     // A paused follower delays quorums, and the reads that were sent to it.
     else if (
       !this.isIdle && this.#replicaSet.replicas.some((replica) => replica !== node.self && node.isPaused(replica))
-    ) this.onBusy();
+    ) this.#excuse();
     this.#reportBacklog();
     this.#relayed.dropLost(isLost);
     const isGone = (peer: number) => isLost(peer) || (relay !== undefined && node.isDown(peer));
