@@ -158,7 +158,10 @@ const table = {
   "failed-disk": onDisk([FAILED_DISK], () => {
     throw Object.assign(new Error("Input/output error (os error 5)"), { code: "EIO" });
   }),
-  "slow-server": onServer([SLOW_SERVER], (redis, world) => redis.lateMs = world.pick([60, 100, 200])),
+  // Under load, the nodes' own queues explain the shorter delays.
+  "slow-server": onServer([SLOW_SERVER], (redis, world) => {
+    redis.lateMs = redis.cpuMsPerByte > 0 ? 200 : world.pick([60, 100, 200]);
+  }),
   "hung-server": onServer([DATASTORE_DOWN], (redis) => redis.delayMs = FOREVER_MS),
   // A slow reply makes the nodes query their servers' slow logs, and the server hangs during that query.
   "late-then-hung-server": onServer([DATASTORE_DOWN], (redis, world) => {

@@ -201,11 +201,13 @@ class Run {
   async #watchStatus(healthy: readonly Machine[], victims: readonly Machine[], other: Machine): Promise<void> {
     const world = this.#world;
     const lastOutputs = new Map<Machine, string>();
-    if (victims.length > 0) await world.sleep(SETTLE_MS);
+    const changesRing = (this.#plan.ring ?? "none") !== "none";
+    if (victims.length > 0 || changesRing) await world.sleep(SETTLE_MS);
     for (let turn = 0; this.#elapsedMs < this.#watchMs; turn++, await world.sleep(STATUS_POLL_MS)) {
       const machine = healthy[turn % healthy.length]!;
+      // A fault may block the ring change.
       const findings = (await statusAt(machine)).filter(({ text }) =>
-        (this.#plan.ring ?? "none") === "none" || !text.startsWith("the ring is changing")
+        !changesRing || victims.length === 0 || !/^the ring is changing| is LEAVING$/.test(text)
       );
       const output = findings.map(({ level, text }) => `${level}: ${text}`).join(" | ") || "healthy";
       if (output !== lastOutputs.get(machine)) world.trace(`STATUS at ${machine}: ${output}`);
