@@ -1,5 +1,5 @@
 /**
- * A link to the datastore on which no exception goes unnoticed (docs/internals/log.md#internal-errors). Between a call
+ * A link to the datastore on which no exception goes unnoticed (docs/internals/stalls.md). Between a call
  * and the end of its answer, the data can be ahead of the log. The datastore handles the exceptions that it can, and
  * reports the keys that they have damaged. Any other exception here must end the process: a connection that caught it
  * would leave a write in the data that no other replica gets.
