@@ -48,6 +48,7 @@ interface PrimaryReplica extends SharedReplica {
   };
 }
 
+const ABANDONED_MAX = 16 * 1024;
 const RETRY: Outcome = { type: "retry" };
 const REFUSED: Outcome = { type: "refused" };
 const noReply = new Reply();
@@ -74,6 +75,8 @@ export class Primary {
   readonly #executions = new Deque<Execution>();
   /** The ids of the retries that are in progress. */
   readonly #retrying = new Set<string>();
+  /** The latest requests whose outcome was reported as unknown. */
+  readonly #abandoned = new Set<string>();
   /** The ids of requests that were looked up in the log, weren't found, and are now being executed. */
   readonly #rerun = new Set<string>();
   /**
@@ -226,6 +229,7 @@ export class Primary {
     // Run nothing whose level can't be met, and nothing that another primary may already have run.
     if (this.#mustRefuse(request)) return this.#refuse(from, request);
     const { id, command: { kind, watched } } = request;
+    if (this.#isAbandoned(id)) return this.#abandon(from, request);
     const wasRetried = log.wasRetried(id) || (this.#retrying.size > 0 && this.#retrying.has(textOf(id)));
     const needsLog = (kind >= CommandKind.Watch && !isBlocking(kind)) || watched !== undefined;
     // The first attempt of a request may have been executed, or may arrive after its retry.
@@ -360,8 +364,9 @@ export class Primary {
       return this.replies.add(level, from, request, done.position, Reply.of(done.reply), true);
     }
     const mayHaveRun = wasSent && !this.blocked.has(id) && (isRecorded || !changesNothing.has(kind));
+    if (this.#isAbandoned(id)) return this.#abandon(from, request);
     if (mayHaveRun && !this.#replica.remembersSince(request.since ?? Infinity)) {
-      return this.#answer(from, request, { type: "unknown" });
+      return this.#abandon(from, request);
     }
     if (kind === CommandKind.Watch) return this.#watch(from, request);
     if (kind === CommandKind.CountCopies) return this.#countCopies(from, request);
@@ -578,6 +583,17 @@ export class Primary {
   #retried(id: RequestId): void {
     if (this.#retrying.size > 0) this.#retrying.delete(textOf(id));
     if (this.#rerun.size > 0) this.#rerun.delete(textOf(id));
+  }
+  /** Answers that the outcome is unknown. An attempt that is still on its way would now overtake later requests. */
+  #abandon(from: number, request: LogRequest): void {
+    const abandoned = this.#abandoned;
+    if (abandoned.size === ABANDONED_MAX) abandoned.delete(abandoned.values().next().value!);
+    abandoned.add(textOf(request.id));
+    this.#retried(request.id);
+    this.#answer(from, request, { type: "unknown" });
+  }
+  #isAbandoned(id: RequestId): boolean {
+    return this.#abandoned.size > 0 && this.#abandoned.has(textOf(id));
   }
   /** Answers a request that has no reply from the datastore. By default, the coordinator is told to retry. */
   failed(from: number, request: LogRequest, outcome: Outcome = RETRY): void {
