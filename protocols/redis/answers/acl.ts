@@ -257,8 +257,9 @@ function categories({ args, table, out }: Call): void {
 }
 
 function generatePassword({ args, out }: Call): void {
+  if (args.length > 2 && !isInteger(args[2]!)) return out.error("ERR value is not an integer or out of range");
   const bits = args.length > 2 ? Number(args[2]) : 256;
-  if (!Number.isInteger(bits) || bits <= 0 || bits > BITS_MAX) {
+  if (bits <= 0 || bits > BITS_MAX) {
     return out.error(
       `ERR ACL GENPASS argument must be the number of bits for the output password, a positive number up to ${BITS_MAX}`,
     );
