@@ -16,7 +16,7 @@ import { findOtherKeys } from "../support/oracle/whole_state.ts";
 import { DATABASES, WrongCommands } from "../support/oracle/wrong_commands.ts";
 import { WrongSessions } from "../support/oracle/wrong_session.ts";
 import { until } from "../support/program.ts";
-import { LOOPBACK_ADDRESSES, startRedis, testWith } from "../support/real_servers.ts";
+import { LOOPBACK_ADDRESSES, REDIS_8_8, REFERENCE, startRedis, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
 import { seed } from "../support/seed.ts";
 import { racks } from "../support/sim_cluster.ts";
@@ -41,11 +41,13 @@ const OPTIONS = [
 
 for (const [name, locations] of Object.entries(layouts)) {
   const title = `${name} servers have the keys of one server after failing commands and a failover: seed ${seed}`;
-  testWith([LOOPBACK_ADDRESSES, "redis-server"], title, async () => {
+  testWith([LOOPBACK_ADDRESSES, REFERENCE], title, async () => {
     await using stack = new AsyncDisposableStack();
     const connect = async (port: number) => stack.use(await RespClient.connect(port));
-    const reference = await connect(stack.use(await startRedis({ args: ["--databases", `${DATABASES}`] })).port);
-    const servers = await Promise.all(locations.map(async () => stack.use(await startRedis())));
+    const reference = await connect(
+      stack.use(await startRedis({ ...REDIS_8_8, args: ["--databases", `${DATABASES}`] })).port,
+    );
+    const servers = await Promise.all(locations.map(async () => stack.use(await startRedis(REDIS_8_8))));
     const nodes = locations.map((location, i) => ({ ...location, redisPort: servers[i]!.port }));
     const cluster = stack.use(await startConfiguredCluster(nodes, OPTIONS));
     for (const node of nodes.keys()) {

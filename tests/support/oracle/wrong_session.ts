@@ -125,11 +125,11 @@ export class WrongSessions {
       const declared = choose.onceIn(3) || keysOf(named).length === 0 ? ["@count"] : keysOf(named);
       return [...call, declared.length, ...declared, ...rest];
     };
+    // Only a script that the node wraps is kept out of a server's reserved database (docs/clients/features.md).
+    const isReserved = args.some((arg) => String(arg) === String(DATABASES));
     if (form === "function") {
       // In read-only scripts, servers refuse PFCOUNT, and versions differ in their error for a blocking write.
       const calls = commands.scriptCalls(command.name !== "pfcount" && command.byPrimary !== "block");
-      // Only a script that the node wraps is kept out of the reserved database.
-      const isReserved = args.some((arg) => String(arg) === String(DATABASES));
       return [{ unit: [inScript(isReserved ? calls[0]! : choose.of(calls), args, args)] }];
     }
     const isCall = form === "call" || (form !== "pcall" && choose.onceIn(2));
@@ -139,7 +139,9 @@ export class WrongSessions {
       loopArguments(isCall ? body : [COUNT, ...body]),
     );
     return [{
-      unit: form === "script in transaction" ? transaction(COUNT, ...writes(), script, ...writes()) : [script],
+      unit: form === "script in transaction" && !isReserved
+        ? transaction(COUNT, ...writes(), script, ...writes())
+        : [script],
     }];
   }
 
