@@ -70,25 +70,36 @@ function add(memory: Memory, isReserved: boolean): Stocked {
 /** Maps the buffers for the copies of one value in steps, and puts them in the stock. */
 export class Reservation {
   readonly size: number;
-  readonly #buffers: readonly Memory[];
+  readonly #count: number;
+  readonly #buffers: Memory[] = [];
   #stocked: Stocked[] = [];
+  /** The mapped bytes of all buffers together. */
   #touched = 0;
 
   constructor(size: number, count: number) {
     this.size = size;
+    this.#count = count;
     // The copies have a few more bytes than the value.
-    this.#buffers = Array.from({ length: count }, () => take(size + PAGE_BYTES, false) ?? create(size));
+    for (let buffer; this.#buffers.length < count && (buffer = take(size + PAGE_BYTES, false));) {
+      this.#buffers.push(buffer);
+    }
   }
 
-  /** Maps the first `end` bytes of each buffer. At `size`, the buffers enter the stock. */
+  /**
+   * Maps the share of the memory that `end` is of `size`. At `size`, the buffers enter the stock. They are allocated
+   * one after the other, because V8 stops for a full garbage collection if hundreds of megabytes are added at once.
+   */
   touch(end: number): void {
-    end = Math.min(end, this.size);
-    if (end <= this.#touched) return;
-    for (const buffer of this.#buffers) {
-      for (let offset = this.#touched; offset < end; offset += PAGE_BYTES) buffer[offset] = 0;
+    const { size } = this;
+    const total = Math.min(end, size) * this.#count;
+    while (this.#touched < total) {
+      const index = Math.floor(this.#touched / size);
+      const buffer = this.#buffers[index] ??= create(size);
+      const last = Math.min(size, total - index * size);
+      for (let offset = this.#touched % size; offset < last; offset += PAGE_BYTES) buffer[offset] = 0;
+      this.#touched = index * size + last;
+      if (this.#touched === size * this.#count) this.#stocked = this.#buffers.map((buffer) => add(buffer, true));
     }
-    this.#touched = end;
-    if (end === this.size) this.#stocked = this.#buffers.map((buffer) => add(buffer, true));
   }
   /** Leaves the buffers to other reservations. They aren't freed while this object is referenced. */
   release(): void {

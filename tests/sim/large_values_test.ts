@@ -120,6 +120,22 @@ for (const [name, write] of Object.entries(writes)) {
   });
 }
 
+Deno.test("compaction keeps a large value and its entry, also if the key is written meanwhile", async () => {
+  await using scene = await Scene.start({ hasDisks: true });
+  const { cluster, primary } = scene;
+  for (const key of ["k", "l"]) assertEquals(await cluster.call(primary, "SET", key, valueOf("aa")), "OK");
+  const segments = () => cluster.disks[primary]!.files.list("/").filter((name) => /\.\d+$/.test(name));
+  await cluster.engine(primary, "BGREWRITEAOF");
+  const old = segments();
+  assertGreater(old.length, 0);
+  assertEquals(await cluster.call(primary, "SET", "l", "short"), "OK");
+  await cluster.clock.until(() => !segments().some((name) => old.includes(name)), 30_000);
+  await cluster.crash(primary);
+  await cluster.restart(primary);
+  await scene.assertStored(valueOf("aa"));
+  await scene.assertStored("short", undefined, ["GET", "l"]);
+});
+
 Deno.test("a pipeline keeps its order around large writes", async () => {
   await using scene = await Scene.start();
   const head = ["GETRANGE", "k", "0", "1"];

@@ -12,6 +12,7 @@
  * (disk_space.ts). The segments are read in their order at the next start, so the process can stop at any point.
  */
 import { assert } from "../../../lib/assert.ts";
+import { LARGE_BYTES, Reservation, STEP_BYTES } from "../../../lib/large_buffers.ts";
 import { runSlice, SLICE_MS } from "../../../system/slices.ts";
 import type { Dataset } from "../dataset.ts";
 import { type LiveCopy, startLiveCopy } from "../large/live_copy.ts";
@@ -315,7 +316,7 @@ export class Compaction {
     yield* this.#visit(isCompacted, (dataset, id) => {
       const { keyspace, index, number } = dataset;
       if (!keyspace.records.isCold(id)) {
-        if (isLarge(dataset, id)) large.push([dataset, keyspace.records.nameOf(id)]);
+        if (isLarge(dataset, id) || largeBytesOf(dataset, id) > 0) large.push([dataset, keyspace.records.nameOf(id)]);
         else this.#copyKey(dataset, id);
         return;
       }
@@ -325,13 +326,29 @@ export class Compaction {
     });
     for (const [dataset, name] of large) yield* this.#copyLarge(dataset, name, isCompacted);
     yield* this.#copyCold(cold, isCompacted);
-    yield* this.#logs.move((slot) => isCompacted[slot] === 1);
+    yield* this.#logs.move((slot) => isCompacted[slot] === 1, (bytes) => this.#expect(bytes));
   }
-  /** Rewrites a large collection in parts. Until the last one is written, the key depends on its old segment. */
+  /** Maps the memory and the file for a value that has to be written in one batch. */
+  *#expect(bytes: number): Generator<void> {
+    if (bytes === 0) return;
+    const reservation = new Reservation(bytes, 1);
+    for (let end = 0; end < bytes;) {
+      yield;
+      reservation.touch(end += STEP_BYTES);
+      this.#writer.expect(STEP_BYTES, this.#engine.clock.now());
+    }
+    reservation.release();
+  }
+  /** Rewrites a large string, or a collection in parts. Until the last one, the key depends on its old segment. */
   *#copyLarge(dataset: Dataset, name: Uint8Array, isCompacted: Uint8Array): Generator<void> {
     const { index, keyspace: { records, changes } } = dataset;
-    const id = index.idOf(name);
-    if (id === 0 || isCompacted[records.segmentOf(id)] !== 1) return;
+    const find = () => {
+      const id = index.idOf(name);
+      return id !== 0 && isCompacted[records.segmentOf(id)] === 1 ? id : 0;
+    };
+    if (find() !== 0) yield* this.#expect(largeBytesOf(dataset, find()));
+    const id = find();
+    if (id === 0) return;
     if (records.isCold(id) || !isLarge(dataset, id)) return this.#copyKey(dataset, id);
     using copy = this.#large = startLiveCopy(dataset, id);
     const { segment } = this.#engine.changes;
@@ -382,4 +399,9 @@ export class Compaction {
     }
     this.#packing = { savedBytes, dataBytes: this.#engine.dataBytes };
   }
+}
+
+/** The length of a large string; 0 for any other value. */
+function largeBytesOf({ keyspace: { records } }: Dataset, id: number): number {
+  return records.isString(id) && records.sizeOf(id) >= LARGE_BYTES ? records.sizeOf(id) : 0;
 }

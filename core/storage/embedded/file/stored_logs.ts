@@ -12,6 +12,7 @@
  */
 import { added, BinaryReader, type Codec, flag, integer, list, struct } from "../../../lib/binary_codec.ts";
 import { type ByteRange, ByteWriter, NO_BYTES } from "../../../lib/bytes.ts";
+import { LARGE_BYTES } from "../../../lib/large_buffers.ts";
 import { NumberQueue } from "../../../lib/number_queue.ts";
 import { epochStart, logBase } from "../../../effects/log_codec.ts";
 import {
@@ -306,15 +307,25 @@ export class StoredLogs {
   record(): void {
     for (const [replicaSet, { after, state }] of this.#logs) this.#changes.logState(replicaSet, after, state);
   }
-  /** Copies the entries of the segments that `isCompacted` names to the end of the file, in steps. */
-  *move(isCompacted: (slot: number) => boolean): Generator<void> {
+  /**
+   * Copies the entries of the segments that `isCompacted` names to the end of the file, in steps. A large entry
+   * waits for the steps of `expect`.
+   */
+  *move(isCompacted: (slot: number) => boolean, expect: (bytes: number) => Generator<void>): Generator<void> {
     let bytes = 0;
     for (const [replicaSet, log] of this.#logs) {
+      let expected = 0;
       for (let position = log.after + 1; position <= log.after + log.addresses.length; position++) {
         const address = log.addresses.at(position - log.after - 1);
         if (address === 0) continue;
         if (isCompacted(slotOfAddress(Math.abs(address)))) {
           const entry = this.#entryAt(replicaSet, position, address);
+          if (entry.end - entry.start >= LARGE_BYTES && expected !== position) {
+            // The log can change meanwhile, so the position is looked up again.
+            expected = position--;
+            yield* expect(entry.end - entry.start);
+            continue;
+          }
           this.saveEntry(replicaSet, position, entry.bytes, entry.start, entry.end);
           bytes += entry.end - entry.start;
         }
