@@ -263,3 +263,21 @@ testWith(["redis-server"], "a server that forbids CONFIG is reported, and used",
   const { effects } = await replica.execute(["EVAL", "redis.call('INCR', 'a') return redis.call('INCR', 'b')", 0]);
   assertEquals(effects.map(({ keys }) => keys.join()).sort(), ["a", "b"]);
 });
+
+testWith(["redis-server"], "a server may be silent while it stores a large value, or dumps keys", async () => {
+  await withReplicas(async (primary) => {
+    const value = "v".repeat(2 ** 21);
+    const writes = [["SET", "k", value], ["SET", "k", value, "EX", 100], ["APPEND", "k", value]];
+    for (const write of writes) {
+      const executed = primary.execute(write);
+      assert(primary.engine.patience > 0, `no patience for ${write[0]} with ${write.length} words`);
+      await executed;
+    }
+    const copied = new Promise((resolve, reject) =>
+      primary.replica.copyKeys([{ database: 0, key: "k" }], { copied: resolve, failed: reject })
+    );
+    assert(primary.engine.patience > 0);
+    await copied;
+    assertEquals(primary.engine.patience, 0);
+  });
+});

@@ -82,7 +82,15 @@ export class KeyCopies {
     const { link, codec, transactions } = this.#parts;
     if (!link.isOpen) return copy.task.failed();
     const request = codec.copyRequest(copy.keys, copy.scan, count);
-    transactions.send(request, (reply) => this.#copied(copy, reply), () => copy.task.failed());
+    // DUMP takes a second for a large value. If that counted as a failure, each next primary would fail in the same way.
+    link.linearCalls++;
+    transactions.send(request, (reply) => {
+      link.linearCalls--;
+      this.#copied(copy, reply);
+    }, () => {
+      link.linearCalls--;
+      copy.task.failed();
+    });
   }
 
   #copied({ keys, scan, rest, task }: Copy, reply: Reply): void {

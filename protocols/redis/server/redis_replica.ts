@@ -187,6 +187,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     const { journal, journal: { writeCount } } = this.parts;
     try {
       if (request.mayBeSlow) task = this.#withPatience(request, task);
+      if (request.end - request.start > LARGE_BYTES) task = new SlowCall(this.parts.link, task);
       this.#sendWrite(command, request, task);
     } catch (error) {
       // The journal hears of a write before any of it is sent.
@@ -315,7 +316,6 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     task: ExecuteTask,
   ): void {
     const { link, effects, protocol, transactions } = this.parts;
-    if (write.end - write.start > LARGE_BYTES) task = new SlowCall(link, task);
     const execution = new UnbatchedWrite(this, write.copy(), now, kind, query, task);
     // The server must not block: the primary tracks blocked requests itself.
     const sent = write.command.byPrimary === "block" ? protocol.blocking!.copy(write) : write;
