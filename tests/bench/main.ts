@@ -12,6 +12,7 @@ import { benchGossip } from "./gossip.ts";
 import { benchGrowth } from "./growth/mod.ts";
 import { benchIdleClients } from "./idle_clients.ts";
 import { benchKeepTogether } from "./keep_together.ts";
+import { benchLargeValues } from "./large_values.ts";
 import { benchLife, lifeSteps } from "./life.ts";
 import { benchManyKeys } from "./many_keys.ts";
 import { benchOrdered } from "./ordered.ts";
@@ -77,6 +78,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   archive: benchArchive,
   many_keys: benchManyKeys,
   life: benchLife,
+  large_values: benchLargeValues,
   faults: benchFaults,
   beyond_memory: benchBeyondMemory,
   idle: benchIdleClients,

@@ -106,6 +106,11 @@ if (Deno.build.os === "linux") {
     assertEquals(rows.filter((row) => Number(row[6]) > 0).map((row) => row[2]), [...lifeSteps]);
   });
 
+  testWith(programs, "bench large_values stores and reads a large value with both datastores", async () => {
+    const { rows } = await bench("large_values");
+    assertEquals(rows.filter((row) => Number(row[4]) > 0).length, 8);
+  });
+
   testWith([REFERENCE], "bench shapes says whether each target holds", async () => {
     const { rows } = await bench("shapes", "--groups", "memory,large", "--commands", "200 ids,`KEYS,`LLEN");
     const targets = rows.filter((row) => /^(yes|\*\*no\*\*)$/.test(row[4] ?? ""));

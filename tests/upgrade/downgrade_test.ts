@@ -3,6 +3,7 @@ import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { Choose } from "../../protocols/redis/oracle/generators/choose.ts";
 import { laterGenerators } from "../../protocols/redis/oracle/generators/later.ts";
 import { generators } from "../../protocols/redis/oracle/generators/mod.ts";
+import { LARGE_BYTES } from "../../core/lib/large_buffers.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { startConfiguredCluster } from "../support/cluster/configured.ts";
 import type { Machine } from "../support/cluster/machine.ts";
@@ -71,6 +72,9 @@ async function fill(client: RespClient, name: string): Promise<string[]> {
       await succeed(client, [...write(key, [...Array(size).keys()]), ["PEXPIREAT", key, LATER]]);
     }
   }
+  // Such a value takes another path to the replicas and into the file.
+  keys.push(`${name} large string`);
+  await succeed(client, [["SET", keys.at(-1)!, "v".repeat(LARGE_BYTES)]]);
   const flushed = Array.from({ length: LARGE }, (_, i) => `flushed ${i}`);
   await succeed(client, [["SELECT", 1], ["MSET", ...flushed], ["FLUSHDB"], ["SELECT", 0]]);
   await succeed(client, [
