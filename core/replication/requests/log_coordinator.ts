@@ -330,20 +330,19 @@ export class LogCoordinator {
    */
   #route(pending: PendingRequest, silent: number | undefined): void {
     const { known, replica } = this;
-    const { replicas } = this.#replicaSet;
     const node = this.#node;
     const { id, attempt, level, isRetry, command } = pending;
     let isRelayed = false;
     let target = known.peer;
     if (replica?.isPrimary) target = node.self;
     else if (silent !== undefined && silent === target) {
-      target = replicas.find((peer) => peer !== silent && peer !== node.self && !node.isDown(peer)) ?? silent;
+      target = this.#bestConnected(silent) ?? silent;
       isRelayed = target !== silent;
     } else if (known.live === undefined) {
       if (this.awaitsElection) return replica!.election.start();
       target = this.#relay;
       isRelayed = target !== undefined;
-      target ??= replicas.find((peer) => peer !== node.self && !node.isDown(peer));
+      target ??= this.#bestConnected();
     }
     if (target === undefined) return;
     pending.target = target;
@@ -353,6 +352,14 @@ export class LogCoordinator {
     const request = { type: "request", id, attempt, level, isRetry, isRelayed, command, since } as const;
     if (target === node.self) replica!.primary.execute(target, request);
     else this.sendRequest(target, request);
+  }
+  /** Another live replica, if possible one that reaches the others. A worker of this machine shares its broken links. */
+  #bestConnected(except?: number): number | undefined {
+    const [node, { replicas }] = [this.#node, this.#replicaSet];
+    const live = replicas.filter((peer) => peer !== except && peer !== node.self && !node.isDown(peer));
+    const reachesAll = (peer: number) =>
+      replicas.every((other) => other === peer || node.health.areConnected(peer, other));
+    return live.find(reachesAll) ?? live[0];
   }
   sendRequest(to: number, request: LogRequest): void {
     const { since, command: { client, deadline, isRecorded = false } } = request;
