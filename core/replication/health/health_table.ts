@@ -322,7 +322,8 @@ export class HealthTable {
     const endsOf = (one: HealthReport | undefined) => new Set(one?.slowLinks.concat(one.unstableLinks));
     // A lossy link may be silent rather than slow.
     const ends = new Set([...endsOf(report), ...report.unreachable.filter((id) => this.#isReachedByOthers(id))]);
-    const all = [node.self, ...this.#members];
+    // The workers of one machine fail together, but only one of them shares each log.
+    const all = [node.self, ...this.#members.filter((peer) => node.pace.neighbors.has(peer))];
     const isBetter = (peer: number) =>
       ends.has(node.idOf(peer)) && endsOf((peer === node.self ? this : this.#row(peer)).report).size < ends.size;
     // Two sick followers of five don't make their primary sick.

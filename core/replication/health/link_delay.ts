@@ -8,7 +8,9 @@ import { Average, Symptom, unexplainedMs } from "./symptom.ts";
 
 /** A lost packet costs 200 ms, so this mean delay is a loss of 2 % in each direction. Longer routes get more. */
 const DELAY_MS_MAX = 8;
-/** A delay of this many limits is no jitter, but a queue, which is severe. */
+/** A mean delay of this many limits is a loss of a tenth, at which TCP's timeouts soon double to seconds. */
+const SEVERE_FACTOR = 4;
+/** Single round trips scatter more than their mean, so they need this many limits to show a queue. */
 const CONGESTED_FACTOR = 10;
 /** The shortest round trip grows by this much per period, so that a route 10 ms longer is usual after minutes. */
 const DRIFT_MS = 0.02;
@@ -38,7 +40,7 @@ export class LinkDelay {
   endPeriod(own: Speed, peer: Speed, rate: number): void {
     this.#load = [[own, peer], rate / LINK_BYTES_PER_MS];
     const ms = this.#excess.take();
-    this.symptom.note(ms, this.#exceedsLimit(ms));
+    this.symptom.note(ms, this.#exceedsLimit(ms), this.#exceedsLimit(ms / SEVERE_FACTOR));
     this.#shortestMs += DRIFT_MS;
   }
   #exceedsLimit(ms: number): boolean {

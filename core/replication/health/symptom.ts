@@ -28,7 +28,7 @@ export class Symptom {
   isPresent = false;
   /** The measurement of the last period in which the condition held. */
   value = 0;
-  readonly #recent: boolean[] = [];
+  readonly #recent: number[] = [];
   #severeSince = Infinity;
 
   /**
@@ -40,15 +40,15 @@ export class Symptom {
     this.#severeSince = isSevere ? Math.min(this.#severeSince, now) : Infinity;
     if (this.isPresent || now - this.#severeSince < ms) return false;
     this.value = Math.round(value);
-    this.#recent.splice(-1, 1, true);
+    this.#recent.splice(-1, 1, 1);
     return this.isPresent = true;
   }
-  /** Ends a period, in which `value` was measured. */
-  note(value: number, hasHeld: boolean): void {
+  /** Ends a period, in which `value` was measured. A severe one counts twice, which is not yet enough. */
+  note(value: number, hasHeld: boolean, isSevere = false): void {
     assert(Number.isFinite(value) || !hasHeld, "a symptom has a measurement");
     if (hasHeld) this.value = Math.round(value);
-    if (this.#recent.push(hasHeld) > PERIODS) this.#recent.shift();
-    this.isPresent = this.#recent.filter(Boolean).length >= (this.isPresent ? 1 : PERIODS_MIN);
+    if (this.#recent.push(Number(hasHeld) + Number(isSevere)) > PERIODS) this.#recent.shift();
+    this.isPresent = this.#recent.reduce((sum, count) => sum + count) >= (this.isPresent ? 1 : PERIODS_MIN);
   }
 }
 

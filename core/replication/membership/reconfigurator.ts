@@ -86,7 +86,7 @@ const REPORT_MS = 3_000;
 
 /** No step is tried while a participant has one of these faults. With any other fault, it gets one attempt. */
 const DISABLING: ReadonlySet<FaultKind> = new Set(
-  ["down", "broken-link", "unstable", "datastore-down", "failed-disk"] as const,
+  ["down", "broken-link", "unstable", "slow-network", "datastore-down", "failed-disk"] as const,
 );
 
 export interface ReconfiguratorOptions {

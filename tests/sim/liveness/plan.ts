@@ -70,6 +70,8 @@ export const longScenarios: Readonly<Record<string, Plan>> = {
   "slow-process-under-load": { layout: "readme", faults: [["slow-cpu", "primary"]], load: "busy" },
   "slow-disk-under-load": { layout: "readme", faults: [["slow-disk", "primary"]], load: "busy" },
   "broken-link-during-join": { layout: "readme", faults: [["link-cut", "follower"]], ring: "join" },
+  "cut-between-machines": { layout: "workers", faults: [["link-cut", "primary"]] },
+  "flapping-machine": { layout: "workers", faults: [["flapping-link", "primary"]] },
   "frozen-worker": { layout: "workers", faults: [["frozen", "primary"]] },
   "dead-primary-during-join": { layout: "readme", faults: [["powered-off", "primary"]], ring: "join" },
 };
@@ -92,7 +94,9 @@ export function generate(seed: number, given: Choices = {}): Plan {
   const saturated = layouts[layout].store === "redis" ? pick(loads.slice(2)) : "saturated";
   // A run under load costs more, so most runs have a light one.
   const usual = plan.faults.length === 0 ? pick([saturated, saturated, "light"]) : pick(["busy", "light", "light"]);
-  const changes = ringChanges.filter((ring) => ring === "none" || canChange(layout, ring));
+  // Without name servers, a new node is sick, too.
+  const hasNames = plan.faults.every(([name]) => name !== "hanging-lookups");
+  const changes = ringChanges.filter((ring) => ring === "none" || (hasNames && canChange(layout, ring)));
   const ring = given.ring ?? pick<RingChange>(["none", "none", ...changes]);
   const isBrief = random.below(5) > 0;
   return {
