@@ -91,7 +91,7 @@ Deno.test("ClientReplyQueue distinguishes requests from messages in its statisti
   const ended: string[] = [];
   const message = encode("message\r\n");
   const requests = Array.from({ length: 30 }, (_, i) => {
-    if (i % 10 === 5) queue.watch({ startHop: () => ({ end() {} }), end: () => void ended.push(`${i}`) });
+    if (i % 10 === 5) queue.watch({ end: () => void ended.push(`${i}`) });
     const request = ask(`GET ${i}${"x".repeat(i * 4)}`);
     queue.pushMessage(message, message.length);
     return request;
