@@ -131,11 +131,15 @@ export class ReplicatedCluster implements StreamCluster {
     return this.#of.parts.messages!.needsQuorum();
   }
   get isCutOff(): boolean {
+    return this.#hasLostMost((peer) => this.#isDown(peer));
+  }
+  get isInMinority(): boolean {
+    return this.#hasLostMost((peer) => !this.#isReachable(peer));
+  }
+  #hasLostMost(isLost: (peer: number) => boolean): boolean {
     const { logs: { running }, routing: { topology } } = this.#of;
     if (running === undefined || topology.localRacks.length < 2 || !this.needsQuorum) return false;
-    const silent = running.node.peers.filter((peer) =>
-      this.#isDown(peer) && !this.#hasStopped(peer, running.node.health)
-    );
+    const silent = running.node.peers.filter((peer) => isLost(peer) && !this.#hasStopped(peer, running.node.health));
     return 2 * silent.length > running.node.peers.length;
   }
   /** Such a node has no subscribers. */

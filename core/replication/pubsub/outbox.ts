@@ -279,8 +279,12 @@ export class Outbox implements MessageRoute {
     }
     const isDistrusted = this.#distrust !== undefined && now < this.#distrust.until &&
       this.#distrust.process === this.process;
-    if (condition !== "healthy") this.#state = condition === "down" && cluster.isCutOff ? "cutOff" : condition;
-    else this.#state = isDistrusted || this.#overdueMs > WAIT_TIMEOUTS * timeoutMs ? "behind" : "healthy";
+    const isOverdue = this.#overdueMs > WAIT_TIMEOUTS * timeoutMs;
+    if (condition === "down") this.#state = cluster.isCutOff ? "cutOff" : "down";
+    else if (condition === "healthy" && !isDistrusted && !isOverdue) this.#state = "healthy";
+    // A reply without the peer relies on the other nodes learning its cause, and causes travel only on direct links.
+    else if (cluster.isInMinority) this.#state = isOverdue ? "cutOff" : "healthy";
+    else this.#state = condition === "sick" ? "sick" : "behind";
     if (this.#state !== "healthy") this.#releasePublishers();
   }
   /** Answers the publishers without the peer. All other nodes learn what it has yet to deliver. */

@@ -45,6 +45,8 @@ export interface StreamCluster {
   readonly needsQuorum: boolean;
   /** True if writes need a quorum, and at least half of the datacenter may be running without this node. */
   readonly isCutOff: boolean;
+  /** Like `isCutOff`, but a node that is reachable only through a relay doesn't count. */
+  readonly isInMinority: boolean;
   idOf(peer: number): number;
   peerWith(id: number): number | undefined;
   /** The process at the other end of the current connection. */

@@ -23,6 +23,7 @@ class Facts {
   required: number = EARLIER;
   programs: Record<number, number | undefined> = { 1: CURRENT, 2: CURRENT, [REMOTE]: CURRENT };
   hasLogs = true;
+  peers = [1, 2];
   racks = 3;
   needsQuorum = true;
   config = { number: 5, phase: Phase.Running, ring: nodes, next: [] as Node[] };
@@ -55,7 +56,7 @@ function create(changes: Partial<Facts> = {}) {
     wake: () => calls.push("wake"),
     table: { coordinatorOf: (id: number) => id === LOG ? log : undefined },
     node: {
-      peers: [1, 2],
+      peers: facts.peers,
       pace: { neighbors: new Set() },
       isPaused: (peer: number) => facts.paused.includes(peer),
       health: {
@@ -210,6 +211,13 @@ Deno.test("ReplicatedCluster.isCutOff holds if most peers may be running without
   ];
   for (const [name, facts, isCutOff] of cases) {
     assertEquals(create({ unreachable: [1, 2], ...facts }).cluster.isCutOff, isCutOff, name);
+  }
+});
+
+Deno.test("ReplicatedCluster.isInMinority holds if most peers have no direct link, even with a relay", () => {
+  for (const [unreachable, isInMinority] of [[[1], false], [[1, 2], true]] as [number[], boolean][]) {
+    const { cluster } = create({ peers: [1, 2, 3], unreachable, relayed: unreachable });
+    assertEquals([cluster.isInMinority, cluster.isCutOff], [isInMinority, false]);
   }
 });
 

@@ -124,6 +124,7 @@ export class FakeCluster implements StreamCluster {
   allHaveStreams = true;
   needsQuorum = true;
   isCutOff = false;
+  isInMinority = false;
   isInRing = true;
   relays: readonly number[] = [];
   readonly known = new Map<number, KnownLog>();

@@ -147,16 +147,14 @@ Deno.test("Outbox puts the new causes that concern the peer in front of a messag
 });
 
 Deno.test("Outbox doesn't keep publishers waiting for a peer that isn't healthy", () => {
-  const cases: { name: string; condition: PeerCondition; isCutOff?: boolean; replies: string[] }[] = [
+  const cases: { name: string; condition: PeerCondition; replies: string[] }[] = [
     { name: "sick", condition: "sick", replies: ["1: 9", "2: 9"] },
-    { name: "sick, and this node is cut off", condition: "sick", isCutOff: true, replies: ["1: 9", "2: 9"] },
     { name: "down", condition: "down", replies: ["1: 0", "2: 0"] },
   ];
-  for (const { name, condition, isCutOff = false, replies } of cases) {
+  for (const { name, condition, replies } of cases) {
     const scene = new Scene();
     scene.publish("a");
     scene.cluster.conditions.set(PEER, condition);
-    scene.cluster.isCutOff = isCutOff;
     scene.wait(2 * TICK_MS);
     scene.publish("b");
     assertEquals([scene.sink.calls, scene.cluster.shares], [replies, 2], name);
@@ -174,6 +172,21 @@ Deno.test("Outbox fails publishers while this node is cut off, and keeps only th
   scene.post("c");
   assertEquals(scene.sink.failures.map(({ kind }) => kind), [FailureKind.NoQuorum, FailureKind.NoQuorum]);
   assertEquals([scene.sent(), scene.cluster.shares], [["1: a after 0", "1: c after 1"], 0]);
+});
+
+Deno.test("Outbox acknowledges no message without the peer while this node has links to only a minority", () => {
+  for (const condition of ["healthy", "sick"] as const) {
+    const scene = new Scene();
+    scene.cluster.conditions.set(PEER, condition);
+    scene.cluster.isInMinority = true;
+    scene.publish("a");
+    scene.wait(2 * TIMEOUT_MS);
+    assertEquals(scene.sink.calls, [], condition);
+    scene.wait(TICK_MS);
+    assertEquals(scene.sink.failures.map(({ kind }) => kind), [FailureKind.NoQuorum], condition);
+    scene.ack(1);
+    assertEquals(scene.outbox.isAwaited, true, condition);
+  }
 });
 
 Deno.test("Outbox.isAwaited reuses its verdict for two ticks", () => {
