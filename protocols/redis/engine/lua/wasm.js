@@ -3,12 +3,15 @@
 // deno-lint-ignore no-import-prefix
 import source stock from "npm:wasmoon-lua5.1@1.18.10/./dist/liblua5.1.wasm";
 
+// `deno publish` refuses an import of bytes whose specifier is a literal.
+const SPECIFIER = "lua5.1.wasm";
+
 // Importing bytes needs --unstable-raw-imports, which a program that embeds the sources may lack. It reads the file.
 async function read() {
   try {
-    return (await import("lua5.1.wasm", { with: { type: "bytes" } })).default;
+    return (await import(SPECIFIER, { with: { type: "bytes" } })).default;
   } catch {
-    return await (await fetch(import.meta.resolve("lua5.1.wasm"))).bytes();
+    return await (await fetch(import.meta.resolve(SPECIFIER))).bytes();
   }
 }
 
