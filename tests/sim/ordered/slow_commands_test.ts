@@ -63,7 +63,7 @@ Deno.test("a long pipeline is sent once more after a takeover, and its requests 
   const replies: (Reply | undefined)[] = [];
   const count = 3000;
   for (let i = 0; i < count; i++) {
-    node.submit(REPLICA_SET, { name: "incr", key: "counter" }, Consistency.Quorum, (reply) => replies.push(reply));
+    node.submit(REPLICA_SET, { name: "incr", key: "counter" }, Consistency.Quorum, (reply) => replies[i] = reply);
   }
   network.clock.advance(2 * TIMINGS.primaryTimeout);
   assertEquals(replies, Array.from({ length: count }, (_, i) => i + 1));
