@@ -282,6 +282,7 @@ export type Variants<T extends Typed> = {
 export interface UnionCodec<T> extends Codec<T> {
   /** False for the first byte of an object whose type was added by a later version. */
   knows(firstByte: number): boolean;
+  typeOf(firstByte: number): string | undefined;
 }
 
 /** A union that is discriminated by `type`. The wire tag is the index in `variants`, so only append new variants. */
@@ -297,6 +298,7 @@ export function union<T extends Typed>(variants: Variants<T>): UnionCodec<T> {
   });
   return {
     knows: (firstByte) => firstByte < codecs.length,
+    typeOf: (firstByte) => types[firstByte],
     write(value, out) {
       const number = numbers.get(value.type as T["type"])!;
       out.byte(number);

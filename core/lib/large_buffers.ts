@@ -38,9 +38,12 @@ const stock: Stocked[] = [];
 export function takeLarge(size: number): Memory | undefined {
   return take(size, true);
 }
-/** Returns a buffer of at least `size` bytes with arbitrary content. */
-export function allocateLarge(size: number): Memory {
-  return takeLarge(size) ?? create(size);
+/**
+ * Returns a buffer of at least `size` bytes with arbitrary content. One that is filled in steps can be mapped meanwhile,
+ * so it isn't taken from a reservation.
+ */
+export function allocateLarge(size: number, isFilledInSteps = false): Memory {
+  return take(size, !isFilledInSteps) ?? create(size);
 }
 /** Offers a buffer for reuse. Nothing may use it afterwards. */
 export function recycleLarge(memory: Memory): void {

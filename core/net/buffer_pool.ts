@@ -3,9 +3,10 @@
  * they are unused: without the pool a node that relays large values would use several times the memory it needs.
  *
  * A buffer in the pool starts with a random mark. So a buffer that is released twice, or written to after its release,
- * is noticed.
+ * is noticed. Buffers of megabytes are shared with the rest of the process instead (lib/large_buffers.ts).
  */
 import { assert } from "../lib/assert.ts";
+import { allocateLarge, LARGE_BYTES, recycleLarge } from "../lib/large_buffers.ts";
 
 const MARK_BYTES = 8;
 
@@ -27,9 +28,10 @@ export class BufferPool {
     this.#usedBytes = usedBytes;
   }
 
-  /** Returns a buffer of `pooledSize(bytes)` with arbitrary content. */
-  acquire(bytes: number): Uint8Array<ArrayBuffer> {
+  /** Returns a buffer of about `pooledSize(bytes)` with arbitrary content. See `allocateLarge` for the flag. */
+  acquire(bytes: number, isFilledInSteps = false): Uint8Array<ArrayBuffer> {
     const size = pooledSize(bytes);
+    if (size > LARGE_BYTES) return allocateLarge(bytes, isFilledInSteps);
     const buffer = this.#idleBySize.get(size)?.pop();
     if (buffer !== undefined) {
       assert(this.#isMarked(buffer), "nothing writes to a released buffer");
@@ -53,6 +55,7 @@ export class BufferPool {
   /** The caller must not use the buffer any more. */
   release(buffer: Uint8Array<ArrayBuffer>): void {
     const size = buffer.length;
+    if (size > LARGE_BYTES) return recycleLarge(buffer);
     if (size !== pooledSize(size) || size > this.#limitBytes / 2) return;
     assert(!this.#isMarked(buffer), "a buffer is released once");
     // Sizes that are in use now replace those that were in use before.

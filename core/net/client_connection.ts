@@ -239,7 +239,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
         if (beginsToWait && this.#joinsReplies) this.#out.delayFlush();
         if (input.start < input.end) this.#role.receivePart?.();
         measures.outQueue.record(this.replies.count);
-        if (needed >= LARGE_BYTES) await this.#largeFrames.endRead(count);
+        if (needed >= LARGE_BYTES) await this.#largeFrames.endRead();
         const pause = this.#role.pause?.();
         if (pause === undefined) continue;
         await pause;
@@ -267,8 +267,10 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
   #expectFrame(frameBytes: number, count: number): void {
     // A stranger could make this node map a multiple of the memory that the budget grants it.
     if (this.kind === "client" || !this.#role.isIdentified) return;
-    this.#largeFrames.map(frameBytes, this.#in.end - this.#in.start);
-    this.#parts.expectWrite?.(count);
+    const { bytes, start, end } = this.#in;
+    const isStored = this.#role.hasLargeReply?.(bytes, start, end) !== true;
+    this.#largeFrames.map(frameBytes, end - start, isStored);
+    if (isStored) this.#parts.expectWrite?.(count);
   }
   /** The postponed request stays in the read buffer meanwhile. */
   async #prepareLarge(): Promise<void> {

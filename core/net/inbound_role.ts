@@ -44,6 +44,8 @@ export interface LogInput {
   receive(bytes: Uint8Array, start: number, end: number): string | undefined;
   /** More bytes have arrived, but not the end of a message. */
   receivePart(): void;
+  /** True if the large payload that begins with `bytes[start, end)` has replies instead of data to store. */
+  hasLargeReply(bytes: Uint8Array, start: number, end: number): boolean;
   /** Called after each read. The next read waits for the returned promise, if there is one. */
   pause(): Promise<void> | undefined;
   readonly readBytesMax: number;
@@ -68,6 +70,8 @@ export interface InboundRole {
   receiveNotice?(): void;
   /** Bytes have arrived that don't end a message. */
   receivePart?(): void;
+  /** Like `LogInput.hasLargeReply`, for the incomplete frame that the parser has seen. */
+  hasLargeReply?(input: Uint8Array, start: number, end: number): boolean;
   /** Called after each read. The next one waits for the promise, if there is one. */
   pause?(): Promise<void> | undefined;
   /** Called after a pause. Returns the limit of the next reads, beyond the rest of a message. */
@@ -194,6 +198,8 @@ export function peerRole(
     },
     receiveNotice: () => parser.takeNotice(onNotice),
     receivePart: () => logInput?.receivePart(),
+    hasLargeReply: (input, start, end) =>
+      parser.logOffset > 0 && logInput?.hasLargeReply(input, start + parser.logOffset, end) === true,
     pause: () => logInput?.pause(),
     readBytesMax: () => logInput!.readBytesMax,
     close: () => {

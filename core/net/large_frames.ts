@@ -6,7 +6,7 @@ import { LARGE_BYTES, Reservation, STORED_COPIES } from "../lib/large_buffers.ts
 import { Access, type Request } from "../pipeline/request.ts";
 import type { Session } from "../pipeline/session.ts";
 import { type Clock, sleep } from "../system/clock.ts";
-import { LARGE_READ_BYTES } from "./read_buffer.ts";
+import { SLICE_MS } from "../system/slices.ts";
 
 /** Borrows the request until it resolves. The result is to be called when the request has its reply. */
 export type PrepareLarge = (request: Request, session: Session) => Promise<() => void>;
@@ -16,21 +16,21 @@ export function isLargeWrite({ start, end, command }: Request): boolean {
 }
 
 export class LargeFrames {
-  readonly #clock: Pick<Clock, "after">;
+  readonly #clock: Pick<Clock, "now" | "after">;
   #reservation: Reservation | undefined;
-  /** The bytes that were read since other connections had their turn. */
-  #turnBytes = 0;
+  /** When this connection began to read after the turn of the others. */
+  #turnAt: number | undefined;
   /** Those of the prepared requests that may not have their replies yet. */
   #releases: (() => void)[] = [];
   #isClosed = false;
 
-  constructor(clock: Pick<Clock, "after">) {
+  constructor(clock: Pick<Clock, "now" | "after">) {
     this.#clock = clock;
   }
 
-  /** To be called before a peer's frame is parsed, of which `arrivedBytes` have arrived. */
-  map(frameBytes: number, arrivedBytes: number): void {
-    const reservation = this.#reservation ??= new Reservation(frameBytes, STORED_COPIES);
+  /** To be called before a peer's frame is parsed, of which `arrivedBytes` have arrived. A reply is copied only once. */
+  map(frameBytes: number, arrivedBytes: number, isStored: boolean): void {
+    const reservation = this.#reservation ??= new Reservation(frameBytes, isStored ? STORED_COPIES : 1);
     reservation.touch(arrivedBytes);
     if (arrivedBytes < reservation.size) return;
     reservation.release();
@@ -40,10 +40,10 @@ export class LargeFrames {
    * To be called after a read of a large frame has been parsed. If it returns a promise, the next read waits for it: the
    * runtime would otherwise keep reading while bytes are available.
    */
-  endRead(count: number): Promise<void> | undefined {
-    this.#turnBytes += count;
-    if (this.#turnBytes < LARGE_READ_BYTES) return undefined;
-    this.#turnBytes = 0;
+  endRead(): Promise<void> | undefined {
+    const now = this.#clock.now();
+    if (now - (this.#turnAt ??= now) < SLICE_MS) return undefined;
+    this.#turnAt = undefined;
     return sleep(0, this.#clock);
   }
 

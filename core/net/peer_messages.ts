@@ -77,6 +77,11 @@ abstract class PeerMessageParser<Payload extends Parser> implements Parser {
     if (this.#noticeBytes > 0) return this.#noticeBytes;
     return this.#payloadOffset === 0 || this.payload.needed === 0 ? 0 : this.#payloadOffset + this.payload.needed;
   }
+  /** Where the payload of an incomplete replication message begins in its frame; 0 for any other frame. */
+  get logOffset(): number {
+    const { kind, payloadBytes } = this.envelope;
+    return this.#noticeBytes > 0 && kind === PeerMessage.Log ? this.#noticeBytes - payloadBytes : 0;
+  }
   get problem(): string {
     return this.#problem || this.payload.problem;
   }

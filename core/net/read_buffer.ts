@@ -26,7 +26,7 @@ const GROWTH = 4;
  */
 const FIRST_BYTES = 4 * 1024;
 /** A large frame is read in steps of this size. */
-export const LARGE_READ_BYTES = 2 ** 20;
+const LARGE_READ_BYTES = 2 ** 20;
 
 export class ReadBuffer {
   bytes: Uint8Array<ArrayBuffer>;
@@ -178,7 +178,7 @@ export class ReadBuffer {
     const { memory } = this.#budget;
     const small = this.#small;
     if (this.#keepsUsual && size === this.#usualBytes && size > small.length) this.#small = new Uint8Array(size);
-    const next = size === this.#small.length ? this.#small : memory.acquire(size);
+    const next = size === this.#small.length ? this.#small : memory.acquire(size, true);
     next.set(this.bytes.subarray(this.start, this.end));
     this.end -= this.start;
     this.start = 0;

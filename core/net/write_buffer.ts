@@ -9,7 +9,6 @@
  */
 import { assert } from "../lib/assert.ts";
 import { ByteWriter, type Loans, NO_BYTES } from "../lib/bytes.ts";
-import { allocateLarge, LARGE_BYTES, recycleLarge } from "../lib/large_buffers.ts";
 import type { Flushable, Tick } from "../system/clock.ts";
 import type { Connection } from "../system/transport.ts";
 import type { Budget } from "./budget.ts";
@@ -37,8 +36,6 @@ interface Chunk {
   readonly length: number;
   /** Undefined if the memory is from the pool. */
   readonly loans: Loans | undefined;
-  /** True if the memory is from `allocateLarge` instead. */
-  readonly isLarge?: boolean;
 }
 
 export class WriteBuffer extends ByteWriter implements Flushable {
@@ -94,11 +91,10 @@ export class WriteBuffer extends ByteWriter implements Flushable {
     if (this.#closed) return;
     if (end - start < CHUNK_BYTES_MIN) return super.copy(source, start, end);
     const length = end - start;
-    const isLarge = length >= LARGE_BYTES;
-    const memory = isLarge ? allocateLarge(length) : this.#budget.memory.acquire(length);
+    const memory = this.#budget.memory.acquire(length);
     memory.set(source.subarray(start, end));
     this.#seal();
-    this.#addChunk({ memory, length, loans: undefined, isLarge });
+    this.#addChunk({ memory, length, loans: undefined });
   }
   /** Sends `memory[0, length)` without a copy. The memory is from the pool, and is released to it. */
   adopt(memory: Uint8Array<ArrayBuffer>, length: number): void {
@@ -224,8 +220,7 @@ export class WriteBuffer extends ByteWriter implements Flushable {
     else if (chunk?.loans !== undefined) chunk.loans.count--;
     else {
       this.#view = this.#viewed = NO_BYTES;
-      if (chunk?.isLarge) recycleLarge(memory);
-      else this.#budget.memory.release(memory);
+      this.#budget.memory.release(memory);
     }
     this.#writeNext();
   };

@@ -1,5 +1,5 @@
 /** The outcome of a request: a `Reply`, or a `Failure` that says why there is none. Both go to a `ReplySink`. */
-import { type ByteWriter, decode, NO_BYTES } from "../lib/bytes.ts";
+import { type ByteWriter, decode, NO_BYTES, sliceBytes } from "../lib/bytes.ts";
 
 export const ReplyKind = {
   Value: 0,
@@ -32,7 +32,7 @@ export class Reply {
     return this.end - this.start;
   }
   copyBytes(): Uint8Array {
-    return this.bytes.slice(this.start, this.end);
+    return sliceBytes(this.bytes, this.start, this.end);
   }
 }
 

@@ -6,7 +6,7 @@
  * offsets from the frame's first byte, so the buffer may move while a frame is still arriving.
  */
 
-import { ByteWriter, copyBytes, encode, equalBytes, equalsIgnoreCase, NO_BYTES } from "../lib/bytes.ts";
+import { ByteWriter, copyBytes, encode, equalBytes, equalsIgnoreCase, NO_BYTES, sliceBytes } from "../lib/bytes.ts";
 
 export const Access = { None: 0, Read: 1, Write: 2 } as const;
 export type Access = typeof Access[keyof typeof Access];
@@ -273,7 +273,7 @@ export class Request {
     copy.quiet = this.quiet;
     // Memcached has a decoded key after the frame.
     const keyEnd = this.keyArg > 0 && this.keyArg < this.argCount ? this.argEnd(this.keyArg) : 0;
-    copy.bytes = this.bytes.slice(this.start, Math.max(this.end, keyEnd));
+    copy.bytes = sliceBytes(this.bytes, this.start, Math.max(this.end, keyEnd));
     copy.end = this.end - this.start;
     if (2 * this.argCount > copy.offsets.length) copy.offsets = new Int32Array(2 * this.argCount);
     for (let arg = 0; arg < this.argCount; arg++) copy.setArg(arg, this.offsets[2 * arg]!, this.offsets[2 * arg + 1]!);

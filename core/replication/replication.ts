@@ -252,7 +252,7 @@ export class Replication {
     const peers = isSent ? replicas.filter(({ index }) => index !== 0).map(this.#peers.numberOf) : [];
     // A call to a server keeps its entry until the answer.
     const stored = STORED_COPIES + (log === undefined || this.#parts.datastore?.hasRollback ? 0 : 1);
-    // The coordinator keeps the request for retries, and writes it to a message. The primary writes an effect.
+    // The coordinator keeps the request for retries, and puts it back into its entry. The primary writes an effect.
     const own = log === undefined ? stored : 2 + (hasReplica ? stored : 0);
     return this.#links.staged.stage({
       bytes,

@@ -13,7 +13,7 @@
  * before its client receives the reply.
  */
 import { BinaryError, BinaryReader, integer, latin1, struct, text } from "../../lib/binary_codec.ts";
-import { ByteWriter } from "../../lib/bytes.ts";
+import type { ByteWriter } from "../../lib/bytes.ts";
 import { memoized } from "../../lib/memoized.ts";
 import { type Clock, type Flushable, sleep, type Tick } from "../../system/clock.ts";
 import type { RunningLogsLinks } from "./links.ts";
@@ -21,8 +21,10 @@ import { hash48 } from "../cluster/locations.ts";
 import { abridge } from "../cluster/abridged.ts";
 import { type Announcement, announcement } from "../cluster/announcement.ts";
 import {
+  hasLargeReply,
   type MessageReceiver,
   readMessages,
+  writeCutMessage,
   writeMessage,
   writeNodeMessage,
   writeValueMessage,
@@ -31,7 +33,6 @@ import type { Heartbeat, Message, NodeMessage, Progress } from "./messages.ts";
 import { Causes } from "./causes.ts";
 import type { Cause, Packet } from "./packets.ts";
 import { StagedValues, type StagedValuesParts } from "./staged_values.ts";
-import { cutValues } from "./value_cuts.ts";
 import type { ValueMessage } from "./value_messages.ts";
 
 /** The first message on each connection, which identifies the sender. */
@@ -168,8 +169,6 @@ export class LogLinks implements RunningLogsLinks, Flushable {
   readonly causes: Causes = new Causes();
   readonly staged: StagedValues;
   readonly #parts: LogLinksParts;
-  /** A message from which staged values may be cut. */
-  readonly #uncut = new ByteWriter();
   readonly #numbers = new Map<string, number>();
   readonly #peers: PeerState[] = [];
   readonly #written: PeerState[] = [];
@@ -290,19 +289,10 @@ export class LogLinks implements RunningLogsLinks, Flushable {
     if (this.isUnwritten && !STATELESS.has(message.type)) return;
     const link = this.#use(this.#peers[peer]!);
     if (link === undefined) return;
-    if (this.staged.isEmpty) writeMessage(replicaSet, message, link.payload);
-    else this.#writeCut(peer, replicaSet, message, link.payload);
+    const values = this.staged.isEmpty ? undefined : this.staged.heldBy(peer);
+    if (values === undefined || values.length === 0) writeMessage(replicaSet, message, link.payload);
+    else writeCutMessage(replicaSet, message, values, link.payload);
     link.endMessage();
-  }
-  #writeCut(peer: number, replicaSet: number, message: Message, out: ByteWriter): void {
-    const values = this.staged.heldBy(peer);
-    if (values.length === 0) return writeMessage(replicaSet, message, out);
-    const uncut = this.#uncut;
-    writeMessage(replicaSet, message, uncut);
-    const cut = cutValues(uncut.bytes.subarray(0, uncut.length), values);
-    if (cut === undefined) out.copy(uncut.bytes, 0, uncut.length);
-    else writeValueMessage(cut, out);
-    uncut.recycle();
   }
   /** These messages reveal nothing of this node's replicas. */
   #sendValue(peer: number, message: ValueMessage): boolean {
@@ -481,6 +471,7 @@ export class LogInput {
     const restored = this.#links.staged.receive(this.#links.numberOf(location), message);
     if (restored !== undefined) readMessages(restored.bytes, restored.start, restored.end, observer);
   };
+  readonly hasLargeReply = hasLargeReply;
   /** Called when more of an incomplete payload has arrived. */
   receivePart(): void {
     if (this.#sender?.input === this) this.#links.heardPart(this.#sender);

@@ -30,6 +30,7 @@ import {
   type UnionCodec,
 } from "../../lib/binary_codec.ts";
 import type { ByteWriter } from "../../lib/bytes.ts";
+import { STEP_BYTES } from "../../lib/large_buffers.ts";
 import { Consistency } from "../../pipeline/consistency.ts";
 import { entry, noEntries } from "../../effects/entry_codec.ts";
 import { clientCommand, effect, entryId, epochStart, keyName, logBase, requestId } from "../../effects/log_codec.ts";
@@ -59,6 +60,7 @@ import {
   type Speed,
 } from "./messages.ts";
 import { causes, packet } from "./packets.ts";
+import { CuttingWriter, type ValueBytes } from "./value_cuts.ts";
 import { type ValueMessage, valueMessage } from "./value_messages.ts";
 
 const LENGTH_BYTES = 4;
@@ -285,6 +287,15 @@ const message: UnionCodec<WrittenMessage> = union<WrittenMessage>({
 export function writeMessage(replicaSet: number, value: Message, out: ByteWriter): void {
   write(replicaSet, message, toWrittenMessage(value), out);
 }
+/** Like `writeMessage`, without the staged `values` that the message contains. */
+export function writeCutMessage(replicaSet: number, value: Message, values: readonly ValueBytes[], out: ByteWriter) {
+  const rest = new CuttingWriter(values);
+  writeMessage(replicaSet, value, rest);
+  writeBytes(rest.length + rest.cutBytes - LENGTH_BYTES, LENGTH_BYTES, rest.bytes, 0);
+  if (rest.cutBytes === 0) out.copy(rest.bytes, 0, rest.length);
+  else writeValueMessage(rest.message, out);
+  rest.recycle();
+}
 export function writeNodeMessage(value: NodeMessage, out: ByteWriter): void {
   write(NO_REPLICA_SET, nodeMessage, toWritten(value), out);
 }
@@ -320,6 +331,20 @@ export interface MessageReceiver {
   /** The message owns its memory, except for fields of type `ByteRange`: they are borrowed until the call returns. */
   receive(replicaSet: number, message: Message): void;
   heard(message: NodeMessage): void;
+}
+
+/** True if `bytes[start, end)` is the beginning of a payload whose large message has replies, which aren't stored. */
+export function hasLargeReply(bytes: Uint8Array, start: number, end: number): boolean {
+  for (let offset = start; offset + LENGTH_BYTES + REPLICA_SET_BYTES < end;) {
+    const length = readBytes(bytes, offset, LENGTH_BYTES);
+    if (length >= STEP_BYTES) {
+      const type = message.typeOf(bytes[offset + LENGTH_BYTES + REPLICA_SET_BYTES]!);
+      return readBytes(bytes, offset + LENGTH_BYTES, REPLICA_SET_BYTES) !== NO_REPLICA_SET &&
+        (type === "replies" || type === "reply");
+    }
+    offset += LENGTH_BYTES + length;
+  }
+  return false;
 }
 
 /** Reads the payload `bytes[start, end)`. Throws `BinaryError` for one that `writeMessage` can't have written. */

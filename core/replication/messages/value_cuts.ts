@@ -13,7 +13,7 @@ import type { Cut, ValueMessage } from "./value_messages.ts";
 
 type CutMessage = ValueMessage & { readonly type: "cut" };
 
-/** A value is looked for this far behind the start of the message, or the previous value. */
+/** A value is looked for this far behind the start of a field, or the previous value. */
 const HEAD_BYTES = 2 ** 16;
 /** Both ends of a value are compared before all of it is. */
 const END_BYTES = 16;
@@ -28,24 +28,36 @@ export class ValueBytes {
   readonly bytes: Uint8Array;
 
   constructor(readonly id: string, length: number) {
-    this.memory = allocateLarge(HEAD_BYTES + length);
+    this.memory = allocateLarge(HEAD_BYTES + length, true);
     this.bytes = this.memory.subarray(HEAD_BYTES, HEAD_BYTES + length);
   }
 }
 
-/** Returns undefined if the message contains none of the values. */
-export function cutValues(message: Uint8Array, values: readonly ValueBytes[]): CutMessage | undefined {
-  const rest = new ByteWriter();
-  const cuts: Cut[] = [];
-  let end = 0;
-  for (let found; (found = findAny(message, end, values)) !== undefined;) {
-    rest.copy(message, end, found.offset);
-    cuts.push({ id: found.value.id, offset: rest.length });
-    end = found.offset + found.value.bytes.length;
+/** Leaves the values out of what is copied to it, so that they are compared but never copied. */
+export class CuttingWriter extends ByteWriter {
+  /** The size of the values that were left out. */
+  cutBytes = 0;
+  readonly #values: readonly ValueBytes[];
+  readonly #cuts: Cut[] = [];
+
+  constructor(values: readonly ValueBytes[]) {
+    super();
+    this.#values = values;
   }
-  if (cuts.length === 0) return undefined;
-  rest.copy(message, end);
-  return { type: "cut", cuts, rest: { bytes: rest.bytes, start: 0, end: rest.length } };
+
+  override copy(source: Uint8Array, start = 0, end: number = source.length): void {
+    const bytes = source.subarray(0, end);
+    for (let found; (found = findAny(bytes, start, this.#values)) !== undefined;) {
+      super.copy(bytes, start, found.offset);
+      this.#cuts.push({ id: found.value.id, offset: this.length });
+      this.cutBytes += found.value.bytes.length;
+      start = found.offset + found.value.bytes.length;
+    }
+    super.copy(bytes, start, end);
+  }
+  get message(): CutMessage {
+    return { type: "cut", cuts: this.#cuts, rest: { bytes: this.bytes, start: 0, end: this.length } };
+  }
 }
 function findAny(message: Uint8Array, from: number, values: readonly ValueBytes[]) {
   for (const value of values) {

@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertStrictEquals, assertThrows } from "@std/assert";
+import { LARGE_BYTES, Reservation, takeLarge } from "../../../../core/lib/large_buffers.ts";
 import { BufferPool } from "../../../../core/net/buffer_pool.ts";
 
 Deno.test("BufferPool.acquire() reuses released buffers, at most a quarter larger than requested", () => {
@@ -35,6 +36,20 @@ Deno.test("BufferPool keeps no more than the buffer in use leaves of the limit",
   used = 1 << 20;
   pool.release(new Uint8Array(1 << 18));
   assertEquals(pool.idleBytes, 0);
+});
+
+Deno.test("BufferPool shares large buffers with the process, but leaves reserved ones to immediate copies", () => {
+  const pool = new BufferPool(1 << 20, () => 0);
+  const size = 3 * LARGE_BYTES;
+  const reservation = new Reservation(size, 1);
+  reservation.touch(size);
+  const reserved = takeLarge(size)!;
+  pool.release(reserved);
+  assert(pool.acquire(size) === reserved);
+  pool.release(reserved);
+  new Reservation(size, 1).touch(size);
+  assert(pool.acquire(size, true) !== reserved);
+  assert(pool.acquire(size) === reserved);
 });
 
 Deno.test("BufferPool.release() drops buffers of other sizes", () => {

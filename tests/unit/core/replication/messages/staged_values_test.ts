@@ -4,7 +4,7 @@ import { BinaryError } from "../../../../../core/lib/binary_codec.ts";
 import { concatBytes, encode } from "../../../../../core/lib/bytes.ts";
 import { LARGE_BYTES } from "../../../../../core/lib/large_buffers.ts";
 import { StagedValues } from "../../../../../core/replication/messages/staged_values.ts";
-import { cutValues, restoreValues, ValueBytes } from "../../../../../core/replication/messages/value_cuts.ts";
+import { CuttingWriter, restoreValues, ValueBytes } from "../../../../../core/replication/messages/value_cuts.ts";
 import type { ValueMessage } from "../../../../../core/replication/messages/value_messages.ts";
 import { SimClock } from "../../../../support/sim_clock.ts";
 
@@ -39,11 +39,17 @@ function createNodes(bytesMax = 4 * LARGE_BYTES) {
   return { clock, nodes, held, stage, empty: () => nodes.map(({ isEmpty }) => isEmpty) };
 }
 
+function cutValues(message: Uint8Array, values: readonly ValueBytes[]) {
+  const rest = new CuttingWriter(values);
+  rest.copy(message);
+  return rest.message;
+}
+
 Deno.test("StagedValues keeps a value until no holder can refer to it any more", async () => {
   const { clock, nodes, held, stage, empty } = createNodes();
   const staged = stage();
   await clock.run(100);
-  const cut = cutValues(VALUE, nodes[1]!.heldBy(2))!;
+  const cut = cutValues(VALUE, nodes[1]!.heldBy(2));
   held.set("1>2", []);
   staged.release!();
   await clock.run(100);
@@ -120,7 +126,7 @@ function valueOf(id: string, text: string): ValueBytes {
   return value;
 }
 
-Deno.test("restoreValues() reverses cutValues()", () => {
+Deno.test("restoreValues() puts back what CuttingWriter has left out", () => {
   const [a, b] = ["a", "b"].map((id) => valueOf(id, `${"x".repeat(50)}${id}${"x".repeat(50)}`)) as ValueBytes[];
   const [head, far] = [encode("head"), new Uint8Array(70_000)];
   const cases = [
@@ -131,12 +137,12 @@ Deno.test("restoreValues() reverses cutValues()", () => {
   ] as const;
   for (const [parts, ids] of cases) {
     const message = concatBytes(...parts);
-    const cut = cutValues(message, [a!, b!])!;
+    const cut = cutValues(message, [a!, b!]);
     assertEquals(cut.cuts.map(({ id }) => id), [...ids]);
     const { bytes, start, end } = restoreValues(cut, ids.map((id) => id === "a" ? a! : b!));
     assertEquals(bytes.subarray(start, end), message);
   }
-  assertEquals(cutValues(concatBytes(head, b!.bytes), [a!]), undefined);
+  assertEquals(cutValues(concatBytes(head, b!.bytes), [a!]).cuts, []);
   const outside = { type: "cut", cuts: [{ id: "a", offset: 5 }], rest: { bytes: head, start: 0, end: 4 } } as const;
   assertThrows(() => restoreValues(outside, [a!]), BinaryError);
 });
