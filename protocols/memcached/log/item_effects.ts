@@ -39,8 +39,13 @@ export function readEffect({ bytes, start, end }: ByteRange): { readonly cas: nu
 
 /** Encodes a request from latin-1 words and an optional data block. */
 export function requestOf(words: readonly string[], data?: Uint8Array): Uint8Array {
+  const parts = partsOf(words, data);
+  return data === undefined ? parts[0]! : concatBytes(...parts);
+}
+/** Like `requestOf`, without copying the data. */
+export function partsOf(words: readonly string[], data?: Uint8Array): Uint8Array[] {
   const line = encodeLatin1(`${words.join(" ")}\r\n`);
-  return data === undefined ? line : concatBytes(line, data, LINE_END);
+  return data === undefined ? [line] : [line, data, LINE_END];
 }
 /** Encodes a meta command, with the key in base64 if necessary. For `ms`, `flags` starts with the data length. */
 export function metaRequest(name: string, key: string, flags: readonly string[], data?: Uint8Array, isBinary = false) {

@@ -18,7 +18,7 @@ import type { Request } from "../../../core/pipeline/request.ts";
 import { type MemcachedCommand, Syntax } from "../commands.ts";
 import { RELATIVE_SECONDS_MAX } from "../expiry.ts";
 import { startsWith } from "../reply_parser.ts";
-import { deletionOf, effectOf, requestOf } from "./item_effects.ts";
+import { deletionOf, effectOf, partsOf, requestOf } from "./item_effects.ts";
 
 /** What the datastore knows about a write that it has run. */
 export interface Outcome {
@@ -85,7 +85,7 @@ export function effectsOf(write: Request, outcome: Outcome): Effect[] {
   if (isMiss) return evictsSilently ? [deletionOf(key, EffectKind.Exact)] : [];
   if (isOneOf(REFUSALS)) return [];
   const repeated = repeat(write, words, flags, mode, outcome.existed);
-  return repeated === undefined ? [] : [effectOf(repeated[0], key, outcome.cas, repeated[1])];
+  return repeated === undefined ? [] : [effectOf(repeated[0], key, outcome.cas, ...repeated[1])];
 }
 
 /** Builds the unconditional request that replays a successful write. Undefined if the write changed nothing. */
@@ -95,7 +95,7 @@ function repeat(
   flags: readonly string[],
   mode: string,
   existed: boolean,
-): [EffectKind, Uint8Array] | undefined {
+): [EffectKind, Uint8Array[]] | undefined {
   const [name, key] = words as [string, string];
   const data = dataOf(write);
   const only = (letters: string) => flags.filter((flag) => letters.includes(flag[0]!));
@@ -105,31 +105,31 @@ function repeat(
     // The later flag takes precedence.
     const time = `T${(name === "ms" ? vivify : only("NT").at(-1)!).slice(1)}`;
     const kept = only(name === "ms" ? "bF" : "b");
-    return [EffectKind.Overwrite, requestOf(["ms", key, `${value.length}`, time, ...kept], value)];
+    return [EffectKind.Overwrite, partsOf(["ms", key, `${value.length}`, time, ...kept], value)];
   }
   switch (name) {
     case "incr":
-      return [EffectKind.Commutative, requestOf(words)];
+      return [EffectKind.Commutative, partsOf(words)];
     case "decr":
     case "append":
     case "prepend":
-      return [EffectKind.Other, requestOf(words, data)];
+      return [EffectKind.Other, partsOf(words, data)];
     case "touch":
-      return [EffectKind.Expiry, requestOf(words)];
+      return [EffectKind.Expiry, partsOf(words)];
     case "mg":
-      return only("T").length === 0 ? undefined : [EffectKind.Expiry, requestOf([name, key, "u", ...only("bT")])];
+      return only("T").length === 0 ? undefined : [EffectKind.Expiry, partsOf([name, key, "u", ...only("bT")])];
     case "md":
-      return [only("Ix").length > 0 ? EffectKind.Other : EffectKind.Overwrite, requestOf([name, key, ...only("bIxT")])];
+      return [only("Ix").length > 0 ? EffectKind.Other : EffectKind.Overwrite, partsOf([name, key, ...only("bIxT")])];
     case "ma": {
       const commutes = "I+".includes(mode) && only("T").length === 0;
-      return [commutes ? EffectKind.Commutative : EffectKind.Other, requestOf([name, key, ...only("bDMT")])];
+      return [commutes ? EffectKind.Commutative : EffectKind.Other, partsOf([name, key, ...only("bDMT")])];
     }
     case "ms":
       return mode === "A" || mode === "P"
-        ? [EffectKind.Other, requestOf([...words.slice(0, 3), ...only("bM")], data)]
-        : [EffectKind.Overwrite, requestOf([...words.slice(0, 3), ...only("bFT")], data)];
+        ? [EffectKind.Other, partsOf([...words.slice(0, 3), ...only("bM")], data)]
+        : [EffectKind.Overwrite, partsOf([...words.slice(0, 3), ...only("bFT")], data)];
     default:
-      return [EffectKind.Overwrite, requestOf(["set", ...words.slice(1, 5)], data)];
+      return [EffectKind.Overwrite, partsOf(["set", ...words.slice(1, 5)], data)];
   }
 }
 

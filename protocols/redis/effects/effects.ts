@@ -106,16 +106,19 @@ export class RedisEffects {
 
   withAbsoluteTimes(write: Request, nowMs: number): Request {
     if (write.command !== this.#table.transaction) return this.#times.withAbsoluteTimes(write, nowMs);
-    const out = this.#transaction.clear();
     const part = this.#part;
     let isChanged = false;
+    for (let arg = FIRST_COMMAND; arg < write.argCount && !isChanged;) {
+      arg = readCommand(this.#table, write, arg, part);
+      isChanged = this.#times.withAbsoluteTimes(part, nowMs) !== part;
+    }
+    if (!isChanged) return write;
+    const out = this.#transaction.clear();
     for (let arg = FIRST_COMMAND; arg < write.argCount;) {
       arg = readCommand(this.#table, write, arg, part);
-      const fixed = this.#times.withAbsoluteTimes(part, nowMs);
-      if (fixed !== part) isChanged = true;
-      out.copy(fixed);
+      out.copy(this.#times.withAbsoluteTimes(part, nowMs));
     }
-    return isChanged ? out.finish(write, true) : write;
+    return out.finish(write, true);
   }
 
   /**

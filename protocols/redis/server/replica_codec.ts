@@ -267,7 +267,9 @@ export class RedisReplicaCodec {
     let database = 0;
     const deletions = joinsDeletions(effects) ? this.#deletions : undefined;
     this.writesUncheckedValues = false;
-    out.copy(MULTI);
+    // Removing MULTI afterwards would move the whole value.
+    const isSingle = isSingleEffect(effects);
+    if (!isSingle) out.copy(MULTI);
     effects.rewind();
     while (effects.next()) {
       if (deletions !== undefined && (effects.database !== database || deletions.isFull)) count += deletions.write(out);
@@ -290,6 +292,7 @@ export class RedisReplicaCodec {
       count++;
     }
     if (deletions !== undefined) count += deletions.write(out);
+    if (isSingle) return count;
     if (count === 1 && selectCount === 0) {
       out.bytes.copyWithin(start, start + MULTI.length, out.length);
       out.length -= MULTI.length;
