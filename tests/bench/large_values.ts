@@ -1,50 +1,86 @@
-/** How long other clients of the README's cluster wait while it stores and returns values of the largest size. */
+/**
+ * How long other clients of the README's cluster wait while it stores and returns values of the largest size. A server
+ * without a node gets the same requests. Its time is the floor for the wait in front of it, because a node has one
+ * ordered connection to its server.
+ */
 import { randomBytes } from "node:crypto";
 import { assertEquals } from "@std/assert";
 import { concatBytes, decode, encode } from "../../core/lib/bytes.ts";
 import { LARGE_BYTES } from "../../core/lib/large_buffers.ts";
 import { sleep } from "../../core/system/clock.ts";
-import type { Machine } from "../support/cluster/machine.ts";
 import { RealCluster } from "../support/cluster/real_cluster.ts";
-import { startRedis } from "../support/real_servers.ts";
+import { type RealServer, startMemcached, startRedis } from "../support/real_servers.ts";
 import { baselineLauncher, type Launcher, ownLauncher } from "./contenders.ts";
 import type { BenchFlags } from "./main.ts";
-import { residentMb } from "./process_usage.ts";
+import { peakResidentMb } from "./process_usage.ts";
 
 /** The default of `max_request_bytes`. */
 const VALUE_BYTES = 64 * 2 ** 20;
+/** The embedded engine's limit for a Memcached item, without room for its key. */
+const ITEM_BYTES = 2 ** 20 - 1024;
 const PROBE_MS = 10;
 /** The clients keep measuring for this long after the reply, while the slower follower stores the value. */
-const AFTER_MS = 2_000;
+const AFTER_MS = 1_000;
 
 interface Exchange {
   readonly request: Uint8Array;
   readonly reply: Uint8Array;
 }
+/** The requests of a protocol, by their names in the report. The first one is a plain write. */
+type Exchanges = (key: string, value: Uint8Array) => Record<string, Exchange>;
 
-function exchangesOf(value: Uint8Array): Record<string, Exchange> {
+const redisExchanges: Exchanges = (key, value) => {
   const bulk = (word: string | Uint8Array) =>
     concatBytes(encode(`$${word.length}\r\n`), typeof word === "string" ? encode(word) : word, encode("\r\n"));
   const command = (...words: (string | Uint8Array)[]) =>
     concatBytes(encode(`*${words.length}\r\n`), ...words.map(bulk));
   const ok = encode("+OK\r\n");
   return {
-    SET: { request: command("SET", "k", value), reply: ok },
-    GET: { request: command("GET", "k"), reply: bulk(value) },
+    SET: { request: command("SET", key, value), reply: ok },
+    GET: { request: command("GET", key), reply: bulk(value) },
     "SET in MULTI": {
-      request: concatBytes(command("MULTI"), command("SET", "k", value.subarray(1024)), command("EXEC")),
+      request: concatBytes(command("MULTI"), command("SET", key, value.subarray(1024)), command("EXEC")),
       reply: encode("+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n"),
     },
     "SET in EVAL": {
-      request: command("EVAL", "return redis.call('SET', KEYS[1], ARGV[1])", "1", "k", value),
+      request: command("EVAL", "return redis.call('SET', KEYS[1], ARGV[1])", "1", key, value),
       reply: ok,
     },
   };
+};
+const memcachedExchanges: Exchanges = (key, value) => ({
+  SET: {
+    request: concatBytes(encode(`set ${key} 0 3600 ${value.length}\r\n`), value, encode("\r\n")),
+    reply: encode("STORED\r\n"),
+  },
+  GET: {
+    request: encode(`get ${key}\r\n`),
+    reply: concatBytes(encode(`VALUE ${key} 0 ${value.length}\r\n`), value, encode("\r\nEND\r\n")),
+  },
+});
+
+interface Datastore {
+  readonly name: string;
+  readonly exchanges: Exchanges;
+  readonly valueBytes: number;
+  readonly flags?: string;
+  /** Undefined for the embedded engine. */
+  readonly startServer?: () => Promise<RealServer>;
 }
 
-/** Allocates nothing, so that this process doesn't stall its own probes. */
-async function exchange(node: Machine, { request, reply }: Exchange, received: Uint8Array): Promise<void> {
-  using connection = await Deno.connect({ hostname: node.host, port: node.port });
+const redis = { exchanges: redisExchanges, valueBytes: VALUE_BYTES };
+const memcached = { exchanges: memcachedExchanges, valueBytes: VALUE_BYTES, flags: "--set data_store=memcached" };
+const datastores: readonly Datastore[] = [
+  { ...redis, name: "embedded" },
+  { ...redis, name: "Redis", startServer: () => startRedis() },
+  { ...memcached, name: "Memcached", startServer: () => startMemcached({ args: ["-I", "128m", "-m", "1024"] }) },
+  { ...memcached, name: "embedded items", valueBytes: ITEM_BYTES },
+];
+
+type Target = Pick<RealServer, "host" | "port">;
+
+/** Allocates no large buffer, so that this process doesn't stall its own probes. */
+async function exchange(connection: Deno.Conn, { request, reply }: Exchange, received: Uint8Array): Promise<void> {
   for (let sent = 0; sent < request.length;) sent += await connection.write(request.subarray(sent));
   for (let length = 0; length < reply.length;) {
     const count = await connection.read(received.subarray(length));
@@ -57,66 +93,84 @@ async function exchange(node: Machine, { request, reply }: Exchange, received: U
   assertEquals(tail(received), tail(reply));
 }
 
-/** Sends INCR to a node until `signal` is aborted. Returns the longest wait in ms. */
-async function probe(node: Machine, signal: AbortSignal): Promise<number> {
-  using client = await node.connect();
+/** Repeats a small write until `signal` is aborted. Returns the longest wait in ms. */
+async function probe({ host, port }: Target, write: Exchange, signal: AbortSignal): Promise<number> {
+  using connection = await Deno.connect({ hostname: host, port });
+  const received = new Uint8Array(200);
   let longestMs = 0;
   for (; !signal.aborted; await sleep(PROBE_MS)) {
     const sentAt = performance.now();
-    await client.call("INCR", node.name);
+    await exchange(connection, write, received);
     longestMs = Math.max(longestMs, performance.now() - sentAt);
   }
   return longestMs;
 }
 
-async function* measure(launcher: Launcher, hasRedis: boolean, flags: BenchFlags, stop: AbortSignal) {
+/** Sends `large` three times, to the targets in turn. Returns its times, and the longest wait of a small write, in ms. */
+async function measure(targets: readonly Target[], large: Exchange, small: Exchange, afterMs: number) {
+  const received = new Uint8Array(large.reply.length + 200).fill(1);
+  const [times, waits] = [[] as number[], [] as number[]];
+  for (let round = 0; round < 3; round++) {
+    const { host, port } = targets[round % targets.length]!;
+    using connection = await Deno.connect({ hostname: host, port });
+    const end = new AbortController();
+    const probes = Promise.all(targets.map((target) => probe(target, small, end.signal)));
+    try {
+      const sentAt = performance.now();
+      await exchange(connection, large, received);
+      times.push(performance.now() - sentAt);
+      await sleep(afterMs);
+    } finally {
+      end.abort();
+      waits.push(...await probes);
+    }
+  }
+  return { times: times.toSorted((a, b) => a - b), waitMs: Math.max(...waits) };
+}
+
+async function* rowsOf(datastore: Datastore, launcher: Launcher, flags: BenchFlags, stop: AbortSignal) {
+  const { exchanges, valueBytes, startServer } = datastore;
   await using stack = new AsyncDisposableStack();
+  const alone = startServer && stack.use(await startServer());
   const machines = stack.use(new RealCluster());
   const nodes = [..."abc"].map((letter) => Object.assign(machines.get(letter), { env: launcher.env ?? {} }));
   const line = `--data node.db --join a.example,b.example,c.example --secret ${crypto.randomUUID()}`;
   await Promise.all(nodes.map(async (node) => {
-    const server = hasRedis ? ` --servers 127.0.0.1:${stack.use(await startRedis()).port}` : "";
-    await node.start(`--host ${node.name} ${line}${server}`, [launcher.program, ...launcher.args]).ready();
+    const server = startServer && `--servers 127.0.0.1:${stack.use(await startServer()).port}`;
+    const parts = [`--host ${node.name}`, line, server, datastore.flags].filter((part) => part !== undefined);
+    await node.start(parts.join(" "), [launcher.program, ...launcher.args]).ready();
   }));
   await nodes[0]!.reports("healthy: dc1 has 3 nodes and 3 copies of each key");
-  const value = randomBytes(flags.quick ? LARGE_BYTES + 1024 : VALUE_BYTES);
-  const received = new Uint8Array(value.length + 1024).fill(1);
+  const value = randomBytes(Math.min(valueBytes, flags.quick ? LARGE_BYTES + 1024 : Infinity));
+  const small = exchanges("small", encode("1")).SET!;
+  const afterMs = flags.quick ? 0 : AFTER_MS;
   const countElections = () => nodes[0]!.output.split("election:").length;
-  for (const [name, one] of Object.entries(exchangesOf(value))) {
+  for (const [name, large] of Object.entries(exchanges("k", value))) {
+    if (stop.aborted) return;
     if (name !== "SET" && flags.commands.length > 0 && !flags.commands.includes(name)) continue;
-    const [elections, times, waits] = [countElections(), [] as number[], [] as number[]];
-    let megabytes = 0;
-    for (const node of nodes) {
-      if (stop.aborted) return;
-      const end = new AbortController();
-      const probes = Promise.all(nodes.map((other) => probe(other, end.signal)));
-      try {
-        const sentAt = performance.now();
-        await exchange(node, one, received);
-        times.push(performance.now() - sentAt);
-        megabytes = Math.max(megabytes, ...nodes.map(({ pid }) => residentMb(pid!)));
-        await sleep(flags.quick ? 0 : AFTER_MS);
-      } finally {
-        end.abort();
-        waits.push(...await probes);
-      }
-    }
-    const seconds = (times.toSorted((a, b) => a - b)[1]! / 1000).toFixed(1);
-    yield [name, seconds, Math.max(...waits).toFixed(0), countElections() - elections, megabytes.toFixed(0)];
+    const elections = countElections();
+    const { times, waitMs } = await measure(nodes, large, small, afterMs);
+    const megabytes = Math.max(...nodes.map(({ pid }) => peakResidentMb(pid!)));
+    const floor = alone && await measure([alone], large, small, afterMs);
+    const figures = [waitMs, floor?.times[2], floor?.waitMs, countElections() - elections, megabytes];
+    yield [name, (times[1]! / 1000).toFixed(1), ...figures.map((figure) => figure?.toFixed(0) ?? "")];
   }
 }
 
 export async function benchLargeValues(flags: BenchFlags, stop: AbortSignal): Promise<string> {
-  const contenders: [string, Launcher, boolean][] = [["embedded", ownLauncher, false], ["Redis", ownLauncher, true]];
-  if (flags.baseline !== undefined) contenders.push(["baseline", baselineLauncher(flags.baseline), false]);
+  const contenders = datastores.map((datastore) => ({ datastore, launcher: ownLauncher }));
+  if (flags.baseline !== undefined) {
+    contenders.push({ datastore: { ...redis, name: "baseline" }, launcher: baselineLauncher(flags.baseline) });
+  }
   const rows = [
-    "| datastore | request | time, s | others' longest wait, ms | elections | largest node, MB |",
-    "| --- | --- | --: | --: | --: | --: |",
+    "| datastore | request | time, s | others' longest wait, ms | server alone: longest time, ms " +
+    "| server alone: others' longest wait, ms | elections | peak of a node, MB |",
+    "| --- | --- | --: | --: | --: | --: | --: | --: |",
   ];
-  for (const [name, launcher, hasRedis] of contenders) {
-    if (stop.aborted || (flags.contenders.length > 0 && !flags.contenders.includes(name))) continue;
-    for await (const cells of measure(launcher, hasRedis, flags, stop)) {
-      rows.push(`| ${[name, ...cells].join(" | ")} |`);
+  for (const { datastore, launcher } of contenders) {
+    if (stop.aborted || (flags.contenders.length > 0 && !flags.contenders.includes(datastore.name))) continue;
+    for await (const cells of rowsOf(datastore, launcher, flags, stop)) {
+      rows.push(`| ${[datastore.name, ...cells].join(" | ")} |`);
       console.error(rows.at(-1));
     }
   }

@@ -55,8 +55,15 @@ export async function busyProcessors(ms: number): Promise<number> {
 
 /** Resident memory in MB; NaN if unknown. */
 export function residentMb(pid: number): number {
+  return statusMb(pid, /VmRSS:\s+(\d+)/);
+}
+/** The highest `residentMb` since the start of the process. */
+export function peakResidentMb(pid: number): number {
+  return statusMb(pid, /VmHWM:\s+(\d+)/);
+}
+function statusMb(pid: number, field: RegExp): number {
   try {
-    return Number(Deno.readTextFileSync(`/proc/${pid}/status`).match(/VmRSS:\s+(\d+)/)?.[1]) / 1024;
+    return Number(Deno.readTextFileSync(`/proc/${pid}/status`).match(field)?.[1]) / 1024;
   } catch {
     return NaN;
   }

@@ -106,9 +106,10 @@ if (Deno.build.os === "linux") {
     assertEquals(rows.filter((row) => Number(row[6]) > 0).map((row) => row[2]), [...lifeSteps]);
   });
 
-  testWith(programs, "bench large_values stores and reads a large value with both datastores", async () => {
+  testWith([...programs, "memcached"], "bench large_values stores and reads a value in each datastore", async () => {
     const { rows } = await bench("large_values");
-    assertEquals(rows.filter((row) => Number(row[4]) > 0).length, 8);
+    assertEquals(rows.filter((row) => Number(row[4]) > 0).length, 12);
+    assertEquals(rows.filter((row) => /^\d+$/.test(row[5] ?? "")).length, 6);
   });
 
   testWith([REFERENCE], "bench shapes says whether each target holds", async () => {
