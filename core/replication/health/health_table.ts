@@ -200,9 +200,6 @@ export class HealthTable {
   get #unreachable(): number[] {
     return this.#idsOf((peer) => !this.isReachable(peer));
   }
-  get #slowLinks(): number[] {
-    return this.#idsOf((peer) => this.#row(peer).delay.symptom.isPresent);
-  }
   get #periodMs(): number {
     return Math.max(this.#node.timings.primaryTimeout, PERIOD_MS_MIN);
   }
@@ -224,15 +221,12 @@ export class HealthTable {
     const { now } = this.#node;
     const row = this.#row(peer);
     const ms = this.contacts.receive(peer, !isDatastoreDown, echo, now);
-    if (this.report.isBusy || (changed ?? row.report)?.isBusy) row.delay.noteBusy();
+    const report = row.report = echo && (changed ?? row.report);
     if (ms !== undefined) {
       assert(echo !== undefined, "only an echo shows a round trip");
-      if (row.delay.addRoundTrip(ms, now, this.#periodMs / 2)) {
-        this.report = { ...this.report, slowLinks: this.#slowLinks };
-      }
+      if (report !== undefined) row.delay.addRoundTrip(ms, this.report, report, now / this.#periodMs);
       if (now - ms - echo.silentMs > row.misdirectedAt) row.misdirectedAt = -Infinity;
     }
-    const report = row.report = echo && (changed ?? row.report);
     // A datastore is down for a moment whenever its node starts.
     if (
       row.state === "working" && report !== undefined && (report.fault !== undefined || this.#hasBadNetwork(report))
@@ -245,14 +239,14 @@ export class HealthTable {
   /** Called every heartbeat interval. */
   tick(sample: Sample): void {
     const { now, timings } = this.#node;
-    this.#own.add(sample, now, timings.heartbeatInterval, this.#periodMs / 2);
+    this.#own.add(sample, now / this.#periodMs, timings.heartbeatInterval);
     if (now - this.#period.startedAt >= this.#periodMs) this.#endPeriod();
     const [unreachable, { fault, isBusy }] = [this.#unreachable, this.#own];
-    if (
-      fault !== this.report.fault || isBusy !== this.report.isBusy ||
-      unreachable.length + this.report.unreachable.length > 0
-    ) {
-      this.report = { ...this.report, fault, unreachable, isBusy };
+    const slowLinks = this.#idsOf((peer) => this.#row(peer).delay.isPresent(now / this.#periodMs));
+    const { report } = this;
+    const hasBadLinks = [unreachable, slowLinks, report.unreachable, report.slowLinks].some(({ length }) => length > 0);
+    if (hasBadLinks || fault !== report.fault || isBusy !== report.isBusy) {
+      this.report = { ...report, fault, unreachable, slowLinks, isBusy };
     }
     // Of two nodes, neither can tell which one has failed, so each blames the other.
     if (unreachable.length > Math.max(1, this.#members.length / 2)) this.#isolatedAt = now;
@@ -294,17 +288,11 @@ export class HealthTable {
     const others = this.#members.filter((peer) =>
       node.pace.neighbors.has(peer) && !this.contacts.isDown(peer, node.now)
     );
-    this.#own.endPeriod(ms, others.flatMap((peer) => this.#row(peer).report?.speed ?? []));
-    const { speed } = this.#own;
-    for (const peer of this.#members) {
-      const { delay, report } = this.#row(peer);
-      if (report !== undefined) delay.endPeriod(speed, report.speed, Math.max(rate, report.rate));
-    }
+    this.#own.endPeriod(ms, others.flatMap((peer) => this.#row(peer).report?.speed ?? []), node.now / this.#periodMs);
     this.report = {
       ...this.report,
-      speed,
+      speed: this.#own.speed,
       rate,
-      slowLinks: this.#slowLinks,
       unstableLinks: this.#idsOf((peer) => this.#isUnstable(peer)),
       leftBehind: this.#idsOf((peer) => this.#logs.leavesBehind(peer)),
       isPrimary: this.#logs.isPrimary,

@@ -6,12 +6,10 @@ import type { DiskHealth } from "../../effects/replica_datastore.ts";
 import { assert } from "../../lib/assert.ts";
 import type { Fault } from "../../reports/health.ts";
 import type { Speed } from "../messages/messages.ts";
-import { Average, CPU_STRETCH, Symptom, unexplainedMs } from "./symptom.ts";
+import { CPU_STRETCH, Symptom, unexplainedMs, WAIT_MS_MAX } from "./symptom.ts";
 
 /** On equal machines, a primary can wait a few times as long as its followers, which have less to do. */
 const PEER_FACTOR = 4;
-/** A wait that healthy machines stay below: a spinning disk's fsync, or a few turns of other processes on a core. */
-export const WAIT_MS_MAX = 25;
 /** Stalls for this share of the time cost clients more than a handover does. */
 const STALLED_PERCENT_MAX = 20;
 /** The age at which an unfinished fsync hangs. One begins every second, and may take a few after a burst of writes. */
@@ -28,8 +26,8 @@ export interface Sample {
   readonly isDatastoreDown: boolean;
   /** The time of the datastore's fastest answer since the last sample, or Infinity. */
   readonly datastoreMs: number;
-  /** The share of a core that the server has used lately; undefined if it is unknown. */
-  readonly serverCpu: number | undefined;
+  /** The share of a core that the server has used lately; 1 if it is unknown. */
+  readonly serverCpu: number;
 }
 
 export class SelfCheck {
@@ -41,58 +39,55 @@ export class SelfCheck {
   readonly #slowDisk = new Symptom();
   readonly #slowProcess = new Symptom();
   readonly #slowDatastore = new Symptom();
-  readonly #lag = new Average();
-  #datastoreMs = Infinity;
+  #period = { samples: 0, lateMs: 0, datastoreMs: Infinity };
   #peers: readonly Speed[] = [];
   /** The first sample of the period, and the latest one. */
   #first: Sample | undefined;
   #last: Sample | undefined;
 
-  /** Takes the sample of a timer of `intervalMs`. A fault is severe if it takes most of the time for `severeMs`. */
-  add(sample: Sample, now: number, intervalMs: number, severeMs: number): void {
+  /** Takes the sample of a timer of `intervalMs`. `now` counts in periods. */
+  add(sample: Sample, now: number, intervalMs: number): void {
     const before = this.#last ?? sample;
     assert(sample.stalledMs >= before.stalledMs && sample.lateMs >= 0, "time doesn't run backwards");
     const usualMs = intervalMs * this.speed.cpuPercent / 100 + this.speed.lagMs;
     this.isBusy = sample.cpuMs - before.cpuMs + sample.lateMs > usualMs + WAIT_MS_MAX;
-    const { diskMs, diskPercent, stalledPercent } = waitsBetween(before, sample, intervalMs + sample.lateMs);
-    const isSevere = (name: keyof Speed, value: number) =>
-      diskPercent + stalledPercent > 50 && this.#exceeds(name, value);
-    this.#slowDisk.noteSample(diskMs, isSevere("diskMs", diskMs), now, severeMs);
-    this.#slowProcess.noteSample(stalledPercent, isSevere("stalledPercent", stalledPercent), now, severeMs);
-    this.#lag.add(sample.lateMs);
-    this.#datastoreMs = Math.min(this.#datastoreMs, sample.datastoreMs);
+    const { diskMs, stalledPercent } = waitsBetween(before, sample, intervalMs + sample.lateMs);
+    if (diskMs !== undefined) this.#slowDisk.add(diskMs, WAIT_MS_MAX + this.#allowance("diskMs"), now);
+    this.#slowProcess.add(stalledPercent, STALLED_PERCENT_MAX + this.#allowance("stalledPercent"), now);
+    this.#period.samples++;
+    this.#period.lateMs += sample.lateMs;
+    this.#period.datastoreMs = Math.min(this.#period.datastoreMs, sample.datastoreMs);
     this.#first ??= sample;
     this.#last = sample;
-    this.fault = this.#findFault(sample);
+    this.fault = this.#findFault(sample, now);
   }
   /** Ends a period of `ms`. `peers` has the speeds of the nodes that could take over. */
-  endPeriod(ms: number, peers: readonly Speed[]): void {
-    const [first, last] = [this.#first, this.#last];
-    assert(first !== undefined && last !== undefined && ms > 0, "a period has a sample and a length");
-    const { writes, diskMs, stalledPercent } = waitsBetween(first, last, ms);
-    const hasAnswered = this.#datastoreMs < Infinity;
-    const speed = this.speed = {
-      lagMs: Math.round(this.#lag.take()),
+  endPeriod(ms: number, peers: readonly Speed[], now: number): void {
+    const [first, last, { samples, lateMs, datastoreMs }] = [this.#first, this.#last, this.#period];
+    assert(first !== undefined && last !== undefined && samples > 0, "a period has a sample");
+    // An idle disk or datastore isn't a fast one.
+    const { diskMs = this.speed.diskMs, stalledPercent } = waitsBetween(first, last, ms);
+    this.speed = {
+      lagMs: Math.round(lateMs / samples),
       cpuPercent: Math.max(0, Math.round(100 * (last.cpuMs - first.cpuMs) / ms)),
       stalledPercent: Math.round(stalledPercent),
-      // An idle disk isn't a fast one.
-      diskMs: writes > 0 ? Math.round(diskMs) : this.speed.diskMs,
-      datastoreMs: hasAnswered ? Math.round(this.#datastoreMs) : this.speed.datastoreMs,
+      diskMs: Math.round(diskMs),
+      datastoreMs: datastoreMs < Infinity ? Math.round(datastoreMs) : this.speed.datastoreMs,
     };
     this.#peers = peers;
-    const serverMs = hasAnswered ? unexplainedMs(speed.datastoreMs, [speed], CPU_STRETCH * (last.serverCpu ?? 1)) : 0;
-    this.#slowDisk.note(diskMs, this.#exceeds("diskMs", diskMs));
-    this.#slowProcess.note(stalledPercent, this.#exceeds("stalledPercent", stalledPercent));
-    this.#slowDatastore.note(speed.datastoreMs, this.#exceeds("datastoreMs", serverMs));
-    this.#datastoreMs = Infinity;
+    this.#period = { samples: 0, lateMs: 0, datastoreMs: Infinity };
     this.#first = last;
+    if (datastoreMs === Infinity) return;
+    // The server's load is known only for a whole period.
+    const serverMs = unexplainedMs(datastoreMs, [this.speed], CPU_STRETCH * last.serverCpu);
+    this.#slowDatastore.add(serverMs, WAIT_MS_MAX + this.#allowance("datastoreMs"), now);
   }
 
-  #exceeds(name: keyof Speed, value: number): boolean {
-    const best = Math.min(...this.#peers.map((peer) => peer[name]));
-    return value > (name === "stalledPercent" ? STALLED_PERCENT_MAX : WAIT_MS_MAX) + PEER_FACTOR * best;
+  /** What the peers add to a limit; Infinity if there is none. */
+  #allowance(name: keyof Speed): number {
+    return PEER_FACTOR * Math.min(...this.#peers.map((peer) => peer[name]));
   }
-  #findFault({ disk, isDatastoreDown }: Sample): Fault | undefined {
+  #findFault({ disk, isDatastoreDown }: Sample, now: number): Fault | undefined {
     if (disk?.failure !== undefined) {
       return { kind: "failed-disk", text: `can't store writes, because its disk has failed: ${disk.failure}` };
     }
@@ -101,15 +96,15 @@ export class SelfCheck {
       const seconds = Math.round(disk.syncMs / 1000);
       return { kind: "slow-disk", text: `reports that its disk is slow: an fsync has been running for ${seconds} s` };
     }
-    if (this.#slowDisk.isPresent) {
+    if (this.#slowDisk.isPresent(now)) {
       return { kind: "slow-disk", text: `reports that its disk is slow: a write takes ${this.#slowDisk.value} ms` };
     }
-    if (this.#slowProcess.isPresent) {
+    if (this.#slowProcess.isPresent(now)) {
       const text = `is slow: its process is stalled for ${this.#slowProcess.value} % of the time`;
       return { kind: "slow-process", text };
     }
-    if (!this.#slowDatastore.isPresent) return undefined;
-    return { kind: "slow-datastore", text: `is slow: its datastore answers after ${this.#slowDatastore.value} ms` };
+    if (!this.#slowDatastore.isPresent(now)) return undefined;
+    return { kind: "slow-datastore", text: `is slow: its datastore answers after ${this.speed.datastoreMs} ms` };
   }
 }
 
@@ -118,5 +113,5 @@ function waitsBetween(first: Sample, last: Sample, ms: number) {
   const writes = (last.disk?.writes ?? 0) - (first.disk?.writes ?? 0);
   const waitedMs = writes > 0 ? last.disk!.waitedMs - first.disk!.waitedMs : 0;
   const stalledPercent = 100 * Math.max(0, last.stalledMs - first.stalledMs - waitedMs) / ms;
-  return { writes, diskMs: waitedMs / (writes || 1), diskPercent: 100 * waitedMs / ms, stalledPercent };
+  return { diskMs: writes > 0 ? waitedMs / writes : undefined, stalledPercent };
 }

@@ -5,13 +5,20 @@
 import { assert } from "../../lib/assert.ts";
 import type { Speed } from "../messages/messages.ts";
 
+/** A wait that healthy machines stay below: a spinning disk's fsync, or a few turns of other processes on a core. */
+export const WAIT_MS_MAX = 25;
 /** On a shared machine, a ms of CPU time may take this many. A process that gets less is starved, not busy. */
 export const CPU_STRETCH = 3;
 /** A timer waits half a turn of the event loop. A round trip waits that, and a turn each to be read and written. */
 const LAG_FACTOR = 5;
-/** A hiccup, such as a fork, can span two periods. Twice that window lets an intermittent fault count, too. */
-const PERIODS_MIN = 3;
-const PERIODS = 2 * PERIODS_MIN;
+/** The memory of the moving average. A fault of twice the limit shows after 1.4 periods. */
+const MEAN_PERIODS = 2;
+/** A process that never runs is at 5 times its limit. Such a fault makes queues grow, and shows in half a period. */
+const SEVERITY_MAX = 5;
+/** The most that one sample adds. A hiccup, such as a fork, is never enough, but three bad periods in a row are. */
+const STEP_MAX = 0.55;
+/** A fault that comes and goes within this time counts as one. */
+const LASTING_PERIODS = 6;
 
 /**
  * The part of a round trip's delay that work doesn't explain. It has passed the event loops of `nodes`, and a link or a
@@ -23,47 +30,26 @@ export function unexplainedMs(delayMs: number, nodes: readonly Speed[], busyShar
   return Math.max(0, nodes.reduce((ms, { lagMs }) => ms - LAG_FACTOR * lagMs, delayMs * (1 - busiest)));
 }
 
-/** A condition that is checked once per period. It begins when it recurs, and ends when it has stayed away. */
+/** A measurement that is above its limit on average, so a worse fault shows sooner. `now` counts in periods. */
 export class Symptom {
-  isPresent = false;
-  /** The measurement of the last period in which the condition held. */
+  /** The last measurement that was above the limit. */
   value = 0;
-  readonly #recent: number[] = [];
-  #severeSince = Infinity;
+  /** The moving average, in limits. */
+  #level = 0;
+  #sampledAt = -Infinity;
+  #until = -Infinity;
 
-  /**
-   * Takes one sample. A severe fault makes queues grow, so the symptom doesn't wait for more periods: it begins once all
-   * samples have been severe for `ms`. Returns true at that moment.
-   */
-  noteSample(value: number, isSevere: boolean, now: number, ms: number): boolean {
-    assert(ms > 0, "one sample isn't enough");
-    this.#severeSince = isSevere ? Math.min(this.#severeSince, now) : Infinity;
-    if (this.isPresent || now - this.#severeSince < ms) return false;
+  isPresent(now: number): boolean {
+    return now < this.#until;
+  }
+  /** The sample stands for the time since the last one. */
+  add(value: number, limit: number, now: number): void {
+    assert(value >= 0 && limit > 0 && now >= this.#sampledAt, "a sample has a size, a limit, and a later time");
+    const kept = Math.exp((this.#sampledAt - now) / MEAN_PERIODS);
+    this.#level = kept * this.#level + Math.min(STEP_MAX, (1 - kept) * Math.min(SEVERITY_MAX, value / limit));
+    this.#sampledAt = now;
+    if (value <= limit) return;
     this.value = Math.round(value);
-    this.#recent.splice(-1, 1, 1);
-    return this.isPresent = true;
-  }
-  /** Ends a period, in which `value` was measured. A severe one counts twice, which is not yet enough. */
-  note(value: number, hasHeld: boolean, isSevere = false): void {
-    assert(Number.isFinite(value) || !hasHeld, "a symptom has a measurement");
-    if (hasHeld) this.value = Math.round(value);
-    if (this.#recent.push(Number(hasHeld) + Number(isSevere)) > PERIODS) this.#recent.shift();
-    this.isPresent = this.#recent.reduce((sum, count) => sum + count) >= (this.isPresent ? 1 : PERIODS_MIN);
-  }
-}
-
-export class Average {
-  #sum = 0;
-  #count = 0;
-
-  add(value: number): void {
-    this.#sum += value;
-    this.#count++;
-  }
-  /** Returns the mean of the values since the last call; 0 if there were none. */
-  take(): number {
-    const mean = this.#count === 0 ? 0 : this.#sum / this.#count;
-    this.#sum = this.#count = 0;
-    return mean;
+    if (this.#level > 1 || this.isPresent(now)) this.#until = now + LASTING_PERIODS;
   }
 }

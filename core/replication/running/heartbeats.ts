@@ -66,8 +66,9 @@ export class Heartbeats {
     let datastoreMs = Infinity;
     for (const { datastore } of this.#table.replicas) datastoreMs = Math.min(datastoreMs, datastore.takeFastestMs());
     const isDatastoreDown = this.#node.isDatastoreDown && isInService?.() !== false;
-    const [cpuMs, serverCpu] = [this.#stalls.tick(lateMs), this.#server.tick(datastoreMs)];
-    const { stalledMs } = this.#stalls;
+    this.#stalls.tick(lateMs, this.#node.health.report.speed);
+    this.#server.tick(datastoreMs);
+    const [{ cpuMs, stalledMs }, serverCpu] = [this.#stalls, this.#server.share];
     this.#node.health.tick({ cpuMs, stalledMs, lateMs, disk, isDatastoreDown, datastoreMs, serverCpu });
     this.#hasPaused = false;
     for (const peer of this.#node.peers) this.#checkLink(peer);

@@ -32,7 +32,7 @@ interface Peer extends Partial<HealthReport> {
 type Peers = Readonly<Record<number, Peer>>;
 const SILENT: Peer = { isSilent: true };
 const STOPPED: Peer = { isStopped: true };
-const DELAYED: Peer = { roundTripMs: 30 };
+const DELAYED: Peer = { roundTripMs: 50 };
 
 /** Node 0, after a second in contact with all peers. */
 class TestNode implements HealthNode {
@@ -282,16 +282,16 @@ Deno.test("HealthTable reports a slow link unless work explains the delay", () =
   const congested = { roundTripMs: 200 };
   const cases: [name: string, ms: number, peer: Peer, isSlow: boolean, own?: { lateMs?: number; rate?: number }][] = [
     ["a lasting delay", 3000, DELAYED, true],
-    ["a brief delay", 2000, DELAYED, false],
+    ["a brief delay", 1000, DELAYED, false],
     ["the peer sends much", 4000, { ...DELAYED, rate: 20_000 }, false],
     ["this node sends much", 4000, DELAYED, false, { rate: 10_000 }],
-    ["a queue for half a period", 600, congested, true],
-    ["a briefer queue", 500, congested, false],
+    ["a queue for half a period", 500, congested, true],
+    ["a briefer queue", 400, congested, false],
     ["a queue at a busy peer", 900, { ...congested, isBusy: true }, false],
     ["a queue at this busy node", 900, congested, false, { lateMs: 30 }],
   ];
   for (const [name, ms, peer, isSlow, own] of cases) {
-    const { table } = Object.assign(new TestNode(), own).run(ms, { 1: peer });
+    const { table } = Object.assign(new TestNode(), own).run(own?.rate ? 1000 : 0).run(ms, { 1: peer });
     assertEquals([table.report.slowLinks, table.isSick], [isSlow ? ids(1) : [], false], name);
   }
 });

@@ -3,31 +3,33 @@ import { type Sample, SelfCheck } from "../../../../../core/replication/health/s
 
 const FAST = { lagMs: 0, cpuPercent: 0, stalledPercent: 0, diskMs: 0, datastoreMs: 0 };
 /** What happens in each heartbeat interval. */
-const IDLE = { lateMs: 0, cpuMs: 0, stalledMs: 0, writeMs: 0, datastoreMs: 0, serverCpu: 0 as number | undefined };
+const IDLE = { lateMs: 0, cpuMs: 0, stalledMs: 0, writeMs: 0, datastoreMs: 0, serverCpu: 0 };
 
 function kindAfter(periods: number, changes: Partial<typeof IDLE>, peer = FAST) {
   const { cpuMs, stalledMs, writeMs, ...sample } = { ...IDLE, ...changes };
   const check = new SelfCheck();
   for (let tick = 0; tick <= Math.round(10 * periods); tick++) {
+    const now = tick * (100 + sample.lateMs) / 1000;
     const disk = { failure: undefined, writes: tick, waitedMs: tick * writeMs, syncMs: 0 };
     check.add(
       { ...sample, cpuMs: tick * cpuMs, stalledMs: tick * stalledMs, disk, isDatastoreDown: false },
-      tick * (100 + sample.lateMs),
+      now,
       100,
-      500,
     );
-    if (tick > 0 && tick % 10 === 0) check.endPeriod(10 * (100 + sample.lateMs), [peer]);
+    if (tick > 0 && tick % 10 === 0) check.endPeriod(10 * (100 + sample.lateMs), [peer], now);
   }
   return check.fault?.kind;
 }
 
-Deno.test("SelfCheck names a cause of slowness after three periods, or sooner if it takes most of the time", () => {
+Deno.test("SelfCheck names a cause of slowness the sooner the worse it is", () => {
+  // The first period only measures the peers.
   const cases: [changes: Partial<typeof IDLE>, periods: number, kind: string][] = [
-    [{ stalledMs: 50, writeMs: 50 }, 3.1, "slow-disk"],
-    [{ stalledMs: 50 }, 3.1, "slow-process"],
-    [{ stalledMs: 300, writeMs: 300, lateMs: 400 }, 1.2, "slow-disk"],
-    [{ stalledMs: 300, lateMs: 400 }, 1.2, "slow-process"],
-    [{ stalledMs: 55, writeMs: 30 }, 1.6, "slow-disk"],
+    [{ stalledMs: 50, writeMs: 50 }, 2.4, "slow-disk"],
+    [{ stalledMs: 50 }, 2.1, "slow-process"],
+    [{ stalledMs: 300, writeMs: 300, lateMs: 400 }, 1.3, "slow-disk"],
+    [{ stalledMs: 300, lateMs: 400 }, 1.3, "slow-process"],
+    [{ stalledMs: 100, writeMs: 100 }, 1.6, "slow-disk"],
+    [{ datastoreMs: 300 }, 3.1, "slow-datastore"],
   ];
   for (const [changes, periods, kind] of cases) {
     assertEquals(
@@ -52,13 +54,12 @@ Deno.test("SelfCheck tolerates work, slow peers, and waits up to their limits", 
     ["slow answers at the peer, too", { datastoreMs: 65 }, undefined, { ...FAST, datastoreMs: 10 }],
     ["slow answers under load", { datastoreMs: 300, serverCpu: 0.2, cpuMs: 70, lateMs: 3 }, "slow-datastore"],
     ["a saturated server that shares its core", { datastoreMs: 900, serverCpu: 0.35 }, undefined],
-    ["a server whose load is unknown", { datastoreMs: 900, serverCpu: undefined }, undefined],
     ["a saturated node", { datastoreMs: 900, cpuMs: 100 }, undefined],
     ["stalls for a fifth of the time", { stalledMs: 20 }, undefined],
     ["more stalls", { stalledMs: 21, cpuMs: 70 }, "slow-process"],
     ["stalls at the peer, too", { stalledMs: 90 }, undefined, { ...FAST, stalledPercent: 30 }],
   ];
-  for (const [name, changes, kind, peer] of cases) assertEquals(kindAfter(4, changes, peer), kind, name);
+  for (const [name, changes, kind, peer] of cases) assertEquals(kindAfter(10, changes, peer), kind, name);
 });
 
 Deno.test("SelfCheck reports a failure at once, and the worst one first", () => {
@@ -83,18 +84,18 @@ Deno.test("SelfCheck reports a failure at once, and the worst one first", () => 
   ];
   for (const [name, sample, text] of cases) {
     const check = new SelfCheck();
-    check.add({ ...SAMPLE, ...sample }, 0, 100, 500);
+    check.add({ ...SAMPLE, ...sample }, 0, 100);
     assertEquals(check.fault?.text, text, name);
-    check.add(SAMPLE, 0, 100, 500);
+    check.add(SAMPLE, 0, 100);
     assertEquals(check.fault, undefined, name);
   }
 });
 
 Deno.test("SelfCheck is busy after an interval with more work or delay than the last period had", () => {
   const check = new SelfCheck();
-  const isBusy = (cpuMs: number, lateMs = 0) => (check.add({ ...SAMPLE, cpuMs, lateMs }, 0, 100, 500), check.isBusy);
+  const isBusy = (cpuMs: number, lateMs = 0) => (check.add({ ...SAMPLE, cpuMs, lateMs }, 0, 100), check.isBusy);
   assertEquals([isBusy(0), isBusy(25), isBusy(51), isBusy(71, 6), isBusy(500)], [false, false, true, true, true]);
-  check.endPeriod(1000, [FAST]);
+  check.endPeriod(1000, [FAST], 0);
   assertEquals([isBusy(576), isBusy(653)], [false, true]);
 });
 
@@ -105,12 +106,11 @@ Deno.test("SelfCheck measures each period by itself, but keeps the speed of an i
       { ...SAMPLE, cpuMs, stalledMs: 200, lateMs, disk: { ...DISK, writes, waitedMs }, datastoreMs },
       0,
       100,
-      500,
     );
-    check.endPeriod(1000, [FAST]);
+    check.endPeriod(1000, [FAST], 0);
     return check.speed;
   };
-  check.add(SAMPLE, 0, 100, 500);
+  check.add(SAMPLE, 0, 100);
   assertEquals(period(50, 4, 40, 3, 400), {
     lagMs: 200,
     cpuPercent: 5,

@@ -1,31 +1,36 @@
 import { assertEquals } from "@std/assert";
-import { Average, Symptom, unexplainedMs } from "../../../../../core/replication/health/symptom.ts";
+import { Symptom, unexplainedMs } from "../../../../../core/replication/health/symptom.ts";
 
-/** One character per period: `.` is good, `x` bad, and `!` severe. `#` is present. */
-function presenceOf(periods: string): string {
+/** One digit per sample: its size in limits. `#` is present. */
+function presenceOf(samples: string, periodsApart: number): string {
   const symptom = new Symptom();
-  return [...periods].map((period) => {
-    symptom.note(10, period === "x");
-    if (period === "!") { for (const now of [0, 500]) symptom.noteSample(10, true, now, 500); }
-    return symptom.isPresent ? "#" : ".";
+  symptom.add(0, 10, -periodsApart);
+  return [...samples].map((limits, i) => {
+    symptom.add(10 * Number(limits), 10, i * periodsApart);
+    return symptom.isPresent(i * periodsApart) ? "#" : ".";
   }).join("");
 }
 
-Deno.test("Symptom begins when it recurs, and ends after six good periods", () => {
-  const cases: [name: string, periods: string, presence: string][] = [
-    ["never above the limit", ".......", "......."],
-    ["three in a row", "xxx.......", "..######.."],
-    ["three of six", "x..x.x", ".....#"],
-    ["three of seven", "x..x..x", "......."],
-    ["one relapse prolongs it", "xxx....x......", "..###########."],
-    ["confirmed", ".!.......", ".######.."],
+Deno.test("Symptom begins the sooner the worse a fault is, and ends after six good periods", () => {
+  const cases: [name: string, periodsApart: number, samples: string, presence: string][] = [
+    ["at the limit", 1, "1111111111", ".........."],
+    ["three periods in a row", 1, "2220000000", "..######.."],
+    ["two periods, however bad", 1, "99000", "....."],
+    ["hiccups that are far apart", 1, "900900900", "........."],
+    ["one relapse prolongs it", 1, "22200002000000", "..###########."],
+    ["the worst fault", 0.1, "99999", "....#"],
+    ["twice the limit", 0.1, "22222222222222", ".............#"],
+    ["frequent hiccups", 0.1, "9009009009009009", "...............#"],
+    ["samples that arrive together", 0, "999999", "......"],
   ];
-  for (const [name, periods, presence] of cases) assertEquals(presenceOf(periods), presence, name);
+  for (const [name, periodsApart, samples, presence] of cases) {
+    assertEquals(presenceOf(samples, periodsApart), presence, name);
+  }
 });
 
 Deno.test("Symptom keeps the last value that was above the limit", () => {
   const symptom = new Symptom();
-  for (const value of [30, 20.4, 5]) symptom.note(value, value > 10);
+  for (const value of [30, 20.4, 5]) symptom.add(value, 10, 0);
   assertEquals(symptom.value, 20);
 });
 
@@ -42,13 +47,4 @@ Deno.test("unexplainedMs() leaves the part of a delay in which the busiest stati
   for (const [name, nodes, busyShare, ms] of cases) {
     assertEquals(unexplainedMs(200, nodes.map((node) => ({ ...idle, ...node })), busyShare), ms, name);
   }
-});
-
-Deno.test("Average returns the mean since it was last taken", () => {
-  const average = new Average();
-  const means = [[], [1, 5], [], [8]].map((values) => {
-    for (const value of values) average.add(value);
-    return average.take();
-  });
-  assertEquals(means, [0, 3, 0, 8]);
 });

@@ -9,13 +9,25 @@ function runProcess(step: (process: SimProcess) => void, isExcused = false) {
   const process = new SimProcess({ clock, wallOffset: () => 0, onError: (error) => assert(false, String(error)) });
   let probes = 0;
   const meter = new StallMeter(process, (ms, task) => void (probes++, process.after(ms, task)), () => isExcused);
-  const beat = (dueAt = process.now() + 100) => process.after(100, () => (meter.tick(process.now() - dueAt), beat()));
+  // Like `SelfCheck`, it measures the speed over ten heartbeats.
+  let [speed, period] = [{ cpuPercent: 0, lagMs: 0 }, { at: 0, cpuMs: 0, lateMs: 0, ticks: 0 }];
+  const beat = (dueAt = process.now() + 100) =>
+    process.after(100, () => {
+      const at = process.now();
+      meter.tick(at - dueAt, speed);
+      period.lateMs += at - dueAt;
+      if (++period.ticks === 10) {
+        speed = { cpuPercent: 100 * (meter.cpuMs - period.cpuMs) / (at - period.at), lagMs: period.lateMs / 10 };
+        period = { at, cpuMs: meter.cpuMs, lateMs: 0, ticks: 0 };
+      }
+      beat();
+    });
   beat();
   process.cpuMsPerByte = 1;
   const stop = process.every(1, () => step(process));
   clock.advance(10_000);
   stop();
-  clock.advance(1_000);
+  clock.advance(3_000);
   const before = probes;
   clock.advance(1_000);
   assertEquals(probes, before, "an idle process isn't probed");
@@ -33,7 +45,7 @@ Deno.test("StallMeter counts the time in which a process neither works nor idles
     ["a limit of a quarter of a core", limited(0.25), 40, 75],
     ["a limit of 0.4 cores", limited(0.4), 25, 60],
     ["stopped half of the time", stopped, 40, 55],
-    ["stopped in step with the heartbeats", (process) => process.now() % 110 < 1 && process.block(99), 75, 90],
+    ["stopped in step with the heartbeats", (process) => process.now() % 110 < 1 && process.block(99), 70, 90],
     ["stopped while it works", (process) => (stopped(process), process.onRead(0.2)), 40, 55],
   ];
   for (const [name, step, min, max] of cases) {
@@ -54,17 +66,16 @@ Deno.test("ServerMeter measures a server's load while it answers slowly", async 
       meter.tick(fastestMs);
       await Promise.resolve();
     }
-    return [meter.tick(0), queries];
+    return [meter.share, queries];
   };
-  assertEquals(await run(1000, 25), [undefined, 0], "a fast server");
-  assertEquals(await run(1000, Infinity), [undefined, 0], "no answers");
-  assertEquals(await run(500, 26, 0.5), [undefined, 1]);
+  assertEquals(await run(1000, 25), [1, 0], "a fast server");
+  assertEquals(await run(1000, Infinity), [1, 0], "no answers");
+  assertEquals(await run(500, 26, 0.5), [1, 1]);
   assertEquals(await run(100, 26, 0.5), [0.5, 2]);
-  assertEquals(await run(5100, 0), [undefined, 2], "the load is outdated");
-  assertEquals(await run(100, 26, 1), [undefined, 3], "the last reading is too old to compare with");
-  assertEquals(await run(500, 26, 1), [1, 4]);
+  assertEquals(await run(500, 26, 0.25), [0.25, 3]);
   cpuMs = 0;
-  assertEquals(await run(500, 26), [undefined, 5], "a restart");
+  assertEquals(await run(500, 26), [1, 4], "a restart");
+  assertEquals(await run(500, 26), [0, 5]);
   cpuMs = undefined;
-  assertEquals(await run(1000, 26), [undefined, 7], "a refusal");
+  assertEquals(await run(1000, 26), [1, 7], "a refusal");
 });
