@@ -33,6 +33,8 @@ export class LogCluster implements Disposable {
   readonly room: number[] = new Array(8).fill(Infinity);
   /** How long a datastore takes for the next commands of clients. */
   executeMs = DELAY_MS;
+  /** How long the datastore of each node takes to apply entries. */
+  readonly applyMs: number[] = new Array(8).fill(DELAY_MS);
   /** The delay of messages to and from each node, ms. With Infinity, they are lost. */
   readonly delays: number[] = new Array(8).fill(DELAY_MS);
   readonly replies: string[] = [];
@@ -70,7 +72,7 @@ export class LogCluster implements Disposable {
           else task.executed(new Reply().set(FULL, 0, FULL.length, ReplyKind.Error), new EffectList());
         }),
       read: (_command, task) => later(() => task.executed(REPLY, new EffectList())),
-      apply: (_effects, task) => later(() => task.applied(false)),
+      apply: (_effects, task) => void this.clock.after(this.applyMs[id]!, () => task.applied(false)),
       copyKeys: (_keys, task) => later(() => task.copied([], undefined)),
       copyNext: (_cursor, _count, task) => later(() => task.copied([], undefined)),
       clear: (task) => later(() => task.applied(false)),

@@ -5,6 +5,9 @@
  *
  * For example, with three replicas, the primary and this node's replica are a majority. The primary sends the entry and
  * the reply together, and this node passes the reply to its client once its own replica has the entry.
+ *
+ * The wait lasts for as long as the datastore needs, because a retry would only get a later entry to wait for. It also
+ * slows the clients of a follower that has more to do than its primary, which would otherwise fall ever further behind.
  */
 import type { EntryId } from "../../effects/effect.ts";
 import type { LogNode } from "../replica/base/log_node.ts";
@@ -40,7 +43,7 @@ export class OwnVote {
     if (vote !== undefined) this.#owner.replica?.datastore.hurry();
     if (this.completes(vote)) use();
     else if (!this.#mayGetEntry(vote!)) fail();
-    else this.#waiting.push({ vote: vote!, deadline: this.#node.now + this.#node.timings.readWait, use, fail });
+    else this.#waiting.push({ vote: vote!, deadline: this.#node.now + this.#node.timings.requestTimeout, use, fail });
   }
   #mayGetEntry({ epoch }: EntryId): boolean {
     const { replica } = this.#owner;

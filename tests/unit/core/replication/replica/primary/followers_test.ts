@@ -46,6 +46,17 @@ Deno.test("Followers stops holding replies at dc_one for a silent follower whose
   assertLess(cluster.call(0, CommandKind.Write, Consistency.One), 5);
 });
 
+Deno.test("OwnVote waits for a datastore that lags, instead of retrying", () => {
+  using cluster = new LogCluster(3);
+  cluster.applyMs[1] = 4 * cluster.nodes[1]!.node.timings.readWait;
+  // This entry keeps the datastore busy.
+  cluster.call(0, CommandKind.Write, Consistency.Quorum);
+  cluster.clock.advance(1);
+  cluster.sent.length = 0;
+  cluster.call(1, CommandKind.Write, Consistency.Quorum);
+  assertEquals(cluster.sent.filter((message) => /^1 (request|retry)/.test(message)), ["1 request"]);
+});
+
 Deno.test("LogReplica.receive() rejects positions that its log doesn't have as malformed", () => {
   using cluster = new LogCluster(3);
   const [primary, follower] = cluster.nodes.map(({ table }) => table.replicas[0]!) as [LogReplica, LogReplica];
