@@ -68,6 +68,7 @@ class Row {
   lostAt = -Infinity;
   reachedAt = Infinity;
   misdirectedAt = -Infinity;
+  blamedAt = -Infinity;
 }
 
 export class HealthTable {
@@ -137,6 +138,14 @@ export class HealthTable {
     return now - this.#row(other).reachedAt > SETTLE_TIMEOUTS * timings.primaryTimeout &&
       this.#rows[peer]?.report !== undefined && this.areConnected(peer, other);
   }
+  /** True if the reporter finds its link to the peer broken or slow. */
+  reportsBadLink(reporter: number, peer: number): boolean {
+    return this.#reportsLoss(reporter, peer) ||
+      this.#reportOf(reporter)?.slowLinks.includes(this.#node.idOf(peer)) === true;
+  }
+  #reportOf(peer: number): HealthReport | undefined {
+    return peer === this.#node.self ? this.report : this.#rows[peer]?.report;
+  }
   #reportsLoss(reporter: number, peer: number): boolean {
     const node = this.#node;
     if (reporter === node.self) return !this.isReachable(peer);
@@ -151,10 +160,11 @@ export class HealthTable {
     return row.sickness.isActive(now) ||
       ((row.stalledAt < Infinity || row.probation.isActive(now)) && !this.hasBadNetwork);
   }
-  /** True if the link to a peer on probation has just been replaced, and may well die again. */
+  /** True if the link to a peer on probation has just been replaced or blamed, and may well fail again. */
   isShaky(peer: number): boolean {
     const { now, timings } = this.#node;
-    return now - this.contacts.resetAt(peer) < SETTLE_TIMEOUTS * timings.primaryTimeout && this.isOnProbation(peer);
+    const failedAt = Math.max(this.contacts.resetAt(peer), this.#row(peer).blamedAt);
+    return now - failedAt < SETTLE_TIMEOUTS * timings.primaryTimeout && this.isOnProbation(peer);
   }
   /** Returns a reason if the outbound link to the peer must be replaced now. */
   takeReset(peer: number): string | undefined {
@@ -232,6 +242,11 @@ export class HealthTable {
       row.state === "working" && report !== undefined && (report.fault !== undefined || this.#hasBadNetwork(report))
     ) row.sickness.extend(now);
     if (row.state !== "stalled" && !this.contacts.isDown(peer, now)) row.state = "working";
+  }
+  /** Most replicas of a log have a bad link to the peer, which may take long to say so itself. */
+  blame(peer: number): void {
+    const row = this.#row(peer);
+    row.sickness.extend(row.blamedAt = this.#node.now);
   }
   onMisdirected(peer: number): void {
     this.#row(peer).misdirectedAt = this.#node.now;
@@ -312,8 +327,7 @@ export class HealthTable {
     const ends = new Set([...endsOf(report), ...report.unreachable.filter((id) => this.#isReachedByOthers(id))]);
     // The workers of one machine fail together, but only one of them shares each log.
     const all = [node.self, ...this.#members.filter((peer) => node.pace.neighbors.has(peer))];
-    const isBetter = (peer: number) =>
-      ends.has(node.idOf(peer)) && endsOf((peer === node.self ? this : this.#row(peer)).report).size < ends.size;
+    const isBetter = (peer: number) => ends.has(node.idOf(peer)) && endsOf(this.#reportOf(peer)).size < ends.size;
     // Two sick followers of five don't make their primary sick.
     return 2 * all.filter(isBetter).length > Math.max(2, node.pace.neighbors.size - this.#remote.length - 1);
   }

@@ -244,7 +244,7 @@ export class LogReplica implements SharedReplica {
       this.datacenters.tick();
     } else if (this.known.live === undefined) {
       if (this.peers.length === 0 || this.node.random.next() < 0.2) this.election.start();
-    } else if (this.role.kind === RoleKind.Follower) this.follower.tick();
+    } else if (!this.election.deposes(this.known.live) && this.role.kind === RoleKind.Follower) this.follower.tick();
   }
 
   opened(peer: number): void {

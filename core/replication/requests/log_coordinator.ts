@@ -100,6 +100,7 @@ export class LogCoordinator {
   #backlogReportedAt = -Infinity;
   /** When the primary last sent replies. */
   #repliedAt = -Infinity;
+  #lastPrimary: number | undefined;
 
   constructor(node: LogNode, replicaSet: LogReplicaSet) {
     this.#node = node;
@@ -429,8 +430,9 @@ export class LogCoordinator {
       !this.isIdle && this.#replicaSet.replicas.some((replica) => replica !== node.self && node.isPaused(replica))
     ) this.#excuse();
     this.#reportBacklog();
-    this.#relayed.dropLost(isLost);
-    const isGone = (peer: number) => isLost(peer) || (relay !== undefined && node.isDown(peer));
+    const replaced = this.#takeReplacedPrimary();
+    this.#relayed.dropLost((peer) => peer === replaced || isLost(peer));
+    const isGone = (peer: number) => peer === replaced || isLost(peer) || (relay !== undefined && node.isDown(peer));
     for (const request of this.batched.takeOverdue(this.#retryAfter, this.#silenceSince, isGone)) this.#adopt(request);
     if (this.#replicaSet.replicas.some((replica) => !node.isDown(replica))) this.#upAt = now;
     const isOutage = now - this.#upAt > timings.outageWait;
@@ -454,6 +456,14 @@ export class LogCoordinator {
     }
     this.#sendInOrder(lost);
     this.batched.sendNew();
+  }
+  /** The former primary, once after it was replaced, if its refusals may be long in coming. */
+  #takeReplacedPrimary(): number | undefined {
+    const [former, primary, { health, self }] = [this.#lastPrimary, this.batchedTarget, this.#node];
+    if (primary === undefined || primary === former) return undefined;
+    this.#lastPrimary = primary;
+    const isSick = former !== undefined && (health.isOnProbation(former) || health.reportsBadLink(self, former));
+    return isSick ? former : undefined;
   }
   /**
    * Tells all coordinators that requests are waiting for this primary's datastore: retries would only add to its work.

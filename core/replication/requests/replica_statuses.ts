@@ -17,6 +17,8 @@ export class ReplicaStatuses {
   readonly #coordinator: Owner;
   /** The status of each peer. It is forgotten when the peer reconnects. */
   readonly #statuses = new Map<number, Status>();
+  /** A primary whose resignation is assumed for a while. */
+  #deposed: { readonly peer: number; readonly until: number } | undefined;
 
   constructor(node: LogNode, coordinator: Owner) {
     this.#node = node;
@@ -40,7 +42,7 @@ export class ReplicaStatuses {
     const { known, replica } = this.#coordinator;
     replica?.follower.notePromise(from, status);
     const { primary } = status;
-    if (primary === undefined) {
+    if (primary === undefined || this.#isDeposed(from)) {
       // The peer was the primary, but has restarted or stepped down.
       if (known.peer === from) known.peer = undefined;
     } else if (!this.#node.health.isReachable(from)) {
@@ -55,6 +57,16 @@ export class ReplicaStatuses {
       this.#coordinator.resend();
     }
   }
+  /** Treats the primary as if it had resigned. If no successor is elected within a timeout, its status counts again. */
+  depose(peer: number): void {
+    const { now, timings, health } = this.#node;
+    this.#deposed = { peer, until: now + timings.primaryTimeout };
+    this.#coordinator.known.peer = undefined;
+    health.blame(peer);
+  }
+  #isDeposed(peer: number): boolean {
+    return this.#deposed?.peer === peer && this.#node.now < this.#deposed.until;
+  }
   /** True unless the replica has reported that it can't vote. */
   canVote(peer: number): boolean {
     return this.#statuses.get(peer)?.canVote !== false;
@@ -65,7 +77,7 @@ export class ReplicaStatuses {
   }
   /** True if the replica has reported that it neither is nor should be the primary. */
   hasResigned(peer: number): boolean {
-    return !this.isFit(peer) && this.#statuses.get(peer)!.primary === undefined;
+    return this.#isDeposed(peer) || (!this.isFit(peer) && this.#statuses.get(peer)!.primary === undefined);
   }
   /** The bytes of new entries that the peer's disk can still take; Infinity if it has reported no limit. */
   roomOf(peer: number): number {

@@ -100,7 +100,11 @@ export class Heartbeats {
     this.#tellPause(ms);
     const deadline = this.#node.now + PAUSE_WAIT_MS;
     const runWhenSent = () => {
-      const isSent = peers.every((peer) => this.#node.isDown(peer) || this.#node.links.unsentBytes(peer) === 0);
+      const { health, links, self } = this.#node;
+      // A congested link would make each pause wait until the deadline.
+      const isSent = peers.every((peer) =>
+        this.#node.isDown(peer) || health.reportsBadLink(self, peer) || links.unsentBytes(peer) === 0
+      );
       if (!isSent && this.#node.now < deadline) return this.#node.after(1, runWhenSent);
       const { now } = this.#node;
       this.#hasPaused = true;

@@ -1,10 +1,22 @@
 import { assertEquals } from "@std/assert";
-import { longScenarios } from "./plan.ts";
+import { type Choices, generate, longScenarios } from "./plan.ts";
 import { simulate } from "./simulate.ts";
 
 for (const [name, plan] of Object.entries(longScenarios)) {
   Deno.test(`a healthy majority serves: ${name}`, async () => {
     const { violations } = await simulate(plan, 1);
     assertEquals(violations, [], `more: deno task sim liveness --scenario ${name} --trace`);
+  });
+}
+
+const rareRuns: [name: string, seed: number, choices: Choices][] = [
+  ["a follower has more to do than its saturated primary", 198, {}],
+  ["requests are queued on the links of a former primary", 12, { fault: "low-bandwidth", role: "primary" }],
+  ["a pause is announced on a congested link", 13, { fault: "low-bandwidth", role: "primary" }],
+  ["only one follower learns of a resignation", 8, { fault: "packet-loss", role: "primary", load: "busy" }],
+];
+for (const [name, seed, choices] of rareRuns) {
+  Deno.test(`a healthy majority serves: ${name}`, async () => {
+    assertEquals((await simulate(generate(seed, choices), seed)).violations, []);
   });
 }

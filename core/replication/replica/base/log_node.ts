@@ -105,6 +105,8 @@ export interface ElectionHealth {
   areConnected(a: number, b: number): boolean;
   isOnProbation(peer: number): boolean;
   isShaky(peer: number): boolean;
+  reportsBadLink(reporter: number, peer: number): boolean;
+  blame(peer: number): void;
   bridges(peer: number, other: number): boolean;
 }
 

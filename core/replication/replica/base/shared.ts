@@ -90,6 +90,7 @@ export interface ReplicaCoordinator {
     canVote(peer: number): boolean;
     isFit(peer: number): boolean;
     hasResigned(peer: number): boolean;
+    depose(peer: number): void;
     consider(from: number): void;
   };
   readonly vote: { retry(): void };

@@ -3,7 +3,7 @@ import type { LogSummary } from "../../messages/messages.ts";
 import type { SharedReplica } from "./shared.ts";
 
 /** A sick primary that has led for this long hands over even to a replica on probation. */
-const PATIENCE_MS = 45_000;
+export const PATIENCE_MS = 45_000;
 
 /** True if the peer hasn't failed recently, and reaches all replicas that this node reaches. */
 export function isTrusted(peer: number, { node, peers }: SharedReplica): boolean {
@@ -20,6 +20,19 @@ export function isTrusted(peer: number, { node, peers }: SharedReplica): boolean
 export function mayRelieve(peer: number, ledMs: number, replica: SharedReplica): boolean {
   const { node } = replica;
   return !node.isDown(peer) && ledMs > (isTrusted(peer, replica) ? node.timings.primaryTimeout : PATIENCE_MS);
+}
+
+/**
+ * True if a majority of the replicas, this one among them, have bad links to the primary and good ones to this node.
+ * The primary then resigns, but that message has to pass the same links.
+ */
+export function isAbandoned(primary: number, replica: SharedReplica): boolean {
+  const { node, node: { health, self }, peers, majority, log, coordinator: { statuses } } = replica;
+  if (!health.reportsBadLink(self, primary) || !log.canVote || replica.isUnfit) return false;
+  const agrees = (peer: number) =>
+    peer !== primary && !node.isDown(peer) && statuses.canVote(peer) && !health.isOnProbation(peer) &&
+    health.reportsBadLink(peer, primary) && !health.reportsBadLink(peer, self) && !health.reportsBadLink(self, peer);
+  return 1 + peers.filter(agrees).length >= majority;
 }
 
 /** A fit follower that reaches several replicas which get no entries from this primary; undefined if there is none. */

@@ -10,7 +10,7 @@ import type { Primary } from "../primary/primary.ts";
 import { nextEpoch, RACKS_MAX } from "../../cluster/epochs.ts";
 import { bestLog } from "./best_log.ts";
 import { PRE_VOTE_EPOCH, PreVote } from "./pre_vote.ts";
-import { dropCutOff, inOrderOfPreference, isShunned } from "../base/succession.ts";
+import { dropCutOff, inOrderOfPreference, isAbandoned, isShunned, PATIENCE_MS } from "../base/succession.ts";
 import type { LogSummary, Message } from "../../messages/messages.ts";
 
 interface ElectingReplica extends SharedReplica {
@@ -21,7 +21,13 @@ interface ElectingReplica extends SharedReplica {
 interface Ballot {
   readonly epoch: number;
   readonly promises: Map<number, LogSummary>;
-  readonly refusals: Map<number, { readonly promised: number; readonly primary: number | undefined }>;
+  readonly refusals: Map<number, Refusal>;
+}
+interface Refusal {
+  readonly promised: number;
+  readonly primary: number | undefined;
+  /** True if the sender still follows a primary that has resigned, and so will soon vote. */
+  readonly isPremature: boolean;
 }
 
 /**
@@ -59,6 +65,7 @@ export class Election {
    */
   #backoff = { ms: 0, until: 0 };
   #awaitsUntil = -Infinity;
+  #deposedAt = -Infinity;
   /** The last election that a primary has held. */
   #handover: { readonly epoch: number; readonly until: number } | undefined;
 
@@ -160,6 +167,16 @@ export class Election {
     this.#notBefore = now + RESIGNED_TIMEOUTS * timings.primaryTimeout;
     this.#handOver();
   }
+  /** Starts an election if most replicas have bad links to the primary. Returns true if it did. */
+  deposes(primary: number): boolean {
+    const replica = this.#replica;
+    const { now } = replica.node;
+    if (now - this.#deposedAt < PATIENCE_MS || replica.isLearner || !isAbandoned(primary, replica)) return false;
+    this.#deposedAt = now;
+    replica.coordinator.statuses.depose(primary);
+    this.start();
+    return true;
+  }
   #hasResigned(peer: number): boolean {
     const { node, coordinator } = this.#replica;
     return coordinator.statuses.hasResigned(peer) && node.health.isOnProbation(peer);
@@ -245,7 +262,7 @@ export class Election {
     if (epoch === PRE_VOTE_EPOCH) return this.#onPreVote(from, peer);
     catchUp.onRefused(from, epoch);
     if (this.#ballot?.epoch === epoch) {
-      this.#ballot.refusals.set(from, { promised, primary: peer });
+      this.#ballot.refusals.set(from, { promised, primary: peer, isPremature: peer !== named });
       return this.finishEarly();
     }
     // A follower promised a higher epoch to a candidate that didn't become its primary.
@@ -315,6 +332,8 @@ export class Election {
     const byPreference = inOrderOfPreference(preferredPrimary, replica);
     dropCutOff(promises, replica);
     const winner = bestLog(promises, byPreference, replica.majority);
+    // The primary that has just resigned would win for lack of other votes.
+    if (this.#hasResigned(winner) && refusals.values().some(({ isPremature }) => isPremature)) return;
     const isPreferredPrimary = winner === preferredPrimary && replica.isPrimary && replica.sources.isChosenByLoad;
     if (winner === node.self) return this.#lead(epoch, !isFull, isPreferredPrimary);
     if (replica.isPrimary) this.#noteHandover(epoch);
