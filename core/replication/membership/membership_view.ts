@@ -145,9 +145,11 @@ const byIdentity = memoized((nodes: readonly TopologyNode[]) =>
 
 /** Why a ring change is blocked, as a message for operators that names the responsible nodes. */
 export class BlockedReason {
+  readonly addresses: readonly string[];
   readonly text: string;
 
   constructor(nodes: NodeDescription | readonly NodeDescription[], problem: string) {
-    this.text = `${[nodes].flat().map(addressOf).join(", ")} ${problem}`;
+    this.addresses = [nodes].flat().map(addressOf);
+    this.text = `${this.addresses.join(", ")} ${problem}`;
   }
 }

@@ -202,6 +202,8 @@ export class Reconfigurator {
   #contactedAt = Infinity;
   #resumeBy = -Infinity;
   #reportAt = Infinity;
+  /** The nodes that have long kept the pending change from beginning. While they are sick, they get no attempt. */
+  #blockers: readonly string[] = [];
   #cancelCheck: (() => void) | undefined;
   #isClosed = false;
 
@@ -482,7 +484,9 @@ export class Reconfigurator {
     if (now >= this.#reportAt) {
       this.#reportAt = Infinity;
       logger.warn("ring change blocked: {reason}", { reason: blockedReason });
+      if (step instanceof BlockedReason) this.#blockers = step.addresses;
     }
+    if (step === undefined || view.config.next !== undefined) this.#blockers = [];
     if (!peers.areAllUp && this.#repair === "done") this.#repair = "due";
     if (this.#repair === "due" && peers.areAllUp && peers.isFirst(this.desired.ring) && needsRepair(view)) {
       this.#runRepair();
@@ -495,7 +499,8 @@ export class Reconfigurator {
     const faults = this.#parts.faults();
     for (const node of topology.nodes) {
       const fault = faults.get(addressOf(node));
-      if (fault === undefined || (!DISABLING.has(fault.kind) && this.#state.failures.count === 0)) continue;
+      const hasFailed = this.#state.failures.count > 0 || this.#blockers.includes(addressOf(node));
+      if (fault === undefined || (!DISABLING.has(fault.kind) && !hasFailed)) continue;
       if (participants.includes(identityOf(node)) && includesPlace(desired.owners, node)) {
         return new BlockedReason(node, fault.text);
       }

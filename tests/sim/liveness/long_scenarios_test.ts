@@ -11,6 +11,7 @@ for (const [name, plan] of Object.entries(longScenarios)) {
 
 const rareRuns: [name: string, seed: number, choices: Choices][] = [
   ["a follower has more to do than its saturated primary", 198, {}],
+  ["a slow follower catches up just long enough for a join to begin", 1152, {}],
   ["requests are queued on the links of a former primary", 12, { fault: "low-bandwidth", role: "primary" }],
   ["a pause is announced on a congested link", 13, { fault: "low-bandwidth", role: "primary" }],
   ["only one follower learns of a resignation", 8, { fault: "packet-loss", role: "primary", load: "busy" }],
