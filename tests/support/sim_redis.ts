@@ -126,7 +126,7 @@ export class SimRedis {
     this.#connections.add(served);
     const parser = this.#protocol.createRequestParser({ maxRequestBytes: 1 << 20 });
     const buffer = new Uint8Array(1 << 20);
-    let end = 0;
+    let [end, dueAt] = [0, 0];
     try {
       for (;;) {
         const count = await connection.read(buffer.subarray(end));
@@ -152,7 +152,9 @@ export class SimRedis {
         if (this.#busyUntil > this.#clock.now()) await sleep(this.#busyUntil - this.#clock.now(), this.#clock);
         // A subscriber gets its events without asking.
         for (const other of this.#connections) if (other !== served && other.getsEvents) other.flush().catch(() => {});
-        if (this.lateMs > 0) served.flush(() => sleep(this.lateMs, this.#clock)).catch(() => {});
+        // Replies that were produced while earlier ones were held must not be held for the whole time again.
+        dueAt = this.#clock.now() + this.lateMs;
+        if (this.lateMs > 0) served.flush(() => sleep(dueAt - this.#clock.now(), this.#clock)).catch(() => {});
         else await served.flush();
       }
     } catch {

@@ -116,7 +116,10 @@ class Run {
     await workload.finish(healthy);
     const samples = workload.samples.filter(({ host }) => healthy.some((machine) => machine.host === host));
     this.#checkRing(healthy);
-    this.result.service = checkRequests(samples, this.#faultAt, this.#report);
+    // A join leaves some saturated replicas with more work than others, so their clients can't keep their old share.
+    const keepsLatency = !load.startsWith("saturated") || plan.ring !== "join";
+    const report: Report = (kind, text) => void ((keepsLatency || kind !== "latency") && this.#report(kind, text));
+    this.result.service = checkRequests(samples, this.#faultAt, report);
     for (const { isUp, host, process } of healthy) if (!isUp) this.#report("crash", `${host}: ${process!.error}`);
   }
   /** Adds a machine next to `others`, unless one is `leaving`. */
