@@ -44,6 +44,12 @@ Deno.test("StallMeter counts the time in which a process neither works nor idles
     ["a core that two others share", (process) => (process.onRead(100), process.block(200)), 0, 0],
     ["a limit of a quarter of a core", limited(0.25), 40, 75],
     ["a limit of 0.4 cores", limited(0.4), 25, 60],
+    [
+      "a limit of a fifth of a core, with long turns",
+      (process) => Object.assign(process, { cpuLimit: 0.2 }).onRead(20),
+      25,
+      80,
+    ],
     ["stopped half of the time", stopped, 40, 55],
     ["stopped in step with the heartbeats", (process) => process.now() % 110 < 1 && process.block(99), 70, 90],
     ["stopped while it works", (process) => (stopped(process), process.onRead(0.2)), 40, 55],
