@@ -153,6 +153,9 @@ export class ReplicatedCluster implements StreamCluster {
   isOnProbation(peer: number): boolean {
     return this.#of.logs.running?.node.health.isOnProbation(peer) === true;
   }
+  isShaky(peer: number): boolean {
+    return this.#of.logs.running?.node.health.isShaky(peer) === true;
+  }
   conditionOf(peer: number): PeerCondition {
     const { logs: { running }, parts: { clock } } = this.#of;
     running?.wake();

@@ -20,7 +20,7 @@ const RATE_MIN = 2_000;
 const KEEP_MS = 60_000;
 /** In units of `primary_timeout`. The table of health usually ends the wait earlier. */
 const WAIT_TIMEOUTS = 2;
-/** After a stall of half a timeout, publishers don't wait for a node on probation for this many. */
+/** After a dead link or a stall of half a timeout, publishers don't wait for a node on probation for this many. */
 const DISTRUST_TIMEOUTS = 20;
 const RESET_TIMEOUTS = 5;
 // Shares of `StreamNode.bytesMax`:
@@ -274,7 +274,7 @@ export class Outbox implements MessageRoute {
     if (this.isIdle) this.#stalledMs = 0;
     this.#judgedAt = now;
     this.process ??= cluster.processOf(this.#peer);
-    if (this.#overdueMs > timeoutMs / 2 && cluster.isOnProbation(this.#peer)) {
+    if (cluster.isShaky(this.#peer) || (this.#overdueMs > timeoutMs / 2 && cluster.isOnProbation(this.#peer))) {
       this.#distrust = { process: this.process, until: now + DISTRUST_TIMEOUTS * timeoutMs };
     }
     const isDistrusted = this.#distrust !== undefined && now < this.#distrust.until &&

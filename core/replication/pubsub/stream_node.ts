@@ -57,6 +57,8 @@ export interface StreamCluster {
   isRemote(peer: number): boolean;
   isPaused(peer: number): boolean;
   isOnProbation(peer: number): boolean;
+  /** True if it is on probation, and its link has just failed. */
+  isShaky(peer: number): boolean;
   conditionOf(peer: number): PeerCondition;
   /** The nodes that may be able to reach the peer. */
   relaysTo(peer: number): readonly number[];

@@ -101,9 +101,10 @@ export class Heartbeats {
     const deadline = this.#node.now + PAUSE_WAIT_MS;
     const runWhenSent = () => {
       const { health, links, self } = this.#node;
-      // A congested link would make each pause wait until the deadline.
+      // A congested or failing link would make each pause wait until the deadline.
       const isSent = peers.every((peer) =>
-        this.#node.isDown(peer) || health.reportsBadLink(self, peer) || links.unsentBytes(peer) === 0
+        this.#node.isDown(peer) || health.isOnProbation(peer) || health.reportsBadLink(self, peer) ||
+        links.unsentBytes(peer) === 0
       );
       if (!isSent && this.#node.now < deadline) return this.#node.after(1, runWhenSent);
       const { now } = this.#node;

@@ -149,6 +149,7 @@ export class FakeCluster implements StreamCluster {
   isRemote = (peer: number) => this.remote.has(peer);
   isPaused = (peer: number) => this.paused.has(peer);
   isOnProbation = (peer: number) => this.onProbation.has(peer);
+  isShaky = (_peer: number) => false;
   conditionOf = (peer: number) => this.conditions.get(peer) ?? "healthy";
   relaysTo = () => this.relays;
   findLog = (id: number) => this.known.get(id);

@@ -228,6 +228,17 @@ Deno.test("Outbox distrusts a stalled peer on probation for 20 timeouts, or unti
   }
 });
 
+Deno.test("Outbox distrusts a peer with a shaky link before any publisher has waited for it", () => {
+  const scene = new Scene();
+  scene.cluster.isShaky = () => true;
+  scene.publish("a");
+  assertEquals(scene.outbox.isAwaited, false);
+  scene.cluster.isShaky = () => false;
+  scene.ack(1);
+  scene.wait(10 * TIMEOUT_MS);
+  assertEquals(scene.outbox.isAwaited, false);
+});
+
 Deno.test("Outbox throttles waiting publishers instead of dropping their messages", () => {
   const scene = new Scene();
   scene.publish(LARGE);
