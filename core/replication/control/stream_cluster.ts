@@ -2,7 +2,7 @@
 import { Feature } from "../../contracts/cluster_version.ts";
 import type { EntryId } from "../../effects/effect.ts";
 import type { Request } from "../../pipeline/request.ts";
-import type { FaultKind } from "../../reports/health.ts";
+import type { Fault, FaultKind } from "../../reports/health.ts";
 import type { Flushable } from "../../system/clock.ts";
 import { hash48 } from "../cluster/locations.ts";
 import type { LogPeers } from "../membership/log_peers.ts";
@@ -44,7 +44,7 @@ export class ReplicatedCluster implements StreamCluster {
   readonly #of: Dependencies;
   readonly #location: string;
   #self: number | undefined;
-  #slow = { at: -Infinity, peers: new Set<number>() };
+  #verdicts = { at: -Infinity, faults: new Map<number, Fault>() };
   readonly #resetAt = new Map<number, number>();
 
   constructor(dependencies: Dependencies, location: string) {
@@ -154,17 +154,21 @@ export class ReplicatedCluster implements StreamCluster {
     return this.#of.logs.running?.node.health.isOnProbation(peer) === true;
   }
   isShaky(peer: number): boolean {
-    return this.#of.logs.running?.node.health.isShaky(peer) === true;
+    const host = this.#of.logs.running?.node;
+    if (host === undefined) return false;
+    // The links of this node may be the last ones to fail.
+    return host.health.isShaky(peer) || (this.#verdicts.faults.get(peer)?.kind === "broken-link" &&
+      host.peers.filter((other) => other !== peer && !host.health.areConnected(other, peer)).length > 1);
   }
   conditionOf(peer: number): PeerCondition {
     const { logs: { running }, parts: { clock } } = this.#of;
     running?.wake();
     if (this.#isDown(peer)) return "down";
-    if (clock.now() - this.#slow.at > VERDICT_MS) {
-      const faults = [...running?.node.health.findFaults(String) ?? []].filter(([, { kind }]) => SLOW.has(kind));
-      this.#slow = { at: clock.now(), peers: new Set(faults.map(([peer]) => peer)) };
+    if (clock.now() - this.#verdicts.at > VERDICT_MS) {
+      this.#verdicts = { at: clock.now(), faults: running?.node.health.findFaults(String) ?? new Map() };
     }
-    return this.#slow.peers.has(peer) || this.isPaused(peer) ? "sick" : "healthy";
+    const fault = this.#verdicts.faults.get(peer);
+    return (fault !== undefined && SLOW.has(fault.kind)) || this.isPaused(peer) ? "sick" : "healthy";
   }
   relaysTo(peer: number): readonly number[] {
     const isOnTheWay = (relay: number) => this.isRemote(peer) || !this.isRemote(relay);

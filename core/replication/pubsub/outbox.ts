@@ -20,7 +20,7 @@ const RATE_MIN = 2_000;
 const KEEP_MS = 60_000;
 /** In units of `primary_timeout`. The table of health usually ends the wait earlier. */
 const WAIT_TIMEOUTS = 2;
-/** After a dead link or a stall of half a timeout, publishers don't wait for a node on probation for this many. */
+/** Publishers don't wait for this many for a shaky node, or one on probation that has stalled for half a timeout. */
 const DISTRUST_TIMEOUTS = 20;
 const RESET_TIMEOUTS = 5;
 // Shares of `StreamNode.bytesMax`:

@@ -57,7 +57,7 @@ export interface StreamCluster {
   isRemote(peer: number): boolean;
   isPaused(peer: number): boolean;
   isOnProbation(peer: number): boolean;
-  /** True if it is on probation, and its link has just failed. */
+  /** True if it is on probation and its link has just failed, or if it is blamed for several broken links. */
   isShaky(peer: number): boolean;
   conditionOf(peer: number): PeerCondition;
   /** The nodes that may be able to reach the peer. */

@@ -12,6 +12,7 @@ for (const [name, plan] of Object.entries(longScenarios)) {
 const rareRuns: [name: string, seed: number, choices: Choices][] = [
   ["a follower has more to do than its saturated primary", 198, {}],
   ["each worker has its own streams to a sick machine", 1238, {}],
+  ["only other workers have lost their links to a sick one", 1398, {}],
   ["a slow follower catches up just long enough for a join to begin", 1152, {}],
   ["requests are queued on the links of a former primary", 12, { fault: "low-bandwidth", role: "primary" }],
   ["a pause is announced on a congested link", 13, { fault: "low-bandwidth", role: "primary" }],

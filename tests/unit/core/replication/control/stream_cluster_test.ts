@@ -63,7 +63,7 @@ function create(changes: Partial<Facts> = {}) {
         isReachable: (peer: number) => !facts.unreachable.includes(peer),
         areConnected: (_relay: number, peer: number) => facts.relayed.includes(peer),
         isOnProbation: (peer: number) => facts.onProbation.includes(peer),
-        findFaults: () => facts.faults,
+        findFaults: () => new Map(facts.faults),
         contacts: { hasStopped: (peer: number) => facts.stopped.includes(peer) },
       },
     },
