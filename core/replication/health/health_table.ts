@@ -200,6 +200,7 @@ export class HealthTable {
       isSilent: peer !== self && this.contacts.isSilent(peer, now),
       report: peer === self ? { ...this.report, unreachable: this.#unreachable } : report,
       isMisdirected: this.isMisdirected(peer),
+      isOnProbation: this.isOnProbation(peer),
       isUnstable: this.#remote.includes(peer) && this.#isUnstable(peer),
     };
   }

@@ -15,6 +15,7 @@ export interface Observation {
   /** Undefined for a node of an earlier version. */
   readonly report: Omit<HealthReport, "speed" | "rate" | "isBusy"> | undefined;
   readonly isMisdirected: boolean;
+  readonly isOnProbation: boolean;
   /** True for a node of another datacenter with which the observer keeps losing contact. */
   readonly isUnstable: boolean;
 }
@@ -75,6 +76,7 @@ function badLinksOf(node: Observation, nodes: readonly Observation[], list: List
   const signs = [
     (one: Observation) => endsOf(one, ["unreachable", "slowLinks", "unstableLinks"]).length,
     (one: Observation) => Number(one.report?.fault !== undefined),
+    (one: Observation) => Number(one.isOnProbation),
     (one: Observation) => Number(nodes.some((other) => reports(other, "leftBehind", one))),
     (one: Observation) => Number(one.report?.isPrimary !== true),
     (one: Observation) => one.id,

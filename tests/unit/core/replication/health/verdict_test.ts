@@ -9,6 +9,7 @@ function faultsOf(...rows: Row[]): (string | undefined)[] {
     name: `n${id}`,
     isSilent: false,
     isMisdirected: false,
+    isOnProbation: false,
     isUnstable: false,
     report: {
       fault: undefined,
@@ -76,6 +77,7 @@ Deno.test("faultOf() gives each node the fault that explains the most", () => {
       "n0 is slow: its link to n1, n2 delays messages",
     ]],
     ["the end that is left behind", [{}, { unreachable: [0] }, { leftBehind: [0] }], ["n0 has a broken link to n1"]],
+    ["the end that has failed before", [{ isOnProbation: true }, { unstableLinks: [0] }], [`n0 ${unstable} with n1`]],
     ["three names", [{ unreachable: [1, 2, 3] }, {}, {}, {}], ["n0 has a broken link to n1, n2, n3"]],
     ["more names", [{ unreachable: [1, 2, 3, 4] }, {}, {}, {}, {}], ["n0 has a broken link to n1, n2, n3 and 1 more"]],
   ];
