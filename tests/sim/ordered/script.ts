@@ -45,12 +45,12 @@ export class ScriptRun extends ScriptedCluster {
     this.wait(ms);
     return call;
   }
-  /** Sends a request that must get a reply, and stops at the moment of that reply. */
-  call(node: string, level: Consistency, command: Command): void {
+  /** Sends a request that must get a reply within `ms`, and stops at the moment of that reply. */
+  call(node: string, level: Consistency, command: Command, ms = FAILOVER_MS): void {
     const call = this.send(node, level, command, 0);
-    if (!isAnswered(call)) this.cluster.network.clock.advanceTo(this.now + FAILOVER_MS, () => isAnswered(call));
+    if (!isAnswered(call)) this.cluster.network.clock.advanceTo(this.now + ms, () => isAnswered(call));
     if (isAnswered(call)) return;
-    this.#report("unavailable", `${command.name} ${command.key} at ${node} got no reply in ${FAILOVER_MS} ms`);
+    this.#report("unavailable", `${command.name} ${command.key} at ${node} got no reply in ${ms} ms`);
   }
   /** Calls each command, and waits until all reachable replicas have it. */
   write(node: string, level: Consistency, ...commands: Command[]): void {

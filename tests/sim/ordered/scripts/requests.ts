@@ -85,7 +85,7 @@ export const requests = {
       s.setDatastore("C", "working");
       // C gets no more entries until it has acknowledged this one.
       s.write("A", Quorum, set("x".repeat(30_000)));
-      s.call("C", Quorum, incr);
+      s.call("C", Quorum, incr, SPREAD_MS);
     },
   },
 } satisfies Record<string, Script>;
