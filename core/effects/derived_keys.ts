@@ -31,10 +31,12 @@ export class DerivedKeys {
   /** Ignores effects that don't read other keys. */
   add(effects: readonly Effect[]): void {
     const at = this.#now();
-    for (const effect of effects) {
+    for (const [i, effect] of effects.entries()) {
       if (!effect.readsOtherKeys) continue;
-      const { database } = effect;
-      const changed = effect.keys.map((key) => ({ database, key }));
+      // An effect has the keys of one database. If MOVE or COPY has changed another one, the next effect has that key.
+      const next = effects[i + 1];
+      const changed = (next?.readsOtherKeys && next.database !== effect.database ? [effect, next] : [effect])
+        .flatMap(({ database, keys }) => keys.map((key) => ({ database, key })));
       for (const source of this.#keysReadBy(effect).map(nameOf)) {
         const before = this.#derived.get(source)?.keys ?? [];
         const added = changed.filter((key) => nameOf(key) !== source);

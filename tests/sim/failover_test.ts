@@ -14,6 +14,7 @@ import {
 import { type RunningNode, startNode } from "../../mod.ts";
 import { MemoryNetwork } from "../support/memory_transport.ts";
 import { RecordingLogger } from "../support/recording_logger.ts";
+import { type StartOrdered, startRoles } from "../support/ordered_cluster.ts";
 import { racks, show, SimClient, SimCluster } from "../support/sim_cluster.ts";
 import { SimClock } from "../support/sim_clock.ts";
 
@@ -305,3 +306,26 @@ Deno.test("a node with another hash than its peers doesn't start", async () => {
   );
   assertEquals(await cluster.call(0, "SET", "k", "v"), "OK");
 });
+
+for (const write of ["MOVE k 1", "COPY k k DB 1"]) {
+  Deno.test(`a former primary's discarded write doesn't reach another database through ${write}`, async () => {
+    const { cluster, primary, followers } = await startRoles(startCluster, Consistency.Quorum, true);
+    await using _ = cluster;
+    const client = await cluster.connect(primary);
+    for (const node of followers) cluster.cut(primary, node);
+    client.send([["RPUSH", "k", "discarded"]]);
+    await cluster.clock.run(20_000);
+    await cluster.call(followers[0]!, "RPUSH", "k", "kept");
+    await cluster.call(followers[0]!, ...write.split(" "));
+    for (const node of followers) cluster.heal(primary, node);
+    await cluster.clock.run(15_000);
+    await cluster.call(followers[0]!, "SWAPDB", 0, 1);
+    await cluster.clock.run(500);
+    assertEquals(await cluster.engines("LRANGE", "k", "0", "-1"), ["[kept]", "[kept]", "[kept]"]);
+  });
+}
+async function startCluster(...[locations, conf]: Parameters<StartOrdered>): Promise<SimCluster> {
+  const cluster = await SimCluster.start(locations!, { delayMs: 1, conf: { replication: "ordered", ...conf } });
+  await cluster.clock.run(3000);
+  return cluster;
+}

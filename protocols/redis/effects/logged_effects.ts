@@ -278,8 +278,12 @@ export class LoggedEffects extends RedisEffects {
     } else {
       this.#describe(this.#copyOf(command), database, effects);
       const other = otherDatabaseOf(command);
-      // TOUCH changes nothing, but marks the key in the other database as changed.
-      if (other !== undefined) this.#addWithArgs("TOUCH", command, name === "move" ? 1 : 2, 1, other, effects);
+      if (other === undefined) return;
+      // TOUCH changes nothing, but marks the key in the other database as derived from another key.
+      this.#out.clear().beginWith("TOUCH", command, name === "move" ? 1 : 2, name === "move" ? 2 : 3);
+      this.#elements.clear();
+      writeEffect(EffectKind.Other, this.#out.finish(command), other, firstArg, this.#elements, true, effects.out);
+      effects.added();
     }
   }
   /** Adds the effect `name`, with `count` arguments of `source` starting at `arg`. */

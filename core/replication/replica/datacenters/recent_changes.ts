@@ -272,7 +272,7 @@ export class RecentChanges {
     const mayBeLate = this.#hasThird || entry.id.epoch < this.#derivedEpoch;
     if (mayBeLate) { for (const key of keys) this.#derived.take({ database, key }).forEach(settle); }
     if (!readsOtherKeys) return;
-    this.#derived.add([effect]);
+    this.#derived.add(entry.effects.slice(entry.effects.indexOf(effect)).slice(0, 2));
     this.#derivedEpoch = Math.max(this.#derivedEpoch, entry.id.epoch);
     const isKnown = this.#knownBy(entry);
     const mayDiffer = ({ database, key }: KeyName) => {
