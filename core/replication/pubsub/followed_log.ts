@@ -58,7 +58,8 @@ export class FollowedLog extends Lane {
   /** The last epoch without a majority whose own messages have arrived; 0 once a later feed has caught up. */
   #minorityEpoch = 0;
 
-  constructor(id: number, node: FollowingNode) {
+  /** `isNew` is true if a ring change has begun the log while the node was listening, so that it needs all messages. */
+  constructor(id: number, node: FollowingNode, readonly isNew = false) {
     super();
     this.#id = id;
     this.#node = node;
@@ -143,12 +144,12 @@ export class FollowedLog extends Lane {
     const node = this.#node;
     this.#asked.add(last.peer);
     const peer = this.#replicas.find((peer) => !this.#asked.has(peer));
-    if (peer === undefined || this.#cursor === undefined) {
+    if (peer === undefined || (this.#cursor === undefined && !this.isNew)) {
       return node.lose(Loss.Any, "no replica has the messages that this node missed");
     }
     this.#asked.add(peer);
     const { session } = this.#feeder = { ...last, peer, session: node.nextSession(), state: "recalling" };
-    node.push(peer, { type: "recall", log: this.#id, session, cursor: this.#cursor.ids, version });
+    node.push(peer, { type: "recall", log: this.#id, session, cursor: this.#cursor?.ids ?? [], version });
   }
   #onEntry({ id, causes, frames }: RecordOf<"entry">, { epoch, isDegraded }: Feeder): void {
     const { lanes, codec, subscribers, cluster, bytesMax } = this.#node;

@@ -52,9 +52,10 @@ export class Listener {
       this.logs.clear();
       this.#ids = undefined;
     } else if (ids !== this.#ids) {
+      const areNew = this.#ids !== undefined;
       this.#ids = ids;
       for (const id of ids.filter((id) => !this.logs.has(id))) {
-        const log = new FollowedLog(id, this.#node);
+        const log = new FollowedLog(id, this.#node, areNew);
         this.logs.set(id, log);
         log.tick();
       }

@@ -12,10 +12,11 @@ const MISSING = logCause(9, OLD, 1);
 /** A log with the replicas 1, 2 and 3. Records belong to the last feed that the node has asked for. */
 class Scene {
   readonly node = new FakeNode();
-  readonly log = new FollowedLog(LOG, this.node);
+  readonly log: FollowedLog;
   readonly losses = this.node.subscribers.losses;
 
-  constructor() {
+  constructor(isNew = false) {
+    this.log = new FollowedLog(LOG, this.node, isNew);
     this.node.lanes.start([]);
     this.know(undefined, 0);
     this.polls(TICK_MS);
@@ -222,6 +223,14 @@ Deno.test("FollowedLog skips a replica that ignores a recall, and returns to the
   assertEquals(askPrimary(), 3);
   scene.progress({ isCaughtUp: false });
   assertEquals([askPrimary(), scene.losses], [2, []]);
+});
+
+Deno.test("FollowedLog recalls all messages of a log that began while the node was listening", () => {
+  const scene = new Scene(true);
+  scene.offer(1, NEW);
+  scene.lack(id(OLD, 3));
+  const recall = { type: "recall", log: LOG, session: 2, cursor: [], version: [id(OLD, 3)] } as const;
+  assertEquals([scene.node.pushed.at(-1), scene.losses], [[2, recall], []]);
 });
 
 Deno.test("FollowedLog can't recall messages without a cursor, and reports lost keyspace events", () => {
