@@ -43,6 +43,8 @@ export const Feature = {
   LaterEffects: 6,
   /** Feeds read the logs, in which a finished transaction differs from an aborted one (replication/feed). */
   CommittedFeed: 6,
+  /** A slow member doesn't lead a ring change (replication/membership/membership_view.ts). */
+  HealthyLeader: 7,
   /** Large values reach their replicas before their requests (replication/messages/staged_values.ts). */
   StagedValues: 7,
 } as const satisfies Record<string, Version>;

@@ -129,11 +129,15 @@ export function findAbstaining(
 /**
  * True if this node leads the next change. The leader is the first member that stays in the ring, preferably outside
  * the changing datacenter, or else the first joining node. In a mixed cluster, the older version starts and ends logs.
+ *
+ * Clients are paused while the leader works, so a member that `isSlow` leads only if all are.
  */
-export function isLeader({ config, topology, desired, nodes, announcementOf }: MembershipView): boolean {
+export function isLeader(view: MembershipView, isSlow: (node: TopologyNode) => boolean): boolean {
+  const { config, topology, desired, nodes, announcementOf } = view;
   const candidates = byIdentity(desired.owners).filter((node) => announcementOf(node)?.membership !== undefined);
   const members = isAgreed(config) ? topology.voters : [];
-  const staying = candidates.filter((node) => includesPlace(members, node));
+  const staying = candidates.filter((node) => includesPlace(members, node))
+    .sort((a, b) => Number(isSlow(a)) - Number(isSlow(b)));
   const leader = staying.find(({ datacenter }) => datacenter !== config.changing) ?? staying[0] ?? candidates[0];
   const isMixed = nodes.values().some(({ membership }) => membership === undefined);
   return leader?.index === 0 && (!isMixed || (isAgreed(config) && config.phase === Phase.None));

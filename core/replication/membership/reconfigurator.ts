@@ -448,7 +448,7 @@ export class Reconfigurator {
       nodes,
       voters,
       rank: voters.filter(({ node }) => view.announcementOf(node)).findIndex(({ isSelf }) => isSelf),
-      plan: plan && isLeader(view) ? plan : undefined,
+      plan: plan && this.#isLeader(view) ? plan : undefined,
       roster: () => nextRoster(view, view.config.ring),
       changingFor: (plan) => changingFor(view, plan),
       isInUnaffectedDatacenter: (identity) => changing !== undefined && !isInDatacenter(identity, changing),
@@ -493,6 +493,10 @@ export class Reconfigurator {
     }
     return step instanceof BlockedReason || !view.isCurrent ? undefined : step;
   }
+  #isLeader(view: MembershipView): boolean {
+    const faults = this.version.allows(Feature.HealthyLeader) ? this.#parts.faults() : undefined;
+    return isLeader(view, (node) => faults?.get(addressOf(node))?.kind === "slow-process");
+  }
   /** Each attempt pauses clients until all participants are ready. A sick one that is being removed gets its chances. */
   #findSick({ topology, desired }: MembershipView, { participants, isForced }: ChangePlan): BlockedReason | undefined {
     if (isForced) return undefined;
@@ -500,7 +504,9 @@ export class Reconfigurator {
     for (const node of topology.nodes) {
       const fault = faults.get(addressOf(node));
       const hasFailed = this.#state.failures.count > 0 || this.#blockers.includes(addressOf(node));
-      if (fault === undefined || (!DISABLING.has(fault.kind) && !hasFailed)) continue;
+      // More nodes may cure a starved one, but a removal only gives it more keys.
+      const isFutile = fault?.kind === "slow-process" && desired.owners.length < topology.voters.length;
+      if (fault === undefined || (!DISABLING.has(fault.kind) && !hasFailed && !isFutile)) continue;
       if (participants.includes(identityOf(node)) && includesPlace(desired.owners, node)) {
         return new BlockedReason(node, fault.text);
       }
