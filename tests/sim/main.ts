@@ -3,6 +3,7 @@ import { simulateSessions } from "../support/oracle/simulation.ts";
 import { runSpanningHistory } from "../support/spanning_history.ts";
 import { runSplitHistory } from "../support/split_history.ts";
 import { commandLineOf, integer, runSeeds } from "./command_line.ts";
+import { datacenters } from "./datacenters/main.ts";
 import { simulateCache } from "./eviction/simulate.ts";
 import { lostShard } from "./liveness/lost_shard.ts";
 import { liveness } from "./liveness/main.ts";
@@ -47,7 +48,16 @@ const transactions = commandLineOf({
 });
 
 const named = new Map(
-  Object.entries({ membership, transactions, operator, liveness, "lost-shard": lostShard, oracle, eviction }),
+  Object.entries({
+    membership,
+    transactions,
+    operator,
+    liveness,
+    "lost-shard": lostShard,
+    oracle,
+    eviction,
+    datacenters,
+  }),
 );
 
 try {

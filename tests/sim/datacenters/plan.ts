@@ -1,0 +1,37 @@
+/** What a seed runs: a layout, and the faults that may strike it. */
+import { SeededRandom } from "../../../core/system/random.ts";
+
+export const stores = ["embedded", "file", "redis", "memcached"] as const;
+export const faults = ["cut", "relay", "restart", "failover", "skew", "overflow"] as const;
+export type Fault = typeof faults[number];
+
+export interface Plan {
+  readonly datacenters: 2 | 3;
+  readonly racks: 1 | 3;
+  readonly store: typeof stores[number];
+  readonly faults: readonly Fault[];
+  readonly writes: number;
+  /** Names the datacenters in the opposite order. */
+  readonly isMirrored?: boolean;
+}
+
+/** A backlog that overflows still loses increments and parts, so seeds have that fault only on request. */
+export function generate(seed: number, fixed: Partial<Plan> = {}): Plan {
+  const random = new SeededRandom(seed);
+  const datacenters = random.below(3) === 0 ? 3 : 2;
+  const racks = random.below(3) === 0 ? 3 : 1;
+  const store = stores[random.below(stores.length)]!;
+  const chosen = faults.filter((fault) => fault !== "overflow" && (fault === "cut" || random.below(2) === 0));
+  const plan: Plan = { datacenters, racks, store, faults: chosen, writes: 400, ...fixed };
+  return { ...plan, faults: plan.faults.filter((fault) => isPossible(fault, plan)) };
+}
+
+function isPossible(fault: Fault, { datacenters, racks, store }: Plan): boolean {
+  if (fault === "relay") return datacenters === 3;
+  if (fault === "failover") return racks === 3;
+  return fault !== "restart" || racks === 3 || store === "file";
+}
+
+export function describe({ datacenters, racks, store, faults }: Plan): string {
+  return `${datacenters} datacenters of ${racks}, ${store}, ${faults.join(", ") || "no fault"}`;
+}

@@ -1,0 +1,112 @@
+/** Keys whose result depends on the order of their writes, or on time: queues, streams and rate limiters. */
+import type { SeededRandom } from "../../../core/system/random.ts";
+import { show } from "../../support/sim_cluster.ts";
+import type { Key, Report } from "./key.ts";
+import type { Datacenters, Words } from "./world.ts";
+
+/** Jobs are pushed and popped everywhere. Many of them are equal. */
+export class Queue implements Key {
+  readonly #pushed: string[] = [];
+  readonly #popped: string[] = [];
+
+  constructor(readonly name: string, readonly world: Datacenters) {}
+
+  async write(datacenter: number, random: SeededRandom): Promise<void> {
+    if (random.below(5) < 2) {
+      this.#popped.push(show(await this.world.call(datacenter, ["LPOP", this.name])));
+      return;
+    }
+    this.#pushed.push(random.below(2) === 0 ? "same" : `job${this.#pushed.length}`);
+    await this.world.call(datacenter, ["RPUSH", this.name, this.#pushed.at(-1)!]);
+  }
+  async read(datacenter: number): Promise<string> {
+    return show(await this.world.call(datacenter, ["LRANGE", this.name, 0, -1]));
+  }
+  async check(report: Report): Promise<void> {
+    const left = (await this.read(0)).slice(1, -1).split(" ");
+    for (const job of new Set(this.#pushed)) {
+      const count = (jobs: readonly string[]) => jobs.filter((other) => other === job).length;
+      const [pushed, popped, kept] = [count(this.#pushed), count(this.#popped), count(left)];
+      const text = `${this.name}: ${job} was pushed ${pushed} and popped ${popped} times, and ${kept} are left`;
+      if (popped + kept < pushed) report("lost-element", text);
+      else if (kept > pushed) report("extra-element", text);
+    }
+  }
+}
+
+/** A stream with one consumer group, whose consumers are in all datacenters. */
+export class Stream implements Key {
+  #added = 0;
+  readonly #delivered = new Set<string>();
+
+  /** Entries are added only in the datacenter `producer`, or else in all. */
+  constructor(readonly name: string, readonly world: Datacenters, readonly producer?: number) {}
+
+  async begin(): Promise<void> {
+    await this.world.call(0, ["XGROUP", "CREATE", this.name, "g", 0, "MKSTREAM"]);
+  }
+  async write(datacenter: number, random: SeededRandom): Promise<void> {
+    const { name, world } = this;
+    if (random.below(3) > 0) {
+      await world.call(this.producer ?? datacenter, ["XADD", name, "*", "n", this.#added++]);
+      return;
+    }
+    const read = ["XREADGROUP", "GROUP", "g", `c${datacenter}`, "COUNT", 5, "STREAMS", name, ">"];
+    for (const number of numbersIn(show(await world.call(datacenter, read)))) this.#delivered.add(number);
+  }
+  async read(datacenter: number): Promise<string> {
+    const entries = show(await this.world.call(datacenter, ["XRANGE", this.name, "-", "+"]));
+    return `${entries}, delivered up to ${await this.#lastDelivered(datacenter)}`;
+  }
+  async #lastDelivered(datacenter: number): Promise<string> {
+    return show(await this.world.call(datacenter, ["XINFO", "GROUPS", this.name])).match(/delivered-id (\S+)/)![1]!;
+  }
+  async check(report: Report): Promise<void> {
+    const upTo = async (id: string) => numbersIn(show(await this.world.call(0, ["XRANGE", this.name, "-", id])));
+    const all = await upTo("+");
+    if (all.length !== this.#added || new Set(all).size !== this.#added) {
+      report("lost-entry", `${this.name} has ${all.length} entries, ${new Set(all).size} different, of ${this.#added}`);
+    }
+    const missed = (await upTo(await this.#lastDelivered(0))).filter((number) => !this.#delivered.has(number));
+    if (missed.length > 0) report("not-delivered", `${this.name}: no consumer got ${missed.join(" ")}`);
+  }
+}
+function numbersIn(entries: string): string[] {
+  return entries.matchAll(/\[n (\d+)\]/g).map(([, number]) => number!).toArray();
+}
+
+/** The client that creates the counter gives it a short TTL. */
+export class RateLimiter implements Key {
+  constructor(readonly name: string, readonly world: Datacenters, readonly windowMs: number) {}
+
+  async write(datacenter: number): Promise<void> {
+    const { text } = await this.world.call(datacenter, ["INCR", this.name]);
+    if (text === "1") await this.world.call(datacenter, ["PEXPIRE", this.name, this.windowMs]);
+  }
+  /** Each datacenter expires the counter by its own clock. */
+  async read(datacenter: number): Promise<string> {
+    return (await this.world.call(datacenter, ["PTTL", this.name])).text === "-1" ? "persists" : "expires";
+  }
+  async check(report: Report): Promise<void> {
+    if (await this.read(0) === "persists") report("lost-expiry", `${this.name} has no TTL`);
+  }
+}
+
+/** A key whose writes don't commute, and that is only required to be equal everywhere. */
+export class OrderedKey implements Key {
+  #count = 0;
+
+  /** In `writes`, `%` stands for the key and `#` for a new number. */
+  constructor(readonly name: string, readonly world: Datacenters, readonly writes: readonly string[]) {}
+
+  async write(datacenter: number, random: SeededRandom): Promise<void> {
+    const write = this.writes[random.below(this.writes.length)]!;
+    await this.world.call(datacenter, write.replace("%", this.name).replace("#", `${++this.#count}`).split(" "));
+  }
+  async read(datacenter: number): Promise<string> {
+    const call = (words: Words) => this.world.call(datacenter, words).then(show);
+    const type = await call(["TYPE", this.name]);
+    if (type === "list") return await call(["LRANGE", this.name, 0, -1]);
+    return `${type} ${await call([type === "hash" ? "HVALS" : "GET", this.name])}`;
+  }
+}

@@ -1,0 +1,120 @@
+/**
+ * The oracle for several datacenters. Their clients write to the same few keys while faults come and go. Afterwards,
+ * each key must have the right value, and not only the same one everywhere (key.ts).
+ */
+import { SeededRandom } from "../../../core/system/random.ts";
+import type { Key, Report, Requirement } from "./key.ts";
+import type { Plan } from "./plan.ts";
+import { familyNames, MemcachedRegister, RedisRegister } from "./registers.ts";
+import { OrderedKey, Queue, RateLimiter, Stream } from "./sequences.ts";
+import { Datacenters } from "./world.ts";
+
+export interface Violation {
+  readonly kind: Requirement;
+  readonly text: string;
+}
+
+/** A cut of this length is reported to operators, so its end is reported too. */
+const NOTICED_MS = 5000;
+/** Late effects, such as those of a short TTL, have this long to show. */
+const AFTERMATH_MS = 8000;
+const WRITES_PER_FAULT = 50;
+
+function keysOf(world: Datacenters): Key[] {
+  const { store } = world.plan;
+  if (store === "memcached") return Array.from({ length: 12 }, (_, i) => new MemcachedRegister(`item${i}`, world));
+  return [
+    ...familyNames.flatMap((family) =>
+      [false, false, true].map((mayEmpty, i) => new RedisRegister(`${family}${i}`, world, family, mayEmpty))
+    ),
+    ...[0, 1].map((i) => new Queue(`queue${i}`, world)),
+    ...[300, 2500].map((ms) => new RateLimiter(`limiter${ms}`, world, ms)),
+    new Stream("orders", world, 0),
+    // The simulated server runs no scripts, which an entry needs if it arrives after a newer one.
+    ...store === "redis" ? [] : [new Stream("events", world)],
+  ];
+}
+
+async function strike(world: Datacenters, random: SeededRandom): Promise<void> {
+  const { faults, datacenters } = world.plan;
+  const datacenter = random.below(datacenters);
+  const fault = [...faults, "heal"][random.below(faults.length + 1)];
+  if (fault === "cut" || fault === "overflow") world.isolate(datacenter);
+  else if (fault === "relay") world.cut(datacenter, (datacenter + 1) % datacenters);
+  else if (fault === "restart") await world.restart(datacenter);
+  else if (fault === "failover") await world.failOver(datacenter);
+  else world.heal();
+}
+
+/** Returns the value of each key, or undefined if they differ. */
+async function readAll(world: Datacenters, keys: readonly Key[], onDifference: (text: string) => void) {
+  const values = new Map<Key, string>();
+  for (const key of keys) {
+    const found = await Array.fromAsync(world.numbers, (datacenter) => key.read(datacenter));
+    if (new Set(found).size === 1) values.set(key, found[0]!);
+    else onDifference(`${key.name} is ${found.map((value) => `"${value}"`).join(" and ")}`);
+  }
+  return values;
+}
+
+/** Ends a cut that operators have been told of, and checks what they are told next. */
+async function recover(world: Datacenters, keys: readonly Key[], report: Report): Promise<Map<Key, string>> {
+  const { clock } = world.cluster;
+  await clock.run(NOTICED_MS);
+  world.heal();
+  await clock.until(() => world.claimsToBeInSync, 120_000);
+  await readAll(world, keys, (text) => report("false-sync", text));
+  await clock.run(AFTERMATH_MS);
+  return await readAll(world, keys, (text) => report("differ", text));
+}
+
+export async function simulate(plan: Plan, seed: number): Promise<Violation[]> {
+  const violations: Violation[] = [];
+  const report: Report = (kind, text) => void violations.push({ kind, text });
+  const random = new SeededRandom(seed);
+  await using world = await Datacenters.start(plan, seed, random);
+  const { clock } = world.cluster;
+  const keys = keysOf(world);
+  for (const key of keys) await key.begin?.(random);
+  await clock.run(500);
+  let key = keys[0]!;
+  for (let count = plan.writes; count > 0; count--) {
+    if (count === WRITES_PER_FAULT) world.isolate(random.below(plan.datacenters));
+    else if (count % WRITES_PER_FAULT === 0) await strike(world, random);
+    // Writes to the same key often follow each other within the delay between the datacenters.
+    if (random.below(2) === 0) key = keys[random.below(keys.length)]!;
+    await key.write(random.below(plan.datacenters), random);
+    await clock.run(random.below(8) === 0 ? random.below(200) : 1 + random.below(10));
+  }
+  for (const key of (await recover(world, keys, report)).keys()) await key.check?.(report);
+  return violations;
+}
+
+const ORDERED_WRITES = [
+  ["RPUSH % #", "LPUSH % #", "LPOP %"],
+  ["APPEND % #", "SETRANGE % 1 #"],
+  ["INCRBYFLOAT % 0.#", "INCRBYFLOAT % 1e#"],
+  ["INCR %", "RPUSH % #", "HSET % f #"],
+];
+
+/** Runs the same writes during a cut twice, with the names of the datacenters in opposite orders. */
+export async function compareNames(plan: Plan, seed: number): Promise<Violation[]> {
+  const violations: Violation[] = [];
+  const report: Report = (kind, text) => void violations.push({ kind, text });
+  const results = await Array.fromAsync([false, true], async (isMirrored) => {
+    const random = new SeededRandom(seed);
+    await using world = await Datacenters.start({ ...plan, faults: [], isMirrored }, seed, random);
+    const keys = [...ORDERED_WRITES, ...ORDERED_WRITES].map((writes, i) => new OrderedKey(`key${i}`, world, writes));
+    for (const datacenter of world.numbers) world.isolate(datacenter);
+    for (let count = 4 * keys.length; count > 0; count--) {
+      await keys[random.below(keys.length)]!.write(random.below(plan.datacenters), random);
+      await world.cluster.clock.run(10);
+    }
+    const values = await recover(world, keys, report);
+    return keys.map((key) => values.get(key));
+  });
+  for (const [i, value] of results[0]!.entries()) {
+    if (value !== results[1]![i]) report("depends-on-names", `key${i} is "${value}" or "${results[1]![i]}"`);
+  }
+  return violations;
+}
