@@ -47,6 +47,8 @@ export const Feature = {
   HealthyLeader: 7,
   /** Large values reach their replicas before their requests (replication/messages/staged_values.ts). */
   StagedValues: 7,
+  /** The best value settles a conflict, not the first datacenter's (replication/replica/datacenters/ranks.ts). */
+  RankedValues: 7,
 } as const satisfies Record<string, Version>;
 
 export interface VersionGate {

@@ -13,6 +13,7 @@ import type { ClientAddress, SlotCodec } from "../pipeline/slots.ts";
 import type { ByteWriter } from "../lib/bytes.ts";
 import type { CopyCodec } from "../contracts/copy_codec.ts";
 import type { Effect, KeyName } from "../effects/effect.ts";
+import type { PartCodec } from "../effects/parts.ts";
 import type { ExpiryCodec } from "../contracts/expiry_codec.ts";
 import type { NodeView } from "./node_view.ts";
 import type { Outage } from "../contracts/outage.ts";
@@ -391,6 +392,7 @@ export interface LateEffectCodec {
   lateForm(effect: Effect): Effect;
   /** All keys that the effect reads or changes. */
   keysOf(effect: Effect): readonly KeyName[];
+  readonly parts: PartCodec;
 }
 
 export interface Protocol extends ErrorCodec {

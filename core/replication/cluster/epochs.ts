@@ -10,7 +10,7 @@
 export const REPLICAS_MAX = 4096;
 /** The maximum number of racks in a datacenter, and also of datacenters. */
 export const RACKS_MAX = 64;
-/** The datacenter that resolves write conflicts. A single one decides, so that all converge on the same value. */
+/** The datacenter whose name sorts first. Its values win if nothing else tells which are right. */
 export const FIRST_DATACENTER = 0;
 
 /**

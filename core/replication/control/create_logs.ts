@@ -17,7 +17,7 @@ import { RunningLogs } from "../running/running_logs.ts";
 import type { RunningLogsOptions } from "../running/options.ts";
 
 /** What the running logs need from their owner. The results of the methods change with the ring. */
-export interface LogsOwner extends Pick<RunningLogsOptions, "sourceOf">, Pick<KeyRange, "logsEvent"> {
+export interface LogsOwner extends Pick<RunningLogsOptions, "sourceOf" | "allows">, Pick<KeyRange, "logsEvent"> {
   readonly links: LogLinks;
   readonly peers: LogPeers;
   readonly resyncThrottle: ResyncThrottle;
@@ -106,6 +106,7 @@ export function createRunningLogs(
     idOf: (peer) => links.idOf(peer),
     isInService,
     levelOf: peers.levelOf,
+    allows: owner.allows,
     onDiscarded: (ids) => reportDiscarded(ids, parts.logger),
     onMayDiffer: parts.onMayDiffer,
     onClockChange: (peer, ms, isFar) => reportClock(peers.describe(peer).name, ms, isFar, parts.logger),
@@ -113,6 +114,7 @@ export function createRunningLogs(
       isError: (bytes, start, end) => protocol.isError(bytes, start, end),
       lateForm: (effect) => protocol.lateEffects?.lateForm(effect) ?? effect,
       keysOf: (effect) => protocol.lateEffects?.keysOf(effect) ?? [],
+      parts: protocol.lateEffects?.parts,
       isFull: (error) => protocol.readOutage(error)?.kinds === Kinds.Writes,
     },
   });

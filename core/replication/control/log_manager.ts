@@ -298,6 +298,7 @@ export class LogManager {
       resyncThrottle: this.#owner.resyncThrottle,
       sourceOf: this.#owner.sourceOf,
       logsEvent: this.#owner.logsEvent,
+      allows: (feature) => this.#reconfigurator.version.allows(feature),
       isInService: () => this.#owner.isInService() && !this.#isCandidate,
       isWhole: () => this.#ranges.isWhole && !this.#reconfigurator.hasOrphanedKeys,
       shareOf: (id) => this.#ranges.shares.get(id),

@@ -1,10 +1,11 @@
 /**
- * The record that replica/datacenters/recent_changes.ts keeps for each recently changed key. When a write arrives from another
+ * The record that replica/datacenters/key_index.ts keeps for each recently changed key. When a write arrives from another
  * datacenter, the record shows whether the key has newer or concurrent changes, without a search of the log.
  */
 import { EffectKind, type EntryId } from "../../effects/effect.ts";
 import type { EntryHead } from "../../effects/log_entry.ts";
 import { datacenterOf } from "../cluster/epochs.ts";
+import { wallTimeOf } from "./hybrid_clock.ts";
 
 /** When an entry was logged. Entries of different datacenters are merged in this order. */
 export interface Time {
@@ -21,6 +22,11 @@ export function isNewer(a: Time, b: Time): boolean {
 }
 export function newer(a: Time, b: Time): Time {
   return isNewer(a, b) ? a : b;
+}
+
+/** True if a write belongs to the lifetime of its key that the write at `set` made end at `end`, in ms since 1970. */
+export function isInLifetime(write: Time, set: Time, end: number): boolean {
+  return !isNewer(write, set) || wallTimeOf(write.timestamp) <= end;
 }
 
 /** The entry that removed a key because the key had expired. */
@@ -53,6 +59,10 @@ export class KeyChanges {
   orderedSum: { readonly name: string; readonly time: Time } | undefined;
   /** The expiry time set by the last `EffectKind.Expiry`, in ms since 1970; 0 if unknown or overwritten. */
   expiresAt = 0;
+  /** The newest expiry time, or Infinity if a newer change may have deleted the key, as a removal of elements can. */
+  #lifetimeEnd = Infinity;
+  #lifetimeSet = NEVER;
+  #newestWrite = NEVER;
   /** The key's last expiration, unless the key has been overwritten since. */
   expiration: Expiration | undefined;
   /** The datacenters that have logged `expiration`. */
@@ -79,11 +89,26 @@ export class KeyChanges {
    */
   mixedAt = -Infinity;
 
+  /** The positions of all changes, in the order of the log. */
+  get positions(): number[] {
+    return [...new Set([...this.overwrites, ...this.sums, ...this.ordered])].sort((a, b) => a - b);
+  }
   /** True if all changes since the timestamp `since` belong to `epoch`. */
   isOnlyOf(epoch: number, since: number): boolean {
     return this.#epoch === epoch && this.mixedAt < since;
   }
 
+  /** Records the time of an `EffectKind.Expiry`. */
+  setExpiry(expiresAt: number, time: Time): void {
+    if (isNewer(this.#lifetimeSet, time)) return;
+    this.expiresAt = expiresAt;
+    this.#lifetimeEnd = expiresAt;
+    this.#lifetimeSet = time;
+  }
+  /** When the lifetime to which the newest write belongs ends, in ms since 1970; Infinity if that isn't known. */
+  get lifetimeEnd(): number {
+    return isInLifetime(this.#newestWrite, this.#lifetimeSet, this.#lifetimeEnd) ? this.#lifetimeEnd : Infinity;
+  }
   expire(expiration: Expiration, isOwn: boolean): void {
     if (isOwn || this.#isChangedSince || this.expiration === undefined) {
       this.expiration = expiration;
@@ -115,8 +140,14 @@ export class KeyChanges {
     if (kind === EffectKind.Overwrite) this.expiresAt = 0;
     if (kind === EffectKind.Other && sum !== "") this.orderedSum = { name: sum, time };
     if (kind === EffectKind.Exact) return;
+    const mayEnd = kind === EffectKind.Overwrite || kind === EffectKind.Remove || kind === EffectKind.Other;
+    if (mayEnd && !isNewer(this.#lifetimeSet, time)) {
+      this.#lifetimeEnd = Infinity;
+      this.#lifetimeSet = time;
+    }
     if (kind === EffectKind.Overwrite && !isNewer(this.overwritten, time)) this.expiration = undefined;
     this.written = time;
+    this.#newestWrite = newer(this.#newestWrite, time);
     this.#isChangedSince = true;
     if (position === 0) return;
     const positions = kind === EffectKind.Overwrite

@@ -14,11 +14,7 @@ import { nameOf, toKeyName } from "./entry_log.ts";
 import type { StoredLog } from "./stored_log.ts";
 import { VersionVector } from "./version_vector.ts";
 
-/**
- * The first element of an effect that requests a snapshot. (In an actual snapshot, `elements` lists the entries that
- * the value includes.) An optional second element is the number of the datacenter that should answer; the default is
- * the first datacenter.
- */
+/** The first element of an effect that requests a snapshot (replica/datacenters/ranks.ts). */
 export const SNAPSHOT_REQUEST = "?";
 
 export interface Change {
@@ -94,10 +90,12 @@ export function isSnapshot({ kind, elements }: Effect): boolean {
 }
 /** The entries that a snapshot includes. */
 export function versionOf({ elements }: Effect): VersionVector {
-  return new VersionVector(elements.map((text) => {
-    const [epoch, position] = text.split(":").map(Number);
-    return { epoch: epoch!, position: position! };
-  }));
+  return new VersionVector(
+    elements.filter((text) => text.includes(":")).map((text) => {
+      const [epoch, position] = text.split(":").map(Number);
+      return { epoch: epoch!, position: position! };
+    }),
+  );
 }
 /** True if the result depends on the order in which such changes are applied, so that merging can't reconstruct it. */
 export function isOrdered({ kind }: Effect): boolean {
@@ -157,4 +155,8 @@ export function empties(flush: Effect, database: number): boolean {
 }
 export function namesOf({ database, keys }: Effect): string[] {
   return keys.map((key) => nameOf(database, key));
+}
+/** True if the effect can be replayed without regard to other keys. */
+export function isAlone({ keys, readsOtherKeys }: Effect): boolean {
+  return keys.length === 1 && !readsOtherKeys;
 }

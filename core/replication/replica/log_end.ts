@@ -49,6 +49,6 @@ function isDelivered({ node, log, replicaSet, primary: { followers }, datacenter
   const others = new Set(remote.filter(({ peer }) => ending.needs(peer, false)).map(({ datacenter }) => datacenter));
   if (ending.isForced) datacenters.streams.declareFinal();
   // The next log wouldn't know which keys still differ between the datacenters.
-  const areEqual = others.size === 0 || ending.isForced || datacenters.conflicts.settleNow();
+  const areEqual = others.size === 0 || ending.isForced || datacenters.settleNow();
   return haveEntries && areEqual && [...others].every((other) => datacenters.streams.hasAll(other, log.version.ids));
 }

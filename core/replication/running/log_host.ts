@@ -119,6 +119,9 @@ export class LogHost implements LogNode {
   understands(peer: number, level: number): boolean {
     return this.#options.levelOf === undefined || (this.#options.levelOf(peer) ?? 0) >= level;
   }
+  allows(feature: number): boolean {
+    return this.#options.allows?.(feature) ?? true;
+  }
   describe(peer: number): Pick<Replica, "name" | "rack"> {
     return this.#options.describe?.(peer) ?? { name: `node ${peer}` };
   }

@@ -36,6 +36,8 @@ export interface RunningLogsOptions {
   describe?(peer: number): Pick<Replica, "name" | "rack">;
   /** The `ProtocolLevel` that a peer has announced. By default, all peers are assumed to run this version. */
   levelOf?(peer: number): number | undefined;
+  /** By default, the cluster version allows every `Feature`. */
+  allows?(feature: number): boolean;
   /** A number for a peer that is the same on all nodes. By default, the peer numbers are. */
   idOf?(peer: number): number;
   /** False while the datastore is out of service on purpose, which is no fault. */

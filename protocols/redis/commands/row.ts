@@ -66,8 +66,8 @@ export interface Row extends Partial<CommandFields> {
   readonly isUnchanged?: (reply: ReplyCursor, write: Request) => boolean;
   /** The kind of change, for merging replication logs. Default: `EffectKind.Other`. */
   readonly kind?: EffectKind;
-  /** The command removes what its arguments name, so it may be logged even if it found nothing (`logsAbsent`). */
-  readonly removes?: true;
+  /** The result doesn't depend on what the command found, so it may be logged even if nothing changed (`logsAbsent`). */
+  readonly assigns?: true;
   /** The command's options, if its effect depends on them. */
   readonly options?: KnownOptions;
   /** Replaces `options` if all datastores have the commands of Redis 8.8. */

@@ -153,7 +153,7 @@ export const rows: Readonly<Record<string, Row>> = {
   // ---- Keys and databases
   copy: { run: keys.copy, namesDatabases: true, log: "as is, unless 0", event: "g copy_to", cost: costs.whole },
   dbsize: { run: databases.dbsize, allNodes: Merge.Sum, spans: Span.Keys },
-  del: { run: keys.del, split: Merge.Sum, log: "as is, unless 0", kind: Overwrite, removes: true, event: "g del",
+  del: { run: keys.del, split: Merge.Sum, log: "as is, unless 0", kind: Overwrite, assigns: true, event: "g del",
     groups: ["del"], cost: costs.freeing },
   dump: { run: dump.dump, cost: costs.whole, mayTakeLong: true },
   exists: { run: keys.exists, split: Merge.Sum },
@@ -171,7 +171,7 @@ export const rows: Readonly<Record<string, Row>> = {
   "object|help": { local: true },
   "object|idletime": { run: keys.objectIdletime },
   "object|refcount": { run: keys.objectRefcount },
-  persist: { run: expiry.persist, log: "as is, unless 0", kind: Expiry, event: "g persist" },
+  persist: { run: expiry.persist, log: "as is, unless 0", kind: Expiry, assigns: true, event: "g persist" },
   pexpire: { run: expiry.pexpire, log: "expire", options: expireOptions, expiresFrom: 3, event: "g expire" },
   pexpireat: { run: expiry.pexpireat, log: "expire", kind: Expiry, options: expireOptions, event: "g expire" },
   pexpiretime: { run: expiry.pexpiretime },
@@ -191,10 +191,10 @@ export const rows: Readonly<Record<string, Row>> = {
   touch: { run: keys.touch, split: Merge.Sum },
   ttl: { run: expiry.ttl },
   type: { run: keys.type },
-  unlink: { run: keys.del, split: Merge.Sum, log: "as is, unless 0", removes: true, event: "g del", groups: ["del"] },
+  unlink: { run: keys.del, split: Merge.Sum, log: "as is, unless 0", assigns: true, event: "g del", groups: ["del"] },
 
   // ---- Hashes
-  hdel: { run: hashes.hdel, log: "as is, unless 0", removes: true, event: "h hdel" },
+  hdel: { run: hashes.hdel, log: "as is, unless 0", assigns: true, event: "h hdel" },
   hexists: { run: hashes.hexists },
   hget: { run: hashes.hget },
   hgetall: { run: hashes.hgetall, unordered: true, cost: costs.whole },
@@ -242,7 +242,7 @@ export const rows: Readonly<Record<string, Row>> = {
   rpushx: { run: lists.rpushx, log: "as is, unless 0", kind: Add, event: "l rpush" },
 
   // ---- Sets
-  sadd: { run: sets.sadd, log: "as is, unless 0", kind: Commutative, event: "s sadd" },
+  sadd: { run: sets.sadd, log: "as is, unless 0", kind: Commutative, assigns: true, event: "s sadd" },
   scard: { run: keys.size(KeyType.Set) },
   sdiff: { run: setAlgebra.sdiff, unordered: true, cost: costs.difference(0), mayTakeLong: true },
   sdiffstore: { run: setAlgebra.sdiffstore, mayTakeLong: true, log: "as is", event: "s sdiffstore",
@@ -257,7 +257,7 @@ export const rows: Readonly<Record<string, Row>> = {
   smove: { run: sets.smove, log: "as is, unless 0", event: "s srem sadd" },
   spop: { run: sets.spop, log: "spop", event: "s spop", cost: costs.counted },
   srandmember: { run: sets.srandmember, cost: costs.counted },
-  srem: { run: sets.srem, log: "as is, unless 0", kind: Remove, removes: true, event: "s srem" },
+  srem: { run: sets.srem, log: "as is, unless 0", kind: Remove, assigns: true, event: "s srem" },
   sscan: { run: sets.sscan, cursorArg: 2, cost: costs.countOption },
   sunion: { run: setAlgebra.sunion, unordered: true, groups: ["sunion", "sets"],
     cost: costs.building, mayTakeLong: true },
@@ -296,7 +296,7 @@ export const rows: Readonly<Record<string, Row>> = {
   zrangebyscore: { run: zsetRanges.zrangebyscore, resp2: "pairs", cost: costs.range("score") },
   zrangestore: { run: zsetRanges.zrangestore, log: "as is", event: "z zrangestore", cost: costs.range(undefined, 2) },
   zrank: { run: zsets.zrank, resp2: "rank" },
-  zrem: { run: zsets.zrem, log: "as is, unless 0", kind: Remove, removes: true, event: "z zrem" },
+  zrem: { run: zsets.zrem, log: "as is, unless 0", kind: Remove, assigns: true, event: "z zrem" },
   zremrangebylex: { run: zsetRanges.zremrangebylex, log: "as is, unless 0", event: "z zremrangebylex",
     cost: costs.range("lex") },
   zremrangebyrank: { run: zsetRanges.zremrangebyrank, log: "as is, unless 0", event: "z zremrangebyrank",

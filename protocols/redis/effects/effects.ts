@@ -63,8 +63,8 @@ const EXPIRING_FIELDS = /,(?:subexpiry|keys_with_volatile_items)=[1-9]/;
 
 export class RedisEffects {
   /**
-   * Set if there are other datacenters. Removing an absent key or element is then logged too, because the write that
-   * created it may not have arrived here yet.
+   * Set if there are other datacenters. Removing an absent key or element, or adding a present member, is then logged
+   * too, because it must win against an older write that hasn't arrived here yet.
    */
   logsAbsent = false;
   /** Set if the datastores of all nodes have the commands of Redis 8.8, so that effects may use them. */
@@ -368,7 +368,7 @@ export class RedisEffects {
       case "fields":
         return Outcome.AsIs;
       case "as is, unless 0":
-        return reply.integer > 0 || (this.logsAbsent && row.removes) ? Outcome.AsIs : Outcome.Unchanged;
+        return reply.integer > 0 || (this.logsAbsent && row.assigns) ? Outcome.AsIs : Outcome.Unchanged;
       case "as is, unless empty":
         return reply.isEmpty ? Outcome.Unchanged : Outcome.AsIs;
       case "module":

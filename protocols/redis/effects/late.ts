@@ -8,6 +8,7 @@ import { encodeCommands } from "../wire/build_request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { RedisRequestParser } from "../wire/request_parser.ts";
 import { SCRIPT_ARGS_MAX } from "./later_streams.ts";
+import { RedisParts } from "./parts.ts";
 import { idArgOf } from "./streams.ts";
 import { asFloatIncrement, FLOAT_SUM } from "./sums.ts";
 
@@ -26,6 +27,7 @@ return redis.call('XADD',key,unpack(ARGV))`;
 export class LateEffects {
   readonly #parser: RedisRequestParser;
   readonly #keys = new KeyList();
+  readonly parts = new RedisParts((effect) => this.#parse(effect));
 
   constructor(table: CommandTable) {
     this.#parser = new RedisRequestParser(table, { maxRequestBytes: Infinity });

@@ -102,7 +102,7 @@ export class Cluster {
     const { hasExpiry, hasArchive } = settings;
     const options = { network, id, nodes, replicaSets, datastore, logStorage, sizes, hasArchive, tickMs, hasExpiry };
     network.start(id, () => {
-      const node = new SimNode(options);
+      const node = new SimNode({ ...options, isUpgrading: settings.isUpgrading === true });
       this.nodes.set(id, node);
       return node;
     });

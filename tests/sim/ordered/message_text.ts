@@ -4,6 +4,7 @@ import type { Effect, EntryId } from "../../../core/effects/effect.ts";
 import type { Entry } from "../../../core/effects/log_entry.ts";
 import { decode } from "../../../core/lib/bytes.ts";
 import { isSnapshot } from "../../../core/replication/log/merge.ts";
+import { isRequest } from "../../../core/replication/replica/datacenters/ranks.ts";
 import type { Message } from "../../../core/replication/messages/messages.ts";
 import { readEntries } from "./trace.ts";
 
@@ -68,5 +69,6 @@ export class MessageText {
 
 function textOf(effect: Effect): string {
   const words = Object.values(JSON.parse(decode(effect.bytes))).join(" ");
-  return isSnapshot(effect) ? `snapshot: ${words}` : words;
+  if (!isSnapshot(effect)) return words;
+  return isRequest(effect) ? `request for ${effect.keys}` : `snapshot: ${words}`;
 }

@@ -61,6 +61,7 @@ export interface NodeOptions {
   readonly tickMs: number;
   /** The datastore deletes expired keys by itself. */
   readonly hasExpiry: boolean;
+  readonly isUpgrading: boolean;
 }
 
 /** Longest time that a report of an expired key takes. */
@@ -107,6 +108,7 @@ export class SimNode implements Process<Packet> {
         this.#datastores.set(replicaSet, opened);
         return opened;
       },
+      allows: () => !options.isUpgrading,
       timings: TIMINGS,
       sizes,
       archive: hasArchive ? new MemoryArchive() : undefined,

@@ -52,6 +52,8 @@ export interface Settings {
   readonly hasLongTicks: boolean;
   /** A few requests from one node move the primary there. */
   readonly hasMovingPrimaries?: boolean;
+  /** The cluster version is below that of the nodes, so the first datacenter settles all conflicts. */
+  readonly isUpgrading?: boolean;
   /** All messages on a link take the same time. */
   readonly hasFixedDelays?: boolean;
 }
@@ -122,7 +124,7 @@ export function settingsOf(seed: number): Settings {
   const hasShortLogs = settings.hasShortLogs && several.faults === "datacenters";
   const hasResets = seed % 51 < 18;
   const hasArchive = hasShortLogs && (seed % 8 === 1 || (several.datacenters === 3 && !hasResets));
-  return { ...several, hasShortLogs, hasArchive, hasResets };
+  return { ...several, hasShortLogs, hasArchive, hasResets, isUpgrading: seed % 13 < 3 };
 }
 
 export function describe(settings: Settings): string {
@@ -130,6 +132,7 @@ export function describe(settings: Settings): string {
   const details = [
     consistencyNames[level],
     datacenters > 1 && `${datacenters} datacenters`,
+    settings.isUpgrading && "upgrading",
     `${racks} racks`,
     `storage: ${storage}${settings.hasJournal ? " with a journal" : ""}`,
     `faults: ${faults}`,

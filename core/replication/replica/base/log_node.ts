@@ -8,6 +8,8 @@ import type { ClockOffsets } from "../../health/clock_offsets.ts";
 import type { ResyncThrottle } from "./resync_throttle.ts";
 import type { Consistency } from "../../../pipeline/consistency.ts";
 import type { ClientCommand, Effect, EntryId, KeyName, LogWatch } from "../../../effects/effect.ts";
+import type { PartCodec } from "../../../effects/parts.ts";
+import type { Version } from "../../../contracts/cluster_version.ts";
 import type { EffectList } from "../../../effects/effect_list.ts";
 import type { LockCodec } from "../../../effects/locks.ts";
 import type { LogReplicaSet, LogTimings } from "../../cluster/log_types.ts";
@@ -118,6 +120,8 @@ export interface LogProtocol {
   lateForm(effect: Effect): Effect;
   /** Returns the keys that an effect reads or changes. */
   keysOf(effect: Effect): readonly KeyName[];
+  /** Undefined if the protocol's values have no parts. */
+  readonly parts?: PartCodec | undefined;
   /** True if the error means that the datastore was full, and so didn't execute the write. */
   isFull(error: Reply): boolean;
 }
@@ -160,6 +164,8 @@ export interface LogNode {
   isDown(peer: number): boolean;
   /** True if the peer has announced at least this `ProtocolLevel`. */
   understands(peer: number, level: number): boolean;
+  /** True if the cluster version has reached this `Feature`. */
+  allows(feature: Version): boolean;
   /** Names a peer in errors. */
   describe(peer: number): Pick<Replica, "name" | "rack">;
   readonly links: Pick<RunningLogsLinks, "unsentBytes" | "sentBytes">;

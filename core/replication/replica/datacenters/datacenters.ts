@@ -9,9 +9,9 @@
  *       |  -- pull: what a majority of the racks in dc1 has ----->  |   once per tick
  *
  * A new connection, or a new epoch on either side, starts a new stream. The receiving primary logs what it applied, so
- * that its followers and successors have each entry exactly once. Overwrites and what follows them are merged in
- * timestamp order (log/merge.ts). Other changes are applied when they arrive. Where their order matters, such as for a
- * list that two datacenters change at the same time, one datacenter's value wins (conflicted_keys.ts).
+ * that its followers and successors have each entry exactly once. Changes are merged in timestamp order
+ * (recent_changes.ts). Where that isn't possible, such as for a list that two datacenters change at the same time, they
+ * are applied when they arrive, and one datacenter's order wins (conflicted_keys.ts).
  *
  * A `version` (version vector) describes which entries a log has, by the last position of each primary's epoch.
  */
@@ -22,12 +22,14 @@ import type { Entry } from "../../../effects/log_entry.ts";
 import { ConflictedKeys } from "./conflicted_keys.ts";
 import { CopiedKeys } from "./copied_keys.ts";
 import { DroppedChanges } from "../../log/dropped_changes.ts";
+import { EmptiedKeys } from "./emptied_keys.ts";
 import { Applying } from "../base/datastore_link.ts";
 import type { SharedReplica } from "../base/shared.ts";
 import type { Primary } from "../primary/primary.ts";
 import type { CatchUp } from "../follower/catch_up.ts";
 import { datacenterOf } from "../../cluster/epochs.ts";
 import { LogStreams } from "./log_streams.ts";
+import { TIMESTAMPS_PER_MS, wallTimeOf } from "../../log/hybrid_clock.ts";
 import { changesAllKeys, changesOf, namesOf, snapshotsOf } from "../../log/merge.ts";
 import type { Message, PrimaryStatus } from "../../messages/messages.ts";
 import { type Pulled, PulledBatches } from "./pulled_batches.ts";
@@ -70,6 +72,7 @@ export class Datacenters {
   readonly dropped: DroppedChanges;
   readonly copied: CopiedKeys;
   readonly conflicts: ConflictedKeys;
+  readonly #emptied: EmptiedKeys;
   readonly #replica: ExchangingReplica;
   readonly #droppedSnapshots: DroppedChanges;
   readonly #batches: PulledBatches;
@@ -101,18 +104,23 @@ export class Datacenters {
     this.streams = new LogStreams(replica);
     this.#batches = new PulledBatches(replica.datastore, replica.node.sizes.portion, this.#onPulled.bind(this));
     this.conflicts = new ConflictedKeys(replica);
+    this.#emptied = new EmptiedKeys(replica);
     this.changes = new RecentChanges(replica.log, replica.replicaSet, {
       receivedFrom: (datacenter) => this.streams.receivedFrom(datacenter),
-      onConflict: (name) => this.conflicts.add(name),
-      onSnapshot: (value, datacenter) => this.conflicts.merge(value, datacenter),
+      hasDropped: () => this.streams.needsResync,
+      onConflict: (name, rank) => this.conflicts.add(name, rank),
+      onSnapshot: (effect, id) => this.conflicts.receive(effect, id),
+      onMayBeEmptied: (name, type, time) => this.#emptied.add(name, type, time),
       onExpiredEarly: (name, datacenter) => this.conflicts.expiredEarly(name, datacenter),
       expiredPart: (removal, wallMs) => replica.datastore.expiredPart(removal, wallMs),
       onUnnoticed: (name) => this.conflicts.settle(name),
       onAllDiffer: () => replica.node.after(0, () => this.conflicts.settleAll()),
       lateForm: (effect) => replica.node.protocol.lateForm(effect),
       keysOf: (effect) => replica.node.protocol.keysOf(effect),
+      parts: replica.node.protocol.parts,
       deleteCommand: (key) => replica.node.keys.deleteCommand?.(key),
       now: () => replica.node.now,
+      wall: () => wallTimeOf(replica.node.timestamps.wall * TIMESTAMPS_PER_MS),
     });
     this.dropped = new DroppedChanges(replica.log, changesOf);
     this.#droppedSnapshots = new DroppedChanges(replica.log, snapshotsOf);
@@ -124,7 +132,7 @@ export class Datacenters {
       for (const dropped of [this.dropped, this.#droppedSnapshots]) dropped.add(entry, position, this.#isOwn(entry));
     };
     replica.log.sharedWithOthers = () => this.#sharedWithOthers();
-    replica.log.onDrop = () => void (replica.isPrimary && this.changes.advance());
+    replica.log.onDrop = () => void (replica.isPrimary && this.changes.index.advance());
   }
 
   /** Called when this replica becomes the primary or steps down. */
@@ -144,7 +152,7 @@ export class Datacenters {
     this.copied.clear();
     this.conflicts.begin();
     // The server may be about to report that keys expired before the latest renewals from other datacenters arrived.
-    if (this.#replica.datastore.deletesExpired) this.changes.includeLast(RENEWALS_SEARCHED);
+    if (this.#replica.datastore.deletesExpired) this.changes.index.includeLast(RENEWALS_SEARCHED);
     this.#pull();
   }
   /**
@@ -158,6 +166,15 @@ export class Datacenters {
   settle(names: readonly string[]): void {
     if (this.#replica.replicaSet.remote.length === 0) return;
     for (const name of names) this.conflicts.settle(name);
+  }
+  /** Settles keys without the usual delays. Returns true if there was nothing left to settle. */
+  settleNow(): boolean {
+    this.#emptied.tick();
+    return this.conflicts.settleNow() && this.#emptied.size === 0;
+  }
+  /** The number of keys that may still differ between the datacenters, although their writes have arrived. */
+  get unsettledKeys(): number {
+    return this.conflicts.unsettledCount + this.#emptied.size;
   }
   /** Called when followers have acknowledged entries, which may now be sent to other datacenters. */
   onAck(): void {
@@ -173,7 +190,8 @@ export class Datacenters {
   tick(): void {
     if (this.#replica.replicaSet.remote.length === 0) return;
     this.#pull();
-    this.changes.advance();
+    this.changes.tick(this.streams.lagMs);
+    this.#emptied.tick();
     this.conflicts.tick();
     this.streams.forward();
   }
@@ -325,7 +343,6 @@ export class Datacenters {
     for (const { id } of merged) log.willApply(id.epoch, id.position);
     const operations = merged.flatMap((entry) => entry.operations);
     const applied = (isRefused: boolean) => {
-      this.conflicts.applied(isRefused);
       // If the datastore has no space, a later stream starts again from these entries.
       if (!isRefused) return this.#append(merged);
       log.forgetSent();

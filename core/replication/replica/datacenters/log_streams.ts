@@ -330,6 +330,12 @@ export class LogStreams {
         this.#streamTo(datacenter)?.first.every((id) => log.has(id)) ?? node.isDown(peer)
       );
   }
+  /** True if the log has dropped entries that another datacenter hasn't acknowledged. */
+  get needsResync(): boolean {
+    const { log, replicaSet: { remote } } = this.#replica;
+    const dropped = log.archiveBase.version.filter((id) => this.#isOwn(id));
+    return remote.some(({ datacenter }) => !dropped.every((id) => this.receivedFrom(datacenter).has(id)));
+  }
   /** True if all remote primaries run a version that supports snapshots. */
   get takeSnapshots(): boolean {
     return this.#streams.keys().every((peer) => this.#replica.node.understands(peer, ProtocolLevel.Snapshots));

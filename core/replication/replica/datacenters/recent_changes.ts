@@ -9,7 +9,7 @@
  *     SET k 1          none                SET k 1
  *     SET k 1          SET k 2             nothing, because the last writer wins
  *     SET k 1          INCR k              SET k 1, and then INCR k again
- *     INCR k           INCR k              INCR k, because the order doesn't matter
+ *     HSET k f 1 g 1   HSET k f 2          HSET k g 1 (log/part_history.ts)
  *     RPUSH k a        RPUSH k b           RPUSH k a, and a conflict is reported
  *
  * In the last case, the two datacenters now have the elements in different orders. This file only detects that.
@@ -26,22 +26,13 @@
  * - A `name` is a key with its database, as `database:key`. A `version` describes a set of log entries by the last
  *   position of each epoch.
  */
-import { decodeLatin1, equalBytes } from "../../../lib/bytes.ts";
-import {
-  type Effect,
-  EffectKind,
-  type EntryId,
-  isExpired,
-  type KeyName,
-  marksExpired,
-} from "../../../effects/effect.ts";
+import { type Effect, EffectKind, type EntryId, isExpired, type KeyName } from "../../../effects/effect.ts";
 import { DerivedKeys } from "../../../effects/derived_keys.ts";
-import type { EffectList } from "../../../effects/effect_list.ts";
 import type { Entry } from "../../../effects/log_entry.ts";
+import { LATE_MS } from "../../../effects/replica_datastore.ts";
 import { nameOf, toKeyName } from "../../log/entry_log.ts";
-import type { KeyNames } from "../../log/key_names.ts";
-import { PLACEHOLDER_TIMESTAMP, TIMESTAMPS_PER_MS, wallTimeOf } from "../../log/hybrid_clock.ts";
-import { type Expiration, isNewer, KeyChanges, NEVER, newer, type Time, timeOf } from "../../log/key_changes.ts";
+import { TIMESTAMPS_PER_MS, wallTimeOf } from "../../log/hybrid_clock.ts";
+import { type Expiration, isNewer, type KeyChanges, NEVER, newer, type Time, timeOf } from "../../log/key_changes.ts";
 import type { LogProtocol } from "../base/log_node.ts";
 import type { LogReplicaSet } from "../../cluster/log_types.ts";
 import { datacenterOf } from "../../cluster/epochs.ts";
@@ -49,92 +40,79 @@ import {
   type Change,
   changesAllKeys,
   databasesOf,
+  isAlone,
   isFlush,
   isOrdered,
   isSnapshot,
-  mayNameSum,
   namesOf,
-  SNAPSHOT_REQUEST,
   sumOf,
-  versionOf,
   withNewer,
   withoutExact,
   withoutExpired,
 } from "../../log/merge.ts";
+import { effectsOn, type KeyEffect } from "../../log/part_history.ts";
 import type { StoredLog } from "../../log/stored_log.ts";
 import { sharedEnd, type VersionVector } from "../../log/version_vector.ts";
-import { findDiffering, flushBefore, Flushes } from "./whole_databases.ts";
+import { KeyIndex, type KeyIndexParts, SKEW, SKEW_MS } from "./key_index.ts";
+import { PartHistories } from "./part_histories.ts";
+import { Rank, type SnapshotHead } from "./ranks.ts";
+import { changesAfter } from "./snapshot_replay.ts";
+import { findDiffering, flushBefore } from "./whole_databases.ts";
 
-/** The index is reset when it has more keys than this, and more than twice as many as the log has entries. */
-const NAMES_MAX = 300_000;
+/** Replaying more entries than this for one batch would stall the primary. Their keys are settled instead. */
+const REPLAYED_MAX = 20_000;
 /**
- * The clock skew between datacenters that merging allows for. Changes to a key that are less than this far apart may
- * have been concurrent. For example, if two datacenters XADD to the same stream, no stream entry is lost as long as
- * their clocks differ by less than this.
+ * While another datacenter is this far behind, the histories of busy keys are kept up to date. Building them when that
+ * datacenter's changes arrive would stall the primary.
  */
-const SKEW_MS = 10_000;
-const SKEW = SKEW_MS * TIMESTAMPS_PER_MS;
+const BEHIND_MS = 1000;
+/** How many of a list's last removals are compared with a late push. */
+const REMOVALS_SEARCHED = 64;
 
-export interface RecentChangesParts extends Pick<LogProtocol, "lateForm" | "keysOf">, Pick<KeyNames, "deleteCommand"> {
+export interface RecentChangesParts extends Pick<LogProtocol, "lateForm" | "keysOf" | "parts">, KeyIndexParts {
   now(): number;
+  /** The wall clock, in ms since 1970. */
+  wall(): number;
   /** Returns the log entries that `datacenter` has received, according to its latest acknowledgement. */
   receivedFrom(datacenter: number): VersionVector;
-  /** Called when two datacenters have changed a key concurrently, and the order matters. */
-  onConflict(name: string): void;
-  /**
-   * Called with a snapshot from another datacenter: a key's value that resolves a conflict. Returns the effects to
-   * apply immediately.
-   */
-  onSnapshot(value: Effect, datacenter: number): readonly Effect[];
-  /** Called when a key has expired here, but may still exist in `datacenter`. */
-  onExpiredEarly(name: string, datacenter: number): void;
+  /** True if the log has dropped entries that another datacenter is missing. */
+  hasDropped(): boolean;
+  /** Called when a key has concurrent changes that can't be merged, with the rank of its value here (ranks.ts). */
+  onConflict(name: string, rank: number): void;
+  /** Called with another datacenter's snapshot, or its request for one. */
+  onSnapshot(effect: Effect, id: EntryId): void;
+  /** Called when a collection may have been empty at some point since `time`, in only some datacenters. */
+  onMayBeEmptied(name: string, type: string, time: Time): void;
   /**
    * `removal` deletes a key or hash fields that have expired in another datacenter. Returns the effects that delete
    * only what has also expired here by `wallMs`, since a local write may have extended a TTL. Returns undefined if the
    * datastore is a server, which expires keys on its own.
    */
   expiredPart(removal: Effect, wallMs: number): readonly Effect[] | undefined;
-  /**
-   * Called when a key may differ between datacenters for a reason that the other datacenters can't detect. This
-   * datacenter must then take the initiative to settle the key.
-   */
-  onUnnoticed(name: string): void;
   /** Called when any key may differ between datacenters. */
   onAllDiffer(): void;
 }
 
-/**
- * An index of the recent changes to each key in the replication log, with which `merge` compares received entries.
- *
- * The index doesn't have to cover the whole log. It is extended backwards only as far as the received entries require,
- * which is usually the replication delay between the datacenters.
- */
 export class RecentChanges {
+  readonly index: KeyIndex;
   readonly #log: StoredLog;
   readonly #replicaSet: LogReplicaSet;
   readonly #parts: RecentChangesParts;
-  readonly #keys = new Map<string, KeyChanges>();
   /**
    * The entries that the running call of `merge` has handled so far, by the keys that they change. They aren't in the
    * log yet, but later entries of the same batch must be compared with them.
    */
   readonly #merged = new Map<string, Entry[]>();
-  readonly #flushes = new Flushes();
-  /** The time of the newest change to any key. */
-  #last = NEVER;
-  /** The index covers the entries in `(#after, #end]`. */
-  #after = 0;
-  #end = 0;
-  /** All entries that aren't in the index are older than this timestamp. */
-  #since = Infinity;
+  readonly #histories: PartHistories;
+  /** How many more entries the running call may replay. */
+  #replaysLeft = 0;
 
   /**
    * Remembers which keys were recently derived from which source keys. A change to `s` can arrive here after a
    * `SUNIONSTORE d s` that had already seen it, which leaves `d` wrong. That happens if the change comes from a third
-   * datacenter, or if entries of a later epoch were sent first (`#checkOvertaken`).
+   * datacenter, or if entries of a later epoch were sent first (log_streams.ts).
    */
   readonly #derived: DerivedKeys;
-  readonly #hasThird: boolean;
   /** The highest epoch among the received entries that derive a key from other keys. */
   #derivedEpoch = -1;
 
@@ -142,27 +120,32 @@ export class RecentChanges {
     this.#log = log;
     this.#replicaSet = replicaSet;
     this.#parts = parts;
-    this.#hasThird = new Set(replicaSet.remote.map(({ datacenter }) => datacenter)).size > 1;
+    this.index = new KeyIndex(log, replicaSet, parts);
+    this.#histories = new PartHistories(log, parts.parts, parts.now);
     this.#derived = new DerivedKeys(parts.keysOf, parts.now, SKEW_MS);
   }
 
-  /** Empties the index. Call when the log may have changed other than by appending. */
+  /** Forgets all changes. Call when the log may have changed other than by appending. */
   reset(): void {
-    this.#begin(this.#log.end);
-    this.#since = Infinity;
+    this.index.reset();
+    this.#histories.clear();
   }
-  #begin(position: number): void {
-    this.#keys.clear();
-    this.#flushes.clear();
-    this.#last = NEVER;
-    this.#after = this.#end = position;
+  /** Called every heartbeat interval. `lagMs` is the age of the oldest entry that another datacenter is missing. */
+  tick(lagMs: number): void {
+    const { index } = this;
+    index.advance();
+    this.#histories.dropUnused();
+    // Once the log has dropped what the other datacenter lacks, a resync takes the place of merging.
+    if (lagMs < BEHIND_MS || index.busy.size === 0 || this.#parts.hasDropped()) return;
+    const since = this.#log.newestTimestamp - lagMs * TIMESTAMPS_PER_MS;
+    for (const name of index.busy) this.#histories.keep(name, index.changesOf(name), since);
   }
 
   /** The timestamp of the last overwrite of a key that the log has; 0 if there is none. */
   overwrittenAt(name: string): number {
-    this.#include(0, 0);
-    const flushed = this.#flushes.of(toKeyName(name).database);
-    return Math.max(0, flushed.timestamp, this.#keys.get(name)?.overwritten.timestamp ?? 0);
+    this.index.include(0, 0);
+    const flushed = this.index.flushes.of(toKeyName(name).database);
+    return Math.max(0, flushed.timestamp, this.index.get(name)?.overwritten.timestamp ?? 0);
   }
 
   /**
@@ -176,14 +159,11 @@ export class RecentChanges {
     const needsPast = (effect: Effect) =>
       effect.readsOtherKeys || (isOrdered(effect) && this.#parts.lateForm(effect) !== effect);
     const margin = entries.some(({ effects }) => effects.some(needsPast)) ? SKEW : 0;
-    this.#include(
+    this.index.include(
       entries.reduce((min, { timestamp }) => Math.min(min, timestamp), Infinity) - margin,
       Math.min(...datacenters.values().map((datacenter) => this.#sharedWith(datacenter))),
     );
-    for (const { effects: [first] } of entries) {
-      const hasValue = first !== undefined && isSnapshot(first) && first.elements[0] !== SNAPSHOT_REQUEST;
-      if (hasValue) this.#include(Infinity, sharedEnd(this.#log, versionOf(first)), false);
-    }
+    this.#replaysLeft = REPLAYED_MAX;
     const overwrites = lastOverwrites(entries);
     const droppedAt = this.#log.archiveBase.timestamp;
     for (const received of entries) {
@@ -194,12 +174,15 @@ export class RecentChanges {
       // can no longer be compared with it, so the keys must be settled.
       if (entry.timestamp < droppedAt) withoutExact(entry.effects).flatMap(namesOf).forEach(this.#parts.onUnnoticed);
       const operations = this.#operationsOf(this.#withoutExpiredEarly(entry), merged, overwrites);
-      merged.push({ ...received, operations: removals?.concat(operations) ?? operations });
-      this.#add(entry);
+      this.index.add(entry);
+      const all = [removals, operations, this.#expiriesAfter(operations)].filter((part) => part !== undefined);
+      merged.push({ ...received, operations: all.length === 1 ? operations : all.flat() });
       for (const name of entry.effects.flatMap(namesOf)) {
         const others = this.#merged.get(name);
+        if (others?.at(-1) === entry) continue;
         if (others === undefined) this.#merged.set(name, [entry]);
-        else if (others.at(-1) !== entry) others.push(entry);
+        else others.push(entry);
+        this.#histories.add(name, entry);
       }
     }
     this.#merged.clear();
@@ -207,34 +190,44 @@ export class RecentChanges {
   }
   #operationsOf(entry: Entry, merged: readonly Entry[], overwrites: ReadonlyMap<string, Time>): readonly Effect[] {
     const [first] = entry.effects;
-    if (first !== undefined && isSnapshot(first)) return this.#parts.onSnapshot(first, datacenterOf(entry.id.epoch));
+    if (first !== undefined && isSnapshot(first)) {
+      this.#parts.onSnapshot(first, entry.id);
+      return [];
+    }
     const isRecent = entry.effects.some((effect) => this.#hasNewer(effect, entry));
     const operations = isRecent ? this.#mergedWithNewer(entry, merged, overwrites) : entry.effects;
-    const conflicts = new Set(entry.effects.filter((effect) => this.#conflicts(effect, entry)).flatMap(namesOf));
-    for (const name of conflicts) this.#parts.onConflict(name);
+    const concurrent = new Set(entry.effects.filter((effect) => this.#isConcurrent(effect, entry)).flatMap(namesOf));
+    // The datacenter that got these changes out of order asks for the value, unless its primary fails first.
+    for (const name of concurrent) {
+      if (this.#effectsOn(name, entry).some(isWhole)) this.#parts.onConflict(name, Rank.Trusted);
+    }
     for (const effect of entry.effects) {
-      if (isRecent) this.#checkOvertaken(effect, entry);
       this.#checkSources(effect, entry);
       if (changesAllKeys(effect)) this.#checkDatabases(effect, entry);
     }
-    const mayBeLate = isRecent || conflicts.size > 0 ||
+    const mayBeLate = isRecent || concurrent.size > 0 ||
       entry.effects.some((effect) =>
         isOrdered(effect) && namesOf(effect).some((name) => this.#hasOtherWriter(name, entry))
       );
     if (!mayBeLate) return operations;
-    return operations.map((effect) => this.#parts.lateForm(this.#inSumOfKey(effect, conflicts)));
+    return operations.map((effect) => this.#parts.lateForm(this.#inSumOfKey(effect, entry, concurrent)));
+  }
+  #effectsOn(name: string, entry: Entry): readonly KeyEffect[] {
+    return effectsOn(name, entry, this.#parts.parts);
   }
   /**
    * Keeps a received integer increment from failing on a value that has become a float. For example, another datacenter
    * runs INCR while this one runs INCRBYFLOAT on the same key. The INCR is then relabeled as a member of the sum of
-   * floats, so that `lateForm` turns it into a command that works on a float. Other effects are returned unchanged.
+   * floats, so that `lateForm` turns it into a command that works on a float. That may round it, so the key is settled.
+   * Other effects are returned unchanged.
    */
-  #inSumOfKey(effect: Effect, conflicts: ReadonlySet<string>): Effect {
-    if (effect.kind !== EffectKind.Commutative || conflicts.size === 0) return effect;
+  #inSumOfKey(effect: Effect, { timestamp }: Entry, concurrent: ReadonlySet<string>): Effect {
+    if (effect.kind !== EffectKind.Commutative || concurrent.size === 0) return effect;
     const name = namesOf(effect)[0]!;
-    const { orderedSum, overwritten = NEVER } = this.#keys.get(name) ?? {};
-    const joins = conflicts.has(name) && orderedSum !== undefined && !isNewer(overwritten, orderedSum.time);
-    return joins ? { ...effect, elements: [orderedSum.name] } : effect;
+    const { orderedSum, overwritten = NEVER } = this.index.get(name) ?? {};
+    if (!concurrent.has(name) || orderedSum === undefined || isNewer(overwritten, orderedSum.time)) return effect;
+    this.#parts.onConflict(name, timestamp);
+    return { ...effect, elements: [orderedSum.name] };
   }
   /**
    * True if the key may recently have been changed by a primary other than the one that wrote this entry. The key's
@@ -243,24 +236,8 @@ export class RecentChanges {
    */
   #hasOtherWriter(name: string, { id, timestamp }: Entry): boolean {
     // The index doesn't reach back far enough to rule it out.
-    if (this.#after > 0 && this.#since > timestamp - SKEW) return true;
-    return this.#keys.get(name)?.isOnlyOf(id.epoch, timestamp - SKEW) === false;
-  }
-  /**
-   * Settles a key whose changes have arrived from one datacenter in a different order than they were applied there,
-   * unless the order doesn't matter. This happens when a primary is elected without a majority: it sends its own
-   * entries at once, but holds back those of earlier epochs (log_streams.ts).
-   */
-  #checkOvertaken(effect: Effect, entry: Entry): void {
-    const { epoch } = entry.id;
-    for (const name of effect.kind === EffectKind.Overwrite ? [] : namesOf(effect)) {
-      const changes = this.#keys.get(name);
-      if (changes === undefined) continue;
-      const { changed, ordered } = changes;
-      const isOvertaken = changed.epoch > epoch && datacenterOf(changed.epoch) === datacenterOf(epoch);
-      const isFree = effect.kind === EffectKind.Exact || changes.commutes(effect.kind, sumOf(effect));
-      if (isOvertaken && (!isFree || ordered.length > 0)) this.#settle(name, entry);
-    }
+    if (!this.index.reaches(timestamp - SKEW)) return true;
+    return this.index.get(name)?.isOnlyOf(id.epoch, timestamp - SKEW) === false;
   }
   /**
    * Settles derived keys that may differ between datacenters. Each datacenter runs `SUNIONSTORE d s` on its own value
@@ -269,14 +246,14 @@ export class RecentChanges {
   #checkSources(effect: Effect, entry: Entry): void {
     const { database, keys, readsOtherKeys } = effect;
     const settle = (key: KeyName) => this.#settle(nameOf(key.database, key.key), entry);
-    const mayBeLate = this.#hasThird || entry.id.epoch < this.#derivedEpoch;
+    const mayBeLate = this.index.hasThird || entry.id.epoch < this.#derivedEpoch;
     if (mayBeLate) { for (const key of keys) this.#derived.take({ database, key }).forEach(settle); }
     if (!readsOtherKeys) return;
     this.#derived.add(entry.effects.slice(entry.effects.indexOf(effect)).slice(0, 2));
     this.#derivedEpoch = Math.max(this.#derivedEpoch, entry.id.epoch);
     const isKnown = this.#knownBy(entry);
     const mayDiffer = ({ database, key }: KeyName) => {
-      const changes = this.#keys.get(nameOf(database, key));
+      const changes = this.index.get(nameOf(database, key));
       if (changes === undefined) return false;
       const { mixedAt, overwrites, sums, ordered, knownOverwrites, knownSums, knownOrdered } = changes;
       const areKnown = (positions: number[], known: number[]) =>
@@ -299,8 +276,8 @@ export class RecentChanges {
     else for (const name of names) this.#settle(name, entry);
   }
   #settle(name: string, { timestamp }: Entry): void {
-    this.#parts.onUnnoticed(name);
-    const changes = this.#changesOf(name);
+    this.#parts.onConflict(name, timestamp);
+    const changes = this.index.changesOf(name);
     changes.mixedAt = Math.max(changes.mixedAt, timestamp);
   }
 
@@ -313,7 +290,7 @@ export class RecentChanges {
     const time = timeOf(entry);
     return entry.effects.filter(isExpired).flatMap((removal) => {
       const name = namesOf(removal)[0]!;
-      const changes = this.#changesOf(name);
+      const changes = this.index.changesOf(name);
       const { written, overwritten } = changes;
       const part = this.#parts.expiredPart(removal, wallTimeOf(entry.timestamp));
       if (removal.kind === EffectKind.Overwrite) changes.expire({ id: entry.id, time, isCertain: false }, false);
@@ -330,6 +307,21 @@ export class RecentChanges {
       if (isOvertaken && part?.length) this.#parts.onExpiredEarly(name, writer);
       return part ?? [];
     });
+  }
+  /**
+   * Repeats the expiry times of the keys that `operations` add to, if those keys may have expired here. An addition
+   * would otherwise create its key again without a TTL, although its writer's key had one.
+   */
+  #expiriesAfter(operations: readonly Effect[]): readonly Effect[] | undefined {
+    let expiries: Effect[] | undefined;
+    for (const { kind, database, keys: [key] } of operations) {
+      if (kind !== EffectKind.Commutative && kind !== EffectKind.Add) continue;
+      const { lifetimeEnd: end = Infinity, expiration } = this.index.get(nameOf(database, key!)) ?? {};
+      if (!(end < Infinity) || (expiration === undefined && end > this.#parts.wall() + LATE_MS)) continue;
+      const expiry = this.#parts.parts?.expiryOf({ database, key: key! }, end);
+      if (expiry !== undefined) (expiries ??= []).push(expiry);
+    }
+    return expiries;
   }
   /**
    * Handles received changes to keys that have expired here, but may still have existed in the sender's datacenter.
@@ -356,52 +348,114 @@ export class RecentChanges {
    * Returns the key's expiration if the key may still have existed in the entry's datacenter when the entry was logged.
    */
   #missedExpiration(name: string, entry: Entry): Expiration | undefined {
-    const expiration = this.#keys.get(name)?.expirationWithout(datacenterOf(entry.id.epoch));
+    const expiration = this.index.get(name)?.expirationWithout(datacenterOf(entry.id.epoch));
     return expiration === undefined || this.#knownBy(entry)(expiration.id) ? undefined : expiration;
   }
 
   // ---- Timestamp order
   #hasNewer(effect: Effect, entry: Entry): boolean {
     const time = timeOf(entry);
-    return isNewer(this.#flushes.of(effect.database), time) || (changesAllKeys(effect) && isNewer(this.#last, time)) ||
-      namesOf(effect).some((name) => isNewer(this.#keys.get(name)?.changed ?? NEVER, time));
+    return isNewer(this.index.flushes.of(effect.database), time) ||
+      (changesAllKeys(effect) && isNewer(this.index.last, time)) ||
+      namesOf(effect).some((name) => isNewer(this.index.get(name)?.changed ?? NEVER, time));
   }
   #mergedWithNewer(entry: Entry, merged: readonly Entry[], overwrites: ReadonlyMap<string, Time>): readonly Effect[] {
     const time = timeOf(entry);
     return withoutExact(entry.effects).flatMap((effect) => {
       if (changesAllKeys(effect)) {
         if (!isFlush(effect)) return [effect];
-        if (isNewer(this.#flushes.of(databasesOf(effect)[0]), time)) return [];
+        if (isNewer(this.index.flushes.of(databasesOf(effect)[0]), time)) return [];
         return flushBefore(effect, time, [...this.#log.slice(this.#log.positionBefore(entry.timestamp)), ...merged]);
       }
-      const flushed = this.#flushes.of(effect.database);
+      const flushed = this.index.flushes.of(effect.database);
       const names = namesOf(effect);
       const isOverwritten = (name: string) =>
-        [flushed, this.#keys.get(name)?.overwritten ?? NEVER, overwrites.get(name) ?? NEVER].some((other) =>
+        [flushed, this.index.get(name)?.overwritten ?? NEVER, overwrites.get(name) ?? NEVER].some((other) =>
           isNewer(other, time)
         );
       if (names.every(isOverwritten)) return [];
-      const newer = this.#newerChanges(effect.kind, names, time);
+      if (!this.#hasNewer(effect, entry)) return [effect];
+      if (effect.kind !== EffectKind.Overwrite) return this.#mergedByParts(effect, entry);
+      const newer = this.#newerChanges(names, time);
       // The newer changes are applied again after the received effect. If the key expired between them, that expiration
       // isn't repeated, so the result may be wrong. Ask the sender's datacenter for its value.
       for (const name of newer.length > 0 ? names : []) {
-        if (this.#keys.get(name)?.expiration !== undefined) this.#parts.onExpiredEarly(name, datacenterOf(time.epoch));
+        if (this.index.get(name)?.expiration !== undefined) this.#parts.onExpiredEarly(name, datacenterOf(time.epoch));
       }
       return withNewer(effect, newer);
     });
   }
-  /**
-   * Returns the changes to these keys that are newer than `time`, and may have to be applied again after a received
-   * effect of this kind. After an overwrite, those are all newer changes. After an `Add` such as RPUSH, they are the
-   * newer removals, which may concern the added elements. Other kinds need none.
-   */
-  #newerChanges(kind: EffectKind, names: readonly string[], time: Time): readonly Change[] {
-    if (kind !== EffectKind.Overwrite && kind !== EffectKind.Add) return [];
-    const positions = new Set(names.flatMap((name) => {
-      const changes = this.#keys.get(name);
-      if (changes === undefined) return [];
-      return kind === EffectKind.Add ? changes.removals : [...changes.overwrites, ...changes.sums, ...changes.ordered];
-    }));
+  /** Merges an effect that is no overwrite, and is older than other changes to its key. */
+  #mergedByParts(effect: Effect, entry: Entry): readonly Effect[] {
+    const [time, names] = [timeOf(entry), namesOf(effect)];
+    const name = names[0]!;
+    const changes = this.index.changesOf(name);
+    const effects = this.#effectsOn(name, entry);
+    const late = effects.find((other) => other.effect === effect)!;
+    if (isWhole(late)) {
+      // A third datacenter may have removed an added element already. It stays, because it may only be an equal one.
+      const rank = this.#mayBeRemoved(effect, changes, time) ? Rank.Unknown : time.timestamp;
+      for (const name of names) this.#parts.onConflict(name, rank);
+      return [effect];
+    }
+    const unlogged = this.#merged.get(name) ?? [];
+    const history = this.#histories.of(name, changes, time.timestamp, unlogged);
+    const result = history.merge(late, time, (positions) => this.#entriesAt(positions)?.concat(unlogged));
+    const areKnown = (positions: number[], known: number[]) =>
+      this.#areKnown(positions, known, datacenterOf(time.epoch), this.#knownBy(entry));
+    const knowsBatch = () => unlogged.every(({ id }) => datacenterOf(id.epoch) === datacenterOf(time.epoch));
+    const knowsOverwrites = () =>
+      changes.overwritten === NEVER || (areKnown(changes.overwrites, changes.knownOverwrites) && knowsBatch());
+    const knowsOrdered = () => areKnown(changes.ordered, changes.knownOrdered) && knowsBatch();
+    // Two writers have found their increments exact, but a third one may have changed the value before.
+    const mayBeInexact = this.index.hasThird && late.change?.verb === "adjust" &&
+      history.isAdjustedAfter(late.change.parts, time) && !(knowsOverwrites() && knowsOrdered());
+    if (result.isConflict || mayBeInexact) this.#parts.onConflict(name, time.timestamp);
+    if (!result.mayBeEmptied) return result.operations;
+    if (effect.kind !== EffectKind.Expiry) this.#parts.onMayBeEmptied(name, history.type, time);
+    // An expiry time belongs to one lifetime of its key. A deletion that its writer hadn't seen may have ended that.
+    else if (effects[0] !== late) return result.operations;
+    else if (isNewer(this.index.flushes.of(effect.database), changes.overwritten)) {
+      this.#parts.onConflict(name, time.timestamp);
+    } else if (!knowsOverwrites()) return this.#sinceOverwrite(name, { ...time, effect });
+    else if (!knowsOrdered()) this.#parts.onMayBeEmptied(name, history.type, time);
+    return result.operations;
+  }
+  #mayBeRemoved({ kind, elements }: Effect, { removals }: KeyChanges, time: Time): boolean {
+    if (kind !== EffectKind.Add || !this.index.hasThird) return false;
+    const log = this.#log;
+    const isOfThird = (position: number) => {
+      const head = log.headAt(position);
+      return datacenterOf(head.id.epoch) !== this.#replicaSet.datacenter && isNewer(timeOf(head), time);
+    };
+    const recent = removals.slice(-REMOVALS_SEARCHED).filter((position) =>
+      position > log.oldest && isOfThird(position)
+    );
+    return recent.some((position) =>
+      log.at(position).effects.some((removal) => removal.elements.some((element) => elements.includes(element)))
+    );
+  }
+  /** Returns the key's last overwrite, and all changes since in timestamp order, including `late`. */
+  #sinceOverwrite(name: string, late: Change): readonly Effect[] {
+    const { overwritten: { timestamp, epoch }, expiration } = this.index.changesOf(name);
+    const changes = this.#replaysLeft > 0 ? this.#newerChanges([name], { timestamp, epoch: epoch - 1 }) : [];
+    this.#replaysLeft -= changes.length;
+    const all = [...changes, late].sort((a, b) => a.timestamp - b.timestamp || a.epoch - b.epoch);
+    const isComplete = all[0]!.timestamp === timestamp && expiration === undefined;
+    if (isComplete && all.every(({ effect }) => isAlone(effect))) return all.map(({ effect }) => effect);
+    this.#parts.onConflict(name, late.timestamp);
+    return [late.effect];
+  }
+  /** Returns undefined if the running call has replayed too many entries. */
+  #entriesAt(positions: readonly number[]): Entry[] | undefined {
+    const log = this.#log;
+    if (positions.length > this.#replaysLeft) return undefined;
+    this.#replaysLeft -= positions.length;
+    return positions.filter((position) => position > log.oldest).map((position) => log.at(position));
+  }
+  /** Returns the changes to these keys that are newer than `time`. */
+  #newerChanges(names: readonly string[], time: Time): readonly Change[] {
+    const positions = new Set(names.flatMap((name) => this.index.get(name)?.positions ?? []));
     const log = this.#log;
     const logged = [...positions].filter((position) =>
       position > log.oldest && isNewer(timeOf(log.headAt(position)), time)
@@ -416,18 +470,18 @@ export class RecentChanges {
     );
   }
 
-  // ---- Conflicts
+  // ---- Concurrent changes
   /**
-   * True if the log has a concurrent change to the key (one that the other datacenter hadn't seen when it logged
-   * `entry`), and the result depends on the order. Overwrites never conflict, because the last writer wins.
+   * True if the log has a change to the key that the other datacenter hadn't seen when it logged `entry`, and the result
+   * may depend on the order. Overwrites don't count, because the last writer wins.
    */
-  #conflicts(effect: Effect, entry: Entry): boolean {
+  #isConcurrent(effect: Effect, entry: Entry): boolean {
     const { kind } = effect;
     if (kind === EffectKind.Overwrite || kind === EffectKind.Exact) return false;
     const datacenter = datacenterOf(entry.id.epoch);
     const isKnown = this.#knownBy(entry);
     return namesOf(effect).some((name) => {
-      const changes = this.#keys.get(name);
+      const changes = this.index.get(name);
       if (changes === undefined) return false;
       const areKnown = (positions: number[], known: number[]) => this.#areKnown(positions, known, datacenter, isKnown);
       if (!areKnown(changes.ordered, changes.knownOrdered)) return true;
@@ -460,148 +514,36 @@ export class RecentChanges {
     for (let i = positions.length - 1; i >= 0 && positions[i]! > after; i--) {
       if (!isKnown(this.#log.headAt(positions[i]!).id)) return false;
     }
-    known[datacenter] = this.#end;
+    known[datacenter] = this.index.end;
     return true;
   }
   /** The position up to which `datacenter` has everything that this datacenter logged. */
   #sharedWith(datacenter: number): number {
     return sharedEnd(this.#log, this.#parts.receivedFrom(datacenter));
   }
-  /** True if the log may have a change of the key that isn't in `version`, which comes from another datacenter. */
-  hasOthers(name: string, version: VersionVector): boolean {
-    const log = this.#log;
-    // `version` is missing entries that this log has dropped, possibly from a third datacenter.
-    if (!log.archiveBase.version.every((id) => version.has(id))) return true;
-    this.#include(Infinity, sharedEnd(log, version));
-    const expiration = this.#keys.get(name)?.expiration;
-    return (expiration !== undefined && !version.has(expiration.id)) || this.hasOtherWrites(name, version);
-  }
-  /**
-   * True if the index has a client's write to the key that isn't in `version`. Unlike `hasOthers`, it can be called
-   * during `merge`.
-   */
-  hasOtherWrites(name: string, version: VersionVector): boolean {
-    const log = this.#log;
-    if (this.#merged.get(name)?.some(({ id, effects }) => !version.has(id) && !effects.some(isSnapshot))) return true;
-    const changes = this.#keys.get(name);
-    return changes !== undefined &&
-      [changes.overwrites, changes.sums, changes.ordered].some((positions) =>
-        positions.findLast((position) => position > log.oldest && !version.has(log.headAt(position).id)) !== undefined
-      );
-  }
 
-  // ---- The index
-  /** Indexes an entry that isn't in the log yet. */
-  #add(entry: Entry): void {
-    const time = timeOf(entry);
-    this.#last = newer(this.#last, time);
-    for (const effect of entry.effects) {
-      if (isFlush(effect)) this.#flushes.add(databasesOf(effect)[0], time);
-      if (isSnapshot(effect)) continue;
-      for (const name of namesOf(effect)) this.#addKey(name, effect.kind, sumOf(effect), time, 0);
-    }
+  // ---- Settling
+  /** Returns the operations that follow a snapshot's value; undefined if it can't be adopted. */
+  changesAfter(name: string, snapshot: SnapshotHead): readonly Effect[] | undefined {
+    return changesAfter(name, snapshot, this.#log, this.index, this.#parts);
   }
-  readonly #addLogged = (effects: EffectList, timestamp: number, epoch: number, position: number): void => {
-    const time = { timestamp, epoch };
-    this.#last = newer(this.#last, time);
-    let isAtFront = true;
-    while (effects.next()) {
-      const { kind } = effects;
-      isAtFront &&= kind === EffectKind.Exact;
-      if (!effects.hasKeys) {
-        const database = effects.hasElements ? Number(effects.firstElement) : undefined;
-        if (kind === EffectKind.Overwrite) this.#flushes.add(database, time);
-      } else if (isAtFront && !effects.hasElements) this.#addExpired(effects, time, position);
-      else if (effects.hasElements && marksExpired(kind, effects.firstElement)) {
-        this.#addRemoval(effects, time, position);
-      } else if (kind !== EffectKind.Exact || !effects.hasElements) {
-        const sum = mayNameSum(kind) ? effects.firstElement : "";
-        const expiresAt = kind === EffectKind.Expiry ? Number(effects.firstElement) : undefined;
-        effects.forEachKey((database, bytes, start, end) => {
-          const changes = this.#addKey(nameOf(database, decodeLatin1(bytes, start, end)), kind, sum, time, position);
-          if (expiresAt !== undefined) changes.expiresAt = expiresAt;
-        });
-      }
-    }
-  };
-  /** Indexes an embedded engine's removal of an expired key or of expired fields. */
-  #addRemoval(effects: EffectList, time: Time, position: number): void {
-    const { id } = this.#log.headAt(position);
-    const isOwn = datacenterOf(id.epoch) === this.#replicaSet.datacenter;
-    effects.forEachKey((database, bytes, start, end) => {
-      const name = nameOf(database, decodeLatin1(bytes, start, end));
-      if (effects.kind === EffectKind.Overwrite) this.#changesOf(name).expire({ id, time, isCertain: isOwn }, isOwn);
-      else this.#addKey(name, EffectKind.Other, "", time, position);
-    });
+  /** True if the key has expired recently, so that its value may lack what other datacenters' changes build on. */
+  hasExpired(name: string): boolean {
+    this.index.advance();
+    return this.index.get(name)?.expiration !== undefined;
   }
-  /**
-   * Indexes keys that a Redis server has expired on its own. They are logged as `Exact` effects at the start of an
-   * entry, each of which deletes the key or sets it to its remaining value. Other datacenters don't receive these
-   * effects, so a change from them that arrives later can create the key again.
-   *
-   * An `Exact` effect with an empty command has another meaning: the key may have been changed by writes whose entries
-   * were lost in a restart.
-   */
-  #addExpired(effects: EffectList, time: Time, position: number): void {
-    const isLost = effects.start === effects.end;
-    effects.forEachKey((database, bytes, start, end) => {
-      const key = decodeLatin1(bytes, start, end);
-      const name = nameOf(database, key);
-      const changes = this.#keys.get(name);
-      // A server expires keys lazily, so it may have noticed the expiry only when another datacenter's change arrived.
-      // That change either recreated the key or failed to extend its TTL. In both cases, the values now
-      // differ.
-      if (changes?.isOnlyOf(time.epoch, time.timestamp - SKEW) === false) {
-        const deletion = this.#parts.deleteCommand?.({ database, key });
-        const isCreated = deletion !== undefined &&
-          !equalBytes(deletion.bytes, deletion.start, deletion.end, effects.bytes, effects.start, effects.end);
-        if (isCreated || changes.expiresAt > wallTimeOf(time.timestamp)) {
-          if (isLost) this.#parts.onUnnoticed(name);
-          else this.#parts.onExpiredEarly(name, datacenterOf(changes.written.epoch));
-        }
-      }
-      const added = this.#addKey(name, isLost ? EffectKind.Other : EffectKind.Exact, "", time, position);
-      added.expiresAt = 0;
-      if (!isLost) added.expire({ id: this.#log.headAt(position).id, time, isCertain: false }, true);
-    });
+  /** The number of the key's parts that may have been added since `time`. */
+  countAddedSince(name: string, time: Time): number {
+    this.index.include(time.timestamp, Infinity);
+    const changes = this.index.get(name);
+    if (changes === undefined || time.timestamp < this.#log.archiveBase.timestamp) return Infinity;
+    return this.#histories.of(name, changes, time.timestamp).countAddedSince(time);
   }
-  /** Indexes a change to a key. `position` is 0 if the change isn't in the log yet. */
-  #addKey(name: string, kind: EffectKind, sum: string, time: Time, position: number): KeyChanges {
-    const changes = this.#changesOf(name);
-    changes.add(kind, sum, time, position, this.#log.oldest);
-    return changes;
-  }
-  #changesOf(name: string): KeyChanges {
-    let changes = this.#keys.get(name);
-    if (changes === undefined) this.#keys.set(name, changes = new KeyChanges());
-    return changes;
-  }
-  /** Indexes the log's new entries. It is called often, so that no burst of work is due when a partition heals. */
-  advance(): void {
-    const log = this.#log;
-    if (this.#end < log.oldest) this.reset();
-    log.forEachEffects(this.#end, log.end, this.#addLogged);
-    this.#end = log.end;
-  }
-  includeLast(count: number): void {
-    this.#include(Infinity, this.#log.end - count);
-  }
-  /** Indexes all entries that may be newer than `timestamp`, and those after `position`. */
-  #include(timestamp: number, position: number, mayReset = true): void {
-    const log = this.#log;
-    if (mayReset && this.#keys.size > Math.max(NAMES_MAX, 2 * (log.end - log.oldest))) this.reset();
-    this.advance();
-    let after = this.#after;
-    while ((this.#since > timestamp || after > position) && after > log.oldest) {
-      const entry = log.headAt(after);
-      if (entry.timestamp !== PLACEHOLDER_TIMESTAMP && log.isFirstAt(entry.id, after)) this.#since = entry.timestamp;
-      after--;
-    }
-    if (after === this.#after) return;
-    // At least double the indexed range, so that a few rebuilds are enough to cover the whole log.
-    this.#begin(Math.max(log.oldest, Math.min(after, 2 * this.#after - log.end)));
-    this.advance();
-  }
+}
+
+/** True if the effect changes the value as a whole, in a way that depends on what it was. */
+function isWhole({ effect, change }: KeyEffect): boolean {
+  return change === undefined && isOrdered(effect) && effect.kind !== EffectKind.Expiry;
 }
 
 function keysIn({ database, keys }: Effect): KeyName[] {

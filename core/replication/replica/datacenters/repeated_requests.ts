@@ -21,8 +21,7 @@ export function withoutRepeated(
   entries: readonly Entry[],
   settle: (names: readonly string[]) => void,
 ): readonly Entry[] {
-  const mayRepeat = ({ request, isRetry, isRepliedEarly }: Entry) =>
-    request !== undefined && isRepliedEarly && (isRetry || log.wasRetried(request));
+  const mayRepeat = (entry: Entry) => mayBeRepeated(log, entry);
   if (!entries.some(mayRepeat)) return entries;
   const earlier = new Map<string, readonly Effect[]>();
   return entries.map((entry) => {
@@ -34,6 +33,11 @@ export function withoutRepeated(
     settle([...first, ...effects].flatMap(namesOf));
     return repeats(first, effects) ? { ...entry, operations: [] } : entry;
   });
+}
+
+/** True if another entry may have the same request. */
+export function mayBeRepeated(log: StoredLog, { request, isRetry, isRepliedEarly }: Entry): boolean {
+  return request !== undefined && isRepliedEarly && (isRetry || log.wasRetried(request));
 }
 
 /**

@@ -33,22 +33,29 @@ export const conflicts = {
       s.restart("A");
     },
   },
-  "first-datacenter-forgets-a-conflict": {
+  "datacenter-forgets-a-conflict": {
     settings: { datacenters: 2, racks: 1 },
     play(s) {
       conflict(s, push("a"), push("x"));
-      s.dropEntries("A");
-      s.restart("A");
+      s.dropEntries("X");
+      s.restart("X");
     },
   },
-  "first-datacenter-forgets-a-request-for-a-snapshot": {
-    settings: { datacenters: 2, racks: 1 },
+  "datacenter-forgets-a-request-for-a-snapshot": {
+    settings: { datacenters: 2, racks: 2 },
     play(s) {
-      conflict(s, derive, incr);
+      s.cut("AB", "XY");
+      s.write("A", Quorum, derive);
+      s.write("X", Quorum, incr);
+      s.heal("AB", "XY");
+      s.wait(2 * SPREAD_MS);
+      // Without a majority, A takes the request but sends no snapshot.
+      s.kill("B");
       s.untilSent("X", "A", "pulled");
-      s.wait(SPREAD_MS);
+      s.wait(SETTLE_MS);
       s.dropEntries("A");
       s.restart("A");
+      s.start("B");
     },
   },
   "entry-is-overtaken": {

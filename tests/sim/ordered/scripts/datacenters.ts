@@ -118,7 +118,7 @@ export const datacenters = {
     },
   },
   "winner-has-begun-a-copy": {
-    settings: { datacenters: 2, racks: 2 },
+    settings: { datacenters: 2, racks: 2, isUpgrading: true },
     play(s) {
       // Only A gets these entries. They make its log the longest, and it gives them up when it joins B.
       s.cut("B", "AXY");

@@ -4,7 +4,7 @@ import { incr, incrOther, One, Quorum, reset, set } from "./commands.ts";
 
 export const droppedEntries = {
   "old-overwrite-meets-an-archived-one": {
-    settings: { datacenters: 2, racks: 2, hasArchive: true },
+    settings: { datacenters: 2, racks: 2, hasArchive: true, isUpgrading: true },
     play(s) {
       s.cut("AB", "XY");
       s.write("X", Quorum, set("old"));
@@ -70,7 +70,7 @@ export const droppedEntries = {
     },
   },
   "third-datacenter-has-an-old-copy": {
-    settings: { datacenters: 3, racks: 1 },
+    settings: { datacenters: 3, racks: 1, isUpgrading: true },
     play(s) {
       s.cut("X", "AP");
       s.write("P", Quorum, set("old"));

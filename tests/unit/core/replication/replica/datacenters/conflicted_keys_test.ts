@@ -1,28 +1,42 @@
 import { assertEquals } from "@std/assert";
-import type { EntryId } from "../../../../../../core/effects/effect.ts";
+import type { Effect, EntryId } from "../../../../../../core/effects/effect.ts";
 import type { Entry } from "../../../../../../core/effects/log_entry.ts";
 import { ProtocolLevel } from "../../../../../../core/replication/cluster/protocol_level.ts";
-import { SNAPSHOT_REQUEST, versionOf } from "../../../../../../core/replication/log/merge.ts";
+import { TIMESTAMPS_PER_MS } from "../../../../../../core/replication/log/hybrid_clock.ts";
+import { versionOf } from "../../../../../../core/replication/log/merge.ts";
 import { ConflictedKeys } from "../../../../../../core/replication/replica/datacenters/conflicted_keys.ts";
+import {
+  isRequest,
+  Rank,
+  readRequest,
+  readSnapshot,
+} from "../../../../../../core/replication/replica/datacenters/ranks.ts";
 import { A, B, C, effectOf, idsOf, LOCK, TestReplica, textsOf, vectorOf } from "./test_replica.ts";
 
 const KEY = { database: 0, key: "k" };
 const EVERYWHERE = { followers: true, datacenters: true };
 
-function describe({ effects: [effect], operations: [operation] }: Entry): string {
-  if (effect === undefined) return `value ${operation?.keys}`;
-  const [first, asked] = effect.elements;
-  if (first !== SNAPSHOT_REQUEST) return `snapshot ${effect.keys}`;
-  return asked === undefined ? `request ${effect.keys}` : `request ${effect.keys} from ${"ABC"[Number(asked)]}`;
+function describe({ id, effects: [effect], operations }: Entry): string {
+  if (effect === undefined) return `value ${operations[0]?.keys}`;
+  const format = (rank: number) =>
+    rank === Rank.Trusted ? "" : ` at ${rank < TIMESTAMPS_PER_MS ? rank : `${rank / TIMESTAMPS_PER_MS} ms`}`;
+  if (!isRequest(effect)) return `snapshot ${effect.keys}${format(readSnapshot(effect, id).rank)}`;
+  const { rank, asked } = readRequest(effect);
+  return `request ${effect.keys}${asked === undefined ? format(rank) : ` from ${"ABC"[asked]}`}`;
 }
 
 function setUp(datacenter = A, datacenterCount = 2) {
   const replica = new TestReplica(datacenter, datacenterCount);
   // A snapshot is recognized by its version, so the log must not be empty.
   replica.add(`${"ABC"[datacenter]}1 SET other`);
-  const state = { hasOthers: false, included: [] as EntryId[], acknowledged: ["", "", ""], takeSnapshots: true };
+  const state = {
+    further: [] as readonly Effect[] | undefined,
+    included: [] as EntryId[],
+    acknowledged: ["", "", ""],
+    takeSnapshots: true,
+  };
   const conflicts = new ConflictedKeys(replica.with(() => ({
-    changes: { hasOthers: () => state.hasOthers, hasOtherWrites: () => state.hasOthers },
+    changes: { changesAfter: () => state.further, hasExpired: () => false },
     copied: { includedIn: () => state.included },
     streams: {
       receivedFrom: (other: number) => vectorOf(state.acknowledged[other]!),
@@ -34,64 +48,84 @@ function setUp(datacenter = A, datacenterCount = 2) {
     action();
     return replica.log.slice(end).map(describe);
   }
-  /** Returns what a heartbeat after `ms` logs. */
+  /** Returns what is logged until a heartbeat after `ms`. */
   const tick = (ms = 0) =>
     loggedBy(() => {
       replica.advance(ms);
       conflicts.tick();
     });
-  const merge = (text: string, from: number) => textsOf(conflicts.merge(effectOf(text), from));
-  return { replica, conflicts, state, loggedBy, tick, merge };
+  /** Receives an entry, without logging it. */
+  function receive(text: string): void {
+    const { id, effects } = replica.entry(text);
+    conflicts.receive(effects[0]!, id);
+  }
+  /** Makes the keys' snapshots due. */
+  const ask = (...keys: string[]) =>
+    keys.forEach((key) => conflicts.receive(effectOf(`ASK ${key} * #0`), idsOf("C1:1")[0]!));
+  return { replica, conflicts, state, loggedBy, tick, receive, ask };
+}
+/** A datacenter below `Feature.RankedValues`. */
+function upgrading(datacenter = A, datacenterCount = 2) {
+  const test = setUp(datacenter, datacenterCount);
+  test.replica.node.isUpgrading = true;
+  return test;
 }
 
-// ---- Settling
-const delays: [name: string, datacenter: number, count: number, ms: number, logged: string][] = [
-  ["the first datacenter log a snapshot after a pause", A, 2, 500, "snapshot k"],
-  ["the second of two datacenters wait longer before it asks", B, 2, 3000, "request k"],
-  ["the second of three datacenters ask after a pause", B, 3, 500, "request k"],
+// ---- Conflicts
+const delays: [name: string, start: typeof setUp, datacenter: number, rank: number, ms: number, logged: string][] = [
+  ["a datacenter that doubts its value ask after a pause", setUp, A, 50, 500, "request k at 50"],
+  ["a datacenter that trusts its value send it if no request comes", setUp, B, Rank.Trusted, 3000, "snapshot k"],
+  ["the first datacenter send its value during an upgrade", upgrading, A, 50, 500, "snapshot k"],
+  ["another datacenter ask the first during an upgrade", upgrading, B, 50, 500, "request k from A"],
+  ["another datacenter ask later if it trusts its value", upgrading, B, Rank.Trusted, 3000, "request k from A"],
 ];
-for (const [name, datacenter, count, ms, logged] of delays) {
+for (const [name, start, datacenter, rank, ms, logged] of delays) {
   Deno.test(`ConflictedKeys.add() makes ${name}`, () => {
-    const { conflicts, tick } = setUp(datacenter, count);
-    conflicts.add("0:k");
-    conflicts.add(LOCK);
-    assertEquals(tick(ms - 1), []);
-    conflicts.add("0:k");
-    assertEquals(tick(1), [logged]);
-    assertEquals(tick(10_000), []);
+    const { conflicts, tick } = start(datacenter);
+    conflicts.add("0:k", rank);
+    conflicts.add(LOCK, rank);
+    assertEquals([tick(ms - 1), conflicts.unsettledCount], [[], 1]);
+    conflicts.add("0:k", rank + 1);
+    assertEquals([tick(1), tick(10_000), conflicts.count], [[logged], [], 1]);
   });
 }
 
 Deno.test("ConflictedKeys lists in a snapshot the entries of the log and those of a copied value", () => {
-  const { replica, conflicts, state, tick } = setUp();
+  const { replica, state, tick, ask } = setUp();
   state.included = idsOf("B1:9");
-  conflicts.settle("0:k", 0);
+  ask("k");
   tick();
   const { effects, operations } = replica.log.at(2);
   assertEquals([textsOf(effects), versionOf(effects[0]!).ids, operations], ["VALUE k", idsOf("A1:1 B1:9"), []]);
 });
 
-Deno.test("ConflictedKeys.tick() settles 16 keys at a time", () => {
-  const { conflicts, tick } = setUp();
-  for (let i = 0; i < 20; i++) conflicts.settle(`0:k${i}`, 0);
-  assertEquals([tick().length, tick().length, tick().length], [16, 4, 0]);
+Deno.test("ConflictedKeys settles 16 keys at a time, without waiting for the next heartbeat", () => {
+  const { replica, conflicts, loggedBy, tick, ask } = setUp();
+  ask(...Array.from({ length: 40 }, (_, i) => `k${i}`));
+  assertEquals([tick().length, loggedBy(() => replica.advance(5)).length, conflicts.isSettled], [16, 24, true]);
 });
 
-Deno.test("ConflictedKeys.tick() spaces the snapshots of one key, until a new epoch begins", () => {
-  const { conflicts, tick } = setUp();
-  conflicts.settle("0:k", 0);
-  tick();
+Deno.test("ConflictedKeys sends no more snapshots while 4 MB of them aren't acknowledged", () => {
+  const { state, tick, ask } = setUp();
+  ask("k".repeat(4 * 2 ** 20));
+  assertEquals(tick().length, 1);
+  ask("j");
+  assertEquals(tick(100), []);
+  state.acknowledged[B] = "A1:2";
+  assertEquals(tick(), ["snapshot j"]);
+});
+
+Deno.test("ConflictedKeys spaces the snapshots of one key", () => {
+  const { tick, ask } = setUp();
+  ask("k");
   tick(100);
-  conflicts.settle("0:k", 0);
-  assertEquals([tick(400), tick(1)], [[], ["snapshot k"]]);
-  conflicts.begin();
-  conflicts.settle("0:k", 0);
-  assertEquals(tick(), ["snapshot k"]);
+  ask("k");
+  assertEquals([tick(400), tick(2)], [[], ["snapshot k"]]);
 });
 
-Deno.test("ConflictedKeys.tick() keeps keys due without a majority, and until the others are upgraded", () => {
-  const { replica, conflicts, state, tick } = setUp();
-  conflicts.settle("0:k", 0);
+Deno.test("ConflictedKeys keeps keys due without a majority, and until the others are upgraded", () => {
+  const { replica, state, tick, ask } = setUp();
+  ask("k");
   replica.elect("A2", { isDegraded: true });
   assertEquals(tick(), []);
   replica.elect("A3");
@@ -101,34 +135,40 @@ Deno.test("ConflictedKeys.tick() keeps keys due without a majority, and until th
   assertEquals(tick(), ["snapshot k"]);
 });
 
-Deno.test("ConflictedKeys.tick() reads one batch of values at a time", () => {
-  const { replica, conflicts, loggedBy, tick } = setUp();
+Deno.test("ConflictedKeys reads one batch of values at a time", () => {
+  const { replica, conflicts, loggedBy, tick, ask } = setUp();
   replica.store.isSlow = true;
-  conflicts.settle("0:a", 0);
+  ask("a");
   tick();
   assertEquals(conflicts.settleNow(), false);
-  conflicts.settle("0:b", 0);
+  ask("b");
   tick();
-  assertEquals(loggedBy(() => replica.store.answer()), ["snapshot a"]);
-  assertEquals(tick(), ["snapshot b"]);
+  assertEquals([loggedBy(() => replica.store.answer()), tick()], [["snapshot a"], ["snapshot b"]]);
 });
 
-Deno.test("ConflictedKeys.tick() discards values that were read for an earlier epoch", () => {
-  const { replica, conflicts, loggedBy, tick } = setUp();
+Deno.test("ConflictedKeys doesn't send a value that has expired early while it was read", () => {
+  const { replica, conflicts, loggedBy, tick, receive } = setUp();
   replica.store.isSlow = true;
-  conflicts.settle("0:a", 0);
+  receive("B1 ASK k * #50");
+  tick();
+  conflicts.expiredEarly("0:k", B);
+  assertEquals([loggedBy(() => replica.store.answer()), tick()], [[], ["request k at 0"]]);
+});
+
+Deno.test("ConflictedKeys reads values again in a new epoch", () => {
+  const { replica, conflicts, loggedBy, tick, ask } = setUp();
+  replica.store.isSlow = true;
+  ask("a");
   tick();
   replica.elect("A2");
   conflicts.begin();
-  assertEquals(loggedBy(() => replica.store.answer()), []);
-  conflicts.settle("0:b", 0);
-  assertEquals(tick(), ["snapshot b"]);
+  assertEquals([loggedBy(() => replica.store.answer()), tick()], [[], ["snapshot a"]]);
 });
 
 Deno.test("ConflictedKeys.settleNow() skips the pause, and is true once nothing is left", () => {
   const { conflicts, loggedBy } = setUp();
   conflicts.begin();
-  conflicts.add("0:k");
+  conflicts.add("0:k", Rank.Trusted);
   assertEquals(loggedBy(() => assertEquals(conflicts.settleNow(), false)), ["snapshot k"]);
   assertEquals(conflicts.settleNow(), true);
 });
@@ -137,7 +177,7 @@ Deno.test("ConflictedKeys.settleAll() settles every key, and requests a repair",
   const { replica, conflicts, tick } = setUp();
   replica.store.keys = ["a", "b"];
   await conflicts.settleAll();
-  assertEquals([tick(500), replica.node.repairs.length], [["snapshot a", "snapshot b"], 1]);
+  assertEquals([tick(500), replica.node.repairs.length], [["request a at 1", "request b at 1"], 1]);
 });
 
 Deno.test("ConflictedKeys.settle() leaves more than 100,000 keys to a repair", () => {
@@ -152,19 +192,19 @@ Deno.test("ConflictedKeys.copyEnded() requests a repair only if keys are left to
   const { replica, conflicts } = setUp();
   conflicts.copyEnded();
   assertEquals(replica.node.repairs.length, 0);
-  conflicts.add("0:k");
+  conflicts.settle("0:k");
   conflicts.copyEnded();
   assertEquals(replica.node.repairs.length, 1);
 });
 
 // ---- Requests
-Deno.test("ConflictedKeys repeats a request that the first datacenter has received but not answered", () => {
+Deno.test("ConflictedKeys repeats a request that another datacenter has received but not answered", () => {
   const { replica, conflicts, state, tick } = setUp(B);
   conflicts.settle("0:k", 0);
-  assertEquals([tick(), tick(3000)], [["request k"], []]);
+  const request = ["request k at 1"];
+  assertEquals([tick(), tick(3000)], [request, []]);
   state.acknowledged[A] = "B1:99";
-  assertEquals([tick(), tick(2999), tick(1)], [["request k"], [], ["request k"]]);
-  assertEquals(replica.node.repairs, []);
+  assertEquals([tick(), tick(2999), tick(1), replica.node.repairs], [request, [], request, []]);
 });
 
 Deno.test("ConflictedKeys doesn't let a renewed request delay the reminder of an older one", () => {
@@ -173,11 +213,11 @@ Deno.test("ConflictedKeys doesn't let a renewed request delay the reminder of an
   for (const name of ["0:a", "0:b"]) conflicts.settle(name, 0);
   tick();
   conflicts.settle("0:a", 1000);
-  assertEquals([tick(1000), tick(2000)], [["request a"], ["request b"]]);
+  assertEquals([tick(1000), tick(2000)], [["request a at 1"], ["request b at 1"]]);
 });
 
 Deno.test("ConflictedKeys requests one repair per new request while only the first datacenter is down", () => {
-  const { replica: { node }, conflicts, tick } = setUp(B, 3);
+  const { replica: { node }, conflicts, tick } = upgrading(B, 3);
   const repairsWhileDown = (...peers: number[]) => {
     node.down.clear();
     for (const peer of peers) node.down.add(peer);
@@ -190,73 +230,105 @@ Deno.test("ConflictedKeys requests one repair per new request while only the fir
   assertEquals([repairsWhileDown(0, 1), repairsWhileDown(0, 1)], [1, 0]);
 });
 
-const messages: [name: string, datacenter: number, text: string, from: number, logged: string[]][] = [
-  ["answers a request in the first datacenter", A, "ASK k", B, ["snapshot k"]],
-  ["ignores a request for the first datacenter elsewhere", B, "ASK k", C, []],
-  ["answers a request that names this datacenter", B, "ASK k 1", A, ["snapshot k"]],
-  ["ignores a request that names another datacenter", A, "ASK k 2", B, []],
-  ["answers a stand-in's snapshot with its own", A, "SNAPSHOT k A1:1", B, ["snapshot k"]],
-  ["adopts the first datacenter's snapshot", B, "SNAPSHOT k B1:1", A, ["value k"]],
-  ["ignores a snapshot of its own datacenter", B, "SNAPSHOT k B1:1", B, []],
+/** What B logs for a received entry, if its own value has this rank. */
+const messages: [name: string, start: typeof setUp, rank: number | undefined, text: string, logged: string[]][] = [
+  ["answers a request with a value that it trusts", setUp, undefined, "A1 ASK k * #50", ["snapshot k"]],
+  ["answers a request with a better value", setUp, 60, "A1 ASK k * #50", ["snapshot k at 60"]],
+  ["asks a datacenter that has a better value", setUp, 40, "A1 ASK k * #50", ["request k at 40"]],
+  ["asks an earlier datacenter with the same rank", setUp, 50, "A1 ASK k * #50", ["request k at 50"]],
+  ["answers a later datacenter with the same rank", setUp, 50, "C1 ASK k * #50", ["snapshot k at 50"]],
+  ["adopts a better value", setUp, 40, "A1 SNAPSHOT k B1:1 #50", ["value k"]],
+  ["adopts a trusted value", setUp, undefined, "C1 SNAPSHOT k B1:1 #Infinity", ["value k"]],
+  ["answers a worse value with its own", setUp, 60, "A1 SNAPSHOT k B1:1 #50", ["snapshot k at 60"]],
+  ["ignores a request for the first datacenter", upgrading, undefined, "C1 ASK k", []],
+  ["answers a request that names it", upgrading, undefined, "A1 ASK k 1", ["snapshot k"]],
+  ["ignores a request that names another datacenter", upgrading, undefined, "A1 ASK k 2", []],
+  ["adopts the first datacenter's value", upgrading, 40, "A1 SNAPSHOT k B1:1", ["value k"]],
 ];
-for (const [name, datacenter, text, from, logged] of messages) {
-  Deno.test(`ConflictedKeys.merge() ${name}`, () => {
-    const { conflicts, tick, merge } = setUp(datacenter, 3);
-    assertEquals([merge(text, from), tick(500), tick(10_000), conflicts.settleNow()], ["", logged, [], true]);
+for (const [name, start, rank, text, logged] of messages) {
+  Deno.test(`ConflictedKeys.receive() ${name}`, () => {
+    const { conflicts, tick, receive } = start(B, 3);
+    if (rank !== undefined) conflicts.add("0:k", rank);
+    receive(text);
+    assertEquals([tick(500), tick(10_000)], [logged, []]);
+    assertEquals(conflicts.isSettled, logged[0]?.startsWith("request") !== true);
   });
 }
 
+Deno.test("ConflictedKeys answers requests and a stand-in's snapshot in the first datacenter, during an upgrade", () => {
+  for (const text of ["B1 ASK k", "B1 SNAPSHOT k A1:1"]) {
+    const { tick, receive } = upgrading(A, 3);
+    receive(text);
+    assertEquals([...tick(), ...tick(500)], ["snapshot k"]);
+  }
+});
+
+Deno.test("ConflictedKeys keeps the better of two snapshots that have crossed", () => {
+  for (const [from, rank, logged] of [["A", 60, ["value k"]], ["C", 60, []], ["C", 70, ["value k"]], ["A", 50, []]]) {
+    const { conflicts, tick, receive, ask } = setUp(B, 3);
+    conflicts.add("0:k", 60);
+    ask("k");
+    assertEquals(tick(), ["snapshot k at 60"]);
+    receive(`${from}1 SNAPSHOT k B1:1 #${rank}`);
+    assertEquals([tick(), tick(10_000)], [logged, []]);
+  }
+});
+
+Deno.test("ConflictedKeys adopts the best of the snapshots that are waiting, in any order", () => {
+  const snapshots = ["A1 SNAPSHOT k B1:1 #60", "C1 SNAPSHOT k B1:1 #70"];
+  for (const texts of [snapshots, snapshots.toReversed()]) {
+    const { replica, conflicts, tick, receive } = setUp(B, 3);
+    conflicts.add("0:k", 50);
+    texts.forEach(receive);
+    assertEquals([tick(), replica.store.applied], [["value k"], ["SNAPSHOT k B1:1 #70"]]);
+  }
+});
+
 // ---- Adopting snapshots
-Deno.test("ConflictedKeys adopts a snapshot once the log has its entries, and then asks for no other", () => {
-  const { replica, conflicts, tick, merge } = setUp(B);
+Deno.test("ConflictedKeys adopts a snapshot once the log has its entries, and replays the further changes", () => {
+  const { replica, conflicts, state, tick, receive } = setUp(B);
   conflicts.settle("0:k", 0);
   tick();
-  conflicts.add("0:k");
-  merge("SNAPSHOT k A1:1", A);
+  receive("A2 SNAPSHOT k A1:1 #50");
   assertEquals([tick(3000), replica.store.applied], [[], []]);
   replica.add("A1 RPUSH k a");
-  assertEquals([tick(), replica.store.applied], [["value k"], ["SNAPSHOT k A1:1"]]);
-  assertEquals(conflicts.settleNow(), true);
+  state.further = [effectOf("RPUSH k b")];
+  assertEquals([tick(), replica.store.applied], [["value k"], ["SNAPSHOT k A1:1 #50; RPUSH k b"]]);
+  assertEquals(conflicts.isSettled, true);
 });
 
 const obstacles: Record<string, [(test: ReturnType<typeof setUp>) => void, logged: string[]]> = {
-  "the key has other changes": [({ state }) => state.hasOthers = true, ["request k"]],
-  "a copied value included more": [({ state }) => state.included = idsOf("C1:1"), ["request k"]],
-  "the datastore is full": [({ replica }) => replica.store.isFull = true, ["request k"]],
+  "the key's other changes can't be replayed": [({ state }) => state.further = undefined, ["request k at 1"]],
+  "a copied value included more": [({ state }) => state.included = idsOf("C1:1"), ["request k at 1"]],
+  "the datastore is full": [({ replica }) => replica.store.isFull = true, ["request k at 1"]],
   "the primary has stepped down": [({ replica }) => replica.isPrimary = false, []],
-  "a new epoch has begun": [({ conflicts }) => conflicts.begin(), []],
-  "a resync has brought the first datacenter's value": [({ conflicts }) => conflicts.copied("0:k", A), []],
+  "a resync has brought the value": [({ conflicts }) => conflicts.copied("0:k", A), []],
 };
 for (const [name, [prepare, logged]] of Object.entries(obstacles)) {
   Deno.test(`ConflictedKeys doesn't adopt a snapshot if ${name}`, () => {
     const test = setUp(B);
-    test.merge("SNAPSHOT k B1:1", A);
+    test.conflicts.settle("0:k", 0);
+    test.tick();
+    test.receive("A1 SNAPSHOT k B1:1 #50");
     prepare(test);
     assertEquals([[...test.tick(), ...test.tick(500)], test.replica.store.applied], [logged, []]);
   });
 }
 
-Deno.test("ConflictedKeys still answers a request after it has received a snapshot of the key", () => {
-  const { tick, merge } = setUp(B, 3);
-  merge("ASK k 1", C);
-  merge("SNAPSHOT k B1:1", A);
-  assertEquals(tick(), ["value k", "snapshot k"]);
-});
-
 Deno.test("ConflictedKeys.copied() settles a key again if a copy may have undone its snapshot", () => {
-  const first = setUp(A);
-  first.conflicts.settle("0:k", 0);
-  first.tick();
-  for (const name of ["0:k", "0:other"]) first.conflicts.copied(name, B);
-  assertEquals(first.tick(1000), ["snapshot k"]);
+  const { conflicts, tick, ask } = setUp(A);
+  ask("k");
+  tick();
+  for (const name of ["0:k", "0:other"]) conflicts.copied(name, B);
+  assertEquals(tick(1000), ["request k at 1"]);
 
-  const second = setUp(B, 3);
+  const second = upgrading(B, 3);
   second.conflicts.copied("0:k", A);
   second.conflicts.copied("0:k", C);
-  assertEquals(second.tick(500), ["request k"]);
+  assertEquals(second.tick(500), ["request k from A"]);
 });
 
-// ---- Keys that expired early
+// ---- Keys that expired early, during an upgrade
 const askable: [name: string, asked: number, level: number, logged: string][] = [
   ["asks the datacenter that may have the key", B, ProtocolLevel.Detailed, "request k from B"],
   ["asks a datacenter whose version isn't known yet", B, 0, "request k from B"],
@@ -265,7 +337,7 @@ const askable: [name: string, asked: number, level: number, logged: string][] = 
 ];
 for (const [name, asked, level, logged] of askable) {
   Deno.test(`ConflictedKeys.expiredEarly() ${name}`, () => {
-    const { replica, conflicts, tick } = setUp();
+    const { replica, conflicts, tick } = upgrading();
     conflicts.expiredEarly("0:k", asked);
     replica.node.levels.set(11, level);
     assertEquals(tick(500), [logged]);
@@ -274,71 +346,36 @@ for (const [name, asked, level, logged] of askable) {
 
 /** A datacenter that has asked C for a key that expired early. */
 function waiting(datacenter = A) {
-  const test = setUp(datacenter, 3);
+  const test = upgrading(datacenter, 3);
   test.conflicts.expiredEarly("0:k", C);
   assertEquals(test.tick(500), ["request k from C"]);
   return test;
 }
 
 Deno.test("ConflictedKeys restores a key that expired early, and then settles it as usual", () => {
-  const { conflicts, tick, merge } = waiting();
-  assertEquals(merge("SNAPSHOT k A1:1 C1:5", C), "SNAPSHOT k A1:1 C1:5");
-  conflicts.applied(false);
-  assertEquals([tick(500), conflicts.settleNow()], [["snapshot k"], true]);
-});
-
-const interruptions: Record<string, (conflicts: ConflictedKeys) => void> = {
-  "the datastore refuses the value": (conflicts) => conflicts.applied(true),
-  "it expires again": (conflicts) => conflicts.expiredEarly("0:k", C),
-  "a new epoch begins": (conflicts) => conflicts.begin(),
-};
-for (const [name, interrupt] of Object.entries(interruptions)) {
-  Deno.test(`ConflictedKeys asks again for a key that is being restored if ${name}`, () => {
-    const { replica, conflicts, state, tick, merge } = waiting();
-    replica.log.drop(2);
-    state.acknowledged[C] = "A1:2";
-    assertEquals(merge("SNAPSHOT k A1:2", C), "SNAPSHOT k A1:2");
-    interrupt(conflicts);
-    conflicts.applied(false);
-    assertEquals(tick(3000), ["request k from C"]);
-  });
-}
-
-Deno.test("ConflictedKeys doesn't restore a key that has writes which the snapshot lacks", () => {
-  const { state, tick, merge } = waiting();
-  merge("SNAPSHOT k B1:1", C);
-  state.hasOthers = true;
-  assertEquals(merge("SNAPSHOT k A1:1", C), "");
-  assertEquals(tick(500), ["snapshot k"]);
-});
-
-Deno.test("ConflictedKeys drops a waiting snapshot when a later one restores the key", () => {
-  const { replica, conflicts, tick, merge } = waiting();
-  merge("SNAPSHOT k B1:1", C);
-  merge("SNAPSHOT k A1:1", C);
-  conflicts.applied(false);
-  replica.add("B1 SET other");
-  assertEquals(tick(), []);
-});
-
-Deno.test("ConflictedKeys restores a key only when the log has the third datacenter's entries in the snapshot", () => {
-  const { replica, tick, merge } = waiting();
-  assertEquals([merge("SNAPSHOT k B1:1", C), tick()], ["", []]);
-  replica.add("B1 SET other");
-  assertEquals([tick(), tick(500)], [["value k"], ["snapshot k"]]);
+  const { conflicts, tick, receive } = waiting();
+  receive("C1 SNAPSHOT k A1:1");
+  assertEquals([tick(), tick(500), conflicts.isSettled], [["value k"], ["snapshot k"], true]);
 });
 
 Deno.test("ConflictedKeys stops waiting for a key when the first datacenter's value arrives", () => {
   const { conflicts, tick } = waiting(B);
   conflicts.copied("0:k", A);
-  conflicts.add("0:k");
-  assertEquals(tick(500), ["request k"]);
+  conflicts.settle("0:k");
+  assertEquals(tick(500), ["request k from A"]);
 });
 
-Deno.test("ConflictedKeys both asks and answers if a key has expired early on both sides", () => {
-  const { tick, merge } = waiting();
-  merge("ASK k 0", C);
-  assertEquals(tick(), ["request k from C", "snapshot k"]);
+Deno.test("ConflictedKeys both answers and asks if a key has expired early on both sides", () => {
+  const { tick, receive } = waiting();
+  receive("C1 ASK k 0");
+  assertEquals(tick(), ["snapshot k", "request k from C"]);
+});
+
+Deno.test("ConflictedKeys still answers a request that names it after it has adopted a snapshot", () => {
+  const { tick, receive } = upgrading(B, 3);
+  receive("C1 ASK k 1");
+  receive("A1 SNAPSHOT k B1:1");
+  assertEquals(tick(), ["value k", "snapshot k"]);
 });
 
 // ---- Repair
@@ -386,52 +423,47 @@ for (const [name, prepare] of Object.entries(refusals)) {
   });
 }
 
-Deno.test("ConflictedKeys.repair() refuses a key that is waiting to be restored", () => {
-  assertEquals(waiting().conflicts.repair(KEY, EVERYWHERE), false);
+Deno.test("ConflictedKeys.repair() refuses a key that is waiting for a better value", () => {
+  const { conflicts } = setUp();
+  conflicts.add("0:k", 50);
+  assertEquals([conflicts.repair(KEY, EVERYWHERE), waiting().conflicts.repair(KEY, EVERYWHERE)], [false, false]);
 });
 
 // ---- A new primary
-const searches: [name: string, datacenter: number, entries: string[], logged?: string][] = [
-  ["pushes of two datacenters", A, ["A1 RPUSH k a", "B1 RPUSH k b"], "snapshot k"],
-  ["pushes of two datacenters, in the second", B, ["A1 RPUSH k a", "B1 RPUSH k b"], "request k"],
-  ["pushes of one datacenter", A, ["B1 RPUSH k a", "B1 RPUSH k b", "B2 RPUSH k c"]],
-  ["a push that has overtaken an earlier epoch", A, ["B2 RPUSH k a", "B1 RPUSH k b"], "snapshot k"],
-  ["increments", A, ["A1 INCR k", "B1 INCR k"]],
-  ["a push before increments of two datacenters", A, ["A1 RPUSH k a", "A1 INCR k", "B1 INCR k"], "snapshot k"],
-  ["changes of different sums", A, ["A1 INCR k", "B1 SADD k"], "snapshot k"],
-  ["overwrites", A, ["A1 SET k", "B1 SET k"]],
-  ["an increment with its exact result", A, ["A1 INCR k; EXACT k", "B1 INCR k"]],
-  ["a conflict before a snapshot", A, ["A1 RPUSH k a", "B1 RPUSH k b", "A1 SNAPSHOT k A1:2"]],
-  ["a remote push after a snapshot", A, ["A1 SNAPSHOT k A1:1", "B1 RPUSH k b"], "snapshot k"],
-  ["a local push after a snapshot", A, ["A1 SNAPSHOT k A1:1", "A1 RPUSH k b"]],
-  ["a remote increment after a snapshot", A, ["A1 SNAPSHOT k A1:1", "B1 INCR k"]],
-  ["a snapshot that wasn't adopted", B, ["A1 SNAPSHOT k B1:1"], "value k"],
-  ["a divergent entry of this datacenter", A, ["A0 SET k"], "snapshot k"],
-  ["a key that another datacenter has derived", A, ["B1 SUNIONSTORE k s"], "snapshot k"],
-  ["a key that this datacenter has derived", A, ["A1 SUNIONSTORE k s"]],
-  ["an unanswered request", A, ["B1 ASK k"], "snapshot k"],
-  ["its own unanswered request", B, ["B1 ASK k"], "request k"],
-  ["a request that isn't for this datacenter", B, ["A1 ASK k 2", "C1 ASK k"]],
-  [
-    "a conflict before a request that names another datacenter",
-    A,
-    ["A1 RPUSH k a", "B1 RPUSH k b", "B1 ASK k 2"],
-    "snapshot k",
-  ],
-  ["a conflict before a third datacenter's request", B, ["A1 RPUSH k a", "B1 RPUSH k b", "C1 ASK k"], "request k"],
-  ["a request that names this datacenter", B, ["A1 ASK k 1"], "snapshot k"],
-  ["its own request for an expired key", A, ["A1 ASK k 1"], "request k from B"],
-  ["a remote change after a server's expiration", A, ["A1 GONE k", "B1 INCR k"], "request k from B"],
-  ["a local change after a server's expiration", A, ["A1 GONE k", "A1 INCR k"]],
-  ["a server's expiration after a remote renewal", A, ["B1 PEXPIREAT k 90", "A1 GONE k"], "request k from B"],
-  ["a server's expiration after a remote increment", A, ["B1 INCR k", "A1 GONE k"], "snapshot k"],
-  ["a remote change that is older than an expiration", A, ["A1 50 EXPIRED k", "B1 40 INCR k"], "request k from B"],
-  ["a remote change that is newer than an expiration", A, ["A1 50 EXPIRED k", "B1 60 INCR k"]],
-  ["a remote change after a lost write", A, ["A1 LOST k", "B1 INCR k"], "snapshot k"],
+const searches: [name: string, entries: string[], logged?: string][] = [
+  ["a late push", ["A1 60 RPUSH k a", "B1 50 RPUSH k b"], "request k at 50 ms"],
+  ["pushes of two datacenters that are in order", ["A1 RPUSH k a", "B1 RPUSH k b"], "snapshot k"],
+  ["pushes of one datacenter", ["B1 RPUSH k a", "B1 RPUSH k b", "B2 RPUSH k c"]],
+  ["a push that has overtaken an earlier epoch", ["B2 60 RPUSH k a", "B1 50 RPUSH k b"], "request k at 50 ms"],
+  ["increments", ["A1 60 INCR k", "B1 50 INCR k"]],
+  ["a push before increments of two datacenters", ["A1 RPUSH k a", "A1 INCR k", "B1 INCR k"], "snapshot k"],
+  ["changes of different sums", ["A1 60 INCR k", "B1 50 SADD k"], "request k at 50 ms"],
+  ["overwrites", ["A1 60 SET k", "B1 50 SET k"]],
+  ["an increment with its exact result", ["A1 INCR k; EXACT k", "B1 INCR k"]],
+  ["a conflict before a snapshot", ["A1 60 RPUSH k a", "B1 50 RPUSH k b", "A1 70 SNAPSHOT k A1:2"]],
+  ["a late change after a snapshot", ["A1 60 SNAPSHOT k A1:1", "B1 50 INCR k"], "request k at 50 ms"],
+  ["a remote push after a snapshot", ["A1 SNAPSHOT k A1:1", "B1 RPUSH k b"], "snapshot k"],
+  ["a local push after a snapshot", ["A1 SNAPSHOT k A1:1", "A1 RPUSH k b"]],
+  ["a snapshot that wasn't adopted", ["B1 SNAPSHOT k A1:1 #50"], "snapshot k"],
+  ["a request whose answer wasn't adopted", ["A1 ASK k * #40", "B1 SNAPSHOT k A1:1 #50"], "request k at 40"],
+  ["a divergent entry of this datacenter", ["A0 SET k"], "request k at 1"],
+  ["a key that another datacenter has derived", ["B1 50 SUNIONSTORE k s"], "request k at 50 ms"],
+  ["a key that this datacenter has derived", ["A1 SUNIONSTORE k s"]],
+  ["an unanswered request", ["B1 ASK k * #50"], "snapshot k"],
+  ["an answered request", ["B1 ASK k * #50", "A1 SNAPSHOT k A1:1 #Infinity"]],
+  ["a request that names another datacenter", ["B1 ASK k 2"]],
+  ["its own request for an expired key", ["A1 ASK k 1"], "request k at 0"],
+  ["a remote change after a server's expiration", ["A1 GONE k", "B1 INCR k"], "request k at 0"],
+  ["a local change after a server's expiration", ["A1 GONE k", "A1 INCR k"]],
+  ["a server's expiration after a remote renewal", ["B1 PEXPIREAT k 90", "A1 GONE k"], "request k at 0"],
+  ["a server's expiration after a remote increment", ["B1 INCR k", "A1 GONE k"], "request k at 1"],
+  ["a remote change that is older than an expiration", ["A1 50 EXPIRED k", "B1 40 INCR k"], "request k at 0"],
+  ["a remote change that is newer than an expiration", ["A1 50 EXPIRED k", "B1 60 INCR k"]],
+  ["a remote change after a lost write", ["A1 LOST k", "B1 INCR k"], "request k at 1"],
 ];
-for (const [name, datacenter, entries, logged] of searches) {
+for (const [name, entries, logged] of searches) {
   Deno.test(`ConflictedKeys.begin() ${logged === undefined ? "ignores" : "settles"} ${name}`, () => {
-    const { replica, conflicts, tick } = setUp(datacenter);
+    const { replica, conflicts, tick } = setUp();
     replica.add(...entries);
     conflicts.begin();
     assertEquals(tick(3000), logged === undefined ? [] : [logged]);
@@ -439,11 +471,19 @@ for (const [name, datacenter, entries, logged] of searches) {
 }
 
 Deno.test("ConflictedKeys.begin() ignores a conflict whose snapshot was adopted", () => {
-  const { replica, conflicts, tick, merge } = setUp(B);
-  replica.add("A1 RPUSH k a", "B1 RPUSH k b");
-  merge("SNAPSHOT k A1:1 B1:3", A);
+  const { replica, conflicts, tick, receive } = setUp(B);
+  replica.add("B1 60 RPUSH k b", "A1 50 RPUSH k a");
+  receive("A1 SNAPSHOT k A1:1 B1:2 #Infinity");
   assertEquals(tick(), ["value k"]);
   conflicts.begin();
+  assertEquals(tick(3000), []);
+});
+
+Deno.test("ConflictedKeys.begin() remembers its predecessor's snapshot, which a worse one may cross", () => {
+  const { replica, conflicts, tick, receive } = setUp();
+  replica.add("A1 SNAPSHOT k A1:1 #Infinity");
+  conflicts.begin();
+  receive("B1 SNAPSHOT k A1:1 #Infinity");
   assertEquals(tick(3000), []);
 });
 
@@ -453,14 +493,12 @@ Deno.test("ConflictedKeys.begin() repeats the requests of an earlier epoch that 
   tick();
   replica.log.drop(2);
   conflicts.begin();
-  assertEquals([tick(2999), tick(1)], [[], ["request k"]]);
+  assertEquals([tick(2999), tick(1)], [[], ["request k at 1"]]);
 });
 
-Deno.test("ConflictedKeys.begin() searches a long log in steps, and starts over in a new epoch", () => {
+Deno.test("ConflictedKeys.begin() searches a long log in steps, and answers no request until it has ended", () => {
   const { replica, conflicts, tick } = setUp();
-  replica.add("A1 RPUSH k a", ...Array(5000).fill("A1"), "B1 RPUSH k b", "A1 SNAPSHOT j A1:1");
+  replica.add("A1 60 RPUSH k a", "B1 50 RPUSH k b", ...Array(10_000).fill("A1"), "B1 ASK k * #999999");
   conflicts.begin();
-  replica.add("B1 RPUSH j b");
-  conflicts.begin();
-  assertEquals([tick(500), tick(500), conflicts.settleNow()], [["snapshot j"], ["snapshot k"], true]);
+  assertEquals([tick(), conflicts.isSettled, tick()], [[], false, ["request k at 50 ms"]]);
 });

@@ -170,7 +170,7 @@ Deno.test("Datacenters does nothing if there is only one datacenter", () => {
       [replica.log.isOwn?.(epochOf("A1")), replica.log.isOwn?.(epochOf("B1"))],
       hasOthers ? [true, false] : [undefined, undefined],
     );
-    assertEquals(datacenters.conflicts.settleNow(), true);
+    assertEquals([datacenters.settleNow(), datacenters.unsettledKeys], hasOthers ? [false, 1] : [true, 0]);
   }
 });
 
@@ -300,11 +300,11 @@ for (const [name, commands, batches] of splits) {
 
 // ---- Conflicts
 const conflicts: [name: string, local: string, received: string, logged: string][] = [
-  ["concurrent pushes", "A1 RPUSH k a", "B1 RPUSH k b", "VALUE k"],
+  ["concurrent pushes", "A1 60 RPUSH k a", "B1 50 RPUSH k b", "EXISTS k"],
   ["a request for a snapshot", "A1 SET k", "B1 ASK k", "VALUE k"],
-  ["a key with a differing source", "A1 SADD s", "B1 SUNIONSTORE k s", "VALUE k"],
+  ["a key with a differing source", "A1 SADD s", "B1 SUNIONSTORE k s", "EXISTS k"],
   ["a key that expired early", "A1 EXPIRED k", "B1 PEXPIREAT k 9000", "EXISTS k"],
-  ["all keys after concurrent swaps", "A1 SWAPDB 0 1", "B1 SWAPDB 0 2", "VALUE scanned"],
+  ["all keys after concurrent swaps", "A1 SWAPDB 0 1", "B1 SWAPDB 0 2", "EXISTS scanned"],
 ];
 for (const [name, local, received, logged] of conflicts) {
   Deno.test(`Datacenters.tick() settles ${name}`, async () => {
@@ -312,17 +312,18 @@ for (const [name, local, received, logged] of conflicts) {
     replica.store.keys = ["scanned"];
     replica.add(local);
     datacenters.receive(10, pulled(received));
-    tick();
+    const first = tick();
     await settled();
-    assertEquals(tick(500), [logged]);
+    assertEquals([...first, ...tick(500)], [logged]);
   });
 }
 
-Deno.test("Datacenters restores a key that expired early from a pulled snapshot, and then settles it", () => {
+Deno.test("Datacenters restores a key that expired early from a pulled snapshot", () => {
   const { replica, datacenters, pulled, tick } = pulling();
   datacenters.conflicts.expiredEarly("0:k", B);
-  datacenters.receive(10, pulled("B1 SNAPSHOT k B1:1"));
-  assertEquals([replica.store.applied, tick(500)], [["SNAPSHOT k B1:1"], ["VALUE k"]]);
+  datacenters.receive(10, pulled("B1 SNAPSHOT k B1:1 #Infinity"));
+  tick(1);
+  assertEquals([replica.store.applied, datacenters.unsettledKeys], [["SNAPSHOT k B1:1 #Infinity"], 0]);
 });
 
 const indexings: Record<string, (test: ReturnType<typeof setUp>) => void> = {
@@ -348,7 +349,7 @@ Deno.test("Datacenters.primaryChanged() looks for conflicts, and forgets copied 
   replica.elect("A2");
   datacenters.primaryChanged();
   assertEquals([datacenters.copied.includedIn("0:k"), datacenters.changes.overwrittenAt("0:truncated")], [[], 0]);
-  assertEquals(tick(500), ["VALUE q"]);
+  assertEquals(tick(3000), ["VALUE q"]);
 });
 
 Deno.test("Datacenters.primaryChanged() in front of a server remembers the renewals before its epoch", () => {

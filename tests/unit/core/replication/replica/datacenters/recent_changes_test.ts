@@ -7,9 +7,16 @@ import { VersionVector } from "../../../../../../core/replication/log/version_ve
 import { effect, entryAt, increment, overwrite, push, remove } from "../../../../../support/log_entries.ts";
 import { MemoryDatastore } from "../../../../../support/memory_datastore.ts";
 import { TIMESTAMPS_PER_MS } from "../../../../../../core/replication/log/hybrid_clock.ts";
-import { A, TestReplica, textOf, textsOf, vectorOf } from "./test_replica.ts";
+import { Rank, type SnapshotHead } from "../../../../../../core/replication/replica/datacenters/ranks.ts";
+import { datacenterOf } from "../../../../../../core/replication/cluster/epochs.ts";
+import { A, B, idsOf, START, TestReplica, textOf, textsOf, vectorOf } from "./test_replica.ts";
 
 const replicaSet = { id: 1, replicas: [0], datacenter: 0, remote: [{ peer: 1, datacenter: 1 }] };
+
+/** A snapshot of datacenter B. */
+function headOf(version: VersionVector, takesChanges = true): SnapshotHead {
+  return { id: idsOf("B1:99")[0]!, datacenter: B, rank: Rank.Trusted, version, isRanked: true, takesChanges };
+}
 
 /** What the other datacenter has of this log. */
 let known: readonly EntryId[] = [];
@@ -26,8 +33,11 @@ function merge(
   const changes = new RecentChanges(log, replicaSet, {
     onAllDiffer() {},
     receivedFrom: () => new VersionVector(known),
-    onConflict: (name) => void conflicts.push(name),
-    onSnapshot: () => [],
+    onConflict: (name) => void (conflicts.includes(name) || conflicts.push(name)),
+    onSnapshot() {},
+    onMayBeEmptied() {},
+    hasDropped: () => false,
+    wall: () => 0,
     expiredPart: () => undefined,
     lateForm: (effect) => effect,
     keysOf: () => [],
@@ -68,15 +78,15 @@ Deno.test("RecentChanges.merge() applies only the last of several overwrites, wi
   assertEquals(first, [last, add]);
 });
 
-Deno.test("RecentChanges.merge() adds no element that was removed since", () => {
-  const [added, removed] = [push("q", "y"), remove("q", "x")];
-  assertEquals(merge([[60, push("q", "z")], [61, removed]], [50, push("q", "x")], [51, added]), [[], [added]]);
+Deno.test("RecentChanges.merge() adds an element although an equal one was popped since", () => {
+  const added = push("q", "x");
+  assertEquals(merge([[60, push("q", "x")], [61, remove("q", "x")]], [50, added]), [[added]]);
 });
 
 Deno.test("RecentChanges.merge() tells which keys changed at the same time, if the order matters", () => {
   merge([[50, push("q", "x")], [51, increment("n")], [52, overwrite("k")]], [60, push("q", "y")], [61, increment("n")]);
   assertEquals(conflicts, ["0:q"]);
-  merge([[50, push("q", "x")]], [60, increment("q")], [61, overwrite("q")], [62, push("p", "y")]);
+  merge([[50, push("q", "x")]], [40, increment("q")], [62, push("p", "y")]);
   assertEquals(conflicts, ["0:q"]);
   // The other datacenter had the element when it added its own.
   known = [{ epoch: 1, position: 1 }];
@@ -87,16 +97,13 @@ Deno.test("RecentChanges.merge() tells which keys changed at the same time, if t
 
 Deno.test("RecentChanges.merge() finds no conflict only between changes of the same sum", () => {
   const add = (sum: string) => effect(EffectKind.Commutative, "k", sum);
-  merge([[50, add("s")]], [60, add("s")]);
+  merge([[50, add("s")]], [40, add("s")]);
   assertEquals(conflicts, []);
-  merge([[50, add("s")]], [60, increment("k")]);
-  assertEquals(conflicts, ["0:k"]);
-  // The other datacenter doesn't know the value that both increments meet here.
-  merge([[40, overwrite("k")], [50, increment("k")]], [60, increment("k")]);
+  merge([[50, add("s")]], [40, increment("k")]);
   assertEquals(conflicts, ["0:k"]);
 });
 
-Deno.test("RecentChanges.advance() reports a key that has expired when another datacenter's change created it", () => {
+Deno.test("KeyIndex.advance() reports a key that has expired when another datacenter's change created it", () => {
   const log = new StoredLog(new MemoryDatastore(), new LogMemory(1e9, 1e9));
   const deletionOf = (key: string) => effect(EffectKind.Exact, key);
   const expiredEarly: string[] = [];
@@ -104,7 +111,10 @@ Deno.test("RecentChanges.advance() reports a key that has expired when another d
     onAllDiffer() {},
     receivedFrom: () => new VersionVector([]),
     onConflict: () => {},
-    onSnapshot: () => [],
+    onSnapshot() {},
+    onMayBeEmptied() {},
+    hasDropped: () => false,
+    wall: () => 0,
     expiredPart: () => undefined,
     lateForm: (effect) => effect,
     keysOf: () => [],
@@ -121,11 +131,11 @@ Deno.test("RecentChanges.advance() reports a key that has expired when another d
   log.append(entryAt(1, [increment("created"), increment("gone")], { id: { epoch: 64, position: 1 } }));
   log.append(entryAt(2, [increment("own")]));
   log.append(entryAt(3, [valueOf("created"), deletionOf("gone"), valueOf("own")]));
-  changes.advance();
+  changes.index.advance();
   assertEquals(expiredEarly, ["0:created"]);
 });
 
-Deno.test("RecentChanges.hasOthers() is false for a key whose changes the other datacenter has", () => {
+Deno.test("RecentChanges.changesAfter() refuses a value that lacks a dropped entry", () => {
   const log = new StoredLog(new MemoryDatastore(), new LogMemory(1e9, 1e9));
   log.update({ epochs: [{ epoch: 1, start: 0, isDegraded: false }, { epoch: 4097, start: 3, isDegraded: false }] });
   const received: readonly EntryId[] = [{ epoch: 1, position: 2 }, { epoch: 4097, position: 4 }];
@@ -133,7 +143,10 @@ Deno.test("RecentChanges.hasOthers() is false for a key whose changes the other 
     onAllDiffer() {},
     receivedFrom: () => new VersionVector(received),
     onConflict: () => {},
-    onSnapshot: () => [],
+    onSnapshot() {},
+    onMayBeEmptied() {},
+    hasDropped: () => false,
+    wall: () => 0,
     expiredPart: () => undefined,
     lateForm: (effect) => effect,
     keysOf: () => [],
@@ -148,11 +161,11 @@ Deno.test("RecentChanges.hasOthers() is false for a key whose changes the other 
   log.append(entryAt(4, [overwrite("b")], { id: { epoch: 4097, position: 4 } }));
   log.drop(3);
   const version = new VersionVector([...received, { epoch: 64, position: 1 }]);
-  assertEquals(changes.hasOthers("0:q", version), false);
+  assertEquals(changes.changesAfter("0:q", headOf(version)), []);
   // The value lacks an entry that has left the log, though its datacenter has got that since.
-  assertEquals(changes.hasOthers("0:q", new VersionVector([{ epoch: 1, position: 1 }])), true);
+  assertEquals(changes.changesAfter("0:q", headOf(new VersionVector([{ epoch: 1, position: 1 }]))), undefined);
   // It lacks such an entry of another datacenter.
-  assertEquals(changes.hasOthers("0:q", new VersionVector(received)), true);
+  assertEquals(changes.changesAfter("0:q", headOf(new VersionVector(received))), undefined);
 });
 
 /** The index of datacenter A. `events` lists what it reports. */
@@ -167,14 +180,20 @@ function setUp(logged: readonly string[], { seen = "", datacenters = 2, isServer
     now: () => node.now,
     receivedFrom: () => vectorOf(seen),
     expiredPart: (removal) => store.expiredPart?.(removal),
-    onConflict: (name) => void events.add(`conflict ${name}`),
+    wall: () => START,
+    hasDropped: () => false,
+    onMayBeEmptied() {},
+    onConflict(name, rank) {
+      const doubt = rank === Rank.Unknown ? "unknown" : `at ${rank / TIMESTAMPS_PER_MS}`;
+      // A datacenter that doubts its value also finds the conflict.
+      if (!events.values().some((event) => event.startsWith(`doubt ${name}`))) {
+        events.add(rank === Rank.Trusted ? `conflict ${name}` : `doubt ${name} ${doubt}`);
+      }
+    },
     onUnnoticed: (name) => void events.add(`settle ${name}`),
     onExpiredEarly: (name, datacenter) => void events.add(`restore ${name} from ${"ABC"[datacenter]}`),
     onAllDiffer: () => void events.add("all differ"),
-    onSnapshot(value, datacenter) {
-      events.add(`${textOf(value)} from ${"ABC"[datacenter]}`);
-      return [];
-    },
+    onSnapshot: (value, { epoch }) => void events.add(`${textOf(value)} from ${"ABC"[datacenterOf(epoch)]}`),
   });
   replica.add(...logged);
   /** Merges and logs a batch, and returns the operations of each entry. */
@@ -254,7 +273,7 @@ const cases: Record<string, Case> = {
     logged: ["A1 40 SET seen", "A1 60 SET k"],
     seen: "A1:1",
     received: ["B1 50 SWAPDB 0 1"],
-    events: ["settle 0:k", "settle 1:k"],
+    events: ["doubt 0:k at 50", "doubt 1:k at 50"],
   },
   "applies a swap that is older than a flush, and reports that all keys may differ": {
     logged: ["A1 60 FLUSHDB 0"],
@@ -294,19 +313,51 @@ const cases: Record<string, Case> = {
   "settles a push that a later epoch has overtaken": {
     logged: ["B2 60 RPUSH k a"],
     received: ["B1 50 RPUSH k b"],
-    events: ["settle 0:k"],
+    events: ["doubt 0:k at 50"],
   },
   "settles an increment that a push has overtaken": {
     logged: ["B2 60 RPUSH k a"],
     received: ["B1 50 INCR k"],
-    events: ["settle 0:k"],
+    events: ["doubt 0:k at 50"],
   },
   "settles a push that an increment has overtaken": {
     logged: ["B2 60 INCR k"],
     received: ["B1 50 RPUSH k a"],
-    events: ["settle 0:k"],
+    events: ["doubt 0:k at 50"],
   },
   "lets increments overtake each other": { logged: ["B2 60 INCR k"], received: ["B1 50 INCR k"] },
+  "doubts its value least of all if a third datacenter may have popped a late element": {
+    datacenters: 3,
+    logged: ["C1 60 LREM k a"],
+    received: ["B1 50 RPUSH k a"],
+    events: ["doubt 0:k unknown"],
+  },
+  "doubts increments that follow a third datacenter's overwrite": {
+    datacenters: 3,
+    logged: ["C1 40 SET k", "A1 60 INCR k"],
+    received: ["B1 50 INCR k"],
+    events: ["doubt 0:k at 50"],
+  },
+  // ---- Expiry times
+  "skips an expiry time that is older than another": {
+    logged: ["A1 60 PEXPIREAT k 9000"],
+    received: ["B1 50 PEXPIREAT k 8000"],
+    applied: [""],
+  },
+  "applies a late expiry time to the lifetime that it falls into": {
+    logged: ["A1 40 SET k", "A1 60 INCR k"],
+    received: ["B1 50 PEXPIREAT k 8000"],
+    applied: ["SET k; PEXPIREAT k 8000; INCR k"],
+  },
+  "repeats a newer expiry time after a late increment": {
+    logged: ["A1 60 PEXPIREAT k 9000"],
+    received: ["B1 50 INCR k"],
+    applied: ["INCR k; PEXPIREAT k 9000"],
+  },
+  "doesn't repeat the expiry time of an earlier lifetime": {
+    logged: ["A1 60 PEXPIREAT k 70", "A1 80 INCR k"],
+    received: ["B1 50 INCR k"],
+  },
   // ---- Late forms
   "keeps the form of a change whose key has one writer": { logged: ["B1 50000 XADD k"], received: ["B1 50001 XADD k"] },
   "uses the late form in a conflict": {
@@ -330,23 +381,23 @@ const cases: Record<string, Case> = {
     logged: ["A1 40 INCRBYFLOAT k"],
     received: ["B1 50 INCR k"],
     applied: ["late INCR k"],
-    events: ["conflict 0:k"],
+    events: ["doubt 0:k at 50"],
   },
   "keeps an increment if the float was overwritten": {
     logged: ["A1 40 INCRBYFLOAT k", "A1 45 SET k"],
     received: ["B1 50 INCR k"],
-    events: ["conflict 0:k"],
+    events: [],
   },
   // ---- Derived keys
   "settles a key whose source has an unseen overwrite": {
     logged: ["A1 40 SET s"],
     received: ["B1 50 SUNIONSTORE d s"],
-    events: ["settle 0:d"],
+    events: ["doubt 0:d at 50"],
   },
   "settles a key whose source has an unseen push": {
     logged: ["A1 40 RPUSH s a"],
     received: ["B1 50 SUNIONSTORE d s"],
-    events: ["settle 0:d"],
+    events: ["doubt 0:d at 50"],
   },
   "trusts a key whose source the sender had": {
     logged: ["A1 40 SADD s"],
@@ -357,26 +408,26 @@ const cases: Record<string, Case> = {
     logged: ["B1 30 SADD s", "A1 40 SADD s"],
     seen: "A1:2",
     received: ["B1 50 SUNIONSTORE d s"],
-    events: ["settle 0:d"],
+    events: ["doubt 0:d at 50"],
   },
   "settles a key that is derived from a settled one": {
     logged: ["A1 40 SADD s"],
     received: ["B1 50 SUNIONSTORE d s", "B1 51 SUNIONSTORE e d"],
-    events: ["settle 0:d", "settle 0:e"],
+    events: ["doubt 0:d at 50", "doubt 0:e at 51"],
   },
   "settles both keys of a move between databases": {
     logged: ["A1 40 SET 1:k"],
     received: ["B1 50 SUNIONSTORE k; SET 1:k"],
-    events: ["settle 0:k", "settle 1:k"],
+    events: ["doubt 0:k at 50", "doubt 1:k at 50"],
   },
   "settles a key whose source then changes in a third datacenter": {
     datacenters: 3,
     received: ["B1 50 SUNIONSTORE d s", "C1 40 SADD s"],
-    events: ["settle 0:d"],
+    events: ["doubt 0:d at 40"],
   },
   "settles a key that has overtaken a change of its source": {
     received: ["B2 50 SUNIONSTORE d s", "B1 40 SADD s"],
-    events: ["settle 0:d"],
+    events: ["doubt 0:d at 40"],
   },
   "trusts a key whose source changes later in the same stream": { received: ["B1 50 SUNIONSTORE d s", "B1 60 SADD s"] },
   // ---- Expiry
@@ -424,14 +475,14 @@ const cases: Record<string, Case> = {
     events: ["restore 0:k from B"],
   },
   "finds a conflict with the expiration of fields": {
-    logged: ["A1 40 HEXPIRED k"],
+    logged: ["A1 60 HEXPIRED k"],
     received: ["B1 50 INCR k"],
-    events: ["conflict 0:k"],
+    events: ["doubt 0:k at 50"],
   },
   "finds a conflict with a lost write": {
-    logged: ["A1 40 LOST k"],
+    logged: ["A1 60 LOST k"],
     received: ["B1 50 INCR k"],
-    events: ["conflict 0:k"],
+    events: ["doubt 0:k at 50"],
   },
   "finds no conflict with a snapshot or an exact value": {
     logged: ["A1 30 SNAPSHOT k A1:1", "A1 40 INCR k; EXACT k"],
@@ -491,14 +542,6 @@ Deno.test("RecentChanges.merge() finds a conflict with a change that follows a c
   assertEquals([...events], ["conflict 0:k"]);
 });
 
-Deno.test("RecentChanges.merge() indexes the entries that a received snapshot lacks", () => {
-  const { changes, receive } = setUp(["A1 10 SET j", "A1 20 INCR k", "A1 30 SET j"], { seen: "A1:3" });
-  changes.reset();
-  receive("B1 50 SNAPSHOT k A1:1");
-  assertEquals(changes.hasOtherWrites("0:k", vectorOf("A1:1")), true);
-  assertEquals(changes.hasOtherWrites("0:k", vectorOf("A1:2")), false);
-});
-
 Deno.test("RecentChanges.reset() forgets the changes of a truncated log", () => {
   const { replica, changes, receive } = setUp(["A1 60 SET k", "A1 70 SET j", "A1 80 FLUSHALL"], { seen: "A1:3" });
   changes.reset();
@@ -514,14 +557,30 @@ Deno.test("RecentChanges.overwrittenAt() is the time of the key's last overwrite
   assertEquals(["0:a", "0:b", "1:a"].map((name) => changes.overwrittenAt(name) / TIMESTAMPS_PER_MS), [20, 30, 0]);
 });
 
-Deno.test("RecentChanges.hasOthers() finds the writes and expirations that a version lacks", () => {
-  const { changes } = setUp(["A1 SET a", "A1 EXPIRED b", "A1 SNAPSHOT c A1:1"]);
-  const withOthers = (version: string) => {
+/** The operations after a snapshot of B with this version; undefined if it can't be adopted. */
+const replays: [name: string, logged: string[], version: string, operations?: string, takesChanges?: false][] = [
+  ["nothing if the value has all changes", ["A1 10 RPUSH k a", "A1 20 SET j", "A1 30 SNAPSHOT k A1:1"], "A1:1", ""],
+  ["newer changes", ["A1 10 RPUSH k a", "A1 20 RPUSH k b", "B1 30 RPUSH k c"], "A1:1", "RPUSH k b; RPUSH k c"],
+  ["a third datacenter's change before all others", ["C1 10 INCR k", "A1 20 SET j", "A1 30 SET j"], "A1:3", "INCR k"],
+  ["an older change that commutes", ["A1 10 INCR k", "B1 20 INCR k"], "B1:1", "INCR k"],
+  ["an older change whose order matters", ["A1 10 RPUSH k a", "B1 20 RPUSH k b"], "B1:1"],
+  ["a change before an overwrite in the value", ["A1 10 INCR k", "B1 20 SET k"], "B1:1"],
+  ["an expiration", ["A1 10 EXPIRED k"], ""],
+  ["a flush", ["A1 10 FLUSHALL"], ""],
+  ["an own renewal", ["A1 10 PEXPIREAT k 90"], ""],
+  ["the sender's renewal", ["B1 10 PEXPIREAT k 90"], "", "PEXPIREAT k 90", false],
+  ["an own change to a value that has expired", ["A1 10 INCR k"], "", undefined, false],
+  ["a change that needs a late form", ["B1 10 XADD k"], ""],
+  ["a change that reads other keys", ["A1 10 SUNIONSTORE k s"], ""],
+];
+for (const [name, logged, version, operations, takesChanges] of replays) {
+  Deno.test(`RecentChanges.changesAfter() ${operations === undefined ? "refuses" : "replays"} ${name}`, () => {
+    const { changes } = setUp(logged, { datacenters: 3 });
     changes.reset();
-    return ["0:a", "0:b", "0:c"].filter((name) => changes.hasOthers(name, vectorOf(version)));
-  };
-  assertEquals([withOthers(""), withOthers("A1:1"), withOthers("A1:2")], [["0:a", "0:b"], ["0:b"], []]);
-});
+    const found = changes.changesAfter("0:k", headOf(vectorOf(version), takesChanges));
+    assertEquals(found && textsOf(found), operations);
+  });
+}
 
 const expirations: [name: string, logged: string[], events: string[]][] = [
   ["restores a key that expired despite a remote renewal", ["B1 10 PEXPIREAT k 90", "A1 50 GONE k"], [
@@ -532,21 +591,21 @@ const expirations: [name: string, logged: string[], events: string[]][] = [
   ["settles a key with a lost write and a remote change", ["B1 10 INCR k", "A1 50 LOST k"], ["settle 0:k"]],
 ];
 for (const [name, logged, expected] of expirations) {
-  Deno.test(`RecentChanges.advance() ${name}`, () => {
+  Deno.test(`KeyIndex.advance() ${name}`, () => {
     const { replica, changes, events } = setUp(logged, { isServer: true });
-    changes.advance();
+    changes.index.advance();
     assertEquals([...events], expected);
     // Neither the same entries nor another expiration report the key again.
     events.clear();
     replica.add("A1 60 GONE k");
-    changes.advance();
+    changes.index.advance();
     assertEquals([...events], []);
   });
 }
 
-Deno.test("RecentChanges.advance() continues after entries that were dropped before they were indexed", () => {
+Deno.test("KeyIndex.advance() continues after entries that were dropped before they were indexed", () => {
   const { replica, changes, receive } = setUp(["A1 10 SET j", "A1 60 SET k"]);
   replica.log.drop(1);
-  changes.advance();
+  changes.index.advance();
   assertEquals(receive("B1 50 SET k"), [""]);
 });

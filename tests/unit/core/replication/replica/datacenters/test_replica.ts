@@ -99,9 +99,9 @@ export function effectOf(text: string): Effect {
     EXACT: () => of(EffectKind.Exact),
     // A write of the key was lost in a restart.
     LOST: () => ({ ...of(EffectKind.Exact), bytes: NO_BYTES }),
-    // The arguments are the version that the value includes.
-    SNAPSHOT: () => of(EffectKind.Exact, idsOf(rest.join(" ")).map(({ epoch, position }) => `${epoch}:${position}`)),
-    // A request for a snapshot, optionally with the number of the datacenter that should answer.
+    // The arguments are the version that the value includes, and the other elements of ranks.ts.
+    SNAPSHOT: () => of(EffectKind.Exact, rest.map((word) => word.replace(/^[A-C]\d+/, (name) => `${epochOf(name)}`))),
+    // A request for a snapshot, with the elements of ranks.ts.
     ASK: () => of(EffectKind.Exact, [SNAPSHOT_REQUEST, ...rest]),
   };
   return effects[name!]!();
@@ -174,6 +174,8 @@ class TestNode {
   unsentBytes = 0;
   readonly links = { unsentBytes: () => this.unsentBytes };
   isChangingRing = false;
+  /** True if the cluster version is below that of the node. */
+  isUpgrading = false;
   /** The reasons for which a full repair was requested. */
   readonly repairs: string[] = [];
   readonly keys;
@@ -215,6 +217,9 @@ class TestNode {
   }
   understands(peer: number, level: number): boolean {
     return (this.levels.get(peer) ?? OWN_LEVEL) >= level;
+  }
+  allows(): boolean {
+    return !this.isUpgrading;
   }
   onMayDiffer(reason: string): void {
     this.repairs.push(reason);

@@ -1,0 +1,35 @@
+/**
+ * What an effect does to the *parts* of a value: the fields of a hash, the members of a set, the bits of a bitmap.
+ * Changes to different parts don't affect each other, so datacenters merge them part by part
+ * (replication/log/part_history.ts).
+ */
+import type { ClientCommand, Effect, KeyName } from "./effect.ts";
+
+export interface PartChange {
+  /** The type of value that the effect expects. Changes of different types can't be merged. */
+  readonly type: string;
+  /**
+   * - `assign`: gives the parts values that don't depend on their previous ones, as HSET does.
+   * - `remove`: like `assign`, but the key is deleted with its last part.
+   * - `adjust`: computes the parts from their previous values, as HINCRBY does.
+   */
+  readonly verb: "assign" | "remove" | "adjust";
+  /** In latin-1. Empty if the effect changes nothing. */
+  readonly parts: readonly string[];
+  /** Adjustments of the same *sum* have the same result in any order. Undefined if the order always matters. */
+  readonly sum?: string | undefined;
+}
+
+export interface PartCodec {
+  /**
+   * Describes the effects that one entry has on one key. An element is undefined if its effect concerns the value as a
+   * whole, as a push to a list does.
+   */
+  changesOf(effects: readonly Effect[]): readonly (PartChange | undefined)[];
+  /** Returns the effect on only those of its parts that `isKept` accepts. It must accept at least one. */
+  restrict(effect: Effect, isKept: (part: string) => boolean): Effect;
+  /** The effect that makes the key expire at this time, in ms since 1970. */
+  expiryOf(key: KeyName, time: number): Effect;
+  /** A read that replies with the number of parts, as a RESP integer. Undefined if the type has no `remove`. */
+  countCommand(type: string, key: KeyName): ClientCommand | undefined;
+}

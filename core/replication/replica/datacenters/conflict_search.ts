@@ -1,0 +1,149 @@
+/**
+ * Finds the conflicts that earlier primaries have left unsettled. A primary keeps them only in memory, so its successor
+ * searches the log. It goes backwards, so that a snapshot is seen before the changes that it settled.
+ *
+ * The search doesn't look at parts (log/part_history.ts), so it also settles keys whose changes were merged.
+ */
+import { type Effect, EffectKind, type EntryId, isExpired } from "../../../effects/effect.ts";
+import type { Entry } from "../../../effects/log_entry.ts";
+import { datacenterOf } from "../../cluster/epochs.ts";
+import { isOrdered, isSnapshot, namesOf, sumOf } from "../../log/merge.ts";
+import type { StoredLog } from "../../log/stored_log.ts";
+import { isRequest, Rank, readRequest } from "./ranks.ts";
+
+/** Number of entries that are searched per heartbeat interval. */
+const SEARCHED_AT_ONCE = 5_000;
+/**
+ * A new primary settles every key that was computed from other keys, like the destination of SUNIONSTORE, within this
+ * many recent entries. The log doesn't show whether the source keys were equal in all datacenters at the time.
+ */
+const DERIVED_MAX = 20_000;
+
+export interface Findings {
+  add(name: string, rank: number): void;
+  expiredEarly(name: string, datacenter: number): void;
+  /** Another datacenter's request that may have no answer. */
+  requested(request: Effect, datacenter: number): void;
+  /** The last snapshot that this datacenter has sent or adopted. */
+  settledBy(name: string, snapshot: Effect, id: EntryId): void;
+}
+
+/** Summary of the changes to a key that are later in the log. Overwrites don't count. */
+interface Found {
+  /** The epoch of the first change. */
+  readonly epoch: number;
+  /**
+   * True if the changes come from several datacenters, or if a change of a later epoch was logged before a change of an
+   * earlier epoch.
+   */
+  readonly isMixed: boolean;
+  /** True if the order matters for at least one change. */
+  readonly hasOrdered: boolean;
+  /** The family of commuting changes (the *sum*) that the first change belongs to. */
+  readonly sum: string;
+  /** The timestamp of the first change, and the lowest of all. */
+  readonly timestamp: number;
+  readonly oldest: number;
+  /** True if the first change is a server's notification that the key has expired. */
+  readonly isReport: boolean;
+  /** The rank that the value has if the order matters. */
+  readonly rank: number;
+}
+
+export class ConflictSearch {
+  readonly #log: StoredLog;
+  readonly #datacenter: number;
+  readonly #findings: Findings;
+  /** The entries up to this position are left. */
+  #unsearched = 0;
+  readonly #found = new Map<string, Found>();
+  /** The keys that were settled later in the log. True until the snapshot that did so is found. */
+  readonly #settled = new Map<string, boolean>();
+
+  constructor(log: StoredLog, datacenter: number, findings: Findings) {
+    this.#log = log;
+    this.#datacenter = datacenter;
+    this.#findings = findings;
+  }
+
+  get isDone(): boolean {
+    return this.#unsearched <= this.#log.oldest;
+  }
+  begin(): void {
+    this.#forget();
+    this.#unsearched = this.#log.end;
+  }
+  #forget(): void {
+    this.#found.clear();
+    this.#settled.clear();
+  }
+  /** Searches the next batch of entries. */
+  step(): void {
+    const end = Math.max(this.#log.oldest, this.#unsearched - SEARCHED_AT_ONCE);
+    for (; this.#unsearched > end; this.#unsearched--) this.#examine(this.#log.at(this.#unsearched), this.#unsearched);
+    if (this.isDone) this.#forget();
+  }
+
+  #examine(entry: Entry, position: number): void {
+    const { effects, operations } = entry;
+    // An entry without effects holds the values of adopted snapshots.
+    if (effects.length === 0) { for (const name of operations.flatMap(namesOf)) this.#settle(name, entry); }
+    let isAtFront = true;
+    for (const effect of effects) {
+      // If a Redis server has expired keys on its own, they are logged as `Exact` effects at the start of an entry.
+      isAtFront &&= effect.kind === EffectKind.Exact;
+      for (const name of namesOf(effect)) {
+        if (isSnapshot(effect)) this.#examineSnapshot(name, effect, entry);
+        else if (!this.#settled.has(name)) this.#examineChange(name, effect, entry, position, isAtFront);
+      }
+    }
+  }
+  #settle(name: string, { timestamp }: Entry): void {
+    if (this.#settled.has(name)) return;
+    this.#settled.set(name, true);
+    // Another datacenter may not have had the snapshot when it changed the key.
+    const later = this.#found.get(name);
+    if (later === undefined) return;
+    if (later.oldest < timestamp) this.#findings.add(name, later.oldest);
+    else if (later.hasOrdered && datacenterOf(later.epoch) !== this.#datacenter) this.#findings.add(name, Rank.Trusted);
+  }
+  #examineSnapshot(name: string, effect: Effect, entry: Entry): void {
+    const datacenter = datacenterOf(entry.id.epoch);
+    const isOwn = datacenter === this.#datacenter;
+    if (!isRequest(effect)) {
+      if (isOwn) this.#settle(name, entry);
+      if (this.#settled.get(name) === true) this.#findings.settledBy(name, effect, entry.id);
+      // It wasn't adopted. The key is settled again, because it is unknown why.
+      if (!this.#settled.has(name)) return this.#findings.add(name, Rank.Trusted);
+      return void this.#settled.set(name, false);
+    }
+    if (this.#settled.has(name)) return;
+    if (!isOwn) return this.#findings.requested(effect, datacenter);
+    const { rank, asked } = readRequest(effect);
+    if (rank === Rank.Expired && asked !== undefined) this.#findings.expiredEarly(name, asked);
+    else this.#findings.add(name, rank);
+  }
+  #examineChange(name: string, effect: Effect, { id, timestamp }: Entry, position: number, isAtFront: boolean): void {
+    const [log, findings] = [this.#log, this.#findings];
+    const datacenter = datacenterOf(id.epoch);
+    const isOwn = datacenter === this.#datacenter;
+    const later = this.#found.get(name);
+    const isReport = isAtFront && effect.bytes.length > 0;
+    if (later !== undefined && (isReport || (isExpired(effect) && later.timestamp <= timestamp))) {
+      if (datacenterOf(later.epoch) !== datacenter) findings.expiredEarly(name, datacenterOf(later.epoch));
+    } else if (later?.isReport && !isOwn && effect.kind === EffectKind.Expiry) findings.expiredEarly(name, datacenter);
+    if (isOwn && !log.isFirstAt(id, position)) return findings.add(name, Rank.Unknown);
+    if (effect.readsOtherKeys && !isOwn && log.end - position < DERIVED_MAX) return findings.add(name, timestamp);
+    const needsOrder = isOrdered(effect) || isAtFront;
+    if (!needsOrder && effect.kind !== EffectKind.Commutative) return;
+    const sum = sumOf(effect);
+    const isMixed = later !== undefined &&
+      (later.isMixed || later.epoch < id.epoch || datacenterOf(later.epoch) !== datacenter);
+    const hasOrdered = needsOrder || (later !== undefined && (later.hasOrdered || later.sum !== sum));
+    const oldest = Math.min(timestamp, later?.oldest ?? Infinity);
+    const ownRank = isAtFront ? Rank.Unknown : oldest < timestamp ? oldest : Rank.Trusted;
+    const rank = Math.min(ownRank, later?.rank ?? Rank.Trusted);
+    if (isMixed && hasOrdered) findings.add(name, rank);
+    this.#found.set(name, { epoch: id.epoch, isMixed, hasOrdered, sum, timestamp, oldest, isReport, rank });
+  }
+}

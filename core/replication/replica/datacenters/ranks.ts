@@ -1,0 +1,96 @@
+/**
+ * The entries with which datacenters settle a key (conflicted_keys.ts), and whose value wins.
+ *
+ * The *rank* of a value says how far its datacenter can vouch for it. It is the timestamp of the oldest change that was
+ * applied out of order, so the value that followed the timestamp order for longest wins, whatever its datacenter's name.
+ *
+ * Both entries have one `Exact` effect, which changes nothing when it is applied. Its elements are:
+ *
+ *     request     ?  *  #rank               any datacenter with a better value answers
+ *     snapshot    7:120  9:300  #rank  +    the entries that the value includes; + if it takes further changes
+ *
+ * Below `Feature.RankedValues` they have no rank. A request is then `?` for the first datacenter, or `? 2` for that
+ * datacenter.
+ */
+import { type Effect, EffectKind, type EntryId } from "../../../effects/effect.ts";
+import { datacenterOf, FIRST_DATACENTER } from "../../cluster/epochs.ts";
+import { SNAPSHOT_REQUEST, versionOf } from "../../log/merge.ts";
+import type { VersionVector } from "../../log/version_vector.ts";
+
+/** The ranks that aren't timestamps. */
+export const Rank = {
+  /** The key expired before a change arrived that may have renewed it. */
+  Expired: 0,
+  /** The value may be wrong in a way that has no time, such as after a resync. */
+  Unknown: 1,
+  Trusted: Infinity,
+} as const;
+
+const ANY_DATACENTER = "*";
+const RANK_PREFIX = "#";
+const TAKES_CHANGES = "+";
+
+/** A value's rank, and the datacenter that has it. */
+export interface Bid {
+  readonly rank: number;
+  readonly datacenter: number;
+}
+export function beats(a: Bid, b: Bid): boolean {
+  return a.rank > b.rank || (a.rank === b.rank && a.datacenter < b.datacenter);
+}
+
+/** A snapshot without its value. */
+export interface SnapshotHead extends Bid {
+  readonly id: EntryId;
+  /** The entries that the value includes. */
+  readonly version: VersionVector;
+  readonly isRanked: boolean;
+  /** True if changes of other datacenters can be replayed on the value. They can't if the key has recently expired. */
+  readonly takesChanges: boolean;
+}
+
+/** True if `a` was taken after its datacenter had seen `b`, or if they have crossed and `a` is better. */
+export function supersedes(a: SnapshotHead, b: Pick<SnapshotHead, "id" | "rank" | "datacenter">): boolean {
+  return a.version.has(b.id) || beats(a, b);
+}
+
+export function isRequest({ elements }: Effect): boolean {
+  return elements[0] === SNAPSHOT_REQUEST;
+}
+function rankOf({ elements }: Effect): number | undefined {
+  const text = elements.findLast((element) => element.startsWith(RANK_PREFIX));
+  return text === undefined ? undefined : Number(text.slice(RANK_PREFIX.length));
+}
+
+export function readSnapshot(effect: Effect, id: EntryId): SnapshotHead {
+  const rank = rankOf(effect);
+  return {
+    id,
+    datacenter: datacenterOf(id.epoch),
+    rank: rank ?? Rank.Trusted,
+    version: versionOf(effect),
+    isRanked: rank !== undefined,
+    takesChanges: effect.elements.at(-1) === TAKES_CHANGES,
+  };
+}
+export function snapshotOf(value: Effect, version: VersionVector, rank: number | undefined, takesChanges: boolean) {
+  const elements = version.ids.map(({ epoch, position }) => `${epoch}:${position}`);
+  if (rank !== undefined) elements.push(RANK_PREFIX + rank, ...takesChanges ? [TAKES_CHANGES] : []);
+  return { ...value, kind: EffectKind.Exact, elements } satisfies Effect;
+}
+
+export interface SnapshotRequest {
+  /** The rank of the requester's value. */
+  readonly rank: number;
+  /** The datacenter that should answer; undefined for any. */
+  readonly asked: number | undefined;
+}
+export function readRequest(effect: Effect): SnapshotRequest {
+  const [, asked] = effect.elements;
+  if (asked === undefined) return { rank: Rank.Unknown, asked: FIRST_DATACENTER };
+  return { rank: rankOf(effect) ?? Rank.Expired, asked: asked === ANY_DATACENTER ? undefined : Number(asked) };
+}
+export function elementsOf({ rank, asked }: SnapshotRequest): string[] {
+  if (asked === undefined) return [SNAPSHOT_REQUEST, ANY_DATACENTER, RANK_PREFIX + rank];
+  return rank === Rank.Expired ? [SNAPSHOT_REQUEST, String(asked)] : [SNAPSHOT_REQUEST];
+}

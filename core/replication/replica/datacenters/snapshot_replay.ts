@@ -1,0 +1,76 @@
+/**
+ * Adds to a snapshot's value the changes that it doesn't include, so that a key can be settled while clients keep
+ * changing it. The result must be what the snapshot's sender has once those changes have arrived there.
+ */
+import { type Effect, EffectKind, isExpired } from "../../../effects/effect.ts";
+import { datacenterOf } from "../../cluster/epochs.ts";
+import { isNewer, type KeyChanges, NEVER, newer, timeOf } from "../../log/key_changes.ts";
+import { isAlone } from "../../log/merge.ts";
+import { byTime, effectsOn, PartHistory } from "../../log/part_history.ts";
+import type { StoredLog } from "../../log/stored_log.ts";
+import type { LogProtocol } from "../base/log_node.ts";
+import type { KeyIndex } from "./key_index.ts";
+import type { SnapshotHead } from "./ranks.ts";
+import { mayBeRepeated } from "./repeated_requests.ts";
+
+/** Replaying more entries than this would stall the primary. */
+const REPLAYED_MAX = 20_000;
+
+type Codec = Pick<LogProtocol, "lateForm" | "parts">;
+
+/** Returns the operations that follow the snapshot's value; undefined if the snapshot can't be adopted. */
+export function changesAfter(
+  name: string,
+  { version, datacenter, takesChanges }: SnapshotHead,
+  log: StoredLog,
+  index: KeyIndex,
+  codec: Codec,
+): readonly Effect[] | undefined {
+  // `version` is missing entries that this log has dropped, possibly from a third datacenter.
+  if (!log.archiveBase.version.every((id) => version.has(id))) return undefined;
+  index.includeOthers(version);
+  const isOther = (position: number) => position > log.oldest && !version.has(log.headAt(position).id);
+  if (index.keyless.some(isOther)) return undefined;
+  const changes = index.get(name);
+  if (changes === undefined) return [];
+  if (changes.expiration !== undefined && !version.has(changes.expiration.id)) return undefined;
+  let left = REPLAYED_MAX;
+  const entriesAt = (positions: readonly number[]) =>
+    (left -= positions.length) < 0 ? undefined : positions.map((position) => log.at(position));
+  const { positions } = changes;
+  const others = entriesAt(positions.filter(isOther))?.sort(byTime);
+  if (others === undefined || others.length === 0) return others && [];
+
+  // The sender merges the other changes with those in its value that are newer.
+  const isNewerIncluded = (position: number) =>
+    position > log.oldest && log.headAt(position).timestamp >= others[0]!.timestamp && !isOther(position);
+  const included = positions.filter(isNewerIncluded);
+  const entries = entriesAt(included);
+  if (entries === undefined || changes.overwrites.some(isNewerIncluded)) return undefined;
+  const history = new PartHistory(name, codec.parts);
+  for (const [i, entry] of entries.entries()) history.add(entry, included[i]!);
+  const newest = entries.map(timeOf).reduce((a, b) => newer(a, b), NEVER);
+
+  const operations: Effect[] = [];
+  for (const entry of others) {
+    const isOfSender = datacenterOf(entry.id.epoch) === datacenter;
+    if ((!isOfSender && !takesChanges) || mayBeRepeated(log, entry)) return undefined;
+    const time = timeOf(entry);
+    for (const change of effectsOn(name, entry, codec.parts)) {
+      if (!canReplay(change.effect, changes, isOfSender, codec)) return undefined;
+      const merged = isNewer(newest, time) ? history.merge(change, time, entriesAt) : undefined;
+      if (merged?.isConflict) return undefined;
+      for (const operation of merged?.operations ?? [change.effect]) operations.push(operation);
+    }
+  }
+  return operations;
+}
+
+/** True if the effect has the same result on a snapshot's value as it has at the snapshot's sender. */
+function canReplay(effect: Effect, { orderedSum }: KeyChanges, isOfSender: boolean, codec: Codec): boolean {
+  const { kind } = effect;
+  if (kind === EffectKind.Exact || isExpired(effect) || !isAlone(effect)) return false;
+  if (codec.lateForm(effect) !== effect) return false;
+  // The value may expire at the sender before a renewal arrives, and an increment may become that of a float there.
+  return isOfSender || !(kind === EffectKind.Expiry || (kind === EffectKind.Commutative && orderedSum !== undefined));
+}

@@ -1,0 +1,97 @@
+/** The manual's table of conflicts, and what settling them costs. */
+import { assert, assertEquals } from "@std/assert";
+import { isSnapshot } from "../../../core/replication/log/merge.ts";
+import { testOrdered } from "../../support/ordered_cluster.ts";
+import { racks, type SimClient, SimCluster } from "../../support/sim_cluster.ts";
+
+const locations = [...racks(1), ...racks(1, 1, "dc2")];
+const [SOON, LATER] = [4_000_000_000, 4_100_000_000];
+
+/** The writes before the cut, the earlier and the later write, a read, and its reply. */
+type Case = readonly [string, string, string, string, string | number];
+const merged: readonly Case[] = [
+  ["SET % 0", "SET % 1", "SET % 2", "GET %", 2],
+  ["SET % 0", "SET % 10", "INCR %", "GET %", 11],
+  ["SET % 0", "INCR %", "DEL %", "EXISTS %", 0],
+  ["HSET % f 0", "HSET % f old g old", "HSET % f new", "HMGET % f g", "[new old]"],
+  ["HSET % f 0 g 0", "HDEL % f", "HSET % f new", "HGET % f", "new"],
+  ["HSET % f 0 g 0", "HSET % f 1", "HDEL % f", "HEXISTS % f", 0],
+  ["HSET % f 0", "HSET % f 10", "HINCRBY % f 1", "HGET % f", 11],
+  ["SADD % m n", "SREM % m", "SADD % m", "SISMEMBER % m", 1],
+  ["ZADD % 0 m", "ZADD % 2 m", "ZADD % 1 m", "ZSCORE % m", 1],
+  ["ZADD % 0 m", "ZADD % GT 2 m", "ZADD % GT 1 m", "ZSCORE % m", 2],
+  ["ZADD % 0 m", "ZINCRBY % 0.5 m", "ZINCRBY % 0.25 n", "ZRANGE % 0 -1 WITHSCORES", "[n 0.25 m 0.5]"],
+  ["SETBIT % 1 1", "SETBIT % 7 1; SETBIT % 8 1", "SETBIT % 7 0", "BITCOUNT %", 2],
+  ["SET % 0", `EXPIREAT % ${LATER}`, `EXPIREAT % ${SOON}`, "EXPIRETIME %", SOON],
+  ["SET % 0", `EXPIREAT % ${SOON}`, "PERSIST %", "TTL %", -1],
+];
+const settled: readonly Case[] = [
+  ["DEL %", "RPUSH % a", "RPUSH % b", "LRANGE % 0 -1", "[a b]"],
+  ["DEL %", "RPUSH % job; RPUSH % job", "RPUSH % job; LPOP %", "LLEN %", 2],
+  ["SET % x", "APPEND % a", "APPEND % b", "GET %", "xab"],
+  ["DEL %", "INCR %", "SADD % m", "TYPE %", "string"],
+  [`SADD % m; EXPIREAT % ${SOON}`, "SADD % n", "SREM % m", "EXPIRETIME %", SOON],
+  [`SADD % m; EXPIREAT % ${SOON}`, "SREM % m", "SADD % n", "TTL %", -1],
+];
+
+async function run(client: SimClient, line: string, key: string): Promise<void> {
+  await client.pipeline(line.split("; ").map((command) => command.replace("%", key).split(" ")));
+}
+function countSnapshots({ nodes }: SimCluster): number {
+  const { log } = nodes[0]!.running.node.logs.status.replicas[0]!;
+  return log.slice(log.oldest).filter(({ effects }) => effects.some(isSnapshot)).length;
+}
+
+for (const [name, cases] of Object.entries({ merged, settled })) {
+  testOrdered(`${name} conflicts end as in timestamp order, whichever datacenter writes later`, async (start) => {
+    await using cluster = await start(locations);
+    const clients = [await cluster.connect(0), await cluster.connect(1)];
+    const keys = cases.flatMap((steps, i) => [0, 1].map((first) => ({ key: `key${i}-${first}`, steps, first })));
+    for (const { key, steps } of keys) await run(clients[0]!, steps[0], key);
+    await cluster.clock.run(500);
+    cluster.cut(0, 1);
+    for (const { key, steps, first } of keys) await run(clients[first]!, steps[1], key);
+    for (const { key, steps, first } of keys) await run(clients[1 - first]!, steps[2], key);
+    cluster.heal(0, 1);
+    await cluster.clock.run(8000);
+    for (const { key, steps } of keys) {
+      const reply = `${steps[4]}`;
+      assertEquals(await cluster.engines(...steps[3].replace("%", key).split(" ")), [reply, reply], steps.join(" | "));
+    }
+    assertEquals(countSnapshots(cluster) > 0, name === "settled");
+  });
+}
+
+testOrdered("a shared leaderboard is settled once, while both datacenters keep writing to it", async (start) => {
+  await using cluster = await start(locations, {}, 30);
+  const clients = [await cluster.connect(0), await cluster.connect(1)];
+  for (let i = 0; i < 20; i++) clients[0]!.send([["ZADD", "board", i, `old${i}`]]);
+  await cluster.clock.run(500);
+  for (let step = 0; step < 600; step++) {
+    for (const [i, client] of clients.entries()) {
+      client.send([step % 7 === i ? ["ZREM", "board", step % 5] : ["ZADD", "board", 100 + step + i, step % 5]]);
+      if (step === 10) client.send([["ZREMRANGEBYRANK", "board", 0, 0]]);
+    }
+    await cluster.clock.run(10);
+  }
+  const count = countSnapshots(cluster);
+  assert(count > 0 && count <= 6, `${count} requests and snapshots`);
+  await cluster.clock.run(200);
+  const [here, there] = await cluster.engines("ZRANGE", "board", "0", "-1", "WITHSCORES");
+  assertEquals(here, there);
+});
+
+Deno.test("3,000 lists are settled within two seconds of their writes' arrival", async () => {
+  await using cluster = await SimCluster.start(locations, { delayMs: 1, remoteDelayMs: 30, splitsOnceIn: 1000 });
+  await cluster.ready();
+  const keys = Array.from({ length: 3000 }, (_, i) => `list${i}`);
+  const clients = [await cluster.connect(0), await cluster.connect(1)];
+  const replicas = cluster.nodes.map(({ running }) => running.node.logs.status.replicas[0]!);
+  cluster.cut(0, 1);
+  for (const [i, client] of clients.entries()) await client.pipeline(keys.map((key) => ["RPUSH", key, i]));
+  cluster.heal(0, 1);
+  await cluster.clock.until(() => replicas[1]!.datacenters.unsettledKeys > 0);
+  await cluster.clock.until(() => replicas.every(({ datacenters }) => datacenters.unsettledKeys === 0), 2000);
+  const heads = await clients[1]!.pipeline(keys.map((key) => ["LINDEX", key, 0]));
+  assertEquals(new Set(heads.map(({ text }) => text)), new Set(["0"]));
+});

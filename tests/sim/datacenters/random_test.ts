@@ -1,0 +1,20 @@
+/** The values that several datacenters agree on. `DYNOMITE_SIM_SEEDS=200` runs 200 seeds. */
+import { assertEquals } from "@std/assert";
+import { simSeeds } from "../../support/sim_seeds.ts";
+import { generate } from "./plan.ts";
+import { compareNames, simulate } from "./simulate.ts";
+
+for (const seed of simSeeds(10)) {
+  Deno.test(`datacenters agree on the right values (seed ${seed})`, async () => {
+    const violations = await simulate(generate(seed), seed);
+    // Consumer groups and TTLs in front of servers with skewed clocks don't meet these requirements yet.
+    const found = violations.filter(({ kind }) => kind !== "not-delivered" && kind !== "lost-expiry");
+    assertEquals(found, [], `more: deno task sim datacenters --from ${seed} --seeds 1`);
+  });
+}
+
+for (const seed of simSeeds(2)) {
+  Deno.test(`the result of a conflict doesn't depend on the names of two datacenters (seed ${seed})`, async () => {
+    assertEquals(await compareNames(generate(seed, { store: "embedded", datacenters: 2 }), seed), []);
+  });
+}
