@@ -98,6 +98,7 @@ export class Cluster {
         )
       ),
     );
+    for (const rule of layout.distances ?? []) this.links.add(rule);
   }
 
   membersOf(datacenter: string): readonly ClusterNode[] {

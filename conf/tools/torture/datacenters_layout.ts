@@ -28,16 +28,20 @@ import {
 } from "./schedule.ts";
 
 const RACKS = 3;
+/** In each direction. */
+const DISTANCE_MS = 30;
 const PAUSE_MS = { min: 2_000, max: 5_000 };
 
 export function datacentersLayout({ level, nodesPerRack }: LayoutOptions): Layout {
   const datacenters = ["dc1", "dc2"].map((name) => ({ name, racks: RACKS, nodes: nodesPerRack }));
   const nodes = planCluster({ datacenters });
   const racks = [...Map.groupBy(nodes.keys(), (index) => Math.floor(index / nodesPerRack)).values()];
+  const [here, there] = [racks.slice(0, RACKS).flat(), racks.slice(RACKS).flat()];
   return {
     summary: `${nodes.length} nodes in ${datacenters.length} datacenters`,
     nodes: nodes.map((node) => ({ name: nameOf(node, nodes), datacenter: node.datacenter })),
     startOrder: [racks.flat()],
+    distances: [{ from: here, to: there, effect: DISTANCE_MS }, { from: there, to: here, effect: DISTANCE_MS }],
     copies: racks.length,
     configure({ index, ports, files }, [first]) {
       const plans = planCluster({

@@ -1,6 +1,7 @@
 /** What differs between the clusters that `torture` can run. Processes, links, faults and checks are shared. */
 import type { Consistency } from "../../../core/pipeline/consistency.ts";
 import type { Checklist } from "./checklist.ts";
+import type { LinkRule } from "./links.ts";
 import type { NodePorts } from "./ports.ts";
 import type { Schedule, ScheduleOptions } from "./schedule.ts";
 
@@ -41,6 +42,8 @@ export interface Layout extends Pick<LayoutOptions, "redisServer" | "workers"> {
   readonly nodes: readonly NodeName[];
   /** The first members. The nodes of a group start together, when those before them are ready. */
   readonly startOrder: readonly (readonly number[])[];
+  /** The delays between datacenters, which last for the whole run. */
+  readonly distances?: readonly LinkRule[];
   /** The number of replicas of each key, in all datacenters together. */
   readonly copies: number;
   /**

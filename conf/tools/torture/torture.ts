@@ -82,7 +82,7 @@ export const startCommand = Deno.build.standalone ? "dynomite" : "npx -y deno ta
 export class Torture {
   readonly #options: TortureOptions;
   readonly #print: (line: string) => void;
-  readonly #workload = new Workload();
+  readonly #workload: Workload;
   readonly #histories: Histories;
   readonly #waits = new Waits();
   readonly #observer = new Observer();
@@ -103,6 +103,8 @@ export class Torture {
   constructor(options: TortureOptions, print: (line: string) => void) {
     this.#options = options;
     this.#print = print;
+    // After a split brain at dc_one, the parts of a value aren't merged by their timestamps.
+    this.#workload = new Workload(options.layout.distances !== undefined && options.level !== Consistency.One);
     this.#histories = new Histories(() => this.#now());
   }
 

@@ -9,6 +9,8 @@
  *     feed:N         RPUSH            both datacenters           all elements, once
  *     events:N       XADD             both datacenters           all messages, once
  *     profile:N      HSET             both, a field for each     the last value of each field
+ *     cart:N         HSET, HDEL       both, the same fields      the later write to each field
+ *     board:N        ZADD, ZREM       both, the same members     the later write to each member
  *     session:C:N    SET, GET         one client                 the last value, and every value read
  *     tickets:DC     INCR             one datacenter             no number is given twice
  *     jobs:DC        RPUSH, LPOP      one datacenter             no job is lost or given twice
@@ -25,6 +27,7 @@ import {
   TicketLedger,
 } from "./ledger.ts";
 import { type Reply, textsOf } from "./client.ts";
+import { SharedPartsLedger } from "./shared_parts.ts";
 
 export interface Operation {
   readonly command: readonly string[];
@@ -47,6 +50,9 @@ const KEYS = 8;
 /** A set, list or stream with this many elements is replaced by a new key, so that values stay small. */
 const ELEMENTS_MAX = 300;
 const SESSIONS = 4;
+/** A key whose parts are shared is replaced after this time, so that later writes don't hide what a fault has done. */
+const SHARED_MS = 4000;
+const SHARED_PARTS = 16;
 
 type CollectionKind = "tags" | "feed" | "events";
 const collections: Readonly<Record<CollectionKind, (key: string, element: string) => readonly string[]>> = {
@@ -67,6 +73,9 @@ export class Workload {
   /** The key of each kind of collection and slot that is written now. */
   readonly #current = new Map<string, [key: string, ledger: ElementLedger]>();
   #collectionCount = 0;
+
+  /** With `sharesParts`, all clients also write to the same fields and members. */
+  constructor(readonly sharesParts = false) {}
 
   /** A client of a datacenter; `name` is unique, such as `dc1.3`. */
   createClient(datacenter: string, name: string, random: Random): ClientWorkload {
@@ -90,6 +99,10 @@ export class Workload {
     const fields = this.#ledgerOf(["HGETALL", key], () => new Map(), audit);
     if (!fields.has(field)) fields.set(field, new RegisterLedger());
     return fields.get(field)!;
+  }
+  shared(command: readonly string[]): SharedPartsLedger {
+    const audit = (ledger: SharedPartsLedger, value: Reply) => ledger.audit(command[1]!, textsOf(value));
+    return this.#ledgerOf(command, () => new SharedPartsLedger(), audit);
   }
   session(key: string): { readonly ledger: RegisterLedger; readonly findings: Findings } {
     return this.#ledgerOf(
@@ -174,6 +187,8 @@ export class ClientWorkload {
   #fieldNumber = 1;
   readonly #sessionNumbers = Array.from({ length: SESSIONS }, () => 1);
   #takesJob = false;
+  /** When its last operation ended. */
+  #idleSince = 0;
 
   constructor(workload: Workload, datacenter: string, name: string, random: Random) {
     this.#workload = workload;
@@ -183,7 +198,30 @@ export class ClientWorkload {
   }
 
   next(): Operation {
-    return actions[this.#random.below(actions.length)]!(this);
+    const action = actions[this.#random.below(actions.length + (this.#workload.sharesParts ? 2 : 0))];
+    const operation = action?.(this) ?? this.changeSharedPart();
+    return {
+      ...operation,
+      settle: (outcome, reply, now) => {
+        operation.settle(outcome, reply, now);
+        this.#idleSince = now;
+      },
+    };
+  }
+
+  changeSharedPart(): Operation {
+    const [random, sentAt] = [this.#random, this.#idleSince];
+    const isHash = random.below(2) === 0;
+    const key = `${isHash ? "cart" : "board"}:${Math.floor(sentAt / SHARED_MS) + 1}`;
+    const ledger = this.#workload.shared(isHash ? ["HGETALL", key] : ["ZRANGE", key, "0", "-1", "WITHSCORES"]);
+    const part = `item${random.below(SHARED_PARTS) + 1}`;
+    const value = random.below(4) === 0 ? undefined : String(random.below(2 ** 30));
+    const assignment = isHash ? ["HSET", key, part, value!] : ["ZADD", key, value!, part];
+    return {
+      command: value === undefined ? [isHash ? "HDEL" : "ZREM", key, part] : assignment,
+      isWrite: true,
+      settle: (outcome, _, now) => ledger.settle(part, value, outcome, sentAt, now),
+    };
   }
 
   visit(): Operation {
