@@ -218,9 +218,10 @@ dyn_o_mite:
 
   # What a read returns. dc_one: the value of a single replica. dc_quorum: the latest value; a
   # majority of the racks in the local datacenter must be up. dc_safe_quorum: the same as dc_quorum,
-  # except with leaderless replication (docs/concepts/leaderless.md). dc_each_safe_quorum: also needs
-  # a majority in every other datacenter. Raise it to read the latest writes; lower it to reduce
-  # latency and to keep reading while racks are down. With host, the default is dc_quorum.
+  # except with leaderless replication (docs/concepts/leaderless.md). dc_each_safe_quorum: also sees
+  # the latest writes of all other datacenters, and needs a majority in each. Raise it to read the
+  # latest writes; lower it to reduce latency and to keep reading while racks are down. With host, the
+  # default is dc_quorum.
   #read_consistency: dc_one
 
   # How many replicas must have a write before it is acknowledged. dc_one: one. dc_quorum and

@@ -45,6 +45,8 @@ export const Feature = {
   CommittedFeed: 6,
   /** A slow member doesn't lead a ring change (replication/membership/membership_view.ts). */
   HealthyLeader: 7,
+  /** Reads at `dc_each_safe_quorum` ask the other datacenters (replication/replica/datacenters/read_barriers.ts). */
+  ReadBarriers: 7,
   /** Large values reach their replicas before their requests (replication/messages/staged_values.ts). */
   StagedValues: 7,
   /** The best value settles a conflict, not the first datacenter's (replication/replica/datacenters/ranks.ts). */

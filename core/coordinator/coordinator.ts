@@ -42,6 +42,7 @@ import { mayStoreJob } from "./atomic/deferred_pushes.ts";
 import { BlockedClient, type BlockedClientParts } from "./blocked_client.ts";
 import { type ClusterView, isUnready } from "./cluster_view.ts";
 import { waitForCopies } from "./copies_wait.ts";
+import { DatacenterReads } from "./datacenter_reads.ts";
 import { LatestRead, type Reader } from "./latest_read.ts";
 import { tellAll } from "./datastore_messages.ts";
 import { LogPrimary } from "./log_primary.ts";
@@ -109,6 +110,7 @@ export class Coordinator implements RequestSink {
   readonly #merged: Pool<MergedReply>;
   readonly #logs: SpanParts | undefined;
   readonly #localReader: LocalReader | undefined;
+  readonly #datacenterReads: DatacenterReads | undefined;
   readonly #order: RequestOrder;
   readonly #unlogged: UnloggedMessages;
   readonly #blockedParts: BlockedClientParts;
@@ -174,6 +176,7 @@ export class Coordinator implements RequestSink {
       new TryParts(this.#logs, planner, this.#scriptContext!, (plan) => this.#primaryOf(plan));
     this.#atomic = this.#logs &&
       new AtomicCommands({ span: this.#logs, planner, send: this.#sendDeferred }, this.#merged);
+    this.#datacenterReads = this.#logs && new DatacenterReads(this.#logs, planner);
     this.#localReader = this.#logs && new LocalReader(this.#logs, times?.tick);
   }
 
@@ -193,6 +196,14 @@ export class Coordinator implements RequestSink {
       return true;
     }
     return this.#unlogged.awaitsEarlier(request, client, this.cluster);
+  }
+  awaitsDatacenters(request: Request, client: Client, isFollowed: boolean): boolean | Failure {
+    return this.#datacenterReads?.awaits(request, client, isFollowed, this.cluster) ?? false;
+  }
+  fail(request: Request, client: Client, failure: Failure): void {
+    this.commandCounts[request.command.id]!++;
+    if (client.session.localOnly) this.#answer(request, client, this.cluster, failure);
+    else refuse(request, client, failure, client.replies, client.replies.push(request.quiet));
   }
 
   submit(received: Request, client: Client): void {
@@ -373,8 +384,8 @@ export class Coordinator implements RequestSink {
     if (request.command.asksDatastores === true && this.#ask(request, client, cluster)) return;
     this.#answer(request, client, cluster);
   }
-  /** Answers a request on this node, in its turn. */
-  #answer(request: Request, client: Client, cluster: ClusterView): void {
+  /** Answers a request on this node, in its turn. A transaction that it executes fails with `failure`, if given. */
+  #answer(request: Request, client: Client, cluster: ClusterView, failure?: Failure): void {
     const { protocol, node } = this.#parts;
     const { replies } = client;
     // In a transaction only the answer shows how the request is counted.
@@ -386,7 +397,7 @@ export class Coordinator implements RequestSink {
     const clock: Clock | undefined = !isNext || request.command.untimed ? undefined : node.clock;
     const since = clock?.now() ?? 0;
     const after = protocol.answer(request, client, node, out);
-    if (after === After.Execute) return this.#execute(request, client, cluster);
+    if (after === After.Execute) return this.#execute(request, client, cluster, failure);
     if (isNext) {
       replies.answered(start, ((clock?.now() ?? 0) - since) * 1000);
       replies.out.scheduleFlush();
@@ -400,7 +411,7 @@ export class Coordinator implements RequestSink {
   }
 
   /** Executes the client's transaction, which is planned like a request with all of its keys. */
-  #execute(request: Request, client: Client, cluster: ClusterView): void {
+  #execute(request: Request, client: Client, cluster: ClusterView, failure?: Failure): void {
     const { protocol, node } = this.#parts;
     const { replies, session } = client;
     const transaction = protocol.transactions!.take(session);
@@ -417,7 +428,8 @@ export class Coordinator implements RequestSink {
     if (replies.count === 1) replies.out.delayFlush();
     if (transaction.isLocal && client.watchedKeys === undefined) return void sink.finish(undefined);
     const plan = this.#plan;
-    this.#planner.plan(whole, session, cluster, plan);
+    if (failure === undefined) this.#planner.plan(whole, session, cluster, plan);
+    else plan.refuse(failure);
     if (isTried(plan)) return TryQueue.begin(this.#tries!, client, whole, sink, 0);
     if (plan.action === Action.Refuse) refuse(whole, client, plan.failure, sink, 0);
     else this.#sendToPrimary(whole, client, plan, sink, 0);

@@ -146,10 +146,14 @@ export class Planner {
 
   /** Fills `plan`. */
   plan(request: Request, session: Session, cluster: ClusterView, plan: Plan): void {
+    if (session.localOnly) plan.action = Action.Answer;
+    else this.planData(request, session, cluster, plan);
+  }
+  /** Like `plan`, even while the client is still queueing the commands of a transaction. */
+  planData(request: Request, session: Session, cluster: ClusterView, plan: Plan): void {
     const { routing } = request.command;
-    if (session.localOnly || routing === Routing.Local || routing === Routing.Refused) {
-      plan.action = Action.Answer;
-    } else if (routing === Routing.Subscribers) this.#planNotify(request, cluster, plan);
+    if (routing === Routing.Local || routing === Routing.Refused) plan.action = Action.Answer;
+    else if (routing === Routing.Subscribers) this.#planNotify(request, cluster, plan);
     else if (request.scope === Scope.Node) this.#planForwarded(request, cluster, plan);
     else if (cluster.oneCopy !== undefined && this.#isQuorumWrite(request, session)) plan.refuse(cluster.oneCopy);
     else if (request.scope === Scope.Share) this.#planShare(request, session, cluster, plan);

@@ -149,6 +149,8 @@ export interface TransactionCodec {
   changedReply(replyFormat: number): Uint8Array;
   /** The `Transaction.request` that this request would execute; undefined if it executes none. */
   executedBy(request: Request, session: Session): Request | undefined;
+  /** True if the session's transaction reads keys, and has no command that may write. */
+  isReadOnly(session: Session): boolean;
   /** Ends the transaction of a session and returns it, to be released when it has its reply. */
   take(session: Session): Transaction;
   /** Recycles a transaction that is no longer referenced. */

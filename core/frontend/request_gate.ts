@@ -72,8 +72,7 @@ export class RequestGate {
   /** Returns false if the request has to wait: `wake` is called when it can be tried again. */
   admits(request: Request, client: ClientView, wake: () => void): boolean {
     const codec = this.#codec;
-    const isPaused = this.#pause !== undefined && codec?.waitsForPause(request, client.session, this.#pause.writesOnly);
-    if (isPaused || this.#holds?.(request, client)) {
+    if (this.isHolding(request, client)) {
       this.#waiting.set(client, wake);
       return false;
     }
@@ -88,6 +87,12 @@ export class RequestGate {
     this.monitor(request, client);
     if (this.#tracking.isActive) this.#tracking.see(request, client);
     return true;
+  }
+  /** True if the request has to wait for the end of a pause or a ring change. */
+  isHolding(request: Request, client: ClientView): boolean {
+    const pause = this.#pause;
+    if (pause !== undefined && this.#codec?.waitsForPause(request, client.session, pause.writesOnly)) return true;
+    return this.#holds?.(request, client) === true;
   }
 
   /** Shows a request to the monitors. Without `client`, it is a command of a script. */

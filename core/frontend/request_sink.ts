@@ -1,6 +1,7 @@
 import type { ClientView } from "../contracts/client_view.ts";
 import type { After } from "./protocol.ts";
 import type { ReplyQueue } from "./reply_queue.ts";
+import type { Failure } from "../pipeline/reply.ts";
 import type { Request } from "../pipeline/request.ts";
 import type { Stats } from "../stats/stats.ts";
 import type { WatchedKeys } from "./watched_keys.ts";
@@ -10,6 +11,8 @@ export interface Client extends ClientView {
   readonly replies: ReplyQueue;
   /** Counters of all connections of its kind. */
   readonly stats: Stats;
+  /** How many bytes have been read from the connection. */
+  readonly receivedBytes: number;
   /** Undefined if the client watches no keys. */
   watchedKeys: WatchedKeys | undefined;
   /** Valid during `submit`: true if the request arrived alone, and all earlier requests have been answered. */
@@ -29,4 +32,10 @@ export interface RequestSink {
   mustWait(request: Request, client: Client): boolean;
   /** Like `mustWait`, for each script and message. Other nodes are asked for what it needs meanwhile. */
   awaitsPeers?(request: Request, client: Client): boolean;
+  /**
+   * Like `awaitsPeers`, for each request of a client that reads at `dc_each_safe_quorum`. `isFollowed`: more requests
+   * have arrived. A failure must be passed to `fail`, in place of submitting the request.
+   */
+  awaitsDatacenters?(request: Request, client: Client, isFollowed: boolean): boolean | Failure;
+  fail?(request: Request, client: Client, failure: Failure): void;
 }

@@ -14,7 +14,8 @@ import type { Clock } from "../system/clock.ts";
 import { CHECK_UNITS } from "../system/time_budget.ts";
 import type { Severity } from "../system/logger.ts";
 import { After, INCOMPLETE, INVALID, type RequestParser } from "../frontend/protocol.ts";
-import type { Reply } from "../pipeline/reply.ts";
+import { Consistency } from "../pipeline/consistency.ts";
+import type { Failure, Reply } from "../pipeline/reply.ts";
 import type { ReplyQueue } from "../frontend/reply_queue.ts";
 import { Access, type Request } from "../pipeline/request.ts";
 import type { Client } from "../frontend/request_sink.ts";
@@ -178,6 +179,9 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
     this.#queuedBytes = bytes;
     if (added > 0) this.#requestBudget.charge(added);
     else if (added < 0) this.#requestBudget.release(-added);
+  }
+  get receivedBytes(): number {
+    return this.#readBytes;
   }
   get transferredBytes(): number {
     return this.#readBytes + this.#out.sentBytes;
@@ -396,7 +400,8 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
     const input = this.#in;
     const parser = this.#parser;
     const { request } = parser;
-    const { sink, stats, replies: { measures }, backpressure, node: { gate, options }, tick: { budget } } = this.#parts;
+    const { sink, stats, replies: { measures }, backpressure, node, tick: { budget } } = this.#parts;
+    const { gate, options, levels } = node;
     const { session, replies } = this;
     const postponed = this.#postponed;
     const isPeer = this.kind === "peer";
@@ -432,8 +437,11 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
       // Watched keys and SCRIPT KILL have links of their own, so only replies show that earlier requests are done.
       const hasOwnLink = this.watchedKeys !== undefined || request.command.byPrimary === "watch" ||
         (!isPeer && request.command.interrupts === true);
-      if (replies.count > 0 && (hasOwnLink || (!isPeer && sink.mustWait(request, this)))) this.#waitsForReplies = true;
-      else if (
+      const awaits = (session.readConsistency ?? levels.read) === Consistency.EachSafeQuorum && !isPeer &&
+        this.#awaitsDatacenters(request, next < input.end);
+      if (awaits === true || (replies.count > 0 && (hasOwnLink || (!isPeer && sink.mustWait(request, this))))) {
+        this.#waitsForReplies = true;
+      } else if (
         (request.command.scripts ?? request.command.publishesTo) !== undefined && !isPeer &&
         sink.awaitsPeers?.(request, this)
       ) {
@@ -468,7 +476,8 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
       if (!isPeer) this.#setDatabase(request);
       replies.order.isFollowed = next < input.end;
       budget.spend(request.command.isBrief === true ? BRIEF_UNITS : OTHER_UNITS);
-      sink.submit(request, this);
+      if (typeof awaits === "boolean") sink.submit(request, this);
+      else sink.fail!(request, this, awaits);
       if (backpressure.busyLink !== undefined) this.#busyLink = backpressure.busyLink;
       if (replies.count === 0) continue;
       const hasChanged = session.replyFormat !== request.replyFormat ||
@@ -476,6 +485,12 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
       if (hasOwnLink || replies.isBlocked || hasChanged) this.#waitsForReplies = true;
     }
     return Stop.Done;
+  }
+
+  /** A ring change may replace the logs of a request that it holds. */
+  #awaitsDatacenters(request: Request, isFollowed: boolean): boolean | Failure {
+    const { sink, node: { gate } } = this.#parts;
+    return !gate.isHolding(request, this) && (sink.awaitsDatacenters?.(request, this, isFollowed) ?? false);
   }
 
   #needsPreparing(request: Request): boolean {

@@ -14,7 +14,7 @@ import { Consistency } from "../pipeline/consistency.ts";
 import { ByteWriter } from "../lib/bytes.ts";
 import type { LogReport, NodeView } from "../frontend/node_view.ts";
 import { locationOf } from "../replication/cluster/locations.ts";
-import { Reply, ReplyKind } from "../pipeline/reply.ts";
+import { type Failure, Reply, ReplyKind } from "../pipeline/reply.ts";
 import { Access, KeyList, type Request, Routing, Scope } from "../pipeline/request.ts";
 import type { Client, RequestSink } from "../frontend/request_sink.ts";
 import { tokenOfSlot } from "../ring/hash/redis_slots.ts";
@@ -142,6 +142,12 @@ export class ClusterClients implements ClusterClientsView, RequestSink {
   }
   awaitsPeers(request: Request, client: Client): boolean {
     return this.#node.coordinator.awaitsPeers?.(request, client) === true;
+  }
+  awaitsDatacenters(request: Request, client: Client, isFollowed: boolean): boolean | Failure {
+    return this.#node.coordinator.awaitsDatacenters?.(request, client, isFollowed) ?? false;
+  }
+  fail(request: Request, client: Client, failure: Failure): void {
+    this.#node.coordinator.fail!(request, client, failure);
   }
 
   submit(request: Request, client: Client): void {

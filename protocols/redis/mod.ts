@@ -106,6 +106,7 @@ export class RedisProtocol implements Protocol {
     },
     executedBy: ({ command }, session) =>
       command.name === "exec" ? (session as RedisSession).transaction?.request : undefined,
+    isReadOnly: (session) => (session as RedisSession).transaction?.isReadOnly === true,
     release: (transaction) => this.#transactions.release(transaction as QueuedTransaction),
     countCommands,
     readCommand: (transaction, index, target) => readCommand(this.table, transaction, index, target),

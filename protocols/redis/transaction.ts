@@ -6,7 +6,7 @@ import { assert } from "../../core/lib/assert.ts";
 import { ByteWriter, digitsOf, LF } from "../../core/lib/bytes.ts";
 import { Pool } from "../../core/lib/pool.ts";
 import type { Transaction } from "../../core/frontend/protocol.ts";
-import { type Command, Request, Routing } from "../../core/pipeline/request.ts";
+import { Access, type Command, Request, Routing } from "../../core/pipeline/request.ts";
 import { endOfName } from "./caller_codec.ts";
 import type { CommandTable, RedisCommand } from "./commands/command_table.ts";
 import { FIRST_COMMAND, numberAt } from "./transaction_codec.ts";
@@ -75,6 +75,10 @@ export class QueuedTransaction implements Transaction {
   }
   get isLocal(): boolean {
     return this.#forDatastore.count === 0;
+  }
+  get isReadOnly(): boolean {
+    const has = (access: Access) => this.commands.some((command) => command.access === access);
+    return !this.isAborted && has(Access.Read) && !has(Access.Write);
   }
   get hasOwnReplies(): boolean {
     return this.#forNode !== undefined || this.refused.size + this.messages.length > 0;

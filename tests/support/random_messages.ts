@@ -449,6 +449,13 @@ export class RandomMessages {
       version: this.list(this.entryId),
       isCommitted: this.flag(),
     }),
+    barrier: () => ({ type: "barrier", epoch: this.integer(), number: this.integer() }),
+    barrierEnd: () => ({
+      type: "barrierEnd",
+      epoch: this.integer(),
+      number: this.integer(),
+      version: this.list(this.entryId),
+    }),
     pulled: () => ({
       type: "pulled",
       epoch: this.integer(),

@@ -281,6 +281,8 @@ const message: UnionCodec<WrittenMessage> = union<WrittenMessage>({
   detailed: { since: optional(integer), isRecorded: flag, client: integer, deadline: optional(integer), ...attempt },
   evict: { epoch: integer, after: integer, bytes: integer, rankMax: integer },
   sample: { end: integer, keyCount: integer, keys: list(struct<SampledKey>({ rank: integer, bytes: integer })) },
+  barrier: { epoch: integer, number: integer },
+  barrierEnd: { epoch: integer, number: integer, version: list(entryId) },
 });
 
 /** Appends a message to the payload in `out`. */

@@ -463,6 +463,15 @@ export type Message =
     /** A majority of the sender's racks has these entries. */
     readonly isCommitted: boolean;
   }
+  /** Asks another datacenter's primary which entries it has (read_barriers.ts). `epoch` is the sender's. */
+  | { readonly type: "barrier"; readonly epoch: number; readonly number: number }
+  /** The answer, with the same `epoch` and `number`. `version` has every write that was acknowledged by then. */
+  | {
+    readonly type: "barrierEnd";
+    readonly epoch: number;
+    readonly number: number;
+    readonly version: readonly EntryId[];
+  }
   /**
    * A resync between datacenters: the values of keys as of `version`, sent because the log has dropped the entries that
    * changed them. The remaining entries follow the last batch.

@@ -1,6 +1,6 @@
 /** The errors that clients receive when a request to a replication log fails. */
 import { Consistency, majority } from "../../pipeline/consistency.ts";
-import { type ClientCommand, CommandKind } from "../../effects/effect.ts";
+import { type ClientCommand, CommandKind, NO_CLIENT } from "../../effects/effect.ts";
 import { Failure, FailureKind } from "../../pipeline/reply.ts";
 import type { LogNode } from "../replica/base/log_node.ts";
 import type { LogReplicaSet } from "../cluster/log_types.ts";
@@ -55,14 +55,15 @@ export interface Refusal {
 
 /** The error for a request that timed out or was refused. `primary` is the primary of its key, if known. */
 export function failureOf(
-  { kind }: Pick<ClientCommand, "kind">,
+  { kind, client }: Pick<ClientCommand, "kind" | "client">,
   level: Consistency,
   { replicas, remote }: LogReplicaSet,
   primary: number | undefined,
   node: Pick<LogNode, "isDown" | "describe">,
   { unable, mayHaveRun }: Refusal,
 ): Failure {
-  const isWrite = kind !== CommandKind.Read && kind !== CommandKind.Lock;
+  const isBarrier = kind === CommandKind.Watch && client === NO_CLIENT;
+  const isWrite = kind !== CommandKind.Read && kind !== CommandKind.Lock && !isBarrier;
   const ending = isWrite && mayHaveRun ? UNKNOWN : "";
   const others = Map.groupBy(remote, ({ datacenter }) => datacenter).values().map((all) => all.map(({ peer }) => peer));
   for (const peers of [replicas, ...level === Consistency.EachSafeQuorum ? others : []]) {

@@ -530,6 +530,27 @@ export const bugs: readonly LogBug[] = [
     settings: { ...datacenters, level: Consistency.EachSafeQuorum, isStorm: true },
   },
   {
+    name: "answer-barrier-unconfirmed",
+    description: "a primary answers another datacenter's read barrier without asking its followers",
+    script: "read-asks-a-deposed-primary",
+    check: "stale-read",
+    edits: [["replica/datacenters/read_barriers.ts", "followers.hasMajority(position, round)", "true"]],
+  },
+  {
+    name: "pass-barrier-without-entries",
+    description: "a read barrier passes before the entries that its answer names are applied",
+    script: "read-overtakes-the-entries",
+    check: "stale-read",
+    edits: [["replica/datacenters/read_barriers.ts", "log.has(id)", "true"]],
+  },
+  {
+    name: "share-sent-barrier",
+    description: "a read joins a barrier that was sent before it began",
+    script: "read-follows-an-older-barrier",
+    check: "stale-read",
+    edits: [["replica/datacenters/read_barriers.ts", "if (this.#isSent)", "if (this.#waiting.length === 0)"]],
+  },
+  {
     name: "lead-during-copy",
     description: "a replica becomes the primary although it has begun a copy since its promise",
     script: "winner-has-begun-a-copy",

@@ -45,7 +45,7 @@ function checkCounter(key: string, calls: readonly Call[], data: Data, report: R
 }
 function mustSee(read: Call, write: Call): boolean {
   if (read.level === Consistency.One || write.level === Consistency.One || write.repliedAt > read.sentAt) return false;
-  return write.datacenter === read.datacenter || write.level === Consistency.EachSafeQuorum;
+  return write.datacenter === read.datacenter || [write.level, read.level].includes(Consistency.EachSafeQuorum);
 }
 
 /** The last acknowledged write wins, or one without a reply. */

@@ -15,7 +15,7 @@ export class MessageText {
 
   /** Returns undefined for a status, acknowledgement or pull that says the same as the last one on this link. */
   of(message: Message, link: string): string | undefined {
-    const text = `${message.type.padEnd(9)}${this.#contentOf(message)}`.trim();
+    const text = `${message.type.padEnd(8)} ${this.#contentOf(message)}`.trim();
     if (message.type !== "status" && message.type !== "ack" && message.type !== "pull") return text;
     const isRepeated = this.#last.get(link + message.type) === text;
     this.#last.set(link + message.type, text);

@@ -2,7 +2,7 @@
 import { ByteWriter } from "../../../core/lib/bytes.ts";
 import type { Flushable } from "../../../core/system/clock.ts";
 import { Consistency } from "../../../core/pipeline/consistency.ts";
-import { CommandKind, type EntryId } from "../../../core/effects/effect.ts";
+import { CommandKind, emptyCommand, type EntryId, NO_CLIENT } from "../../../core/effects/effect.ts";
 import type { RequestId } from "../../../core/effects/log_entry.ts";
 import { RunningLogs } from "../../../core/replication/running/running_logs.ts";
 import type { LogCoordinator } from "../../../core/replication/requests/log_coordinator.ts";
@@ -179,6 +179,12 @@ export class SimNode implements Process<Packet> {
     const repeatable = { ...clientCommand, isRepeatable: clientCommand.kind === CommandKind.Read };
     const submitBatched = () => this.runningLogs.submitBatched(replicaSet, repeatable, level, sink, 0);
     const isLocalRead = clientCommand.kind === CommandKind.Read && level === Consistency.One;
+    if (clientCommand.kind === CommandKind.Read && level === Consistency.EachSafeQuorum) {
+      // As core/coordinator/datacenter_reads.ts does it.
+      const barrier = { ...emptyCommand(CommandKind.Watch), client: NO_CLIENT };
+      const failed = () => done(undefined);
+      return void this.runningLogs.submit(replicaSet, barrier, level, { replied: submitBatched, failed });
+    }
     if (!isLocalRead && clientCommand.kind <= CommandKind.Write && clientCommand.watched === undefined) {
       return void submitBatched();
     }

@@ -9,6 +9,8 @@ for (const [name, script] of Object.entries(scripts)) {
     assertEquals(runScript(script, 1), [], `more: deno task sim --script ${name}`);
     const { settings } = script as Script;
     if (settings === undefined || (settings.datacenters ?? 1) === 1) return;
+    // The script needs a feature of the current version.
+    if (settings.isUpgrading === false) return;
     const other = { ...script, settings: { ...settings, isUpgrading: !settings.isUpgrading } };
     assertEquals(runScript(other, 1), [], "with the other cluster version");
   });

@@ -33,6 +33,7 @@ import { TIMESTAMPS_PER_MS, wallTimeOf } from "../../log/hybrid_clock.ts";
 import { changesAllKeys, changesOf, namesOf, snapshotsOf } from "../../log/merge.ts";
 import type { Message, PrimaryStatus } from "../../messages/messages.ts";
 import { type Pulled, PulledBatches } from "./pulled_batches.ts";
+import { ReadBarriers } from "./read_barriers.ts";
 import { RecentChanges } from "./recent_changes.ts";
 import { withoutRepeated } from "./repeated_requests.ts";
 
@@ -67,6 +68,7 @@ interface Source {
 
 export class Datacenters {
   readonly streams: LogStreams;
+  readonly barriers: ReadBarriers;
   readonly changes: RecentChanges;
   /** The keys that this datacenter changed with entries that the log has dropped. */
   readonly dropped: DroppedChanges;
@@ -102,6 +104,7 @@ export class Datacenters {
   constructor(replica: ExchangingReplica) {
     this.#replica = replica;
     this.streams = new LogStreams(replica);
+    this.barriers = new ReadBarriers(replica, this.#sources);
     this.#batches = new PulledBatches(replica.datastore, replica.node.sizes.portion, this.#onPulled.bind(this));
     this.conflicts = new ConflictedKeys(replica);
     this.#emptied = new EmptiedKeys(replica);
@@ -139,6 +142,7 @@ export class Datacenters {
   primaryChanged(): void {
     this.streams.clear();
     this.#sources.clear();
+    this.barriers.clear();
     this.#unconfirmed = undefined;
     this.#ackIsDue = true;
     const { log, isPrimary, replicaSet } = this.#replica;
@@ -184,6 +188,7 @@ export class Datacenters {
   flush(): void {
     if (this.#replica.replicaSet.remote.length === 0) return;
     this.streams.flush();
+    this.barriers.flush();
     this.#acknowledge();
   }
   /** Called every heartbeat interval on the primary. */
@@ -261,6 +266,8 @@ export class Datacenters {
       this.#replica.scheduleFlush();
       primary.sendReadyReplies();
     } else if (message.type === "pulled") this.#batches.add(from, message);
+    else if (message.type === "barrier" && isPrimary) this.barriers.onBarrier(from, message);
+    else if (message.type === "barrierEnd" && isPrimary) this.barriers.onEnd(from, message);
     else if (message.type === "copied") {
       this.#batches.close(from);
       datastore.whenAnswered(() => this.#onCopied(from, message));

@@ -43,6 +43,7 @@ interface PrimaryReplica extends SharedReplica {
   remembersSince(wall: number): boolean;
   readonly datacenters: ReplyingReplica["datacenters"] & {
     readonly streams: { readonly haveMajorities: boolean };
+    readonly barriers: { wait(done: (hasPassed: boolean) => void): void; giveUp(ms: number): void };
     settle(names: readonly string[]): void;
     onAck(): void;
   };
@@ -328,6 +329,8 @@ export class Primary {
     for (let level = 0; level < since.length; level++) {
       since[level] = this.#canMeet(level as Consistency) ? Infinity : Math.min(since[level]!, now);
     }
+    const isMet = since[Consistency.EachSafeQuorum] === Infinity;
+    this.#replica.datacenters.barriers.giveUp(isMet ? this.#replica.node.timings.requestTimeout : 0);
   }
   #serves(level: Consistency): boolean {
     return this.#roundToConfirm === 0 && this.#canMeet(level) && !this.#mustWait;
@@ -384,6 +387,7 @@ export class Primary {
     const { datastore, log } = this.#replica;
     const { end, epoch: { epoch } } = log;
     if (request.command.awaited.length === 0) {
+      if (this.replies.hasBarrier(request.level)) return this.#awaitDatacenters(from, request);
       return this.replies.add(request.level, from, request, end, noReply, true);
     }
     // Postpone any handover, because a new primary would abort the transaction.
@@ -398,6 +402,15 @@ export class Primary {
         failed: () => this.failed(from, request),
       }),
     );
+  }
+  /** Replies once a majority has the writes that the other datacenters have acknowledged by now. */
+  #awaitDatacenters(from: number, request: LogRequest): void {
+    const { datacenters, log } = this.#replica;
+    this.#retried(request.id);
+    datacenters.barriers.wait((hasPassed) => {
+      if (hasPassed) this.replies.add(Consistency.Quorum, from, request, log.end, noReply, true);
+      else this.#refuse(from, request);
+    });
   }
   #countCopies(from: number, request: LogRequest): void {
     const { log } = this.#replica;

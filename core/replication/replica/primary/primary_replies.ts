@@ -3,12 +3,13 @@
  * entry is sent to the followers before its client receives the reply. Replies at the quorum levels wait for a
  * majority.
  */
+import { Feature } from "../../../contracts/cluster_version.ts";
 import { assert } from "../../../lib/assert.ts";
 import { Consistency } from "../../../pipeline/consistency.ts";
 import type { Reply } from "../../../pipeline/reply.ts";
 import type { Followers } from "./followers.ts";
 import type { SharedReplica } from "../base/shared.ts";
-import type { EntryId } from "../../../effects/effect.ts";
+import { CommandKind, type EntryId } from "../../../effects/effect.ts";
 import type { LogRequest, Outcome } from "../../messages/messages.ts";
 import { TickReplies } from "./tick_replies.ts";
 import { WaitingReplies } from "./waiting_replies.ts";
@@ -60,9 +61,16 @@ export class PrimaryReplies {
     // Reads also wait for a round of acknowledgements, because a deposed primary would return stale values.
     this.#followers.requestRoundFor(from);
     const round = this.#replica.round + 1;
-    if (level === Consistency.EachSafeQuorum && replicaSet.remote.length > 0) {
+    const isEverywhere = level === Consistency.EachSafeQuorum && replicaSet.remote.length > 0;
+    // Another datacenter needn't have what a read returns, because its own reads ask this one.
+    if (isEverywhere && !(request.command.kind === CommandKind.Read && this.hasBarrier(level))) {
       repliesTo(from, this.#everywhere).push(request, position, round, reply, isLogged, log.version.ids);
     } else repliesTo(from, this.#pending).push(request, position, round, reply, isLogged);
+  }
+  /** True if reads at this level first wait for the writes of other datacenters (datacenters/read_barriers.ts). */
+  hasBarrier(level: Consistency): boolean {
+    const { replicaSet, node } = this.#replica;
+    return level === Consistency.EachSafeQuorum && replicaSet.remote.length > 0 && node.allows(Feature.ReadBarriers);
   }
 
   /** The number of replies that wait for a majority in this datacenter. */

@@ -117,6 +117,39 @@ export const datacenters = {
       s.call("Y", Quorum, get);
     },
   },
+  "read-asks-a-deposed-primary": {
+    settings: { datacenters: 2, isUpgrading: false },
+    play(s) {
+      s.cut("YZ", "ABCX");
+      s.freeze("X");
+      s.wait(FAILOVER_MS);
+      s.call("Y", Quorum, incr);
+      s.thaw("X");
+      s.send("A", EachSafeQuorum, get, SPREAD_MS);
+    },
+  },
+  "read-overtakes-the-entries": {
+    settings: { datacenters: 2, racks: 1, storage: "datastore", isUpgrading: false },
+    play(s) {
+      s.setDatastore("A", "full");
+      s.call("X", Quorum, incr);
+      s.send("A", EachSafeQuorum, get, SPREAD_MS);
+    },
+  },
+  "read-follows-an-older-barrier": {
+    settings: { datacenters: 2, racks: 1, isUpgrading: false },
+    play(s) {
+      s.send("A", EachSafeQuorum, get, 0);
+      s.untilSent("X", "A", "barrierEnd");
+      s.hold("X", "A");
+      s.call("X", Quorum, incr);
+      s.send("A", EachSafeQuorum, get, SPREAD_MS);
+      for (let i = 0; i < 5; i++) {
+        s.releaseOne("X", "A");
+        s.wait(1);
+      }
+    },
+  },
   "winner-has-begun-a-copy": {
     settings: { datacenters: 2, racks: 2, isUpgrading: true },
     play(s) {

@@ -35,6 +35,7 @@ function setUp(level: Consistency = Consistency.One) {
     replies,
     stats: new Stats(),
     watchedKeys: undefined,
+    receivedBytes: 0,
     end: (after) => ended.push(after),
   };
   const submit = (line: string, change: (request: Request) => void = () => {}) => {

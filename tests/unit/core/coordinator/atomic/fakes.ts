@@ -205,6 +205,7 @@ export class FakeNode implements SpanParts {
       replies: new ReplyQueue(out, { onSpace() {} }, this.#queueParts),
       stats: this.stats,
       watchedKeys: undefined,
+      receivedBytes: 0,
       end() {},
       take() {
         const { sent } = out;
