@@ -35,6 +35,8 @@ const joinRequestSchema = object({
   workers: optional(pipe(number(), integer(), minValue(2), maxValue(WORKERS_MAX))),
   /** Only for a spare: how long a member must be down before the spare replaces it. 0 waits for an operator. */
   replaceAfterMs: optional(number()),
+  /** For a node that was removed: the places to which its data belongs, one for each worker. */
+  former: optional(array(placeSchema)),
   /** False if database 15 is reserved in the node's server. Earlier versions lack it too, and don't send this. */
   acceptsDatabase15: optional(boolean()),
   /** The node's release, as a cluster version. Releases before 0.6 don't send it. */

@@ -21,7 +21,7 @@ import {
   type Member,
   type Place,
 } from "./calls.ts";
-import { isFounder } from "./places.ts";
+import { isFounder, placeOf } from "./places.ts";
 import { hasWorkers } from "./workers.ts";
 
 /** What a node remembers from its last start. */
@@ -230,13 +230,13 @@ export class Joiner {
     };
   }
 
-  async #ask({ datacenter, cluster, clusterId }: Answer): Promise<Arrival | JoinBlocked> {
+  async #ask({ datacenter, cluster, clusterId }: Answer, former?: Place[]): Promise<Arrival | JoinBlocked> {
     const { self, call } = this.#parts;
     const { usher: coordinator, options, members } = cluster!;
     const request = { datacenter: datacenter!, copies: Number(options.copies), ...this.#options.request };
     const blocked = await this.#checkVersions(members);
     if (blocked !== undefined) return blocked;
-    const answer = await call(coordinator, { type: "place", ...self, wish: request });
+    const answer = await call(coordinator, { type: "place", ...self, wish: { ...request, former } });
     if (isAnswer(answer) && answer.place !== undefined && !areOtherClusters(answer.clusterId, clusterId)) {
       const { workerTokens, ...place } = answer.place;
       if (workerTokens?.length !== request.workers) throw new Error(describeEarlier(coordinator));
@@ -288,7 +288,9 @@ export class Joiner {
     const ring = running[0]!.cluster!.members;
     const holders = new Set(running.flatMap((node) => holdersIn(node.cluster!.members)));
     // This node was removed, or the cluster gave up waiting for it to join.
-    if (holders.size === 0) return this.#options.assigned ?? await this.#ask(running[0]!);
+    if (holders.size === 0) {
+      return this.#options.assigned ?? await this.#ask(running[0]!, (this.#remembered.workers ?? [place]).map(placeOf));
+    }
     if (
       former !== self.address && !holders.has(self.address) && ring.some((node) => addressOf(node) === self.address)
     ) {

@@ -6,7 +6,7 @@ import { amount } from "../../core/lib/amounts.ts";
 import { majority } from "../../core/pipeline/consistency.ts";
 import { addressOf } from "../../core/system/transport.ts";
 import { balance, isEven, type RackTokens, RING_SIZE, sizeOf, tokensAfter } from "../../core/ring/rack_tokens.ts";
-import type { NodeDescription } from "../../core/ring/topology.ts";
+import { type NodeDescription, sharesToken } from "../../core/ring/topology.ts";
 import { machineOf } from "../../core/ring/worker_tokens.ts";
 import { type Answer, type Grant, JoinBlocked, type JoinRequest, type Member, type Place } from "./calls.ts";
 import { describeFewerWorkers, divideMachine, findWorkers, workersAt } from "./workers.ts";
@@ -94,6 +94,7 @@ export function choosePlace(
   const obstacle = findDown(state) ?? activity;
   if (obstacle !== undefined) return new JoinBlocked(obstacle);
   if (replaced !== undefined) return grantOf(replaced, tokensAfter(rackOf(members, replaced), tokensOf(replaced)));
+  if (canReturn(members, request)) return grantOf(request.former![0]!, request.former!.map(({ tokens }) => tokens));
   const racks = racksIn(members, request.datacenter);
   const location = { datacenter: request.datacenter, rack: request.rack ?? chooseRack(racks, request.copies) };
   if (!racks.has(location.rack)) return grantOf(location, divideMachine(new Map(), [[0]], count));
@@ -103,6 +104,18 @@ export function choosePlace(
   );
   const salted = (token: number) => racks.size === 1 && token > salt ? token - salt : token;
   return grantOf(location, addresses.map((one) => rack.get(one)!.map(salted)));
+}
+/**
+ * True if a removed node gets its former place, which is the only one that its data fits. It also leaves the places of
+ * the nodes that were removed with it free. A single rack has no other replica to replace that data.
+ */
+function canReturn(members: readonly Member[], { former = [], datacenter, rack, workers = 1 }: JoinRequest): boolean {
+  const [place] = former;
+  if (former.length !== workers || place?.datacenter !== datacenter || place.rack !== (rack ?? place.rack)) {
+    return false;
+  }
+  return members.some((node) => node.datacenter !== datacenter || node.rack !== place.rack) &&
+    !members.some((node) => former.some((own) => sharesToken(node, own)));
 }
 function grantOf({ datacenter, rack }: Omit<Place, "tokens">, workerTokens: number[][]): Grant {
   return { datacenter, rack, tokens: workerTokens[0]!, ...workerTokens.length > 1 && { workerTokens } };

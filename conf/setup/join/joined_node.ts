@@ -390,6 +390,8 @@ export class JoinedNode implements RunningNode {
           cluster: clusterId,
           memberId: how === "returned" ? this.#file.memberId : undefined,
           isSuccessor: how === "admitted" && this.#arrival.predecessor !== undefined,
+          isReadmitted: how === "admitted" && this.#file.place !== undefined &&
+            members.some((other) => other.datacenter !== datacenter),
           founders: this.#file.founders,
           check: (map) => this.#checkData(map),
         },

@@ -70,6 +70,8 @@ export interface DataOptions {
      * whether the node is that member or its replacement.
      */
     readonly isSuccessor: boolean;
+    /** True if the node was removed, and has just been admitted again to a cluster that has another datacenter. */
+    readonly isReadmitted?: boolean | undefined;
     /** The nodes that found the cluster together, while it may still be forming (../formation.ts). */
     readonly founders?: readonly string[] | undefined;
     /** Validates the stored map, if there is one. Returns why the data must not be used, or undefined. */
@@ -116,7 +118,7 @@ export class ClusterMapManager {
   #written = Promise.resolve(true);
   #opening: Promise<void> | undefined;
   #isFounding = false;
-  #wasAdopted = false;
+  #mayDropKeys = false;
   readonly #foreignNonMembers: ForeignNode[] = [];
 
   constructor(options: MapOptions, parts: MapParts) {
@@ -229,7 +231,10 @@ export class ClusterMapManager {
       if (await datastore!.mapStore!.erase()) this.#begin(this.#newMap(), undefined, NO_BYTES);
       return;
     }
-    if (mismatch === undefined && !isAdopted) {
+    // Its keys are an outdated copy, and its map would tell the nodes that return with it of a ring that has ended.
+    const isOutdated = joined?.isReadmitted === true && stored.cluster === joined.cluster &&
+      stored.members.some(({ datacenter }) => datacenter !== stored.node.datacenter);
+    if (mismatch === undefined && !isAdopted && !isOutdated) {
       const { node: { id, address, memberId }, cluster, members } = stored;
       const hasMoved = address !== own.address && cluster !== undefined && members.length > 1;
       if (hasMoved) logger.notice(MOVED, { address, cluster, id });
@@ -239,9 +244,9 @@ export class ClusterMapManager {
     }
     const content = await datastore!.inspect(0);
     if (content === undefined) return;
-    if (content.hasKeys && !isAdopted) return this.#refuse(`${mismatch}. ${describeRemedy(stored)}`);
+    if (content.hasKeys && !isAdopted && !isOutdated) return this.#refuse(`${mismatch}. ${describeRemedy(stored)}`);
     if (!await datastore!.mapStore!.erase()) return;
-    this.#wasAdopted = isAdopted;
+    this.#mayDropKeys = isAdopted || isOutdated;
     if (isAdopted) {
       logger.warn("adopt_data: detached the data of node {id} from its former cluster", { id: stored.node.id });
     }
@@ -311,7 +316,7 @@ export class ClusterMapManager {
   /** Returns true if the operator allows a resync to replace this node's earlier keys. Otherwise stops the node. */
   dropKeys(count: number | undefined): boolean {
     const keys = count === undefined ? "keys" : amount(count, "key");
-    const isAllowed = this.losesKeys || this.#wasAdopted;
+    const isAllowed = this.losesKeys || this.#mayDropKeys;
     if (isAllowed) {
       this.#parts.logger.warn("dropping {keys} that this node had before it joined the cluster", { keys });
     } else {
