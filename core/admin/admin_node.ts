@@ -8,7 +8,7 @@ import type { Notice } from "../reports/admin_bodies.ts";
 import type { ClientAddress } from "../pipeline/slots.ts";
 import type { UpgradeStatus, Version } from "../contracts/cluster_version.ts";
 import type { DataStore } from "../contracts/datastore.ts";
-import type { DatacenterStatus, Unsent } from "../reports/datacenter_status.ts";
+import type { DatacenterFigures, DatacenterStatus, Settling } from "../reports/datacenter_status.ts";
 import type { GossipPort } from "../contracts/gossip_port.ts";
 import type { NodeState } from "../contracts/node_state.ts";
 import type { NodeReport } from "../reports/node_report.ts";
@@ -225,12 +225,16 @@ export interface AdminNode extends NodeView {
     reportOf(address: string): NodeReport | undefined;
   };
   /** The links to other datacenters. */
-  readonly datacenters: {
-    /** The other datacenters that are, or were, unreachable. */
+  readonly datacenters: NonNullable<NodeView["datacenters"]> & {
+    /** The other datacenters that are unreachable, recovering or behind. */
     readonly statuses: readonly DatacenterStatus[];
     /** The node at `host:port` is in a datacenter that this one can't reach. */
     isCutOff(address: string): boolean;
-    unsentTo(datacenter: string): Unsent | undefined;
+    /** The link to this datacenter is down, or has only just come back. */
+    isLinkDown(datacenter: string): boolean;
+    readonly figures: readonly DatacenterFigures[];
+    /** The conflicts at this node's primaries. */
+    readonly settling: Settling | undefined;
   };
   /** Describes the problem if peers can't connect to this node. */
   readonly reachability: { readonly problem: string | undefined };

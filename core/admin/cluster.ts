@@ -3,7 +3,7 @@ import { amount, duration } from "../lib/amounts.ts";
 import { FailureKind } from "../pipeline/reply.ts";
 import type { AutomaticBody, NodeReplicas, Notice, TopologyBody } from "../reports/admin_bodies.ts";
 import type { ClientAddress } from "../pipeline/slots.ts";
-import type { DatacenterStatus, Unsent } from "../reports/datacenter_status.ts";
+import { type DatacenterFigures, type DatacenterStatus, describeFigures } from "../reports/datacenter_status.ts";
 import { describeGroupStatus } from "../reports/grouping_report.ts";
 import { type Fault, faultRemedies } from "../reports/health.ts";
 import { Kinds, type NodeState } from "../contracts/node_state.ts";
@@ -49,10 +49,11 @@ export interface RingView {
   /** The node's latest report. */
   reportOf?(node: RingNode): NodeReport | undefined;
   readonly clientProblems?: readonly ClientProblem[];
-  /** The other datacenters that are, or were, unreachable. */
+  /** The other datacenters that are unreachable, recovering or behind. */
   readonly datacenters?: readonly DatacenterStatus[];
-  /** The writes of this datacenter that another one hasn't received; undefined if unknown. */
-  unsentTo?(datacenter: string): Unsent | undefined;
+  readonly figures?: readonly DatacenterFigures[];
+  /** True if the link to a datacenter explains why its nodes seem to be down. */
+  isLinkDown?(datacenter: string): boolean;
   readonly change?: RingNotice | undefined;
   /** The ring after the pending ring change. */
   readonly next?: Topology | undefined;
@@ -88,7 +89,7 @@ export function ringOf(node: AdminNode, joinNotices: readonly Notice[] = []): Ri
     dataId: node.map.dataId,
     logs: node.logs.report(),
     hasAllKeysAt: (one) => node.logs.status.hasAllKeysAt(one),
-    faultOf: (one) => datacenters.isCutOff(addressOf(one)) ? undefined : faultOf(one),
+    faultOf: (one) => datacenters.isLinkDown(one.datacenter) ? undefined : faultOf(one),
     change: node.ringChanges.notice,
     next: node.logs.ring.change?.ring,
     advice: node.groupedKeys.advice,
@@ -109,7 +110,10 @@ export function ringOf(node: AdminNode, joinNotices: readonly Notice[] = []): Ri
     get datacenters() {
       return datacenters.statuses;
     },
-    unsentTo: (name) => datacenters.unsentTo(name),
+    get figures() {
+      return datacenters.figures;
+    },
+    isLinkDown: (name) => datacenters.isLinkDown(name),
     isCutOff: (one) => datacenters.isCutOff(addressOf(one)),
     stateOf(one) {
       if (one === topology.local) return statusOf(node.states.own, outageOf(one));
@@ -220,7 +224,7 @@ export function describeTopology(view: RingView, hash: string, hashTag: string |
 /** For each node: false if it may be missing writes that no primary of its datacenter knows of. */
 function findCurrent({ topology, datacenters = [], stateOf, hasAllKeysAt }: RingView): boolean[] {
   const behind = datacenters.flatMap(({ name, state }) =>
-    state === "recovering" ? [name, topology.local.datacenter] : name
+    state === "recovering" ? [name, topology.local.datacenter] : state === "unreachable" ? name : []
   );
   return topology.nodes.map((node) =>
     ["NORMAL", "JOINING", "LEAVING"].includes(stateOf(node)) && hasAllKeysAt?.(node) !== false &&
@@ -228,17 +232,25 @@ function findCurrent({ topology, datacenters = [], stateOf, hasAllKeysAt }: Ring
   );
 }
 
-function describeOthers(
-  { topology, datacenters = [], unsentTo }: RingView,
-): NonNullable<TopologyBody["other_datacenters"]> {
+function describeOthers(view: RingView): NonNullable<TopologyBody["other_datacenters"]> {
+  const { topology, datacenters = [], figures = [] } = view;
   return topology.datacenters.filter(({ name }) => name !== topology.local.datacenter).map(({ name }) => {
     const status = datacenters.find((status) => status.name === name);
-    if (status !== undefined) {
-      return { name, state: status.state, writes: status.writes, lag_ms: null, text: status.text };
-    }
-    const { writes = null, ms = null } = unsentTo?.(name) ?? {};
-    const backlog = writes === null ? "" : `; backlog: ${amount(writes, "write")}${ms ? ` (${duration(ms)})` : ""}`;
-    return { name, state: "connected", writes, lag_ms: ms, text: `${name} is connected${backlog}` };
+    const { unsent, settling } = figures.find((figures) => figures.name === name) ?? {};
+    const outage = status?.state === "behind" ? undefined : status;
+    return {
+      name,
+      state: outage?.state ?? "connected",
+      writes: outage?.writes ?? unsent?.writes ?? null,
+      lag_ms: unsent?.ms ?? null,
+      backlog_bytes: unsent?.bytes ?? null,
+      backlog_limit_bytes: unsent?.bytesMax ?? null,
+      unsettled_keys: settling?.keys ?? null,
+      conflicts: settling?.conflicts ?? null,
+      behind: status?.state === "behind",
+      link_down: view.isLinkDown?.(name) === true,
+      text: (status?.text ?? `${name} is connected`) + describeFigures({ name, unsent, settling }),
+    };
   });
 }
 
@@ -327,10 +339,15 @@ export function seedsList({ nodes }: Topology): string {
 const NAMES_SHOWN = 3;
 const GROUPS_SHOWN = 4;
 
-export function findNotices({ topology, datacenters = [], stateOf, problemOf }: RingView): Notice[] {
-  const links = datacenters.map(({ name, state, text }) =>
-    ({ about: "datacenter", name, state, problem: state === "unreachable", text }) as const
-  );
+export function findNotices({ topology, datacenters = [], figures = [], stateOf, problemOf }: RingView): Notice[] {
+  const links = datacenters.filter(({ state }) => state !== "behind").map((status) => ({
+    about: "datacenter",
+    name: status.name,
+    state: status.state,
+    problem: status.state === "unreachable",
+    text: status.text + figures.filter(({ name }) => name === status.name).map(describeFigures).join(),
+    ...status.state === "unreachable" && { remedy: remedyForLink(topology.local.datacenter, status) },
+  }));
   const failing = topology.nodes.flatMap((node) => {
     const state = stateOf(node);
     return state === "UNAVAILABLE" || state === "READ_ONLY" ? [{ node, state }] : [];
@@ -348,6 +365,13 @@ export function findNotices({ topology, datacenters = [], stateOf, problemOf }: 
   const what = state === "READ_ONLY" ? "writes" : "all requests";
   const text = `the datastores of ${failing.length} nodes can't serve ${what}: ${names}${more}`;
   return [...links, { ...datastore, name: null, state, text }];
+}
+
+/** A datacenter that some local nodes still reach isn't lost. */
+function remedyForLink(own: string, { name, isPartial }: DatacenterStatus): string {
+  const check = `Check the network between ${own} and ${name}.`;
+  if (isPartial) return check;
+  return `${check} If ${name} is lost: dynomite ring plan remove --datacenter ${name} --apply --lose-keys`;
 }
 
 function noticesOfFormation(reason: string | undefined): Notice[] {

@@ -14,6 +14,7 @@ import { addressOf } from "../system/transport.ts";
 import type { AdminNode } from "./admin_node.ts";
 import { findUsage, isFull, writeCapacity } from "./capacity_metrics.ts";
 import { ringOf } from "./cluster.ts";
+import { writeDatacenters } from "./datacenter_metrics.ts";
 import { METRICS_CONTENT_TYPE, MetricsText } from "./metrics_text.ts";
 import { type StatsSnapshot, takeSnapshot } from "./stats_snapshot.ts";
 import type { StatField, StatUnit } from "./stat_field.ts";
@@ -210,7 +211,7 @@ function writeRepairs({ autoRepair: { isPending, runs, repairedKeys } }: AdminNo
 }
 
 function writeCluster(node: AdminNode, usage: DataUsage | undefined, out: MetricsText): void {
-  const { topology, stateOf, faultOf, datacenters = [], clientProblems = [] } = ringOf(node);
+  const { topology, stateOf, faultOf, clientProblems = [] } = ringOf(node);
   out.family("dynomite_requests_failing", "gauge", "1 while requests of this class fail for some keys here, else 0.");
   for (const name of ["read", "write"]) {
     const fails = clientProblems.some(({ what }) => what === `${name}s`) || (name === "write" && isFull(node, usage));
@@ -233,14 +234,7 @@ function writeCluster(node: AdminNode, usage: DataUsage | undefined, out: Metric
     const fault = faultOf?.(one);
     out.add(fault === undefined ? 0 : 1, { node: addressOf(one), kind: fault?.kind ?? "none" });
   }
-  const others = topology.datacenters.filter(({ name }) => name !== topology.local.datacenter).map(({ name }) => ({
-    name,
-    status: datacenters.find((status) => status.name === name),
-  }));
-  out.family("dynomite_datacenter_up", "gauge", "1 if all nodes of this datacenter can reach the other one, else 0.");
-  for (const { name, status } of others) out.add(status?.state === "unreachable" ? 0 : 1, { datacenter: name });
-  out.family("dynomite_datacenter_waiting_writes", "gauge", "Writes to exchange with a datacenter that was cut off.");
-  for (const { name, status } of others) out.add(status?.writes ?? 0, { datacenter: name });
+  writeDatacenters(node, out);
   out.family("dynomite_ring_nodes", "gauge", "Number of nodes in each rack.");
   for (const { name: datacenter, racks } of topology.datacenters) {
     for (const { name: rack, nodes } of racks) out.add(nodes.length, { rack, datacenter });

@@ -108,8 +108,8 @@ export const routes: readonly Route[] = [
     path: "/topology",
     doc: "The ring: racks, tokens, states, and the percentage of its rack's keys that each node owns. `notices` " +
       "lists unreachable datacenters, unavailable datastores, ring changes, mismatched options and keys to keep " +
-      "together. `client_problems` says which requests fail and why, and `other_datacenters` has the state and " +
-      "backlog of each.",
+      "together. `client_problems` says which requests fail and why, and `other_datacenters` has the state, " +
+      "lag, backlog and conflicts of each.",
     handle: (call) => json(topologyOf(call)),
   },
   {

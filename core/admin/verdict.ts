@@ -55,6 +55,7 @@ export function examine(topology: TopologyBody, capacity: CapacityBody | Error):
     add(text, remedy, problem || !["keys", "members", "settings"].includes(about) ? "degraded" : "healthy");
   }
   for (const { datacenter, name: rack, nodes, workers } of racks) {
+    const isLinkDown = topology.other_datacenters?.some(({ name, link_down }) => name === datacenter && link_down);
     // A machine whose workers are all down is one finding.
     const named = [...Map.groupBy(workers, machineOf).values()].flatMap((all) =>
       all.every(({ state }) => state === "DOWN") ? nodes.filter((node) => machineOf(node) === machineOf(all[0]!)) : all
@@ -65,6 +66,8 @@ export function examine(topology: TopologyBody, capacity: CapacityBody | Error):
       const remedy = remedyFor(node, topology);
       // This node is running, so it mustn't be advised to start or replace it.
       if (notices.some((notice) => notice.state === "broken-link" && notice.name === addressOf(node))) continue;
+      // The notice of its datacenter says all that is known.
+      if (isLinkDown && state !== "NORMAL") continue;
       if (state !== "NORMAL") add(`${name} is ${state}${problem ? `: ${problem}` : ""}`, remedy);
       else if (problem !== null) add(`${name}: ${problem}`);
       else if (replicas === null) {
@@ -80,8 +83,8 @@ export function examine(topology: TopologyBody, capacity: CapacityBody | Error):
     const text = `the nodes of ${datacenter}/${rack} own ${shares.map(percent).join(", ")} of its keys`;
     add(text, copies ? undefined : `Run dynomite ring plan rebalance --rack ${datacenter}/${rack}.`, "healthy");
   }
-  for (const { state, lag_ms, text } of topology.other_datacenters ?? []) {
-    if (state === "connected") add(text, undefined, (lag_ms ?? 0) > LAG_MS ? "degraded" : "healthy");
+  for (const { state, lag_ms, behind = (lag_ms ?? 0) > LAG_MS, text } of topology.other_datacenters ?? []) {
+    if (state === "connected") add(text, undefined, behind ? "degraded" : "healthy");
   }
   if (typeof topology.backup_age_ms === "number") {
     const text = `the newest restorable moment of the continuous backup is ${duration(topology.backup_age_ms)} old`;

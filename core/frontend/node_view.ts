@@ -175,6 +175,11 @@ export interface NodeView extends ProcessView, StorageView, ConnectionsView, Set
   readonly metrics: MetricsView;
   /** `cluster` is undefined or empty until the cluster has an id. */
   readonly map?: { readonly cluster: string | undefined };
+  /** The state of the exchange with each other datacenter. */
+  readonly datacenters?: {
+    readonly fields:
+      readonly (readonly [datacenter: string, fields: readonly (readonly [string, string | number])[]])[];
+  };
   readonly datacenterView?: DatacenterInsight;
   readonly eventLog: EventRecorder;
 }

@@ -1,15 +1,26 @@
 /**
  * Monitors the links to the other datacenters: detects when one is unreachable, reports that to the peers and in the
  * node log, and provides the status for operators (core/reports/datacenter_status.ts).
+ *
+ * After an outage, two datacenters have *caught up* when all their primaries are connected, no older write is missing,
+ * and conflicts are settled as they arise. They are *in sync* if no conflict is left either. Reports are samples from
+ * different moments, so either state counts only once a later report of every node has confirmed it.
  */
+import { amount } from "../lib/amounts.ts";
 import type { Clock } from "../system/clock.ts";
 import {
   type DatacenterBacklog,
+  type DatacenterFigures,
   type DatacenterLink,
   type DatacenterStatus,
   datacenterStatus,
+  fieldsOfFigures,
+  findTrouble,
+  type Settling,
+  settlingOf,
   SILENCE_MS,
   sumOfBacklogs,
+  sumOfUnsent,
   type Unsent,
 } from "../reports/datacenter_status.ts";
 import type { NodeReport } from "../reports/node_report.ts";
@@ -26,9 +37,14 @@ const LOG_AFTER_MS = SILENCE_MS + REPORT_MS;
 /** The delay before the first progress line of a recovery, and the interval to the next, which doubles each time. */
 const FIRST_PROGRESS_MS = 2 * REPORT_MS;
 const PROGRESS_MS = 10_000;
-/** Two datacenters are in sync once all missing writes are younger than this, and their nodes had time to report. */
+/** A younger write counts as in flight, and a node as idle once it has had no conflict for this long. */
 const EQUAL_MS = 1_000;
+/** The shortest recovery. Nodes also report for this long after it, for those that finish later. */
 const EQUAL_AFTER_MS = 3 * REPORT_MS;
+/** Clients can cause new conflicts all the time. A recovery then ends this long after the datacenters caught up. */
+const BUSY_MS = 15_000;
+/** After an outage, a node that hasn't reconnected isn't taken for lost during this time. */
+const RECONNECT_MS = 10_000;
 /** A longer gap between updates means that this process was paused. It then gets this long to read pending input. */
 const PAUSE_MS = 1_000;
 
@@ -39,9 +55,10 @@ interface RingNode {
   readonly rack: string;
   readonly tokens: readonly number[];
 }
+type Report = Pick<NodeReport, "links" | "unsent" | "settling">;
 interface WatchedPeer {
   readonly up: boolean;
-  readonly report: Pick<NodeReport, "links" | "unsent"> | undefined;
+  readonly report: Report | undefined;
   readonly pool: { readonly lastByteAt: number; probe(): void };
 }
 
@@ -50,12 +67,17 @@ export interface WatchingNode<N extends RingNode = RingNode> {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly parts: { readonly remoteOutages?: RemoteOutages | undefined };
-  readonly ring: { readonly latest: { readonly nodes: readonly N[]; readonly local: N } };
+  readonly ring: {
+    readonly latest: { readonly nodes: readonly N[]; readonly local: N; homeOf(datacenter: string): string };
+  };
+  readonly autoRepair: { readonly isPendingForConflicts: boolean };
   readonly peers: { find(address: string): WatchedPeer | undefined };
   readonly logs: {
     readonly status: {
       heardAt(node: N): number;
       backlogOf(datacenter: string, cutMs: number): DatacenterBacklog | undefined;
+      readonly logCount: number;
+      readonly settling: Omit<Settling, "awaitsRepair">;
     };
   };
   /** Sends the other nodes a report, with the links of this one. */
@@ -78,6 +100,9 @@ class Watch {
   logged: "nothing" | "outage" | "exceeded log" | "recovery" = "nothing";
   loggedAt = 0;
   progressMs = PROGRESS_MS;
+  /** Since when the reports have shown that the datacenters have caught up, and are in sync. Infinity if they don't. */
+  caughtUpAt = Infinity;
+  inSyncAt = Infinity;
 
   constructor(now: number) {
     this.heardAt = now;
@@ -90,6 +115,12 @@ export class DatacenterWatches<N extends RingNode> {
   #updatedAt = -Infinity;
   #resumedAt = -Infinity;
   #toldAt = -Infinity;
+  #tellsUntil = -Infinity;
+  /** When this node's primaries last had a conflict to settle, and whether they were behind with that. */
+  #settlingAt = -Infinity;
+  #hadTrouble = false;
+  /** When each report was first looked at during a recovery. */
+  readonly #seenAt = new WeakMap<Report, number>();
   /** The addresses of the nodes that can't be reached. */
   #cutOff: ReadonlySet<string> = new Set();
 
@@ -114,8 +145,14 @@ export class DatacenterWatches<N extends RingNode> {
       this.#watches.get(name)!.phase === "cut" ? members : []
     );
     this.#cutOff = new Set(cutOff.map(addressOf));
-    const isTelling = this.#watches.values().some(({ phase }) => phase !== "reached");
-    if (isTelling && now - this.#toldAt >= REPORT_MS) this.#tell(now);
+    const { settling } = this;
+    const hasTrouble = settling !== undefined && findTrouble(settling) !== undefined;
+    if (hasTrouble || this.#watches.values().some(({ phase }) => phase !== "reached")) {
+      this.#tellsUntil = now + EQUAL_AFTER_MS;
+    }
+    const isDue = now < this.#tellsUntil && now - this.#toldAt >= REPORT_MS;
+    if (isDue || hasTrouble !== this.#hadTrouble) this.#tell(now);
+    this.#hadTrouble = hasTrouble;
     for (const [name, watch] of this.#watches) this.#log(name, watch, now);
   }
   #tell(now: number): void {
@@ -157,6 +194,7 @@ export class DatacenterWatches<N extends RingNode> {
     } else if (watch.phase === "cut" && now - watch.heardAt < SILENCE_MS) {
       watch.phase = "recovering";
       watch.backAt = now;
+      watch.caughtUpAt = watch.inSyncAt = Infinity;
       remoteOutages?.reached(name, (peer) => peers.find(peer)?.up === true);
       this.#tell(now);
     }
@@ -174,37 +212,79 @@ export class DatacenterWatches<N extends RingNode> {
     watch.waited = Math.max(watch.waited, backlog?.writes ?? 0);
     return { datacenter, silentMs: phase === "cut" ? Math.round(now - heardAt) : 0, backlog, waited: watch.waited };
   }
-  /** The backlog of each reachable datacenter, for the ranges that this node is the primary of. */
+  /** The backlog of each datacenter, for the ranges that this node is the primary of. */
   get unsent(): NodeReport["unsent"] {
-    const entries = [...this.#watches].flatMap(([name, { phase }]) => {
-      const backlog = phase === "reached" && this.#node.logs.status.backlogOf(name, 0);
-      return backlog ? [[name, { writes: backlog.writes, ms: Math.round(backlog.ms) }] as const] : [];
+    const { clock, logs } = this.#node;
+    const entries = [...this.#watches].flatMap(([name, { phase, cutAt }]) => {
+      const backlog = logs.status.backlogOf(name, phase === "reached" ? 0 : clock.now() - cutAt);
+      return backlog ? [[name, sumOfUnsent([backlog])] as const] : [];
     });
     return entries.length > 0 ? Object.fromEntries(entries) : undefined;
   }
-  /** A datacenter's backlog, summed over the live local nodes; undefined unless all of them report theirs. */
-  unsentTo(name: string): Unsent | undefined {
+  /** The conflicts at this node's primaries; undefined if there is no other datacenter. */
+  get settling(): Settling | undefined {
+    const { clock, logs: { status }, autoRepair: { isPendingForConflicts: awaitsRepair } } = this.#node;
+    if (this.#watches.size === 0 || status.logCount === 0) return undefined;
+    const { settling } = status;
+    if (!settling.isIdle || awaitsRepair) this.#settlingAt = clock.now();
+    return { ...settling, awaitsRepair, isIdle: clock.now() - this.#settlingAt > EQUAL_MS };
+  }
+  /** The latest reports of a datacenter's live nodes. */
+  #reportsOf(datacenter: string): readonly (Report | undefined)[] {
     const { nodes, local } = this.#node.ring.latest;
-    const others = nodes.filter((node) =>
-      node !== local && node.datacenter === local.datacenter && this.#peerOf(node)?.up
-    );
-    const all = [this, ...others.map((node) => this.#peerOf(node)!.report)].map((one) => one?.unsent?.[name]);
-    if (!all.every((one) => one !== undefined)) return undefined;
-    return all.reduce((a, b) => ({ writes: a.writes + b.writes, ms: Math.max(a.ms, b.ms) }));
+    return nodes.filter((node) => node.datacenter === datacenter && (node === local || this.#peerOf(node)?.up))
+      .map((node) => node === local ? this : this.#peerOf(node)!.report);
+  }
+  /** The figures of each other datacenter, from the live nodes. A backlog is known only if all of them report theirs. */
+  get figures(): readonly DatacenterFigures[] {
+    return [...this.#watches.keys()].map((name) => this.#figuresOf(name));
+  }
+  #figuresOf(name: string): DatacenterFigures {
+    const here = this.#reportsOf(this.#node.ring.latest.local.datacenter);
+    const there = this.#watches.get(name)!.phase === "cut" ? [] : this.#reportsOf(name);
+    const unsent = here.map((report) => report?.unsent?.[name]);
+    const [ours, theirs] = [here, there].map((side) => side.flatMap((report) => report?.settling ?? []));
+    return {
+      name,
+      unsent: unsent.every((one) => one !== undefined) ? sumOfUnsent(unsent) : undefined,
+      settling: ours!.length > 0 ? settlingOf(ours!, theirs!) : undefined,
+    };
+  }
+  /** What `from` has yet to send to `to`, as far as its nodes report it. */
+  #unsentBetween(from: string, to: string): readonly Unsent[] {
+    return this.#reportsOf(from).flatMap((report) => report?.unsent?.[to] ?? []);
+  }
+  #lagMsWith(name: string): number {
+    const { datacenter } = this.#node.ring.latest.local;
+    return sumOfUnsent([...this.#unsentBetween(datacenter, name), ...this.#unsentBetween(name, datacenter)]).ms;
+  }
+  /** For `INFO` and `stats`: the fields of each other datacenter. */
+  get fields(): readonly (readonly [datacenter: string, fields: ReturnType<typeof fieldsOfFigures>])[] {
+    return [...this.#watches].map(([name, watch]) => [
+      name,
+      fieldsOfFigures(this.#figuresOf(name), this.#statusOf(name, watch)),
+    ]);
+  }
+  /** True if the link to a datacenter explains why its nodes seem to be down. */
+  isLinkDown(datacenter: string): boolean {
+    const watch = this.#watches.get(datacenter);
+    return watch?.phase === "cut" ||
+      (watch?.phase === "recovering" && this.#node.clock.now() - watch.backAt < RECONNECT_MS);
   }
   /** The node is in a datacenter that this one can't reach. */
   isCutOff(address: string): boolean {
     return this.#cutOff.has(address);
   }
 
-  /** The status of each datacenter that is unreachable or recovering. */
+  /** The status of each datacenter that is unreachable, recovering or behind. */
   get statuses(): readonly DatacenterStatus[] {
     return [...this.#watches].flatMap(([name, watch]) => this.#statusOf(name, watch) ?? []);
   }
   #statusOf(name: string, watch: Watch): DatacenterStatus | undefined {
     const { here, there } = this.#linksWith(name, watch);
-    const { phase, backAt, cutAt } = watch;
-    return datacenterStatus({ name, here, there, outageMs: phase === "recovering" ? backAt - cutAt : undefined });
+    const { settling } = this.#figuresOf(name);
+    const outageMs = watch.phase === "recovering" ? watch.backAt - watch.cutAt : undefined;
+    return datacenterStatus({ name, here, there, outageMs, lagMs: this.#lagMsWith(name), settling });
   }
   #linksWith(name: string, watch: Watch) {
     const { nodes, local } = this.#node.ring.latest;
@@ -238,7 +318,12 @@ export class DatacenterWatches<N extends RingNode> {
     const status = this.#statusOf(name, watch)!;
     // Other nodes of this datacenter may need a few more seconds.
     const isReached = status.state === "recovering";
-    const isEqual = isReached && left.ms < EQUAL_MS && left.keysCopied === undefined;
+    const { settling } = this.#figuresOf(name);
+    const hasWrites = isReached && Math.max(left.ms, this.#lagMsWith(name)) < EQUAL_MS &&
+      left.keysCopied === undefined && this.#areConnected(name);
+    const hasCaughtUp = hasWrites && (settling === undefined || findTrouble(settling) === undefined);
+    watch.caughtUpAt = hasCaughtUp ? Math.min(watch.caughtUpAt, now) : Infinity;
+    watch.inSyncAt = hasCaughtUp && settling?.isIdle !== false ? Math.min(watch.inSyncAt, now) : Infinity;
     const waitMs = watch.logged === "recovery" || !isReached ? watch.progressMs : FIRST_PROGRESS_MS;
     if (watch.logged !== "nothing" && now - Math.max(watch.loggedAt, watch.backAt) >= waitMs) {
       if (watch.logged === "recovery") watch.progressMs *= 2;
@@ -246,14 +331,44 @@ export class DatacenterWatches<N extends RingNode> {
       watch.loggedAt = now;
       this.#node.logger.notice("{status}", fieldsOf(status));
     }
-    if (!isEqual || now - watch.backAt < EQUAL_AFTER_MS) return;
+    const reportedAt = this.#oldestReportAt(name, now);
+    const isInSync = reportedAt >= watch.inSyncAt + EQUAL_MS;
+    const isBusy = reportedAt >= watch.caughtUpAt + BUSY_MS && watch.inSyncAt === Infinity;
+    if (!(isInSync || isBusy) || now - watch.backAt < EQUAL_AFTER_MS) return;
     watch.phase = "reached";
     this.#tell(now);
     // Without replication logs, nothing brings the datacenters back in sync.
     if (watch.logged === "nothing" || backlogs.length === 0) return;
     const [first, second] = [this.#node.ring.latest.local.datacenter, name].sort();
     const fields = { category: "peers", datacenter: name, first, second };
-    this.#node.logger.notice("{first} and {second} are in sync again", fields);
+    if (isInSync) return this.#node.logger.notice("{first} and {second} are in sync again", fields);
+    this.#node.logger.notice("{first} and {second} have caught up; new conflicts leave {keys} unsettled", {
+      ...fields,
+      keys: amount(settling!.keys, "key"),
+    });
+  }
+  /** False if a primary of either datacenter is missing from the reports, or has no stream to the other one. */
+  #areConnected(name: string): boolean {
+    const { ring: { latest: ring }, logs: { status } } = this.#node;
+    const { datacenter } = ring.local;
+    // A datacenter without replicas of its own has no primaries.
+    if (ring.homeOf(name) !== name || ring.homeOf(datacenter) !== datacenter) return true;
+    // Nodes before 0.7 don't report their streams.
+    return [[datacenter, name], [name, datacenter]].every(([from, to]) =>
+      this.#reportsOf(from!).some((report) => report !== undefined && report.settling === undefined) ||
+      (sumOfUnsent(this.#unsentBetween(from!, to!)).streams ?? Infinity) >= status.logCount
+    );
+  }
+  /** When the oldest of both datacenters' latest reports arrived. Nodes without conflicts to report don't count. */
+  #oldestReportAt(name: string, now: number): number {
+    const reports = [this.#node.ring.latest.local.datacenter, name].flatMap((one) => this.#reportsOf(one));
+    let oldest = now;
+    for (const report of reports) {
+      if (report === this || report?.settling === undefined) continue;
+      if (!this.#seenAt.has(report)) this.#seenAt.set(report, now);
+      oldest = Math.min(oldest, this.#seenAt.get(report)!);
+    }
+    return oldest;
   }
 }
 

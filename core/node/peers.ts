@@ -44,7 +44,10 @@ export interface PeersNode extends Pick<NodeView, "clock" | "logger" | "metrics"
   readonly eventLog: EventLog;
   readonly keyChanges: { update(): void };
   readonly reachability: { readonly isCutOff: boolean; heard(): void };
-  readonly autoRepair: { readonly requestId: number; hear(address: string, requestId: number | undefined): void };
+  readonly autoRepair: {
+    readonly requestId: number;
+    hear(address: string, requestId?: number, isForConflicts?: boolean): void;
+  };
   readonly settings: ClusterSettings;
   readonly datacenters: DatacenterWatches<TopologyNode>;
   readonly clientAddresses: { readonly reported: ReportedClientPorts };
@@ -116,6 +119,7 @@ export function createOwnReport(node: PeersNode, isFirst = false): NodeReport {
     p99,
     links: [...datacenters.links],
     unsent: datacenters.unsent,
+    settling: datacenters.settling,
     ...node.settings.reported,
     repair: node.autoRepair.requestId,
     isCutOff: node.reachability.isCutOff || undefined,
@@ -199,7 +203,7 @@ function useReport(node: PeersNode, peer: Peer | undefined, report: NodeReport |
   node.settings.merge(report!);
   node.settings.users.compare(peer);
   if (report!.grouping !== undefined) node.autoGrouping.receive(report!.grouping);
-  node.autoRepair.hear(peer.name, report!.repair);
+  node.autoRepair.hear(peer.name, report!.repair, report!.settling?.awaitsRepair);
   const problem = report!.isFirst ? hashingProblem(node, peer) : undefined;
   if (problem !== undefined) node.logger.error("clients can't find keys: {problem}", { category: "peers", problem });
   const keys = node.dataStore.keyCount?.() ?? 0;

@@ -50,7 +50,7 @@ export interface ReplicationOwner {
   readonly states: { set(state: "LEAVING"): unknown };
   readonly timeouts: Pick<Timeouts, "scale">;
   readonly metrics: { readonly stats: Pick<Stats, "missed_writes"> };
-  readonly autoRepair: { request(reason: string): void };
+  readonly autoRepair: { request(reason: string, cause?: "conflicts"): void };
   readonly verifier: Pick<Verifier, "repair" | "movePrivateCopies">;
   readonly clients: Pick<Clients, "list">;
   readonly logs: Pick<Replication, "hasLogs">;
@@ -121,7 +121,7 @@ export function createReplication(
     isIdle: () => isIdle(owner, parts),
     missedWrites: () => owner.metrics.stats.missed_writes,
     repair: () => owner.verifier.repair(REPAIRED_KEYS_PER_SECOND),
-    onMayDiffer: (reason) => owner.autoRepair.request(reason),
+    onMayDiffer: (reason, cause) => owner.autoRepair.request(reason, cause),
     movePrivateCopies: () => owner.verifier.movePrivateCopies(),
     markWrites() {
       const marks = new Map(owner.clients.list().map((client) => [client, client.replies.order.markWrites()]));

@@ -122,6 +122,16 @@ export const topologyBody = looseObject({
     /** The number of writes that the datacenter is missing, and the age of the oldest; null if unknown. */
     writes: nullable(number()),
     lag_ms: nullable(number()),
+    /** The next six are absent before 0.7. The size of those writes and its limit are those of the fullest node. */
+    backlog_bytes: optional(nullable(number())),
+    backlog_limit_bytes: optional(nullable(number())),
+    /** The keys that may differ because of conflicts, and the conflicts since the nodes started. */
+    unsettled_keys: optional(nullable(number())),
+    conflicts: optional(nullable(number())),
+    /** True if it is `connected`, but the writes or the conflicts of either side take too long. */
+    behind: optional(boolean()),
+    /** True if its nodes seem to be down only because the link is, or has only just come back. */
+    link_down: optional(boolean()),
     text: string(),
   }))),
   /** The replica sets; null with `replication: leaderless`. */

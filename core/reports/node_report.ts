@@ -23,7 +23,7 @@ import {
 } from "valibot";
 import type { Capacity } from "../contracts/capacity.ts";
 import { type Credential, credentialsSchema } from "../contracts/credential.ts";
-import type { DatacenterLink, Unsent } from "./datacenter_status.ts";
+import type { DatacenterLink, Settling, Unsent } from "./datacenter_status.ts";
 import { type GroupingReport, groupingReportSchema } from "./grouping_report.ts";
 import { decode, encode } from "../lib/bytes.ts";
 import { type OptionSummary, type Setting, settingsSchema } from "../contracts/setting.ts";
@@ -61,6 +61,8 @@ export interface NodeReport {
   readonly links: readonly DatacenterLink[];
   /** By datacenter name: the backlog of the ranges that this node is the primary of. */
   readonly unsent?: Readonly<Record<string, Unsent>> | undefined;
+  /** The conflicts between datacenters at this node's primaries. Undefined with one datacenter, and before 0.7. */
+  readonly settling?: Settling | undefined;
   /** A digest of the node's users (node/settings/users.ts). Undefined if the node doesn't share its users. */
   readonly users?: string | undefined;
   /** The cluster-wide settings that clients have changed; undefined if there are none. */
@@ -153,6 +155,13 @@ const clientPorts = pipe(
   transform(({ tlsHost, ...ports }) => ({ ...ports, tlsHost: tlsHost === undefined ? ports.host : tlsHost })),
 );
 
+const unsent = {
+  writes: number(),
+  ms: number(),
+  bytes: optional(number()),
+  bytesMax: optional(number()),
+  streams: optional(number()),
+};
 const link = object({
   datacenter: string(),
   silentMs: number(),
@@ -194,7 +203,15 @@ const report = object({
   errors: orNull(number()),
   p99: orNull(number()),
   links: fallback(pipe(array(orUndefined(link)), transform((links) => links.filter((one) => one !== undefined))), []),
-  unsent: orUndefined(record(string(), object({ writes: number(), ms: number() }))),
+  unsent: orUndefined(record(string(), object(unsent))),
+  settling: orUndefined(object({
+    keys: number(),
+    ms: number(),
+    conflicts: number(),
+    isSearching: boolean(),
+    awaitsRepair: boolean(),
+    isIdle: boolean(),
+  })),
   users: orUndefined(string()),
   settings: orUndefined(settingsSchema),
   configured: orUndefined(record(string(), string())),

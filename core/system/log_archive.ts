@@ -5,6 +5,8 @@
 export interface LogArchive {
   /** True while the archive accepts no more data. */
   readonly isFull: boolean;
+  /** The size at which it is full, for the status. */
+  readonly maxBytes?: number;
   /** Returns undefined if there is no room. */
   store(bytes: Uint8Array): ArchivedBytes | undefined;
 }

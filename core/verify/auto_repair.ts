@@ -60,6 +60,8 @@ export class AutoRepair implements RepairStatus {
   #hasEvent = false;
   /** The id of each other node's last repair request. */
   #heard = new Map<string, number>();
+  /** True if conflicts between datacenters have asked for the pending repair, or for the last one. */
+  #isForConflicts = false;
   #isStopped = false;
 
   constructor(parts: AutoRepairParts) {
@@ -69,18 +71,24 @@ export class AutoRepair implements RepairStatus {
   get isPending(): boolean {
     return this.#dueAt !== undefined || this.#pass !== undefined;
   }
+  /** True while the datacenters may differ in keys whose conflicts their primaries don't track. */
+  get isPendingForConflicts(): boolean {
+    return this.#isForConflicts && this.isPending;
+  }
   /** Schedules a repair, because this node's replicas may differ from the others. */
-  request(reason: string): void {
+  request(reason: string, cause?: "conflicts"): void {
+    this.#isForConflicts = this.isPendingForConflicts || cause === "conflicts";
     if (this.#hasEvent || !this.#schedule(reason)) return;
     this.#hasEvent = true;
     this.#askOthers();
   }
   /** Handles the repair request in the report of the node at `address`. */
-  hear(address: string, requestId = 0): void {
+  hear(address: string, requestId = 0, isForConflicts = false): void {
     if (requestId === 0) return void this.#heard.delete(address);
     if (this.#heard.get(address) === requestId) return;
     if (!this.#owners.some((node) => this.#addressOf(node) === address)) return;
     this.#heard.set(address, requestId);
+    this.#isForConflicts = this.isPendingForConflicts || isForConflicts;
     this.#schedule(`${address} has requested a repair`);
   }
   stop(): void {

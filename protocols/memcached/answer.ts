@@ -114,13 +114,16 @@ const statsBySubject: Readonly<Record<string, (node: NodeView) => StatEntry[]>> 
   items: () => [],
   slabs: () => [],
   sizes: () => [],
-  dynomite: ({ dataStore, levels, options }) => [
+  dynomite: ({ dataStore, levels, options, datacenters }) => [
     ["datastore", dataStore.name],
     ["datastore_up", dataStore.up ? 1 : 0],
     ["rack", options.rack],
     ["datacenter", options.datacenter],
     ["read_consistency", consistencyNames[levels.read]],
     ["write_consistency", consistencyNames[levels.write]],
+    ...(datacenters?.fields ?? []).flatMap(([name, fields]) =>
+      fields.map(([field, value]): StatEntry => [`other_datacenter:${name}:${field}`, value])
+    ),
   ],
 };
 

@@ -161,6 +161,7 @@ testWith(
     using client = await cluster.node(0).connect();
     await client.pipeline(Array.from({ length: 1200 }, (_, i) => ["SET", `key${i}`, "x"]));
     await untilText(page, "#notices", "dc2 can't be reached; 1,200 writes wait (");
+    await untilText(page, "#datacenters-body", "unreachable");
     await untilText(page, "#health-note", "dc2 can’t be reached");
     assertEquals(await states(page), ["NORMAL", "NORMAL", "DOWN"]);
     assertEquals(await accessibilityFindings(page), []);

@@ -87,9 +87,10 @@ Deno.test("status shows another datacenter with its backlog, and a spare, withou
   await using cluster = await start([...racks(2), ...racks(1, 1, "dc2")], Consistency.One);
   await cluster.clock.run(6000);
   const spare = { about: "members", name: null, state: "spare", problem: false, text: "10.0.0.9:8101 is a spare" };
+  const figures = "lag: 0.0 s; backlog: 0 writes, 0 B; unsettled keys: 0; conflicts: 0";
   assertEquals(examine({ ...topologyAt(cluster, 1), notices: [spare] }, []), [
     { level: "healthy", text: spare.text },
-    { level: "healthy", text: "dc2 is connected; backlog: 0 writes" },
+    { level: "healthy", text: `dc2 is connected; ${figures}` },
   ]);
   const link = () => topologyAt(cluster, 2).other_datacenters!.map(({ state, writes }) => [state, writes]);
   for (const index of [0, 1]) cluster.cut(index, 2);

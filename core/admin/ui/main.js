@@ -7,7 +7,15 @@ import { ConnectionView } from "./connection_view.js";
 import { byId, setText } from "./dom.js";
 import { count, duration, rate } from "./format.js";
 import { History } from "./history.js";
-import { showBigKeys, showCapacity, showClients, showEvents, showHotKeys, showSlowLog } from "./lists_view.js";
+import {
+  showBigKeys,
+  showCapacity,
+  showClients,
+  showDatacenters,
+  showEvents,
+  showHotKeys,
+  showSlowLog,
+} from "./lists_view.js";
 import { NodesView } from "./nodes_view.js";
 import { OwnerView } from "./owner_view.js";
 import { Poller } from "./poller.js";
@@ -143,6 +151,7 @@ function showTopology(body) {
   const isFirst = topology === undefined;
   topology = next;
   nodes.show(next);
+  showDatacenters(next);
   const health = showHealth(next);
   // Lag and traffic change constantly, and don't affect the drawing.
   const changing = ["replicas", "keys", "requests_per_second", "errors_per_second", "latency_99th", "missed_writes"];

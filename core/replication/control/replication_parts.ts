@@ -67,7 +67,7 @@ export interface ReplicationParts extends
   >,
   Pick<ReconfiguratorParts, "repair" | "isContacted" | "markWrites" | "movePrivateCopies"> {
   /** Called when replicas may differ in unknown keys, so that a full repair is needed. */
-  onMayDiffer?(reason: string): void;
+  onMayDiffer?(reason: string, cause?: "conflicts"): void;
   readonly clock: Clock;
   readonly tick: Tick;
   readonly random: Random;

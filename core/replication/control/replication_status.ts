@@ -1,6 +1,6 @@
 /** Read-only queries about a node's replicas and its peers, for readiness checks, shutdown and the stats port. */
 import type { Consistency } from "../../pipeline/consistency.ts";
-import { type DatacenterBacklog, sumOfBacklogs } from "../../reports/datacenter_status.ts";
+import { type DatacenterBacklog, type Settling, sumOfBacklogs } from "../../reports/datacenter_status.ts";
 import type { Contact, Fault } from "../../reports/health.ts";
 import { addressOf } from "../../system/transport.ts";
 import type { OldLocks } from "../../reports/node_report.ts";
@@ -38,6 +38,9 @@ export class ReplicationStatus {
   readonly #routing: RoutingState;
   readonly #ring: RingControl;
   readonly #logs: LogManager;
+  /** It outlasts the replicas, which a ring change replaces. */
+  #conflictCount = 0;
+  readonly #countedConflicts = new WeakMap<object, number>();
 
   constructor({ options, parts, peers, reports, reconfigurator, routing, ring, logs }: Dependencies) {
     this.#options = options;
@@ -202,6 +205,30 @@ export class ReplicationStatus {
       const remote = replica?.isPrimary && replica.replicaSet.remote.find(({ peer }) => peers.includes(peer));
       return remote ? [replica.datacenters.streams.backlogOf(remote.datacenter, cutMs)] : [];
     });
-    return sumOfBacklogs(backlogs);
+    // The logs of a node share its limit.
+    const bytes = backlogs.reduce((sum, { bytes }) => sum + bytes!, 0);
+    const bytesMax = this.replicas[0]?.log.backlogBytesMax;
+    return { ...sumOfBacklogs(backlogs), bytes, bytesMax: Number.isFinite(bytesMax) ? bytesMax : undefined };
+  }
+  /** The number of replica sets that the datacenters exchange. */
+  get logCount(): number {
+    return new Set(this.#routing.ids).size;
+  }
+  /** The conflicts between datacenters at this node's primaries. */
+  get settling(): Pick<Settling, "keys" | "ms" | "conflicts" | "isSearching" | "isIdle"> {
+    for (const replica of this.replicas) {
+      const { count } = replica.datacenters.conflicts;
+      this.#conflictCount += count - (this.#countedConflicts.get(replica) ?? 0);
+      this.#countedConflicts.set(replica, count);
+    }
+    const led = this.replicas.filter(({ isPrimary }) => isPrimary).map(({ datacenters }) => datacenters);
+    const keys = led.reduce((sum, { unsettledKeys }) => sum + unsettledKeys, 0);
+    return {
+      keys,
+      ms: Math.round(Math.max(0, ...led.map(({ conflicts }) => conflicts.oldestMs))),
+      conflicts: this.#conflictCount,
+      isSearching: led.some(({ conflicts }) => conflicts.isSearching),
+      isIdle: keys === 0 && led.every(({ conflicts }) => conflicts.isSettled),
+    };
   }
 }

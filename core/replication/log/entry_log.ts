@@ -275,6 +275,14 @@ export class EntryLog {
   close(): void {
     this.#entries.release(this.after);
   }
+  /** The size of the entries that follow `position`, as far as the log has them. */
+  backlogBytes(position: number): number {
+    return this.#entries.lengthAfter(Math.max(position, this.oldest));
+  }
+  /** The size at which a backlog begins to lose entries. All logs of the node share it. */
+  get backlogBytesMax(): number {
+    return Math.max(this.#memory.maxBytes, this.#memory.archive?.maxBytes ?? 0);
+  }
   /** Advances `base`, the summary of the entries up to `after`, to `end`. Calls `visit` for each entry in between. */
   baseAt(end: number, base: LogBase, after: number = this.after, visit?: EntryVisitor): LogBase {
     const version = new VersionVector(base.version);

@@ -126,6 +126,15 @@ export class EntryStore {
     return bytes;
   }
 
+  /** The encoded size of the entries after `after`. It reads nothing from the archive. */
+  lengthAfter(after: number): number {
+    let bytes = 0;
+    for (const { archived, out, offsets, after: first, end } of this.#segments) {
+      if (end > after) bytes += (archived ?? out).length - offsets[Math.max(0, after - first)]!;
+    }
+    return bytes;
+  }
+
   /**
    * Moves the entries up to `after` from memory to the archive. They are lost if there is no archive, or if it is full.
    */

@@ -44,7 +44,7 @@ export interface RunningLogsOptions {
   isInService?(): boolean;
   onDiscarded?(ids: readonly EntryId[]): void;
   /** Called when replicas may differ in unknown keys, so that a full repair is needed. */
-  onMayDiffer?(reason: string): void;
+  onMayDiffer?(reason: string, cause?: "conflicts"): void;
   /** Gets an exception that may have left the data ahead of the log. Default: the process ends. */
   halt?(error: unknown): void;
   /** Called when a peer's clock offset exceeds the limit (`isFar`), or has recovered. */

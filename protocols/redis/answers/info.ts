@@ -258,7 +258,8 @@ function cpu({ processInfo }: NodeView): Entries {
   ];
 }
 
-function dynomite({ dataStore, options, levels, processInfo, workers, ring: { isPartitioned } }: NodeView): Entries {
+function dynomite(node: NodeView): Entries {
+  const { dataStore, options, levels, processInfo, workers, datacenters, ring: { isPartitioned } } = node;
   const keys = dataStore.keyCount?.();
   const { heapBytes, externalBytes, rssBytes } = processInfo.memory();
   return [
@@ -273,6 +274,9 @@ function dynomite({ dataStore, options, levels, processInfo, workers, ring: { is
     ["read_consistency", consistencyNames[levels.read]],
     ["write_consistency", consistencyNames[levels.write]],
     ...(workers === undefined ? [] : [["workers", workers.count], ["worker", workers.number]] as const),
+    ...(datacenters?.fields ?? []).map(([name, fields], i) =>
+      [`other_datacenter${i}`, [["name", name], ...fields].map((field) => field.join("=")).join()] as const
+    ),
   ];
 }
 

@@ -149,8 +149,8 @@ export interface LogNode {
   readonly locks?: LockHost | undefined;
   /** Called with the entries of a former primary that were discarded. */
   onDiscarded(ids: readonly EntryId[]): void;
-  /** Called when replicas may differ in unknown keys, so that a full repair is needed. */
-  onMayDiffer(reason: string): void;
+  /** Called when replicas may differ in unknown keys, which needs a full repair. "conflicts": between datacenters. */
+  onMayDiffer(reason: string, cause?: "conflicts"): void;
   /** Monotonic ms at the beginning of the current event. */
   readonly now: number;
   /** Returns the time that `task` has kept the node busy, in ms. */

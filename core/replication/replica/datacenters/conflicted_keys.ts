@@ -75,6 +75,7 @@ const SCANNED_AT_ONCE = 5_000;
 const LOWEST_BID: Bid = { rank: -1, datacenter: 0 };
 
 interface Unsettled {
+  readonly since: number;
   rank: number;
   /** With `Rank.Expired`: the datacenter that may still have the value. */
   source?: number;
@@ -146,6 +147,14 @@ export class ConflictedKeys {
   get unsettledCount(): number {
     return this.#unsettled.size + this.#received.keys().filter((name) => !this.#unsettled.has(name)).toArray().length;
   }
+  /** How long the oldest of them has been unsettled. */
+  get oldestMs(): number {
+    const { now } = this.#replica.node;
+    return now - (this.#unsettled.values().next().value?.since ?? now);
+  }
+  get isSearching(): boolean {
+    return !this.#search.isDone;
+  }
   /** False while there is anything to do, including the search for conflicts. */
   get isSettled(): boolean {
     return this.#unsettled.size + this.#received.size + this.#calls.count === 0 && this.#search.isDone;
@@ -176,8 +185,8 @@ export class ConflictedKeys {
     let key = this.#unsettled.get(name);
     if (key === undefined) {
       if (!isClientKey(name)) return undefined;
-      if (this.#unsettled.size === KEYS_MAX) return void node.onMayDiffer(TOO_MANY);
-      this.#unsettled.set(name, key = { rank, dueAt: Infinity });
+      if (this.#unsettled.size === KEYS_MAX) return void node.onMayDiffer(TOO_MANY, "conflicts");
+      this.#unsettled.set(name, key = { since: node.now, rank, dueAt: Infinity });
     }
     key.rank = Math.min(key.rank, rank);
     key.dueAt = Math.min(key.dueAt, Math.max(node.now + ms, this.#notBefore.get(name) ?? 0));
@@ -202,7 +211,7 @@ export class ConflictedKeys {
   /** Settles all keys of the range that exist in this datacenter. */
   async settleAll(): Promise<void> {
     const { node, replicaSet } = this.#replica;
-    node.onMayDiffer("two datacenters have swapped or flushed databases at the same time");
+    node.onMayDiffer("two datacenters have swapped or flushed databases at the same time", "conflicts");
     let cursor: string | undefined;
     do {
       const page = await node.keys.scan(replicaSet.id, cursor, SCANNED_AT_ONCE);
@@ -215,7 +224,9 @@ export class ConflictedKeys {
    * them.
    */
   copyEnded(): void {
-    if (this.#unsettled.size > 0) this.#replica.node.onMayDiffer("keys have changed on both sides of a long outage");
+    if (this.#unsettled.size > 0) {
+      this.#replica.node.onMayDiffer("keys have changed on both sides of a long outage", "conflicts");
+    }
   }
   /**
    * Called when a resync has given a key the value from `datacenter`, and the key has no other changes. That is as good
@@ -276,7 +287,9 @@ export class ConflictedKeys {
     const name = namesOf(effect)[0]!;
     const snapshot = { ...readSnapshot(effect, id), value: { ...effect, elements: [] } };
     const waiting = this.#received.get(name);
-    if (waiting === undefined && this.#received.size === KEYS_MAX) return this.#replica.node.onMayDiffer(TOO_MANY);
+    if (waiting === undefined && this.#received.size === KEYS_MAX) {
+      return this.#replica.node.onMayDiffer(TOO_MANY, "conflicts");
+    }
     if (waiting === undefined || !snapshot.isRanked || supersedes(snapshot, waiting)) {
       this.#received.set(name, snapshot);
     }
@@ -510,7 +523,7 @@ export class ConflictedKeys {
     const up = remote.filter(({ peer }) => !node.isDown(peer));
     if (up.length === 0 || up.some(({ datacenter }) => datacenter === FIRST_DATACENTER)) return;
     this.#hasNewRequests = false;
-    node.onMayDiffer("keys have conflicts while the first datacenter is down");
+    node.onMayDiffer("keys have conflicts while the first datacenter is down", "conflicts");
   }
   #log(effects: readonly Effect[], operations: readonly Effect[]): void {
     const { log, primary, node: { timestamps } } = this.#replica;

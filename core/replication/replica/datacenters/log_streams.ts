@@ -383,6 +383,8 @@ export class LogStreams {
     return {
       writes,
       ms: writes === 0 ? 0 : this.#ageAt(position),
+      bytes: writes === 0 ? 0 : log.backlogBytes(position),
+      streams: stream === undefined ? 0 : 1,
       exceedsLog: writes > 0 && hasLost,
       keysCopied: stream?.copy?.copiedKeys,
       keysLeft: stream?.copy?.keysLeft,

@@ -15,10 +15,14 @@ function viewOf(states: Readonly<Record<string, NodeStatus>>, view: Partial<Ring
 
 Deno.test("findNotices() tells of datacenters, and whether that is a problem", () => {
   const status = { name: "dc2", ms: 1, writes: 1, text: "dc2 ..." };
-  const datacenters = [{ ...status, state: "unreachable" }, { ...status, state: "recovering" }] as const;
+  const datacenters = [
+    { ...status, state: "unreachable", isPartial: true },
+    { ...status, state: "recovering" },
+    { ...status, state: "behind" },
+  ] as const;
   const about = { about: "datacenter", name: "dc2", text: "dc2 ..." } as const;
   assertEquals(findNotices(viewOf({}, { datacenters })), [
-    { ...about, state: "unreachable", problem: true },
+    { ...about, state: "unreachable", problem: true, remedy: "Check the network between dc1 and dc2." },
     { ...about, state: "recovering", problem: false },
   ]);
 });

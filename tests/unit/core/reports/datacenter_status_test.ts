@@ -4,6 +4,8 @@ import {
   type DatacenterLink,
   type DatacenterMetadata,
   datacenterStatus,
+  type Settling,
+  sumOfUnsent,
 } from "../../../../core/reports/datacenter_status.ts";
 
 function link(silentMs: number, backlog?: Partial<DatacenterBacklog>, waited = 0): DatacenterLink {
@@ -62,4 +64,28 @@ Deno.test("datacenterStatus() shows the progress of both directions after the ou
 
 Deno.test("datacenterStatus() has nothing to tell while all is well, or for a short silence", () => {
   assertEquals([textOf([undefined, undefined]), textOf([link(2900, { writes: 5 })])], [undefined, undefined]);
+});
+
+Deno.test("datacenterStatus() calls a connected datacenter behind only beyond the limits", () => {
+  const busy = { keys: 1000, ms: 10_000, conflicts: 5000, isSearching: false, awaitsRepair: false, isIdle: false };
+  const reasonOf = (settling: Partial<Settling>, lagMs = 5000) =>
+    textOf([undefined], { lagMs, settling: { ...busy, ...settling } })?.replace("dc2 is connected, but ", "");
+  assertEquals(reasonOf({}), undefined);
+  assertEquals(reasonOf({}, 6000), "writes take 6.0 s to be exchanged");
+  assertEquals(reasonOf({ keys: 1001 }), "1,001 keys may differ because of conflicts, the oldest for 10 s");
+  assertEquals(reasonOf({ keys: 1, ms: 11_000 }), "1 key may differ because of conflicts, the oldest for 11 s");
+  assertEquals(
+    reasonOf({ isSearching: true }),
+    "keys may differ until a new primary has searched its log for conflicts",
+  );
+  assertEquals(reasonOf({ awaitsRepair: true }), "keys may differ until a repair has finished");
+});
+
+Deno.test("sumOfUnsent() takes the size of the node that is closest to its limit", () => {
+  const nodes = [
+    { writes: 9, ms: 1, bytes: 900, bytesMax: 10_000, streams: 2 },
+    { writes: 1, ms: 7, bytes: 100, bytesMax: 200, streams: 1 },
+  ];
+  assertEquals(sumOfUnsent(nodes), { writes: 10, ms: 7, bytes: 100, bytesMax: 200, streams: 3 });
+  assertEquals(sumOfUnsent([...nodes, { writes: 1, ms: 0 }]).streams, undefined);
 });

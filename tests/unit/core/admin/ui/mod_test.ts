@@ -29,7 +29,7 @@ Deno.test("serveFile() serves every file that the page and its files refer to, w
   }));
   for (const name of uiFiles) {
     const text = await serveFile(name, null).text();
-    for (const [, imported] of text.matchAll(/^import .* from "\.\/([\w.]+)";$/gm)) needed.add(imported!);
+    for (const [, imported] of text.matchAll(/^import [^;]* from "\.\/([\w.]+)";$/gm)) needed.add(imported!);
   }
   assertEquals([...needed].sort(), [...uiFiles].sort());
   for (const name of uiFiles) {

@@ -144,7 +144,15 @@ Deno.test("LogStreams.flush() sends values in place of dropped entries, once com
   replica.committed = 1;
   pull();
   assertEquals(flush(), []);
-  assertEquals(streams.backlogOf(B, 0), { writes: 2, ms: 0, exceedsLog: true, keysCopied: 2, keysLeft: 0 });
+  const { bytes: _, ...backlog } = streams.backlogOf(B, 0);
+  assertEquals(backlog, {
+    writes: 2,
+    ms: 0,
+    streams: 1,
+    exceedsLog: true,
+    keysCopied: 2,
+    keysLeft: 0,
+  });
   replica.add("A1 SET c");
   replica.committed = 3;
   assertEquals([flush(), flush(5)], [["last copy: VALUE a; VALUE b", "SET c"], []]);
