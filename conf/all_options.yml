@@ -347,6 +347,12 @@ dyn_o_mite:
   # write.
   #copy_rate: 32mb
 
+  # Disk space that this node, or each of its workers, uses for the writes that another datacenter
+  # hasn't received. Beyond it, that datacenter gets the values of the changed keys instead, which can
+  # lose increments. Set it to the rate of writes times the longest outage; a write takes about 100
+  # bytes more than its command.
+  #backlog_size: 1gb
+
   # ---- Access ----
 
   # Password that clients must send before any other command: Redis clients with AUTH, Memcached

@@ -416,6 +416,12 @@ export type Conf = {
    */
   readonly copyRate: number;
   /**
+   * `backlog_size`: Disk space that this node, or each of its workers, uses for the writes that another datacenter
+   * hasn't received. Beyond it, that datacenter gets the values of the changed keys instead, which can lose increments.
+   * Set it to the rate of writes times the longest outage; a write takes about 100 bytes more than its command.
+   */
+  readonly backlogBytes: number;
+  /**
    * `requirepass`: Password that clients must send before any other command: Redis clients with AUTH, Memcached clients
    * with SASL PLAIN (binary protocol) or a first `set` whose value is `user password`. It is independent of
    * datastore_password.

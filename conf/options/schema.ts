@@ -137,6 +137,7 @@ export const options = {
     maxHeldBytes: scalar("max_held_bytes", byteSize(1024 ** 2, 1024 ** 4), { default: "256mb" }),
     holdUpgrade: scalar("hold_upgrade", boolean, { default: "false", isLater: true }),
     copyRate: scalar("copy_rate", byteSize(1024, 1024 ** 4), { default: "32mb" }),
+    backlogBytes: scalar("backlog_size", byteSize(1024 ** 2, 1024 ** 4), { default: "1gb", isLater: true }),
   }),
   ...group("Access", {
     requirepass: scalar("requirepass", text, { secret: true }),

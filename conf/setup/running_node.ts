@@ -49,8 +49,14 @@ export interface Overrides {
   readonly dataStore?: DataStore;
   /** Used instead of the configured `dyn_seed_provider`. */
   readonly seeds?: SeedsProvider;
-  /** Stores the backlog of writes for another datacenter when it outgrows memory. Default: a temporary file. */
+  /** Stores the backlog of writes for another datacenter when it outgrows memory. Default: files. */
   readonly archive?: LogArchive;
+  /**
+   * The folder in which that backlog survives restarts. Without one, it is in a temporary file.
+   *
+   * @internal
+   */
+  readonly backlogFolder?: string | undefined;
   /**
    * The file system of the embedded engine. Default: the files of this machine.
    *

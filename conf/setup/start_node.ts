@@ -140,8 +140,10 @@ export async function startNode(configured: Conf, overrides: Overrides = {}): Pr
   const databases = overrides.dataStore === undefined && dataStore instanceof EmbeddedDataStore
     ? dataStore.engine.databases
     : conf.databases || COMMON_DATABASES;
-  const ownArchive = overrides.archive === undefined
-    ? new ArchiveFile(ARCHIVE_BYTES_MAX, dataFolderOf(conf), withFields(logger, { category: "log" }))
+  const backlog = { maxBytes: conf.backlogBytes, logger: withFields(logger, { category: "log" }) };
+  const backlogFolder = overrides.archive === undefined ? overrides.backlogFolder : undefined;
+  const ownArchive = overrides.archive === undefined && backlogFolder === undefined
+    ? new ArchiveFile(backlog.maxBytes, dataFolderOf(conf), backlog.logger)
     : undefined;
   const address = addressOf({ ...self, host: publicHost ?? self.host });
   const membership = hasPeers ? { address } : undefined;
@@ -163,6 +165,7 @@ export async function startNode(configured: Conf, overrides: Overrides = {}): Pr
       settingsFile: joined?.settingsFile,
       watchdog: joined?.watchdog,
       archive: overrides.archive ?? ownArchive,
+      backlog: backlogFolder === undefined ? undefined : { ...backlog, files, path: backlogFolder },
       remoteOutages,
       auditLogger: overrides.logger,
       transport: worker?.peerNetwork(networks.peers) ?? networks.peers,
@@ -325,9 +328,6 @@ async function refuseKeys({ dataStore, map, clock }: Node): Promise<void> {
   }
 }
 const INSPECT_MS = 200;
-
-/** The size limit of the backlog of writes for an unreachable datacenter. */
-const ARCHIVE_BYTES_MAX = 2 ** 30;
 
 /** Temporary files are next to the file of the embedded engine, if it has one. */
 function dataFolderOf({ server }: Conf): string | undefined {

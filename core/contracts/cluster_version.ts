@@ -51,6 +51,8 @@ export const Feature = {
   StagedValues: 7,
   /** The best value settles a conflict, not the first datacenter's (replication/replica/datacenters/ranks.ts). */
   RankedValues: 7,
+  /** A resync between datacenters compares the times of keys (replication/replica/datacenters/resync_times.ts). */
+  KeyTimes: 7,
 } as const satisfies Record<string, Version>;
 
 export interface VersionGate {

@@ -134,6 +134,8 @@ export interface LogPosition {
   baseAt(end: number, base: LogBase): LogBase;
   /** The encoded entries that follow `after` and are contiguous in memory. The last one may cross `bytesMax`. */
   rangeAfter(after: number, bytesMax: number): EntryRange;
+  /** To be called before a position is stored. A restart can use the backlog's files only if they reach it. */
+  saveBacklog?(): void;
 }
 
 /** The datastore of a node, which its replica sets share. */

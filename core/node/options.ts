@@ -7,6 +7,7 @@ import type { Levels } from "../pipeline/consistency.ts";
 import type { DataStore } from "../contracts/datastore.ts";
 import type { DescriptorReserve } from "../system/descriptor_reserve.ts";
 import type { GossipPort } from "../contracts/gossip_port.ts";
+import type { BacklogOptions } from "../replication/log/backlog_folder.ts";
 import type { LogArchive } from "../system/log_archive.ts";
 import type { Logger } from "../system/logger.ts";
 import type { Backpressure } from "../net/backpressure.ts";
@@ -166,6 +167,8 @@ export interface NodeParts {
   readonly tracer: Tracer;
   /** Stores the writes that another datacenter hasn't received, if they don't fit in memory. */
   readonly archive?: LogArchive | undefined;
+  /** Takes the place of `archive`, and survives a restart. */
+  readonly backlog?: BacklogOptions | undefined;
   /** Undefined unless the node is one of several workers. */
   readonly worker?: WorkerRole | undefined;
   /** Only a node with `host` has one. */

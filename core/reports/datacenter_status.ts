@@ -19,6 +19,8 @@ export interface DatacenterBacklog {
   readonly streams?: number | undefined;
   /** True if the replication log no longer has all of the writes, so the datacenter needs a partial resync. */
   readonly exceedsLog: boolean;
+  /** True if it has also forgotten when their keys were written, so that older values can win that resync. */
+  readonly lacksTimes?: boolean | undefined;
   /** During the resync: how many keys were sent, and how many are left, if known. */
   readonly keysCopied?: number | undefined;
   readonly keysLeft?: number | undefined;
@@ -84,6 +86,7 @@ export function sumOfBacklogs(backlogs: readonly DatacenterBacklog[]): Datacente
   return {
     ...sumOfUnsent(backlogs),
     exceedsLog: backlogs.some(({ exceedsLog }) => exceedsLog),
+    lacksTimes: backlogs.some(({ lacksTimes }) => lacksTimes),
     keysCopied: copies.length === 0 ? undefined : copies.reduce((sum, { keysCopied }) => sum + keysCopied!, 0),
     keysLeft: copies.length === 0 || copies.some(({ keysLeft }) => keysLeft === undefined)
       ? undefined
@@ -197,9 +200,11 @@ export function fieldsOfFigures(
 
 function describeBacklog(backlog: DatacenterBacklog | undefined): string {
   if (backlog === undefined) return "its replicas miss all writes";
-  const { writes, exceedsLog } = backlog;
+  const { writes, exceedsLog, lacksTimes } = backlog;
   const waiting = `${amount(writes, "write")} ${writes === 1 ? "waits" : "wait"}`;
-  return exceedsLog ? `${waiting}, more than the replication log holds: it will need a partial resync` : waiting;
+  if (!exceedsLog) return waiting;
+  const risk = lacksTimes ? ", in which older values can win and deleted keys can return" : "";
+  return `${waiting}, more than the replication log holds: it will need a partial resync${risk}`;
 }
 
 function describeProgress({ writes, keysCopied, keysLeft }: DatacenterBacklog, waited: number): string {

@@ -169,6 +169,7 @@ const link = object({
     writes: number(),
     ms: number(),
     exceedsLog: fallback(boolean(), false),
+    lacksTimes: optional(boolean()),
     keysCopied: orUndefined(number()),
     keysLeft: orUndefined(number()),
   })),

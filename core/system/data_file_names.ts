@@ -9,6 +9,7 @@
  *     node.db-reserve            space for a full disk; locked while a process uses the files
  *     node.db-seal               distinguishes the original files from a copy
  *     node.db-damaged/           damaged segments that were replaced
+ *     node.db-backlog/           the writes that another datacenter is missing
  *     node.db.cluster            the node file: the flags and the cluster of a node with `--host`
  *     node.db-worker2            the data file of such a node's second worker
  *     node.db-worker2.cluster    that worker's node file
@@ -45,6 +46,9 @@ export function damagedPath(path: string): string {
 }
 export function nodeFilePath(path: string): string {
   return `${path}.cluster`;
+}
+export function backlogPath(nodeFile: string): string {
+  return `${nodeFile.replace(/\.cluster$/, "")}-backlog`;
 }
 export function workerDataFile(path: string, number: number): string {
   return number === 1 ? path : `${path}-worker${number}`;

@@ -431,6 +431,7 @@ export class RandomMessages {
       round: this.integer(),
       end: this.optional(() => this.integer()),
       dataBytes: this.optional(() => this.integer()),
+      times: this.optional(() => this.bytes()),
     }),
     copy: () => ({
       type: "copy",
@@ -469,6 +470,14 @@ export class RandomMessages {
       copies: this.list(this.effect),
       overwrittenAt: this.list(() => this.integer()),
       claims: this.optional(() => this.list(() => this.integer())),
+      times: this.optional(() =>
+        this.list(() => ({
+          ...this.entryId(),
+          timestamp: this.integer(),
+          bound: this.integer(),
+          changedAt: this.integer(),
+        }))
+      ),
       isChanged: this.list(() => this.optional(() => this.flag())),
       version: this.list(this.entryId),
       isLast: this.flag(),

@@ -29,6 +29,7 @@ import { DATA_FILE } from "./sim_stores.ts";
 import { SimWorld } from "./sim_world.ts";
 
 export { DATA_FILE, evenTokens };
+export const BACKLOG_FOLDER = "/backlog";
 
 export interface NodeLocation {
   readonly datacenter: string;
@@ -64,6 +65,8 @@ export interface SimClusterOptions {
   readonly heapLimitBytes?: number;
   /** What each node keeps outside its memory for datacenters that are cut off. Default: everything. */
   readonly archiveBytes?: number;
+  /** That backlog is in files, on a simulated disk. Default: in memory. */
+  readonly hasBacklogFiles?: boolean;
   /** Each node has a Redis server, which outlives it. Default: the embedded engine. */
   readonly hasRedis?: boolean;
   /** Each node has its data in a file, on a simulated disk. Default: in memory. */
@@ -91,6 +94,7 @@ export class SimCluster extends SimWorld {
   readonly #conf: Partial<Conf>;
   readonly #tracer: Tracer | undefined;
   readonly #archiveBytes: number | undefined;
+  readonly #hasBacklogFiles: boolean;
   /** By host. */
   readonly #datacenters = new Map<string, string>();
 
@@ -102,6 +106,7 @@ export class SimCluster extends SimWorld {
     this.#tracer = options.tracer;
     this.heapLimitBytes = options.heapLimitBytes;
     this.#archiveBytes = options.archiveBytes;
+    this.#hasBacklogFiles = options.hasBacklogFiles === true;
     this.network.delayBetween = (from, to) =>
       this.#datacenters.get(from) === this.#datacenters.get(to) ? undefined : options.remoteDelayMs;
   }
@@ -137,11 +142,13 @@ export class SimCluster extends SimWorld {
   async #start(index: number, conf: Conf): Promise<void> {
     this.#datacenters.set(hostOf(index), conf.datacenter);
     const machine = this.machines[index] ??= new SimMachine(hostOf(index), this);
+    if (this.#hasBacklogFiles && this.disks[index] === undefined) this.#addDisk(index);
     const { host } = machine.startProcess({ disk: this.disks[index], redis: this.servers[index] }, {});
-    const starting = startNode(conf, {
-      // Another process has other random numbers.
-      ...machine.nodeParts(this.#seed + index + 1000 * this.started.length),
-      archive: new MemoryArchive(this.#archiveBytes),
+    // Another process has other random numbers.
+    const { archive: _, ...parts } = machine.nodeParts(this.#seed + index + 1000 * this.started.length);
+    const starting = startNode({ ...conf, backlogBytes: this.#archiveBytes ?? conf.backlogBytes }, {
+      ...parts,
+      ...this.#hasBacklogFiles ? { backlogFolder: BACKLOG_FOLDER } : { archive: new MemoryArchive(this.#archiveBytes) },
       files: this.disks[index]?.files ?? foregroundFiles,
       logger: this.logger,
       ...(this.#tracer === undefined ? {} : { tracer: this.#tracer }),

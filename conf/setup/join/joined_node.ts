@@ -20,7 +20,7 @@ import { whyNotSafeToStop } from "../../../core/node/readiness.ts";
 import { type ClusterMap, isMember } from "../../../core/replication/cluster/cluster_map.ts";
 import { FileDamage } from "../../../core/storage/embedded/file/damage.ts";
 import { sleep, SystemClock } from "../../../core/system/clock.ts";
-import { workerNodeFile } from "../../../core/system/data_file_names.ts";
+import { backlogPath, workerNodeFile } from "../../../core/system/data_file_names.ts";
 import { type Logger, messageOf, silentLogger, withFields } from "../../../core/system/logger.ts";
 import { type Random, randomId, systemRandom } from "../../../core/system/random.ts";
 import { addressOf, bind, type Connection, formatAddress, type Transport } from "../../../core/system/transport.ts";
@@ -384,6 +384,7 @@ export class JoinedNode implements RunningNode {
     const running = this.#running = await startNode(conf, {
       ...this.#overrides,
       ...ofWorker,
+      backlogFolder: this.#loaded.nodeFile && backlogPath(this.#loaded.nodeFile),
       seeds: { name: "seeds", getSeeds: () => Promise.resolve(watcher.seeds) },
       joined: {
         data: {

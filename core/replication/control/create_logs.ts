@@ -89,6 +89,7 @@ export function createRunningLogs(
     sizes,
     resyncThrottle,
     archive: parts.archive,
+    backlog: parts.backlog,
     sourceOf: owner.sourceOf,
     keys: {
       scan: async (replicaSet, cursor, count) => {

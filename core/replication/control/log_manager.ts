@@ -285,6 +285,7 @@ export class LogManager {
   }
   #endLogs(): void {
     this.running?.stop();
+    this.running?.backlogs?.keepOnly([]);
     this.running = undefined;
     this.ended = undefined;
     this.#hasMerged = false;

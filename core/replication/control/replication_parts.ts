@@ -1,5 +1,6 @@
 /** The options and dependencies of `Replication`. */
 import type { Clock, Tick } from "../../system/clock.ts";
+import type { BacklogOptions } from "../log/backlog_folder.ts";
 import type { LogArchive } from "../../system/log_archive.ts";
 import type { Logger } from "../../system/logger.ts";
 import type { Protocol } from "../../frontend/protocol.ts";
@@ -77,6 +78,7 @@ export interface ReplicationParts extends
   refusesConnections(node: TopologyNode): boolean;
   /** Retains the entries that another datacenter hasn't received yet. */
   readonly archive?: LogArchive | undefined;
+  readonly backlog?: BacklogOptions | undefined;
   /** Undefined if this node's datastore can't be replicated by a log. */
   readonly datastore: LogDatastore & ExpectingDatastore | undefined;
   readonly partitioner: Pick<Partitioner, "tokenOf" | "useGroups" | "hashName" | "hashTag" | "rules" | "automatic">;

@@ -10,6 +10,9 @@
  * entries that another datacenter still needs move to the *archive*. A *base* summarizes dropped entries by the last
  * position of each epoch and the newest timestamp.
  *
+ * With `BacklogFiles`, the archive survives a restart. When it is full, its oldest entries are *lost*, and only the
+ * times of their keys remain (key_times.ts).
+ *
  * An entry's *effects* are the deterministic commands that describe what a write did on its original primary. Its
  * *operations* are the commands that this log's replicas apply. They differ if the entry was merged into newer data.
  */
@@ -33,9 +36,11 @@ import {
   timestampOf,
 } from "../../effects/entry_codec.ts";
 import type { Entry, EntryHead, LogBase, RequestId } from "../../effects/log_entry.ts";
+import type { BacklogFiles, LogPoint } from "./backlog_files.ts";
 import { DroppedKeys } from "./dropped_keys.ts";
 import { DroppedRequests, type LoggedRequest } from "./dropped_requests.ts";
-import { EntryStore } from "./entry_store.ts";
+import { type Archiver, EntryStore } from "./entry_store.ts";
+import { KeyTimes } from "./key_times.ts";
 import type { LogMemory } from "./log_memory.ts";
 import { RequestIndex } from "./request_index.ts";
 import { RequestRanges } from "./request_ranges.ts";
@@ -52,11 +57,23 @@ const READ_AHEAD_BYTES_MAX = 32 * 1024;
 const CACHE_LINE_BYTES = 64;
 /** Entries in one step of `changedKeysInSteps`. */
 const STEP_ENTRIES = 16;
+/** Entries that one call of `maintainBacklog` adds to the times of keys. */
+const TIMED_AT_ONCE = 5_000;
+/** `timesUpTo` blocks the node, so it reads at most this many entries. */
+const TIMED_MAX = 1_000_000;
+/** A log that is restored without entries in memory takes those of this many files. */
+const RELOADED_FILES = 2;
 
 type EntryVisitor = (bytes: Uint8Array, offset: number, position: number) => void;
 
 export class EntryLog {
-  readonly #entries = new EntryStore();
+  readonly #entries: EntryStore;
+  readonly #files: BacklogFiles | undefined;
+  /** True while new entries go to `#files` at once, because the datastore doesn't store them. */
+  #savesAll = false;
+  /** True after a write to `#files` has failed. The next drop tries again. */
+  #hasFailed = false;
+  #times = new KeyTimes();
   readonly #memory: LogMemory;
   /** Size of the entries in memory. */
   bytes = 0;
@@ -64,8 +81,8 @@ export class EntryLog {
   #archiveBase: LogBase = { version: [], timestamp: 0 };
   /** The position up to which the other datacenters have the log. Later entries are archived when they are dropped. */
   sharedWithOthers: () => number = () => Infinity;
-  /** Called with each entry that is discarded before another datacenter has received it, and with its position. */
-  onLost: ((entry: Entry, position: number) => void) | undefined;
+  /** Tests whether an epoch belongs to this datacenter. Undefined if there is only one datacenter. */
+  isOwn: ((epoch: number) => boolean) | undefined;
   /** False if no replica will ask which keys have changed up to this position. */
   needsNames: (position: number) => boolean = () => true;
   /** Called before entries are dropped. */
@@ -90,7 +107,9 @@ export class EntryLog {
   readonly #retried = new RequestIndex();
   readonly #droppedRequests = new DroppedRequests();
 
-  constructor(memory: LogMemory) {
+  constructor(memory: LogMemory, files?: BacklogFiles) {
+    this.#entries = new EntryStore(files?.unitBytes);
+    this.#files = files;
     this.#memory = memory;
   }
 
@@ -204,6 +223,10 @@ export class EntryLog {
   protected removeAfter(end: number, base: LogBase): void {
     this.#forEach(end, this.end, (bytes, offset) => this.#remove(bytes, offset));
     this.#entries.truncate(end);
+    const saved = Math.min(end, this.#files?.next?.after ?? 0);
+    this.#files?.truncate(end);
+    this.#save(saved, base);
+    if (this.#times.end > end) this.#clearTimes(this.oldest, this.oldestBase(base));
     this.#runEpoch = NaN;
     this.#clearRequests();
     this.version.clear();
@@ -216,6 +239,8 @@ export class EntryLog {
   protected clear(after: number, { version, timestamp }: LogBase): void {
     this.#forEach(this.after, this.end, (bytes, offset) => this.#remove(bytes, offset));
     this.#entries.clear(after);
+    this.#files?.release(Infinity);
+    this.#times = new KeyTimes(after, timestamp);
     this.#runEpoch = NaN;
     this.#clearRequests();
     this.newestTimestamp = timestamp;
@@ -246,34 +271,144 @@ export class EntryLog {
     if (!keepsRequests) this.#droppedRequests.clear(newBase.timestamp);
     this.#memory.names += this.#dropped.count;
     this.#requests.drop(end);
-    this.#drop(end, base);
+    this.#drop(end, base, newBase);
     return newBase;
   }
-  #drop(end: number, base: LogBase): void {
-    if (this.sharedWithOthers() >= end) return this.#entries.drop(end, undefined);
-    const { archive } = this.#memory;
-    this.#archiveBase = this.oldestBase(base);
-    while (archive?.isFull && this.oldest < this.after) {
-      const oldest = Math.min(this.#entries.firstEnd, this.after);
-      this.#archiveBase = this.baseAt(oldest, this.#archiveBase, this.oldest);
-      this.#tellLost(oldest);
-      this.#entries.release(oldest);
+  #drop(end: number, base: LogBase, newBase: LogBase): void {
+    if (this.sharedWithOthers() >= end) {
+      this.#entries.drop(end);
+      return this.#releaseShared(newBase);
     }
-    const hasRoom = archive?.isFull === false;
-    if (!hasRoom) this.#tellLost(end);
-    this.#entries.drop(end, hasRoom ? archive : undefined);
+    const files = this.#files;
+    const archive = files ?? this.#memory.archive;
+    this.#archiveBase = this.oldestBase(base);
+    const count = end - this.after;
+    this.#entries.drop(end);
+    // The times stay ahead of half of the archive, so that they needn't be stored again for each lost file.
+    this.#readTimes(Math.min(Math.ceil((this.oldest + end) / 2), this.#times.end + 2 * count));
+    while (archive?.isFull && this.oldest < end) this.#lose(Math.min(this.#entries.firstEnd, end));
+    this.#entries.release(this.oldest);
+    this.#hasFailed = false;
+    const store: Archiver = (bytes, end) =>
+      files === undefined ? this.#memory.archive?.store(bytes) : files.archived(end, bytes.length);
+    const isSaved = archive !== undefined && this.#save(this.#savesAll ? this.end : end, newBase);
+    if (!isSaved || !this.#entries.archive(store)) this.#lose(end);
+    files?.sync();
   }
-  #tellLost(end: number): void {
-    if (this.onLost === undefined) return;
-    for (let position = this.oldest + 1; position <= end; position++) this.onLost(this.at(position), position);
+
+  // ---- The backlog for other datacenters
+  /** Gives up the dropped entries up to `end`, although another datacenter may be missing them. */
+  #lose(end: number): void {
+    this.#readTimes(end);
+    this.#archiveBase = this.baseAt(end, this.#archiveBase, this.oldest);
+    this.#entries.release(end);
+    this.#files?.release(end, this.#times);
   }
-  /** Empties the archive when the other datacenters have everything in it. */
-  releaseShared(): void {
-    if (this.oldest < this.after && this.sharedWithOthers() >= this.after) this.#entries.release(this.after);
-  }
-  /** Empties the archive. To be called when the log isn't used any more. */
-  close(): void {
+  /** Forgets all about the dropped entries, which `base` summarizes. */
+  #releaseShared(base: LogBase): void {
     this.#entries.release(this.after);
+    if (this.isOwn === undefined) return;
+    this.#files?.release(this.#savesAll ? this.after : Infinity);
+    this.#clearTimes(this.after, base);
+  }
+  #clearTimes(after: number, { timestamp }: LogBase): void {
+    this.#times = new KeyTimes(after, timestamp);
+    this.#files?.removeTimes();
+  }
+  /** True if the log keeps anything for other datacenters, apart from the entries in memory. */
+  get hasBacklog(): boolean {
+    return this.oldest < this.after || this.#times.records.size > 0 || this.#files?.isEmpty === false;
+  }
+  /** To be called every heartbeat interval. Frees the backlog when the other datacenters have all of it. */
+  protected maintainBacklog(base: LogBase): void {
+    if (!this.hasBacklog) return;
+    if (this.sharedWithOthers() >= this.after) this.#releaseShared(base);
+    this.#skipDamaged(base);
+    if (this.#times.end < this.after) this.#readTimes(Math.min(this.after, this.#times.end + TIMED_AT_ONCE));
+    this.#files?.sync();
+  }
+  /** Gives up the archive if one of its files can't be read any more. */
+  #skipDamaged(base: LogBase): void {
+    if (this.#files === undefined || this.#files.damagedEnd <= this.oldest) return;
+    this.#files.damagedEnd = 0;
+    if (this.#times.end < this.after) this.#times.skipTo(this.after, base.timestamp);
+    this.#entries.release(this.after);
+    this.#files.release(this.after, this.#times);
+  }
+  /** Writes the entries up to `end` to the files. Returns false if that has failed, which loses the archive. */
+  #save(end: number, base: LogBase): boolean {
+    const files = this.#files;
+    if (files === undefined) return true;
+    const oldest = { after: this.oldest, base: this.oldestBase(base) };
+    if (files.next !== undefined && files.next.after < oldest.after) files.release(Infinity);
+    for (let start = files.next ?? oldest; start.after < end; start = files.next!) {
+      const segment = this.#entries.segmentOf(start.after + 1);
+      const last = Math.min(end, segment.end);
+      const [from, to] = [segment.offsetOf(start.after + 1), segment.offsetOf(last + 1)];
+      const entries = { bytes: segment.out.bytes, start: from, end: to, count: last - start.after };
+      if (files.append(start, entries, this.baseAt(last, start.base, start.after), from === 0)) continue;
+      this.#hasFailed = true;
+      if (this.oldest < this.after) this.#lose(this.after);
+      files.release(Infinity);
+      return false;
+    }
+    return true;
+  }
+  /** Starts or stops `saveAll`, for a datastore that stores no entries. */
+  protected set savesAll(isOn: boolean) {
+    this.#savesAll = isOn;
+    this.#hasFailed &&= isOn;
+  }
+  /** Writes all entries to the files while another datacenter is behind. */
+  protected saveAll(base: LogBase): void {
+    if ((this.#savesAll && !this.#hasFailed) || this.#files?.next !== undefined) this.#save(this.end, base);
+  }
+  /**
+   * Replaces the log after a restart. The datastore has stored the entries that follow `point`, and `add` appends them.
+   * `storesEntries` is false if it normally stores none. Returns the new base.
+   */
+  protected restore(
+    point: LogPoint,
+    entries: readonly Uint8Array[],
+    storesEntries: boolean,
+    add: (entry: Uint8Array) => void,
+  ): LogBase {
+    const files = this.#files;
+    this.clear(point.after, point.base);
+    const version = new VersionVector(point.base.version);
+    for (const bytes of files === undefined ? [] : entries) version.addEntry(epochOf(bytes, 0), positionOf(bytes, 0));
+    const times = files?.loadTimes(({ end, lastId }) => end <= point.after + entries.length && version.has(lastId));
+    const segments = files?.load(point) ?? [];
+    this.#savesAll = !storesEntries && segments.length > 0;
+    // A replica without entries in memory would be sent those of its primary, in place of its own backlog.
+    const reloaded = this.#savesAll && entries.length === 0 ? segments.splice(-RELOADED_FILES) : [];
+    const { after, base } = reloaded[0] ?? point;
+    if (reloaded.length > 0) {
+      this.#entries.clear(after);
+      this.#dropped.clear(after);
+    }
+    this.#entries.restore(segments);
+    this.#archiveBase = segments[0]?.base ?? base;
+    for (const { archived, offsets } of reloaded) {
+      const bytes = archived.read();
+      for (const offset of offsets) add(bytes.subarray(offset, endOfEntry(bytes, offset)));
+    }
+    entries.forEach(add);
+    this.#times = times ?? new KeyTimes(this.oldest, this.#archiveBase.timestamp);
+    if (this.#times.end < this.oldest) this.#times.skipTo(this.oldest, this.#archiveBase.timestamp);
+    if (reloaded.length > 0) files!.truncate(after + 1);
+    if (this.#savesAll) this.#save(this.end, base);
+    return base;
+  }
+  /** Replaces the stored times, after `clear`. `times` are those of the primary whose log this one has taken. */
+  protected replaceTimes(times: KeyTimes | undefined): void {
+    if (times?.end !== this.end) return this.#files?.removeTimes();
+    this.#times = times;
+    this.#files?.saveTimes(times);
+  }
+  /** Frees the archive, unless it is meant to survive the process. To be called when the log isn't used any more. */
+  close(): void {
+    if (this.#files === undefined) this.#entries.release(this.after);
   }
   /** The size of the entries that follow `position`, as far as the log has them. */
   backlogBytes(position: number): number {
@@ -281,8 +416,38 @@ export class EntryLog {
   }
   /** The size at which a backlog begins to lose entries. All logs of the node share it. */
   get backlogBytesMax(): number {
-    return Math.max(this.#memory.maxBytes, this.#memory.archive?.maxBytes ?? 0);
+    return Math.max(this.#memory.maxBytes, (this.#files ?? this.#memory.archive)?.maxBytes ?? 0);
   }
+
+  /** The times of the keys. They cover all lost entries, and may lag behind the archived ones. */
+  get times(): KeyTimes {
+    return this.#times;
+  }
+  #readTimes(end: number): void {
+    this.addTimes(this.#times, end);
+  }
+  /** Continues `times` up to the position `end`. */
+  addTimes(times: KeyTimes, end: number): void {
+    const { isOwn } = this;
+    if (isOwn === undefined) return;
+    this.#forEach(times.end, end, (bytes, offset) => times.add(bytes, offset, isOwn(epochOf(bytes, offset))));
+  }
+  /** Continues `copies` with the values that resyncs have brought, in the entries that `times` doesn't cover yet. */
+  addCopies(copies: KeyTimes): void {
+    this.#forEach(Math.max(copies.end, this.#times.end), this.end, (bytes, offset) => {
+      if (hasFlag(bytes, offset, EntryFlags.Operations)) copies.addCopies(bytes, offset);
+    });
+    copies.end = this.end;
+  }
+  /** The times for a replica whose log will begin after `end`. Undefined if no other datacenter is that far behind. */
+  timesUpTo(end: number): KeyTimes | undefined {
+    const { end: timed } = this.#times;
+    if (this.isOwn === undefined || this.sharedWithOthers() >= end || timed > end || end - timed > TIMED_MAX) return;
+    const times = this.#times.clone();
+    this.addTimes(times, end);
+    return times;
+  }
+
   /** Advances `base`, the summary of the entries up to `after`, to `end`. Calls `visit` for each entry in between. */
   baseAt(end: number, base: LogBase, after: number = this.after, visit?: EntryVisitor): LogBase {
     const version = new VersionVector(base.version);

@@ -11,7 +11,7 @@
  */
 import { assert } from "../../lib/assert.ts";
 import { ByteWriter, type Loans } from "../../lib/bytes.ts";
-import type { ArchivedBytes, LogArchive } from "../../system/log_archive.ts";
+import type { ArchivedBytes } from "../../system/log_archive.ts";
 
 /** A larger entry has a segment of its own. */
 const SEGMENT_BYTES = 2 ** 20;
@@ -61,6 +61,9 @@ export class EntrySegment {
   }
 }
 
+/** Stores a segment outside of memory. Returns undefined if that has failed. */
+export type Archiver = (bytes: Uint8Array, end: number) => ArchivedBytes | undefined;
+
 export class EntryStore {
   /** The entries up to this position were dropped. */
   after = 0;
@@ -72,14 +75,19 @@ export class EntryStore {
   /** Pool of empty segments. */
   readonly #spare: EntrySegment[] = [];
   readonly #loaded = new Map<ArchivedBytes, EntrySegment>();
+  readonly #segmentBytes: number;
+
+  constructor(segmentBytes = SEGMENT_BYTES) {
+    this.#segmentBytes = segmentBytes;
+  }
 
   /** Returns the segment for about `byteCount` bytes of new entries. Call `added` for each entry written to it. */
   next(byteCount: number): EntrySegment {
     const last = this.#last;
     const { length } = last.out;
-    if (length === 0 || length + byteCount <= SEGMENT_BYTES) return last;
-    const segment = (byteCount <= SEGMENT_BYTES ? this.#spare.pop() : undefined) ??
-      new EntrySegment(Math.max(byteCount, SEGMENT_BYTES));
+    if (length === 0 || length + byteCount <= this.#segmentBytes) return last;
+    const segment = (byteCount <= this.#segmentBytes ? this.#spare.pop() : undefined) ??
+      new EntrySegment(Math.max(byteCount, this.#segmentBytes));
     this.#segments.push(segment.begin(this.end));
     return this.#last = segment;
   }
@@ -89,7 +97,7 @@ export class EntryStore {
   }
   /** Free bytes in the last segment. */
   get room(): number {
-    return SEGMENT_BYTES - this.#last.out.length;
+    return this.#segmentBytes - this.#last.out.length;
   }
   /** Registers the entry that has just been written at `offset` of the last segment. */
   added(offset: number): void {
@@ -135,18 +143,27 @@ export class EntryStore {
     return bytes;
   }
 
-  /**
-   * Moves the entries up to `after` from memory to the archive. They are lost if there is no archive, or if it is full.
-   */
-  drop(after: number, archive: LogArchive | undefined): void {
+  /** Drops the entries up to `after`. They stay in memory until they are archived or released. */
+  drop(after: number): void {
     assert(after >= this.after && after <= this.end, "entries are dropped once, oldest first");
     this.after = after;
+  }
+  /** Moves the segments whose entries are all dropped to the archive. Returns false if that has failed. */
+  archive(store: Archiver): boolean {
     for (const segment of this.#segments) {
-      if (segment.end > after || segment === this.#last) break;
-      if (segment.archived !== undefined) continue;
-      if (archive === undefined || !this.#archive(segment, archive)) return this.release(after);
+      if (segment.end > this.after || segment === this.#last) break;
+      if (segment.archived === undefined && !this.#archive(segment, store)) return false;
     }
-    if (archive === undefined) this.release(after);
+    return true;
+  }
+  /** Puts archived segments in front of a log from which nothing has been dropped since `clear`. */
+  restore(segments: readonly Pick<EntrySegment, "after" | "offsets" | "archived">[]): void {
+    const restored = segments.map(({ after, offsets, archived }) =>
+      Object.assign(new EntrySegment(0), { after, offsets, archived, count: offsets.length })
+    );
+    assert((restored.at(-1)?.end ?? this.oldest) === this.#segments[0]!.after, "the archive ends where memory begins");
+    this.#segments = restored.concat(this.#segments);
+    this.oldest = this.#segments[0]!.after;
   }
   /** Removes the entries up to `oldest` for good. */
   release(oldest: number): void {
@@ -162,7 +179,7 @@ export class EntryStore {
   }
   #reuse({ out, loans }: EntrySegment, offsets?: Uint32Array<ArrayBuffer>): void {
     if (loans.count > 0) return;
-    if (this.#spare.length >= this.#segments.length * SPARE_PART || out.bytes.length !== SEGMENT_BYTES) return;
+    if (this.#spare.length >= this.#segments.length * SPARE_PART || out.bytes.length !== this.#segmentBytes) return;
     const segment = new EntrySegment(0);
     segment.out = out;
     if (offsets !== undefined) segment.offsets = offsets;
@@ -174,9 +191,9 @@ export class EntryStore {
   }
 
   // ---- The archive
-  #archive(segment: EntrySegment, archive: LogArchive): boolean {
+  #archive(segment: EntrySegment, store: Archiver): boolean {
     const { out } = segment;
-    segment.archived = archive.store(out.bytes.subarray(0, out.length));
+    segment.archived = store(out.bytes.subarray(0, out.length), segment.end);
     if (segment.archived === undefined) return false;
     this.#reuse(segment);
     segment.out = new ByteWriter();
@@ -215,7 +232,7 @@ export class EntryStore {
     // A link may still be sending the entries that the next ones overwrite.
     last.out.length = last.offsetOf(end + 1);
     // A large entry that stays is never overwritten, because the next one begins a new segment.
-    if (last.out.length <= SEGMENT_BYTES) last.out.bytes = last.out.bytes.slice(0, SEGMENT_BYTES);
+    if (last.out.length <= this.#segmentBytes) last.out.bytes = last.out.bytes.slice(0, this.#segmentBytes);
     last.count = end - last.after;
   }
   /** Removes all entries. The next entry will have the position `after + 1`. */

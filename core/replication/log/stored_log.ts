@@ -28,7 +28,9 @@ import {
   type WrittenKey,
 } from "../../effects/replica_datastore.ts";
 import type { Reply } from "../../pipeline/reply.ts";
+import type { BacklogFiles } from "./backlog_files.ts";
 import { EntryLog } from "./entry_log.ts";
+import type { KeyTimes } from "./key_times.ts";
 import type { PartialCopy } from "../messages/messages.ts";
 import { type LogMemory, sizeOf } from "./log_memory.ts";
 import type { InitialKeys } from "../cluster/log_types.ts";
@@ -88,8 +90,8 @@ export class StoredLog extends EntryLog implements LogPosition {
    * The entries after this position must not be dropped: they are divergent, or a follower is about to receive them.
    */
   neededAfter = Infinity;
-  /** Tests whether an epoch belongs to this datacenter. Undefined if there is only one datacenter. */
-  isOwn: ((epoch: number) => boolean) | undefined;
+  /** Called when the log has taken over a backlog for other datacenters: from its files, or from a primary. */
+  onBacklog: (() => void) | undefined;
   /** True while this replica is the primary. */
   isLeading = false;
   /**
@@ -103,27 +105,27 @@ export class StoredLog extends EntryLog implements LogPosition {
    */
   hasKeptVote = false;
 
-  constructor(datastore: ReplicaDatastore, memory: LogMemory) {
-    super(memory);
+  constructor(datastore: ReplicaDatastore, memory: LogMemory, files?: BacklogFiles) {
+    super(memory, files);
     this.#datastore = datastore;
     const stored = datastore.load(this);
     if (stored === undefined) return;
     this.#setState(stored.state);
     this.hasKeptVote = stored.state.canVote && datastore.deletesExpired === true;
     this.#setUncertain(stored);
-    this.clear(stored.after, stored.state.base);
-    this.#addStored(stored.entries);
+    this.#restore(stored);
   }
-  #addStored(entries: readonly Uint8Array[]): void {
-    for (const bytes of entries) {
+  #restore({ after, state, entries }: StoredReplica): void {
+    const storesEntries = this.#datastore.keepEntries === undefined;
+    const base = this.restore({ after, base: state.base }, entries, storesEntries, (bytes) => {
       const { count } = checkEntries({ bytes, start: 0, end: bytes.length });
       if (count !== 1) throw new BinaryError(`expected one stored log entry, got ${count}`);
       const out = this.next(bytes.length);
       const start = out.length;
       out.copy(bytes);
       this.added(out.bytes, start);
-      this.observer?.appended(out.bytes, start, this.end);
-    }
+    });
+    this.#setState({ ...this.#state, base });
   }
 
   // ---- Election state
@@ -266,11 +268,17 @@ export class StoredLog extends EntryLog implements LogPosition {
     if (stored === undefined) this.replaceAfter(0, EMPTY_BASE);
     else if (this.end === 0) {
       // This process has just started, and couldn't reach the datastore before.
-      this.replaceAfter(stored.after, stored.state.base);
-      this.#addStored(stored.entries);
+      this.#restore(stored);
+      this.observer?.replaced(this.base);
+      for (let position = this.after; position < this.end; position++) {
+        const { bytes, start } = this.rangeAfter(position, 0);
+        this.observer?.appended(bytes, start, position + 1);
+      }
+      this.#datastore.trimEntries(this.after, this.end);
+      if (this.hasBacklog) this.onBacklog?.();
       this.hasKeptVote = stored.state.canVote;
       if (this.hasKeptVote) {
-        return this.update({ ...stored.state, promised: Math.max(promised, stored.state.promised) });
+        return this.update({ ...stored.state, base: this.base, promised: Math.max(promised, stored.state.promised) });
       }
     } else if (sharedLength(this.epochs, epochs, stored.after) < stored.after || stored.after < this.after) {
       this.replaceAfter(stored.after, stored.state.base);
@@ -346,9 +354,11 @@ export class StoredLog extends EntryLog implements LogPosition {
     this.observer?.truncated(end);
     this.#datastore.trimEntries(this.after, end);
   }
-  /** Removes all entries. The next entry will have the position `after + 1`. */
-  replaceAfter(after: number, base: LogBase): void {
+  /** Removes all entries. The next entry will have the position `after + 1`. `times` describe the earlier ones. */
+  replaceAfter(after: number, base: LogBase, times?: KeyTimes): void {
     this.clear(after, base);
+    this.replaceTimes(times);
+    if (this.hasBacklog) this.onBacklog?.();
     this.observer?.replaced(base);
     this.#setState({ ...this.#state, base });
     this.#datastore.saveState(this.#state);
@@ -356,14 +366,16 @@ export class StoredLog extends EntryLog implements LogPosition {
   }
   /** Frees the memory and the archive of a log that has ended. */
   release(): void {
-    this.close();
     this.clear(this.end, this.baseAtEnd);
+    this.replaceTimes(undefined);
   }
   /** Drops the oldest `count` entries. */
   drop(count: number): void {
     assert(this.after + count <= this.neededAfter, "entries that another replica is about to get are kept");
     const base = this.removeOldest(count, this.base);
-    this.#setState({ ...this.#state, base, epochs: withoutDropped(this.epochs, this.namesAfter) });
+    // The epochs also show which part of the backlog another datacenter has.
+    const known = Math.min(this.namesAfter, this.hasBacklog ? Math.min(this.oldest, this.times.after) : Infinity);
+    this.#setState({ ...this.#state, base, epochs: withoutDropped(this.epochs, known) });
     this.#datastore.saveState(this.#state);
     this.#datastore.trimEntries(this.after, this.end);
   }
@@ -372,7 +384,17 @@ export class StoredLog extends EntryLog implements LogPosition {
    * that.
    */
   keepEntries(after: number | undefined): void {
-    this.#datastore.keepEntries?.(after === undefined ? undefined : Math.max(after, this.after));
+    if (this.#datastore.keepEntries === undefined) return;
+    this.savesAll = after !== undefined;
+    this.saveBacklog();
+    this.#datastore.keepEntries(after === undefined ? undefined : Math.max(after, this.after));
+  }
+  saveBacklog(): void {
+    this.saveAll(this.base);
+  }
+  /** To be called every heartbeat interval. Frees the backlog when the other datacenters have all of it. */
+  releaseShared(): void {
+    this.maintainBacklog(this.base);
   }
   /** Summary of the entries that have been dropped from memory. */
   get base(): LogBase {

@@ -58,6 +58,7 @@ import {
   type Progress,
   type ReplicaSetProgress,
   type Speed,
+  type ValueTime,
 } from "./messages.ts";
 import { causes, packet } from "./packets.ts";
 import { CuttingWriter, type ValueBytes } from "./value_cuts.ts";
@@ -232,6 +233,7 @@ const message: UnionCodec<WrittenMessage> = union<WrittenMessage>({
     round: integer,
     end: added(integer),
     dataBytes: added(integer),
+    times: added(byteString),
   },
   copy: {
     number: integer,
@@ -257,6 +259,17 @@ const message: UnionCodec<WrittenMessage> = union<WrittenMessage>({
     hasAllKeys: flag,
     timestamp: added(integer),
     claims: added(list(integer)),
+    times: added(
+      list(
+        struct<ValueTime>({
+          timestamp: integer,
+          epoch: integer,
+          position: integer,
+          bound: integer,
+          changedAt: integer,
+        }),
+      ),
+    ),
   },
   busy: {},
   offer: { number: integer, epoch: integer, keys: list(keyName) },

@@ -203,6 +203,15 @@ export interface Gap {
 /**
  * Messages about one replica set. Statuses, requests and replies involve all nodes; the other messages only replicas.
  */
+/** The overwrite or deletion on which a value is based (replica/datacenters/resync_times.ts). All 0 if none is known. */
+export interface ValueTime extends EntryId {
+  readonly timestamp: number;
+  /** Unless 0, the log has forgotten entries that may have overwritten the key until this timestamp. */
+  readonly bound: number;
+  /** The timestamp of the key's newest known change of any kind. */
+  readonly changedAt: number;
+}
+
 export type Message =
   /** A replica's status. Sent to the other nodes of its datacenter when it changes, and on each new connection. */
   | {
@@ -428,6 +437,8 @@ export type Message =
     readonly end: number | undefined;
     /** The size of the primary's data on disk. Undefined without a disk, and from older versions. */
     readonly dataBytes: number | undefined;
+    /** With `base`, while another datacenter is missing entries up to `after`: their keys' times (log/key_times.ts). */
+    readonly times?: Uint8Array | undefined;
   }
   /** The next batch of values in a resync. These messages are interleaved with `append`s. */
   | {
@@ -493,6 +504,8 @@ export type Message =
     readonly timestamp: number | undefined;
     /** For each value, the sender's `Claim`, which decides whose value wins. Older versions don't send it. */
     readonly claims: readonly number[] | undefined;
+    /** For each value, its time. Undefined below `Feature.KeyTimes`. */
+    readonly times?: readonly ValueTime[] | undefined;
   }
   | {
     readonly type: "pulled";

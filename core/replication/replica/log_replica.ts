@@ -31,6 +31,7 @@ import { DiskRoom } from "./primary/disk_room.ts";
 import { Follower } from "./follower/follower.ts";
 import type { KnownPrimary } from "./base/known_primary.ts";
 import { LocalReads } from "./base/local_reads.ts";
+import type { BacklogFiles } from "../log/backlog_files.ts";
 import type { LogMemory } from "../log/log_memory.ts";
 import type { LogNode } from "./base/log_node.ts";
 import { type LogReplicaSet, membersOf } from "../cluster/log_types.ts";
@@ -91,13 +92,14 @@ export class LogReplica implements SharedReplica {
     memory: LogMemory,
     coordinator: ReplicaCoordinator,
     halt: (error: unknown) => void,
+    files?: BacklogFiles,
   ) {
     this.node = node;
     this.replicaSet = replicaSet;
     this.peers = replicaSet.replicas.filter((peer) => peer !== node.self);
     this.majority = majority(replicaSet.replicas.length);
     this.isLearner = replicaSet.learners?.includes(node.self) === true;
-    this.log = new StoredLog(datastore, memory);
+    this.log = new StoredLog(datastore, memory, files);
     this.log.needsNames = (position) => this.#mayBeLacked(position);
     this.datastore = new GuardedLink(datastore, () => node.now, { damaged: (keys) => this.#damaged(keys), halt });
     this.room = new DiskRoom(this, datastore.disk);

@@ -6,6 +6,7 @@ import type { Random } from "../../system/random.ts";
 import type { DatastoreStatus, ReplicaDatastore } from "../../effects/replica_datastore.ts";
 import type { Replica } from "../../contracts/replica.ts";
 import type { RunningLogsLinks } from "../messages/links.ts";
+import type { BacklogOptions } from "../log/backlog_folder.ts";
 import type { KeyNames } from "../log/key_names.ts";
 import type { ResyncThrottle } from "../replica/base/resync_throttle.ts";
 import type { LockHost, LogProtocol } from "../replica/base/log_node.ts";
@@ -28,6 +29,8 @@ export interface RunningLogsOptions {
   readonly sizes: LogSizes;
   /** Retains dropped entries for other datacenters. Without it, a lagging datacenter needs a resync. */
   readonly archive?: LogArchive | undefined;
+  /** Takes the place of `archive`, and survives a restart. */
+  readonly backlog?: BacklogOptions | undefined;
   readonly resyncThrottle?: ResyncThrottle;
   readonly keys: KeyNames;
   readonly locks?: LockHost | undefined;

@@ -9,6 +9,8 @@ import type { ClientCommand } from "../../effects/effect.ts";
 import type { RequestId } from "../../effects/log_entry.ts";
 import type { ReplySink } from "../../pipeline/reply.ts";
 import { LogCoordinator } from "../requests/log_coordinator.ts";
+import { BacklogFiles } from "../log/backlog_files.ts";
+import { BacklogFolder } from "../log/backlog_folder.ts";
 import { LogMemory } from "../log/log_memory.ts";
 import { type InitialKeys, type LogReplicaSet, membersOf } from "../cluster/log_types.ts";
 import { LogReplica } from "../replica/log_replica.ts";
@@ -26,6 +28,7 @@ export class RunningLogs implements Flushable {
   readonly heartbeats: Heartbeats;
   readonly input: PeerInput;
   readonly ending: EndingLogs;
+  readonly backlogs: BacklogFolder | undefined;
   isStopped = false;
 
   readonly #options: RunningLogsOptions;
@@ -48,6 +51,7 @@ export class RunningLogs implements Flushable {
     this.input = new PeerInput(node, table, this.heartbeats, this);
     this.ending = new EndingLogs(node, table, this);
     this.#memory = new LogMemory(sizes.log, sizes.keyNames, options.archive);
+    this.backlogs = options.backlog && new BacklogFolder(options.backlog);
     this.#datastoreRestarts = datastore.restarts;
   }
 
@@ -91,6 +95,7 @@ export class RunningLogs implements Flushable {
         this.#memory,
         coordinator,
         this.#options.halt ?? halt,
+        this.backlogs && replicaSet.remote.length > 0 ? new BacklogFiles(this.backlogs, replicaSet.id) : undefined,
       );
       coordinator.replica = replica;
       table.addReplica(replica);
@@ -102,6 +107,7 @@ export class RunningLogs implements Flushable {
       // Clients are waiting for the first primary.
       if (initial.type === "shared" && replicaSet.replicas[0] === self) this.#after(0, () => replica.election.start());
     }
+    this.backlogs?.keepOnly(table.replicas.map(({ replicaSet }) => replicaSet.id));
   }
   /** To be called when other nodes have joined the datacenter, or left it. */
   usePeers(peers: readonly number[]): void {

@@ -165,6 +165,7 @@ export class ReplicaJournal {
   /** Writes the record for the writes that were sent since the last one. */
   write(out: ByteWriter): void {
     this.isDue = false;
+    this.#log.saveBacklog?.();
     this.#hasUnknownWrites = this.#unknownWriteEnd > this.#removed;
     if (this.#position.length === 0) this.#notePosition();
     integer.write(this.#id, out);

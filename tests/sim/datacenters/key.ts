@@ -4,6 +4,7 @@ import type { SeededRandom } from "../../../core/system/random.ts";
 export const requirements = {
   "differ": "all datacenters end with equal values",
   "wrong-value": "each string, field, member and score is that of one datastore that ran the writes in timestamp order",
+  "older-wins": "a key that is only set and deleted has that value even if a backlog has overflowed",
   "wrong-expiry": "so is the expiry time, unless the key is a collection that was emptied",
   "lost-expiry": "a key that every writer gave a TTL expires",
   "lost-element": "each pushed element was popped, or is still there",
@@ -19,6 +20,8 @@ export type Report = (kind: Requirement, text: string) => void;
 /** A key that the clients of all datacenters write to. It remembers their writes. */
 export interface Key {
   readonly name: string;
+  /** True if it is only set and deleted. Other keys need only be equal after a backlog has overflowed. */
+  readonly isOnlyOverwritten?: boolean;
   /** Creates the key in the first datacenter. */
   begin?(random: SeededRandom): Promise<void>;
   write(datacenter: number, random: SeededRandom): Promise<void>;

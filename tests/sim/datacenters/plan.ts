@@ -2,7 +2,8 @@
 import { SeededRandom } from "../../../core/system/random.ts";
 
 export const stores = ["embedded", "file", "redis", "memcached"] as const;
-export const faults = ["cut", "relay", "restart", "failover", "skew", "overflow"] as const;
+/** With `spill`, the backlog outgrows memory. With `overflow`, it also outgrows its limit. */
+export const faults = ["cut", "relay", "restart", "failover", "skew", "overflow", "spill"] as const;
 export type Fault = typeof faults[number];
 
 export interface Plan {
@@ -15,18 +16,21 @@ export interface Plan {
   readonly isMirrored?: boolean;
 }
 
-/** A backlog that overflows still loses increments and parts, so seeds have that fault only on request. */
 export function generate(seed: number, fixed: Partial<Plan> = {}): Plan {
   const random = new SeededRandom(seed);
   const datacenters = random.below(3) === 0 ? 3 : 2;
   const racks = random.below(3) === 0 ? 3 : 1;
   const store = stores[random.below(stores.length)]!;
-  const chosen = faults.filter((fault) => fault !== "overflow" && (fault === "cut" || random.below(2) === 0));
+  const chosen = faults.filter((fault) => fault === "cut" || random.below(fault === "overflow" ? 4 : 2) === 0);
   const plan: Plan = { datacenters, racks, store, faults: chosen, writes: 400, ...fixed };
   return { ...plan, faults: plan.faults.filter((fault) => isPossible(fault, plan)) };
 }
 
-function isPossible(fault: Fault, { datacenters, racks, store }: Plan): boolean {
+function isPossible(fault: Fault, { datacenters, racks, store, faults }: Plan): boolean {
+  // A replica that loses its data also loses its backlog, which is an overflow.
+  const losesData = store !== "file" && store !== "redis" && racks === 3 &&
+    (faults.includes("restart") || faults.includes("failover"));
+  if (fault === "spill") return !losesData && !faults.includes("overflow");
   if (fault === "relay") return datacenters === 3;
   if (fault === "failover") return racks === 3;
   return fault !== "restart" || racks === 3 || store === "file";

@@ -1,6 +1,7 @@
 /** Keys whose parts and expiry time must end as in one datastore that ran all writes in timestamp order. */
 import type { SeededRandom } from "../../../core/system/random.ts";
 import type { RespReply } from "../../support/resp_value.ts";
+import { show } from "../../support/sim_cluster.ts";
 import type { Key, Report } from "./key.ts";
 import { type Change, formatParts, replay, type TimedChange, type Value } from "./reference.ts";
 import type { Datacenters, Words } from "./world.ts";
@@ -118,6 +119,31 @@ abstract class Register implements Key {
     else if (this.checksExpiry && found.expiresAt !== right.expiresAt) {
       report("wrong-expiry", `${this.name} expires at ${found.expiresAt} instead of ${right.expiresAt}`);
     }
+  }
+}
+
+/** A key that is only set and deleted, and rarely enough for its last write to leave the log. */
+export class OverwrittenKey extends Register {
+  readonly isOnlyOverwritten = true;
+
+  async write(datacenter: number, random: SeededRandom): Promise<void> {
+    const { name, world } = this;
+    const value = random.below(3) === 0 ? undefined : `${100 + random.below(900)}`;
+    const reply = world.plan.store === "memcached"
+      ? (await world.callMemcached(datacenter, value ? `set ${name} 0 0 3\r\n${value}` : `delete ${name}`))[0]!
+      : show(await world.call(datacenter, value ? ["SET", name, value] : ["DEL", name]));
+    if (/^-|ERROR/.test(reply)) throw new Error(`a write to ${name} has failed: ${reply}`);
+    this.record(datacenter, value ? { does: "overwrite", value } : { does: "delete" });
+  }
+  protected async valueAt(datacenter: number): Promise<Value> {
+    const { name, world } = this;
+    const value = world.plan.store === "memcached"
+      ? (await world.callMemcached(datacenter, `mg ${name} v`))[1] ?? "nil"
+      : show(await world.call(datacenter, ["GET", name]));
+    return { parts: new Map(value === "nil" ? [] : [["", value]]) };
+  }
+  override check(report: Report): Promise<void> {
+    return super.check((_, text) => report("older-wins", text));
   }
 }
 

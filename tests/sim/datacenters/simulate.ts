@@ -5,7 +5,7 @@
 import { SeededRandom } from "../../../core/system/random.ts";
 import type { Key, Report, Requirement } from "./key.ts";
 import type { Plan } from "./plan.ts";
-import { familyNames, MemcachedRegister, RedisRegister } from "./registers.ts";
+import { familyNames, MemcachedRegister, OverwrittenKey, RedisRegister } from "./registers.ts";
 import { OrderedKey, Queue, RateLimiter, Stream } from "./sequences.ts";
 import { Datacenters } from "./world.ts";
 
@@ -20,7 +20,21 @@ const NOTICED_MS = 5000;
 const AFTERMATH_MS = 8000;
 const WRITES_PER_FAULT = 50;
 
+/** The size of the writes that push a key's last write out of a small log. */
+const FILLER = "x".repeat(400);
+
 function keysOf(world: Datacenters): Key[] {
+  const count = world.plan.faults.includes("overflow") ? 24 : 0;
+  return [...mergedKeysOf(world), ...Array.from({ length: count }, (_, i) => new OverwrittenKey(`plain${i}`, world))];
+}
+async function fill(world: Datacenters, datacenter: number): Promise<void> {
+  const name = `filler${datacenter}`;
+  for (let count = 30; count > 0; count--) {
+    if (world.plan.store !== "memcached") await world.call(datacenter, ["SET", name, FILLER]);
+    else await world.callMemcached(datacenter, `set ${name} 0 0 ${FILLER.length}\r\n${FILLER}`);
+  }
+}
+function mergedKeysOf(world: Datacenters): Key[] {
   const { store } = world.plan;
   if (store === "memcached") return Array.from({ length: 12 }, (_, i) => new MemcachedRegister(`item${i}`, world));
   return [
@@ -39,8 +53,12 @@ async function strike(world: Datacenters, random: SeededRandom): Promise<void> {
   const { faults, datacenters } = world.plan;
   const datacenter = random.below(datacenters);
   const fault = [...faults, "heal"][random.below(faults.length + 1)];
-  if (fault === "cut" || fault === "overflow") world.isolate(datacenter);
-  else if (fault === "relay") world.cut(datacenter, (datacenter + 1) % datacenters);
+  if (fault === "cut") world.isolate(datacenter);
+  else if (fault === "overflow" || fault === "spill") {
+    world.isolate(random.below(datacenters));
+    await world.cluster.clock.run(NOTICED_MS);
+    await fill(world, datacenter);
+  } else if (fault === "relay") world.cut(datacenter, (datacenter + 1) % datacenters);
   else if (fault === "restart") await world.restart(datacenter);
   else if (fault === "failover") await world.failOver(datacenter);
   else world.heal();
@@ -86,7 +104,15 @@ export async function simulate(plan: Plan, seed: number): Promise<Violation[]> {
     await key.write(random.below(plan.datacenters), random);
     await clock.run(random.below(8) === 0 ? random.below(200) : 1 + random.below(10));
   }
-  for (const key of (await recover(world, keys, report)).keys()) await key.check?.(report);
+  const overflows = plan.faults.includes("overflow");
+  if (overflows || plan.faults.includes("spill")) {
+    await clock.run(NOTICED_MS);
+    for (const datacenter of world.numbers) if (random.below(3) > 0) await fill(world, datacenter);
+    if (plan.faults.includes("restart")) await world.restart(random.below(plan.datacenters));
+  }
+  for (const key of (await recover(world, keys, report)).keys()) {
+    if (!overflows || key.isOnlyOverwritten) await key.check?.(report);
+  }
   return violations;
 }
 

@@ -14,6 +14,7 @@ export type Time = Omit<TimedChange, "change">;
 const SKEW_MS = 400;
 /** An eighth of it is for the log: about 150 entries. */
 const SMALL_HEAP_BYTES = 80_000;
+const SMALL_BACKLOG_BYTES = 2_000;
 
 export class Datacenters implements AsyncDisposable {
   /** The links that are cut, as pairs of datacenters. */
@@ -33,7 +34,10 @@ export class Datacenters implements AsyncDisposable {
       splitsOnceIn: 8,
       hasDisks: plan.store === "file",
       hasRedis: plan.store === "redis",
-      ...plan.faults.includes("overflow") && { heapLimitBytes: SMALL_HEAP_BYTES, archiveBytes: 0 },
+      hasBacklogFiles: plan.store === "file" || plan.store === "redis",
+      ...plan.faults.includes("spill") && { heapLimitBytes: SMALL_HEAP_BYTES },
+      ...plan.faults.includes("overflow") &&
+        { heapLimitBytes: SMALL_HEAP_BYTES, archiveBytes: seed % 2 * SMALL_BACKLOG_BYTES },
       conf: {
         replication: "ordered",
         readConsistency: Consistency.Quorum,

@@ -668,7 +668,7 @@ export const bugs: readonly LogBug[] = [
     description: "a key isn't copied when its snapshot has left the log",
     script: "snapshot-is-larger-than-the-log",
     check: "replicas-differ",
-    edits: [["replica/datacenters/datacenters.ts", "this.#keysSince(position, this.#droppedSnapshots) ?? []", "[]"]],
+    edits: [["replica/datacenters/datacenters.ts", 'this.#keysSince(position, "settled", snapshotsOf) ?? []', "[]"]],
   },
   {
     name: "claim-copied-values",
@@ -676,9 +676,9 @@ export const bugs: readonly LogBug[] = [
     script: "third-datacenter-has-an-old-copy",
     check: "lost-write",
     edits: [[
-      "replica/datacenters/datacenters.ts",
-      "(replica.log, changesOf)",
-      "(replica.log, ({ operations }) => operations)",
+      "log/key_times.ts",
+      "if (stamp !== undefined) this.#update(operations, (record) => addChange(record, stamp, true));",
+      "this.#update(operations, (record) => record.firstOwn = record.lastOwn = this.end);",
     ]],
   },
   {

@@ -1,7 +1,10 @@
 /**
- * The receiving side of a resync between datacenters (datacenter_resync.ts). A received value doesn't include this
- * datacenter's unreplicated changes, so they are replayed on top of it. If this log has dropped them too, one of the
- * two values is chosen:
+ * The receiving side of a resync between datacenters (datacenter_resync.ts). The value that is based on the later
+ * overwrite or deletion wins (resync_times.ts). A received value doesn't include this datacenter's unreplicated changes,
+ * so they are replayed on top of it. If both values are based on the same overwrite, and this log has lost its changes
+ * too, the value that changed last wins.
+ *
+ * Without those times, below `Feature.KeyTimes` or when a log has forgotten them, the choice is a guess:
  *
  *     changed here   changed there   result
  *     no                             the received value
@@ -15,8 +18,8 @@
  * In the last three cases, and if this log has lost entries in a restart, the datacenter that is more certain to have
  * changed the key wins (claims.ts).
  *
- * A value carries no modification time, so other changes can't be merged with it in timestamp order. A key that has
- * such changes is treated as a conflict, and settled afterwards (conflicted_keys.ts).
+ * Other changes can't be merged with a value in timestamp order. A key that has such changes is treated as a conflict,
+ * and settled afterwards (conflicted_keys.ts).
  *
  * A `version` (version vector) describes which entries a log has, by the last position of each primary's epoch.
  */
@@ -28,20 +31,20 @@ import type { Entry } from "../../../effects/log_entry.ts";
 import { Applying, Copying } from "../base/datastore_link.ts";
 import type { SharedReplica } from "../base/shared.ts";
 import type { Primary } from "../primary/primary.ts";
-import type { DroppedChanges } from "../../log/dropped_changes.ts";
+import { isLater, KeyTimes, withStamp } from "../../log/key_times.ts";
+import { laterOverwrite, ResyncTimes, Winner } from "./resync_times.ts";
 import { datacenterOf } from "../../cluster/epochs.ts";
 import { Claims } from "./claims.ts";
 import { PLACEHOLDER_TIMESTAMP } from "../../log/hybrid_clock.ts";
-import { namesOf, withoutExact, withoutExpired } from "../../log/merge.ts";
+import { changesAllKeys, namesOf, withoutExact, withoutExpired } from "../../log/merge.ts";
 import type { Message } from "../../messages/messages.ts";
 import { toKeyName } from "../../log/entry_log.ts";
 import type { StoredLog } from "../../log/stored_log.ts";
-import { sharedEnd, VersionVector } from "../../log/version_vector.ts";
+import { VersionVector } from "../../log/version_vector.ts";
 
 interface ReceivingReplica extends SharedReplica {
   readonly primary: Pick<Primary, "append">;
   readonly datacenters: {
-    readonly dropped: DroppedChanges;
     readonly conflicts: {
       copyEnded(): void;
       settle(name: string): void;
@@ -68,9 +71,11 @@ class MissingEntries {
   readonly #unknown: EntryId[] = [];
   #end = 0;
   readonly #log: StoredLog;
+  readonly times: ResyncTimes;
 
   constructor(log: StoredLog, readonly claims: Claims) {
     this.#log = log;
+    this.times = new ResyncTimes(log);
   }
   /** Adds the entries that are new in the log. */
   update(version: VersionVector): void {
@@ -87,6 +92,7 @@ class MissingEntries {
     }
     this.#end = log.end;
     this.claims.update();
+    this.times.update(version);
   }
   /** The last entry of each epoch with changes that aren't in `version`, and that this log can no longer replay. */
   unknownTo(version: VersionVector): readonly EntryId[] {
@@ -114,15 +120,22 @@ export class CopiedKeys {
   readonly #origins = new Map<string, Origin>();
   /** Keys whose local value was kept and logged again, instead of the received one. */
   readonly #kept = new Set<string>();
+  /** The times of the adopted values that the log's own table doesn't have yet. Undefined until they are needed. */
+  #adopted: KeyTimes | undefined;
 
   constructor(replica: ReceivingReplica) {
     this.#replica = replica;
   }
-  /** Forgets all resyncs. Called when this replica becomes the primary. */
+  /** Called when this replica becomes the primary. Forgets all resyncs, and repeats the requests that are lost. */
   clear(): void {
     this.#missing.clear();
     this.#origins.clear();
     this.#kept.clear();
+    this.#adopted = undefined;
+    const { log: { times, oldest }, datacenters: { conflicts } } = this.#replica;
+    for (const [name, { requested, settled }] of times.records) {
+      if (requested > settled && requested <= oldest) conflicts.settle(name);
+    }
   }
 
   /** Applies a batch of received values. The datastore must have answered all earlier commands. */
@@ -140,26 +153,44 @@ export class CopiedKeys {
     const lacksThird = missing.unknownTo(version).some((id) => !this.#isOwn(id));
     const operations: Effect[] = [];
     const kept: KeyName[] = [];
-    const shared = this.#hasDropped(version) ? sharedEnd(log, version) : undefined;
+    const hasDropped = this.#hasDropped(version);
+    const isFirst = replicaSet.datacenter < datacenter;
     for (const [i, copy] of message.copies.entries()) {
       const name = namesOf(copy)[0]!;
-      const isChanged = shared === undefined ? false : datacenters.dropped.hasChanged(name, shared);
+      const [local, time] = [missing.times.of(name), message.times?.[i]];
+      const winner = time === undefined ? Winner.Unknown : laterOverwrite(local, time, log, version);
+      const isChanged = hasDropped && missing.times.hasLostChange(name);
       const isChangedThere = message.isChanged[i];
-      const isFirst = replicaSet.datacenter < datacenter;
       const isChangedTwice = isChanged === true && isChangedThere !== false;
       const givesWay = this.#kept.delete(name) && isChangedTwice && !isFirst;
-      if (isChangedTwice && !givesWay) {
-        kept.push(toKeyName(name));
-        this.#kept.add(name);
+      let [keeps, losesChanges] = [winner === Winner.Local, false];
+      if (winner === Winner.Local) losesChanges = time!.changedAt > local.timestamp;
+      else if (winner === Winner.Received) losesChanges = isChanged !== false && local.changedAt > time!.timestamp;
+      else if (winner === Winner.Neither && isChanged !== undefined) {
+        losesChanges = isChangedTwice;
+        keeps = isChanged && (!isChangedTwice || local.changedAt > time!.changedAt);
+      } else {
+        if (isChangedTwice && !givesWay) {
+          kept.push(toKeyName(name));
+          this.#kept.add(name);
+        }
+        const isUncertain = isChanged === undefined || (!isChanged && claims.uncertain.size > 0);
+        const lead = isUncertain && message.claims !== undefined ? claims.to(name) - message.claims[i]! : 0;
+        keeps = lead === 0 ? !givesWay && keepsValue(isChanged, isChangedThere, isFirst) : lead > 0;
+        losesChanges = givesWay && !keeps;
       }
-      const isUncertain = isChanged === undefined || (!isChanged && claims.uncertain.size > 0);
-      const lead = isUncertain && message.claims !== undefined ? claims.to(name) - message.claims[i]! : 0;
-      if (lead === 0 ? !givesWay && keepsValue(isChanged, isChangedThere, isFirst) : lead > 0) continue;
-      const changes = missing.changesOf(name, version, message.overwrittenAt[i]!);
-      operations.push(copy);
+      if (keeps && losesChanges) datacenters.conflicts.settle(name);
+      if (keeps) continue;
+      const shared = version.has(local) ? local.timestamp : 0;
+      const changes = missing.changesOf(
+        name,
+        version,
+        Math.max(message.overwrittenAt[i]!, time?.timestamp ?? 0, shared),
+      );
+      operations.push(time === undefined ? copy : withStamp(copy, time));
       for (const effect of changes) operations.push(node.protocol.lateForm(effect));
       const lacksCopied = !this.includedIn(name).every((id) => version.has(id));
-      if (changes.length > 0 || lacksThird || lacksCopied || givesWay) datacenters.conflicts.settle(name);
+      if (changes.length > 0 || lacksThird || lacksCopied || losesChanges) datacenters.conflicts.settle(name);
       else datacenters.conflicts.copied(name, datacenter);
       this.#origins.set(name, origin);
     }
@@ -167,6 +198,7 @@ export class CopiedKeys {
     const applied = (isRefused: boolean) => {
       if (isRefused) return done(true);
       if (operations.length > 0) this.#append([], operations);
+      if (this.#adopted !== undefined) log.addCopies(this.#adopted);
       if (message.isLast) this.#finish(message, datacenter);
       done(false);
     };
@@ -208,8 +240,25 @@ export class CopiedKeys {
   includedIn(name: string): readonly EntryId[] {
     return this.#origins.get(name)?.version.ids ?? [];
   }
-  /** Removes the operations from a received entry that resynced values already include. */
+  /** Removes the operations from a received entry that resynced values include, or that a lost entry has overwritten. */
   without(entry: Entry): Entry {
+    return this.#withoutIncluded(this.#withoutOverwritten(entry));
+  }
+  #withoutOverwritten(entry: Entry): Entry {
+    const { log } = this.#replica;
+    if (this.#adopted === undefined) log.addCopies(this.#adopted = new KeyTimes());
+    const [adopted, { times }] = [this.#adopted, log];
+    if (adopted.records.size > 0 && adopted.end <= times.end) adopted.records.clear();
+    // The operations of a flush replay the later overwrites.
+    if (adopted.records.size + times.records.size === 0 || entry.effects.some(changesAllKeys)) return entry;
+    const stamp = { ...entry.id, timestamp: entry.timestamp };
+    const isOverwritten = (name: string) =>
+      [adopted, times].some(({ records }) => isLater(records.get(name)?.overwrite ?? stamp, stamp));
+    const isVoid = (effect: Effect) => effect.keys.length > 0 && namesOf(effect).every(isOverwritten);
+    if (!entry.operations.some(isVoid)) return entry;
+    return { ...entry, operations: entry.operations.filter((effect) => !isVoid(effect)) };
+  }
+  #withoutIncluded(entry: Entry): Entry {
     if (this.#origins.size === 0) return entry;
     const includes = (name: string) => this.#origins.get(name)?.version.has(entry.id) === true;
     const isLate = (name: string) => entry.timestamp <= (this.#origins.get(name)?.timestamp ?? -1) && !includes(name);

@@ -6,6 +6,7 @@
  *
  * A `version` (version vector) describes which entries a log has, by the last position of each primary's epoch.
  */
+import { Feature } from "../../../contracts/cluster_version.ts";
 import { assert } from "../../../lib/assert.ts";
 import type { Effect, EntryId } from "../../../effects/effect.ts";
 import { KeyWalk } from "../base/key_walk.ts";
@@ -13,6 +14,8 @@ import type { SharedReplica } from "../base/shared.ts";
 import { sharedEnd, type VersionVector } from "../../log/version_vector.ts";
 import { Claim, Claims } from "./claims.ts";
 import type { RecentChanges } from "./recent_changes.ts";
+import { ResyncTimes } from "./resync_times.ts";
+import type { ValueTime } from "../../messages/messages.ts";
 import { namesOf } from "../../log/merge.ts";
 import { isClientKey } from "../../log/entry_log.ts";
 
@@ -35,6 +38,7 @@ export interface CopiedPart {
   readonly hasAllKeys: boolean;
   readonly timestamp: number;
   readonly claims: readonly Claim[];
+  readonly times: readonly ValueTime[] | undefined;
 }
 
 export class DatacenterResync {
@@ -45,6 +49,8 @@ export class DatacenterResync {
   readonly #hasAllKeys: boolean;
   readonly #walk: KeyWalk;
   readonly #claims: Claims;
+  readonly #times: ResyncTimes;
+  readonly #version: VersionVector;
   /** True if the other datacenter is missing entries that have been dropped from memory. */
   readonly #hasDropped: boolean;
   /** The keys that this datacenter has changed since the entries that the other one has; undefined if unknown. */
@@ -57,6 +63,9 @@ export class DatacenterResync {
   constructor(replica: CopyingReplica, version: VersionVector, hasAllKeys: boolean) {
     const position = sharedEnd(replica.log, version);
     this.#claims = new Claims(replica.log, version);
+    this.#times = new ResyncTimes(replica.log);
+    this.#version = version;
+    this.#times.update(version);
     this.#hasDropped = position < replica.log.after;
     this.#replica = replica;
     this.#walk = new KeyWalk(replica);
@@ -67,6 +76,9 @@ export class DatacenterResync {
     else this.#walk.add([...this.#changed, ...replica.datacenters.settledSince(position)].filter(isClientKey));
     // A scan wouldn't find deleted keys, so keys with unreplicated changes are added by name.
     this.#walk.add([...this.#claims.names].filter(isClientKey));
+    if (this.#walk.isScanning) {
+      this.#walk.add([...replica.log.times.namesAfter(position, "lastOwn")].filter(isClientKey));
+    }
     this.#since = replica.log.end;
   }
 
@@ -112,6 +124,7 @@ export class DatacenterResync {
     assert(this.part === undefined, "a batch of a resync is sent before the next one is read");
     const names = copies.map((copy) => namesOf(copy)[0]!);
     this.#claims.update();
+    this.#times.update(this.#version);
     this.part = {
       position: log.end,
       copies,
@@ -124,6 +137,7 @@ export class DatacenterResync {
       claims: names.map((name) =>
         this.#claims.to(name) || (this.#hasDropped && this.#changed?.has(name) ? Claim.Lost : Claim.None)
       ),
+      times: node.allows(Feature.KeyTimes) ? names.map((name) => this.#times.of(name)) : undefined,
     };
     node.after(this.#walk.sent(copies), () => {
       this.#isBusy = false;

@@ -21,7 +21,6 @@ import { EffectList } from "../../../effects/effect_list.ts";
 import type { Entry } from "../../../effects/log_entry.ts";
 import { ConflictedKeys } from "./conflicted_keys.ts";
 import { CopiedKeys } from "./copied_keys.ts";
-import { DroppedChanges } from "../../log/dropped_changes.ts";
 import { EmptiedKeys } from "./emptied_keys.ts";
 import { Applying } from "../base/datastore_link.ts";
 import type { SharedReplica } from "../base/shared.ts";
@@ -70,13 +69,10 @@ export class Datacenters {
   readonly streams: LogStreams;
   readonly barriers: ReadBarriers;
   readonly changes: RecentChanges;
-  /** The keys that this datacenter changed with entries that the log has dropped. */
-  readonly dropped: DroppedChanges;
   readonly copied: CopiedKeys;
   readonly conflicts: ConflictedKeys;
   readonly #emptied: EmptiedKeys;
   readonly #replica: ExchangingReplica;
-  readonly #droppedSnapshots: DroppedChanges;
   readonly #batches: PulledBatches;
   /** The replicas in other datacenters that report being the primary. */
   readonly #primaries = new Map<number, PrimaryStatus>();
@@ -125,15 +121,13 @@ export class Datacenters {
       now: () => replica.node.now,
       wall: () => wallTimeOf(replica.node.timestamps.wall * TIMESTAMPS_PER_MS),
     });
-    this.dropped = new DroppedChanges(replica.log, changesOf);
-    this.#droppedSnapshots = new DroppedChanges(replica.log, snapshotsOf);
     this.copied = new CopiedKeys(replica);
     if (replica.replicaSet.remote.length === 0) return;
     this.#hasLostData = !replica.log.isConsistent;
     replica.log.isOwn = (epoch) => datacenterOf(epoch) === replica.replicaSet.datacenter;
-    replica.log.onLost = (entry, position) => {
-      for (const dropped of [this.dropped, this.#droppedSnapshots]) dropped.add(entry, position, this.#isOwn(entry));
-    };
+    // A follower can't tell yet whether another datacenter still needs such a backlog.
+    replica.log.onBacklog = () => this.#noteCut();
+    if (replica.log.hasBacklog) this.#noteCut();
     replica.log.sharedWithOthers = () => this.#sharedWithOthers();
     replica.log.onDrop = () => void (replica.isPrimary && this.changes.index.advance());
   }
@@ -211,6 +205,10 @@ export class Datacenters {
     if (isPrimary) return Math.min(...[...datacenters].map((datacenter) => this.streams.sharedWith(datacenter)));
     return node.now - this.#cutAt < KEPT_TIMEOUTS * node.timings.primaryTimeout ? 0 : log.end;
   }
+  #noteCut(): void {
+    this.#cutAt = this.#replica.node.now;
+    this.#cutEnd = this.#replica.log.end;
+  }
   /** True if any other datacenter is unreachable. */
   get #isAnyCut(): boolean {
     const { replicaSet: { remote }, node } = this.#replica;
@@ -227,10 +225,8 @@ export class Datacenters {
     if (remote.length === 0) return;
     if (!log.isConsistent) this.#hasLostData = true;
     else if (this.#hasLostData) this.#hasLostData = this.#replica.isPrimary && !this.streams.hasTheirEntries;
-    if (this.#isAnyCut) {
-      this.#cutAt = now;
-      this.#cutEnd = log.end;
-    } else if (now - this.#mark.time > 2 * timings.primaryTimeout) {
+    if (this.#isAnyCut) this.#noteCut();
+    else if (now - this.#mark.time > 2 * timings.primaryTimeout) {
       this.#oldMark = this.#mark.position;
       this.#mark = { position: log.end, time: now };
     }
@@ -389,21 +385,21 @@ export class Datacenters {
   }
   /** The keys that this datacenter changed after `position`; undefined if they aren't known. */
   changedSince(position: number): Set<string> | undefined {
-    return this.#keysSince(position, this.dropped);
+    return this.#keysSince(position, "lastOwn", changesOf);
   }
   /** The keys for which this datacenter has logged snapshots after `position`, as far as they are known. */
   settledSince(position: number): Iterable<string> {
-    return this.#keysSince(position, this.#droppedSnapshots) ?? [];
+    return this.#keysSince(position, "settled", snapshotsOf) ?? [];
   }
-  #keysSince(position: number, dropped: DroppedChanges): Set<string> | undefined {
-    const { log } = this.#replica;
-    const names = position < log.oldest ? dropped.since(position) : [];
-    if (names === undefined) return undefined;
-    const changed = new Set(names);
-    for (let next = Math.max(position, log.oldest) + 1; next <= log.end; next++) {
+  #keysSince(position: number, field: "lastOwn" | "settled", effectsOf: typeof changesOf): Set<string> | undefined {
+    const { log, log: { times } } = this.#replica;
+    const isLost = position < log.oldest;
+    if (isLost && position < times.after) return undefined;
+    const changed = isLost ? times.namesAfter(position, field) : new Set<string>();
+    for (let next = (isLost ? times.end : position) + 1; next <= log.end; next++) {
       const entry = log.at(next);
       if (!this.#isOwn(entry)) continue;
-      const changes = dropped.effectsOf(entry);
+      const changes = effectsOf(entry);
       if (changes.some(changesAllKeys)) return undefined;
       for (const name of changes.flatMap(namesOf)) changed.add(name);
     }

@@ -380,12 +380,15 @@ export class LogStreams {
     const writes = counter.count(log, position, (epoch) => datacenterOf(epoch) === own);
     const hasLost = position < log.oldest ||
       (stream === undefined && log.oldest > 0 && timestamps.ageOf(log.archiveBase.timestamp) < cutMs);
+    const { after, forgottenAt } = log.times;
+    const hasForgotten = stream === undefined ? after > 0 && timestamps.ageOf(forgottenAt) < cutMs : position < after;
     return {
       writes,
       ms: writes === 0 ? 0 : this.#ageAt(position),
       bytes: writes === 0 ? 0 : log.backlogBytes(position),
       streams: stream === undefined ? 0 : 1,
       exceedsLog: writes > 0 && hasLost,
+      lacksTimes: writes > 0 && hasLost && hasForgotten,
       keysCopied: stream?.copy?.copiedKeys,
       keysLeft: stream?.copy?.keysLeft,
     };

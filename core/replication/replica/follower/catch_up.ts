@@ -7,6 +7,7 @@
  * of all keys that the divergent entries touched. If the log no longer has the missing entries, a partial or full
  * resync follows.
  */
+import { Feature } from "../../../contracts/cluster_version.ts";
 import { type Effect, EffectKind, type EntryId } from "../../../effects/effect.ts";
 import { EffectList } from "../../../effects/effect_list.ts";
 import { recordsOf } from "../../../effects/locks.ts";
@@ -19,6 +20,7 @@ import { isDerived, nameOf, textOf, toKeyName } from "../../log/entry_log.ts";
 import { portionAfter } from "../primary/followers.ts";
 import { Resync, type ResyncPlan } from "../primary/resync.ts";
 import { exists } from "../../log/key_names.ts";
+import { KeyTimes } from "../../log/key_times.ts";
 import { beforePlaceholders, keysOfPlaceholders } from "../../log/lost_entries.ts";
 import type { SharedReplica } from "../base/shared.ts";
 import type { DiskRoom } from "../primary/disk_room.ts";
@@ -345,8 +347,9 @@ export class CatchUp {
     const { log, round, primary, node, room: { dataBytes } } = this.#replica;
     const { epoch: { epoch }, epochs, isConsistent, end } = log;
     const entries = this.#entriesAfter(after);
+    const times = base && node.allows(Feature.KeyTimes) ? log.timesUpTo(after)?.encode() : undefined;
     const data = { after, base, entries, applyAfter, copies, hasAllKeys, isLast, isConsistent };
-    this.#replica.send(from, { type: "catchup", number, epoch, epochs, ...data, round, end, dataBytes });
+    this.#replica.send(from, { type: "catchup", number, epoch, epochs, ...data, round, end, dataBytes, times });
     primary.followers.add(from, after + entries.length, copy);
     node.counters.keysCopied += copies.length;
   }
@@ -409,7 +412,7 @@ export class CatchUp {
     const { log, node, follower } = replica;
     assert(!replica.isPrimary, "a primary never adopts another log");
     if (base === undefined) log.truncate(after);
-    else log.replaceAfter(after, base);
+    else log.replaceAfter(after, base, copy.times && KeyTimes.decode(copy.times));
     assert(log.end === after, "entries keep the positions that their primary gave them");
     log.neededAfter = Infinity;
     for (const entry of entries) {

@@ -1,8 +1,6 @@
 import { assertEquals } from "@std/assert";
-import { DroppedChanges } from "../../../../../../core/replication/log/dropped_changes.ts";
 import { PLACEHOLDER_TIMESTAMP, TIMESTAMPS_PER_MS } from "../../../../../../core/replication/log/hybrid_clock.ts";
-import { changesOf } from "../../../../../../core/replication/log/merge.ts";
-import type { Message } from "../../../../../../core/replication/messages/messages.ts";
+import type { Message, ValueTime } from "../../../../../../core/replication/messages/messages.ts";
 import { Claim } from "../../../../../../core/replication/replica/datacenters/claims.ts";
 import { CopiedKeys } from "../../../../../../core/replication/replica/datacenters/copied_keys.ts";
 import { A, B, effectOf, idsOf, TestReplica, textsOf } from "./test_replica.ts";
@@ -14,16 +12,14 @@ function setUp(datacenter = A) {
   const replica = new TestReplica(datacenter, 3);
   const { log } = replica;
   const calls: string[] = [];
-  const dropped = new DroppedChanges(log, changesOf);
   log.isOwn = replica.isOwn;
   log.sharedWithOthers = () => 0;
-  log.onLost = (entry, position) => dropped.add(entry, position, replica.isOwn(entry.id.epoch));
   const conflicts = {
     copyEnded: () => void calls.push("ended"),
     settle: (name: string) => void calls.push(`settle ${name}`),
     copied: (name: string, from: number) => void calls.push(`copied ${name} from ${from}`),
   };
-  const copied = new CopiedKeys(replica.with(() => ({ dropped, conflicts })));
+  const copied = new CopiedKeys(replica.with(() => ({ conflicts })));
   /** Returns what was applied, what was logged as effects and as operations, and the calls that were made. */
   function take(changes: Partial<Copied> = {}, from = datacenter === A ? 10 : 0) {
     const { end } = log;
@@ -81,6 +77,93 @@ for (const [datacenter, here, there, winner] of winners) {
     assertEquals([applied, logged], [winner === "received" ? "VALUE k" : "", LOGGED[winner]]);
   });
 }
+
+/** The time of a value that is based on the sender's first entry. All arguments are in ms. */
+function timeOf(ms: number, { bound = 0, changed = ms } = {}) {
+  const [timestamp, changedAt] = [ms * TIMESTAMPS_PER_MS, changed * TIMESTAMPS_PER_MS];
+  return { ...idsOf("B1:1")[0]!, timestamp, bound: bound * TIMESTAMPS_PER_MS, changedAt };
+}
+const timed: Record<string, { lost: string[]; time: ValueTime; has?: string; applied: string; isSettled?: boolean }> = {
+  "adopts a later overwrite": { lost: ["10 SET k"], time: timeOf(20), applied: "VALUE k" },
+  "keeps a later overwrite": { lost: ["30 SET k"], time: timeOf(20), applied: "" },
+  "keeps a later overwrite of a key that was never overwritten there": {
+    lost: ["30 SET k"],
+    time: timeOf(0),
+    applied: "",
+  },
+  "keeps an overwrite that is later than all that the sender has forgotten": {
+    lost: ["30 SET k"],
+    time: timeOf(0, { bound: 20 }),
+    applied: "",
+  },
+  "adopts an overwrite that is later than all that this log has forgotten": {
+    lost: ["10 FLUSHALL"],
+    time: timeOf(20),
+    applied: "VALUE k",
+  },
+  "adopts a value whose sender has forgotten an overwrite that both have": {
+    lost: ["30 SET k", "31 SET other"],
+    has: "1",
+    time: timeOf(0, { changed: 40 }),
+    applied: "VALUE k",
+  },
+  "settles a kept value that lacks later changes": {
+    lost: ["30 SET k"],
+    time: timeOf(20, { changed: 40 }),
+    applied: "",
+    isSettled: true,
+  },
+  "settles an adopted value that lacks later changes": {
+    lost: ["30 INCR k"],
+    time: timeOf(20),
+    applied: "VALUE k",
+    isSettled: true,
+  },
+  "keeps the value that changed last": {
+    lost: ["30 INCR k"],
+    time: timeOf(0, { changed: 20 }),
+    applied: "",
+    isSettled: true,
+  },
+  "adopts the value that changed last": {
+    lost: ["10 INCR k"],
+    time: timeOf(0, { changed: 20 }),
+    applied: "VALUE k",
+    isSettled: true,
+  },
+};
+for (const [name, { lost, time, has, applied, isSettled = false }] of Object.entries(timed)) {
+  Deno.test(`CopiedKeys.take() ${name}, whatever the datacenters' names`, () => {
+    for (const [own, other] of [[A, B], [B, A]] as const) {
+      const { take, dropWrite } = setUp(own);
+      lost.forEach(dropWrite);
+      const times = [{ ...time, ...idsOf(`${"AB"[other]}1:1`)[0]! }];
+      const taken = take({ times, version: idsOf(has ? `${"AB"[own]}1:${has}` : "") });
+      assertEquals([taken.applied, taken.calls.includes("settle 0:k")], [applied, isSettled]);
+      assertEquals(taken.logged, applied === "" ? [] : LOGGED.received);
+    }
+  });
+}
+
+Deno.test("CopiedKeys.without() skips changes before a lost overwrite, or before that of an adopted value", () => {
+  for (const where of ["lost", "adopted", "adopted by a predecessor", "adopted and lost"]) {
+    const { replica, replica: { log }, copied, take, dropWrite } = setUp();
+    const receive = (text: string) => textsOf(copied.without(replica.entry(text)).operations);
+    receive("C1 1 SET k");
+    if (where === "lost") dropWrite("20 SET k");
+    else take({ times: [timeOf(20)] });
+    if (where === "adopted and lost") log.drop(1);
+    if (where !== "adopted") copied.clear();
+    assertEquals([receive("C1 10 SET k; SET other"), receive("C1 30 SET k")], ["SET other", "SET k"], where);
+  }
+});
+
+Deno.test("CopiedKeys.clear() settles the keys whose requests the log has lost", () => {
+  const { copied, calls, dropWrite } = setUp();
+  ["ASK k", "ASK settled", "SNAPSHOT settled A1:2", "SET other"].forEach(dropWrite);
+  copied.clear();
+  assertEquals(calls, ["settle 0:k"]);
+});
 
 Deno.test("CopiedKeys.take() gives way to the earlier datacenter if a value that was logged again is dropped too", () => {
   for (const [datacenter, isCleared, applied] of [[A, false, ""], [B, false, "VALUE k"], [B, true, ""]] as const) {

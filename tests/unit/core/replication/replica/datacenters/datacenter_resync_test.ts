@@ -1,4 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
+import { NO_STAMP } from "../../../../../../core/replication/log/key_times.ts";
 import { Claim } from "../../../../../../core/replication/replica/datacenters/claims.ts";
 import {
   type CopiedPart,
@@ -40,6 +41,7 @@ Deno.test("DatacenterResync sends the keys that were changed or settled here sin
     hasAllKeys: false,
     timestamp: 6,
     claims: [Claim.Logged, Claim.None],
+    times: [{ ...idsOf("A1:2")[0]!, timestamp: 2, bound: 0, changedAt: 2 }, { ...NO_STAMP, bound: 0, changedAt: 0 }],
   });
   assertEquals([resync.copiedKeys, resync.keysLeft], [2, 0]);
 });

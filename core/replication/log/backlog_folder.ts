@@ -1,0 +1,151 @@
+/**
+ * The folder in which a node keeps the backlogs of its replication logs (backlog_files.ts). It exists only once another
+ * datacenter has fallen behind. A file's name begins with the id of its log, and its content is a sequence of frames:
+ *
+ *     length of the payload (4 bytes) | checksum (4) | payload
+ *
+ * Each checksum continues that of the previous frame, so the valid frames of a file are always a prefix of what was
+ * written. Files are fsynced in the background.
+ */
+import { crc32 } from "node:zlib";
+import { dirname } from "node:path";
+import { readLength, writeLength } from "../../lib/binary_codec.ts";
+import type { FileSystem } from "../../system/file_system.ts";
+import { type Logger, messageOf } from "../../system/logger.ts";
+
+export interface BacklogOptions {
+  readonly files: FileSystem;
+  readonly path: string;
+  /** The size limit for the entries of all logs. */
+  readonly maxBytes: number;
+  readonly logger: Logger;
+}
+
+/** A file, as far as it has been written. */
+export interface FramedFile {
+  readonly name: string;
+  size: number;
+  checksum: number;
+}
+
+const FRAME_HEAD_BYTES = 8;
+
+export class BacklogFolder {
+  /** The size of the entries in all files. */
+  bytes = 0;
+  readonly #options: BacklogOptions;
+  readonly #unsynced = new Set<string>();
+  #isSyncing = false;
+  #hasWarned = false;
+
+  constructor(options: BacklogOptions) {
+    this.#options = options;
+  }
+  get maxBytes(): number {
+    return this.#options.maxBytes;
+  }
+  /** The usual size of a file. */
+  get unitBytes(): number {
+    return this.#options.files.unitBytes;
+  }
+  #pathOf(name: string): string {
+    return `${this.#options.path}/${name}`;
+  }
+
+  list(): string[] {
+    const { files, path } = this.#options;
+    try {
+      return files.stat(path) === undefined ? [] : files.list(path);
+    } catch (error) {
+      this.warnOfDamage("", messageOf(error));
+      return [];
+    }
+  }
+  /** Deletes the files of all logs but these. */
+  keepOnly(logs: readonly number[]): void {
+    for (const name of this.list()) if (/^\d+\./.test(name) && !logs.includes(parseInt(name))) this.remove(name);
+  }
+  /** Deletes a file in the background, so its name must not be used again. */
+  remove(name: string): void {
+    this.#unsynced.delete(name);
+    void this.#options.files.removeInBackground(this.#pathOf(name));
+  }
+
+  /** Appends frames, and creates the file if its size is 0. Returns false if that has failed. */
+  append(file: FramedFile, payloads: readonly Uint8Array[]): boolean {
+    const { files, path, logger } = this.#options;
+    const bytes = new Uint8Array(payloads.reduce((sum, { length }) => sum + FRAME_HEAD_BYTES + length, 0));
+    let [offset, { checksum }] = [0, file];
+    for (const payload of payloads) {
+      checksum = crc32(payload, checksum);
+      writeLength(payload.length, bytes, offset);
+      writeLength(checksum, bytes, offset + 4);
+      bytes.set(payload, offset + FRAME_HEAD_BYTES);
+      offset += FRAME_HEAD_BYTES + payload.length;
+    }
+    try {
+      if (file.size === 0 && files.stat(path) === undefined) files.createFolder(path);
+      using open = files.open(this.#pathOf(file.name), file.size === 0 ? "replace" : "write");
+      open.write(bytes, file.size);
+    } catch (error) {
+      if (this.#hasWarned) return false;
+      this.#hasWarned = true;
+      logger.warn(
+        "failed to write the backlog for another datacenter to {path}: {reason}. Writes that don't fit in memory are " +
+          "dropped: the datacenter will need a partial resync",
+        { path, reason: messageOf(error) },
+      );
+      return false;
+    }
+    Object.assign(file, { size: file.size + bytes.length, checksum });
+    this.#unsynced.add(file.name);
+    return true;
+  }
+  /** Returns the payloads of the valid frames. */
+  read(name: string): Uint8Array[] {
+    let bytes: Uint8Array;
+    try {
+      using file = this.#options.files.open(this.#pathOf(name), "read");
+      bytes = new Uint8Array(file.stat().size);
+      bytes = bytes.subarray(0, file.read(bytes, 0));
+    } catch (error) {
+      this.warnOfDamage(name, messageOf(error));
+      return [];
+    }
+    const payloads: Uint8Array[] = [];
+    for (let offset = 0, checksum = 0; offset + FRAME_HEAD_BYTES < bytes.length;) {
+      const [start, length] = [offset + FRAME_HEAD_BYTES, readLength(bytes, offset)];
+      if (length === 0 || start + length > bytes.length) break;
+      const payload = bytes.subarray(start, start + length);
+      checksum = crc32(payload, checksum);
+      if (checksum !== readLength(bytes, offset + 4)) break;
+      payloads.push(payload);
+      offset = start + length;
+    }
+    return payloads;
+  }
+  warnOfDamage(name: string, reason: string): void {
+    this.#options.logger.warn(
+      "can't use {path} for the backlog of another datacenter: {reason}. If that datacenter is missing these writes, " +
+        "it will need a partial resync",
+      { path: this.#pathOf(name), reason },
+    );
+  }
+
+  /** Starts to fsync what has been written. Errors are ignored, because reading checks the checksums. */
+  sync(): void {
+    if (this.#isSyncing || this.#unsynced.size === 0) return;
+    this.#isSyncing = true;
+    void this.#syncAll().catch(() => {}).finally(() => this.#isSyncing = false);
+  }
+  async #syncAll(): Promise<void> {
+    const { files, path } = this.#options;
+    for (const name of [...this.#unsynced]) {
+      if (!this.#unsynced.delete(name)) continue;
+      using file = files.open(this.#pathOf(name), "write");
+      await file.flushInBackground();
+    }
+    await files.flushFolderInBackground(path);
+    await files.flushFolderInBackground(dirname(path));
+  }
+}

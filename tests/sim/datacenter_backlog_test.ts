@@ -1,0 +1,95 @@
+/** A long outage between two datacenters, during which the nodes of one are restarted. */
+import { assert, assertEquals } from "@std/assert";
+import { BACKLOG_FOLDER, racks, SimCluster, type SimClusterOptions } from "../support/sim_cluster.ts";
+
+/** The node 0 is in `other`, and the rest are in the datacenter "m". The logs hold about 150 entries. */
+async function startOutage(other: string, count: number, options: SimClusterOptions) {
+  const cluster = await SimCluster.start([...racks(1, 1, other), ...racks(count, 1, "m")], {
+    delayMs: 1,
+    splitsOnceIn: 1000,
+    heapLimitBytes: 80_000,
+    conf: { replication: "ordered" },
+    ...options,
+  });
+  const nodes = [1, 2, 3].slice(0, count);
+  const cut = () => nodes.forEach((node) => cluster.cut(0, node));
+  await cluster.ready();
+  await cluster.call(0, "MSET", "set", 0, "deleted", 0, "theirs", 0);
+  await cluster.clock.run(1000);
+  cut();
+  await cluster.clock.run(2000);
+  await cluster.call(0, "MSET", "set", "old", "deleted", "old");
+  await cluster.call(0, "INCR", "counter");
+  await cluster.clock.run(100);
+  await cluster.call(1, "MSET", "set", "new", "theirs", "old");
+  await cluster.call(1, "DEL", "deleted");
+  await cluster.call(1, "INCR", "counter");
+  await cluster.clock.run(100);
+  await cluster.call(0, "SET", "theirs", "new");
+  const fill = async () => {
+    for (const node of [0, 1]) for (let i = 0; i < 40; i++) await cluster.call(node, "SET", "filler", "x".repeat(500));
+  };
+  await fill();
+  return {
+    cluster,
+    fill,
+    async restart(how: "stop" | "crash") {
+      for (const node of nodes) {
+        await cluster[how](node);
+        await cluster.restart(node);
+        cut();
+        await cluster.clock.run(3000);
+      }
+    },
+    async heal() {
+      for (const node of nodes) cluster.heal(0, node);
+      await cluster.clock.run(10_000);
+    },
+  };
+}
+
+for (const how of ["stop", "crash"] as const) {
+  Deno.test(`no write is lost if the nodes with a backlog ${how} one after another`, async () => {
+    const { cluster, restart, heal } = await startOutage("a", 3, { hasDisks: true, hasBacklogFiles: true });
+    await using _ = cluster;
+    await restart(how);
+    await heal();
+    const values = await cluster.engines("MGET", "set", "deleted", "theirs", "counter");
+    assertEquals(values, Array(4).fill("[new nil new 2]"));
+    assertEquals(cluster.disks[0]!.files.list(BACKLOG_FOLDER), []);
+  });
+}
+
+const overflows = { "in files": [1, true], "only on the other replicas": [3, false] } as const;
+for (const [where, [count, hasDisks]] of Object.entries(overflows)) {
+  Deno.test(`the later write wins after an overflow and a restart, if the times are ${where}`, async () => {
+    for (const other of ["a", "z"]) {
+      const options = { hasDisks, hasBacklogFiles: hasDisks, archiveBytes: 0 };
+      const { cluster, restart, heal } = await startOutage(other, count, options);
+      await using _ = cluster;
+      await restart("crash");
+      await heal();
+      assertEquals(await cluster.engines("MGET", "set", "deleted", "theirs"), Array(count + 1).fill("[new nil new]"));
+      assert(!cluster.logger.lines.some((line) => line.includes("older values can win")));
+    }
+  });
+}
+
+Deno.test("a node warns once when it no longer has the times of the keys in its backlog", async () => {
+  const { cluster, fill } = await startOutage("a", 1, { archiveBytes: 0 });
+  await using _ = cluster;
+  await cluster.clock.run(5000);
+  await cluster.call(1, "SWAPDB", 0, 1);
+  await fill();
+  await cluster.clock.run(10_000);
+  assertEquals(cluster.logger.lines.filter((line) => line.includes("older values can win")).length, 1);
+});
+
+Deno.test("a cluster with one datacenter has no backlog", async () => {
+  const options = { hasDisks: true, hasBacklogFiles: true, heapLimitBytes: 80_000, splitsOnceIn: 1000 };
+  await using cluster = await SimCluster.start(racks(2), { ...options, conf: { replication: "ordered" } });
+  await cluster.ready();
+  await cluster.crash(1);
+  for (let i = 0; i < 40; i++) await cluster.call(0, "SET", "filler", "x".repeat(500));
+  assertEquals(cluster.disks.map(({ files }) => files.stat(BACKLOG_FOLDER)), [undefined, undefined]);
+});

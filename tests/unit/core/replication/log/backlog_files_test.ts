@@ -1,0 +1,226 @@
+import { assert, assertEquals, assertThrows } from "@std/assert";
+import type { LogPosition, StoredReplica } from "../../../../../core/effects/replica_datastore.ts";
+import { BacklogFiles } from "../../../../../core/replication/log/backlog_files.ts";
+import { BacklogFolder } from "../../../../../core/replication/log/backlog_folder.ts";
+import { LogMemory } from "../../../../../core/replication/log/log_memory.ts";
+import { StoredLog } from "../../../../../core/replication/log/stored_log.ts";
+import { SeededRandom } from "../../../../../core/system/random.ts";
+import firstFormat from "../../../../fixtures/backlog_files.json" with { type: "json" };
+import { entryAt, overwrite } from "../../../../support/log_entries.ts";
+import { MemoryDatastore } from "../../../../support/memory_datastore.ts";
+import { RecordingLogger } from "../../../../support/recording_logger.ts";
+import { settled } from "../../../../support/settled.ts";
+import { SimDisk } from "../../../../support/sim_disk.ts";
+
+/** Like a Redis server, it stores only the position of the log. */
+class ServerDatastore extends MemoryDatastore {
+  #log: LogPosition | undefined;
+  #stored: StoredReplica | undefined;
+
+  override load(log?: LogPosition): StoredReplica | undefined {
+    this.#log = log;
+    return this.#stored;
+  }
+  keepEntries(): void {}
+  writeRecord(): void {
+    const log = this.#log!;
+    log.saveBacklog!();
+    this.#stored = { state: { ...log.state, base: log.baseAtEnd }, after: log.end, entries: [] };
+  }
+}
+
+/** A node with one log, of which another datacenter has nothing. The entry at position i overwrites `k<i>`. */
+class Node {
+  disk: SimDisk;
+  readonly logger = new RecordingLogger();
+  log!: StoredLog;
+  folder!: BacklogFolder;
+  shared = 0;
+  /** The key of each entry. */
+  readonly keys: string[] = [];
+
+  constructor(readonly datastore = new MemoryDatastore(), readonly maxBytes = Infinity, seed = 1) {
+    this.disk = new SimDisk(new SeededRandom(seed), 512);
+    this.restart();
+    this.log.update({ epochs: [{ epoch: 1, start: 0, isDegraded: false }] });
+    this.log.keepEntries(0);
+  }
+  restart(): void {
+    this.disk.kill();
+    const { disk: { files }, maxBytes, logger } = this;
+    this.folder = new BacklogFolder({ files, path: "/backlog", maxBytes, logger });
+    this.log = new StoredLog(this.datastore, new LogMemory(1e9, 1e9), new BacklogFiles(this.folder, 7));
+    Object.assign(this.log, { isOwn: () => true, sharedWithOthers: () => this.shared });
+  }
+  /** Appends entries, and keeps the last `inMemory` of all. */
+  write(count: number, inMemory = 5, epoch = 1): void {
+    const { log, datastore } = this;
+    for (; count > 0; count--) {
+      const position = log.end + 1;
+      const key = this.keys[position - 1] = `k${position}${epoch === 1 ? "" : `e${epoch}`}`;
+      log.append(entryAt(position, [overwrite(key)], { id: { epoch, position } }));
+    }
+    if (datastore instanceof ServerDatastore) datastore.writeRecord();
+    if (log.end - inMemory > log.after) log.drop(log.end - inMemory - log.after);
+  }
+  /** Asserts that each entry of the log is the right one, and that the times cover no wrong one. */
+  check(): void {
+    const { log, log: { oldest, end, times } } = this;
+    assertEquals(log.slice(oldest).map(({ effects }) => effects[0]!.keys[0]), this.keys.slice(oldest, end));
+    assertEquals(Math.max(0, ...log.archiveBase.version.map(({ position }) => position)), oldest);
+    assert(times.end >= oldest);
+    for (const [name, { overwrite }] of times.records) assertEquals(name, `0:${this.keys[overwrite.position - 1]}`);
+    for (const key of this.keys.slice(times.after, times.end)) assert(times.records.has(`0:${key}`), key);
+  }
+  async paths(): Promise<string[]> {
+    await settled();
+    return [...this.disk.copyFiles().keys()];
+  }
+}
+
+const datastores = { "its entries": () => new MemoryDatastore(), "only its position": () => new ServerDatastore() };
+
+for (const [stores, create] of Object.entries(datastores)) {
+  const test = (name: string, run: () => void | Promise<void>) =>
+    Deno.test(`BacklogFiles ${name}, if the datastore stores ${stores}`, run);
+
+  test("keeps the whole backlog across crashes, truncations and further writes", async () => {
+    for (let seed = 1; seed <= 10; seed++) {
+      const [node, random] = [new Node(create(), Infinity, seed), new SeededRandom(seed)];
+      for (let epoch = 1; epoch < 20; epoch++) {
+        node.write(1 + random.below(20), random.below(12), epoch);
+        if (random.below(2) === 0) await settled();
+        if (random.below(2) === 0) node.restart();
+        if (random.below(3) === 0) node.log.truncate(node.log.after + random.below(node.log.end - node.log.after + 1));
+        assertEquals(node.log.oldest, 0, `seed ${seed}`);
+        node.check();
+      }
+      assertEquals(node.logger.lines, []);
+    }
+  });
+
+  test("keeps the times of the keys that exceed its size", async () => {
+    for (const maxBytes of [0, 2000]) {
+      const node = new Node(create(), maxBytes);
+      for (let round = 0; round < 30; round++) {
+        node.write(9);
+        node.log.releaseShared();
+        await settled();
+        if (round % 4 === 0) node.restart();
+        node.check();
+      }
+      assertEquals([node.log.oldest > 200, node.log.times.after], [true, 0]);
+      assert(node.folder.bytes < maxBytes + 2000);
+    }
+  });
+
+  test("has no wrong entry after a file is damaged, cut or deleted", async () => {
+    const random = new SeededRandom(1);
+    let shortened = 0;
+    for (let round = 0; round < 90; round++) {
+      const node = new Node(create(), 3000);
+      for (let count = 0; count < 8; count++) node.write(9);
+      const paths = await node.paths();
+      const [copies, path] = [new Map(node.disk.copyFiles()), paths[random.below(paths.length)]!];
+      const [bytes, { oldest }] = [copies.get(path)!, node.log];
+      const offset = random.below(bytes.length);
+      if (round % 3 === 0) bytes[offset]! ^= 1 << random.below(8);
+      else if (round % 3 === 1) copies.set(path, bytes.subarray(0, offset));
+      else copies.delete(path);
+      node.disk.restoreFiles(copies);
+      node.restart();
+      node.check();
+      if (node.log.oldest > oldest) shortened++;
+      node.write(20);
+      node.restart();
+      node.check();
+    }
+    assert(shortened > 30);
+  });
+
+  test("has no wrong entry after a power failure, and all that was fsynced", async () => {
+    for (let seed = 1; seed <= 20; seed++) {
+      const node = new Node(create(), Infinity, seed);
+      for (let count = 0; count < 5; count++) node.write(9);
+      for (let count = seed % 2 === 0 ? 2 : 0; count > 0; count--, await settled()) node.log.releaseShared();
+      node.disk.losePower();
+      node.restart();
+      node.check();
+      if (seed % 2 === 0) assertEquals(node.log.oldest, 0);
+    }
+  });
+
+  test("ignores the files of another history of the log", async () => {
+    const [node, other] = [new Node(create()), new Node(create())];
+    node.write(40, 5, 2);
+    other.write(40, 5, 3);
+    await settled();
+    node.disk.restoreFiles(other.disk.copyFiles());
+    node.restart();
+    assertEquals(node.log.oldest, node.log.after);
+    node.check();
+    assertEquals(node.logger.lines.length, 1);
+  });
+
+  test("deletes its files when the other datacenters have the entries, and when the log ends", async () => {
+    for (const isEnded of [false, true]) {
+      const node = new Node(create(), 2000);
+      for (let count = 0; count < 8; count++) node.write(9);
+      node.shared = isEnded ? 0 : node.log.end;
+      node.log.keepEntries(undefined);
+      if (isEnded) node.log.release();
+      else node.log.releaseShared();
+      assertEquals([await node.paths(), node.folder.bytes, node.log.hasBacklog], [[], 0, false]);
+    }
+  });
+
+  test("warns once of a full disk, and keeps the times of the keys", () => {
+    const node = new Node(create());
+    node.write(30);
+    node.disk.fill();
+    for (let count = 0; count < 3; count++) node.write(30);
+    assertEquals([node.log.oldest > 0, node.log.times.after, node.logger.lines.length], [true, 0, 1]);
+    node.check();
+    node.disk.capacity = Infinity;
+    node.write(30);
+    const { oldest } = node.log;
+    node.restart();
+    assert(node.log.oldest <= oldest);
+    node.check();
+  });
+}
+
+Deno.test("BacklogFiles gives up the archive if a file is damaged while the node runs", async () => {
+  const node = new Node();
+  node.write(60);
+  {
+    using file = node.disk.files.open((await node.paths())[0]!, "write");
+    file.write(Uint8Array.of(1, 2, 3), 100);
+  }
+  assertThrows(() => node.log.at(1), Error, "damaged");
+  node.log.releaseShared();
+  assertEquals([node.log.oldest, node.log.times.after], [55, 55]);
+  node.check();
+});
+
+Deno.test("BacklogFiles opens the files of its first format", () => {
+  const node = new Node(new MemoryDatastore(), 2000);
+  for (let count = 0; count < 8; count++) node.write(9);
+  const files = Object.entries(firstFormat).map(([path, text]) => [path, Uint8Array.fromBase64(text)] as const);
+  node.disk.restoreFiles(new Map(files));
+  node.restart();
+  assertEquals([node.log.oldest, node.log.times.after, node.log.times.records.size], [29, 0, 29]);
+  node.check();
+});
+
+Deno.test("BacklogFolder.keepOnly() deletes the files of other logs, and creates no folder", async () => {
+  const node = new Node();
+  node.folder.keepOnly([]);
+  assertEquals(node.disk.files.stat("/backlog"), undefined);
+  node.write(30);
+  const paths = await node.paths();
+  node.folder.keepOnly([7]);
+  assertEquals(await node.paths(), paths);
+  node.folder.keepOnly([70]);
+  assertEquals(await node.paths(), []);
+});
