@@ -75,6 +75,7 @@ function badLinksOf(node: Observation, nodes: readonly Observation[], list: List
   // The first difference decides. Of a primary and its follower, it is the follower that is missing writes.
   const signs = [
     (one: Observation) => endsOf(one, ["unreachable", "slowLinks", "unstableLinks"]).length,
+    (one: Observation) => endsOf(one, [list]).length,
     (one: Observation) => Number(one.report?.fault !== undefined),
     (one: Observation) => Number(one.isOnProbation),
     (one: Observation) => Number(nodes.some((other) => reports(other, "leftBehind", one))),
