@@ -9,8 +9,8 @@ export class Faults {
   readonly state = new Map<number, "crashed" | "frozen">();
   readonly #cuts: [number, number][] = [];
 
-  /** Only `nodes` may fail. */
-  constructor(cluster: SimCluster, nodes: readonly number[], random: Random) {
+  /** Only `nodes` may fail. `stranded` gets the nodes that were cut off from a process when it was killed. */
+  constructor(cluster: SimCluster, nodes: readonly number[], random: Random, readonly stranded = new Set<number>()) {
     this.#cluster = cluster;
     this.#nodes = nodes;
     this.#random = random;
@@ -48,6 +48,9 @@ export class Faults {
   /** Ends the process of a node, unless it has failed: with SIGKILL, with SIGTERM, or by a power failure. */
   async end(node: number, how: "kill" | "stop" | "power"): Promise<void> {
     if (this.state.has(node)) return;
+    for (const cut of how === "stop" ? [] : this.#cuts) {
+      if (cut.includes(node)) this.stranded.add(cut.find((other) => other !== node)!);
+    }
     // A restarted machine has no partitions.
     this.#healAll((cut) => cut.includes(node));
     this.state.set(node, "crashed");

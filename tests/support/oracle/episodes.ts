@@ -25,6 +25,8 @@ const CHANGE_SESSIONS_MAX = 60;
 export class Episodes {
   /** The nodes that haven't left. */
   members: readonly number[];
+  /** The nodes that were cut off from a process when it was killed. */
+  readonly stranded = new Set<number>();
   #faults: Faults;
 
   constructor(readonly cluster: SimCluster, readonly clients: Clients, readonly choose: Choose) {
@@ -36,7 +38,7 @@ export class Episodes {
   async failRack(): Promise<void> {
     const { cluster, choose } = this;
     const rack = this.#rackOf(choose.of(this.members));
-    const faults = this.#faults = new Faults(cluster, rack, choose.random);
+    const faults = this.#faults = new Faults(cluster, rack, choose.random, this.stranded);
     for (let step = 0; step < 3; step++) {
       await this.#send(4, choose.onceIn(4) ? "appends" : "mixed");
       const kind = choose.below(4);

@@ -59,8 +59,11 @@ export class Messages {
     return Client.open(network, clock, nodes[node]!.conf.listen!);
   }
 
-  /** No fault of the oracle lasts long enough to justify a disconnection. */
-  async check(node: number): Promise<void> {
+  /**
+   * No fault of the oracle lasts long enough to justify a disconnection. Only a `stranded` node may have to disconnect
+   * its subscribers, because a message for it can have died with its publisher.
+   */
+  async check(node: number, stranded: ReadonlySet<number>): Promise<void> {
     const [audience, { clock }] = [this.#audience, this.cluster];
     await clock.until(() => this.isAnswered);
     for (const end = clock.now() + DELIVERY_MS_MAX; audience.findMissing() !== undefined; await clock.run(50)) {
@@ -71,7 +74,9 @@ export class Messages {
     const violation = audience.findViolation(reader!).finally(() => isRead = true);
     await clock.until(() => isRead);
     assert(await violation === undefined, await violation);
-    assert(this.#disconnecting.length === 0, `node ${this.#disconnecting}: ${this.#warnings}`);
+    const areExcused = this.#disconnecting.every((node) => stranded.has(node)) &&
+      this.#warnings.every((line) => line.endsWith("a message hasn't reached this node"));
+    assert(this.#disconnecting.length === 0 || areExcused, `node ${this.#disconnecting}: ${this.#warnings}`);
     assert(audience.subscribers.some(({ texts }) => texts.length > 0), "no message has arrived");
   }
 }

@@ -116,7 +116,7 @@ async function runAndCheck(episodes: Episodes, plan: readonly Episode[]): Promis
   const { cluster, clients } = episodes;
   for (const episode of plan) await episodes[episode]();
   await episodes.settle();
-  await clients.messages.check(episodes.members[0]!);
+  await clients.messages.check(episodes.members[0]!, episodes.stranded);
   const exchanges = clients.sessions.flatMap(({ exchanges }) => exchanges);
   assert(plan.includes("fill") || !exchanges.some(({ replies }) => replies.some(isOutOfMemory)), "OOM without a limit");
   await clients.readKeys(episodes.members);
