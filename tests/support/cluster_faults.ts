@@ -8,6 +8,7 @@ export class Faults {
   readonly #random: Random;
   readonly state = new Map<number, "crashed" | "frozen">();
   readonly #cuts: [number, number][] = [];
+  readonly #reset = new Set<number>();
 
   /** Only `nodes` may fail. `stranded` gets the nodes that were cut off from a process when it was killed. */
   constructor(cluster: SimCluster, nodes: readonly number[], random: Random, readonly stranded = new Set<number>()) {
@@ -45,11 +46,18 @@ export class Faults {
     }
   }
 
+  /** Breaks the connections of any node. What is on its way is lost, and sent again unless the node is killed first. */
+  resetLinks(node: number): void {
+    this.#cluster.resetLinks(node);
+    this.#reset.add(node);
+  }
+
   /** Ends the process of a node, unless it has failed: with SIGKILL, with SIGTERM, or by a power failure. */
   async end(node: number, how: "kill" | "stop" | "power"): Promise<void> {
     if (this.state.has(node)) return;
-    for (const cut of how === "stop" ? [] : this.#cuts) {
-      if (cut.includes(node)) this.stranded.add(cut.find((other) => other !== node)!);
+    for (const other of how === "stop" ? [] : this.#cluster.nodes.keys()) {
+      const isCut = this.#cuts.some((cut) => cut.includes(node) && cut.includes(other));
+      if (other !== node && (isCut || this.#reset.has(node) || this.#reset.has(other))) this.stranded.add(other);
     }
     // A restarted machine has no partitions.
     this.#healAll((cut) => cut.includes(node));

@@ -42,7 +42,7 @@ export class Episodes {
     for (let step = 0; step < 3; step++) {
       await this.#send(4, choose.onceIn(4) ? "appends" : "mixed");
       const kind = choose.below(4);
-      if (kind === 0) cluster.resetLinks(choose.of(this.members));
+      if (kind === 0) faults.resetLinks(choose.of(this.members));
       else if (kind === 1) await faults.end(choose.of(rack), choose.of(["kill", "stop", "stop", "power"]));
       else await faults.inject();
       await cluster.clock.run(choose.below(25));
