@@ -134,7 +134,8 @@ export class ReplicatedCluster implements StreamCluster {
     return this.#hasLostMost((peer) => this.#isDown(peer));
   }
   get isInMinority(): boolean {
-    return this.#hasLostMost((peer) => !this.#isReachable(peer));
+    return this.#hasLostMost((peer) => !this.#isReachable(peer)) ||
+      this.#of.logs.running?.node.health.hasBadNetwork === true;
   }
   #hasLostMost(isLost: (peer: number) => boolean): boolean {
     const { logs: { running }, routing: { topology } } = this.#of;

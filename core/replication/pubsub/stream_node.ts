@@ -45,7 +45,7 @@ export interface StreamCluster {
   readonly needsQuorum: boolean;
   /** True if writes need a quorum, and at least half of the datacenter may be running without this node. */
   readonly isCutOff: boolean;
-  /** Like `isCutOff`, but a node that is reachable only through a relay doesn't count. */
+  /** Like `isCutOff`, but only direct links count, and they don't if this node's network is bad. */
   readonly isInMinority: boolean;
   idOf(peer: number): number;
   peerWith(id: number): number | undefined;
