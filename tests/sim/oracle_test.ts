@@ -8,3 +8,7 @@ for (const seed of simSeeds(6)) {
     assertGreater((await simulateSessions(seed)).answered, 50);
   });
 }
+
+Deno.test("a node that a publisher has lost before its first message gets the messages in order", async () => {
+  await simulateSessions(7209);
+});

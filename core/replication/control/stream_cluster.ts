@@ -98,6 +98,10 @@ export class ReplicatedCluster implements StreamCluster {
     const handshake = this.#of.links.handshakeOf(peer);
     return handshake && processOf(handshake);
   }
+  lastProcessOf(peer: number): number | undefined {
+    const handshake = this.#of.links.lastHandshakeOf(peer);
+    return handshake && processOf(handshake);
+  }
   get isInRing(): boolean {
     const { config, topology: { local } } = this.#of.reconfigurator;
     return !isAgreed(config) || includesPlace(config.ring, local) || includesPlace(config.next ?? [], local);

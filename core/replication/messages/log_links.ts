@@ -146,6 +146,8 @@ class PeerState {
   link: PeerLink | undefined;
   /** The handshake of the peer's current inbound connection. */
   handshake: LogHandshake | undefined;
+  /** The handshake of its last inbound connection, which may have ended. */
+  lastHandshake: LogHandshake | undefined;
   input: object | undefined;
   /** True if the peer is in another datacenter. */
   isRemote = false;
@@ -214,6 +216,10 @@ export class LogLinks implements RunningLogsLinks, Flushable {
   /** The handshake of the peer's current inbound connection; undefined if there is no connection. */
   handshakeOf(peer: number): LogHandshake | undefined {
     return this.#peers[peer]!.handshake;
+  }
+  /** Like `handshakeOf`, but also after the connection has ended. */
+  lastHandshakeOf(peer: number): LogHandshake | undefined {
+    return this.#peers[peer]!.lastHandshake;
   }
   /** When the peer was last heard from, in monotonic ms; -Infinity if never. */
   heardAt(peer: number): number {
@@ -390,7 +396,7 @@ export class LogLinks implements RunningLogsLinks, Flushable {
     if (verdict === undefined && last !== undefined && isLater(last, handshake)) {
       return new HandshakeRefusal("the same node has a later connection");
     }
-    peer.handshake = handshake;
+    peer.handshake = peer.lastHandshake = handshake;
     peer.input = input;
     peer.isRemote = handshake.address.datacenter !== this.#parts.handshake().address.datacenter;
     peer.heardAt = this.#parts.clock.now();

@@ -273,7 +273,7 @@ export class Outbox implements MessageRoute {
     const condition = cluster.conditionOf(this.#peer);
     if (this.isIdle) this.#stalledMs = 0;
     this.#judgedAt = now;
-    this.process ??= cluster.processOf(this.#peer);
+    this.process ??= cluster.lastProcessOf(this.#peer);
     if (cluster.isShaky(this.#peer) || (this.#overdueMs > timeoutMs / 2 && cluster.isOnProbation(this.#peer))) {
       this.#distrust = { process: this.process, until: now + DISTRUST_TIMEOUTS * timeoutMs };
     }

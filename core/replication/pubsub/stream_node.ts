@@ -51,6 +51,8 @@ export interface StreamCluster {
   peerWith(id: number): number | undefined;
   /** The process at the other end of the current connection. */
   processOf(peer: number): number | undefined;
+  /** Like `processOf`, but also after the connection has ended. */
+  lastProcessOf(peer: number): number | undefined;
   readonly isInRing: boolean;
   hasStreams(peer: number): boolean;
   isMember(peer: number): boolean;

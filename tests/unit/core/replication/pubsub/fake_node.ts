@@ -144,6 +144,7 @@ export class FakeCluster implements StreamCluster {
   idOf = (peer: number) => 10 + peer;
   peerWith = (id: number) => id < 20 ? id - 10 : undefined;
   processOf = (peer: number) => this.processes.has(peer) ? this.processes.get(peer) : PROCESS + peer;
+  lastProcessOf = this.processOf;
   hasStreams = (peer: number) => !this.withoutStreams.has(peer);
   isMember = (peer: number) => !this.outside.has(peer);
   isRemote = (peer: number) => this.remote.has(peer);
