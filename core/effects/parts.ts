@@ -18,7 +18,17 @@ export interface PartChange {
   readonly parts: readonly string[];
   /** Adjustments of the same *sum* have the same result in any order. Undefined if the order always matters. */
   readonly sum?: string | undefined;
+  /** The entry that the effect adds to a stream. */
+  readonly creates?: string;
+  /**
+   * Set for a stream: the entry that each part belongs to, if any. A change to such a part does nothing while its entry
+   * is missing, so it is repeated when that arrives.
+   */
+  readonly owners?: readonly string[];
 }
+
+/** An effect can add to the end of a stream, or move the position up to which a group has read it. */
+export type SequenceRole = "append" | "advance";
 
 export interface PartCodec {
   /**
@@ -26,6 +36,8 @@ export interface PartCodec {
    * whole, as a push to a list does.
    */
   changesOf(effects: readonly Effect[]): readonly (PartChange | undefined)[];
+  /** Undefined for most effects, for which it must be quick. */
+  roleOf?(effect: Effect): SequenceRole | undefined;
   /** Returns the effect on only those of its parts that `isKept` accepts. It must accept at least one. */
   restrict(effect: Effect, isKept: (part: string) => boolean): Effect;
   /** The effect that makes the key expire at this time, in ms since 1970. */

@@ -81,6 +81,8 @@ export class KeyChanges {
   readonly knownOverwrites: number[] = [];
   readonly knownSums: number[] = [];
   readonly knownOrdered: number[] = [];
+  /** Positions of the key's snapshots. */
+  #snapshots: number[] | undefined;
   /** The epoch of the last change, in the order of the log. */
   #epoch: number | undefined;
   /**
@@ -92,6 +94,16 @@ export class KeyChanges {
   /** The positions of all changes, in the order of the log. */
   get positions(): number[] {
     return [...new Set([...this.overwrites, ...this.sums, ...this.ordered])].sort((a, b) => a - b);
+  }
+  /** The positions of the overwrites, ordered changes and snapshots after `position`, in the order of the log. */
+  positionsAfter(position: number): number[] {
+    const tails = [this.overwrites, this.ordered, this.#snapshots ?? []].flatMap((positions) =>
+      positions.slice(positions.findLastIndex((other) => other <= position) + 1)
+    );
+    return [...new Set(tails)].sort((a, b) => a - b);
+  }
+  addSnapshot(position: number, after: number): void {
+    addPosition(this.#snapshots ??= [], position, after);
   }
   /** True if all changes since the timestamp `since` belong to `epoch`. */
   isOnlyOf(epoch: number, since: number): boolean {

@@ -86,6 +86,8 @@ export class PartHistory {
   readonly #name: string;
   readonly #codec: PartCodec | undefined;
   readonly #parts = new Map<string, Part>();
+  /** By entry of a stream, the newest change to a part that belongs to it, and the log positions of all. */
+  readonly #owned = new Map<string, { time: Time; readonly positions: number[] }>();
   readonly #types = new Newest();
   #added = NEVER;
   #removed = NEVER;
@@ -100,7 +102,7 @@ export class PartHistory {
 
   /** The number of parts that it remembers. */
   get size(): number {
-    return this.#parts.size;
+    return this.#parts.size + this.#owned.size;
   }
 
   /** Records an entry. `position` is 0 if it isn't logged yet; it is then recorded again later. */
@@ -114,13 +116,14 @@ export class PartHistory {
       } else if (change.parts.length > 0) this.#addChange(change, time, position);
     }
   }
-  #addChange({ type, verb, parts, sum }: PartChange, time: Time, position: number): void {
+  #addChange({ type, verb, parts, sum, owners }: PartChange, time: Time, position: number): void {
     this.#types.note(this.type = type, time);
+    if (owners !== undefined) { for (const owner of owners) this.#addOwned(owner, time, position); }
     if (verb === "remove") this.#removed = newer(this.#removed, time);
     else this.#added = newer(this.#added, time);
     for (const name of parts) {
       let part = this.#parts.get(name);
-      if (part === undefined && this.#parts.size === PARTS_MAX) {
+      if (part === undefined && this.size >= PARTS_MAX) {
         this.#types.note(UNMERGEABLE, time);
         continue;
       }
@@ -134,6 +137,13 @@ export class PartHistory {
       sums.note(sum ?? UNMERGEABLE, time);
       if (position > 0 && positions.at(-1) !== position) positions.push(position);
     }
+  }
+  #addOwned(owner: string, time: Time, position: number): void {
+    let owned = this.#owned.get(owner);
+    if (owned === undefined && this.size >= PARTS_MAX) return this.#types.note(UNMERGEABLE, time);
+    if (owned === undefined) this.#owned.set(owner, owned = { time, positions: [] });
+    owned.time = newer(owned.time, time);
+    if (position > 0 && owned.positions.at(-1) !== position) owned.positions.push(position);
   }
 
   /** The number of parts that may have been created since `time`, and not removed again. A collection with more was never empty since. */
@@ -173,6 +183,12 @@ export class PartHistory {
       if (entries === undefined) isConflict = true;
       else for (const adjustment of this.#adjustments(entries, kept, time)) operations.push(adjustment);
     }
+    const owned = change.creates === undefined ? undefined : this.#owned.get(change.creates);
+    if (owned !== undefined && isNewer(owned.time, time)) {
+      const entries = entriesAt(owned.positions);
+      if (entries === undefined) isConflict = true;
+      else for (const repeated of this.#changesTo(change.creates!, entries, time)) operations.push(repeated);
+    }
     if (verb !== "remove" && kept.size > 0) operations.push(...this.#expiryAfter(time));
     return { operations, isConflict, mayBeEmptied: verb === "remove" ? isAdded : isRemoved };
   }
@@ -188,6 +204,16 @@ export class PartHistory {
           ? this.#restrict(effect, change, parts)
           : []
       )
+    );
+  }
+  /** The newer changes in these entries to the parts of `owner` that haven't been assigned since, oldest first. */
+  #changesTo(owner: string, entries: readonly Entry[], time: Time): Effect[] {
+    return entries.filter((entry) => isNewer(timeOf(entry), time)).sort(byTime).flatMap((entry) =>
+      effectsOn(this.#name, entry, this.#codec).flatMap(({ effect, change }) => {
+        const part = change?.parts[change.owners?.indexOf(owner) ?? -1];
+        const isCurrent = part !== undefined && !isNewer(this.#parts.get(part)?.assigned ?? NEVER, timeOf(entry));
+        return isCurrent ? this.#restrict(effect, change!, new Set([part])) : [];
+      })
     );
   }
   /**

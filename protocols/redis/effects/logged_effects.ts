@@ -35,6 +35,8 @@ import { ReplyCursor } from "../wire/reply_cursor.ts";
 import { FIRST_COMMAND, hasCommand, numberAt, readCommand } from "../transaction_codec.ts";
 import { ARRAY } from "../wire/type_bytes.ts";
 import { TRY_CHANNEL } from "../try_codec.ts";
+import { hasSharedForm, isLocalRead, type SharedForm, sharedFormOf } from "./shared.ts";
+import { Outcome } from "./outcome.ts";
 import { isPoll } from "./streams.ts";
 import { isCarrier } from "../message_codec.ts";
 import { messageEffect } from "../../../core/effects/message_effect.ts";
@@ -74,6 +76,8 @@ export class LoggedEffects extends RedisEffects {
   logged: Pick<LoggedEffects, "logsAbsent" | "usesLaterCommands"> = this;
   /** Set if a server runs the writes, instead of the embedded engine. */
   isOfServer = false;
+  /** True if the server's ACL forbids a query. Shared forms (shared.ts) then do without it. */
+  isDenied = (_query: Request): boolean => false;
   readonly #table: CommandTable;
   readonly #out: CommandWriter;
   readonly #streams: CommandWriter;
@@ -93,7 +97,9 @@ export class LoggedEffects extends RedisEffects {
     super(table);
     this.#table = table;
     this.#own = table.rows.map(ownEffectOf);
-    this.#ownIfShared = table.rows.map((row) => increments.has(row.name) ? undefined : ownEffectOf(row));
+    this.#ownIfShared = table.rows.map((row) =>
+      increments.has(row.name) || hasSharedForm(row.name) ? undefined : ownEffectOf(row)
+    );
     this.#hincrbyId = table.find(HINCRBY)!.id;
     this.#out = new CommandWriter(table);
     this.#streams = new CommandWriter(table);
@@ -103,9 +109,25 @@ export class LoggedEffects extends RedisEffects {
   override needsOf(write: Request): Needs {
     const needs = super.needsOf(write);
     this.#checkFields();
-    return needs === Needs.Nothing && this.logsAbsent && increments.has(write.command.name) ? Needs.Reply : needs;
+    if (!this.logsAbsent || needs === Needs.State) return needs;
+    // The commands of a transaction are then logged one by one.
+    if (write.command === this.#table.transaction) {
+      return hasCommand(this.#table, write, this.#part, isShared) ? Needs.State : needs;
+    }
+    const form = sharedFormOf(write);
+    if (form?.query !== undefined && !this.isDenied(this.queryFor(write))) return Needs.State;
+    return form !== undefined || increments.has(write.command.name) ? Needs.Reply : needs;
+  }
+  #sharedFormOf(write: Request): SharedForm | undefined {
+    const form = this.logsAbsent ? sharedFormOf(write) : undefined;
+    return form !== undefined && super.needsOf(write) !== Needs.State ? form : undefined;
   }
   override queryFor(write: Request): Request {
+    const form = this.#sharedFormOf(write);
+    if (form?.query !== undefined) {
+      form.query(write, this.#streams.clear());
+      return this.#streams.finish(write);
+    }
     if (!isLaterStreamWrite(write)) return super.queryFor(write);
     const isChange = this.logged.usesLaterCommands && !(this.isOfServer && isIdempotent(write));
     if (!isChange && !this.logged.logsAbsent) return super.queryFor(write);
@@ -170,6 +192,8 @@ export class LoggedEffects extends RedisEffects {
     return hasCommand(this.#table, write, this.#part, isCarrier);
   }
   #addChanges(write: Request, nowMs: number, reply: Reply, state: Reply | undefined, out: EffectList): void {
+    const form = this.#sharedFormOf(write);
+    if (form !== undefined) return this.#addShared(form, write, nowMs, reply, state, out);
     if (state !== undefined && isLaterStreamWrite(write)) {
       // The state shows which form was chosen when the write began.
       const { count } = this.#replies.begin(state);
@@ -203,6 +227,26 @@ export class LoggedEffects extends RedisEffects {
     if (exact !== undefined) this.#addExact(exact, out);
   }
 
+  #addShared(
+    form: SharedForm,
+    write: Request,
+    nowMs: number,
+    reply: Reply,
+    state: Reply | undefined,
+    out: EffectList,
+  ): void {
+    const [cursor, queried] = [this.#reply.begin(reply), state && this.#replies.begin(state)];
+    if (cursor.isError) return;
+    const change = this.#streams.clear();
+    const outcome = form.write(write, cursor, queried?.isError ? undefined : queried, nowMs, change);
+    if (outcome === Outcome.AsIs) this.#describe(write, write.database, out);
+    if (outcome !== Outcome.Written) return;
+    const [effect, part] = [change.finish(write, true), this.#part];
+    for (let arg = FIRST_COMMAND; arg < effect.argCount;) {
+      arg = readCommand(this.#table, effect, arg, part);
+      this.#describe(part, write.database, out, isLocalRead(part) ? EffectKind.Exact : undefined);
+    }
+  }
   #addLaterCommands(write: Request, reply: Reply, length: number, out: EffectList): void {
     const change = this.#streams.clear();
     const cursor = this.#reply.begin(reply);
@@ -350,6 +394,10 @@ export class LoggedEffects extends RedisEffects {
     writeEffect(kind, effect, database, keys, element ?? elements, readCount > 1 || name === "move", out.out);
     out.added();
   }
+}
+
+function isShared(write: Request): boolean {
+  return sharedFormOf(write) !== undefined;
 }
 
 const SCRIPT_KEYS: readonly string[] = ["dynomite:script"];

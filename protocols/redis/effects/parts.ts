@@ -6,11 +6,12 @@ import {
   EffectKind,
   type KeyName,
 } from "../../../core/effects/effect.ts";
-import type { PartChange, PartCodec } from "../../../core/effects/parts.ts";
+import type { PartChange, PartCodec, SequenceRole } from "../../../core/effects/parts.ts";
 import { decodeLatin1 } from "../../../core/lib/bytes.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import { encodeCommands } from "../wire/build_request.ts";
 import { asWrite, overwrite } from "./key_commands.ts";
+import { mayChangeStream, pendingArgsOf, streamChangeOf, streamRoleOf } from "./stream_parts.ts";
 
 /** From the argument `first` on, a command has `step` arguments for each part. The one at `offset` is its name. */
 interface Shape extends Omit<PartChange, "parts"> {
@@ -93,7 +94,7 @@ export class RedisParts implements PartCodec {
     const request = effect.kind === EffectKind.Overwrite ? undefined : this.parse(effect);
     if (request?.command.name === "touch") return NO_CHANGE;
     const found = request && shapeOf(request);
-    if (request === undefined || found === undefined) return undefined;
+    if (request === undefined || found === undefined) return request && streamChangeOf(request);
     const { type, verb, sum, first, step, offset } = found;
     if (step === 0) return { type, verb, sum, parts: [""] };
     const parts: string[] = [];
@@ -101,9 +102,16 @@ export class RedisParts implements PartCodec {
     return { type, verb, sum, parts };
   }
 
+  roleOf(effect: Effect): SequenceRole | undefined {
+    const request = mayChangeStream(effect) ? this.parse(effect) : undefined;
+    return request && streamRoleOf(request);
+  }
+
   restrict(effect: Effect, isKept: (part: string) => boolean): Effect {
     const request = this.parse(effect)!;
-    const { first, step, offset } = shapeOf(request)!;
+    const found = shapeOf(request);
+    if (found === undefined) return restrictPending(effect, request, isKept);
+    const { first, step, offset } = found;
     if (step === 0) return effect;
     const args: (string | Uint8Array)[] = Array.from({ length: first }, (_, arg) => request.arg(arg));
     for (let arg = first; arg < request.argCount; arg += step) {
@@ -122,6 +130,15 @@ export class RedisParts implements PartCodec {
     const name = countCommands[type];
     return name === undefined ? undefined : { ...asWrite(overwrite(key, name)), kind: CommandKind.Read };
   }
+}
+
+/** Other changes to a stream have a single part. */
+function restrictPending(effect: Effect, request: Request, isKept: (part: string) => boolean): Effect {
+  const [first, end] = pendingArgsOf(request) ?? [0, 0];
+  const { parts } = streamChangeOf(request)!;
+  const args = Array.from({ length: request.argCount }, (_, arg) => request.arg(arg))
+    .filter((_, arg) => arg < first || arg >= end || isKept(parts[arg - first]!));
+  return { ...effect, bytes: encodeCommands([args]) };
 }
 
 function textOf(request: Request, arg: number): string {

@@ -8,7 +8,7 @@
  *     XCLAIM s g c 60000 1-0 2-0            XCLAIM s g c 0 1-0 TIME 1766000000000, if only 1-0 was idle for 60 s
  *     a read or claim that finds nothing    XREADGROUP GROUP g c STREAMS s POLL_ID, which only refreshes the consumer
  *
- * A write with options that options.ts doesn't know is logged as the whole stream (later_streams.ts).
+ * With several datacenters, a read has other effects (shared.ts). A write with options that options.ts doesn't know is logged as the whole stream (later_streams.ts).
  */
 import { decodeLatin1, equalBytes, NINE, ZERO } from "../../../core/lib/bytes.ts";
 import type { Command, Request } from "../../../core/pipeline/request.ts";
@@ -18,7 +18,7 @@ import { integerArg } from "./expiry.ts";
 import { type EffectWriter, findArg, Outcome } from "./outcome.ts";
 import { findWord } from "../wire/build_request.ts";
 
-const NEWEST = ">";
+export const NEWEST = ">";
 /** A `min-idle-time` that no message has. */
 const NEVER = "9223372036854775807";
 /** A read of the pending messages after this ID finds none, but creates or refreshes its consumer in every version. */
@@ -30,15 +30,19 @@ export function isOfConsumer({ name }: Command): boolean {
 }
 /** Like `isOfConsumer`, for the frame of an effect. */
 export function isConsumerEffect(bytes: Uint8Array): boolean {
-  return /^\*\d+\r\n\$\d+\r\nx(?:readgroup|claim)\r/i.test(decodeLatin1(bytes.subarray(0, 32)));
+  return CONSUMER_EFFECT.test(decodeLatin1(bytes.subarray(0, 32)));
 }
-/** True for an effect of `writePoll`. */
+const CONSUMER_EFFECT = /^\*\d+\r\n\$\d+\r\nx(?:readgroup|claim)\r|^\*7\r\n\$6\r\nxgroup\r\n\$5\r\nsetid\r/i;
+/** True for an effect of `writeRefresh`. */
 export function isPoll(effect: Request): boolean {
   return effect.command.name === "xreadgroup" && effect.argCount === 7 && decodeLatin1(effect.arg(6)) === POLL_ID;
 }
 /** Writes the effect of a command that has found nothing for its consumer, if the datastore tracks those. */
 function writePoll(write: Request, keyArg: number, groupArg: number, out: CommandWriter): void {
-  if (!out.dialect.tracksPolls) return;
+  if (out.dialect.tracksPolls) writeRefresh(write, keyArg, groupArg, out);
+}
+/** Writes an effect that only creates or refreshes a consumer. */
+export function writeRefresh(write: Request, keyArg: number, groupArg: number, out: CommandWriter): void {
   out.begin("XREADGROUP");
   out.text("GROUP");
   out.copyArgs(write, groupArg, groupArg + 2);
@@ -251,12 +255,12 @@ function copyDelivered(
 }
 
 /** Begins `XCLAIM key group consumer 0`, which the IDs follow. */
-function beginClaim(write: Request, keyArg: number, groupArg: number, out: CommandWriter): void {
+export function beginClaim(write: Request, keyArg: number, groupArg: number, out: CommandWriter): void {
   out.beginWith("XCLAIM", write, keyArg);
   out.copyArgs(write, groupArg, groupArg + 2);
   out.text("0");
 }
-function endClaim(deliveredAt: number, onlyIds: boolean, out: CommandWriter): void {
+export function endClaim(deliveredAt: number, onlyIds: boolean, out: CommandWriter): void {
   out.text("TIME");
   out.number(deliveredAt);
   if (onlyIds) out.text("JUSTID");
@@ -318,7 +322,7 @@ function lastIdsArg(write: Request): number {
 }
 
 /** True for digits and `-`: all options begin with a letter. */
-function isId({ bytes, start, offsets }: Request, arg: number): boolean {
+export function isId({ bytes, start, offsets }: Request, arg: number): boolean {
   const first = bytes[start + offsets[2 * arg]!]!;
   return first >= ZERO && first <= NINE;
 }

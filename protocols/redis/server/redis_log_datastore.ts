@@ -261,6 +261,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   openReplica(range: KeyRange): ReplicaDatastore {
     void this.start();
     this.#options.effects.isOfServer = true;
+    this.#options.effects.isDenied = (query) => this.#rights.queryRefusal(query) !== undefined;
     if (range.isShared !== undefined) this.#options.effects.logsAbsent = range.isShared;
     const { journal } = this;
     const own = {

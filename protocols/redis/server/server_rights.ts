@@ -22,6 +22,8 @@ interface Probe {
   readonly consequence: string;
   /** True if replicas stay consistent without the command. Managed servers often refuse it. */
   readonly isOptional?: boolean;
+  /** True if no request is refused for lack of the command (effects/shared.ts). */
+  readonly hasFallback?: boolean;
 }
 
 const KEY = "dynomite:alive?";
@@ -53,6 +55,14 @@ const probes: readonly Probe[] = [
     args: ["OFF"],
     consequence: "Most functions (FCALL) and scripts that load code are refused, because their changes can't be found",
     isOptional: true,
+  },
+  {
+    name: "XINFO GROUPS",
+    args: [KEY],
+    error: /no such key/,
+    consequence: "Other datacenters report too much lag for consumer groups",
+    isOptional: true,
+    hasFallback: true,
   },
   // MULTI and EXEC come last: a server that refuses only EXEC would queue all subsequent commands.
   { name: "MULTI", args: [], consequence: NO_REPLICA },
@@ -95,6 +105,7 @@ export class ServerRights {
   readonly #datastore: string;
   /** The server's errors, by the names of the commands. */
   #refused: ReadonlyMap<string, string> = new Map();
+  #allowsAll = true;
   #lastDenial = "";
 
   /** `datastore` is the address of the server, for the node log. */
@@ -122,11 +133,12 @@ export class ServerRights {
       );
     });
     this.#refused = refused;
+    this.#allowsAll = probes.every(({ name, hasFallback }) => hasFallback || !refused.has(name));
     const reason = refused.get("MULTI") ?? refused.get("EXEC");
     if (reason !== undefined) throw new Error(reason);
   }
   get allowsAll(): boolean {
-    return this.#refused.size === 0;
+    return this.#allowsAll;
   }
 
   /** Returns the error for a request that needs the command; undefined if the server allows it. */
@@ -140,8 +152,10 @@ export class ServerRights {
   }
   /** Like `#refusal`, for a command or a transaction of the node itself. */
   queryRefusal(query: Request): string | undefined {
+    if (this.#refused.size === 0) return undefined;
     let refusal: string | undefined;
-    const isRefused = ({ command }: Request) => (refusal = this.#refusal(command.name.toUpperCase())) !== undefined;
+    const isRefused = ({ command: { name } }: Request) =>
+      (refusal = this.#refusal(name.toUpperCase().replace("|", " "))) !== undefined;
     hasCommand(this.#table, query, query.copy(), isRefused);
     return refusal;
   }

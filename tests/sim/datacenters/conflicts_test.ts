@@ -1,8 +1,8 @@
 /** The manual's table of conflicts, and what settling them costs. */
 import { assert, assertEquals } from "@std/assert";
-import { isSnapshot } from "../../../core/replication/log/merge.ts";
 import { testOrdered } from "../../support/ordered_cluster.ts";
 import { racks, type SimClient, SimCluster } from "../../support/sim_cluster.ts";
+import { countSnapshots } from "./snapshots.ts";
 
 const locations = [...racks(1), ...racks(1, 1, "dc2")];
 const [SOON, LATER] = [4_000_000_000, 4_100_000_000];
@@ -36,10 +36,6 @@ const settled: readonly Case[] = [
 
 async function run(client: SimClient, line: string, key: string): Promise<void> {
   await client.pipeline(line.split("; ").map((command) => command.replace("%", key).split(" ")));
-}
-function countSnapshots({ nodes }: SimCluster): number {
-  const { log } = nodes[0]!.running.node.logs.status.replicas[0]!;
-  return log.slice(log.oldest).filter(({ effects }) => effects.some(isSnapshot)).length;
 }
 
 for (const [name, cases] of Object.entries({ merged, settled })) {

@@ -7,8 +7,8 @@ import { compareNames, simulate } from "./simulate.ts";
 for (const seed of simSeeds(10)) {
   Deno.test(`datacenters agree on the right values (seed ${seed})`, async () => {
     const violations = await simulate(generate(seed), seed);
-    // Consumer groups and TTLs in front of servers with skewed clocks don't meet these requirements yet.
-    const found = violations.filter(({ kind }) => kind !== "not-delivered" && kind !== "lost-expiry");
+    // TTLs in front of servers with skewed clocks don't meet these requirements yet.
+    const found = violations.filter(({ kind }) => kind !== "lost-expiry");
     assertEquals(found, [], `more: deno task sim datacenters --from ${seed} --seeds 1`);
   });
 }

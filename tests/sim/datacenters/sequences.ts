@@ -52,11 +52,15 @@ export class Stream implements Key {
       return;
     }
     const read = ["XREADGROUP", "GROUP", "g", `c${datacenter}`, "COUNT", 5, "STREAMS", name, ">"];
-    for (const number of numbersIn(show(await world.call(datacenter, read)))) this.#delivered.add(number);
+    const entries = show(await world.call(datacenter, read));
+    for (const number of numbersIn(entries)) this.#delivered.add(number);
+    const done = (entries.match(/\d+-\d+/g) ?? []).filter(() => random.below(3) > 0);
+    if (done.length > 0) await world.call(datacenter, ["XACK", name, "g", ...done]);
   }
   async read(datacenter: number): Promise<string> {
-    const entries = show(await this.world.call(datacenter, ["XRANGE", this.name, "-", "+"]));
-    return `${entries}, delivered up to ${await this.#lastDelivered(datacenter)}`;
+    const call = (...words: Words) => this.world.call(datacenter, words).then(show);
+    const reads = [["XINFO", "GROUPS", this.name], ["XPENDING", this.name, "g"], ["XRANGE", this.name, "-", "+"]];
+    return (await Array.fromAsync(reads, (words) => call(...words))).join(", ");
   }
   async #lastDelivered(datacenter: number): Promise<string> {
     return show(await this.world.call(datacenter, ["XINFO", "GROUPS", this.name])).match(/delivered-id (\S+)/)![1]!;

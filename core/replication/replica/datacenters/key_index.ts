@@ -129,6 +129,10 @@ export class KeyIndex {
           const changes = this.#addKey(nameOf(database, decodeLatin1(bytes, start, end)), kind, sum, time, position);
           if (expiresAt !== undefined) changes.setExpiry(expiresAt, time);
         });
+      } else {
+        effects.forEachKey((database, bytes, start, end) =>
+          this.get(nameOf(database, decodeLatin1(bytes, start, end)))?.addSnapshot(position, this.#log.oldest)
+        );
       }
     }
   };

@@ -29,6 +29,7 @@
 import { type Effect, EffectKind, type EntryId, isExpired, type KeyName } from "../../../effects/effect.ts";
 import { DerivedKeys } from "../../../effects/derived_keys.ts";
 import type { Entry } from "../../../effects/log_entry.ts";
+import type { SequenceRole } from "../../../effects/parts.ts";
 import { LATE_MS } from "../../../effects/replica_datastore.ts";
 import { nameOf, toKeyName } from "../../log/entry_log.ts";
 import { TIMESTAMPS_PER_MS, wallTimeOf } from "../../log/hybrid_clock.ts";
@@ -50,9 +51,10 @@ import {
   withoutExact,
   withoutExpired,
 } from "../../log/merge.ts";
-import { effectsOn, type KeyEffect } from "../../log/part_history.ts";
+import { effectsOn, type KeyEffect, type Merged } from "../../log/part_history.ts";
 import type { StoredLog } from "../../log/stored_log.ts";
 import { sharedEnd, type VersionVector } from "../../log/version_vector.ts";
+import { type AppendOrder, AppendOrders } from "./append_orders.ts";
 import { KeyIndex, type KeyIndexParts, SKEW, SKEW_MS } from "./key_index.ts";
 import { PartHistories } from "./part_histories.ts";
 import { Rank, type SnapshotHead } from "./ranks.ts";
@@ -104,6 +106,7 @@ export class RecentChanges {
    */
   readonly #merged = new Map<string, Entry[]>();
   readonly #histories: PartHistories;
+  readonly #orders: AppendOrders;
   /** How many more entries the running call may replay. */
   #replaysLeft = 0;
 
@@ -122,6 +125,7 @@ export class RecentChanges {
     this.#parts = parts;
     this.index = new KeyIndex(log, replicaSet, parts);
     this.#histories = new PartHistories(log, parts.parts, parts.now);
+    this.#orders = new AppendOrders(log, this.index, parts.parts, replicaSet.datacenter);
     this.#derived = new DerivedKeys(parts.keysOf, parts.now, SKEW_MS);
   }
 
@@ -157,7 +161,8 @@ export class RecentChanges {
     const merged: Entry[] = [];
     const datacenters = new Set(entries.map(({ id }) => datacenterOf(id.epoch)));
     const needsPast = (effect: Effect) =>
-      effect.readsOtherKeys || (isOrdered(effect) && this.#parts.lateForm(effect) !== effect);
+      effect.readsOtherKeys || this.#roleOf(effect) !== undefined ||
+      (isOrdered(effect) && this.#parts.lateForm(effect) !== effect);
     const margin = entries.some(({ effects }) => effects.some(needsPast)) ? SKEW : 0;
     this.index.include(
       entries.reduce((min, { timestamp }) => Math.min(min, timestamp), Infinity) - margin,
@@ -173,7 +178,7 @@ export class RecentChanges {
       // The entry is older than entries that this log has already dropped. Those may have changed the same keys, and
       // can no longer be compared with it, so the keys must be settled.
       if (entry.timestamp < droppedAt) withoutExact(entry.effects).flatMap(namesOf).forEach(this.#parts.onUnnoticed);
-      const operations = this.#operationsOf(this.#withoutExpiredEarly(entry), merged, overwrites);
+      const operations = this.#operationsOf(this.#inOrderHere(this.#withoutExpiredEarly(entry)), merged, overwrites);
       this.index.add(entry);
       const all = [removals, operations, this.#expiriesAfter(operations)].filter((part) => part !== undefined);
       merged.push({ ...received, operations: all.length === 1 ? operations : all.flat() });
@@ -183,6 +188,7 @@ export class RecentChanges {
         if (others === undefined) this.#merged.set(name, [entry]);
         else others.push(entry);
         this.#histories.add(name, entry);
+        this.#orders.add(name, entry);
       }
     }
     this.#merged.clear();
@@ -210,7 +216,12 @@ export class RecentChanges {
         isOrdered(effect) && namesOf(effect).some((name) => this.#hasOtherWriter(name, entry))
       );
     if (!mayBeLate) return operations;
-    return operations.map((effect) => this.#parts.lateForm(this.#inSumOfKey(effect, entry, concurrent)));
+    const keepsId = (effect: Effect) =>
+      this.#roleOf(effect) === "append" && this.index.reaches(entry.timestamp - SKEW) &&
+      !this.#orderOf(effect).hasOtherSource(datacenterOf(entry.id.epoch));
+    return operations.map((effect) =>
+      keepsId(effect) ? effect : this.#parts.lateForm(this.#inSumOfKey(effect, entry, concurrent))
+    );
   }
   #effectsOn(name: string, entry: Entry): readonly KeyEffect[] {
     return effectsOn(name, entry, this.#parts.parts);
@@ -279,6 +290,39 @@ export class RecentChanges {
     this.#parts.onConflict(name, timestamp);
     const changes = this.index.changesOf(name);
     changes.mixedAt = Math.max(changes.mixedAt, timestamp);
+  }
+
+  // ---- Streams
+  #roleOf(effect: Effect): SequenceRole | undefined {
+    return this.#parts.parts?.roleOf?.(effect);
+  }
+  #orderOf(effect: Effect): AppendOrder {
+    const name = namesOf(effect)[0]!;
+    return this.#orders.of(name, this.#merged.get(name));
+  }
+  /**
+   * Reports concurrent appends to a stream. Returns the entry without the advances of groups that could skip entries
+   * here (append_orders.ts).
+   */
+  #inOrderHere(entry: Entry): Entry {
+    let { effects } = entry;
+    for (const effect of entry.effects) {
+      const role = this.#roleOf(effect);
+      if (role === undefined) continue;
+      const [name, order, isKnown] = [namesOf(effect)[0]!, this.#orderOf(effect), this.#knownBy(entry)];
+      order.noteSeen(entry, isKnown);
+      if (role === "append") {
+        for (const append of order.appendsOfOthers(datacenterOf(entry.id.epoch))) {
+          if (isNewer(append.time, timeOf(entry))) this.#parts.onConflict(name, entry.timestamp);
+          else if (!order.wasSeen(append, entry, isKnown)) this.#parts.onConflict(name, Rank.Trusted);
+        }
+      } else if (!order.isSharedBy(entry)) {
+        // Below the rank of any late change, so that the reader's value wins and nothing is delivered again.
+        this.#parts.onConflict(name, Math.floor(entry.timestamp / 2));
+        effects = effects.filter((other) => other !== effect);
+      }
+    }
+    return effects === entry.effects ? entry : { ...entry, effects };
   }
 
   // ---- Expiry
@@ -401,6 +445,7 @@ export class RecentChanges {
     const unlogged = this.#merged.get(name) ?? [];
     const history = this.#histories.of(name, changes, time.timestamp, unlogged);
     const result = history.merge(late, time, (positions) => this.#entriesAt(positions)?.concat(unlogged));
+    if (late.change?.owners !== undefined) return this.#mergedInStream(effect, entry, result);
     const areKnown = (positions: number[], known: number[]) =>
       this.#areKnown(positions, known, datacenterOf(time.epoch), this.#knownBy(entry));
     const knowsBatch = () => unlogged.every(({ id }) => datacenterOf(id.epoch) === datacenterOf(time.epoch));
@@ -420,6 +465,17 @@ export class RecentChanges {
     } else if (!knowsOverwrites()) return this.#sinceOverwrite(name, { ...time, effect });
     else if (!knowsOrdered()) this.#parts.onMayBeEmptied(name, history.type, time);
     return result.operations;
+  }
+  #mergedInStream(effect: Effect, entry: Entry, { operations, isConflict }: Merged): readonly Effect[] {
+    const name = namesOf(effect)[0]!;
+    if (isConflict) this.#parts.onConflict(name, entry.timestamp);
+    const isAdvance = (operation: Effect) => this.#roleOf(operation) === "advance";
+    if (this.#roleOf(effect) !== "append" || !operations.some(isAdvance) || this.#orderOf(effect).isSharedBy(entry)) {
+      return operations;
+    }
+    // A group may have advanced to this entry before it arrived, and so past others that were added meanwhile.
+    this.#parts.onConflict(name, Rank.Unknown);
+    return operations.filter((operation) => !isAdvance(operation));
   }
   #mayBeRemoved({ kind, elements }: Effect, { removals }: KeyChanges, time: Time): boolean {
     if (kind !== EffectKind.Add || !this.index.hasThird) return false;
@@ -525,7 +581,7 @@ export class RecentChanges {
   // ---- Settling
   /** Returns the operations that follow a snapshot's value; undefined if it can't be adopted. */
   changesAfter(name: string, snapshot: SnapshotHead): readonly Effect[] | undefined {
-    return changesAfter(name, snapshot, this.#log, this.index, this.#parts);
+    return changesAfter(name, snapshot, this.#log, this.index, this.#orders, this.#parts);
   }
   /** True if the key has expired recently, so that its value may lack what other datacenters' changes build on. */
   hasExpired(name: string): boolean {

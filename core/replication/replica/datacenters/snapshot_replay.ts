@@ -9,6 +9,7 @@ import { isAlone } from "../../log/merge.ts";
 import { byTime, effectsOn, PartHistory } from "../../log/part_history.ts";
 import type { StoredLog } from "../../log/stored_log.ts";
 import type { LogProtocol } from "../base/log_node.ts";
+import type { AppendOrders } from "./append_orders.ts";
 import type { KeyIndex } from "./key_index.ts";
 import type { SnapshotHead } from "./ranks.ts";
 import { mayBeRepeated } from "./repeated_requests.ts";
@@ -24,6 +25,7 @@ export function changesAfter(
   { version, datacenter, takesChanges }: SnapshotHead,
   log: StoredLog,
   index: KeyIndex,
+  orders: AppendOrders,
   codec: Codec,
 ): readonly Effect[] | undefined {
   // `version` is missing entries that this log has dropped, possibly from a third datacenter.
@@ -52,15 +54,24 @@ export function changesAfter(
   const newest = entries.map(timeOf).reduce((a, b) => newer(a, b), NEVER);
 
   const operations: Effect[] = [];
+  let producer: number | undefined;
   for (const entry of others) {
-    const isOfSender = datacenterOf(entry.id.epoch) === datacenter;
+    const writer = datacenterOf(entry.id.epoch);
+    const isOfSender = writer === datacenter;
     if ((!isOfSender && !takesChanges) || mayBeRepeated(log, entry)) return undefined;
     const time = timeOf(entry);
     for (const change of effectsOn(name, entry, codec.parts)) {
       if (!canReplay(change.effect, changes, isOfSender, codec)) return undefined;
+      const role = codec.parts?.roleOf?.(change.effect);
+      if (role === "advance" && !isOfSender && !orders.of(name).isSharedBy(entry)) continue;
+      // The entries of one datacenter arrive at the sender in the same order.
+      if (role === "append" && (producer ??= writer) !== writer) return undefined;
       const merged = isNewer(newest, time) ? history.merge(change, time, entriesAt) : undefined;
       if (merged?.isConflict) return undefined;
-      for (const operation of merged?.operations ?? [change.effect]) operations.push(operation);
+      if (role === "append" && orders.of(name).hasOtherSource(writer)) {
+        if (merged !== undefined && merged.operations.length > 1) return undefined;
+        operations.push(codec.lateForm(change.effect));
+      } else for (const operation of merged?.operations ?? [change.effect]) operations.push(operation);
     }
   }
   return operations;
@@ -70,7 +81,7 @@ export function changesAfter(
 function canReplay(effect: Effect, { orderedSum }: KeyChanges, isOfSender: boolean, codec: Codec): boolean {
   const { kind } = effect;
   if (kind === EffectKind.Exact || isExpired(effect) || !isAlone(effect)) return false;
-  if (codec.lateForm(effect) !== effect) return false;
+  if (codec.lateForm(effect) !== effect && codec.parts?.roleOf?.(effect) !== "append") return false;
   // The value may expire at the sender before a renewal arrives, and an increment may become that of a float there.
   return isOfSender || !(kind === EffectKind.Expiry || (kind === EffectKind.Commutative && orderedSum !== undefined));
 }

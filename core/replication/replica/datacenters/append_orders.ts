@@ -1,0 +1,140 @@
+/**
+ * Decides whether a position in a stream means the same here as in another datacenter. With one producing datacenter it
+ * always does. With several, an entry that arrives late gets a new ID, so the entries before an ID can differ:
+ *
+ *     dc1    a at 5, then b at 10               its group must not advance to 10, because no consumer got a
+ *     dc2    b at 10, then a at 10-1            a consumer reads b, and its group advances to 10
+ *
+ * The order is the same again once the datacenters have adopted a snapshot that lacks the entries of at most one of
+ * them. Until then, a group doesn't follow the reads of other datacenters, so each value skips nothing, whichever wins.
+ *
+ * Like the index that it belongs to, this is a cache of the log.
+ */
+import { EffectKind, type EntryId } from "../../../effects/effect.ts";
+import type { Entry } from "../../../effects/log_entry.ts";
+import type { PartCodec } from "../../../effects/parts.ts";
+import { datacenterOf } from "../../cluster/epochs.ts";
+import { isNewer, type KeyChanges, type Time, timeOf } from "../../log/key_changes.ts";
+import { isSnapshot, namesOf, versionOf } from "../../log/merge.ts";
+import type { StoredLog } from "../../log/stored_log.ts";
+import type { VersionVector } from "../../log/version_vector.ts";
+import { type KeyIndex, SKEW } from "./key_index.ts";
+import { isRequest } from "./ranks.ts";
+
+/** A datacenter is taken to have adopted a snapshot this long after it is known to have it. It takes milliseconds. */
+const ADOPTION = SKEW;
+const SNAPSHOTS_MAX = 8;
+
+interface Snapshot {
+  readonly id: EntryId;
+  readonly version: VersionVector;
+  /** By datacenter, the timestamp of its first entry that is known to follow the snapshot. */
+  readonly seenAt: number[];
+}
+export interface Append {
+  readonly id: EntryId;
+  readonly time: Time;
+  readonly seenBy: boolean[];
+}
+
+export class AppendOrder {
+  /** The log position up to which it has the key's entries. */
+  end = 0;
+  readonly #name: string;
+  readonly #codec: PartCodec | undefined;
+  /** The last append of each datacenter. */
+  readonly #appends = new Map<number, Append>();
+  /** The datacenters that have appended to the value, or replaced it. */
+  readonly #sources = new Set<number>();
+  /** The snapshots that decide the order, oldest first. */
+  #snapshots: Snapshot[] = [];
+
+  constructor(name: string, codec: PartCodec | undefined) {
+    this.#name = name;
+    this.#codec = codec;
+  }
+
+  /** Records an entry. It may be recorded again. */
+  add(entry: Entry): void {
+    const { id } = entry;
+    const [datacenter, time] = [datacenterOf(id.epoch), timeOf(entry)];
+    for (const effect of entry.effects) {
+      if (!namesOf(effect).includes(this.#name)) continue;
+      if (isSnapshot(effect)) {
+        if (!isRequest(effect)) this.#addSnapshot({ id, version: versionOf(effect), seenAt: [] });
+      } else if (this.#codec?.roleOf?.(effect) === "append") {
+        this.#sources.add(datacenter);
+        const last = this.#appends.get(datacenter);
+        if (last === undefined || isNewer(time, last.time)) this.#appends.set(datacenter, { id, time, seenBy: [] });
+        if (this.#snapshots.length > 0) this.#snapshots = this.#snapshots.filter((other) => this.#decides(other));
+      } else if (effect.kind === EffectKind.Overwrite || effect.readsOtherKeys) this.#sources.add(datacenter);
+    }
+  }
+  #addSnapshot(snapshot: Snapshot): void {
+    const isKnown = ({ id }: Snapshot) => id.epoch === snapshot.id.epoch && id.position === snapshot.id.position;
+    if (this.#snapshots.some(isKnown) || !this.#decides(snapshot)) return;
+    this.#snapshots[Math.min(this.#snapshots.length, SNAPSHOTS_MAX - 1)] = snapshot;
+  }
+  #decides({ version }: Snapshot): boolean {
+    return this.#appends.values().filter(({ id }) => !version.has(id)).toArray().length <= 1;
+  }
+  /** Records which snapshots the entry's datacenter had when it logged the entry. */
+  noteSeen({ id, timestamp }: Entry, isKnown: (id: EntryId) => boolean): void {
+    for (const snapshot of this.#snapshots) {
+      if (isKnown(snapshot.id)) snapshot.seenAt[datacenterOf(id.epoch)] ??= timestamp;
+    }
+  }
+
+  /** True if the entry's datacenter had this append. `isKnown` can miss that, so its answers are remembered. */
+  wasSeen(append: Append, { id }: Entry, isKnown: (id: EntryId) => boolean): boolean {
+    return append.seenBy[datacenterOf(id.epoch)] ||= isKnown(append.id);
+  }
+
+  /** True if the key may have entries that don't come from `datacenter`. */
+  hasOtherSource(datacenter: number): boolean {
+    return this.#sources.size > (this.#sources.has(datacenter) ? 1 : 0);
+  }
+  /** The last append of each other datacenter. */
+  appendsOfOthers(datacenter: number): Append[] {
+    return [...this.#appends].flatMap(([other, append]) => other === datacenter ? [] : append);
+  }
+  /** True if the entry's datacenter had the entries in the order that they have here. */
+  isSharedBy({ id, timestamp }: Entry): boolean {
+    return this.#appends.size <= 1 ||
+      this.#snapshots.some(({ seenAt }) => timestamp > (seenAt[datacenterOf(id.epoch)] ?? Infinity) + ADOPTION);
+  }
+}
+
+export class AppendOrders {
+  readonly #orders = new WeakMap<KeyChanges, AppendOrder>();
+
+  constructor(
+    readonly log: StoredLog,
+    readonly index: KeyIndex,
+    readonly codec: PartCodec | undefined,
+    readonly datacenter: number,
+  ) {}
+
+  /** Adds an entry that isn't logged yet to the key's order, if it has one. */
+  add(name: string, entry: Entry): void {
+    const changes = this.index.get(name);
+    if (changes !== undefined) this.#orders.get(changes)?.add(entry);
+  }
+  /** Returns the order of a key's logged entries, and of the entries `unlogged`. */
+  of(name: string, unlogged: readonly Entry[] = []): AppendOrder {
+    const { log } = this;
+    const changes = this.index.changesOf(name);
+    const known = this.#orders.get(changes);
+    const order = known ?? new AppendOrder(name, this.codec);
+    for (const position of changes.positionsAfter(Math.max(order.end, log.oldest))) {
+      const entry = log.at(position);
+      if (datacenterOf(entry.id.epoch) === this.datacenter) order.noteSeen(entry, () => true);
+      order.add(entry);
+    }
+    order.end = this.index.end;
+    if (known !== undefined) return order;
+    for (const entry of unlogged) order.add(entry);
+    this.#orders.set(changes, order);
+    return order;
+  }
+}

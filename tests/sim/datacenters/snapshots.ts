@@ -1,0 +1,9 @@
+/** What settling keys has cost. */
+import { isSnapshot } from "../../../core/replication/log/merge.ts";
+import type { SimCluster } from "../../support/sim_cluster.ts";
+
+/** The number of snapshots, and of requests for them, in the first node's log. */
+export function countSnapshots({ nodes }: SimCluster): number {
+  const { log } = nodes[0]!.running.node.logs.status.replicas[0]!;
+  return log.slice(log.oldest).filter(({ effects }) => effects.some(isSnapshot)).length;
+}
