@@ -43,9 +43,9 @@ import type { RequestGuard } from "../../contracts/request_guard.ts";
 export interface WriteRecorder {
   /**
    * Returns the write in the form in which it is to be run, valid until `ran`. Undefined if it isn't recorded: a script
-   * itself.
+   * itself. The recorder of a log also gets `query`, as for `ran`.
    */
-  prepare(write: Request): Request | undefined;
+  prepare(write: Request, query?: (request: Request, out: ByteWriter) => void): Request | undefined;
   /**
    * Called after the write has run. `reply` is borrowed. `query` runs a read at once, and writes its reply in the first
    * format.

@@ -254,11 +254,21 @@ export class RedisEffects {
     writeQuery(write, isFieldIncrement(write) ? State.Fields : this.#stateOf(write), out);
     return out.finish(write);
   }
+  /** True if the write's query must run directly before it, instead of after it. */
+  queriesFirst(_write: Request): boolean {
+    return false;
+  }
   /** Adds the queries to a transaction that needs state. Returns undefined for a single command. */
   withQueries(write: Request): QueriedTransaction | undefined {
     if (write.command !== this.#table.transaction) return undefined;
     const queryFor = (part: Request) => this.needsOf(part) === Needs.State ? this.queryFor(part) : undefined;
-    return new QueriedTransaction(write, this.#table, queryFor, this.#queried.clear());
+    return new QueriedTransaction(
+      write,
+      this.#table,
+      queryFor,
+      (part) => this.queriesFirst(part),
+      this.#queried.clear(),
+    );
   }
   /** True if the reply to a single command shows that it has no effect, so that its query can be skipped. */
   isUnchanged(write: Request, reply: Reply): boolean {

@@ -119,8 +119,13 @@ export class LoggedEffects extends RedisEffects {
     return form !== undefined || increments.has(write.command.name) ? Needs.Reply : needs;
   }
   #sharedFormOf(write: Request): SharedForm | undefined {
-    const form = this.logsAbsent ? sharedFormOf(write) : undefined;
-    return form !== undefined && super.needsOf(write) !== Needs.State ? form : undefined;
+    const form = this.logged.logsAbsent ? sharedFormOf(write) : undefined;
+    // The effects of scratch copies run again as requests, and get their queries then.
+    if (form === undefined || (this.logged !== this && form.query !== undefined)) return undefined;
+    return super.needsOf(write) === Needs.State ? undefined : form;
+  }
+  override queriesFirst(write: Request): boolean {
+    return this.#sharedFormOf(write)?.queriesFirst === true;
   }
   override queryFor(write: Request): Request {
     const form = this.#sharedFormOf(write);

@@ -1,6 +1,6 @@
 /**
  * A transaction for a server, with commands whose effects need a query (`Needs.State`). Each query runs inside the
- * transaction, directly after its command, and its replies are removed from the client's:
+ * transaction, directly after or before its command, and its replies are removed from the client's:
  *
  *     XTRIM s MAXLEN ~ 5, RPUSH list x     ->     XTRIM s MAXLEN ~ 5, XLEN s, RPUSH list x
  *
@@ -21,27 +21,30 @@ export class QueriedTransaction {
   /** The request for the server. It is valid until the constructor's `out` is cleared. */
   readonly sent: Request;
   readonly #table: CommandTable;
-  /** For each of the client's commands, the number of commands in its query. */
-  readonly #queryCounts: number[] = [];
+  /** For each of the client's commands, the number of commands in its query, and whether they precede it. */
+  readonly #queries: { readonly count: number; readonly isFirst: boolean }[] = [];
 
   constructor(
     transaction: Request,
     table: CommandTable,
     queryFor: (write: Request) => Request | undefined,
+    queriesFirst: (write: Request) => boolean,
     out: CommandWriter,
   ) {
     this.#table = table;
-    const part = new Request(table.unknown);
+    const [part, read] = [new Request(table.unknown), new Request(table.unknown)];
     for (let arg = FIRST_COMMAND; arg < transaction.argCount;) {
       arg = readCommand(table, transaction, arg, part);
-      out.copy(part);
       const { count } = out;
       const query = queryFor(part);
+      const isFirst = query !== undefined && queriesFirst(part);
+      if (!isFirst) out.copy(part);
       // Only an invalid write has an invalid query, for which the server would discard the whole transaction.
-      if (query !== undefined && !hasCommand(table, query, part, ({ command }) => command === table.wrongArity)) {
-        hasCommand(table, query, part, (command) => (out.copy(command), false));
+      if (query !== undefined && !hasCommand(table, query, read, ({ command }) => command === table.wrongArity)) {
+        hasCommand(table, query, read, (command) => (out.copy(command), false));
       }
-      this.#queryCounts.push(out.count - count);
+      if (isFirst) out.copy(part);
+      this.#queries.push({ count: out.count - count - 1, isFirst });
     }
     this.sent = out.finish(transaction, true);
   }
@@ -56,17 +59,19 @@ export class QueriedTransaction {
     const offsets = elementsOf(reply);
     const part = new Request(this.#table.unknown);
     const out = new ByteWriter(reply.length);
-    writeLine(ARRAY, this.#queryCounts.length, out);
+    writeLine(ARRAY, this.#queries.length, out);
     let [arg, index, { database }] = [FIRST_COMMAND, 0, transaction];
-    for (const count of this.#queryCounts) {
+    for (const { count, isFirst } of this.#queries) {
       arg = readCommand(this.#table, transaction, arg, part);
       part.database = database;
-      const own = new Reply().set(bytes, offsets[index]!, offsets[index + 1]!, ReplyKind.Value);
+      const [ownIndex, queryIndex] = isFirst ? [index + count, index] : [index, index + 1];
+      const own = new Reply().set(bytes, offsets[ownIndex]!, offsets[ownIndex + 1]!, ReplyKind.Value);
+      const replies = bytes.subarray(offsets[queryIndex], offsets[queryIndex + count]);
       index += 1 + count;
       out.copy(bytes, own.start, own.end);
       if (isError(bytes, own.start)) continue;
       if (part.command.name === "select") database = numberAt(part, 1);
-      else visit(part, own, count === 0 ? undefined : asOneReply(bytes.subarray(own.end, offsets[index]), count));
+      else visit(part, own, count === 0 ? undefined : asOneReply(replies, count));
     }
     return Reply.of(out);
   }

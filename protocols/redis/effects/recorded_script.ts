@@ -9,7 +9,8 @@
  * expires, `XTRIM` with the length of a stream, and `RESTORE` with the value of a key that an unknown command or option
  * may have changed. `HINCRBY` and similar commands are followed by the values and the expiry times of its fields
  * (fields.ts). `XNACK` and similar commands are followed by the length of the stream, or by its value, its expiry time
- * and its length (later_streams.ts).
+ * and its length (later_streams.ts). With several datacenters, a removal by range is followed by its members
+ * (shared.ts).
  *
  * The messages go to a shard channel, because clients can't match those with a pattern. Where the node can't subscribe
  * to one, the script returns them instead: `[[message, ...], its own reply or error]`.
@@ -25,6 +26,7 @@ import { laterStreamWrites } from "./later_streams.ts";
 import type { LoggedEffects } from "./logged_effects.ts";
 import type { KnownOptions } from "./options.ts";
 import { type Script, startOfCode } from "./scripts.ts";
+import { MEMBERS_MAX, RANKS_MAX } from "./shared.ts";
 import { MARK_CHANNEL } from "../message_codec.ts";
 import { TRY_CHANNEL } from "../try_codec.ts";
 
@@ -102,7 +104,18 @@ local function kindOf(name)
   if word==' PUBLISH ' or word==' SPUBLISH ' then return 8 end
   if word==' SORT ' then return 5 end
   if find(FIELD_WRITES,word,1,true) then return 7 end
+  if IS_SHARED and find(word,'^ ZREMRANGEBY') then return 9 end
   return find(WRITES,word,1,true) and 1 or 6
+end
+local function membersOf(args)
+  local by=string.sub(upper(args[1]),10)
+  if by~='BYRANK' then return call('ZRANGE',args[2],args[3],args[4],by,'LIMIT',0,${MEMBERS_MAX}) end
+  local start,stop=tonumber(args[3]),tonumber(args[4])
+  local last=start+${MEMBERS_MAX - 1}
+  if start>=0 and stop<0 then last=start+${
+  RANKS_MAX - 1
+} else last=math.min(last,start<0 and stop>=0 and -1 or stop) end
+  return call('ZRANGE',args[2],args[3],format('%.0f',last))
 end
 local function fieldsOf(args)
   if find(upper(args[1]),'^HINCR') then return {args[3]} end
@@ -186,6 +199,7 @@ local function wrap(raises)
       if selects[name] and hideDatabases(args) then converted=true end
     end
     local added=kind==4 and upper(name)=='XADD' and select(2,pcall(hasUnknown,args,known[name]))==true and addedTo(args)
+    local members=kind==9 and select(2,pcall(membersOf,args))
     local denial=kind==6 and call('COMMAND','GETKEYS','GET','k').err
     local marks=kind==8 and args[2]~='${TRY_CHANNEL}' and call('PUBLISH','${MARK_CHANNEL}','logged')
     if denial then value={err='ERR Dynomite: '..name..' needs COMMAND GETKEYS to be replicated: '..denial}
@@ -204,6 +218,8 @@ local function wrap(raises)
       if value==0 then return value end
       local time=must('PEXPIRETIME',key)
       if time>0 then publish(1,'PEXPIREAT',key,time) else publish(1,'DEL',key) end
+    elseif kind==9 then
+      if value>0 then publish(value,args,type(members)=='table' and {unpack(members,1,math.min(value,#members))} or {}) end
     elseif kind==5 then
       local has={}
       for i=3,#args do has[upper(args[i])]=true end
@@ -268,7 +284,7 @@ function returning(name: string, { from, keyCountArg, words, endAtValue }: Known
   return `if name=='${name.toUpperCase()}' then return {${[from + 1, ...fields].join(",")}} end`;
 }
 
-type EffectForms = Pick<LoggedEffects, "usesLaterCommands" | "repeatsModules">;
+type EffectForms = Pick<LoggedEffects, "usesLaterCommands" | "repeatsModules" | "logsAbsent">;
 
 export class ScriptWriter {
   readonly #table: CommandTable;
@@ -280,6 +296,7 @@ export class ScriptWriter {
   #rowCount = 0;
   #usesLaterCommands = false;
   #repeatsModules = false;
+  #logsAbsent = false;
   #runtime: Uint8Array = new Uint8Array(0);
 
   /** Scripts can use the first `databases` of the server. */
@@ -306,11 +323,13 @@ export class ScriptWriter {
   /** Returns the Lua runtime. It is rebuilt when the known commands of this server or the others change. */
   #findRuntime(): Uint8Array {
     const { byName } = this.#table;
-    const { usesLaterCommands } = this.#effects;
+    const { usesLaterCommands, logsAbsent } = this.#effects;
     const repeatsModules = this.#effects.repeatsModules();
-    const hasSameForms = this.#usesLaterCommands === usesLaterCommands && this.#repeatsModules === repeatsModules;
+    const hasSameForms = this.#usesLaterCommands === usesLaterCommands && this.#repeatsModules === repeatsModules &&
+      this.#logsAbsent === logsAbsent;
     if (this.#rowCount === byName.size && hasSameForms) return this.#runtime;
     this.#repeatsModules = repeatsModules;
+    this.#logsAbsent = logsAbsent;
     this.#usesLaterCommands = usesLaterCommands;
     this.#rowCount = byName.size;
     const reads: string[] = [];
@@ -330,12 +349,13 @@ export class ScriptWriter {
       OPTIONS: optionsOf(usesLaterCommands),
       LATER_STREAMS,
       DATABASES: String(this.#databases),
+      IS_SHARED: String(logsAbsent),
       USES_LATER: String(usesLaterCommands),
       FIELD_WRITES: `' ${fields.join(" ")} '`,
     };
     const form = this.#channel === undefined ? RETURNING : PUBLISHING;
     const code = RUNTIME.replace(/\b(?:TELL|RUN)\b/g, (name) => form[name as keyof typeof form]).replace(
-      /CHANNEL|READS|WRITES|OPTIONS|FIELD_WRITES|LATER_STREAMS|USES_LATER|DATABASES/g,
+      /CHANNEL|READS|WRITES|OPTIONS|FIELD_WRITES|LATER_STREAMS|USES_LATER|IS_SHARED|DATABASES/g,
       (name) => names[name as keyof typeof names],
     );
     // The runtime is a single line that follows the script.

@@ -4,11 +4,13 @@
  *
  *     XREADGROUP GROUP g c STREAMS s >    XCLAIM s g c 0 1-0 2-0 TIME 1766000000000 RETRYCOUNT 1 FORCE JUSTID,
  *                                         XGROUP SETID s g 2-0 ENTRIESREAD 2
+ *     SMOVE a b m                         SREM a m, SADD b m
+ *     ZREMRANGEBYSCORE z 0 99             ZREM z m n
  *     XGROUP CREATE s g $                 XGROUP CREATE s g 2-0
  *
  * Some of them need a query. Without its reply, as in a server's script, they do with less.
  */
-import { equalBytes } from "../../../core/lib/bytes.ts";
+import { decodeLatin1, equalBytes } from "../../../core/lib/bytes.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import type { CommandWriter } from "../wire/command_writer.ts";
 import type { ReplyCursor } from "../wire/reply_cursor.ts";
@@ -18,8 +20,9 @@ import { beginClaim, endClaim, NEWEST, writeRefresh } from "./streams.ts";
 export interface SharedForm {
   /** False if this write has its usual effect. */
   applies?(write: Request): boolean;
-  /** Writes the reads that run directly after the write. */
+  /** Writes the reads that run directly after the write, or directly before it with `queriesFirst`. */
   query?(write: Request, out: CommandWriter): void;
+  readonly queriesFirst?: true;
   /** `reply` is at a value that isn't an error, and `state` at the reply to the query. */
   write(write: Request, reply: ReplyCursor, state: ReplyCursor | undefined, nowMs: number, out: CommandWriter): Outcome;
 }
@@ -167,7 +170,62 @@ const atEnd: SharedForm = {
   },
 };
 
+const smove: SharedForm = {
+  write(write, reply, _state, _nowMs, out) {
+    if (reply.integer === 0) return Outcome.Unchanged;
+    // A removal could delete the key, and so its expiry time.
+    if (!equalBytes(write.bytes, write.argStart(1), write.argEnd(1), write.arg(2))) {
+      out.beginWith("SREM", write, 1);
+      out.copyArg(write, 3);
+    }
+    out.beginWith("SADD", write, 2, 4);
+    return Outcome.Written;
+  },
+};
+
+/** A removal of more members is logged as its range. */
+export const MEMBERS_MAX = 1000;
+/** Replaces `MEMBERS_MAX` for ranks such as `0 -101`, whose query returns this many even if nothing is removed. */
+export const RANKS_MAX = 64;
+
+/** The members that ZREMRANGEBYSCORE, BYLEX or BYRANK removes are the first ones that the query returns. */
+function removal(writeRange: (write: Request, out: CommandWriter) => void): SharedForm {
+  return {
+    applies: (write) => write.argCount === 4,
+    queriesFirst: true,
+    query(write, out) {
+      out.beginWith("ZRANGE", write, 1, 3);
+      writeRange(write, out);
+    },
+    write(write, { integer: count }, state, _nowMs, out) {
+      if (count === 0) return Outcome.Unchanged;
+      if (state === undefined || state.count < count) return Outcome.AsIs;
+      out.beginWith("ZREM", write, 1);
+      for (let i = 0; i < count; i++) out.range(state.next());
+      return Outcome.Written;
+    },
+  };
+}
+function removalBy(option: string): SharedForm {
+  return removal((write, out) => {
+    out.copyArg(write, 3);
+    for (const word of [option, "LIMIT", "0", `${MEMBERS_MAX}`]) out.text(word);
+  });
+}
+const zremrangebyrank = removal((write, out) => {
+  const [start, stop] = [2, 3].map((arg) => Number(decodeLatin1(write.arg(arg)))) as [number, number];
+  // The write fails, or its range is too far out for exact numbers.
+  if (!Number.isSafeInteger(start) || Number.isNaN(stop)) return out.copyArg(write, 2);
+  const isOpen = start >= 0 && stop < 0;
+  const last = isOpen ? start + RANKS_MAX - 1 : Math.min(stop, start + MEMBERS_MAX - 1);
+  out.text(String(start < 0 && stop >= 0 ? Math.min(-1, start + MEMBERS_MAX - 1) : last));
+});
+
 const forms: ReadonlyMap<string, SharedForm> = new Map(Object.entries({
+  smove,
+  zremrangebylex: removalBy("BYLEX"),
+  zremrangebyrank,
+  zremrangebyscore: removalBy("BYSCORE"),
   xreadgroup,
   "xgroup|create": atEnd,
   "xgroup|setid": atEnd,

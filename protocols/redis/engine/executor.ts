@@ -363,7 +363,9 @@ export class RedisExecutor implements Executor {
       part.database = database;
       if (call === this.#call) this.#engine.guard?.step(part);
       const command = unwrapped(part, this.#protocol.table);
-      const write = part.command.access === Access.Write || command !== part ? recorder?.prepare(command) : undefined;
+      const write = part.command.access === Access.Write || command !== part
+        ? recorder?.prepare(command, this.#query)
+        : undefined;
       const { out } = call.out;
       const start = out.length;
       const startedAt = timer === undefined ? 0 : this.#engine.clock.now();
@@ -408,7 +410,7 @@ export class RedisExecutor implements Executor {
     this.onScriptCommand?.(request, this.#attempt.index);
     if (this.scriptHooks?.answers(request, out)) return;
     const isChange = command.access === Access.Write || command.publishesTo !== undefined;
-    const write = isChange ? this.recorder?.prepare(request) : undefined;
+    const write = isChange ? this.recorder?.prepare(request, this.#query) : undefined;
     if (write === undefined) {
       call.out = out;
       this.#execute(call, request);

@@ -35,7 +35,7 @@ export interface CallOwner {
 
 /** A write that isn't batched: a transaction, a command that may have to wait, or one whose effects need a query. */
 export class UnbatchedWrite implements ReplySink {
-  /** The command's reply, held until the reply to the state query arrives. */
+  /** The first of the replies to the command and to its state query. */
   #reply: Reply | undefined;
   #hasFailed = false;
 
@@ -45,14 +45,15 @@ export class UnbatchedWrite implements ReplySink {
     readonly write: Request,
     readonly now: number,
     readonly kind: CommandKind,
-    /** A single command is followed by its query, and a transaction contains its queries. */
-    readonly query: "follows" | QueriedTransaction | undefined,
+    /** A single command is followed or preceded by its query, and a transaction contains its queries. */
+    readonly query: "follows" | "precedes" | QueriedTransaction | undefined,
     readonly task: ExecuteTask,
   ) {}
 
   onReply(_target: number, reply: Reply): boolean {
-    if (this.query === "follows" && this.#reply === undefined) this.#reply = copyReply(reply);
+    if (typeof this.query === "string" && this.#reply === undefined) this.#reply = copyReply(reply);
     else if (this.query === "follows") this.owner.executed(this, this.#reply!, reply);
+    else if (this.query === "precedes") this.owner.executed(this, reply, this.#reply);
     else this.owner.executed(this, reply, undefined);
     return true;
   }

@@ -221,9 +221,11 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
       this.#batched.pushKnown(write, changes, task);
       return link.send(write, this, 0);
     }
-    const query = needs === Needs.State ? effects.withQueries(write) ?? "follows" : undefined;
+    const query = needs === Needs.State
+      ? effects.withQueries(write) ?? (effects.queriesFirst(write) ? "precedes" : "follows")
+      : undefined;
     if (query !== undefined && !rights.allowsAll) {
-      const refusal = rights.queryRefusal(query === "follows" ? effects.queryFor(write) : query.sent);
+      const refusal = rights.queryRefusal(typeof query === "string" ? effects.queryFor(write) : query.sent);
       if (refusal !== undefined) return this.refuse(refusal, task);
     }
     journal.willChange(this.#range.replicaSet, write);
@@ -319,6 +321,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     const execution = new UnbatchedWrite(this, write.copy(), now, kind, query, task);
     // The server must not block: the primary tracks blocked requests itself.
     const sent = write.command.byPrimary === "block" ? protocol.blocking!.copy(write) : write;
+    if (query === "precedes") link.send(transactions.formOf(effects.queryFor(write)), execution, 0);
     this.sendBefore(deadline, () => this.#send(typeof query === "object" ? query.sent : sent, execution));
     if (query === "follows") link.send(transactions.formOf(effects.queryFor(write)), execution, 0);
   }

@@ -64,6 +64,13 @@ const probes: readonly Probe[] = [
     isOptional: true,
     hasFallback: true,
   },
+  {
+    name: "ZRANGE",
+    args: [KEY, "0", "0"],
+    consequence: "Sorted sets that are trimmed in several datacenters are sent as whole values",
+    isOptional: true,
+    hasFallback: true,
+  },
   // MULTI and EXEC come last: a server that refuses only EXEC would queue all subsequent commands.
   { name: "MULTI", args: [], consequence: NO_REPLICA },
   { name: "EXEC", args: [], error: /without MULTI/, consequence: NO_REPLICA },

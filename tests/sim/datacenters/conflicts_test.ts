@@ -21,6 +21,10 @@ const merged: readonly Case[] = [
   ["ZADD % 0 m", "ZADD % 2 m", "ZADD % 1 m", "ZSCORE % m", 1],
   ["ZADD % 0 m", "ZADD % GT 2 m", "ZADD % GT 1 m", "ZSCORE % m", 2],
   ["ZADD % 0 m", "ZINCRBY % 0.5 m", "ZINCRBY % 0.25 n", "ZRANGE % 0 -1 WITHSCORES", "[n 0.25 m 0.5]"],
+  ["SADD % m n o", "SREM % m", "SMOVE % % m; SMOVE % moved n", "SCARD %", 2],
+  ["ZADD % 1 a 5 b 6 c", "ZADD % 7 d", "ZREMRANGEBYSCORE % 0 2; ZADD % 8 e", "ZRANGE % 0 -1", "[b c d e]"],
+  ["ZADD % 1 a 5 b 6 c", "ZREMRANGEBYRANK % 0 -3", "ZADD % 0 d", "ZRANGE % 0 -1", "[d b c]"],
+  ["ZADD % 0 a 0 b 0 c", "ZREMRANGEBYLEX % - (b", "ZADD % 0 a", "ZRANGE % 0 -1", "[a b c]"],
   ["SETBIT % 1 1", "SETBIT % 7 1; SETBIT % 8 1", "SETBIT % 7 0", "BITCOUNT %", 2],
   ["SET % 0", `EXPIREAT % ${LATER}`, `EXPIREAT % ${SOON}`, "EXPIRETIME %", SOON],
   ["SET % 0", `EXPIREAT % ${SOON}`, "PERSIST %", "TTL %", -1],
@@ -35,7 +39,7 @@ const settled: readonly Case[] = [
 ];
 
 async function run(client: SimClient, line: string, key: string): Promise<void> {
-  await client.pipeline(line.split("; ").map((command) => command.replace("%", key).split(" ")));
+  await client.pipeline(line.split("; ").map((command) => command.replaceAll("%", key).split(" ")));
 }
 
 for (const [name, cases] of Object.entries({ merged, settled })) {
@@ -66,7 +70,8 @@ testOrdered("a shared leaderboard is settled once, while both datacenters keep w
   for (let step = 0; step < 600; step++) {
     for (const [i, client] of clients.entries()) {
       client.send([step % 7 === i ? ["ZREM", "board", step % 5] : ["ZADD", "board", 100 + step + i, step % 5]]);
-      if (step === 10) client.send([["ZREMRANGEBYRANK", "board", 0, 0]]);
+      if (step % 50 === 0) client.send([["ZREMRANGEBYRANK", "board", 0, -21]]);
+      if (step === 10) client.send([["ZADD", "board", "XX", i, "old19"]]);
     }
     await cluster.clock.run(10);
   }

@@ -1,7 +1,7 @@
 /** Keys whose parts and expiry time must end as in one datastore that ran all writes in timestamp order. */
 import type { SeededRandom } from "../../../core/system/random.ts";
-import type { RespReply } from "../../support/resp_value.ts";
 import { show } from "../../support/sim_cluster.ts";
+import type { RespValue } from "../../support/resp_value.ts";
 import type { Key, Report } from "./key.ts";
 import { type Change, formatParts, replay, type TimedChange, type Value } from "./reference.ts";
 import type { Datacenters, Words } from "./world.ts";
@@ -13,23 +13,25 @@ interface Choice {
   readonly number: number;
   readonly time: number;
 }
-type Write = (choice: Choice) => readonly [Words, Change | ((reply: RespReply) => Change | undefined)];
+/** A write and what it did. With a read, both run in a transaction, and the function gets the read's reply. */
+type Write = (choice: Choice) => readonly [Words, Change | ((reply: RespValue) => Changes), read?: Words];
+type Changes = Change | readonly Change[] | undefined;
 
 interface Family {
   readonly writes: readonly Write[];
   /** Adds a part that is never removed. */
   readonly anchor?: Write;
   read(key: string): Words;
-  partsOf(reply: RespReply): [string, string][];
+  partsOf(reply: RespValue): [string, string][];
 }
 
 const assign = (part: string, value: string | number): Change => ({ does: "assign", part, value: `${value}` });
 const remove = (part: string): Change => ({ does: "remove", part });
 const add = (part: string, amount: number): Change => ({ does: "add", part, amount });
-const ifDone = (change: Change) => ({ text }: RespReply) => text === "1" ? change : undefined;
-const pairsOf = ({ items }: RespReply) =>
+const ifDone = (change: Change) => ({ text }: RespValue) => text === "1" ? change : undefined;
+const pairsOf = ({ items }: RespValue) =>
   items!.flatMap(({ text }, i): [string, string][] => i % 2 === 0 ? [[text, items![i + 1]!.text]] : []);
-const isNull = ({ type }: RespReply) => type === "_" || type.endsWith("-1");
+const isNull = ({ type }: RespValue) => type === "_" || type.endsWith("-1");
 
 const DELETE: Write = ({ key }) => [["DEL", key], { does: "delete" }];
 const EXPIRY: readonly Write[] = [
@@ -40,6 +42,14 @@ const hset: Write = ({ key, part, number }) => [["HSET", key, part, number], ass
 const sadd: Write = ({ key, part }) => [["SADD", key, part], assign(part, "")];
 const zadd: Write = ({ key, part, number }) => [["ZADD", key, number, part], assign(part, number)];
 const incr: Write = ({ key, number }) => [["INCRBY", key, number], add("", number)];
+
+const removeAll = ({ items }: RespValue) => items!.map(({ text }) => remove(text));
+const removeRange = (key: string, by: string, ...range: Words): ReturnType<Write> => [
+  [`ZREMRANGE${by}`, key, ...range],
+  removeAll,
+  ["ZRANGE", key, ...range, ...by === "BYRANK" ? [] : [by]],
+];
+const addWord: Write = ({ key, part }) => [["ZADD", key, 0, part], assign(part, 0)];
 
 const families = {
   string: {
@@ -68,7 +78,13 @@ const families = {
     partsOf: pairsOf,
   },
   set: {
-    writes: [sadd, sadd, ({ key, part }) => [["SREM", key, part], remove(part)]],
+    writes: [
+      sadd,
+      sadd,
+      ({ key, part }) => [["SREM", key, part], remove(part)],
+      ({ key, part }) => [["SMOVE", key, "moved", part], ifDone(remove(part))],
+      ({ key, part }) => [["SMOVE", "moved", key, part], ifDone(assign(part, ""))],
+    ],
     anchor: sadd,
     read: (key) => ["SMEMBERS", key],
     partsOf: ({ items }) => items!.map(({ text }) => [text, ""]),
@@ -79,8 +95,16 @@ const families = {
       zadd,
       ({ key, part }) => [["ZREM", key, part], remove(part)],
       ({ key, part, number }) => [["ZINCRBY", key, number, part], add(part, number)],
+      ({ key, number }) => removeRange(key, "BYSCORE", number, number + 300),
+      ({ key }) => removeRange(key, "BYRANK", 0, -4),
     ],
-    anchor: zadd,
+    anchor: (choice) => zadd({ ...choice, number: 1e9 }),
+    read: (key) => ["ZRANGE", key, 0, -1, "WITHSCORES"],
+    partsOf: pairsOf,
+  },
+  words: {
+    writes: [addWord, addWord, addWord, ({ key, part }) => removeRange(key, "BYLEX", "(a", `[${part}`)],
+    anchor: addWord,
     read: (key) => ["ZRANGE", key, 0, -1, "WITHSCORES"],
     partsOf: pairsOf,
   },
@@ -104,9 +128,9 @@ abstract class Register implements Key {
   /** False if the key's expiry time is only required to be equal everywhere. */
   protected checksExpiry = true;
 
-  protected record(datacenter: number, change: Change | undefined): void {
+  protected record(datacenter: number, changes: Changes): void {
     const time = this.world.timeOfLastWrite(datacenter, this.name);
-    if (change !== undefined) this.changes.push({ ...time, change });
+    for (const change of [changes ?? []].flat()) this.changes.push({ ...time, change });
   }
   async read(datacenter: number): Promise<string> {
     const { parts, expiresAt } = await this.valueAt(datacenter);
@@ -171,10 +195,16 @@ export class RedisRegister extends Register {
   write(datacenter: number, random: SeededRandom): Promise<void> {
     return this.#run(datacenter, this.#writes[random.below(this.#writes.length)]!(choose(this.name, random)));
   }
-  async #run(datacenter: number, [words, change]: ReturnType<Write>): Promise<void> {
-    const reply = await this.world.call(datacenter, words);
+  async #run(datacenter: number, [words, change, read]: ReturnType<Write>): Promise<void> {
+    const reply = await (read ? this.#readBefore(datacenter, read, words) : this.world.call(datacenter, words));
     if (reply.type === "-") throw new Error(`${words.join(" ")} has failed: ${reply.text}`);
     this.record(datacenter, typeof change === "function" ? change(reply) : change);
+  }
+  async #readBefore(datacenter: number, read: Words, write: Words): Promise<RespValue> {
+    const client = await this.world.cluster.connect(this.world.nodesOf(datacenter).at(-1)!);
+    const reply = (await client.pipeline([["MULTI"], read, write, ["EXEC"]])).at(-1)!;
+    client.close();
+    return reply.items?.find(({ type }) => type === "-") ?? reply.items?.[0] ?? reply;
   }
   protected async valueAt(datacenter: number): Promise<Value> {
     const parts = this.#family.partsOf(await this.world.call(datacenter, this.#family.read(this.name)));

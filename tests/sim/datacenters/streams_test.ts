@@ -9,7 +9,7 @@ const two = [...racks(1), ...racks(1, 1, "dc2")];
 /** Reads up to `count` new entries, and returns their IDs and values. */
 async function read(client: SimClient, count: number): Promise<{ id: string; value: string }[]> {
   const [reply] = await client.pipeline([["XREADGROUP", "GROUP", "g", "c", "COUNT", count, "STREAMS", "s", ">"]]);
-  const entries = reply!.items?.[0]?.items![1]!.items ?? [];
+  const entries = reply!.items?.[0]?.items?.[1]?.items ?? [];
   return entries.map(({ items }) => ({ id: items![0]!.text, value: items![1]!.items![1]!.text }));
 }
 async function assertEqualGroups(cluster: SimCluster, expected: string): Promise<void> {

@@ -103,6 +103,8 @@ export class EmbeddedReplica extends EngineReplica {
   #waitedFor: "nothing" | "turn" | "announcement" = "nothing";
   /** The length of the announced pause that is in progress; 0 outside of one. */
   #announcedMs = 0;
+  /** The reply to the running write's query, if that precedes it. */
+  #runningState: Reply | undefined;
   #runningNeeds: Needs = Needs.Nothing;
   #runningSince = 0;
 
@@ -254,12 +256,14 @@ export class EmbeddedReplica extends EngineReplica {
 
   /** Adds the effects of the writes inside a script or a transaction. */
   readonly #recorder: WriteRecorder = {
-    prepare: (request) => {
+    prepare: (request, query) => {
       const { engine, effects } = this.#parts;
       if (effects.runsScript(request)) return undefined;
       const now = this.#runningSince = engine.clock.wall();
       const write = effects.withAbsoluteTimes(request, now);
       this.#runningNeeds = effects.needsOf(write);
+      const isFirst = this.#runningNeeds === Needs.State && effects.queriesFirst(write);
+      this.#runningState = isFirst ? stateOf(effects.queryFor(write), query!) : undefined;
       this.#progressBefore = this.#progress;
       return this.#running = write;
     },
@@ -267,12 +271,10 @@ export class EmbeddedReplica extends EngineReplica {
     ran: (write, reply, query) => {
       this.#running = undefined;
       const { effects } = this.#parts;
-      let state: Reply | undefined;
+      let state = this.#runningState;
       if (this.#runningNeeds === Needs.State) {
         if (effects.isUnchanged(write, reply)) return;
-        const out = new ByteWriter();
-        query(effects.queryFor(write), out);
-        state = Reply.of(out.bytes.subarray(0, out.length));
+        state ??= stateOf(effects.queryFor(write), query);
       }
       effects.addEffects(write, this.#runningSince, reply, state, this.#effects);
     },
@@ -409,6 +411,9 @@ export class EmbeddedReplica extends EngineReplica {
       this.#parts.executor.recorder = this.#recorder;
       return this.#run(request);
     }
+    const before = needs === Needs.State && effects.queriesFirst(write)
+      ? this.#query(effects.queryFor(write))
+      : undefined;
     const { changeCount } = engine;
     if (write.command.byPrimary !== "block") this.#run(write);
     else if (!this.#runOnce(write, command.kind === CommandKind.BlockAgain) && isBlocking(command.kind)) {
@@ -421,7 +426,7 @@ export class EmbeddedReplica extends EngineReplica {
     // Most polls of a consumer change nothing (`ConsumerGroups.touchConsumer`).
     if (engine.changeCount === changeCount && isOfConsumer(write.command)) return;
     if (needs === Needs.State && effects.isUnchanged(write, this.#reply)) return;
-    const state = needs === Needs.State ? this.#query(effects.queryFor(write)) : undefined;
+    const state = needs === Needs.State ? before ?? this.#query(effects.queryFor(write)) : undefined;
     const result = (state && this.#parts.executor.resultOf?.(write, this.#reply)) ?? this.#reply;
     effects.addEffects(write, now, result, state, this.#effects);
   }
@@ -616,4 +621,10 @@ export class EmbeddedReplica extends EngineReplica {
     this.removeKeys(databases.length === 1 ? [engine.dataset(databases[0]!)] : engine.datasets);
     return true;
   }
+}
+
+function stateOf(request: Request, query: (request: Request, out: ByteWriter) => void): Reply {
+  const out = new ByteWriter();
+  query(request, out);
+  return Reply.of(out.bytes.subarray(0, out.length));
 }
