@@ -162,3 +162,16 @@ for (const seed of [1, 2]) {
     }
   });
 }
+
+Deno.test("reads stay current, and don't fail, while a node joins", async () => {
+  await using cluster = await start([...racks(2), ...racks(1, 1, "dc2")], { conf: { enableGossip: true } });
+  const [writer, reader] = [await cluster.connect(2), await cluster.connect(0)];
+  const adding = cluster.add({ datacenter: "dc1", rack: "rack1", tokens: [2 ** 31] }, [0, 1, 2]);
+  const hasJoined = () => cluster.nodes[0]!.running.node.topology.owners.length === 4;
+  for (let value = 0, after = 0; after < 3; value++, after += hasJoined() ? 1 : 0) {
+    assert(value < 200, "the node hasn't joined");
+    await setAll(writer, value);
+    assertEquals(await pipeline(reader, ...gets), KEYS.map(() => `${value}`));
+  }
+  await adding;
+});
