@@ -83,27 +83,33 @@ Deno.test("a node that stays down after a cut gets its own advice, and doesn't p
   assertEquals(findingsAt(cluster, 0).filter(({ remedy }) => remedy?.includes("replace")).length, 1);
 });
 
-for (const failsOver of [false, true]) {
-  Deno.test(`thousands of conflicting lists are equal at "in sync again"${failsOver ? ", after a failover" : ""}`, async () => {
-    const COUNT = 3000;
-    // Settling takes a round trip for each window of values, so it outlasts the exchange of the writes.
-    await using cluster = await start(failsOver ? THREE_EACH : ONE_EACH, { remoteDelayMs: 400 });
-    cut(cluster, true);
-    await pushOnBothSides(cluster, COUNT);
-    await cluster.clock.run(5000);
-    cut(cluster, false);
-    await cluster.clock.until(() => nodeAt(cluster, -1).datacenters.figures[0]!.settling!.keys === COUNT);
-    assertMatch(findingsAt(cluster, -1)[0]!.text, /reachable again.*; 3,000 keys may differ because of conflicts/);
-    if (failsOver) {
-      const primary = primaryAmong(cluster, [3, 4, 5]);
-      await cluster.crash(primary);
-      await cluster.restart(primary);
-    }
-    const claimsSync = () => hasLogged(cluster, "in sync again") || (!failsOver && isHealthy(cluster, 0));
-    await cluster.clock.until(claimsSync);
-    assertEquals(await countDifferent(cluster, COUNT), 0);
-  });
-}
+Deno.test('thousands of conflicting lists are equal when "in sync again" is logged', async () => {
+  const COUNT = 3000;
+  await using cluster = await start([...racks(2, 1, "eu"), ...racks(2, 1, "us")], { hasDisks: true });
+  // Without a majority, eu exchanges writes at dc_one, but settles no conflict.
+  await cluster.stop(1);
+  await cluster.clock.run(3000);
+  cut(cluster, true);
+  await pushOnBothSides(cluster, COUNT);
+  await cluster.clock.run(5000);
+  cut(cluster, false);
+  await cluster.clock.run(8000);
+  assertEquals(await cluster.call(3, "LLEN", `list${COUNT - 1}`), "2");
+  if (!hasLogged(cluster, "in sync again")) await cluster.restart(1);
+  await cluster.clock.until(() => hasLogged(cluster, "in sync again"));
+  assertEquals(await countDifferent(cluster, COUNT), 0);
+});
+
+Deno.test("the other datacenter is degraded while a new primary searches its log for conflicts", async () => {
+  await using cluster = await start([...racks(3, 1, "eu"), ...racks(1, 1, "us")]);
+  const client = await cluster.connect(0);
+  await client.pipeline(Array.from({ length: 25_000 }, () => ["INCR", "key"]));
+  await cluster.clock.run(1000);
+  await cluster.crash(primaryAmong(cluster, [0, 1, 2]));
+  const isSearching = () => findingsAt(cluster, 3).find(({ text }) => text.includes("has searched its log"));
+  await cluster.clock.until(() => isSearching()?.level === "degraded", 5000);
+  await cluster.clock.until(() => isSearching() === undefined, 5000);
+});
 
 Deno.test("datacenters aren't in sync while a repair for their conflicts is pending", async () => {
   await using cluster = await start();
