@@ -60,7 +60,7 @@ const STEP_ENTRIES = 16;
 /** Entries that one call of `maintainBacklog` adds to the times of keys. */
 const TIMED_AT_ONCE = 5_000;
 /** `timesUpTo` blocks the node, so it reads at most this many entries. */
-const TIMED_MAX = 1_000_000;
+const TIMED_MAX = 300_000;
 /** A log that is restored without entries in memory takes those of this many files. */
 const RELOADED_FILES = 2;
 
@@ -439,10 +439,19 @@ export class EntryLog {
     });
     copies.end = this.end;
   }
+  /**
+   * To be called on a primary every heartbeat interval. Keeps the times near the middle of the entries in memory, from
+   * where a resynced replica is sent entries, so that `timesUpTo` needn't read any.
+   */
+  prepareTimes(committed: number): void {
+    if (!this.hasBacklog) return;
+    this.#readTimes(Math.min(committed, Math.floor((this.after + this.end) / 2), this.#times.end + TIMED_AT_ONCE));
+  }
   /** The times for a replica whose log will begin after `end`. Undefined if no other datacenter is that far behind. */
   timesUpTo(end: number): KeyTimes | undefined {
     const { end: timed } = this.#times;
     if (this.isOwn === undefined || this.sharedWithOthers() >= end || timed > end || end - timed > TIMED_MAX) return;
+    if (timed === end) return this.#times;
     const times = this.#times.clone();
     this.addTimes(times, end);
     return times;

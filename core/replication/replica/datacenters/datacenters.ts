@@ -193,6 +193,7 @@ export class Datacenters {
     this.#emptied.tick();
     this.conflicts.tick();
     this.streams.forward();
+    this.#replica.log.prepareTimes(this.#replica.primary.followers.committed);
   }
 
   /**

@@ -587,6 +587,9 @@ function planCatchup(
  * resync.
  */
 function earlierStart(log: StoredLog, end: number, sizes: LogSizes): number {
+  // The replica is sent the times of the earlier keys, which are ready up to this position.
+  const timed = log.times.end;
+  if (log.hasBacklog && timed <= end && timed - log.after > (log.end - log.after) / 4) return timed;
   const lacked = Math.max(log.sharedWithOthers(), log.startOf(end, sizes.log / 2));
   return Math.min(log.startOf(end, 2 * sizes.portion), lacked);
 }

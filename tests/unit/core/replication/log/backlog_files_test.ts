@@ -213,6 +213,17 @@ Deno.test("BacklogFiles opens the files of its first format", () => {
   node.check();
 });
 
+Deno.test("StoredLog.prepareTimes() reads committed entries up to the middle of memory, for another replica", () => {
+  const [node, other] = [new Node(new MemoryDatastore(), 0), new Node()];
+  const { log } = node;
+  node.write(60, 40);
+  assertEquals([30, 60].map((committed) => (log.prepareTimes(committed), log.times.end)), [30, 40]);
+  assert(log.timesUpTo(40) === log.times);
+  other.log.replaceAfter(45, log.baseAt(45, log.base), log.timesUpTo(45));
+  other.restart();
+  assertEquals([log.times.end, other.log.times.after, other.log.times.records.size], [40, 0, 45]);
+});
+
 Deno.test("BacklogFolder.keepOnly() deletes the files of other logs, and creates no folder", async () => {
   const node = new Node();
   node.folder.keepOnly([]);
