@@ -53,6 +53,8 @@ export const Feature = {
   RankedValues: 7,
   /** A resync between datacenters compares the times of keys (replication/replica/datacenters/resync_times.ts). */
   KeyTimes: 7,
+  /** Replication messages between datacenters are compressed (lib/compressed_payloads.ts). */
+  CompressedLinks: 7,
 } as const satisfies Record<string, Version>;
 
 export interface VersionGate {

@@ -17,6 +17,7 @@ import type { PrepareLarge } from "./large_frames.ts";
 import { countRequests, PeerRequestParser, writeNotice } from "./peer_messages.ts";
 import { PeerReplyQueue } from "./peer_reply_queue.ts";
 import type { Ends } from "../contracts/client_view.ts";
+import { wholeReport } from "../reports/report_changes.ts";
 import type { RequestCoalescer } from "./request_coalescer.ts";
 
 /** Unsent bytes above which a peer is too slow to be told what clients subscribe to. */
@@ -140,6 +141,7 @@ export function peerRole(
   let owner: RoleOwner | undefined;
   let replies: PeerReplyQueue | undefined;
   let logInput: LogInput | undefined;
+  let report: Uint8Array = new Uint8Array(0);
   const send = (kind: Notice, payload: Uint8Array) => {
     if (out === undefined) return;
     writeNotice(codec, kind, payload, out);
@@ -160,7 +162,8 @@ export function peerRole(
   };
   const onNotice: NoticeHandler = (kind, bytes, start, end) => {
     if (kind === PeerMessage.Report) {
-      const own = receiveReport?.(bytes, start, end);
+      report = wholeReport(report, bytes.subarray(start, end));
+      const own = receiveReport?.(report, 0, report.length);
       if (own === undefined) return;
       session.authenticated = false;
       send(PeerMessage.Report, own);

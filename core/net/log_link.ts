@@ -41,6 +41,8 @@ export interface LogLinkOwner {
   onRefused(): void;
   /** True while the other node reads nothing because of a slow command that it has announced. */
   isPaused?(): boolean;
+  /** True if messages to the other node are worth compressing, and it can read them. */
+  compresses?(): boolean;
 }
 
 const State = { Idle: 0, Connecting: 1, Open: 2, Closed: 3 } as const;
@@ -124,6 +126,7 @@ export class LogLink implements WriteOwner {
     } else if (now - this.#movedAt > STUCK_TIMEOUTS * this.#timeoutMs) {
       return this.reset(`it accepted none of ${out.pendingBytes} bytes for ${Math.round(now - this.#movedAt)} ms`);
     }
+    if (this.#owner.compresses?.()) this.payload.startCompressing();
     this.payload.moveTo(out);
     out.flush();
   }
@@ -171,6 +174,7 @@ export class LogLink implements WriteOwner {
     }
     out.close();
     this.#out = undefined;
+    this.payload.endConnection();
     if (!this.#isClosed) this.#state = State.Connecting;
     // A connection that is accepted and closed at once must not be retried in a loop.
     if (clock.now() - this.openedAt > RETRY_MS_MAX) this.#backOff.reset();

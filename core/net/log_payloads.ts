@@ -9,6 +9,7 @@
  * sent from the memory of the replication log.
  */
 import { type ByteRange, ByteWriter, type Loans, SPACE } from "../lib/bytes.ts";
+import { PayloadCompressor } from "../lib/compressed_payloads.ts";
 import { LARGE_BYTES } from "../lib/large_buffers.ts";
 import { type PeerCodec, PeerMessage } from "../contracts/peer_codec.ts";
 import type { BufferPool } from "./buffer_pool.ts";
@@ -37,6 +38,7 @@ export class LogPayloads extends PooledWriter {
   #large: LargePayload[] = [];
   #largeBytes = 0;
   #gap: Gap | undefined;
+  #compressor: PayloadCompressor | undefined;
 
   constructor(codec: PeerCodec, pool: BufferPool) {
     super(pool);
@@ -46,6 +48,17 @@ export class LogPayloads extends PooledWriter {
 
   get byteCount(): number {
     return this.#largeBytes + this.length - ENVELOPE_BYTES;
+  }
+
+  /** Compresses the payloads that end from now on, until `endConnection`. */
+  startCompressing(): void {
+    this.#compressor ??= new PayloadCompressor();
+  }
+  /** Drops what wasn't sent. */
+  endConnection(): void {
+    this.#compressor?.close();
+    this.#compressor = undefined;
+    this.clear();
   }
 
   override range({ bytes, start, end, loans }: ByteRange): void {
@@ -59,8 +72,9 @@ export class LogPayloads extends PooledWriter {
 
   /** A payload ends after the message that makes it large. The other node handles each payload as it arrives. */
   endMessage(): void {
+    if (this.length < PooledWriter.LARGE_BYTES) return;
+    if (this.#gap === undefined) this.#compressor?.compress(this, ENVELOPE_BYTES);
     const { bytes: memory, length } = this;
-    if (length < PooledWriter.LARGE_BYTES) return;
     const head = this.#head;
     head.clear();
     this.#writeEnvelope(head);
@@ -77,6 +91,7 @@ export class LogPayloads extends PooledWriter {
     this.endMessage();
     for (const payload of this.#large) this.#moveLarge(payload, out);
     if (this.length > ENVELOPE_BYTES) {
+      this.#compressor?.compress(this, ENVELOPE_BYTES);
       this.#writeEnvelope(out);
       out.copy(this.bytes, ENVELOPE_BYTES, this.length);
     }

@@ -5,6 +5,7 @@ import type { GossipReceiver } from "../contracts/gossip_port.ts";
 import type { Logger } from "../system/logger.ts";
 import { kindOf, Kinds, type NodeState, nodeStates, refusalOf } from "../contracts/node_state.ts";
 import { type NodeReport, readReport, type Rejection } from "../reports/node_report.ts";
+import { writeChanges } from "../reports/report_changes.ts";
 import type { Contact } from "../reports/health.ts";
 import type { Outage } from "../contracts/outage.ts";
 import { type NoticeHandler, type PeerCodec, PeerMessage } from "../contracts/peer_codec.ts";
@@ -64,6 +65,8 @@ export class Peer implements Replica {
   report: NodeReport | undefined;
   /** Carries published messages. Without it, they are sent as requests, at most once. */
   route: MessageRoute | undefined;
+  /** The last report that the current connection has carried to another datacenter. */
+  #sentReport: Uint8Array | undefined;
   #down = false;
   #disabled = false;
   #contact: Contact | undefined;
@@ -117,6 +120,7 @@ export class Peer implements Replica {
       queuesUntilConnected: false,
       coalesces: false,
       onUp: (link) => {
+        if (link === this.#firstLink) this.#sentReport = undefined;
         if (link === this.#firstLink && options.report !== undefined) this.sendReport(options.report());
         if (link === this.#firstLink) options.onConnected?.();
         const hasInterest = protocol.pubsub !== undefined && !identity.legacy;
@@ -239,9 +243,12 @@ export class Peer implements Replica {
       this.pool.sendNotice((out) => writeNotice(this.#codec, PeerMessage.Gossip, payload, out));
   }
 
-  sendReport(payload: Uint8Array): void {
+  sendReport(report: Uint8Array): void {
     if (this.#identity.legacy) return;
-    this.#firstLink.sendNotice((out) => writeNotice(this.#codec, PeerMessage.Report, payload, out));
+    const previous = this.report?.readsChanges ? this.#sentReport : undefined;
+    const payload = previous === undefined ? report : writeChanges(previous, report);
+    const isSent = this.#firstLink.sendNotice((out) => writeNotice(this.#codec, PeerMessage.Report, payload, out));
+    if (isSent && !this.sameDatacenter) this.#sentReport = report;
   }
 
   /** Returns false if the message can't be sent soon, or the peer's release doesn't know it. */

@@ -112,6 +112,7 @@ export function createOwnReport(node: PeersNode, isFirst = false): NodeReport {
     advice: node.autoGrouping.advice.length > 0 ? node.autoGrouping.advice : undefined,
     grouping: node.autoGrouping.report,
     hasInsight: true,
+    readsChanges: true,
     isFirst,
     keys: dataStore.keyCount?.() ?? null,
     requests,

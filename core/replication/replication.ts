@@ -145,6 +145,7 @@ export class Replication {
       reports: this.#reports,
       now: () => clock.now(),
       whyOutdated: (announcement) => this.version.refusalOf(announcement),
+      mayCompress: () => this.version.allows(Feature.CompressedLinks),
       roster: () => this.#reconfigurator.config.roster,
       onAnnouncement: (announcement) => this.#onAnnouncement(announcement),
       runningLogs: () => this.#logs.running,

@@ -49,6 +49,8 @@ export interface NodeReport {
   readonly handsOver?: boolean | undefined;
   /** True if the node understands `PeerMessage.Insight`. */
   readonly hasInsight?: boolean | undefined;
+  /** True if the node understands the short form of reports (report_changes.ts). */
+  readonly readsChanges?: boolean | undefined;
   /** True for the first report on a connection. */
   readonly isFirst: boolean;
   /** The number of keys in the node's datastore; null if unknown. */
@@ -198,6 +200,7 @@ const report = object({
   advice: orUndefined(array(object({ name: union([string(), number()]), rate: number() }))),
   grouping: orUndefined(groupingReportSchema),
   hasInsight: orUndefined(boolean()),
+  readsChanges: orUndefined(boolean()),
   isFirst: fallback(boolean(), false),
   keys: orNull(number()),
   requests: orNull(number()),

@@ -63,7 +63,8 @@ Deno.test("a Memcached get sees another datacenter's last set", async () => {
 });
 
 Deno.test("a pipeline waits for one round trip and keeps its order, while other levels don't wait", async () => {
-  await using cluster = await start();
+  // The part of a pipeline that arrives after its barrier has begun needs another one.
+  await using cluster = await start(undefined, { splitsOnceIn: 0 });
   const [reader, other] = [await cluster.connect(1), await cluster.connect(1)];
   await other.call("DYNO_CONFIG:CONN_CONSISTENCY", "dc_quorum");
   await setAll(other, 1);

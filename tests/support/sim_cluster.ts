@@ -57,7 +57,7 @@ export interface SimClusterOptions {
   readonly jitterMs?: number;
   /**
    * One in this many links to peers and servers has partial reads and writes, which take ten times as many events.
-   * Default: all. The connections of clients always have them.
+   * Default: all. The connections of clients have them too, unless it is 0.
    */
   readonly splitsOnceIn?: number;
   readonly tracer?: Tracer;
@@ -100,7 +100,7 @@ export class SimCluster extends SimWorld {
 
   private constructor(options: SimClusterOptions) {
     const { seed = 1, delayMs, jitterMs, splitsOnceIn = 1 } = options;
-    super({ seed, delayMs, jitterMs, splitsOnceIn });
+    super({ seed, delayMs, jitterMs, splitsOnceIn: splitsOnceIn || undefined });
     this.#seed = seed;
     this.#conf = options.conf ?? {};
     this.#tracer = options.tracer;

@@ -148,9 +148,12 @@ export class ReplicationStatus {
   }
   /** When the peer last sent a replication message, or until when it may be silent. Monotonic ms, or -Infinity. */
   heardAt(node: TopologyNode): number {
-    const logs = this.#logs.running;
-    const excusedUntil = logs?.node.health.contacts.excusedUntil(this.#peers.numberOf(node), logs.node.now);
-    return Math.max(this.#peers.heardAt(node), excusedUntil ?? -Infinity);
+    const [host, peer] = [this.#logs.running?.node, this.#peers.numberOf(node)];
+    if (host === undefined) return this.#peers.heardAt(node);
+    const { health: { contacts }, pace, now } = host;
+    // The short rests of another datacenter don't count, or its outages would be reported as too short.
+    const excusedUntil = pace.remote.has(peer) ? contacts.pausedUntil(peer, now) : contacts.excusedUntil(peer, now);
+    return Math.max(this.#peers.heardAt(node), excusedUntil);
   }
   /** This node's contact with another one; undefined if they exchange no heartbeats. */
   contactWith(node: TopologyNode): Contact | undefined {

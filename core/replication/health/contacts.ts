@@ -123,8 +123,12 @@ export class Contacts {
   }
   /** The time until which the peer has announced that it may be silent; -Infinity if it hasn't. */
   excusedUntil(peer: number, now: number): number {
+    return Math.max(this.pausedUntil(peer, now), this.#pace.restsUntil(peer));
+  }
+  /** Like `excusedUntil`, without the rests between heartbeats. */
+  pausedUntil(peer: number, now: number): number {
     const heardAt = this.#peers[peer]?.heardAt ?? now;
-    return Math.max(heardAt > now ? heardAt : -Infinity, this.#pace.restsUntil(peer));
+    return heardAt > now ? heardAt : -Infinity;
   }
   /** When the link to the peer was last found dead; -Infinity if never. */
   resetAt(peer: number): number {

@@ -6,12 +6,17 @@
  * A node *watches* a peer for a few seconds after a replication message, and both then send heartbeats at the full
  * rate. A node that loses a watched peer raises an *alarm*, which makes all nodes watch each other. A failure is
  * therefore known everywhere within twice `primary_timeout`.
+ *
+ * Peers in other datacenters rest unless they are watched, because that traffic costs money and no election depends on
+ * it. Their rests are never cut short: asking for an earlier heartbeat can take longer than the timeout.
  */
 import type { LogTimings } from "../cluster/log_types.ts";
 import { Attention, type Pace } from "../messages/messages.ts";
 
 /** With up to this many peers in the datacenter, all of them receive heartbeats at the full rate. */
 const PEERS_WITHOUT_REST = 8;
+/** The rest for a peer in another datacenter, in heartbeat intervals. */
+const REMOTE_REST_INTERVALS = 10;
 /** How long a peer stays watched, in units of `primaryTimeout`. */
 const WATCH_TIMEOUTS = 3;
 const ASKED_TIMEOUTS = 1;
@@ -34,6 +39,8 @@ class PeerPace {
 export class HeartbeatPace {
   /** The peers that share a replication log with this node. */
   neighbors: ReadonlySet<number> = new Set();
+  /** The neighbors in other datacenters. */
+  remote: ReadonlySet<number> = new Set();
   readonly #timings: LogTimings;
   /** Indexed by peer number. */
   readonly #peers: (PeerPace | undefined)[] = [];
@@ -55,7 +62,11 @@ export class HeartbeatPace {
   watch(peer: number, now: number): void {
     const state = this.#of(peer);
     state.watchedUntil = now + WATCH_TIMEOUTS * this.#timings.primaryTimeout;
-    if (state.restsUntil > now) state.restsUntil = now;
+    this.#endRest(peer, now);
+  }
+  #endRest(peer: number, now: number): void {
+    const state = this.#peers[peer];
+    if (state !== undefined && state.restsUntil > now && !this.remote.has(peer)) state.restsUntil = now;
   }
   /** Forgets the peer's announced pace, because its connection was closed or replaced. */
   forget(peer: number): void {
@@ -81,12 +92,13 @@ export class HeartbeatPace {
   }
   #watchAll(now: number): void {
     if (now >= this.#watchesAllUntil) {
-      for (const state of this.#peers) if (state !== undefined && state.restsUntil > now) state.restsUntil = now;
+      for (const peer of this.#peers.keys()) this.#endRest(peer, now);
     }
     this.#watchesAllUntil = now + WATCH_TIMEOUTS * this.#timings.primaryTimeout;
   }
   #watches(peer: number, now: number): boolean {
-    return now < this.#watchesAllUntil || now < this.#of(peer).watchedUntil || this.neighbors.has(peer);
+    return now < this.#watchesAllUntil || now < this.#of(peer).watchedUntil ||
+      (this.neighbors.has(peer) && !this.remote.has(peer));
   }
 
   /** Raises an alarm if a peer has just gone down. Call this every heartbeat interval, before `next`. */
@@ -105,12 +117,13 @@ export class HeartbeatPace {
   next(peer: number, count: number, now: number, isUrgent: boolean): Pace | undefined {
     const state = this.#of(peer);
     const isWatched = this.#watches(peer, now);
-    if (isWatched || now < state.askedUntil || !state.canRest || count <= PEERS_WITHOUT_REST) {
+    const isRemote = this.remote.has(peer);
+    if (isWatched || now < state.askedUntil || !state.canRest || (!isRemote && count <= PEERS_WITHOUT_REST)) {
       state.dueAt = now;
       return now < this.#alarmUntil ? ALARM : isWatched ? WATCH : ANSWER;
     }
     if (now < state.dueAt && !isUrgent) return undefined;
-    const restMs = count * this.#timings.heartbeatInterval;
+    const restMs = (isRemote ? REMOTE_REST_INTERVALS : count) * this.#timings.heartbeatInterval;
     state.dueAt = now + restMs;
     return { restMs, attention: Attention.None };
   }

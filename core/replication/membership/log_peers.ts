@@ -37,6 +37,7 @@ export interface LinkOwner {
   onOpen(): void;
   onRefused(): void;
   isPaused(): boolean;
+  compresses(): boolean;
 }
 
 /** The running logs, which get the events of the links. */
@@ -65,6 +66,8 @@ export interface LogPeersParts {
   roster(): Roster | undefined;
   /** Why the cluster version excludes the sender of this announcement; undefined if it doesn't. */
   whyOutdated(announcement: Announcement): string | undefined;
+  /** True once the cluster version has `Feature.CompressedLinks`. */
+  mayCompress(): boolean;
   /** The node is up. */
   isUp(node: TopologyNode): boolean;
   /** The node is up, and doesn't run C Dynomite. */
@@ -287,6 +290,7 @@ export class LogPeers {
     const link = connect(node, {
       sendHandshake: (out) => links.sendHandshake(out, number),
       isPaused: () => this.#isPaused(number),
+      compresses: () => node.datacenter !== this.#datacenter && this.#parts.mayCompress(),
       onOpen: () => links.opened(number),
       onRefused: () => links.refused(number),
     });

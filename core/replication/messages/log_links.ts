@@ -14,6 +14,7 @@
  */
 import { BinaryError, BinaryReader, integer, latin1, struct, text } from "../../lib/binary_codec.ts";
 import type { ByteWriter } from "../../lib/bytes.ts";
+import { isCompressed, PayloadDecompressor } from "../../lib/compressed_payloads.ts";
 import { memoized } from "../../lib/memoized.ts";
 import { type Clock, type Flushable, sleep, type Tick } from "../../system/clock.ts";
 import type { RunningLogsLinks } from "./links.ts";
@@ -439,7 +440,8 @@ function isLater(a: LogHandshake, b: LogHandshake): boolean {
 export class LogInput {
   readonly #links: LogLinks;
   #sender: PeerState | undefined;
-  /** Bytes handled since the last pause. */
+  #decompressor: PayloadDecompressor | undefined;
+  /** Bytes received since the last pause. */
   #byteCount = 0;
   /** Time spent handling messages since the last pause. Measured only for peers in other datacenters. */
   #busyMs = 0;
@@ -464,6 +466,9 @@ export class LogInput {
       this.#links.heard(this.#sender);
       this.#links.scheduleFlush();
       const begunAt = this.#sender.isRemote ? this.#clock.now() : undefined;
+      if (isCompressed(bytes, start, end)) {
+        ({ bytes, start, end } = (this.#decompressor ??= new PayloadDecompressor()).decompress(bytes, start, end));
+      }
       readMessages(bytes, start, end, this.#sender.observer, this.#onValue);
       if (begunAt !== undefined) this.#busyMs += this.#clock.now() - begunAt;
       return undefined;
@@ -494,6 +499,8 @@ export class LogInput {
   }
   /** Called when the connection has closed. */
   close(): void {
+    this.#decompressor?.close();
+    this.#decompressor = undefined;
     if (this.#sender?.input !== this) return;
     this.#sender.input = undefined;
     this.#sender.handshake = undefined;

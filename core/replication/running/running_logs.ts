@@ -81,6 +81,7 @@ export class RunningLogs implements Flushable {
     const members = replicaSets.map(membersOf).filter((members) => members.includes(self));
     node.health.useMembers(replicaSets.flatMap(membersOf), node.remotePeers);
     node.pace.neighbors = new Set([...members.flat(), ...node.remotePeers]);
+    node.pace.remote = new Set(node.remotePeers);
     for (const peer of node.pace.neighbors) node.pace.watch(peer, node.now);
     for (const replicaSet of replicaSets) {
       if (table.coordinatorOf(replicaSet.id) !== undefined) continue;

@@ -44,6 +44,14 @@ Deno.test("HeartbeatPace rests only with more than eight peers", () => {
   assertEquals([8, 9].map((count) => resting().next(1, count, 0, false)), [ANSWER, { ...REST, restMs: 900 }]);
 });
 
+Deno.test("HeartbeatPace rests toward another datacenter until it is needed, and waits out the rests from there", () => {
+  const pace = resting();
+  pace.neighbors = pace.remote = new Set([1]);
+  assertEquals([0, 999].map((now) => pace.next(1, 2, now, false)), [{ ...REST, restMs: 1000 }, undefined]);
+  pace.watch(1, 999);
+  assertEquals([pace.next(1, 2, 999, false), pace.restsUntil(1)], [WATCH, REST.restMs]);
+});
+
 Deno.test("HeartbeatPace sends only urgent heartbeats during its rest", () => {
   const pace = resting();
   assertEquals([next(pace, 0), next(pace, 1999), next(pace, 2000)], [REST, undefined, REST]);
