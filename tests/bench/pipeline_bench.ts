@@ -73,7 +73,7 @@ function measure(name: string, racks: 1 | 2, level: Consistency, bytes: Uint8Arr
     const session = protocol.createSession(true);
     const owner = { remote: "", onSpace() {} };
     const replies = new ClientReplyQueue(requestStats, parser.request, session, out, owner, parts);
-    return { ...clientView(session), replies, stats, out, end() {}, watchedKeys: undefined };
+    return { ...clientView(session), replies, stats, out, end() {}, watchedKeys: undefined, receivedBytes: 0 };
   });
   const reply = new Reply().set(answer, 0, answer.length, ReplyKind.Value);
   const run = (rounds: number) => {

@@ -15,7 +15,7 @@ import { Messages } from "./messages.ts";
 import { DATABASES, WrongCommands } from "./wrong_commands.ts";
 import { WrongSessions } from "./wrong_session.ts";
 
-type Episode = Exclude<keyof Episodes, "members" | "cluster" | "clients" | "choose">;
+type Episode = Exclude<keyof Episodes, "members" | "cluster" | "clients" | "choose" | "stranded">;
 
 /** The smallest cluster with two ranges of keys. */
 const FOUR_NODES = [...racks(1, 2), ...racks(3).slice(1)];
