@@ -245,13 +245,24 @@ export interface Effect {
   readonly keys: readonly string[];
   /**
    * The elements of an `Add`, a `Remove` or a snapshot, in latin-1. For `Commutative`, the name of its sum, unless that
-   * is empty. An `Other` names a sum if it adds to one whose order matters, such as that of floats. For `Expiry`,
+   * is empty (but see `continuesKey`). An `Other` names a sum if it adds to one whose order matters, such as that of floats. For `Expiry`,
    * the new time in ms since 1970 or `Infinity`, if other datacenters need it. An effect without keys has the
    * numbers of its databases in one element, unless it changes all of them.
    */
   readonly elements: readonly string[];
   /** The result also depends on other keys, or on several of its own: RENAME, SUNIONSTORE, EVAL. */
   readonly readsOtherKeys: boolean;
+}
+
+/** The only element of an increment for which `continuesKey` is true. As the name of its sum, it changes nothing. */
+export const CONTINUES_KEY = "";
+
+/**
+ * True for an increment that found its counter. Its client didn't create the key, so it has left the expiry time to
+ * the client that did.
+ */
+export function continuesKey({ kind, elements }: Effect): boolean {
+  return kind === EffectKind.Commutative && elements[0] === CONTINUES_KEY;
 }
 
 /**

@@ -40,6 +40,11 @@ export interface PartCodec {
   roleOf?(effect: Effect): SequenceRole | undefined;
   /** Returns the effect on only those of its parts that `isKept` accepts. It must accept at least one. */
   restrict(effect: Effect, isKept: (part: string) => boolean): Effect;
+  /**
+   * If `deletion` deletes a counter, and `newer` are only increments and expiry times: the effect that leaves the sum of
+   * these increments, without changing whether the key exists or when it expires.
+   */
+  resetOf?(deletion: Effect, newer: readonly Effect[]): Effect | undefined;
   /** The effect that makes the key expire at this time, in ms since 1970. */
   expiryOf(key: KeyName, time: number): Effect;
   /** A read that replies with the number of parts, as a RESP integer. Undefined if the type has no `remove`. */

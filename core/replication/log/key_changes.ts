@@ -62,6 +62,9 @@ export class KeyChanges {
   /** The newest expiry time, or Infinity if a newer change may have deleted the key, as a removal of elements can. */
   #lifetimeEnd = Infinity;
   #lifetimeSet = NEVER;
+  /** The newest `EffectKind.Expiry`, even if the key has been overwritten since. */
+  newestExpiry: { readonly expiresAt: number; readonly time: Time } | undefined;
+  /** The newest write that may have begun a lifetime. */
   #newestWrite = NEVER;
   /** The key's last expiration, unless the key has been overwritten since. */
   expiration: Expiration | undefined;
@@ -112,6 +115,7 @@ export class KeyChanges {
 
   /** Records the time of an `EffectKind.Expiry`. */
   setExpiry(expiresAt: number, time: Time): void {
+    if (!isNewer(this.newestExpiry?.time ?? NEVER, time)) this.newestExpiry = { expiresAt, time };
     if (isNewer(this.#lifetimeSet, time)) return;
     this.expiresAt = expiresAt;
     this.#lifetimeEnd = expiresAt;
@@ -142,9 +146,9 @@ export class KeyChanges {
 
   /**
    * Records a change. `sum` names the sum that it adds to, or is empty. `position` is 0 if the change isn't logged yet.
-   * The log has dropped its entries up to `after`.
+   * The log has dropped its entries up to `after`. See `continuesKey` for `continues`.
    */
-  add(kind: EffectKind, sum: string, time: Time, position: number, after: number): void {
+  add(kind: EffectKind, sum: string, time: Time, position: number, after: number, continues = false): void {
     this.changed = newer(this.changed, time);
     if ((this.#epoch ?? time.epoch) !== time.epoch) this.mixedAt = this.changed.timestamp;
     this.#epoch = time.epoch;
@@ -159,7 +163,7 @@ export class KeyChanges {
     }
     if (kind === EffectKind.Overwrite && !isNewer(this.overwritten, time)) this.expiration = undefined;
     this.written = time;
-    this.#newestWrite = newer(this.#newestWrite, time);
+    if (!continues) this.#newestWrite = newer(this.#newestWrite, time);
     this.#isChangedSince = true;
     if (position === 0) return;
     const positions = kind === EffectKind.Overwrite

@@ -8,7 +8,7 @@
  */
 import { flag, integer } from "../../../core/lib/binary_codec.ts";
 import { type ByteWriter, decodeLatin1, digitsOf, encode } from "../../../core/lib/bytes.ts";
-import { EffectKind } from "../../../core/effects/effect.ts";
+import { CONTINUES_KEY, EffectKind } from "../../../core/effects/effect.ts";
 import { type EffectList, writeEffect } from "../../../core/effects/effect_list.ts";
 import {
   fitsScript,
@@ -30,7 +30,7 @@ import { CommandWriter } from "../wire/command_writer.ts";
 import { otherDatabaseOf } from "../databases.ts";
 import { RedisEffects } from "./effects.ts";
 import { findKeys, findWrittenKeys } from "../commands/multi_key.ts";
-import { FLOAT_SUM, increments, isInexact, sums } from "./sums.ts";
+import { amountOf, FLOAT_SUM, increments, isInexact, sums } from "./sums.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
 import { FIRST_COMMAND, hasCommand, numberAt, readCommand } from "../transaction_codec.ts";
 import { ARRAY } from "../wire/type_bytes.ts";
@@ -92,6 +92,8 @@ export class LoggedEffects extends RedisEffects {
   /** Replaces `#own` if there are other datacenters: then the effect of an increment depends on its result. */
   readonly #ownIfShared: (OwnEffect | undefined)[];
   readonly #hincrbyId: number;
+  /** For each increment of a string in the write that is being logged, last first: true if it found its counter. */
+  readonly #foundCounters: boolean[] = [];
 
   constructor(table: CommandTable) {
     super(table);
@@ -197,6 +199,7 @@ export class LoggedEffects extends RedisEffects {
     return hasCommand(this.#table, write, this.#part, isCarrier);
   }
   #addChanges(write: Request, nowMs: number, reply: Reply, state: Reply | undefined, out: EffectList): void {
+    if (this.#foundCounters.length > 0) this.#foundCounters.length = 0;
     const form = this.#sharedFormOf(write);
     if (form !== undefined) return this.#addShared(form, write, nowMs, reply, state, out);
     if (state !== undefined && isLaterStreamWrite(write)) {
@@ -216,6 +219,7 @@ export class LoggedEffects extends RedisEffects {
     if (state !== undefined) this.#checkFields();
     if (effect === undefined) return;
     const { name } = effect.command;
+    if (this.logsAbsent) this.#findCounters(write, reply);
     if (effect.command !== this.#table.transaction) {
       if (floats.has(name) || (name === HINCRBY && state !== undefined)) {
         this.#describe(effect, effect.database, out);
@@ -270,6 +274,20 @@ export class LoggedEffects extends RedisEffects {
     this.#addExact(change.finish(write), out);
   }
 
+  /** A result other than the increment shows that the counter existed (`continuesKey`). */
+  #findCounters(write: Request, reply: Reply): void {
+    const replies = this.#replies.begin(reply);
+    if (write.command !== this.#table.transaction) return this.#findCounter(write, replies);
+    for (let arg = FIRST_COMMAND; arg < write.argCount; replies.skip()) {
+      arg = readCommand(this.#table, write, arg, this.#part);
+      this.#findCounter(this.#part, replies.next());
+    }
+    this.#foundCounters.reverse();
+  }
+  #findCounter(write: Request, reply: ReplyCursor): void {
+    const amount = reply.isError ? undefined : amountOf(write);
+    if (amount !== undefined) this.#foundCounters.push(reply.integer !== amount);
+  }
   /** Adds TOUCH for each inexact increment. It changes nothing, but shows other datacenters that the order matters. */
   #markInexact(write: Request, reply: Reply, out: EffectList): void {
     let { database } = write;
@@ -395,7 +413,8 @@ export class LoggedEffects extends RedisEffects {
     const sum = kind === EffectKind.Commutative && this.logsAbsent ? sums.get(name) : undefined;
     if (hasOptions || keepsTime || sum === FLOAT_SUM) kind = EffectKind.Other;
     const time = kind === EffectKind.Expiry && this.logsAbsent ? expiryOf(effect) : undefined;
-    const element = keys.count === 0 ? databasesOf(effect, database) : sum ?? time;
+    const isFound = this.#foundCounters.length > 0 && amountOf(effect) !== undefined && this.#foundCounters.pop();
+    const element = keys.count === 0 ? databasesOf(effect, database) : isFound ? CONTINUES_KEY : sum ?? time;
     writeEffect(kind, effect, database, keys, element ?? elements, readCount > 1 || name === "move", out.out);
     out.added();
   }

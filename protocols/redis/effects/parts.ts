@@ -12,6 +12,7 @@ import type { Request } from "../../../core/pipeline/request.ts";
 import { encodeCommands } from "../wire/build_request.ts";
 import { asWrite, overwrite } from "./key_commands.ts";
 import { mayChangeStream, pendingArgsOf, streamChangeOf, streamRoleOf } from "./stream_parts.ts";
+import { amountOf } from "./sums.ts";
 
 /** From the argument `first` on, a command has `step` arguments for each part. The one at `offset` is its name. */
 interface Shape extends Omit<PartChange, "parts"> {
@@ -123,6 +124,18 @@ export class RedisParts implements PartCodec {
     return { ...effect, bytes: encodeCommands([args]), elements: [] };
   }
 
+  resetOf(deletion: Effect, newer: readonly Effect[]): Effect | undefined {
+    const name = this.parse(deletion)?.command.name;
+    if (name !== "del" && name !== "unlink") return undefined;
+    let sum = 0;
+    for (const effect of newer) {
+      if (effect.kind === EffectKind.Expiry) continue;
+      const request = this.parse(effect);
+      sum += (request && amountOf(request)) ?? NaN;
+      if (!Number.isSafeInteger(sum)) return undefined;
+    }
+    return overwrite({ database: deletion.database, key: deletion.keys[0]! }, "SET", String(sum), "XX", "KEEPTTL");
+  }
   expiryOf(key: KeyName, time: number): Effect {
     return { ...overwrite(key, "PEXPIREAT", String(time)), kind: EffectKind.Expiry, elements: [String(time)] };
   }

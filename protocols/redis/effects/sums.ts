@@ -8,7 +8,7 @@
  */
 import { decode, equalBytes, MINUS, ZERO } from "../../../core/lib/bytes.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
-import type { ReplyCursor } from "../wire/reply_cursor.ts";
+import { integerAt, type ReplyCursor } from "../wire/reply_cursor.ts";
 
 /** The sum of the increments of floats. Their order always matters, because each step is rounded. */
 export const FLOAT_SUM = "float";
@@ -50,6 +50,15 @@ export function isInexact(write: Request, reply: ReplyCursor): boolean {
     if (!isSmallInteger(reply.bytes, reply.next().start, reply.end)) return true;
   }
   return false;
+}
+
+/** The sign of each increment of a string. */
+const signs: ReadonlyMap<string, number> = new Map([["incr", 1], ["incrby", 1], ["decr", -1], ["decrby", -1]]);
+
+/** What INCR or a similar command adds to its string; undefined for other commands. */
+export function amountOf(write: Request): number | undefined {
+  const sign = signs.get(write.command.name);
+  return sign && sign * (write.argCount > 2 ? integerAt(write.bytes, write.argStart(2)) : 1);
 }
 
 function isSmallInteger(bytes: Uint8Array, start: number, end: number): boolean {

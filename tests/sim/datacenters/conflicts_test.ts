@@ -34,6 +34,10 @@ const settled: readonly Case[] = [
   ["DEL %", "RPUSH % job; RPUSH % job", "RPUSH % job; LPOP %", "LLEN %", 2],
   ["SET % x", "APPEND % a", "APPEND % b", "GET %", "xab"],
   ["DEL %", "INCR %", "SADD % m", "TYPE %", "string"],
+  [`SET % 5 PXAT ${SOON}000`, "DEL %", "INCR %", "EXPIRETIME %", SOON],
+  [`SET % 5 PXAT ${SOON}000`, "DEL %", "MULTI; INCRBY % 3; DECR %; EXEC", "EXPIRETIME %", SOON],
+  [`SET % 5 PXAT ${SOON}000`, "DEL %", "INCRBY % 3; DECR %", "GET %", 2],
+  ["SET % 5", "DEL %", "INCR %", "TTL %", -1],
   [`SADD % m; EXPIREAT % ${SOON}`, "SADD % n", "SREM % m", "EXPIRETIME %", SOON],
   [`SADD % m; EXPIREAT % ${SOON}`, "SREM % m", "SADD % n", "TTL %", -1],
 ];

@@ -6,9 +6,7 @@ import { compareNames, simulate } from "./simulate.ts";
 
 for (const seed of simSeeds(10)) {
   Deno.test(`datacenters agree on the right values (seed ${seed})`, async () => {
-    const violations = await simulate(generate(seed), seed);
-    // TTLs in front of servers with skewed clocks don't meet these requirements yet.
-    const found = violations.filter(({ kind }) => kind !== "lost-expiry");
+    const found = await simulate(generate(seed), seed);
     assertEquals(found, [], `more: deno task sim datacenters --from ${seed} --seeds 1`);
   });
 }

@@ -6,8 +6,14 @@ export type Change =
   | { readonly does: "delete" }
   | { readonly does: "assign"; readonly part: string; readonly value: string }
   | { readonly does: "remove"; readonly part: string }
-  /** Memcached doesn't create a missing counter. */
-  | { readonly does: "add"; readonly part: string; readonly amount: number; readonly needsKey?: boolean }
+  /** Memcached doesn't create a missing counter. `hasFound`: the reply shows that a Redis counter existed. */
+  | {
+    readonly does: "add";
+    readonly part: string;
+    readonly amount: number;
+    readonly needsKey?: boolean;
+    readonly hasFound?: boolean;
+  }
   /** Without a time, the key persists. */
   | { readonly does: "expire"; readonly expiresAt?: number };
 
@@ -23,11 +29,15 @@ export interface Value {
   expiresAt?: number | undefined;
 }
 
+export function inOrder(changes: readonly TimedChange[]): TimedChange[] {
+  return changes.toSorted((a, b) => a.timestamp - b.timestamp || a.epoch - b.epoch);
+}
+
 /** Returns the value that the changes leave. Their expiry times must be in the future. */
 export function replay(changes: readonly TimedChange[]): Value {
   const value: Value = { parts: new Map() };
   const { parts } = value;
-  for (const { change } of changes.toSorted((a, b) => a.timestamp - b.timestamp || a.epoch - b.epoch)) {
+  for (const { change } of inOrder(changes)) {
     if (change.does === "overwrite" || change.does === "delete") parts.clear();
     if (change.does === "overwrite") parts.set("", change.value);
     else if (change.does === "assign") parts.set(change.part, change.value);

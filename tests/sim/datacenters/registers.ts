@@ -3,7 +3,7 @@ import type { SeededRandom } from "../../../core/system/random.ts";
 import { show } from "../../support/sim_cluster.ts";
 import type { RespValue } from "../../support/resp_value.ts";
 import type { Key, Report } from "./key.ts";
-import { type Change, formatParts, replay, type TimedChange, type Value } from "./reference.ts";
+import { type Change, formatParts, inOrder, replay, type TimedChange, type Value } from "./reference.ts";
 import type { Datacenters, Words } from "./world.ts";
 
 /** Random arguments. `time` is in whole seconds, and far in the future. */
@@ -41,7 +41,12 @@ const EXPIRY: readonly Write[] = [
 const hset: Write = ({ key, part, number }) => [["HSET", key, part, number], assign(part, number)];
 const sadd: Write = ({ key, part }) => [["SADD", key, part], assign(part, "")];
 const zadd: Write = ({ key, part, number }) => [["ZADD", key, number, part], assign(part, number)];
-const incr: Write = ({ key, number }) => [["INCRBY", key, number], add("", number)];
+const incr: Write = (
+  { key, number },
+) => [
+  ["INCRBY", key, number],
+  ({ text }) => ({ does: "add", part: "", amount: number, hasFound: text !== `${number}` }),
+];
 
 const removeAll = ({ items }: RespValue) => items!.map(({ text }) => remove(text));
 const removeRange = (key: string, by: string, ...range: Words): ReturnType<Write> => [
@@ -140,9 +145,20 @@ abstract class Register implements Key {
     const [found, right] = [await this.valueAt(0), replay(this.changes)];
     const [parts, rightParts] = [formatParts(found.parts), formatParts(right.parts)];
     if (parts !== rightParts) report("wrong-value", `${this.name} is "${parts}" instead of "${rightParts}"`);
-    else if (this.checksExpiry && found.expiresAt !== right.expiresAt) {
+    else if (this.checksExpiry && found.expiresAt !== right.expiresAt && !this.#mayKeep(found.expiresAt)) {
       report("wrong-expiry", `${this.name} expires at ${found.expiresAt} instead of ${right.expiresAt}`);
     }
+  }
+  /** A counter keeps an earlier expiry time if another primary has incremented it without knowing of its deletion. */
+  #mayKeep(expiresAt: number | undefined): boolean {
+    const changes = inOrder(this.changes);
+    const index = changes.findLastIndex(({ change }) => change.does !== "add");
+    const last = changes[index];
+    const isReset = last?.change.does === "delete" &&
+      changes.slice(index).some(({ epoch, change }) =>
+        epoch !== last.epoch && change.does === "add" && change.hasFound
+      );
+    return isReset && changes.some(({ change }) => "expiresAt" in change && change.expiresAt === expiresAt);
   }
 }
 

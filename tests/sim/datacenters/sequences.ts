@@ -79,11 +79,20 @@ function numbersIn(entries: string): string[] {
   return entries.matchAll(/\[n (\d+)\]/g).map(([, number]) => number!).toArray();
 }
 
-/** The client that creates the counter gives it a short TTL. */
+/** The client that creates the counter gives it a short TTL. With `isReset`, clients also delete it or end it early. */
 export class RateLimiter implements Key {
-  constructor(readonly name: string, readonly world: Datacenters, readonly windowMs: number) {}
+  constructor(
+    readonly name: string,
+    readonly world: Datacenters,
+    readonly windowMs: number,
+    readonly isReset = false,
+  ) {}
 
-  async write(datacenter: number): Promise<void> {
+  async write(datacenter: number, random: SeededRandom): Promise<void> {
+    if (this.isReset && random.below(5) === 0) {
+      await this.world.call(datacenter, random.below(2) === 0 ? ["DEL", this.name] : ["PEXPIRE", this.name, 20]);
+      return;
+    }
     const { text } = await this.world.call(datacenter, ["INCR", this.name]);
     if (text === "1") await this.world.call(datacenter, ["PEXPIRE", this.name, this.windowMs]);
   }

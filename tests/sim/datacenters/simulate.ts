@@ -43,6 +43,7 @@ function mergedKeysOf(world: Datacenters): Key[] {
     ),
     ...[0, 1].map((i) => new Queue(`queue${i}`, world)),
     ...[300, 2500].map((ms) => new RateLimiter(`limiter${ms}`, world, ms)),
+    ...[2500, 600_000].map((ms) => new RateLimiter(`reset${ms}`, world, ms, true)),
     new Stream("orders", world, 0),
     // The simulated server runs no scripts, which an entry needs if it arrives after a newer one.
     ...store === "redis" ? [] : [new Stream("events", world)],

@@ -93,3 +93,19 @@ Deno.test("consumers skip nothing after producers in two datacenters, and whole 
     assertEquals(show(entries[0]![0]!), show(entries[1]![0]!));
   }
 });
+
+testOrdered(
+  "a blocked consumer is served with another datacenter's entry, which is then pending there",
+  async (start) => {
+    await using cluster = await start(two);
+    const [producer, consumer] = [await cluster.connect(0), await cluster.connect(1)];
+    await producer.call("XGROUP", "CREATE", "s", "g", 0, "MKSTREAM");
+    await consumer.call("HELLO", 3);
+    await cluster.clock.run(500);
+    consumer.send([["XREADGROUP", "GROUP", "g", "c", "BLOCK", 0, "STREAMS", "s", ">"]]);
+    await cluster.clock.run(500);
+    await producer.call("XADD", "s", "*", "n", 1);
+    await cluster.clock.run(500);
+    await assertEqualGroups(cluster, "pending 1 entries-read 1 lag 0");
+  },
+);

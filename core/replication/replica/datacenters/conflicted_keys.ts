@@ -27,6 +27,7 @@ import type { SharedReplica } from "../base/shared.ts";
 import type { Primary } from "../primary/primary.ts";
 import { ConflictSearch } from "./conflict_search.ts";
 import type { RecentChanges } from "./recent_changes.ts";
+import type { Snapshot } from "./snapshot_replay.ts";
 import { datacenterOf, FIRST_DATACENTER } from "../../cluster/epochs.ts";
 import { namesOf } from "../../log/merge.ts";
 import { VersionVector } from "../../log/version_vector.ts";
@@ -83,9 +84,6 @@ interface Unsettled {
   bid?: Bid | undefined;
   /** When the key gets a snapshot or a request. Infinity while a request is waiting for its answer. */
   dueAt: number;
-}
-interface Snapshot extends SnapshotHead {
-  readonly value: Effect;
 }
 
 export class ConflictedKeys {

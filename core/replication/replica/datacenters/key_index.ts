@@ -6,7 +6,7 @@
  * usually the replication delay between the datacenters.
  */
 import { decodeLatin1, equalBytes } from "../../../lib/bytes.ts";
-import { EffectKind, type EntryId, marksExpired } from "../../../effects/effect.ts";
+import { CONTINUES_KEY, continuesKey, EffectKind, type EntryId, marksExpired } from "../../../effects/effect.ts";
 import type { EffectList } from "../../../effects/effect_list.ts";
 import type { Entry } from "../../../effects/log_entry.ts";
 import { datacenterOf } from "../../cluster/epochs.ts";
@@ -103,7 +103,7 @@ export class KeyIndex {
       if (isFlush(effect)) this.flushes.add(databasesOf(effect)[0], time);
       if (isSnapshot(effect)) continue;
       for (const name of namesOf(effect)) {
-        const changes = this.#addKey(name, effect.kind, sumOf(effect), time, 0);
+        const changes = this.#addKey(name, effect.kind, sumOf(effect), time, 0, continuesKey(effect));
         if (effect.kind === EffectKind.Expiry) changes.setExpiry(Number(effect.elements[0]), time);
       }
     }
@@ -124,9 +124,11 @@ export class KeyIndex {
         this.#addRemoval(effects, time, position);
       } else if (kind !== EffectKind.Exact || !effects.hasElements) {
         const sum = mayNameSum(kind) ? effects.firstElement : "";
+        const continues = kind === EffectKind.Commutative && effects.hasElements && sum === CONTINUES_KEY;
         const expiresAt = kind === EffectKind.Expiry ? Number(effects.firstElement) : undefined;
         effects.forEachKey((database, bytes, start, end) => {
-          const changes = this.#addKey(nameOf(database, decodeLatin1(bytes, start, end)), kind, sum, time, position);
+          const name = nameOf(database, decodeLatin1(bytes, start, end));
+          const changes = this.#addKey(name, kind, sum, time, position, continues);
           if (expiresAt !== undefined) changes.setExpiry(expiresAt, time);
         });
       } else {
@@ -178,9 +180,9 @@ export class KeyIndex {
     });
   }
   /** Indexes a change to a key. `position` is 0 if the change isn't in the log yet. */
-  #addKey(name: string, kind: EffectKind, sum: string, time: Time, position: number): KeyChanges {
+  #addKey(name: string, kind: EffectKind, sum: string, time: Time, position: number, continues = false): KeyChanges {
     const changes = this.changesOf(name);
-    changes.add(kind, sum, time, position, this.#log.oldest);
+    changes.add(kind, sum, time, position, this.#log.oldest, continues);
     if (changes.sums.length + changes.ordered.length === BUSY_CHANGES) this.busy.add(name);
     return changes;
   }

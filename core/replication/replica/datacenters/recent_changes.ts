@@ -26,7 +26,14 @@
  * - A `name` is a key with its database, as `database:key`. A `version` describes a set of log entries by the last
  *   position of each epoch.
  */
-import { type Effect, EffectKind, type EntryId, isExpired, type KeyName } from "../../../effects/effect.ts";
+import {
+  continuesKey,
+  type Effect,
+  EffectKind,
+  type EntryId,
+  isExpired,
+  type KeyName,
+} from "../../../effects/effect.ts";
 import { DerivedKeys } from "../../../effects/derived_keys.ts";
 import type { Entry } from "../../../effects/log_entry.ts";
 import type { SequenceRole } from "../../../effects/parts.ts";
@@ -51,14 +58,14 @@ import {
   withoutExact,
   withoutExpired,
 } from "../../log/merge.ts";
-import { effectsOn, type KeyEffect, type Merged } from "../../log/part_history.ts";
+import { byTime, effectsOn, type KeyEffect, type Merged } from "../../log/part_history.ts";
 import type { StoredLog } from "../../log/stored_log.ts";
 import { sharedEnd, type VersionVector } from "../../log/version_vector.ts";
 import { type AppendOrder, AppendOrders } from "./append_orders.ts";
 import { KeyIndex, type KeyIndexParts, SKEW, SKEW_MS } from "./key_index.ts";
 import { PartHistories } from "./part_histories.ts";
-import { Rank, type SnapshotHead } from "./ranks.ts";
-import { changesAfter } from "./snapshot_replay.ts";
+import { Rank } from "./ranks.ts";
+import { changesAfter, type Snapshot } from "./snapshot_replay.ts";
 import { findDiffering, flushBefore } from "./whole_databases.ts";
 
 /** Replaying more entries than this for one batch would stall the primary. Their keys are settled instead. */
@@ -70,6 +77,9 @@ const REPLAYED_MAX = 20_000;
 const BEHIND_MS = 1000;
 /** How many of a list's last removals are compared with a late push. */
 const REMOVALS_SEARCHED = 64;
+/** How many of a counter's last overwrites are searched for deletions. */
+const OVERWRITES_SEARCHED = 16;
+const NO_EFFECTS: readonly Effect[] = [];
 
 export interface RecentChangesParts extends Pick<LogProtocol, "lateForm" | "keysOf" | "parts">, KeyIndexParts {
   now(): number;
@@ -179,8 +189,13 @@ export class RecentChanges {
       // can no longer be compared with it, so the keys must be settled.
       if (entry.timestamp < droppedAt) withoutExact(entry.effects).flatMap(namesOf).forEach(this.#parts.onUnnoticed);
       const operations = this.#operationsOf(this.#inOrderHere(this.#withoutExpiredEarly(entry)), merged, overwrites);
+      const kept = operations.some(continuesKey)
+        ? entry.effects.filter(continuesKey).flatMap((effect) => this.#expiryBeforeDeletion(effect, entry) ?? [])
+        : NO_EFFECTS;
       this.index.add(entry);
-      const all = [removals, operations, this.#expiriesAfter(operations)].filter((part) => part !== undefined);
+      const all = [removals, operations, kept.length > 0 ? kept : undefined, this.#expiriesAfter(operations)].filter((
+        part,
+      ) => part !== undefined);
       merged.push({ ...received, operations: all.length === 1 ? operations : all.flat() });
       for (const name of entry.effects.flatMap(namesOf)) {
         const others = this.#merged.get(name);
@@ -317,8 +332,8 @@ export class RecentChanges {
           else if (!order.wasSeen(append, entry, isKnown)) this.#parts.onConflict(name, Rank.Trusted);
         }
       } else if (!order.isSharedBy(entry)) {
-        // Below the rank of any late change, so that the reader's value wins and nothing is delivered again.
-        this.#parts.onConflict(name, Math.floor(entry.timestamp / 2));
+        // The reader's value should win, so that nothing is delivered again.
+        this.#parts.onConflict(name, lowRankOf(entry));
         effects = effects.filter((other) => other !== effect);
       }
     }
@@ -366,6 +381,44 @@ export class RecentChanges {
       if (expiry !== undefined) (expiries ??= []).push(expiry);
     }
     return expiries;
+  }
+  /**
+   * A deletion resets a counter that was incremented meanwhile, but keeps its expiry time: that client has found the
+   * key, and so sets none. Returns undefined for other overwrites.
+   */
+  #resetOf(deletion: Effect, time: Time, newer: readonly Change[]): readonly Effect[] | undefined {
+    if (!newer.some(({ effect }) => continuesKey(effect))) return undefined;
+    const reset = this.#parts.parts?.resetOf?.(deletion, newer.map(({ effect }) => effect));
+    if (reset === undefined) return undefined;
+    const { expiration } = this.index.changesOf(namesOf(deletion)[0]!);
+    return expiration !== undefined && isNewer(expiration.time, time) ? [] : [reset];
+  }
+  /**
+   * The other side of `#resetOf`: the deletion came first here, and took the expiry time with it. Asks for the value of
+   * the increment's datacenter. Returns the expiry time that the log knows, because that value may be gone by now.
+   */
+  #expiryBeforeDeletion(increment: Effect, entry: Entry): Effect | undefined {
+    const [log, name, codec] = [this.#log, namesOf(increment)[0]!, this.#parts.parts];
+    const changes = this.index.get(name);
+    if (changes === undefined || changes.overwritten === NEVER || isNewer(changes.overwritten, timeOf(entry))) return;
+    const [datacenter, isKnown] = [datacenterOf(entry.id.epoch), this.#knownBy(entry)];
+    if (datacenterOf(changes.overwritten.epoch) === datacenter) return;
+    const { timestamp, epoch } = changes.overwritten;
+    const isOwn = datacenterOf(epoch) === this.#replicaSet.datacenter;
+    const isLast = (other: Entry) => other.timestamp === timestamp && other.id.epoch === epoch;
+    const unlogged = isOwn ? [] : this.#merged.get(name)?.filter(isLast) ?? [];
+    const knowsLogged = this.#areKnown(changes.overwrites, changes.knownOverwrites, datacenter, isKnown);
+    if (knowsLogged && unlogged.every(({ id }) => isKnown(id))) return;
+    const logged = changes.overwrites.slice(-OVERWRITES_SEARCHED).filter((position) => position > log.oldest);
+    const overwrites = [...logged.map((position) => log.at(position)), ...unlogged].sort(byTime);
+    const deletes = ({ effects }: Entry) =>
+      effects.some((effect) => namesOf(effect).includes(name) && codec?.resetOf?.(effect, []) !== undefined);
+    if (overwrites.length === 0 || !deletes(overwrites.at(-1)!)) return;
+    this.#parts.onConflict(name, lowRankOf(entry));
+    const { expiresAt, time } = changes.newestExpiry ?? { expiresAt: NaN, time: NEVER };
+    const isCurrent = expiresAt < Infinity && expiresAt > wallTimeOf(entry.timestamp) - SKEW_MS &&
+      overwrites.every((other) => isNewer(time, timeOf(other)) || deletes(other));
+    return isCurrent ? codec?.expiryOf(toKeyName(name), expiresAt) : undefined;
   }
   /**
    * Handles received changes to keys that have expired here, but may still have existed in the sender's datacenter.
@@ -421,6 +474,8 @@ export class RecentChanges {
       if (!this.#hasNewer(effect, entry)) return [effect];
       if (effect.kind !== EffectKind.Overwrite) return this.#mergedByParts(effect, entry);
       const newer = this.#newerChanges(names, time);
+      const reset = this.#resetOf(effect, time, newer);
+      if (reset !== undefined) return reset;
       // The newer changes are applied again after the received effect. If the key expired between them, that expiration
       // isn't repeated, so the result may be wrong. Ask the sender's datacenter for its value.
       for (const name of newer.length > 0 ? names : []) {
@@ -580,7 +635,7 @@ export class RecentChanges {
 
   // ---- Settling
   /** Returns the operations that follow a snapshot's value; undefined if it can't be adopted. */
-  changesAfter(name: string, snapshot: SnapshotHead): readonly Effect[] | undefined {
+  changesAfter(name: string, snapshot: Snapshot): readonly Effect[] | undefined {
     return changesAfter(name, snapshot, this.#log, this.index, this.#orders, this.#parts);
   }
   /** True if the key has expired recently, so that its value may lack what other datacenters' changes build on. */
@@ -600,6 +655,11 @@ export class RecentChanges {
 /** True if the effect changes the value as a whole, in a way that depends on what it was. */
 function isWhole({ effect, change }: KeyEffect): boolean {
   return change === undefined && isOrdered(effect) && effect.kind !== EffectKind.Expiry;
+}
+
+/** The rank of a value that lacks some of what the entry did. It is below the rank of any late change. */
+function lowRankOf({ timestamp }: Entry): number {
+  return Math.floor(timestamp / 2);
 }
 
 function keysIn({ database, keys }: Effect): KeyName[] {

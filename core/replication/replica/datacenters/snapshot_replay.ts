@@ -2,7 +2,8 @@
  * Adds to a snapshot's value the changes that it doesn't include, so that a key can be settled while clients keep
  * changing it. The result must be what the snapshot's sender has once those changes have arrived there.
  */
-import { type Effect, EffectKind, isExpired } from "../../../effects/effect.ts";
+import { continuesKey, type Effect, EffectKind, isExpired } from "../../../effects/effect.ts";
+import type { Entry } from "../../../effects/log_entry.ts";
 import { datacenterOf } from "../../cluster/epochs.ts";
 import { isNewer, type KeyChanges, NEVER, newer, timeOf } from "../../log/key_changes.ts";
 import { isAlone } from "../../log/merge.ts";
@@ -10,19 +11,23 @@ import { byTime, effectsOn, PartHistory } from "../../log/part_history.ts";
 import type { StoredLog } from "../../log/stored_log.ts";
 import type { LogProtocol } from "../base/log_node.ts";
 import type { AppendOrders } from "./append_orders.ts";
-import type { KeyIndex } from "./key_index.ts";
+import { type KeyIndex, SKEW } from "./key_index.ts";
 import type { SnapshotHead } from "./ranks.ts";
 import { mayBeRepeated } from "./repeated_requests.ts";
 
 /** Replaying more entries than this would stall the primary. */
 const REPLAYED_MAX = 20_000;
+const DELETIONS_SEARCHED = 16;
 
+export interface Snapshot extends SnapshotHead {
+  readonly value: Effect;
+}
 type Codec = Pick<LogProtocol, "lateForm" | "parts">;
 
 /** Returns the operations that follow the snapshot's value; undefined if the snapshot can't be adopted. */
 export function changesAfter(
   name: string,
-  { version, datacenter, takesChanges }: SnapshotHead,
+  { version, datacenter, takesChanges, value }: Snapshot,
   log: StoredLog,
   index: KeyIndex,
   orders: AppendOrders,
@@ -53,6 +58,16 @@ export function changesAfter(
   for (const [i, entry] of entries.entries()) history.add(entry, included[i]!);
   const newest = entries.map(timeOf).reduce((a, b) => newer(a, b), NEVER);
 
+  // An increment that found its counter must not create it again, which would leave it without an expiry time.
+  const isDeletion = (effect: Effect) => codec.parts?.resetOf?.(effect, []) !== undefined;
+  const deletions = changes.overwrites.filter((position) =>
+    position > log.oldest && (isOther(position) || log.headAt(position).timestamp > others[0]!.timestamp - SKEW)
+  ).slice(-DELETIONS_SEARCHED).map((position) => log.at(position)).filter((entry) =>
+    effectsOn(name, entry, codec.parts).some(({ effect }) => isDeletion(effect))
+  );
+  const mayFollowDeletion = ({ id }: Entry) =>
+    deletions.some((deletion) => datacenterOf(deletion.id.epoch) !== datacenterOf(id.epoch));
+
   const operations: Effect[] = [];
   let producer: number | undefined;
   for (const entry of others) {
@@ -62,6 +77,8 @@ export function changesAfter(
     const time = timeOf(entry);
     for (const change of effectsOn(name, entry, codec.parts)) {
       if (!canReplay(change.effect, changes, isOfSender, codec)) return undefined;
+      const isMissing = operations.length === 0 && isDeletion(value);
+      if (continuesKey(change.effect) && (isMissing || mayFollowDeletion(entry))) return undefined;
       const role = codec.parts?.roleOf?.(change.effect);
       if (role === "advance" && !isOfSender && !orders.of(name).isSharedBy(entry)) continue;
       // The entries of one datacenter arrive at the sender in the same order.

@@ -7,15 +7,17 @@ import { VersionVector } from "../../../../../../core/replication/log/version_ve
 import { effect, entryAt, increment, overwrite, push, remove } from "../../../../../support/log_entries.ts";
 import { MemoryDatastore } from "../../../../../support/memory_datastore.ts";
 import { TIMESTAMPS_PER_MS } from "../../../../../../core/replication/log/hybrid_clock.ts";
-import { Rank, type SnapshotHead } from "../../../../../../core/replication/replica/datacenters/ranks.ts";
+import { Rank } from "../../../../../../core/replication/replica/datacenters/ranks.ts";
+import type { Snapshot } from "../../../../../../core/replication/replica/datacenters/snapshot_replay.ts";
 import { datacenterOf } from "../../../../../../core/replication/cluster/epochs.ts";
 import { A, B, idsOf, START, TestReplica, textOf, textsOf, vectorOf } from "./test_replica.ts";
 
 const replicaSet = { id: 1, replicas: [0], datacenter: 0, remote: [{ peer: 1, datacenter: 1 }] };
 
 /** A snapshot of datacenter B. */
-function headOf(version: VersionVector, takesChanges = true): SnapshotHead {
-  return { id: idsOf("B1:99")[0]!, datacenter: B, rank: Rank.Trusted, version, isRanked: true, takesChanges };
+function headOf(version: VersionVector, takesChanges = true): Snapshot {
+  const head = { id: idsOf("B1:99")[0]!, datacenter: B, rank: Rank.Trusted, version, isRanked: true, takesChanges };
+  return { ...head, value: overwrite("k") };
 }
 
 /** What the other datacenter has of this log. */
