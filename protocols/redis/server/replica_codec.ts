@@ -408,9 +408,14 @@ export class RedisReplicaCodec {
     if (argCount < 4) return Infinity;
     const isRestore = argCount === 6;
     const cursor = this.#cursor.beginAt(bytes, start).next().next();
+    let unitMs = 1;
     if (isRestore) cursor.next();
-    else while (cursor.offset < end) cursor.next();
-    const time = Number(parseInteger(bytes, cursor.start, cursor.end) ?? 0);
+    else {
+      for (; cursor.offset < end; cursor.next()) {
+        unitMs = equalsIgnoreCase(bytes, cursor.start, cursor.end, "exat") ? 1000 : 1;
+      }
+    }
+    const time = unitMs * Number(parseInteger(bytes, cursor.start, cursor.end) ?? 0);
     return isRestore && time === 0 ? Infinity : time;
   }
   /** Empties these databases. FLUSHALL would also delete the journal. */

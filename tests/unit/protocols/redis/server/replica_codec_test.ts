@@ -114,6 +114,8 @@ Deno.test("expiryOf() tells when a key expires that an effect replaces", () => {
   assertEquals(expiryOf("DEL", "key"), Infinity);
   assertEquals(expiryOf("SET", "key", "123"), Infinity);
   assertEquals(expiryOf("SET", "key", "value", "PXAT", "1766000010000"), 1766000010000);
+  assertEquals(expiryOf("SET", "key", "value", "exat", "1766000010"), 1766000010000);
+  assertEquals(expiryOf("SET", "key", "EXAT", "PXAT", "1766000010000"), 1766000010000);
   assertEquals(expiryOf("SET", "key", "1.5", "KEEPTTL"), 0);
   // They replace only a field.
   assertEquals(expiryOf("HSET", "key", "field", "6"), 0);
