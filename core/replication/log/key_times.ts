@@ -85,7 +85,7 @@ export class KeyTimes {
   /** The id of the entry at `end`, which ties a stored table to its log. */
   lastId: EntryId = NO_STAMP;
   /** By `database:key`. */
-  readonly records = new Map<string, KeyRecord>();
+  readonly records: Map<string, KeyRecord> = new Map();
   readonly #sizeMax: number;
   readonly #effects = new EffectList();
 

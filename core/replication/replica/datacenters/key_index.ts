@@ -41,10 +41,10 @@ export interface KeyIndexParts extends Pick<KeyNames, "deleteCommand"> {
 }
 
 export class KeyIndex {
-  readonly flushes = new Flushes();
+  readonly flushes: Flushes = new Flushes();
   /** The positions of the entries that change whole databases. */
   keyless: number[] = [];
-  readonly busy = new Set<string>();
+  readonly busy: Set<string> = new Set();
   /** The time of the newest change to any key. */
   last = NEVER;
   /** True if there are at least two other datacenters. */
