@@ -81,7 +81,7 @@ Deno.test("a pipeline waits for one round trip and keeps its order, while other 
   assert(ms >= ROUND_TRIP_MS && ms < 1.25 * ROUND_TRIP_MS, `the pipeline took ${ms} ms`);
 });
 
-Deno.test("a read after a blocking command waits anew", async () => {
+Deno.test("a read after a blocking command waits again", async () => {
   await using cluster = await start();
   const reader = await cluster.connect(1);
   reader.send([["GET", "key"], ["BLPOP", "queue", "0"], ["GET", "key"]]);

@@ -120,7 +120,7 @@ for (const [name, write] of Object.entries(writes)) {
   });
 }
 
-Deno.test("compaction keeps a large value and its entry, also if the key is written meanwhile", async () => {
+Deno.test("compaction keeps a large value and its entry, even if the key is written meanwhile", async () => {
   await using scene = await Scene.start({ hasDisks: true });
   const { cluster, primary } = scene;
   for (const key of ["k", "l"]) assertEquals(await cluster.call(primary, "SET", key, valueOf("aa")), "OK");

@@ -9,7 +9,7 @@
  *          :   the request runs; holders cut the value out of their messages to each other (value_cuts.ts)
  *          |<----- released ------------->|    between all holders, once the client has its reply
  *
- * The logs know nothing of this: they receive the bytes that were sent. So retries and elections profit, too, and a
+ * The logs know nothing of this: they receive the bytes that were sent. So retries and elections benefit too, and a
  * replica that lacks the value gets it inside the message. A holder frees a value when the others have released it. If
  * a message refers to a value that is gone, its connection ends, which the logs handle like any lost message.
  */

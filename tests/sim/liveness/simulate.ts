@@ -194,7 +194,7 @@ class Run {
     for (const history of histories) {
       const changes = history.length - 1;
       this.result.primaryChanges = Math.max(this.result.primaryChanges, changes);
-      // Both steps of a ring change begin new logs, which elect their primaries anew.
+      // Both steps of a ring change begin new logs, which elect their own primaries.
       const newLogs = (this.#plan.ring ?? "none") === "none" ? 0 : 2;
       if (changes <= newLogs + (this.#plan.faults.length > 0 ? CHANGES_MAX : 0)) continue;
       this.#report("primary-changes", `${changes} changes, beginning with ${history.slice(0, 4).join(" -> ")}`);
