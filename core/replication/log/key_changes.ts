@@ -125,6 +125,10 @@ export class KeyChanges {
   get lifetimeEnd(): number {
     return isInLifetime(this.#newestWrite, this.#lifetimeSet, this.#lifetimeEnd) ? this.#lifetimeEnd : Infinity;
   }
+  /** True if the key has expired, and no known write can have begun another lifetime. */
+  get isOver(): boolean {
+    return this.expiration !== undefined && this.#newestWrite === NEVER;
+  }
   expire(expiration: Expiration, isOwn: boolean): void {
     if (isOwn || this.#isChangedSince || this.expiration === undefined) {
       this.expiration = expiration;

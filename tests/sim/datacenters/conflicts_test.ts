@@ -100,3 +100,27 @@ Deno.test("3,000 lists are settled within two seconds of their writes' arrival",
   const heads = await clients[1]!.pipeline(keys.map((key) => ["LINDEX", key, 0]));
   assertEquals(new Set(heads.map(({ text }) => text)), new Set(["0"]));
 });
+
+Deno.test("a rate limiter in Redis ends, although its expiry time had left the log before a failover", async () => {
+  const options = { delayMs: 1, hasRedis: true, heapLimitBytes: 80_000, conf: { replication: "ordered" } } as const;
+  await using cluster = await SimCluster.start([...racks(3), ...racks(3, 1, "dc2")], options);
+  await cluster.ready();
+  const datacenters = [[0, 1, 2], [3, 4, 5]];
+  const isPrimary = (node: number) => cluster.nodes[node]!.running.node.logs.status.replicas[0]!.isPrimary;
+  const primaries = datacenters.map((nodes) => nodes.find(isPrimary)!);
+  const others = datacenters.map((nodes) => nodes.filter((node) => !isPrimary(node)));
+  const clients = await Array.fromAsync(others, ([node]) => cluster.connect(node!));
+  await clients[0]!.pipeline([["INCR", "hits"], ["PEXPIRE", "hits", 15_000]]);
+  for (let round = 0; round < 10; round++) {
+    await clients[0]!.pipeline(Array.from({ length: 40 }, () => ["SET", "filler", round]));
+    await cluster.clock.run(200);
+  }
+  for (const node of primaries) await cluster.crash(node);
+  await cluster.clock.run(4000);
+  for (const a of others[0]!) for (const b of others[1]!) cluster.cut(a, b);
+  for (const client of clients) assertEquals((await client.pipeline([["INCR", "hits"]]))[0]!.text, "2");
+  await cluster.clock.run(12_000);
+  for (const a of others[0]!) for (const b of others[1]!) cluster.heal(a, b);
+  await cluster.clock.run(8000);
+  for (const client of clients) assertEquals((await client.pipeline([["PTTL", "hits"]]))[0]!.text, "-2");
+});

@@ -152,7 +152,9 @@ abstract class Register implements Key {
   /** A counter keeps an earlier expiry time if another primary has incremented it without knowing of its deletion. */
   #mayKeep(expiresAt: number | undefined): boolean {
     const changes = inOrder(this.changes);
-    const index = changes.findLastIndex(({ change }) => change.does !== "add");
+    let index = changes.findLastIndex(({ change }) => change.does !== "add");
+    // In timestamp order, the expiry times that directly follow a deletion find no key.
+    while (changes[index]?.change.does === "expire") index--;
     const last = changes[index];
     const isReset = last?.change.does === "delete" &&
       changes.slice(index).some(({ epoch, change }) =>

@@ -48,7 +48,7 @@ import {
 interface SettlingReplica extends SharedReplica {
   readonly primary: Pick<Primary, "append">;
   readonly datacenters: {
-    readonly changes: Pick<RecentChanges, "changesAfter" | "hasExpired">;
+    readonly changes: Pick<RecentChanges, "changesAfter" | "hasExpired" | "isOutlived">;
     readonly copied: { includedIn(name: string): readonly EntryId[] };
     readonly streams: { receivedFrom(datacenter: number): VersionVector; readonly takeSnapshots: boolean };
   };
@@ -472,8 +472,20 @@ export class ConflictedKeys {
     };
     calls.count++;
     // After the running merge, which the values would include without the log having its entries.
-    datastore.inOrder(() => datastore.copyKeys(names.map(toKeyName), new Copying(copied)));
+    const copy = () => datastore.inOrder(() => datastore.copyKeys(names.map(toKeyName), new Copying(copied)));
+    if (!names.some(this.#isOutlived)) return copy();
+    datastore.whenAnswered(() => {
+      const outlived = this.#replica.isPrimary && calls === this.#calls ? names.filter(this.#isOutlived) : [];
+      const expiries = outlived.flatMap((name) => node.protocol.parts?.expiryOf(toKeyName(name), 1) ?? []);
+      const applied = (isRefused: boolean) => void (isRefused || this.#log([], expiries));
+      if (expiries.length > 0) datastore.apply(EffectList.of(expiries), new Applying(applied));
+      copy();
+    });
   }
+  /** True if the key has expired in the asking datacenter too, and what is left of it here would never expire. */
+  readonly #isOutlived = (name: string): boolean =>
+    this.#isRanked && this.#unsettled.get(name)?.rank === Rank.Expired &&
+    this.#replica.datacenters.changes.isOutlived(name);
   #forget(name: string): void {
     this.#unsettled.delete(name);
     this.#requested.delete(name);

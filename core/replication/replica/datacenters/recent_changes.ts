@@ -422,8 +422,8 @@ export class RecentChanges {
   }
   /**
    * Handles received changes to keys that have expired here, but may still have existed in the sender's datacenter.
-   * Reports each such key to `onExpiredEarly`, and returns the entry without the changes that are certainly older than
-   * the expiration.
+   * Reports each such key to `onExpiredEarly`, and returns the entry without the changes that certainly belong to the
+   * lifetime that has ended.
    */
   #withoutExpiredEarly(entry: Entry): Entry {
     let { effects } = entry;
@@ -433,9 +433,10 @@ export class RecentChanges {
       for (const { database, key } of readsOtherKeys ? this.#parts.keysOf(effect) : keysIn(effect)) {
         const expiration = this.#missedExpiration(nameOf(database, key), entry);
         if (expiration === undefined) continue;
+        const isOver = continuesKey(effect) && this.index.changesOf(nameOf(database, key)).isOver;
         for (const name of namesOf(effect)) this.#parts.onExpiredEarly(name, datacenterOf(entry.id.epoch));
         // Applying the change would recreate the key without a TTL.
-        const isVoid = !readsOtherKeys && expiration.isCertain && isNewer(expiration.time, timeOf(entry));
+        const isVoid = isOver || (!readsOtherKeys && expiration.isCertain && isNewer(expiration.time, timeOf(entry)));
         if (isVoid) effects = effects.filter((other) => other !== effect);
       }
     }
@@ -642,6 +643,15 @@ export class RecentChanges {
   hasExpired(name: string): boolean {
     this.index.advance();
     return this.index.get(name)?.expiration !== undefined;
+  }
+  /**
+   * True if the key can only exist because late changes have created it again after its expiry. A server deletes an
+   * expired key only when it is accessed, so that isn't known when such a change is merged.
+   */
+  isOutlived(name: string): boolean {
+    this.index.advance();
+    const changes = this.index.get(name);
+    return changes?.expiration !== undefined && (changes.isOver || changes.lifetimeEnd < this.#parts.wall());
   }
   /** The number of the key's parts that may have been added since `time`. */
   countAddedSince(name: string, time: Time): number {
