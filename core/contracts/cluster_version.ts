@@ -51,6 +51,11 @@ export const Feature = {
   StagedValues: 7,
   /** The best value settles a conflict, not the first datacenter's (replication/replica/datacenters/ranks.ts). */
   RankedValues: 7,
+  /**
+   * Effects are logged for merging part by part (protocols/redis/effects/effects.ts). A primary of 0.6 applies them as
+   * they arrive, so they would undo later writes there, or make a consumer group skip entries.
+   */
+  PartEffects: 7,
   /** A resync between datacenters compares the times of keys (replication/replica/datacenters/resync_times.ts). */
   KeyTimes: 7,
   /** Replication messages between datacenters are compressed (lib/compressed_payloads.ts). */

@@ -191,6 +191,8 @@ export interface KeyRange {
   readonly share?: number | undefined;
   /** Other datacenters have these keys, too. */
   readonly isShared?: boolean;
+  /** False while the cluster version lacks `Feature.PartEffects`. */
+  readonly allowsParts?: () => boolean;
   /** True if other datacenters have these keys, and no replica is known to be too old for `asExpired`. */
   readonly marksExpired?: boolean;
   /** True if a keyspace event, which is borrowed, belongs in the entry of its write. */

@@ -2,6 +2,7 @@
  * Creates a node's `RunningLogs`. The replication logs depend only on small interfaces, so that they also run in the
  * simulator. This file implements those interfaces with the node's datastore, peer links and client protocol.
  */
+import { Feature } from "../../contracts/cluster_version.ts";
 import { CommandKind } from "../../effects/effect.ts";
 import type { KeyRange } from "../../effects/replica_datastore.ts";
 import { encodeLatin1 } from "../../lib/bytes.ts";
@@ -72,6 +73,7 @@ export function createRunningLogs(
           return shareOf(id);
         },
         isShared: remote.length > 0,
+        allowsParts: () => owner.allows?.(Feature.PartEffects) ?? true,
         get marksExpired() {
           const understands = (peer: number) => (peers.levelOf(peer) ?? Infinity) >= ProtocolLevel.Detailed;
           return remote.length > 0 && remote.every(({ peer }) => understands(peer)) && replicas.every(understands);

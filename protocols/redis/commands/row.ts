@@ -66,7 +66,9 @@ export interface Row extends Partial<CommandFields> {
   readonly isUnchanged?: (reply: ReplyCursor, write: Request) => boolean;
   /** The kind of change, for merging replication logs. Default: `EffectKind.Other`. */
   readonly kind?: EffectKind;
-  /** The result doesn't depend on what the command found, so it may be logged even if nothing changed (`logsAbsent`). */
+  /** It removes keys or elements, so it may be logged even if they were absent (`logsAbsent`). */
+  readonly removes?: true;
+  /** Like `removes`, for another command whose result doesn't depend on what it found (`logsParts`). */
   readonly assigns?: true;
   /** The command's options, if its effect depends on them. */
   readonly options?: KnownOptions;

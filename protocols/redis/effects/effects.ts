@@ -63,10 +63,12 @@ const EXPIRING_FIELDS = /,(?:subexpiry|keys_with_volatile_items)=[1-9]/;
 
 export class RedisEffects {
   /**
-   * Set if there are other datacenters. Removing an absent key or element, or adding a present member, is then logged
-   * too, because it must win against an older write that hasn't arrived here yet.
+   * Set if there are other datacenters. Removing an absent key or element is then logged too, because it must win
+   * against an older write that hasn't arrived here yet.
    */
   logsAbsent = false;
+  /** False while the cluster version lacks `Feature.PartEffects`. */
+  allowsParts = (): boolean => true;
   /** Set if the datastores of all nodes have the commands of Redis 8.8, so that effects may use them. */
   usesLaterCommands = false;
   /** False while a replica may run a release that stalls at a command which its server lacks (modules.ts). */
@@ -102,6 +104,15 @@ export class RedisEffects {
     this.#transaction = new CommandWriter(table);
     this.#queried = new CommandWriter(table);
     this.#part = new Request(table.unknown);
+  }
+
+  /**
+   * True if other datacenters merge effects part by part. Effects then name what a command did (shared.ts), increments
+   * are marked (`continuesKey`), and SADD and PERSIST are logged even if they have changed nothing. It can become true
+   * between a write and its reply.
+   */
+  get logsParts(): boolean {
+    return this.logsAbsent && this.allowsParts();
   }
 
   withAbsoluteTimes(write: Request, nowMs: number): Request {
@@ -378,7 +389,9 @@ export class RedisEffects {
       case "fields":
         return Outcome.AsIs;
       case "as is, unless 0":
-        return reply.integer > 0 || (this.logsAbsent && row.assigns) ? Outcome.AsIs : Outcome.Unchanged;
+        return reply.integer > 0 || (row.removes && this.logsAbsent) || (row.assigns && this.logsParts)
+          ? Outcome.AsIs
+          : Outcome.Unchanged;
       case "as is, unless empty":
         return reply.isEmpty ? Outcome.Unchanged : Outcome.AsIs;
       case "module":

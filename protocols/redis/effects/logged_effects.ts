@@ -10,6 +10,7 @@ import { flag, integer } from "../../../core/lib/binary_codec.ts";
 import { type ByteWriter, decodeLatin1, digitsOf, encode } from "../../../core/lib/bytes.ts";
 import { CONTINUES_KEY, EffectKind } from "../../../core/effects/effect.ts";
 import { type EffectList, writeEffect } from "../../../core/effects/effect_list.ts";
+import type { KeyRange } from "../../../core/effects/replica_datastore.ts";
 import {
   fitsScript,
   inScripts,
@@ -73,7 +74,7 @@ firstArg.add(1);
 
 export class LoggedEffects extends RedisEffects {
   /** The instance that the node's replication logs use. A script that runs on scratch copies has a separate one. */
-  logged: Pick<LoggedEffects, "logsAbsent" | "usesLaterCommands"> = this;
+  logged: Pick<LoggedEffects, "logsAbsent" | "logsParts" | "usesLaterCommands"> = this;
   /** Set if a server runs the writes, instead of the embedded engine. */
   isOfServer = false;
   /** True if the server's ACL forbids a query. Shared forms (shared.ts) then do without it. */
@@ -108,20 +109,26 @@ export class LoggedEffects extends RedisEffects {
     this.#part = new Request(table.unknown);
   }
 
+  /** Chooses the forms of effects that the replicas of a range need. */
+  logFor({ isShared, allowsParts }: KeyRange): void {
+    this.logsAbsent = isShared ?? this.logsAbsent;
+    this.allowsParts = allowsParts ?? this.allowsParts;
+  }
+
   override needsOf(write: Request): Needs {
     const needs = super.needsOf(write);
     this.#checkFields();
     if (!this.logsAbsent || needs === Needs.State) return needs;
     // The commands of a transaction are then logged one by one.
     if (write.command === this.#table.transaction) {
-      return hasCommand(this.#table, write, this.#part, isShared) ? Needs.State : needs;
+      return this.logsParts && hasCommand(this.#table, write, this.#part, isShared) ? Needs.State : needs;
     }
-    const form = sharedFormOf(write);
+    const form = this.logsParts ? sharedFormOf(write) : undefined;
     if (form?.query !== undefined && !this.isDenied(this.queryFor(write))) return Needs.State;
     return form !== undefined || increments.has(write.command.name) ? Needs.Reply : needs;
   }
   #sharedFormOf(write: Request): SharedForm | undefined {
-    const form = this.logged.logsAbsent ? sharedFormOf(write) : undefined;
+    const form = this.logged.logsParts ? sharedFormOf(write) : undefined;
     // The effects of scratch copies run again as requests, and get their queries then.
     if (form === undefined || (this.logged !== this && form.query !== undefined)) return undefined;
     return super.needsOf(write) === Needs.State ? undefined : form;
@@ -219,7 +226,7 @@ export class LoggedEffects extends RedisEffects {
     if (state !== undefined) this.#checkFields();
     if (effect === undefined) return;
     const { name } = effect.command;
-    if (this.logsAbsent) this.#findCounters(write, reply);
+    if (this.logsParts) this.#findCounters(write, reply);
     if (effect.command !== this.#table.transaction) {
       if (floats.has(name) || (name === HINCRBY && state !== undefined)) {
         this.#describe(effect, effect.database, out);

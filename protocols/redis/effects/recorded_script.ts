@@ -284,7 +284,7 @@ function returning(name: string, { from, keyCountArg, words, endAtValue }: Known
   return `if name=='${name.toUpperCase()}' then return {${[from + 1, ...fields].join(",")}} end`;
 }
 
-type EffectForms = Pick<LoggedEffects, "usesLaterCommands" | "repeatsModules" | "logsAbsent">;
+type EffectForms = Pick<LoggedEffects, "usesLaterCommands" | "repeatsModules" | "logsParts">;
 
 export class ScriptWriter {
   readonly #table: CommandTable;
@@ -296,7 +296,7 @@ export class ScriptWriter {
   #rowCount = 0;
   #usesLaterCommands = false;
   #repeatsModules = false;
-  #logsAbsent = false;
+  #logsParts = false;
   #runtime: Uint8Array = new Uint8Array(0);
 
   /** Scripts can use the first `databases` of the server. */
@@ -323,13 +323,13 @@ export class ScriptWriter {
   /** Returns the Lua runtime. It is rebuilt when the known commands of this server or the others change. */
   #findRuntime(): Uint8Array {
     const { byName } = this.#table;
-    const { usesLaterCommands, logsAbsent } = this.#effects;
+    const { usesLaterCommands, logsParts } = this.#effects;
     const repeatsModules = this.#effects.repeatsModules();
     const hasSameForms = this.#usesLaterCommands === usesLaterCommands && this.#repeatsModules === repeatsModules &&
-      this.#logsAbsent === logsAbsent;
+      this.#logsParts === logsParts;
     if (this.#rowCount === byName.size && hasSameForms) return this.#runtime;
     this.#repeatsModules = repeatsModules;
-    this.#logsAbsent = logsAbsent;
+    this.#logsParts = logsParts;
     this.#usesLaterCommands = usesLaterCommands;
     this.#rowCount = byName.size;
     const reads: string[] = [];
@@ -349,7 +349,7 @@ export class ScriptWriter {
       OPTIONS: optionsOf(usesLaterCommands),
       LATER_STREAMS,
       DATABASES: String(this.#databases),
-      IS_SHARED: String(logsAbsent),
+      IS_SHARED: String(logsParts),
       USES_LATER: String(usesLaterCommands),
       FIELD_WRITES: `' ${fields.join(" ")} '`,
     };

@@ -262,7 +262,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     void this.start();
     this.#options.effects.isOfServer = true;
     this.#options.effects.isDenied = (query) => this.#rights.queryRefusal(query) !== undefined;
-    if (range.isShared !== undefined) this.#options.effects.logsAbsent = range.isShared;
+    this.#options.effects.logFor(range);
     const { journal } = this;
     const own = {
       journal,

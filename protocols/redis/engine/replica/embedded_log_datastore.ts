@@ -22,7 +22,7 @@ export class EmbeddedLogDatastore extends EngineLogs {
   }
 
   protected createReplica(range: KeyRange): ReplicaDatastore {
-    if (range.isShared !== undefined) this.#parts.effects.logsAbsent = range.isShared;
+    this.#parts.effects.logFor(range);
     const pause = (ms: number, run: () => void) => this.onPause === undefined ? run() : this.onPause(ms, run);
     const inNextTurn = (run: () => void) =>
       this.#parts.inNextTurn(() => {

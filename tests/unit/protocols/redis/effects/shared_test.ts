@@ -1,3 +1,4 @@
+import { assertEquals, assertNotEquals } from "@std/assert";
 import { checkSharedForms, forms } from "../../../../support/examples/shared_forms.ts";
 import { TestReplica } from "../../../../support/replica.ts";
 
@@ -7,5 +8,32 @@ for (const [name, form] of Object.entries(forms)) {
     using follower = new TestReplica();
     primary.effects.logsAbsent = true;
     await checkSharedForms(primary, follower, form);
+  });
+}
+
+const SETUP = ["SADD a m", "ZADD z 1 m 2 n", "XADD s 1-0 f v", "XGROUP CREATE s g 0", "SET n 1"];
+const WRITES = [
+  "SADD a m",
+  "PERSIST a",
+  "INCR n",
+  "SMOVE a b m",
+  "ZREMRANGEBYSCORE z 0 1",
+  "XREADGROUP GROUP g c STREAMS s >",
+  "XGROUP CREATE s h $",
+];
+
+for (const [name, form] of Object.entries(forms)) {
+  Deno.test(`addEffects() logs no effects for merging by parts before the cluster version has them (${name})`, () => {
+    const effectsOf = (write: string, logsAbsent: boolean, allowsParts: boolean) => {
+      using primary = new TestReplica();
+      Object.assign(primary.effects, { logsAbsent, allowsParts: () => allowsParts });
+      for (const line of SETUP) primary.execute(line.split(" "));
+      return primary.execute(form(write.split(" "))).effects;
+    };
+    for (const write of WRITES) {
+      assertEquals(effectsOf(write, true, false), effectsOf(write, false, true), write);
+      assertNotEquals(effectsOf(write, true, true), effectsOf(write, false, true), write);
+    }
+    assertEquals(effectsOf("SREM a absent", true, false).length, 1);
   });
 }
