@@ -1,5 +1,10 @@
 /** The file of a replica has its data and its log: each value once, and also in the first version of the format. */
 import { assertEquals, assertLess } from "@std/assert";
+import { continuesKey, type Effect } from "../../core/effects/effect.ts";
+import { entry } from "../../core/effects/entry_codec.ts";
+import { BinaryReader } from "../../core/lib/binary_codec.ts";
+import { decode } from "../../core/lib/bytes.ts";
+import { isRequest, Rank, readRequest, readSnapshot } from "../../core/replication/replica/datacenters/ranks.ts";
 import { FORMAT_VERSION } from "../../core/storage/embedded/file/segment_format.ts";
 import { TestPosition } from "../support/log_position.ts";
 import { TestReplica } from "../support/replica.ts";
@@ -125,4 +130,53 @@ Deno.test("a file that commit e9b09821 wrote opens whole, but doesn't prove that
     assertEquals([entriesOf(test), test.contents()], [entries, expected.contents()]);
     const { canVote, knowsPromises, isConsistent } = test.replica.load(new TestPosition())!.state;
     assertEquals([canVote, knowsPromises, isConsistent], [false, false, true]);
+  }));
+
+Deno.test("the entries for other datacenters in a file that commit 23d5caeb wrote keep their meaning", () =>
+  inFolder(async (path) => {
+    const fixture = await Deno.open(new URL("../fixtures/datacenter_entries_node.db.gz", import.meta.url));
+    await Deno.writeFile(path, fixture.readable.pipeThrough(new DecompressionStream("gzip")));
+    await using test = new TestReplica(new SimClock(), path);
+    const entries = entriesOf(test).map((bytes) => entry.read(new BinaryReader(bytes)));
+    const show = (effect: Effect) =>
+      decode(effect.bytes).split("\r\n").filter((_, i) => i > 0 && i % 2 === 0).join(" ") +
+      (continuesKey(effect) ? " (found)" : "");
+    assertEquals(entries.slice(0, -4).flatMap(({ operations }) => operations.map(show)), [
+      "INCR n",
+      "PEXPIREAT n 4000000000000",
+      "INCRBY n 2 (found)",
+      "SADD a m o",
+      "SADD a m",
+      "PERSIST a",
+      "SREM a m",
+      "SADD b m",
+      "ZADD z 1 a 2 b",
+      "ZREM z a",
+      "XADD x 1-1 f v",
+      "XGROUP CREATE x g 1-1",
+      "XADD x 2-1 f w",
+      "XREADGROUP GROUP g c STREAMS x 18446744073709551615-18446744073709551614",
+      "XCLAIM x g c 0 2-1 RETRYCOUNT 1 FORCE TIME 1700000000000 JUSTID",
+      "XGROUP SETID x g 2-1 ENTRIESREAD 2",
+      "RPUSH l a b",
+      // The entry's effect is a deletion that is older than the last increment.
+      "SET n 2 XX KEEPTTL",
+    ]);
+    const settling = entries.slice(-4).map(({ id, effects: [effect] }) => {
+      if (isRequest(effect!)) return readRequest(effect!);
+      const { rank, takesChanges, version } = readSnapshot(effect!, id);
+      return { rank, takesChanges, ids: version.ids };
+    });
+    const ids = [{ epoch: 5, position: 14 }, { epoch: 9, position: 3 }];
+    assertEquals(settling, [
+      { rank: Rank.Expired, asked: undefined },
+      { rank: 1234, asked: undefined },
+      { rank: Rank.Trusted, takesChanges: true, ids },
+      { rank: 1234, takesChanges: false, ids },
+    ]);
+    using follower = new TestReplica();
+    for (const { operations } of entries) follower.apply(operations);
+    follower.apply(entries.at(-1)!.effects);
+    assertEquals(follower.contents(), test.contents());
+    assertEquals([test.read("GET", "n"), test.read("PEXPIRETIME", "n")], ["$1\r\n2\r\n", ":4000000000000\r\n"]);
   }));
