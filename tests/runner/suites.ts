@@ -89,7 +89,7 @@ export const ON_WORKERS: Suite = {
 
 /** These start first, so that a run doesn't end with one of them alone. */
 export const SLOW: readonly string[] = [
-  ...filesIn("upgrade", "rolling_upgrade downgrade checklist"),
+  ...filesIn("upgrade", "rolling_upgrade datacenters_upgrade downgrade checklist"),
   ...filesIn("clients", "libraries"),
   ...filesIn("integration", "join join_life rollout bench readme readme_cluster ui workers"),
   ...["r", "s", "membership", "operator", "ordered"].map((start) => `tests/sim/${start}`),

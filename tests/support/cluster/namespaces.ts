@@ -5,6 +5,8 @@
 import { type Machine, shell } from "./machine.ts";
 import { RealCluster } from "./real_cluster.ts";
 
+const UNUSED_MAC = "02:00:00:00:00:01";
+
 export class NamespaceCluster extends RealCluster {
   readonly #subnet: string;
   /** What follows an address in `ip addr add`. */
@@ -59,5 +61,16 @@ export class NamespaceCluster extends RealCluster {
       hostname ${name.split(".")[0]}; mount --bind ${this.folder}/hosts /etc/hosts; mount -t tmpfs none /run
       mount -t tmpfs none /var/lib; mkdir /var/lib/dynomite; mount --bind ${disk} /var/lib/dynomite`);
     return machine;
+  }
+
+  /** Silently drops all packets between two groups of machines. Returns a function that ends the cut. */
+  async cut(one: readonly Machine[], other: readonly Machine[]): Promise<() => Promise<void>> {
+    const forPairs = async (command: (host: string) => string) => {
+      for (const [from, to] of [[one, other], [other, one]] as const) {
+        await Promise.all(from.map((machine) => machine.shell(to.map(({ host }) => command(host)).join("\n"))));
+      }
+    };
+    await forPairs((host) => `ip neighbour replace ${host} dev eth0 lladdr ${UNUSED_MAC}`);
+    return () => forPairs((host) => `ip neighbour delete ${host} dev eth0`);
   }
 }
