@@ -8,7 +8,10 @@ import { json } from "./responses.ts";
 const ASK_MS = 1_000;
 
 /** `/ring` */
-export async function showRing({ options, parts, topology, ringChanges, verifier }: AdminNode): Promise<Response> {
+export async function showRing(node: AdminNode): Promise<Response> {
+  const { options, parts, topology, ringChanges, verifier, states, datacenters } = node;
+  // The connections to a lost datacenter stay open for a while, and its removal must not wait for their timeouts.
+  const isReached = (address: string) => states.of(address) !== "DOWN" && !datacenters.isCutOff(address);
   const valueOf = (name: string) => options.configuration?.find((setting) => setting.name === name)?.value;
   const provider = valueOf("dyn_seed_provider") ?? "simple_provider";
   const problem = ringChanges.problem ?? null;
@@ -19,7 +22,7 @@ export async function showRing({ options, parts, topology, ringChanges, verifier
     seed_file: provider === "file_provider" ? valueOf("dyn_seed_file") ?? null : null,
     problem,
     size: problem === null ? await verifier.estimateSize() ?? null : null,
-    room: problem === null ? await findRoom(verifier) : {},
+    room: problem === null ? await findRoom(verifier, isReached) : {},
   };
   return json(body);
 }
@@ -47,7 +50,12 @@ export async function findCapacity({ topology, insight, verifier, clock, states 
   });
 }
 
-async function findRoom(verifier: AdminNode["verifier"]): Promise<Record<string, number>> {
-  const limited = [...await verifier.findMemory()].filter(([, { limitBytes, makesRoom }]) => limitBytes && !makesRoom);
+async function findRoom(
+  verifier: AdminNode["verifier"],
+  isWanted: (node: string) => boolean,
+): Promise<Record<string, number>> {
+  const limited = [...await verifier.findMemory(isWanted)].filter(([, { limitBytes, makesRoom }]) =>
+    limitBytes && !makesRoom
+  );
   return Object.fromEntries(limited.map(([node, one]) => [node, Math.max(0, one.limitBytes - one.usedBytes)]));
 }

@@ -24,6 +24,7 @@ interface ChangingNode {
   readonly logs: Replication;
   readonly metrics: { readonly measures: Measures };
   readonly verifier: Verifier;
+  readonly datacenters: { isCutOff(address: string): boolean };
   readonly states: { set(state: NodeState): string | undefined };
 }
 
@@ -83,11 +84,11 @@ export class RingChanges {
     return workers.map((node) => this.#removeNode(node, losesKeys)).find((problem) => problem !== undefined);
   }
   #removeNode(node: TopologyNode, losesKeys: boolean): string | undefined {
-    const { logs, peers, parts: { gossip } } = this.#node;
+    const { logs, parts: { gossip } } = this.#node;
     const address = addressOf(node);
     if (node.index === 0) return this.#node.states.set("LEAVING");
     const isForceRemoved = this.#isMissing(node) && logs.members.forceRemove(node, losesKeys);
-    if (peers.find(address)?.up === true) {
+    if (!this.#isDown(node)) {
       return logs.ring.askToLeave(node)
         ? undefined
         : `${address} can't be asked to leave by this node; use its /state/leaving`;
@@ -95,15 +96,20 @@ export class RingChanges {
     if (gossip?.announceLeft(address) || isForceRemoved) return undefined;
     return `${address} is down; remove it from the seeds of all nodes`;
   }
+  /** The nodes of an unreachable datacenter are down, as in `status`, even before their connections have failed. */
+  readonly #isDown = (node: TopologyNode): boolean => {
+    const { peers, datacenters } = this.#node;
+    return node.index > 0 && (peers.find(addressOf(node))?.up !== true || datacenters.isCutOff(addressOf(node)));
+  };
   /** The member is down, even if a candidate runs in its place. */
   #isMissing(node: TopologyNode): boolean {
     const address = addressOf(node);
-    return (node.index > 0 && this.#node.peers.find(address)?.up !== true) ||
+    return this.#isDown(node) ||
       this.#node.logs.members.candidates.some(({ node }) => addressOf(node) === address);
   }
   /** What is lost if this node is removed or replaced now, as a phrase that follows its name; undefined if nothing. */
   lossOf(node: TopologyNode): string | undefined {
-    return this.#isMissing(node) ? this.#node.logs.members.describeLoss(node) : undefined;
+    return this.#isMissing(node) ? this.#node.logs.members.describeLoss(node, this.#isDown) : undefined;
   }
 
   /** The node at this address, or one of its workers, waits to be admitted in the place of a member. */

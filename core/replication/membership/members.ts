@@ -57,9 +57,9 @@ export class Members {
     return { reason: "taken", holder, holderId: announced?.admission?.id };
   }
   /** What may be lost without the member in this place, as a phrase to follow its address; undefined if nothing. */
-  describeLoss(place: Place): string | undefined {
+  describeLoss(place: Place, isDown?: (node: TopologyNode) => boolean): string | undefined {
     const member = this.#memberAt(place);
-    const loss = member && this.#reconfigurator.lossOf(member);
+    const loss = member && this.#reconfigurator.lossOf(member, isDown);
     return loss && describeLoss(loss);
   }
   #memberAt(place: Place): TopologyNode | undefined {

@@ -282,8 +282,12 @@ export class Reconfigurator {
   get candidates(): readonly Candidate[] {
     return this.isCandidate || this.#parts.peers.candidates.size > 0 ? this.#membershipView.candidates : [];
   }
-  lossOf(member: TopologyNode): Loss | undefined {
-    return isAgreed(this.config) ? findLoss(this.#membershipView, member) : undefined;
+  /** The nodes for which `isDown` is true count as down, even if they are still connected. */
+  lossOf(member: TopologyNode, isDown?: (node: TopologyNode) => boolean): Loss | undefined {
+    if (!isAgreed(this.config)) return undefined;
+    const { config, topology, announcementOf } = this.#membershipView;
+    const ofReached = (node: TopologyNode) => isDown?.(node) ? undefined : announcementOf(node);
+    return findLoss({ config, topology, announcementOf: ofReached }, member);
   }
   /** Whether this node may adopt `next` now. Stops the node if it was replaced, or would lose keys without consent. */
   #mayAdopt(next: ClusterConfig): boolean {
