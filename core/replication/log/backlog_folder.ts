@@ -74,19 +74,19 @@ export class BacklogFolder {
   /** Appends frames, and creates the file if its size is 0. Returns false if that has failed. */
   append(file: FramedFile, payloads: readonly Uint8Array[]): boolean {
     const { files, path, logger } = this.#options;
-    const bytes = new Uint8Array(payloads.reduce((sum, { length }) => sum + FRAME_HEAD_BYTES + length, 0));
-    let [offset, { checksum }] = [0, file];
-    for (const payload of payloads) {
-      checksum = crc32(payload, checksum);
-      writeLength(payload.length, bytes, offset);
-      writeLength(checksum, bytes, offset + 4);
-      bytes.set(payload, offset + FRAME_HEAD_BYTES);
-      offset += FRAME_HEAD_BYTES + payload.length;
-    }
+    const head = new Uint8Array(FRAME_HEAD_BYTES);
+    let { size, checksum } = file;
     try {
       if (file.size === 0 && files.stat(path) === undefined) files.createFolder(path);
       using open = files.open(this.#pathOf(file.name), file.size === 0 ? "replace" : "write");
-      open.write(bytes, file.size);
+      for (const payload of payloads) {
+        checksum = crc32(payload, checksum);
+        writeLength(payload.length, head, 0);
+        writeLength(checksum, head, 4);
+        open.write(head, size);
+        open.write(payload, size + FRAME_HEAD_BYTES);
+        size += FRAME_HEAD_BYTES + payload.length;
+      }
     } catch (error) {
       if (this.#hasWarned) return false;
       this.#hasWarned = true;
@@ -97,7 +97,7 @@ export class BacklogFolder {
       );
       return false;
     }
-    Object.assign(file, { size: file.size + bytes.length, checksum });
+    Object.assign(file, { size, checksum });
     this.#unsynced.add(file.name);
     return true;
   }
