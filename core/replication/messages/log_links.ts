@@ -34,6 +34,7 @@ import type { Heartbeat, Message, NodeMessage, Progress } from "./messages.ts";
 import { Causes } from "./causes.ts";
 import type { Cause, Packet } from "./packets.ts";
 import { StagedValues, type StagedValuesParts } from "./staged_values.ts";
+import type { CutMessage, ValueBytes } from "./value_cuts.ts";
 import type { ValueMessage } from "./value_messages.ts";
 
 /** The first message on each connection, which identifies the sender. */
@@ -175,6 +176,7 @@ export class LogLinks implements RunningLogsLinks, Flushable {
   readonly #numbers = new Map<string, number>();
   readonly #peers: PeerState[] = [];
   readonly #written: PeerState[] = [];
+  readonly #cutAppends = new WeakMap<Message, CutMessage>();
   #connections = 0;
   #isScheduled = false;
   /** The announcement as of the last successful commit. */
@@ -298,8 +300,15 @@ export class LogLinks implements RunningLogsLinks, Flushable {
     if (link === undefined) return;
     const values = this.staged.isEmpty ? undefined : this.staged.heldBy(peer);
     if (values === undefined || values.length === 0) writeMessage(replicaSet, message, link.payload);
-    else writeCutMessage(replicaSet, message, values, link.payload);
+    else this.#writeCut(replicaSet, message, values, link.payload);
     link.endMessage();
+  }
+  /** All followers get the same `append`, which is compared with the values only once. */
+  #writeCut(replicaSet: number, message: Message, values: readonly ValueBytes[], out: ByteWriter): void {
+    const known = this.#cutAppends.get(message);
+    if (known?.cuts.every((cut) => values.some(({ id }) => id === cut.id))) return writeValueMessage(known, out);
+    const cut = writeCutMessage(replicaSet, message, values, out);
+    if (cut !== undefined && message.type === "append") this.#cutAppends.set(message, cut);
   }
   /** These messages reveal nothing of this node's replicas. */
   #sendValue(peer: number, message: ValueMessage): boolean {

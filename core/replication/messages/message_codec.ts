@@ -61,7 +61,7 @@ import {
   type ValueTime,
 } from "./messages.ts";
 import { causes, packet } from "./packets.ts";
-import { CuttingWriter, type ValueBytes } from "./value_cuts.ts";
+import { type CutMessage, CuttingWriter, type ValueBytes } from "./value_cuts.ts";
 import { type ValueMessage, valueMessage } from "./value_messages.ts";
 
 const LENGTH_BYTES = 4;
@@ -302,13 +302,22 @@ const message: UnionCodec<WrittenMessage> = union<WrittenMessage>({
 export function writeMessage(replicaSet: number, value: Message, out: ByteWriter): void {
   write(replicaSet, message, toWrittenMessage(value), out);
 }
-/** Like `writeMessage`, without the staged `values` that the message contains. */
-export function writeCutMessage(replicaSet: number, value: Message, values: readonly ValueBytes[], out: ByteWriter) {
+/**
+ * Like `writeMessage`, without the staged `values` that the message contains. Returns what it has written if that is
+ * short and lacks a value, for other peers that hold the same values.
+ */
+export function writeCutMessage(
+  replicaSet: number,
+  value: Message,
+  values: readonly ValueBytes[],
+  out: ByteWriter,
+): CutMessage | undefined {
   const rest = new CuttingWriter(values);
   writeMessage(replicaSet, value, rest);
   writeBytes(rest.length + rest.cutBytes - LENGTH_BYTES, LENGTH_BYTES, rest.bytes, 0);
   if (rest.cutBytes === 0) out.copy(rest.bytes, 0, rest.length);
   else writeValueMessage(rest.message, out);
+  if (rest.cutBytes > 0 && rest.bytes.length < STEP_BYTES) return rest.message;
   rest.recycle();
 }
 export function writeNodeMessage(value: NodeMessage, out: ByteWriter): void {

@@ -11,7 +11,7 @@ import { type ByteRange, ByteWriter, equalBytes } from "../../lib/bytes.ts";
 import { allocateLarge } from "../../lib/large_buffers.ts";
 import type { Cut, ValueMessage } from "./value_messages.ts";
 
-type CutMessage = ValueMessage & { readonly type: "cut" };
+export type CutMessage = ValueMessage & { readonly type: "cut" };
 
 /** A value is looked for this far behind the start of a field, or the previous value. */
 const HEAD_BYTES = 2 ** 16;

@@ -7,6 +7,8 @@
  */
 import { assert } from "../../../lib/assert.ts";
 import { encode, NO_BYTES } from "../../../lib/bytes.ts";
+import { LARGE_BYTES } from "../../../lib/large_buffers.ts";
+import { Feature } from "../../../contracts/cluster_version.ts";
 import { Consistency } from "../../../pipeline/consistency.ts";
 import { Deque } from "../../../lib/deque.ts";
 import { CommandKind, type Effect, EffectKind, isBlocking, NO_CLIENT, StepKind } from "../../../effects/effect.ts";
@@ -532,6 +534,8 @@ export class Primary {
   }
   #noteOwn(from: number, request: LogRequest, effects: EffectList): void {
     const { node } = this.#replica;
+    // The link leaves out a staged value, and the follower needs no copy to put it back.
+    if (effects.byteCount >= LARGE_BYTES && node.allows(Feature.StagedValues)) return;
     const isLarge = effects.byteCount >= node.sizes.value && request instanceof BatchedRequest;
     if (isLarge && node.understands(from, ProtocolLevel.Announced)) this.followers.noteOwn(from);
   }
