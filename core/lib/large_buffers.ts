@@ -25,6 +25,14 @@ const WASTE_SHARE = 1 / 8;
 const PAGE_BYTES = 4096;
 const STOCK_MAX = 64;
 
+/** The bytes `[start, end)` of an argument of `length` bytes. `command` is the name of a command that runs a script. */
+export interface ArgumentPart {
+  readonly command: string;
+  readonly length: number;
+  readonly start: number;
+  readonly end: number;
+}
+
 type Memory = Uint8Array<ArrayBuffer>;
 interface Stocked {
   readonly memory: WeakRef<Memory>;
@@ -70,6 +78,11 @@ function add(memory: Memory, isReserved: boolean): Stocked {
   return stocked;
 }
 
+/** Makes the system map the pages of `memory[start, end)`, whose content is lost. */
+export function mapPages(memory: Uint8Array, start: number, end: number): void {
+  for (let offset = start; offset < end; offset += PAGE_BYTES) memory[offset] = 0;
+}
+
 /** Maps the buffers for the copies of one value in steps, and puts them in the stock. */
 export class Reservation {
   readonly size: number;
@@ -99,7 +112,7 @@ export class Reservation {
       const index = Math.floor(this.#touched / size);
       const buffer = this.#buffers[index] ??= create(size);
       const last = Math.min(size, total - index * size);
-      for (let offset = this.#touched % size; offset < last; offset += PAGE_BYTES) buffer[offset] = 0;
+      mapPages(buffer, this.#touched % size, last);
       this.#touched = index * size + last;
       if (this.#touched === size * this.#count) this.#stocked = this.#buffers.map((buffer) => add(buffer, true));
     }

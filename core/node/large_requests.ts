@@ -25,7 +25,9 @@ export function prepareLarge(node: LargeRequestsNode, request: Request, session:
   // A transaction queues its commands. Its writes, those of a script, and those with options are rewritten.
   const isWrapped = session.localOnly || request.command.scripts !== undefined;
   const extra = { coordinator: isWrapped ? 1 : 0, primary: isWrapped ? 2 : request.argCount > PLAIN_ARGS ? 1 : 0 };
-  const staged = Promise.all(valuesOf(request).map((value) => node.logs.stage(value, logs[id], replicas, extra)));
+  const script = request.command.scripts === "run" ? request.command.name : undefined;
+  const stage = (value: Uint8Array) => node.logs.stage(value, logs[id], replicas, extra, script);
+  const staged = Promise.all(valuesOf(request).map(stage));
   return staged.then((releases) => () => releases.forEach((release) => release()));
 }
 

@@ -115,6 +115,7 @@ export class Replication {
         bytesMax: options.sizes.log,
         primaryTimeout: options.timings.primaryTimeout,
         expectWrite: this.expectWrite,
+        expectArgument: (part) => parts.datastore?.expectArgument?.(part),
         isDown: (peer) => this.#logs.running?.node.isDown(peer) !== false,
       },
       handshake: () => ({
@@ -245,6 +246,7 @@ export class Replication {
     log: number | undefined,
     replicas: readonly TopologyNode[],
     extra: { readonly coordinator: number; readonly primary: number },
+    script?: string,
   ): Promise<() => void> {
     const { running } = this.#logs;
     const hasReplica = replicas.some(({ index }) => index === 0);
@@ -253,12 +255,15 @@ export class Replication {
     const peers = isSent ? replicas.filter(({ index }) => index !== 0).map(this.#peers.numberOf) : [];
     // A call to a server keeps its entry until the answer.
     const stored = STORED_COPIES + (log === undefined || this.#parts.datastore?.hasRollback ? 0 : 1);
-    // The coordinator keeps the request for retries, and puts it back into its entry. The primary writes an effect.
-    const own = log === undefined ? stored : 2 + (hasReplica ? stored : 0);
+    // The coordinator keeps the request for retries. The primary writes an effect, and without staging, a follower puts
+    // its own request back into the entry.
+    const isPrimary = primary === running?.node.self;
+    const own = log === undefined ? stored : (isPrimary || !isSent ? 2 : 1) + (hasReplica ? stored : 0);
     return this.#links.staged.stage({
       bytes,
       hasReplica,
-      copies: own + extra.coordinator + (primary === running?.node.self ? extra.primary : 0),
+      copies: own + extra.coordinator + (isPrimary ? extra.primary : 0),
+      script: script === undefined ? undefined : { command: script, peer: isPrimary ? undefined : primary },
       replicas: new Map(peers.map((peer) => [peer, stored + (peer === primary ? 1 + extra.primary : 0)])),
     });
   }

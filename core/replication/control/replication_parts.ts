@@ -1,4 +1,5 @@
 /** The options and dependencies of `Replication`. */
+import type { ArgumentPart } from "../../lib/large_buffers.ts";
 import type { Clock, Tick } from "../../system/clock.ts";
 import type { BacklogOptions } from "../log/backlog_folder.ts";
 import type { LogArchive } from "../../system/log_archive.ts";
@@ -59,6 +60,8 @@ export interface MessageParts {
 export interface ExpectingDatastore {
   /** A hint that `bytes` more of a large value have arrived, which will probably be written soon. */
   expectWrite?(bytes: number): void;
+  /** A hint that a part of a large argument has arrived, whose script will probably run here. */
+  expectArgument?(part: ArgumentPart): void;
 }
 
 export interface ReplicationParts extends

@@ -16,7 +16,7 @@
 import { assert } from "../../lib/assert.ts";
 import { BinaryError } from "../../lib/binary_codec.ts";
 import type { ByteRange } from "../../lib/bytes.ts";
-import { LARGE_BYTES, recycleLarge, Reservation, STEP_BYTES } from "../../lib/large_buffers.ts";
+import { type ArgumentPart, LARGE_BYTES, recycleLarge, Reservation, STEP_BYTES } from "../../lib/large_buffers.ts";
 import type { Clock } from "../../system/clock.ts";
 import { runSlice } from "../../system/slices.ts";
 import { restoreValues, ValueBytes } from "./value_cuts.ts";
@@ -51,6 +51,8 @@ export interface StagedValuesParts {
   isDown(peer: number): boolean;
   /** Called with the size of each part that the local datastore will store. */
   expectWrite(bytes: number): void;
+  /** Called with each part of a value that the local datastore will pass to a script. */
+  expectArgument(part: ArgumentPart): void;
   /** Converts between a peer's number on this node, and the id that all nodes know. */
   idOf(peer: number): number;
   peerOf(id: number): number | undefined;
@@ -66,6 +68,8 @@ export interface Staging {
   readonly hasReplica: boolean;
   /** The copies that each replica will make, by peer. */
   readonly replicas: ReadonlyMap<number, number>;
+  /** Set for the argument of a script: the name of its command, and the peer that runs it, unless this node does. */
+  readonly script?: { readonly command: string; readonly peer: number | undefined } | undefined;
 }
 
 class Value {
@@ -167,15 +171,16 @@ export class StagedValues {
     this.#cancelCopy = clock.after(0, () => this.#copy(upload));
   }
   #copy(upload: Upload): void {
-    const { value, bytes } = upload;
+    const { value, bytes, script } = upload;
     const { clock } = this.#parts;
     const step = () => {
       const part = bytes.subarray(value.end, value.end + STEP_BYTES);
       value.add(part, clock.now());
-      if (upload.hasReplica) this.#parts.expectWrite(part.length);
+      if (upload.hasReplica) this.#expect(value, part, script?.peer === undefined ? script?.command : undefined);
       return value.end < value.length;
     };
-    if (runSlice(step, clock)) this.#cancelCopy = clock.after(0, () => this.#copy(upload));
+    // A timer that has fired would keep the value's memory alive.
+    this.#cancelCopy = runSlice(step, clock) ? clock.after(0, () => this.#copy(upload)) : undefined;
     this.#continue(upload);
   }
   /** Sends the parts that the windows allow, and ends the upload when nothing is left to wait for. */
@@ -183,11 +188,12 @@ export class StagedValues {
     const { value, value: { id, length, holders }, targets, replicas } = upload;
     const { send, idOf } = this.#parts;
     for (const [peer, target] of targets) {
+      const [copies, script] = [replicas.get(peer)!, upload.script?.peer === peer ? upload.script.command : ""];
       while (target.sent < value.end && target.sent - target.received < WINDOW_BYTES) {
         const offset = target.sent;
         target.sent = Math.min(offset + STEP_BYTES, length);
         const bytes = { bytes: value.stored!.bytes, start: offset, end: target.sent };
-        if (!send(peer, { type: "part", id, length, copies: replicas.get(peer)!, offset, bytes })) targets.delete(peer);
+        if (!send(peer, { type: "part", id, length, copies, script, offset, bytes })) targets.delete(peer);
       }
     }
     if (targets.size > 0 || value.end < length) return;
@@ -238,7 +244,7 @@ export class StagedValues {
     if (value?.stored !== undefined && value.end === value.length) return value.stored;
     throw new BinaryError(`it refers to the value ${id}, which this node doesn't have`);
   }
-  #onPart(peer: number, { id, length, copies, offset, bytes }: ValueMessage & { type: "part" }): void {
+  #onPart(peer: number, { id, length, copies, script, offset, bytes }: ValueMessage & { type: "part" }): void {
     const { send, clock, bytesMax } = this.#parts;
     const part = bytes.bytes.subarray(bytes.start, bytes.end);
     if (length < LARGE_BYTES || length > VALUE_BYTES_MAX || copies > COPIES_MAX) {
@@ -255,9 +261,14 @@ export class StagedValues {
       throw new BinaryError(`a part at ${offset} of a value that has ${value.end} of ${value.length} bytes`);
     }
     value.add(part, clock.now());
-    this.#parts.expectWrite(part.length);
+    this.#expect(value, part, script);
     if (value.end === value.length) value.state = "held";
     send(peer, { type: "received", id, end: value.end });
+  }
+  /** Lets the local datastore prepare for the part that was just added. */
+  #expect({ length, end }: Value, part: Uint8Array, command = ""): void {
+    this.#parts.expectWrite(part.length);
+    if (command !== "") this.#parts.expectArgument({ command, length, start: end - part.length, end });
   }
   #onHeld(peer: number, id: string, others: readonly number[]): void {
     const value = this.#values.get(id);

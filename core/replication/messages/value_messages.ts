@@ -15,6 +15,8 @@ export type ValueMessage =
     readonly id: string;
     readonly length: number;
     readonly copies: number;
+    /** The name of the command if the receiver will run it as a script; otherwise empty. */
+    readonly script: string;
     readonly offset: number;
     readonly bytes: ByteRange;
   }
@@ -27,7 +29,7 @@ export type ValueMessage =
   | { readonly type: "cut"; readonly cuts: readonly Cut[]; readonly rest: ByteRange };
 
 export const valueMessage: Codec<ValueMessage> = union<ValueMessage>({
-  part: { id: latin1, length: integer, copies: integer, offset: integer, bytes: byteRange },
+  part: { id: latin1, length: integer, copies: integer, script: latin1, offset: integer, bytes: byteRange },
   received: { id: latin1, end: integer },
   held: { id: latin1, others: list(integer) },
   released: { id: latin1 },

@@ -9,6 +9,7 @@
  * requests since the first change of the tick fail. Their changes stay, and are written as soon as that is possible:
  * for the client, the result is unknown, as after a lost connection.
  */
+import type { ArgumentPart } from "../../lib/large_buffers.ts";
 import { rethrowIfBug } from "../../lib/assert.ts";
 import { type ByteWriter, decodeLatin1 } from "../../lib/bytes.ts";
 import { type Clock, everyTogether, type Tick } from "../../system/clock.ts";
@@ -72,6 +73,8 @@ export interface Executor {
    * the previous call, which hasn't run yet.
    */
   costOf?(request: Request, isNext?: boolean): number;
+  /** See `ExpectingDatastore` in replication/control/replication_parts.ts. */
+  expectArgument?(part: ArgumentPart): void;
   /** Set by the datastore: decides which keys a try may use. */
   ownsKey?: ((key: Uint8Array, database: number) => boolean) | undefined;
   /** Adds the keys of the requests in `bytes[start, end)`, which aren't parsed yet. It may miss some, or add others. */

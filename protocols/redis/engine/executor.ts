@@ -20,6 +20,7 @@ import type { Executor, WriteRecorder } from "../../../core/storage/embedded/emb
 import type { Engine } from "../../../core/storage/embedded/engine.ts";
 import type { Watch } from "../../../core/storage/embedded/watches.ts";
 import { Callers } from "../acl/callers.ts";
+import type { ArgumentPart } from "../../../core/lib/large_buffers.ts";
 import type { ScriptDenial } from "../acl/script_denials.ts";
 import { laterMetadata } from "../commands/command_metadata.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
@@ -106,6 +107,7 @@ export class RedisExecutor implements Executor {
   onCaughtDenial: ((denial: ScriptDenial) => void) | undefined;
   ownsKey: Executor["ownsKey"];
   scriptHooks: ScriptHooks | undefined;
+  readonly expectArgument: (part: ArgumentPart) => void;
   recorder: WriteRecorder | undefined;
   refusesLaterWrites = false;
   /** The write observers; undefined if there are none. */
@@ -197,9 +199,12 @@ export class RedisExecutor implements Executor {
       table,
       execute: (request, out) => this.#executeOfScript(request, out),
     };
+    const [scripts, functions] = [new EvalScripts(host, engine), new Functions(host, engine)];
+    this.expectArgument = ({ command, length, start, end }) =>
+      (command in functions.commands ? functions : scripts).lua.expectBytes(length, start, end);
     const others: Readonly<Record<string, Handler>> = {
-      ...new EvalScripts(host, engine).commands,
-      ...new Functions(host, engine).commands,
+      ...scripts.commands,
+      ...functions.commands,
       [SNAPSHOT]: (call) => {
         if (this.snapshots === undefined) throw new CommandError("ERR this datastore has no snapshots");
         this.snapshots.write(call, call.out);

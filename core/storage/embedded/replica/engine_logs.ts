@@ -5,6 +5,7 @@
  * While the file can't be written, the changes wait. `commit` returns false, and the node's replicas count as down
  * until the file has all changes.
  */
+import type { ArgumentPart } from "../../../lib/large_buffers.ts";
 import type { ClientCommand, KeyName } from "../../../effects/effect.ts";
 import type { MapStore } from "../../../effects/map_store.ts";
 import type {
@@ -103,6 +104,9 @@ export abstract class EngineLogs implements EmbeddedReplicas {
   expectWrite(bytes: number): void {
     const { engine } = this.#parts;
     engine.file?.writer.expect(bytes, engine.clock.now());
+  }
+  expectArgument(part: ArgumentPart): void {
+    this.#parts.executor.expectArgument?.(part);
   }
   commit(): boolean {
     this.#parts.commit();

@@ -9,6 +9,7 @@
  */
 import { readLength } from "../../../../core/lib/binary_codec.ts";
 import { copyBytes, decodeToZero, encode, isAscii } from "../../../../core/lib/bytes.ts";
+import { mapPages } from "../../../../core/lib/large_buffers.ts";
 import { type LuaFunctions, LuaModule, MEMORY_BYTES_MAX, wrap } from "./lua_module.ts";
 
 /** Types of values, as `typeOf` returns them. */
@@ -44,6 +45,8 @@ const IMPOSSIBLE_BYTES = 2 ** 31;
 
 /** `pushBytes` keeps a buffer of this size. */
 const RETAINED_BYTES = 64 * 1024;
+/** `pushBytes` copies a string into Lua's memory, and Lua copies it from there. */
+const PUSHED_COPIES = 2;
 
 export class Lua {
   readonly #module = new LuaModule();
@@ -330,6 +333,18 @@ export class Lua {
   // ---- Memory
   get hasRunOutOfMemory(): boolean {
     return this.#module.hasRunOutOfMemory;
+  }
+  /**
+   * Maps the memory in which `pushBytes` will put the bytes `[start, end)` of a string of `length` bytes, if the string
+   * fits (large_buffers.ts). The allocator returns about the same block each time, unless scripts keep much meanwhile.
+   */
+  expectBytes(length: number, start: number, end: number): void {
+    const { hasRunOutOfMemory } = this.#module;
+    const block = this.#wasm.malloc(PUSHED_COPIES * length);
+    this.#module.hasRunOutOfMemory = hasRunOutOfMemory;
+    if (block === 0) return;
+    mapPages(this.memory, block + PUSHED_COPIES * start, block + PUSHED_COPIES * end);
+    this.#wasm.free(block);
   }
   /** The memory of all values, including garbage. */
   get usedBytes(): number {

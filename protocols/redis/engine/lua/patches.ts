@@ -75,8 +75,9 @@ type Patch = readonly [start: number, end: number, ...code: (number | readonly n
 
 // deno-fmt-ignore
 const patches: readonly Patch[] = [
-  // luaS_newlstr hashes every byte: its step is (length >> 31) + 1 instead of (length >> 5) + 1.
-  [0x1a774, 0x1a776, i32.const(31)],
+  // luaS_newlstr hashes every byte of a string below 4 MB: its step is (length >> 22) + 1 instead of (length >> 5) + 1.
+  // Hashing 64 MB would take 90 ms, and fewer than 64 longer strings fit into the memory, so few can collide.
+  [0x1a774, 0x1a776, i32.const(22)],
 
   // lua_checkstack refuses a negative size, such as the count of `unpack` after an overflow.
   [0x10f1, 0x10f2, i32.gtUnsigned],

@@ -4,6 +4,7 @@ import { equalBytes } from "../../../../core/lib/bytes.ts";
 import { CommandError, fail } from "../../../../core/storage/embedded/command_error.ts";
 import type { Engine } from "../../../../core/storage/embedded/engine.ts";
 import type { Call, Handler } from "../call.ts";
+import type { Lua } from "../lua/interpreter.ts";
 import { type Header, readHeader } from "./flags.ts";
 import type { ScriptHost } from "./redis_library.ts";
 import { ScriptRunner } from "./runner.ts";
@@ -36,6 +37,10 @@ export class EvalScripts {
   constructor(host: ScriptHost, engine: Engine) {
     this.#engine = engine;
     this.#runner = new ScriptRunner(host);
+  }
+
+  get lua(): Lua {
+    return this.#runner.sandbox.lua;
   }
 
   readonly commands: Readonly<Record<string, Handler>> = {

@@ -9,6 +9,7 @@ import { CommandError, wrongSubcommand } from "../../../../core/storage/embedded
 import type { Engine } from "../../../../core/storage/embedded/engine.ts";
 import type { Call, Handler } from "../call.ts";
 import { readLibraries, writeLibraries } from "../dump/libraries.ts";
+import type { Lua } from "../lua/interpreter.ts";
 import { cannotWrite, checkKeyCount, refuseKill } from "./eval.ts";
 import { readFirstLine, scriptFlags } from "./flags.ts";
 import type { ScriptHost } from "./redis_library.ts";
@@ -53,6 +54,10 @@ export class Functions {
         return 0;
       },
     });
+  }
+
+  get lua(): Lua {
+    return this.#runner.sandbox.lua;
   }
 
   readonly commands: Readonly<Record<string, Handler>> = {

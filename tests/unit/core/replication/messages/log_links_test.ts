@@ -55,6 +55,7 @@ function createNode(location: string, startedAt = 1, datacenter = "dc") {
       primaryTimeout: 1000,
       isDown: () => false,
       expectWrite() {},
+      expectArgument() {},
     },
     handshake: () => ({ location, address: { ...address, datacenter }, startedAt, announcement }),
     isOverdue: () => state.isOverdue,

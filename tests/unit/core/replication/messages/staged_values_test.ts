@@ -2,8 +2,8 @@ import { assert, assertEquals, assertThrows } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { BinaryError } from "../../../../../core/lib/binary_codec.ts";
 import { concatBytes, encode } from "../../../../../core/lib/bytes.ts";
-import { LARGE_BYTES } from "../../../../../core/lib/large_buffers.ts";
-import { StagedValues } from "../../../../../core/replication/messages/staged_values.ts";
+import { type ArgumentPart, LARGE_BYTES, STEP_BYTES } from "../../../../../core/lib/large_buffers.ts";
+import { StagedValues, type Staging } from "../../../../../core/replication/messages/staged_values.ts";
 import { CuttingWriter, restoreValues, ValueBytes } from "../../../../../core/replication/messages/value_cuts.ts";
 import type { ValueMessage } from "../../../../../core/replication/messages/value_messages.ts";
 import { SimClock } from "../../../../support/sim_clock.ts";
@@ -14,6 +14,7 @@ const VALUE = new Uint8Array(LARGE_BYTES).fill(1);
 function createNodes(bytesMax = 4 * LARGE_BYTES) {
   const clock = new SimClock();
   const held = new Map<string, ValueMessage[]>();
+  const expected: ArgumentPart[][] = [[], [], []];
   const nodes: StagedValues[] = [0, 1, 2].map((self) =>
     new StagedValues({
       clock,
@@ -26,17 +27,20 @@ function createNodes(bytesMax = 4 * LARGE_BYTES) {
       },
       isDown: () => false,
       expectWrite() {},
+      expectArgument: (part) => expected[self]!.push(part),
       idOf: (peer) => peer,
       peerOf: (id) => id === self ? undefined : id,
     })
   );
-  const stage = (from = 0) => {
+  const stage = (from = 0, script?: Staging["script"]) => {
     const result: { release?: () => void } = {};
     const replicas = new Map([0, 1, 2].filter((peer) => peer !== from).map((peer) => [peer, 0]));
-    nodes[from]!.stage({ bytes: VALUE, copies: 0, hasReplica: true, replicas }).then((end) => result.release = end);
+    nodes[from]!.stage({ bytes: VALUE, copies: 0, hasReplica: true, replicas, script }).then((end) =>
+      result.release = end
+    );
     return result;
   };
-  return { clock, nodes, held, stage, empty: () => nodes.map(({ isEmpty }) => isEmpty) };
+  return { clock, nodes, held, expected, stage, empty: () => nodes.map(({ isEmpty }) => isEmpty) };
 }
 
 function cutValues(message: Uint8Array, values: readonly ValueBytes[]) {
@@ -59,6 +63,19 @@ Deno.test("StagedValues keeps a value until no holder can refer to it any more",
   for (const message of held.get("1>2")!) nodes[2]!.receive(1, message);
   assertEquals(empty(), [true, true, true]);
   assertThrows(() => nodes[2]!.receive(1, cut), BinaryError, "which this node doesn't have");
+});
+
+Deno.test("StagedValues announces each part of an argument only at the node that runs the script", async () => {
+  const parts = Array.from({ length: LARGE_BYTES / STEP_BYTES }, (_, i) => {
+    return { command: "eval", length: LARGE_BYTES, start: i * STEP_BYTES, end: (i + 1) * STEP_BYTES };
+  });
+  for (const [peer, wanted] of [[undefined, [parts, [], []]], [2, [[], [], parts]]] as const) {
+    const { clock, expected, stage } = createNodes();
+    stage(0, { command: "eval", peer });
+    stage(0);
+    await clock.run(200);
+    assertEquals(expected, wanted.map((parts) => [...parts]));
+  }
 });
 
 Deno.test("StagedValues sends 1 MB to a peer that doesn't answer, and continues without it", async () => {
@@ -112,7 +129,7 @@ Deno.test("StagedValues refuses a value beyond its limit, and drops one whose co
 Deno.test("StagedValues rejects a part that doesn't continue its value", () => {
   const { nodes: [node] } = createNodes();
   const bytes = { bytes: VALUE, start: 0, end: 10 };
-  const part = { type: "part", id: "a", length: LARGE_BYTES, copies: 0, offset: 0, bytes } as const;
+  const part = { type: "part", id: "a", length: LARGE_BYTES, copies: 0, script: "", offset: 0, bytes } as const;
   node!.receive(1, part);
   for (const wrong of [{ offset: 11 }, { id: "b", length: 2 ** 40 }, { id: "b", copies: 1000 }]) {
     assertThrows(() => node!.receive(1, { ...part, ...wrong }), BinaryError);

@@ -1,4 +1,7 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
+import { LARGE_BYTES, STEP_BYTES } from "../../../../../../core/lib/large_buffers.ts";
+import { Lua } from "../../../../../../protocols/redis/engine/lua/interpreter.ts";
+import { MEMORY_BYTES_MAX } from "../../../../../../protocols/redis/engine/lua/lua_module.ts";
 import { patchLua } from "../../../../../../protocols/redis/engine/lua/patches.ts";
 import bytes from "../../../../../../protocols/redis/engine/lua/wasm.js";
 import { EmbeddedRedis } from "../../../../../support/embedded_redis.ts";
@@ -40,6 +43,29 @@ Deno.test("a string of almost 4 GB isn't written to a small block", () => {
     collectgarbage()
     return {pcall(function() return #(${"part .. ".repeat(127)} last) end)}`;
   assertEquals(redis.args("EVAL", script, "0"), "[nil not enough memory]");
+});
+
+Deno.test("large strings that differ in a byte that isn't hashed stay different", () => {
+  using redis = new EmbeddedRedis();
+  const script = `
+    local part = ('x'):rep(1024) for i = 1, 12 do part = part .. part end
+    local keys = {[part .. 'ac'] = 1, [part .. 'bc'] = 2}
+    return {keys[part .. 'ac'], keys[part .. 'bc'], keys[part .. 'cc'] or 0}`;
+  assertEquals(redis.args("EVAL", script, "0"), "[1 2 0]");
+});
+
+Deno.test("Lua.expectBytes() prepares all the memory that pushBytes() needs, and keeps other values", () => {
+  const lua = new Lua();
+  const value = new Uint8Array(LARGE_BYTES).fill(1);
+  lua.pushText("kept");
+  for (let end = STEP_BYTES; end <= value.length; end += STEP_BYTES) {
+    lua.expectBytes(value.length, end - STEP_BYTES, end);
+  }
+  const { memory } = lua;
+  lua.pushBytes(value);
+  assert(lua.memory === memory, "the memory has grown");
+  lua.expectBytes(MEMORY_BYTES_MAX, 0, STEP_BYTES);
+  assertEquals([lua.toText(-2), lua.toBytes(-1)!.indexOf(0), lua.hasRunOutOfMemory], ["kept", -1, false]);
 });
 
 Deno.test("a finalizer never runs", () => {
