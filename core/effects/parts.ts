@@ -40,6 +40,8 @@ export interface PartCodec {
   roleOf?(effect: Effect): SequenceRole | undefined;
   /** Returns the effect on only those of its parts that `isKept` accepts. It must accept at least one. */
   restrict(effect: Effect, isKept: (part: string) => boolean): Effect;
+  /** True if the effect's command at `start` deletes its keys. Only needed if increments can be marked. */
+  isDeletion?(bytes: Uint8Array, start: number): boolean;
   /**
    * If `deletion` deletes a counter, and `newer` are only increments and expiry times: the effect that leaves the sum of
    * these increments, without changing whether the key exists or when it expires.

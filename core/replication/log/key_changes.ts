@@ -66,6 +66,9 @@ export class KeyChanges {
   newestExpiry: { readonly expiresAt: number; readonly time: Time } | undefined;
   /** The newest write that may have begun a lifetime. */
   #newestWrite = NEVER;
+  /** The newest overwrite that is a deletion, and the newest that is none. */
+  deleted = NEVER;
+  replaced = NEVER;
   /** The key's last expiration, unless the key has been overwritten since. */
   expiration: Expiration | undefined;
   /** The datacenters that have logged `expiration`. */
@@ -113,6 +116,11 @@ export class KeyChanges {
     return this.#epoch === epoch && this.mixedAt < since;
   }
 
+  /** Records which kind of `EffectKind.Overwrite` a change is. */
+  setOverwrite(isDeletion: boolean, time: Time): void {
+    if (isDeletion) this.deleted = newer(this.deleted, time);
+    else this.replaced = newer(this.replaced, time);
+  }
   /** Records the time of an `EffectKind.Expiry`. */
   setExpiry(expiresAt: number, time: Time): void {
     if (!isNewer(this.newestExpiry?.time ?? NEVER, time)) this.newestExpiry = { expiresAt, time };
@@ -127,7 +135,7 @@ export class KeyChanges {
   }
   /** True if the key has expired, and no known write can have begun another lifetime. */
   get isOver(): boolean {
-    return this.expiration !== undefined && this.#newestWrite === NEVER;
+    return isNewer(this.expiration?.time ?? NEVER, this.deleted) && !isNewer(this.#newestWrite, this.deleted);
   }
   expire(expiration: Expiration, isOwn: boolean): void {
     if (isOwn || this.#isChangedSince || this.expiration === undefined) {

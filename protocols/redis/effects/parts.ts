@@ -7,12 +7,14 @@ import {
   type KeyName,
 } from "../../../core/effects/effect.ts";
 import type { PartChange, PartCodec, SequenceRole } from "../../../core/effects/parts.ts";
-import { decodeLatin1 } from "../../../core/lib/bytes.ts";
+import { decodeLatin1, equalsIgnoreCase, LF } from "../../../core/lib/bytes.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import { encodeCommands } from "../wire/build_request.ts";
 import { asWrite, overwrite } from "./key_commands.ts";
 import { mayChangeStream, pendingArgsOf, streamChangeOf, streamRoleOf } from "./stream_parts.ts";
 import { amountOf } from "./sums.ts";
+
+const DELETIONS = ["$3\r\ndel", "$6\r\nunlink"];
 
 /** From the argument `first` on, a command has `step` arguments for each part. The one at `offset` is its name. */
 interface Shape extends Omit<PartChange, "parts"> {
@@ -124,9 +126,12 @@ export class RedisParts implements PartCodec {
     return { ...effect, bytes: encodeCommands([args]), elements: [] };
   }
 
+  isDeletion(bytes: Uint8Array, start: number): boolean {
+    const name = bytes.indexOf(LF, start) + 1;
+    return DELETIONS.some((text) => equalsIgnoreCase(bytes, name, name + text.length, text));
+  }
   resetOf(deletion: Effect, newer: readonly Effect[]): Effect | undefined {
-    const name = this.parse(deletion)?.command.name;
-    if (name !== "del" && name !== "unlink") return undefined;
+    if (!this.isDeletion(deletion.bytes, 0)) return undefined;
     let sum = 0;
     for (const effect of newer) {
       if (effect.kind === EffectKind.Expiry) continue;

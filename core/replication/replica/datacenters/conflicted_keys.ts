@@ -482,10 +482,12 @@ export class ConflictedKeys {
       copy();
     });
   }
-  /** True if the key has expired in the asking datacenter too, and what is left of it here would never expire. */
-  readonly #isOutlived = (name: string): boolean =>
-    this.#isRanked && this.#unsettled.get(name)?.rank === Rank.Expired &&
-    this.#replica.datacenters.changes.isOutlived(name);
+  /** True if the key has expired in the asking datacenter, and late changes have left a value here that never would. */
+  readonly #isOutlived = (name: string): boolean => {
+    const key = this.#unsettled.get(name);
+    return this.#isRanked && key?.bid?.rank === Rank.Expired && key.rank < Rank.Trusted &&
+      this.#replica.datacenters.changes.isOutlived(name);
+  };
   #forget(name: string): void {
     this.#unsettled.delete(name);
     this.#requested.delete(name);

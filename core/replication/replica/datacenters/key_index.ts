@@ -18,6 +18,7 @@ import type { KeyNames } from "../../log/key_names.ts";
 import { databasesOf, isFlush, isSnapshot, mayNameSum, namesOf, sumOf } from "../../log/merge.ts";
 import type { StoredLog } from "../../log/stored_log.ts";
 import { sharedEnd, type VersionVector } from "../../log/version_vector.ts";
+import type { LogProtocol } from "../base/log_node.ts";
 import { Flushes } from "./whole_databases.ts";
 
 /** The index is reset when it has more keys than this, and more than twice as many as the log has entries. */
@@ -33,7 +34,7 @@ export const SKEW = SKEW_MS * TIMESTAMPS_PER_MS;
 const BUSY_CHANGES = 4096;
 
 /** What the index reports when it finds a server's expirations and lost writes. */
-export interface KeyIndexParts extends Pick<KeyNames, "deleteCommand"> {
+export interface KeyIndexParts extends Pick<KeyNames, "deleteCommand">, Pick<LogProtocol, "parts"> {
   /** Called when a key has expired here, but may still exist in `datacenter`. */
   onExpiredEarly(name: string, datacenter: number): void;
   /** Called when a key may be wrong here for a reason that has no time, and that other datacenters can't detect. */
@@ -105,6 +106,7 @@ export class KeyIndex {
       for (const name of namesOf(effect)) {
         const changes = this.#addKey(name, effect.kind, sumOf(effect), time, 0, continuesKey(effect));
         if (effect.kind === EffectKind.Expiry) changes.setExpiry(Number(effect.elements[0]), time);
+        if (effect.kind === EffectKind.Overwrite) changes.setOverwrite(this.#isDeletion(effect.bytes, 0), time);
       }
     }
   }
@@ -130,6 +132,7 @@ export class KeyIndex {
           const name = nameOf(database, decodeLatin1(bytes, start, end));
           const changes = this.#addKey(name, kind, sum, time, position, continues);
           if (expiresAt !== undefined) changes.setExpiry(expiresAt, time);
+          if (kind === EffectKind.Overwrite) changes.setOverwrite(this.#isDeletion(effects.bytes, effects.start), time);
         });
       } else {
         effects.forEachKey((database, bytes, start, end) =>
@@ -138,6 +141,9 @@ export class KeyIndex {
       }
     }
   };
+  #isDeletion(bytes: Uint8Array, start: number): boolean {
+    return this.#parts.parts?.isDeletion?.(bytes, start) === true;
+  }
   /** Indexes an embedded engine's removal of an expired key or of expired fields. */
   #addRemoval(effects: EffectList, time: Time, position: number): void {
     const { id } = this.#log.headAt(position);

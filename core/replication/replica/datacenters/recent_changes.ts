@@ -58,7 +58,7 @@ import {
   withoutExact,
   withoutExpired,
 } from "../../log/merge.ts";
-import { byTime, effectsOn, type KeyEffect, type Merged } from "../../log/part_history.ts";
+import { effectsOn, type KeyEffect, type Merged } from "../../log/part_history.ts";
 import type { StoredLog } from "../../log/stored_log.ts";
 import { sharedEnd, type VersionVector } from "../../log/version_vector.ts";
 import { type AppendOrder, AppendOrders } from "./append_orders.ts";
@@ -77,11 +77,9 @@ const REPLAYED_MAX = 20_000;
 const BEHIND_MS = 1000;
 /** How many of a list's last removals are compared with a late push. */
 const REMOVALS_SEARCHED = 64;
-/** How many of a counter's last overwrites are searched for deletions. */
-const OVERWRITES_SEARCHED = 16;
 const NO_EFFECTS: readonly Effect[] = [];
 
-export interface RecentChangesParts extends Pick<LogProtocol, "lateForm" | "keysOf" | "parts">, KeyIndexParts {
+export interface RecentChangesParts extends Pick<LogProtocol, "lateForm" | "keysOf">, KeyIndexParts {
   now(): number;
   /** The wall clock, in ms since 1970. */
   wall(): number;
@@ -398,9 +396,10 @@ export class RecentChanges {
    * the increment's datacenter. Returns the expiry time that the log knows, because that value may be gone by now.
    */
   #expiryBeforeDeletion(increment: Effect, entry: Entry): Effect | undefined {
-    const [log, name, codec] = [this.#log, namesOf(increment)[0]!, this.#parts.parts];
+    const name = namesOf(increment)[0]!;
     const changes = this.index.get(name);
-    if (changes === undefined || changes.overwritten === NEVER || isNewer(changes.overwritten, timeOf(entry))) return;
+    if (changes === undefined || !isNewer(changes.deleted, changes.replaced)) return;
+    if (isNewer(changes.deleted, timeOf(entry))) return;
     const [datacenter, isKnown] = [datacenterOf(entry.id.epoch), this.#knownBy(entry)];
     if (datacenterOf(changes.overwritten.epoch) === datacenter) return;
     const { timestamp, epoch } = changes.overwritten;
@@ -409,16 +408,11 @@ export class RecentChanges {
     const unlogged = isOwn ? [] : this.#merged.get(name)?.filter(isLast) ?? [];
     const knowsLogged = this.#areKnown(changes.overwrites, changes.knownOverwrites, datacenter, isKnown);
     if (knowsLogged && unlogged.every(({ id }) => isKnown(id))) return;
-    const logged = changes.overwrites.slice(-OVERWRITES_SEARCHED).filter((position) => position > log.oldest);
-    const overwrites = [...logged.map((position) => log.at(position)), ...unlogged].sort(byTime);
-    const deletes = ({ effects }: Entry) =>
-      effects.some((effect) => namesOf(effect).includes(name) && codec?.resetOf?.(effect, []) !== undefined);
-    if (overwrites.length === 0 || !deletes(overwrites.at(-1)!)) return;
     this.#parts.onConflict(name, lowRankOf(entry));
     const { expiresAt, time } = changes.newestExpiry ?? { expiresAt: NaN, time: NEVER };
     const isCurrent = expiresAt < Infinity && expiresAt > wallTimeOf(entry.timestamp) - SKEW_MS &&
-      overwrites.every((other) => isNewer(time, timeOf(other)) || deletes(other));
-    return isCurrent ? codec?.expiryOf(toKeyName(name), expiresAt) : undefined;
+      isNewer(time, changes.replaced);
+    return isCurrent ? this.#parts.parts?.expiryOf(toKeyName(name), expiresAt) : undefined;
   }
   /**
    * Handles received changes to keys that have expired here, but may still have existed in the sender's datacenter.

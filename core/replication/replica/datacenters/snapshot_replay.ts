@@ -59,7 +59,7 @@ export function changesAfter(
   const newest = entries.map(timeOf).reduce((a, b) => newer(a, b), NEVER);
 
   // An increment that found its counter must not create it again, which would leave it without an expiry time.
-  const isDeletion = (effect: Effect) => codec.parts?.resetOf?.(effect, []) !== undefined;
+  const isDeletion = ({ bytes }: Effect) => codec.parts?.isDeletion?.(bytes, 0) === true;
   const deletions = changes.overwrites.filter((position) =>
     position > log.oldest && (isOther(position) || log.headAt(position).timestamp > others[0]!.timestamp - SKEW)
   ).slice(-DELETIONS_SEARCHED).map((position) => log.at(position)).filter((entry) =>
