@@ -1,5 +1,6 @@
 /** Functions for ranges of bytes, and `ByteWriter`, a growable buffer. */
 import { allocateLarge, LARGE_BYTES, recycleLarge, takeLarge } from "./large_buffers.ts";
+import { memoized } from "./memoized.ts";
 
 export const CR = 13;
 export const LF = 10;
@@ -15,6 +16,11 @@ export const BACKSLASH = 92;
 
 /** Up to this length a loop is faster than `TypedArray.set`, which needs a view of its source. */
 const LOOP_LIMIT = 64;
+/** Between these lengths it is fastest to copy or compare eight bytes at a time. */
+const WORDS_MIN = 16;
+const WORDS_LIMIT = 200;
+/** Only an array of this size is likely to be used often enough to repay its `DataView`. */
+const VIEWED_BYTES_MIN = 4096;
 /** Up to this length it is faster to decode a few characters at a time. */
 const SHORT_TEXT = 32;
 /** The maximum number of arguments of one `String.fromCharCode` call. */
@@ -73,9 +79,36 @@ export function decodeToZero(bytes: Uint8Array): string {
   return decode(bytes, 0, zero < 0 ? bytes.length : zero);
 }
 
-/** Copies `source[start, end)` to `target` at `offset`. Returns the offset after the copy. */
+const viewOf = memoized((bytes: Uint8Array) => new DataView(bytes.buffer, bytes.byteOffset, bytes.length));
+
+function takesWords(length: number, a: Uint8Array, b: Uint8Array): boolean {
+  return length >= WORDS_MIN && length <= WORDS_LIMIT && a.length >= VIEWED_BYTES_MIN && b.length >= VIEWED_BYTES_MIN;
+}
+/** The optimizing compiler keeps these integers in registers. The last word may overlap the one before it. */
+function copyWords(source: DataView, start: number, length: number, target: DataView, offset: number): void {
+  const last = length - 8;
+  const lastWord = source.getBigInt64(start + last, true);
+  for (let i = 0; i < last; i += 8) target.setBigInt64(offset + i, source.getBigInt64(start + i, true), true);
+  target.setBigInt64(offset + last, lastWord, true);
+}
+function equalWords(a: DataView, aStart: number, length: number, b: DataView, bStart: number): boolean {
+  const last = length - 8;
+  for (let i = 0; i < last; i += 8) {
+    if (a.getBigInt64(aStart + i, true) !== b.getBigInt64(bStart + i, true)) return false;
+  }
+  return a.getBigInt64(aStart + last, true) === b.getBigInt64(bStart + last, true);
+}
+
+/**
+ * Copies `source[start, end)` to `target` at `offset`. Returns the offset after the copy. If the two overlap, the target
+ * must come first.
+ */
 export function copyBytes(source: Uint8Array, start: number, end: number, target: Uint8Array, offset: number): number {
   const length = end - start;
+  if (takesWords(length, source, target)) {
+    copyWords(viewOf(source), start, length, viewOf(target), offset);
+    return offset + length;
+  }
   if (length > LOOP_LIMIT) {
     target.set(source.subarray(start, end), offset);
     return offset + length;
@@ -106,6 +139,7 @@ export function equalBytes(
   bEnd: number = b.length,
 ): boolean {
   if (aEnd - aStart !== bEnd - bStart) return false;
+  if (takesWords(aEnd - aStart, a, b)) return equalWords(viewOf(a), aStart, aEnd - aStart, viewOf(b), bStart);
   for (let i = aStart, j = bStart; i < aEnd; i++, j++) if (a[i] !== b[j]) return false;
   return true;
 }

@@ -12,8 +12,7 @@
  */
 import { Buffer } from "node:buffer";
 import { BinaryReader, integer, sizeOfInteger } from "../../../lib/binary_codec.ts";
-import { ByteWriter } from "../../../lib/bytes.ts";
-import { memoized } from "../../../lib/memoized.ts";
+import { ByteWriter, equalBytes } from "../../../lib/bytes.ts";
 
 /** A reference to a shorter value saves too little. */
 export const SHARED_BYTES_MIN = 24;
@@ -21,13 +20,10 @@ export const SHARED_BYTES_MIN = 24;
 const TRIES = 4;
 /** Limits the comparisons for an entry to this multiple of its length. */
 const EFFORT = 8;
-/** Beyond this length, the runtime compares and copies faster than a loop. */
-const LOOP_BYTES_MAX = 256;
+/** Beyond this length, the runtime compares faster than a loop. */
+const LOOP_BYTES_MAX = 200;
 /** A longer list of values is freed with its batch. */
 const RETAINED_LENGTH_MAX = 1 << 16;
-
-/** A view reads four bytes as fast as an array reads one. Batches and logs keep their memory, so few are created. */
-const viewOf = memoized((bytes: Uint8Array) => new DataView(bytes.buffer, bytes.byteOffset, bytes.length));
 
 export class SharedValues {
   /** The start and the end of each value in the batch. */
@@ -121,16 +117,11 @@ export class SharedValues {
   }
   /** Charges a mismatch to `#comparisonsLeft`. */
   #isEqual(bytes: Uint8Array, offset: number, batch: Uint8Array, start: number, length: number): boolean {
-    const a = viewOf(bytes);
-    const b = viewOf(batch);
     const looped = Math.min(length, LOOP_BYTES_MAX);
-    let equal = 0;
-    while (equal + 4 <= looped && a.getInt32(offset + equal, true) === b.getInt32(start + equal, true)) equal += 4;
-    while (equal < looped && bytes[offset + equal] === batch[start + equal]) equal++;
-    if (equal === length) return true;
-    const isEqual = equal === looped &&
-      Buffer.compare(bytes.subarray(offset, offset + length), batch.subarray(start, start + length)) === 0;
-    if (!isEqual) this.#comparisonsLeft -= equal === looped ? length : equal;
+    const startsEqual = equalBytes(bytes, offset, offset + looped, batch, start, start + looped);
+    const isEqual = startsEqual && (looped === length ||
+      Buffer.compare(bytes.subarray(offset, offset + length), batch.subarray(start, start + length)) === 0);
+    if (!isEqual) this.#comparisonsLeft -= startsEqual ? length : looped >> 3;
     return isEqual;
   }
 
@@ -162,17 +153,8 @@ export class SharedValues {
 }
 
 function writeOwn(bytes: Uint8Array, start: number, end: number, out: ByteWriter): void {
-  const length = end - start;
-  integer.write(length, out);
-  if (length < SHARED_BYTES_MIN || length > LOOP_BYTES_MAX) return out.copy(bytes, start, end);
-  out.reserve(length);
-  const source = viewOf(bytes);
-  const target = viewOf(out.bytes);
-  const offset = out.length;
-  for (let i = 0; i < length - 4; i += 4) target.setInt32(offset + i, source.getInt32(start + i, true), true);
-  // The last four bytes may overlap those before them.
-  target.setInt32(offset + length - 4, source.getInt32(end - 4, true), true);
-  out.length += length;
+  integer.write(end - start, out);
+  out.copy(bytes, start, end);
 }
 
 /** Returns the entry whose shared form is `shared`. `read` returns a value, which is borrowed. */

@@ -103,6 +103,23 @@ Deno.test("copyBytes() copies short and long runs alike", () => {
   }
 });
 
+Deno.test("large arrays are copied and compared exactly, at every length", () => {
+  const source = Uint8Array.from({ length: 9000 }, (_, i) => i % 7 === 0 ? 255 : 1 + i % 251).subarray(3);
+  for (let length = 0; length < 260; length++) {
+    const target = new Uint8Array(9000).subarray(5);
+    assertEquals(copyBytes(source, 1, 1 + length, target, 2), 2 + length);
+    assertEquals([...target.subarray(0, length + 4)], [0, 0, ...source.subarray(1, 1 + length), 0, 0]);
+    assertEquals(equalBytes(source, 1, 1 + length, target, 2, 2 + length), true);
+    for (let i = 2; i < 2 + length; i++) {
+      target[i]! ^= 128;
+      assertEquals(equalBytes(source, 1, 1 + length, target, 2, 2 + length), false);
+      target[i]! ^= 128;
+    }
+    copyBytes(target, 2, 2 + length, target, 1);
+    assertEquals(target.subarray(1, 1 + length), source.subarray(1, 1 + length));
+  }
+});
+
 Deno.test("equalBytes() compares ranges", () => {
   const bytes = encode("abcabc");
   assertEquals(equalBytes(bytes, 0, 3, bytes, 3, 6), true);
