@@ -2,14 +2,15 @@
  * The dashboard in a real browser: with a cluster of processes, one of which is killed, and with simulated stats ports
  * that are unreachable, require a token, or return hostile names.
  */
-import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { assert, assertEquals, assertLessOrEqual, assertMatch, assertStringIncludes } from "@std/assert";
 import type { Page } from "playwright-core";
 import { accessibilityFindings } from "../support/accessibility.ts";
 import { BROWSER, Browser, type WatchedPage } from "../support/browser.ts";
 import { startConfiguredCluster } from "../support/cluster/configured.ts";
+import { NamespaceCluster } from "../support/cluster/namespaces.ts";
 import { freePort, Program, runProgram, until } from "../support/program.ts";
 import { RespClient } from "../support/resp_client.ts";
-import { LOOPBACK_ADDRESSES, testWith } from "../support/real_servers.ts";
+import { LOOPBACK_ADDRESSES, NAMESPACES, testWith } from "../support/real_servers.ts";
 import { fixture, racksOf } from "../support/ui_fixtures.ts";
 import { UiServer } from "../support/ui_server.ts";
 
@@ -25,6 +26,14 @@ function states(page: Page): Promise<string[]> {
 
 async function text(page: Page, selector: string): Promise<string> {
   return await page.locator(selector).first().textContent() ?? "";
+}
+
+function datacenterRow(page: Page): Promise<string[]> {
+  return page.locator("#datacenters-body tr > *").allTextContents();
+}
+function untilRow(page: Page, expected: readonly string[]): Promise<void> {
+  return until("the row is shown", async () => (await datacenterRow(page)).join() === expected.join())
+    .catch(async () => assertEquals(await datacenterRow(page), expected));
 }
 
 function untilText(page: Page, selector: string, part: string): Promise<void> {
@@ -159,9 +168,18 @@ testWith(
     const other = cluster.node(2);
     other.kill("SIGSTOP");
     using client = await cluster.node(0).connect();
-    await client.pipeline(Array.from({ length: 1200 }, (_, i) => ["SET", `key${i}`, "x"]));
+    const begunAt = Date.now();
+    await client.pipeline(Array.from({ length: 1200 }, (_, i) => ["SET", `key${i}`, "x".repeat(1024)]));
+    const writtenAt = Date.now();
     await untilText(page, "#notices", "dc2 can't be reached; 1,200 writes wait (");
     await untilText(page, "#datacenters-body", "unreachable");
+    // The figures can be several seconds old.
+    const minimum = (Date.now() - writtenAt) / 1000;
+    await until("the lag has grown", async () => parseFloat((await datacenterRow(page))[2]!) >= minimum);
+    const [name, state, lag, backlog, ...conflicts] = await datacenterRow(page);
+    assertEquals([name, state, conflicts], ["dc2", "unreachable", ["0", "0"]]);
+    assertLessOrEqual(parseFloat(lag!), (Date.now() - begunAt) / 1000 + 0.1);
+    assertMatch(backlog!, /^1\.[23]\d? MB of 1 GB$/);
     await untilText(page, "#health-note", "dc2 can’t be reached");
     assertEquals(await states(page), ["NORMAL", "NORMAL", "DOWN"]);
     assertEquals(await accessibilityFindings(page), []);
@@ -172,6 +190,7 @@ testWith(
     other.kill("SIGCONT");
     await untilText(page, "#notices", "dc2 is reachable again after ");
     await untilText(page, "#notices", "dc2 is connected");
+    await untilRow(page, ["dc2", "connected", "0.0 s", "0 B of 1 GB", "0", "0"]);
     await untilText(page, "#health-value", "3 of 3 up");
     assertQuiet(watched);
     program.kill("SIGTERM");
@@ -187,6 +206,32 @@ testWith(
     ]);
   },
 );
+
+testWith([BROWSER, NAMESPACES], "/ui shows the backlog's limit, and the conflicts that a cut has caused", async () => {
+  await using network = await NamespaceCluster.create();
+  const [eu, us] = [await network.addMachine("eu.example"), await network.addMachine("us.example")];
+  for (const [node, name] of [[eu, "eu"], [us, "us"]] as const) {
+    await node.start(
+      `--host ${node.name} --datacenter ${name} --join eu.example --data node.db --secret 0123456789abcdef ` +
+        "--insecure --token open-sesame --stats-addr 0.0.0.0 --set backlog_size=100mb",
+    ).ready();
+  }
+  await using browser = await Browser.start();
+  const { page } = await browser.open(`http://${eu.statsAddress}/ui`);
+  await page.getByLabel("admin_token", { exact: true }).fill("open-sesame");
+  await page.keyboard.press("Enter");
+  await untilRow(page, ["us", "connected", "0.0 s", "0 B of 100 MB", "0", "0"]);
+  const heal = await network.cut([eu], [us]);
+  for (const node of [us, eu]) {
+    using client = await node.connect();
+    await client.pipeline(Array.from({ length: 7 }, (_, i) => ["RPUSH", `list${i}`, "x".repeat(100 * 1024)]));
+  }
+  await untilText(page, "#datacenters-body", "unreachable");
+  // A push has its element twice: in the command, and by name.
+  await untilText(page, "#datacenters-body", "1.37 MB of 100 MB");
+  await heal();
+  await untilRow(page, ["us", "connected", "0.0 s", "0 B of 100 MB", "0", "7"]);
+});
 
 testWith([BROWSER], "/ui counts machines, and has the verdict of dynomite status", async () => {
   const made = fixture(racksOf("dc1:1x2"), { replicas: { "10.0.1.2": { lag_entries: 1, lag_ms: 300 } } });
