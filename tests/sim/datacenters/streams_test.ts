@@ -84,7 +84,7 @@ Deno.test("consumers skip nothing after producers in two datacenters, and whole 
       for (const client of step < 10 ? clients : [clients[0]!]) await client.call("XADD", "s", "*", "n", added++);
       for (const i of readers) for (const { value } of await read(clients[i]!, 5)) values.add(value);
       await cluster.clock.run(step < 10 ? 10 : 200);
-      if (step === 80) snapshots = countSnapshots(cluster);
+      if (step === 40) snapshots = countSnapshots(cluster);
     }
     for (const { value } of await read(clients[readers[0]!]!, 1000)) values.add(value);
     assertEquals(values.size, added, `consumers in ${readers}`);

@@ -5,7 +5,7 @@
  *     dc1    a at 5, then b at 10               its group must not advance to 10, because no consumer got a
  *     dc2    b at 10, then a at 10-1            a consumer reads b, and its group advances to 10
  *
- * The order is the same again once the datacenters have adopted a snapshot that lacks the entries of at most one of
+ * The order is the same again once the datacenters have logged their adoption of a snapshot that lacks the entries of at most one of
  * them. Until then, a group doesn't follow the reads of other datacenters, so each value skips nothing, whichever wins.
  *
  * Like the index that it belongs to, this is a cache of the log.
@@ -18,18 +18,16 @@ import { isNewer, type KeyChanges, type Time, timeOf } from "../../log/key_chang
 import { isSnapshot, namesOf, versionOf } from "../../log/merge.ts";
 import type { StoredLog } from "../../log/stored_log.ts";
 import type { VersionVector } from "../../log/version_vector.ts";
-import { type KeyIndex, SKEW } from "./key_index.ts";
-import { isRequest } from "./ranks.ts";
+import type { KeyIndex } from "./key_index.ts";
+import { adoptedIn, isRequest } from "./ranks.ts";
 
-/** A datacenter is taken to have adopted a snapshot this long after it is known to have it. It takes milliseconds. */
-const ADOPTION = SKEW;
 const SNAPSHOTS_MAX = 8;
 
 interface Snapshot {
   readonly id: EntryId;
   readonly version: VersionVector;
-  /** By datacenter, the timestamp of its first entry that is known to follow the snapshot. */
-  readonly seenAt: number[];
+  /** By datacenter, since which timestamp its value has the snapshot's order. */
+  readonly heldSince: Map<number, number>;
 }
 export interface Append {
   readonly id: EntryId;
@@ -61,7 +59,11 @@ export class AppendOrder {
     for (const effect of entry.effects) {
       if (!namesOf(effect).includes(this.#name)) continue;
       if (isSnapshot(effect)) {
-        if (!isRequest(effect)) this.#addSnapshot({ id, version: versionOf(effect), seenAt: [] });
+        const adopted = adoptedIn(effect);
+        if (adopted !== undefined) this.#addAdoption(adopted, datacenter, time.timestamp);
+        else if (!isRequest(effect)) {
+          this.#addSnapshot({ id, version: versionOf(effect), heldSince: new Map([[datacenter, time.timestamp]]) });
+        }
       } else if (this.#codec?.roleOf?.(effect) === "append") {
         this.#sources.add(datacenter);
         const last = this.#appends.get(datacenter);
@@ -71,18 +73,25 @@ export class AppendOrder {
     }
   }
   #addSnapshot(snapshot: Snapshot): void {
-    const isKnown = ({ id }: Snapshot) => id.epoch === snapshot.id.epoch && id.position === snapshot.id.position;
-    if (this.#snapshots.some(isKnown) || !this.#decides(snapshot)) return;
+    if (this.#find(snapshot.id) !== undefined || !this.#decides(snapshot)) return;
     this.#snapshots[Math.min(this.#snapshots.length, SNAPSHOTS_MAX - 1)] = snapshot;
+  }
+  #find({ epoch, position }: EntryId): Snapshot | undefined {
+    return this.#snapshots.find(({ id }) => id.epoch === epoch && id.position === position);
+  }
+  /** The datacenter now has the order of that snapshot, and of those that its sender had. */
+  #addAdoption(id: EntryId, datacenter: number, timestamp: number): void {
+    const adopted = this.#find(id);
+    for (const snapshot of this.#snapshots) {
+      const { heldSince } = snapshot;
+      const isHeld = snapshot === adopted ||
+        (adopted?.version.has(snapshot.id) === true && heldSince.has(datacenterOf(id.epoch)));
+      if (!isHeld) heldSince.delete(datacenter);
+      else if (!heldSince.has(datacenter)) heldSince.set(datacenter, timestamp);
+    }
   }
   #decides({ version }: Snapshot): boolean {
     return this.#appends.values().filter(({ id }) => !version.has(id)).toArray().length <= 1;
-  }
-  /** Records which snapshots the entry's datacenter had when it logged the entry. */
-  noteSeen({ id, timestamp }: Entry, isKnown: (id: EntryId) => boolean): void {
-    for (const snapshot of this.#snapshots) {
-      if (isKnown(snapshot.id)) snapshot.seenAt[datacenterOf(id.epoch)] ??= timestamp;
-    }
   }
 
   /** True if the entry's datacenter had this append. `isKnown` can miss that, so its answers are remembered. */
@@ -98,10 +107,12 @@ export class AppendOrder {
   appendsOfOthers(datacenter: number): Append[] {
     return [...this.#appends].flatMap(([other, append]) => other === datacenter ? [] : append);
   }
-  /** True if the entry's datacenter had the entries in the order that they have here. */
-  isSharedBy({ id, timestamp }: Entry): boolean {
+  /** True if the entry's datacenter had the entries in the order that they have in `datacenter`. */
+  isSharedBy({ id, timestamp }: Entry, datacenter: number): boolean {
     return this.#appends.size <= 1 ||
-      this.#snapshots.some(({ seenAt }) => timestamp > (seenAt[datacenterOf(id.epoch)] ?? Infinity) + ADOPTION);
+      this.#snapshots.some(({ heldSince }) =>
+        heldSince.has(datacenter) && timestamp > (heldSince.get(datacenterOf(id.epoch)) ?? Infinity)
+      );
   }
 }
 
@@ -112,13 +123,16 @@ export class AppendOrders {
     readonly log: StoredLog,
     readonly index: KeyIndex,
     readonly codec: PartCodec | undefined,
-    readonly datacenter: number,
   ) {}
 
   /** Adds an entry that isn't logged yet to the key's order, if it has one. */
   add(name: string, entry: Entry): void {
+    this.find(name)?.add(entry);
+  }
+  /** Undefined unless the key is a stream that another datacenter has recently changed. */
+  find(name: string): AppendOrder | undefined {
     const changes = this.index.get(name);
-    if (changes !== undefined) this.#orders.get(changes)?.add(entry);
+    return changes && this.#orders.get(changes);
   }
   /** Returns the order of a key's logged entries, and of the entries `unlogged`. */
   of(name: string, unlogged: readonly Entry[] = []): AppendOrder {
@@ -126,11 +140,7 @@ export class AppendOrders {
     const changes = this.index.changesOf(name);
     const known = this.#orders.get(changes);
     const order = known ?? new AppendOrder(name, this.codec);
-    for (const position of changes.positionsAfter(Math.max(order.end, log.oldest))) {
-      const entry = log.at(position);
-      if (datacenterOf(entry.id.epoch) === this.datacenter) order.noteSeen(entry, () => true);
-      order.add(entry);
-    }
+    for (const position of changes.positionsAfter(Math.max(order.end, log.oldest))) order.add(log.at(position));
     order.end = this.index.end;
     if (known !== undefined) return order;
     for (const entry of unlogged) order.add(entry);

@@ -9,7 +9,7 @@ import type { Entry } from "../../../effects/log_entry.ts";
 import { datacenterOf } from "../../cluster/epochs.ts";
 import { isOrdered, isSnapshot, namesOf, sumOf } from "../../log/merge.ts";
 import type { StoredLog } from "../../log/stored_log.ts";
-import { isRequest, Rank, readRequest } from "./ranks.ts";
+import { adoptedIn, isRequest, Rank, readRequest } from "./ranks.ts";
 
 /** Number of entries that are searched per heartbeat interval. */
 const SEARCHED_AT_ONCE = 5_000;
@@ -117,7 +117,7 @@ export class ConflictSearch {
       if (!this.#settled.has(name)) return this.#findings.add(name, Rank.Trusted);
       return void this.#settled.set(name, false);
     }
-    if (this.#settled.has(name)) return;
+    if (this.#settled.has(name) || adoptedIn(effect) !== undefined) return;
     if (!isOwn) return this.#findings.requested(effect, datacenter);
     const { rank, asked } = readRequest(effect);
     if (rank === Rank.Expired && asked !== undefined) this.#findings.expiredEarly(name, asked);

@@ -33,6 +33,8 @@ import { namesOf } from "../../log/merge.ts";
 import { VersionVector } from "../../log/version_vector.ts";
 import { ProtocolLevel } from "../../cluster/protocol_level.ts";
 import {
+  adoptedIn,
+  adoptionOf,
   beats,
   type Bid,
   elementsOf,
@@ -48,7 +50,7 @@ import {
 interface SettlingReplica extends SharedReplica {
   readonly primary: Pick<Primary, "append">;
   readonly datacenters: {
-    readonly changes: Pick<RecentChanges, "changesAfter" | "hasExpired" | "isOutlived">;
+    readonly changes: Pick<RecentChanges, "changesAfter" | "hasExpired" | "hasOrder" | "isOutlived">;
     readonly copied: { includedIn(name: string): readonly EntryId[] };
     readonly streams: { receivedFrom(datacenter: number): VersionVector; readonly takeSnapshots: boolean };
   };
@@ -280,6 +282,7 @@ export class ConflictedKeys {
   // ---- Received requests and snapshots
   /** Handles a snapshot, or a request for one, in an entry of another datacenter that is being merged. */
   receive(effect: Effect, id: EntryId): void {
+    if (adoptedIn(effect) !== undefined) return;
     this.#continue();
     if (isRequest(effect)) return this.#onRequest(effect, datacenterOf(id.epoch));
     const name = namesOf(effect)[0]!;
@@ -356,6 +359,9 @@ export class ConflictedKeys {
       if (isRefused) return adopted.keys().forEach((name) => this.#open(name, Rank.Trusted, PAUSE));
       for (const [name, snapshot] of adopted) this.#adopted(name, snapshot);
       this.#log([], operations);
+      for (const [name, { id, isRanked }] of adopted) {
+        if (isRanked && changes.hasOrder(name)) this.#logNote(name, adoptionOf(id));
+      }
     };
     datastore.apply(EffectList.of(operations), new Applying(applied));
   }
@@ -506,17 +512,20 @@ export class ConflictedKeys {
   }
   #request(name: string, key: Unsettled): void {
     const { log, node } = this.#replica;
-    const keyName = toKeyName(name);
-    const { bytes, start, end } = node.keys.existsCommand(keyName);
     const asked = this.#askedFor(key);
     key.dueAt = Infinity;
     key.bid = undefined;
     this.#requested.delete(name);
     this.#requested.set(name, { id: log.nextId(), time: node.now });
     this.#hasNewRequests = asked !== undefined && !this.#isFirst;
-    const elements = elementsOf({ rank: key.rank, asked });
-    const request = { bytes: bytes.slice(start, end), database: keyName.database, keys: [keyName.key], elements };
-    this.#log([{ ...request, kind: EffectKind.Exact, readsOtherKeys: false }], []);
+    this.#logNote(name, elementsOf({ rank: key.rank, asked }));
+  }
+  /** Logs an effect that only tells other datacenters something about the key. */
+  #logNote(name: string, elements: string[]): void {
+    const keyName = toKeyName(name);
+    const { bytes, start, end } = this.#replica.node.keys.existsCommand(keyName);
+    const note = { bytes: bytes.slice(start, end), database: keyName.database, keys: [keyName.key], elements };
+    this.#log([{ ...note, kind: EffectKind.Exact, readsOtherKeys: false }], []);
   }
   /** Repeats the requests that were received but not answered, because a failover there can lose them. */
   #remind(): void {

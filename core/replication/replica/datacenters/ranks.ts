@@ -4,10 +4,11 @@
  * The *rank* of a value says how far its datacenter can vouch for it. It is the timestamp of the oldest change that was
  * applied out of order, so the value that followed the timestamp order for longest wins, whatever its datacenter's name.
  *
- * Both entries have one `Exact` effect, which changes nothing when it is applied. Its elements are:
+ * These entries have one `Exact` effect, which changes nothing when it is applied. Its elements are:
  *
  *     request     ?  *  #rank               any datacenter with a better value answers
  *     snapshot    7:120  9:300  #rank  +    the entries that the value includes; + if it takes further changes
+ *     adoption    ?  +  7:121               a stream now has the order of that snapshot (append_orders.ts)
  *
  * Below `Feature.RankedValues` they have no rank. A request is then `?` for the first datacenter, or `? 2` for that
  * datacenter.
@@ -27,6 +28,7 @@ export const Rank = {
 } as const;
 
 const ANY_DATACENTER = "*";
+const ADOPTED = "+";
 const RANK_PREFIX = "#";
 const TAKES_CHANGES = "+";
 
@@ -56,6 +58,13 @@ export function supersedes(a: SnapshotHead, b: Pick<SnapshotHead, "id" | "rank" 
 
 export function isRequest({ elements }: Effect): boolean {
   return elements[0] === SNAPSHOT_REQUEST;
+}
+/** The snapshot that the effect's datacenter has adopted; undefined for other effects. */
+export function adoptedIn(effect: Effect): EntryId | undefined {
+  return isRequest(effect) && effect.elements[1] === ADOPTED ? versionOf(effect).ids[0] : undefined;
+}
+export function adoptionOf({ epoch, position }: EntryId): string[] {
+  return [SNAPSHOT_REQUEST, ADOPTED, `${epoch}:${position}`];
 }
 function rankOf({ elements }: Effect): number | undefined {
   const text = elements.findLast((element) => element.startsWith(RANK_PREFIX));

@@ -133,7 +133,7 @@ export class RecentChanges {
     this.#parts = parts;
     this.index = new KeyIndex(log, replicaSet, parts);
     this.#histories = new PartHistories(log, parts.parts, parts.now);
-    this.#orders = new AppendOrders(log, this.index, parts.parts, replicaSet.datacenter);
+    this.#orders = new AppendOrders(log, this.index, parts.parts);
     this.#derived = new DerivedKeys(parts.keysOf, parts.now, SKEW_MS);
   }
 
@@ -323,13 +323,12 @@ export class RecentChanges {
       const role = this.#roleOf(effect);
       if (role === undefined) continue;
       const [name, order, isKnown] = [namesOf(effect)[0]!, this.#orderOf(effect), this.#knownBy(entry)];
-      order.noteSeen(entry, isKnown);
       if (role === "append") {
         for (const append of order.appendsOfOthers(datacenterOf(entry.id.epoch))) {
           if (isNewer(append.time, timeOf(entry))) this.#parts.onConflict(name, entry.timestamp);
           else if (!order.wasSeen(append, entry, isKnown)) this.#parts.onConflict(name, Rank.Trusted);
         }
-      } else if (!order.isSharedBy(entry)) {
+      } else if (!order.isSharedBy(entry, this.#replicaSet.datacenter)) {
         // The reader's value should win, so that nothing is delivered again.
         this.#parts.onConflict(name, lowRankOf(entry));
         effects = effects.filter((other) => other !== effect);
@@ -520,7 +519,10 @@ export class RecentChanges {
     const name = namesOf(effect)[0]!;
     if (isConflict) this.#parts.onConflict(name, entry.timestamp);
     const isAdvance = (operation: Effect) => this.#roleOf(operation) === "advance";
-    if (this.#roleOf(effect) !== "append" || !operations.some(isAdvance) || this.#orderOf(effect).isSharedBy(entry)) {
+    if (
+      this.#roleOf(effect) !== "append" || !operations.some(isAdvance) ||
+      this.#orderOf(effect).isSharedBy(entry, this.#replicaSet.datacenter)
+    ) {
       return operations;
     }
     // A group may have advanced to this entry before it arrived, and so past others that were added meanwhile.
@@ -632,6 +634,10 @@ export class RecentChanges {
   /** Returns the operations that follow a snapshot's value; undefined if it can't be adopted. */
   changesAfter(name: string, snapshot: Snapshot): readonly Effect[] | undefined {
     return changesAfter(name, snapshot, this.#log, this.index, this.#orders, this.#parts);
+  }
+  /** True if other datacenters must know when this one adopts a snapshot of the key (append_orders.ts). */
+  hasOrder(name: string): boolean {
+    return this.#orders.find(name) !== undefined;
   }
   /** True if the key has expired recently, so that its value may lack what other datacenters' changes build on. */
   hasExpired(name: string): boolean {

@@ -80,7 +80,7 @@ export function changesAfter(
       const isMissing = operations.length === 0 && isDeletion(value);
       if (continuesKey(change.effect) && (isMissing || mayFollowDeletion(entry))) return undefined;
       const role = codec.parts?.roleOf?.(change.effect);
-      if (role === "advance" && !isOfSender && !orders.of(name).isSharedBy(entry)) continue;
+      if (role === "advance" && !isOfSender && !orders.of(name).isSharedBy(entry, datacenter)) continue;
       // The entries of one datacenter arrive at the sender in the same order.
       if (role === "append" && (producer ??= writer) !== writer) return undefined;
       const merged = isNewer(newest, time) ? history.merge(change, time, entriesAt) : undefined;

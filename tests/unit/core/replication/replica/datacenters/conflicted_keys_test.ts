@@ -36,7 +36,12 @@ function setUp(datacenter = A, datacenterCount = 2) {
     takeSnapshots: true,
   };
   const conflicts = new ConflictedKeys(replica.with(() => ({
-    changes: { changesAfter: () => state.further, hasExpired: () => false },
+    changes: {
+      changesAfter: () => state.further,
+      hasExpired: () => false,
+      hasOrder: () => false,
+      isOutlived: () => false,
+    },
     copied: { includedIn: () => state.included },
     streams: {
       receivedFrom: (other: number) => vectorOf(state.acknowledged[other]!),
