@@ -49,7 +49,7 @@ export class RequestSources {
   }
 
   /** Returns true if the preferred primary has changed. `canLead` tests whether a replica could take over now. */
-  decide(now: number, canLead: (replica: number) => boolean): boolean {
+  decide(now: number, primary: number, canLead: (replica: number) => boolean): boolean {
     if (now < this.#decideAt) return false;
     const total = this.#counts.reduce((sum, count) => sum + count);
     if (total < this.#limits.requests) return false;
@@ -57,7 +57,9 @@ export class RequestSources {
     const first = this.#replicas[0]!;
     const kept = shareOf(this.preferredPrimary) - shareOf(first) >= KEEPING_LEAD ? this.preferredPrimary : first;
     const busiest = this.#replicas.reduce((a, b) => shareOf(b) > shareOf(a) ? b : a);
-    const preferredPrimary = shareOf(busiest) - shareOf(kept) >= GAINING_LEAD ? busiest : kept;
+    // After a failover, the primary isn't the preferred replica. A handover to one that is about as busy gains nothing.
+    const chosen = shareOf(busiest) - shareOf(primary) >= KEEPING_LEAD ? busiest : primary;
+    const preferredPrimary = shareOf(busiest) - shareOf(kept) >= GAINING_LEAD ? chosen : kept;
     const isNew = preferredPrimary !== this.preferredPrimary && canLead(preferredPrimary);
     if (isNew) {
       this.preferredPrimary = preferredPrimary;

@@ -722,7 +722,7 @@ export class Primary {
         this.#isTrusted(peer) &&
         !log.epoch.isDegraded && this.blocked.nodes.size <= 1
       );
-    return sources.decide(node.now, canLead) && sources.preferredPrimary !== node.self;
+    return sources.decide(node.now, node.self, canLead) && sources.preferredPrimary !== node.self;
   }
   /**
    * True if the epoch has been superseded, a majority has been lost or regained, or a fitter or preferred replica can

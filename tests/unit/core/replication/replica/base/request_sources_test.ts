@@ -5,12 +5,12 @@ const [A, B, C, OUTSIDER] = [7, 3, 5, 9];
 const limits = { periodMs: 1000, requests: 100, restMs: 60_000 };
 
 /** Returns a function that counts requests by node, and returns the preferred primary at this time. */
-function begun(preferred?: number) {
+function begun(preferred?: number, primary = preferred ?? A) {
   const sources = new RequestSources([A, B, C], limits);
   sources.begin(0, preferred);
   return (now: number, counts: Readonly<Record<number, number>>, canLead = true) => {
     for (const [node, count] of Object.entries(counts)) for (let i = 0; i < count; i++) sources.count(Number(node));
-    sources.decide(now, () => canLead);
+    sources.decide(now, primary, () => canLead);
     return sources.preferredPrimary;
   };
 }
@@ -22,6 +22,11 @@ Deno.test("RequestSources favors a replica that leads by a third of the requests
   assertEquals(begun()(1000, { [B]: 33, [OUTSIDER]: 67 }), A);
   assertEquals(begun()(1000, { [OUTSIDER]: 100 }), A);
   assertEquals(begun()(1000, { [B]: 100 }, false), A);
+});
+
+Deno.test("RequestSources leaves the role where a failover has put it, unless another replica is much busier", () => {
+  assertEquals(begun(undefined, B)(1000, { [B]: 49, [C]: 51 }), B);
+  assertEquals(begun(undefined, B)(1000, { [B]: 40, [C]: 60 }), C);
 });
 
 Deno.test("RequestSources waits for the end of the period, and for enough requests", () => {
