@@ -26,7 +26,6 @@ export interface Cell extends Availability {
 }
 
 const POLL_MS = 100;
-const WARM_UP_MS = 3_000;
 /** The load runs for this long before the fault, so that requests are in flight. */
 const LEAD_MS = 500;
 const END_MS = 3_000;
@@ -66,8 +65,8 @@ function startLoads(members: readonly Member[], batchesPerSecond: number, stack:
  * Each connection sends its next batch after the reply to the last one. Returns the batches per second in the
  * `durationMs` after the warm-up.
  */
-async function saturate(members: readonly Member[], durationMs: number): Promise<number> {
-  const fromMs = performance.now() + WARM_UP_MS;
+async function saturate(members: readonly Member[], warmUpMs: number, durationMs: number): Promise<number> {
+  const fromMs = performance.now() + warmUpMs;
   let batches = 0;
   const repeat = async (send: () => Promise<unknown>) => {
     while (performance.now() < fromMs + durationMs) {
@@ -91,11 +90,13 @@ async function observe(fault: Fault, scene: Scene, primary: string, batchesPerSe
     for (; performance.now() < toMs; await sleep(POLL_MS)) views.push(await member.primary().catch(() => undefined));
     return countChanges(views);
   };
-  const [changes] = await Promise.all([
-    Promise.all(scene.healthy.map(watch)),
-    fault.inject(scene),
-    sleep(scene.durationMs + SERVED_MS),
-  ]);
+  const awaitReplies = async () => {
+    await sleep(scene.durationMs);
+    const open = clients.flat().filter(({ startMs, successMs }) => startMs < toMs && successMs === Infinity);
+    const isOpen = () => open.some(({ successMs }) => successMs === Infinity);
+    while (isOpen() && performance.now() < toMs + SERVED_MS) await sleep(POLL_MS);
+  };
+  const [changes] = await Promise.all([Promise.all(scene.healthy.map(watch)), fault.inject(scene), awaitReplies()]);
   const latencies = clients.flat().filter(({ startMs }) => startMs >= toMs - END_MS && startMs < toMs)
     .map(({ startMs, successMs }) => successMs - startMs).sort((a, b) => a - b);
   const medianMs = latencies[latencies.length >> 1];
@@ -121,9 +122,9 @@ async function measure(
   const members = [...cluster].map(([host, machine]) => system.start(machine, host, cluster));
   return await network.explain(async () => {
     await awaitPrimary(members);
-    if (fault === undefined) return system.batchSize * await saturate(members, durationMs);
+    if (fault === undefined) return system.batchSize * await saturate(members, system.warmUpMs, durationMs);
     await fault.prepare?.(members[0]!);
-    await saturate(members, 0);
+    await saturate(members, system.warmUpMs, 0);
     const host = await awaitPrimary(members);
     const primary = members.find(({ machine }) => machine === cluster.get(host));
     assert(primary !== undefined, `unknown primary ${host}`);

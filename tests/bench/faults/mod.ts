@@ -22,25 +22,31 @@ async function titleOf({ title, program }: System): Promise<string> {
   return program === undefined ? title : `${title} (${/\d+\.\d+\.\d+/.exec(await outputOf(program, "--version"))})`;
 }
 
-function formatCell(cell: Cell): string {
-  const median = cell.medianMs === undefined ? "failing" : `${cell.medianMs.toFixed(cell.medianMs < 10 ? 1 : 0)} ms`;
-  return [formatSeconds(cell.gapMs), formatServed(cell), median, cell.changes].join(" / ");
+function medianOf(values: readonly number[]): number {
+  return values.toSorted((a, b) => a - b)[values.length >> 1]!;
 }
 
-async function runCell(
-  system: string,
-  fault: string,
-  seconds: number,
-  rate: number,
-  stop: AbortSignal,
-): Promise<string> {
+/** The medians of a cell's runs. The longest wait of all is in parentheses. Undefined stands for a run that failed. */
+function formatRuns(runs: readonly (Cell | undefined)[]): string {
+  const cells = runs.filter((cell) => cell !== undefined);
+  if (cells.length === 0) return "no result";
+  const waits = cells.map(({ gapMs }) => gapMs);
+  const ms = medianOf(cells.map(({ medianMs }) => medianMs ?? Infinity));
+  const byShare = cells.toSorted((a, b) => b.served / b.requests - a.served / a.requests);
+  return [
+    formatSeconds(medianOf(waits)) + (runs.length > 1 ? ` (${formatSeconds(Math.max(...waits))})` : ""),
+    formatServed(byShare[cells.length >> 1]!),
+    ms === Infinity ? "failing" : `${ms.toFixed(ms < 10 ? 1 : 0)} ms`,
+    medianOf(cells.map(({ changes }) => changes)),
+    ...cells.length < runs.length ? [`no result in ${runs.length - cells.length} of ${runs.length} runs`] : [],
+  ].join(" / ");
+}
+
+/** Why a cell can't be measured; undefined if it can. */
+function obstacleOf(system: string, fault: string): string | undefined {
   const { needsRedis, program } = faults[fault]!;
   if (needsRedis && !systems[system]!.speaksRedis) return "has no such command";
-  if (program !== undefined && !isInstalled(program)) return `needs \`${program}\``;
-  const cell = rate > 0 ? await runScript<Cell>([system, `${seconds}`, fault, `${rate}`], stop) : undefined;
-  const text = cell === undefined ? "no result" : formatCell(cell);
-  console.error(`${fault}, ${system}: ${text}`);
-  return text;
+  return program !== undefined && !isInstalled(program) ? `needs \`${program}\`` : undefined;
 }
 
 /** Returns what cell.ts prints; undefined if it fails. */
@@ -83,13 +89,34 @@ export async function benchFaults(flags: BenchFlags, stop: AbortSignal): Promise
     return Math.round(LOAD_SHARE * capacity);
   });
   rows.push(["Requests per second: a third of the capacity", "", ...rates.map((rate) => rate.toLocaleString("en-US"))]);
-  for (const name of chosen(faults, flags.faults)) {
-    if (stop.aborted) break;
-    const fault = faults[name]!;
-    const seconds = flags.quick ? QUICK_SECONDS : fault.seconds;
-    const cells = await Array.fromAsync(columns, (system, i) => runCell(system, name, seconds, rates[i]!, stop));
-    rows.push([fault.title, `${seconds} s`, ...cells]);
+  const table = chosen(faults, flags.faults).map((fault) => ({
+    fault,
+    seconds: flags.quick ? QUICK_SECONDS : faults[fault]!.seconds,
+    cells: columns.map((system) => ({ system, obstacle: obstacleOf(system, fault), runs: [] as (Cell | undefined)[] })),
+  }));
+  // Round by round, so that a busy minute of the machine doesn't hit all runs of one cell.
+  for (let round = 1; round <= flags.rounds; round++) {
+    for (const { fault, seconds, cells } of table) {
+      for (const [i, { system, obstacle, runs }] of cells.entries()) {
+        if (obstacle !== undefined || rates[i] === 0) continue;
+        const cell = await runScript<Cell>([system, `${seconds}`, fault, `${rates[i]}`], stop);
+        if (stop.aborted) break;
+        runs.push(cell);
+        console.error(`round ${round}, ${fault}, ${system}: ${formatRuns([cell])}`);
+      }
+    }
   }
-  return "Each cell: longest wait / requests that succeed within 1 s / median latency at the end / changes of primary.\n\n" +
+  for (const { fault, seconds, cells } of table) {
+    rows.push([
+      faults[fault]!.title,
+      `${seconds} s`,
+      ...cells.map(({ obstacle, runs }) => obstacle ?? formatRuns(runs)),
+    ]);
+  }
+  const rounds = Math.max(...table.flatMap(({ cells }) => cells.map(({ runs }) => runs.length)));
+  return "Each cell: longest wait / requests that succeed within 1 s / median latency at the end / changes of primary." +
+    `${
+      rounds > 1 ? ` These are the medians of ${rounds} runs, with the longest wait of all in parentheses.` : ""
+    }\n\n` +
     rows.map((row) => `| ${row.join(" | ")} |\n`).join("");
 }

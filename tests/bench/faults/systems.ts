@@ -23,6 +23,8 @@ export interface System {
   readonly peerPort: number;
   readonly speaksRedis: boolean;
   readonly batchSize: number;
+  /** For how long it is saturated before a measurement. A just-in-time compiler needs more than open connections. */
+  readonly warmUpMs: number;
   /** `host` is the machine's name or address. `cluster` has all machines by their hosts. */
   start(machine: Machine, host: string, cluster: ReadonlyMap<string, Machine>): Member;
 }
@@ -39,14 +41,17 @@ function redisRequests(redis: () => RespPool): Pick<Member, "clients" | "write" 
 const dynomite: System = {
   title: "Dynomite",
   peerPort: 8101,
+  warmUpMs: 3_000,
   batchSize: KEYS.length,
   speaksRedis: true,
   start(machine, host, cluster) {
     Deno.writeTextFileSync(`${machine.disk}/secret.txt`, "the-secret-of-a-cluster-in-a-private-network");
     const token = "the-token-of-a-cluster-in-a-private-network";
-    const hosts = [...cluster.keys()].join();
+    // With `--join`, the first node would wait for an existing cluster before it founds one.
+    const [first] = cluster.keys();
+    const join = host === first ? "" : ` --join ${[...cluster.keys()].join()}`;
     machine.start(
-      `--host ${host} --data node.db --join ${hosts} --secret-file secret.txt --standalone-port --insecure ` +
+      `--host ${host} --data node.db${join} --secret-file secret.txt --standalone-port --insecure ` +
         `--set admin_token=${token}`,
     );
     const pool = new RespPool(machine.host, machine.port);
@@ -70,6 +75,7 @@ const etcd: System = {
   title: "etcd",
   program: "etcd",
   peerPort: 2380,
+  warmUpMs: 1_000,
   batchSize: 1,
   speaksRedis: false,
   start(machine, host, cluster) {
@@ -107,6 +113,7 @@ const sentinel: System = {
   title: "Redis with Sentinel",
   program: redisServer,
   peerPort: 6379,
+  warmUpMs: 1_000,
   batchSize: KEYS.length,
   speaksRedis: true,
   start(machine, host, cluster) {
