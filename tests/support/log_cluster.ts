@@ -37,6 +37,8 @@ export class LogCluster implements Disposable {
   readonly applyMs: number[] = new Array(8).fill(DELAY_MS);
   /** The delay of messages to and from each node, ms. With Infinity, they are lost. */
   readonly delays: number[] = new Array(8).fill(DELAY_MS);
+  /** The state of each node's disk. */
+  readonly disks = Array.from({ length: 8 }, () => ({ failure: undefined, writes: 0, waitedMs: 0, syncMs: 0 }));
   readonly replies: string[] = [];
   readonly sent: string[] = [];
 
@@ -95,7 +97,7 @@ export class LogCluster implements Disposable {
         unsentBytes: () => 0,
         sentBytes: () => 0,
       },
-      datastore: { isServing: true, restarts: 0 },
+      datastore: { isServing: true, restarts: 0, disk: this.disks[id] },
       datastoreOf: () => engine,
       timings: {
         primaryTimeout: 10 * HEARTBEAT_MS,

@@ -106,6 +106,7 @@ export function createRunningLogs(
     },
     locks: protocol.spanning && { ...owner.locks, codec: protocol.spanning.locks, sampler: parts.sampler },
     describe: peers.describe,
+    ownRack: () => peers.ownRack,
     idOf: (peer) => links.idOf(peer),
     isInService,
     levelOf: peers.levelOf,

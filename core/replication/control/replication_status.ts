@@ -152,8 +152,8 @@ export class ReplicationStatus {
     if (host === undefined) return this.#peers.heardAt(node);
     const { health: { contacts }, pace, now } = host;
     // The short rests of another datacenter don't count, or its outages would be reported as too short.
-    const excusedUntil = pace.remote.has(peer) ? contacts.pausedUntil(peer, now) : contacts.excusedUntil(peer, now);
-    return Math.max(this.#peers.heardAt(node), excusedUntil);
+    const restsUntil = pace.remote.has(peer) ? -Infinity : pace.restsUntil(peer);
+    return Math.max(this.#peers.heardAt(node), contacts.pausedUntil(peer, now), restsUntil);
   }
   /** This node's contact with another one; undefined if they exchange no heartbeats. */
   contactWith(node: TopologyNode): Contact | undefined {

@@ -10,7 +10,7 @@ import type { HeartbeatPace } from "./heartbeat_pace.ts";
 import type { Echo } from "../messages/messages.ts";
 
 /** A report on this node's heartbeats can be this many intervals old: one each to send, report and evaluate. */
-export const REPORT_TICKS = 3;
+const REPORT_TICKS = 3;
 
 // In units of `primaryTimeout`:
 /** A timer that is later, by about a heartbeat interval, shows that this node is too busy to hear its peers. */
@@ -19,7 +19,7 @@ const LATE_TIMEOUTS = 1 / 8;
 const RESET_TIMEOUTS = 2;
 /**
  * If only the outbound link is dead, it is replaced before that causes an election. A link that keeps dying should
- * cause one, so this happens only once in `EARLY_RESET_PERIOD`, which no firewall's idle limit is below.
+ * cause one, so this needs `EARLY_RESET_PERIOD` without a reset, which no firewall's idle limit is below.
  */
 const EARLY_RESET_TIMEOUTS = 1 / 2;
 const EARLY_RESET_PERIOD = 30;
@@ -29,8 +29,6 @@ class Contact {
    * When the peer was last heard, plus the stalls of this node since then. In the future during its announced pause.
    */
   heardAt: number;
-  /** When a byte last arrived from the peer. */
-  lastByteAt: number;
   /** True from a failed connection attempt until the peer is heard. */
   isRefusing = false;
   /** True from a timeout until the peer is heard. */
@@ -44,17 +42,16 @@ class Contact {
   busyUntil = -Infinity;
   /** The peer's clock minus this node's, as of its last heartbeat. */
   offset: number | undefined;
-  /** When this node first sent the peer a heartbeat. */
+  /** Since when this node has sent the peer heartbeats without a stall. */
   sendsSince = Infinity;
   /** When the outbound link was last opened or reset. */
   linkedAt: number;
   /** How long the peer has received nothing on the current outbound link, by its own report. */
   unheardMs = 0;
   resetAt = -Infinity;
-  resetEarlyAt = -Infinity;
 
   constructor(now: number) {
-    this.heardAt = this.lastByteAt = this.linkedAt = now;
+    this.heardAt = this.linkedAt = now;
   }
 }
 
@@ -66,8 +63,6 @@ export class Contacts {
   readonly #pace: Pick<HeartbeatPace, "restsUntil">;
   /** Silence between this time and the next tick is ignored, because messages may be queued behind client requests. */
   #busyFrom = Infinity;
-  /** When this process last resumed after a stall. */
-  #resumedAt = -Infinity;
 
   constructor(
     { primaryTimeout, heartbeatInterval }: Pick<LogTimings, "primaryTimeout" | "heartbeatInterval">,
@@ -79,10 +74,7 @@ export class Contacts {
   }
 
   /** Registers a peer, which counts as up until it times out. Does nothing if the peer is already known. */
-  add(peer: number, now: number): void {
-    this.#of(peer, now);
-  }
-  #of(peer: number, now: number): Contact {
+  add(peer: number, now: number): Contact {
     return this.#peers[peer] ??= new Contact(now);
   }
 
@@ -94,9 +86,6 @@ export class Contacts {
     // If one direction has failed before the other, the timeout began with the first.
     const leftMs = this.#timeout - Math.max(0, contact.unheardMs - REPORT_TICKS * this.#interval);
     return now - contact.heardAt > leftMs && this.#silentMs(peer, now) > leftMs;
-  }
-  hasDatastore(peer: number): boolean {
-    return this.#peers[peer]?.hasDatastore === true;
   }
   /** True if nothing arrives from the peer. */
   isSilent(peer: number, now: number): boolean {
@@ -121,11 +110,12 @@ export class Contacts {
     return contact !== undefined && contact.heardAt > now && now - contact.pausedAt > this.#timeout / 3 &&
       !this.isDown(peer, now);
   }
-  /** The time until which the peer has announced that it may be silent; -Infinity if it hasn't. */
-  excusedUntil(peer: number, now: number): number {
-    return Math.max(this.pausedUntil(peer, now), this.#pace.restsUntil(peer));
+  /** True if the peer is about to report that it doesn't hear this node. */
+  isUnheard(peer: number): boolean {
+    const limitMs = Math.max(EARLY_RESET_TIMEOUTS * this.#timeout, REPORT_TICKS * this.#interval);
+    return (this.#peers[peer]?.unheardMs ?? 0) > limitMs;
   }
-  /** Like `excusedUntil`, without the rests between heartbeats. */
+  /** The end of the pause that the peer has announced; -Infinity if there is none. */
   pausedUntil(peer: number, now: number): number {
     const heardAt = this.#peers[peer]?.heardAt ?? now;
     return heardAt > now ? heardAt : -Infinity;
@@ -145,9 +135,9 @@ export class Contacts {
     const busyMs = now - this.#busyFrom;
     this.#busyFrom = now + ms + LATE_TIMEOUTS * this.#timeout;
     if (busyMs <= 0) return 0;
-    this.#resumedAt = now;
     for (const [peer, contact] of this.#peers.entries()) {
       if (contact === undefined) continue;
+      contact.sendsSince = Math.max(contact.sendsSince, now);
       const silentFrom = Math.max(contact.heardAt, this.#pace.restsUntil(peer));
       if (silentFrom < now) contact.heardAt = Math.min(silentFrom + busyMs, now);
     }
@@ -164,10 +154,9 @@ export class Contacts {
   // ---- Events
   /** Returns true if the peer had timed out, so that it should be told at once that it is heard again. */
   heard(peer: number, now: number): boolean {
-    const contact = this.#of(peer, now);
+    const contact = this.add(peer, now);
     const { hasTimedOut } = contact;
     contact.heardAt = Math.max(contact.heardAt, now);
-    contact.lastByteAt = now;
     // The reports that were stuck on the way say nothing about the outbound link as it is now.
     if (hasTimedOut) contact.linkedAt = now;
     contact.isRefusing = contact.hasTimedOut = false;
@@ -175,18 +164,18 @@ export class Contacts {
   }
   /** Records a new connection. An inbound one may come from another process, which has another clock and no pause. */
   opened(peer: number, now: number, isInbound: boolean): void {
-    const contact = this.#of(peer, now);
+    const contact = this.add(peer, now);
     if (isInbound) [contact.offset, contact.heardAt] = [undefined, now];
     else [contact.linkedAt, contact.unheardMs] = [now, 0];
   }
   refused(peer: number, now: number): void {
-    const contact = this.#of(peer, now);
+    const contact = this.add(peer, now);
     contact.isRefusing = true;
     contact.heardAt = Math.min(contact.heardAt, now);
   }
   /** Records that the peer may be silent for `ms`. 0 ends the pause. */
   pauses(peer: number, now: number, ms: number): void {
-    const contact = this.#of(peer, now);
+    const contact = this.add(peer, now);
     [contact.heardAt, contact.pausedAt] = [now + ms, now];
   }
   /** Excuses the peer's silence for `ms`. One that is already overdue gets no more time. */
@@ -199,43 +188,39 @@ export class Contacts {
   // ---- Heartbeats
   /** The echo for a heartbeat that is sent to the peer now. */
   echoFor(peer: number, now: number): Echo {
-    const contact = this.#of(peer, now);
+    const contact = this.add(peer, now);
     const silentMs = this.#silentMs(peer, now);
     contact.sendsSince = Math.min(contact.sendsSince, now);
     contact.hasTimedOut ||= silentMs > this.#timeout;
     return {
       sentAt: Math.round(now),
       receiverTime: contact.offset === undefined ? undefined : Math.max(0, Math.round(now + contact.offset)),
-      silentMs: Math.max(0, Math.ceil(contact.hasTimedOut ? now - contact.lastByteAt : silentMs)),
+      silentMs: Math.max(contact.hasTimedOut ? this.#timeout + 1 : 0, Math.ceil(silentMs)),
     };
   }
   /** Handles a heartbeat. Returns its round trip in ms, if it shows one. */
   receive(peer: number, hasDatastore: boolean, echo: Echo | undefined, now: number): number | undefined {
-    const contact = this.#of(peer, now);
+    const contact = this.add(peer, now);
     contact.hasDatastore = hasDatastore;
     if (echo === undefined) return void (contact.isDeaf = false);
     const { sentAt, receiverTime = Infinity, silentMs } = echo;
     contact.offset = sentAt - now;
     // The heartbeat may have been queued for long, and may be about a time in which this node sent nothing.
     const reportedAt = Math.min(receiverTime, now);
-    const sendsSince = now > this.#busyFrom ? now : Math.max(contact.sendsSince, this.#resumedAt);
+    const sendsSince = this.isOverdue(now) ? now : contact.sendsSince;
     const unheardMs = Math.min(silentMs, reportedAt - sendsSince);
     contact.isDeaf = (contact.isDeaf ? silentMs : unheardMs) > this.#timeout;
     contact.unheardMs = Math.min(unheardMs, reportedAt - contact.linkedAt);
-    return receiverTime <= now + 1 && receiverTime >= sendsSince - 1 && now <= this.#busyFrom &&
-        silentMs <= this.#timeout
-      ? now - reportedAt
-      : undefined;
+    const isRecent = receiverTime <= now + 1 && receiverTime >= sendsSince - 1 && silentMs <= this.#timeout;
+    return isRecent ? now - reportedAt : undefined;
   }
-  /** Returns a reason if the outbound link to the peer must be replaced now. */
-  takeReset(peer: number, now: number, isPatient: boolean): string | undefined {
-    const contact = this.#of(peer, now);
-    const { unheardMs, linkedAt, resetEarlyAt } = contact;
+  /** Returns a reason if the outbound link to the peer must be replaced now, or should be if `isWanted`. */
+  takeReset(peer: number, now: number, isWanted: boolean): string | undefined {
+    const contact = this.add(peer, now);
+    const { unheardMs, linkedAt, resetAt } = contact;
     const silentMs = Math.min(this.#silentMs(peer, now), now - linkedAt);
-    const isEarly = !isPatient && now - resetEarlyAt > EARLY_RESET_PERIOD * this.#timeout &&
-      unheardMs > Math.max(EARLY_RESET_TIMEOUTS * this.#timeout, REPORT_TICKS * this.#interval);
+    const isEarly = isWanted && now - resetAt > EARLY_RESET_PERIOD * this.#timeout;
     if (!isEarly && Math.max(silentMs, unheardMs) <= RESET_TIMEOUTS * this.#timeout) return undefined;
-    if (unheardMs > silentMs) contact.resetEarlyAt = now;
     contact.resetAt = now;
     this.opened(peer, now, false);
     return unheardMs > silentMs

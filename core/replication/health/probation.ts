@@ -2,7 +2,6 @@
  * The recent failures of one peer. A peer that has failed is on *probation*: it votes and follows as usual, but is made
  * the primary only if no other replica can be.
  */
-import { assert } from "../../lib/assert.ts";
 
 /** A handover interrupts requests for up to a second, so a flapping peer then costs under 2 % of the time. */
 const PROBATION_MS = 60_000;
@@ -29,7 +28,6 @@ export class Probation {
     if (now >= this.#until) {
       this.#ms = now - this.#until < this.#ms ? Math.min(2 * this.#ms, PROBATION_MS_MAX) : PROBATION_MS;
     }
-    assert(this.#ms >= PROBATION_MS && this.#ms <= PROBATION_MS_MAX, "the length of a probation is within its limits");
     this.#until = now + this.#ms;
   }
   noteStall(now: number): void {

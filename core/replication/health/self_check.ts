@@ -5,6 +5,7 @@
 import type { DiskHealth } from "../../effects/replica_datastore.ts";
 import { assert } from "../../lib/assert.ts";
 import type { Fault } from "../../reports/health.ts";
+import type { LogTimings } from "../cluster/log_types.ts";
 import type { Speed } from "../messages/messages.ts";
 import { CPU_STRETCH, Symptom, unexplainedMs, WAIT_MS_MAX } from "./symptom.ts";
 
@@ -14,10 +15,14 @@ const PEER_FACTOR = 4;
 const STALLED_PERCENT_MAX = 20;
 /** The age at which an unfinished fsync hangs. One begins every second, and may take a few after a burst of writes. */
 const SYNC_MS_MAX = 5_000;
+/** Slowness is measured over `primaryTimeout`, but a shorter period than this has too few samples. */
+const PERIOD_MS_MIN = 1_000;
 
 /** What the node measures at each heartbeat interval. */
 export interface Sample {
-  /** The CPU time that the process has used since its start, and the time for which it has been stalled. */
+  readonly now: number;
+  /** The totals since the start of the process: bytes sent within the datacenter, CPU time, and stalls. */
+  readonly sentBytes: number;
   readonly cpuMs: number;
   readonly stalledMs: number;
   /** The delay of the heartbeat's timer. */
@@ -33,59 +38,55 @@ export interface Sample {
 export class SelfCheck {
   /** The measurements of the last period. */
   speed: Speed = { lagMs: 0, cpuPercent: 0, stalledPercent: 0, diskMs: 0, datastoreMs: 0 };
+  rate = 0;
   fault: Fault | undefined;
   /** True if the event loop has had more to do since the last sample than `speed` says. */
   isBusy = false;
   readonly #slowDisk = new Symptom();
   readonly #slowProcess = new Symptom();
   readonly #slowDatastore = new Symptom();
-  #period = { samples: 0, lateMs: 0, datastoreMs: Infinity };
-  #peers: readonly Speed[] = [];
-  /** The first sample of the period, and the latest one. */
-  #first: Sample | undefined;
-  #last: Sample | undefined;
+  /** The samples of this period, after the last one of the previous period. */
+  #samples: Sample[] = [];
 
-  /** Takes the sample of a timer of `intervalMs`. `now` counts in periods. */
-  add(sample: Sample, now: number, intervalMs: number): void {
-    const before = this.#last ?? sample;
+  constructor(readonly timings: Pick<LogTimings, "primaryTimeout" | "heartbeatInterval">) {}
+
+  /** Converts ms to periods. */
+  readonly periods = (ms: number): number => ms / Math.max(this.timings.primaryTimeout, PERIOD_MS_MIN);
+
+  /** `peers` has the speeds of the nodes that could take over. Without any, no wait is too long. */
+  add(sample: Sample, peers: readonly Speed[]): void {
+    const [first = sample, before = sample, now] = [this.#samples[0], this.#samples.at(-1), this.periods(sample.now)];
     assert(sample.stalledMs >= before.stalledMs && sample.lateMs >= 0, "time doesn't run backwards");
-    const usualMs = intervalMs * this.speed.cpuPercent / 100 + this.speed.lagMs;
+    this.#samples.push(sample);
+    const usualMs = this.timings.heartbeatInterval * this.speed.cpuPercent / 100 + this.speed.lagMs;
     this.isBusy = sample.cpuMs - before.cpuMs + sample.lateMs > usualMs + WAIT_MS_MAX;
-    const { diskMs, stalledPercent } = waitsBetween(before, sample, intervalMs + sample.lateMs);
-    if (diskMs !== undefined) this.#slowDisk.add(diskMs, WAIT_MS_MAX + this.#allowance("diskMs"), now);
-    this.#slowProcess.add(stalledPercent, STALLED_PERCENT_MAX + this.#allowance("stalledPercent"), now);
-    this.#period.samples++;
-    this.#period.lateMs += sample.lateMs;
-    this.#period.datastoreMs = Math.min(this.#period.datastoreMs, sample.datastoreMs);
-    this.#first ??= sample;
-    this.#last = sample;
+    const allowance = (name: keyof Speed) => PEER_FACTOR * Math.min(...peers.map((peer) => peer[name]));
+    const { diskMs, stalledPercent } = waitsBetween(before, sample);
+    if (diskMs !== undefined) this.#slowDisk.add(diskMs, WAIT_MS_MAX + allowance("diskMs"), now);
+    this.#slowProcess.add(stalledPercent, STALLED_PERCENT_MAX + allowance("stalledPercent"), now);
+    // The server's load is known only for a whole period.
+    if (this.periods(sample.now - first.now) >= 1 && this.#endPeriod(first, sample)) {
+      const serverMs = unexplainedMs(this.speed.datastoreMs, [this.speed], CPU_STRETCH * sample.serverCpu);
+      this.#slowDatastore.add(serverMs, WAIT_MS_MAX + allowance("datastoreMs"), now);
+    }
     this.fault = this.#findFault(sample, now);
   }
-  /** Ends a period of `ms`. `peers` has the speeds of the nodes that could take over. */
-  endPeriod(ms: number, peers: readonly Speed[], now: number): void {
-    const [first, last, { samples, lateMs, datastoreMs }] = [this.#first, this.#last, this.#period];
-    assert(first !== undefined && last !== undefined && samples > 0, "a period has a sample");
+  /** Returns true if the datastore has answered in this period. */
+  #endPeriod(first: Sample, last: Sample): boolean {
+    const [samples, ms] = [this.#samples.slice(1), last.now - first.now];
+    const datastoreMs = Math.min(...samples.map((sample) => sample.datastoreMs));
     // An idle disk or datastore isn't a fast one.
-    const { diskMs = this.speed.diskMs, stalledPercent } = waitsBetween(first, last, ms);
+    const { diskMs = this.speed.diskMs, stalledPercent } = waitsBetween(first, last);
     this.speed = {
-      lagMs: Math.round(lateMs / samples),
+      lagMs: Math.round(samples.reduce((sum, { lateMs }) => sum + lateMs, 0) / samples.length),
       cpuPercent: Math.max(0, Math.round(100 * (last.cpuMs - first.cpuMs) / ms)),
       stalledPercent: Math.round(stalledPercent),
       diskMs: Math.round(diskMs),
       datastoreMs: datastoreMs < Infinity ? Math.round(datastoreMs) : this.speed.datastoreMs,
     };
-    this.#peers = peers;
-    this.#period = { samples: 0, lateMs: 0, datastoreMs: Infinity };
-    this.#first = last;
-    if (datastoreMs === Infinity) return;
-    // The server's load is known only for a whole period.
-    const serverMs = unexplainedMs(datastoreMs, [this.speed], CPU_STRETCH * last.serverCpu);
-    this.#slowDatastore.add(serverMs, WAIT_MS_MAX + this.#allowance("datastoreMs"), now);
-  }
-
-  /** What the peers add to a limit; Infinity if there is none. */
-  #allowance(name: keyof Speed): number {
-    return PEER_FACTOR * Math.min(...this.#peers.map((peer) => peer[name]));
+    this.rate = Math.max(0, Math.round((last.sentBytes - first.sentBytes) / ms));
+    this.#samples = [last];
+    return datastoreMs < Infinity;
   }
   #findFault({ disk, isDatastoreDown }: Sample, now: number): Fault | undefined {
     if (disk?.failure !== undefined) {
@@ -108,10 +109,11 @@ export class SelfCheck {
   }
 }
 
-/** The waits between two samples that are `ms` apart. A write stalls the process, too, but counts for the disk. */
-function waitsBetween(first: Sample, last: Sample, ms: number) {
+/** The waits between two samples. A write stalls the process, too, but counts for the disk. */
+function waitsBetween(first: Sample, last: Sample) {
   const writes = (last.disk?.writes ?? 0) - (first.disk?.writes ?? 0);
   const waitedMs = writes > 0 ? last.disk!.waitedMs - first.disk!.waitedMs : 0;
-  const stalledPercent = 100 * Math.max(0, last.stalledMs - first.stalledMs - waitedMs) / ms;
+  const stalledPercent = 100 * Math.max(0, last.stalledMs - first.stalledMs - waitedMs) /
+    Math.max(1, last.now - first.now);
   return { diskMs: writes > 0 ? waitedMs / writes : undefined, stalledPercent };
 }

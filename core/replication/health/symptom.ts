@@ -15,8 +15,11 @@ const LAG_FACTOR = 5;
 const MEAN_PERIODS = 2;
 /** A process that never runs is at 5 times its limit. Such a fault makes queues grow, and shows in half a period. */
 const SEVERITY_MAX = 5;
-/** The most that one sample adds. A hiccup, such as a fork, is never enough, but three bad periods in a row are. */
-const STEP_MAX = 0.55;
+/**
+ * The most that one sample adds. A hiccup, such as a fork, is never enough, nor are two that are a period apart. But a
+ * crippled node gets to only two samples in a period, and these are.
+ */
+const STEP_MAX = 0.6;
 /** A fault that comes and goes within this time counts as one. */
 const LASTING_PERIODS = 6;
 

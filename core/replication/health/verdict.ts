@@ -10,12 +10,14 @@ export interface Observation {
   /** The node's id in reports. */
   readonly id: number;
   readonly name: string;
+  readonly rack: string | undefined;
   /** True if nothing arrives from the node. Its report is then out of date. */
   readonly isSilent: boolean;
   /** Undefined for a node of an earlier version. */
   readonly report: Omit<HealthReport, "speed" | "rate" | "isBusy"> | undefined;
   readonly isMisdirected: boolean;
-  readonly isOnProbation: boolean;
+  /** True if the node is sick, or has failed recently. */
+  readonly isSuspect: boolean;
   /** True for a node of another datacenter with which the observer keeps losing contact. */
   readonly isUnstable: boolean;
 }
@@ -23,19 +25,29 @@ export interface Observation {
 /** The most nodes that one fault names, so that it fits on a line. */
 const NAMES_MAX = 3;
 
-/** `nodes` are the members of the node's datacenter, including the node. */
-export function faultOf(node: Observation, nodes: readonly Observation[]): Fault | undefined {
+const UNSTABLE: Fault = { kind: "unstable", text: "is unstable: it keeps losing contact" };
+const LINK_LISTS = ["unreachable", "slowLinks", "unstableLinks"] as const;
+
+type List = typeof LINK_LISTS[number] | "leftBehind";
+/** The other ends of each node's bad links, among the nodes that aren't down. */
+type Ends = ReadonlyMap<Observation, readonly Observation[]>;
+
+/** The faults of a datacenter's members, in their order. */
+export function faultsOf(nodes: readonly Observation[]): (Fault | undefined)[] {
+  const up = nodes.filter((node) => !isDown(node, nodes));
+  const ends = new Map(up.map((a) => [a, up.filter((b) => LINK_LISTS.some((list) => isBad(a, list, b)))]));
+  return nodes.map((node) => faultOf(node, nodes, ends));
+}
+
+function faultOf(node: Observation, nodes: readonly Observation[], ends: Ends): Fault | undefined {
   if (node.isMisdirected) return { kind: "wrong-address", text: "is missing: another node answers at its address" };
   const own = node.report?.fault;
-  if (isDown(node, nodes)) {
+  if (!ends.has(node)) {
     if (own?.kind === "slow-disk") return { kind: "down", text: "is down, and last reported that its disk is slow" };
-    const hadBadLinks = nodes.some((other) =>
-      reports(other, "unstableLinks", node) || reports(other, "slowLinks", node)
-    );
+    const hadBadLinks = nodes.some((other) => isBad(other, "unstableLinks", node) || isBad(other, "slowLinks", node));
     return node.isUnstable || hadBadLinks ? UNSTABLE : { kind: "down", text: "is down: no node hears it" };
   }
-  const [broken, slow] = [badLinksOf(node, nodes, "unreachable"), badLinksOf(node, nodes, "slowLinks")];
-  const unstable = badLinksOf(node, nodes, "unstableLinks");
+  const [broken = [], slow = [], unstable = []] = LINK_LISTS.map((list) => badLinksOf(node, ends, list));
   // Stalls that break its links are more than slowness.
   if (own !== undefined && (own.kind !== "slow-process" || (unstable.length < 2 && !node.isUnstable))) return own;
   // A lossy link also breaks now and then.
@@ -49,16 +61,16 @@ export function faultOf(node: Observation, nodes: readonly Observation[]): Fault
   if (slow.length > 0) return { kind: "slow-network", text: `is slow: its link to ${namesOf(slow)} delays messages` };
   // A primary with a slow network leaves healthy followers behind.
   const primary = nodes.find((other) => reports(other, "leftBehind", node));
-  if (primary === undefined || badLinksOf(primary, nodes, "slowLinks").length > 1) return undefined;
+  if (primary === undefined || badLinksOf(primary, ends, "slowLinks").length > 1) return undefined;
   return { kind: "lagging", text: `can't keep up with the writes of ${primary.name}` };
 }
 
-const UNSTABLE: Fault = { kind: "unstable", text: "is unstable: it keeps losing contact" };
-
-type List = "unreachable" | "slowLinks" | "unstableLinks" | "leftBehind";
-
 function reports({ isSilent, report }: Observation, list: List, { id }: Observation): boolean {
   return !isSilent && report?.[list].includes(id) === true;
+}
+
+function isBad(a: Observation, list: List, b: Observation): boolean {
+  return reports(a, list, b) || reports(b, list, a);
 }
 
 function isDown(node: Observation, nodes: readonly Observation[]): boolean {
@@ -67,22 +79,21 @@ function isDown(node: Observation, nodes: readonly Observation[]): boolean {
 }
 
 /** The other ends of the bad links for which this node is blamed. */
-function badLinksOf(node: Observation, nodes: readonly Observation[], list: List): Observation[] {
-  const endsOf = (one: Observation, lists: readonly List[]) =>
-    nodes.filter((other) =>
-      lists.some((list) => reports(one, list, other) || reports(other, list, one)) && !isDown(other, nodes)
-    );
-  // The first difference decides. Of a primary and its follower, it is the follower that is missing writes.
+function badLinksOf(node: Observation, ends: Ends, list: List): Observation[] {
+  const nodes = [...ends.keys()];
+  const endsOf = (one: Observation) => ends.get(one)!.filter((other) => isBad(one, list, other));
+  // The first difference decides. A rack, and above all a machine's workers, share a network. Of a primary and its
+  // follower, it is the follower that is missing writes.
   const signs = [
-    (one: Observation) => endsOf(one, ["unreachable", "slowLinks", "unstableLinks"]).length,
-    (one: Observation) => endsOf(one, [list]).length,
-    (one: Observation) => Number(one.report?.fault !== undefined),
-    (one: Observation) => Number(one.isOnProbation),
+    (one: Observation) => nodes.reduce((sum, mate) => mate.rack === one.rack ? sum + ends.get(mate)!.length : sum, 0),
+    (one: Observation) => ends.get(one)!.length,
+    (one: Observation) => endsOf(one).length,
+    (one: Observation) => Number(one.isSuspect),
     (one: Observation) => Number(nodes.some((other) => reports(other, "leftBehind", one))),
     (one: Observation) => Number(one.report?.isPrimary !== true),
     (one: Observation) => one.id,
   ];
-  return endsOf(node, [list]).filter((other) => (signs.map((of) => of(node) - of(other)).find(Boolean) ?? 0) > 0);
+  return endsOf(node).filter((other) => (signs.map((of) => of(node) - of(other)).find(Boolean) ?? 0) > 0);
 }
 
 function namesOf(nodes: readonly Observation[]): string {

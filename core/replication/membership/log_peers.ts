@@ -122,6 +122,9 @@ export class LogPeers {
 
   readonly numberOf: (node: Place) => number = memoized((node: Place) => this.#parts.links.numberOf(identityOf(node)));
 
+  get ownRack(): string | undefined {
+    return this.#topologies[0]?.local.rack;
+  }
   /** Names a peer in errors. */
   readonly describe = (peer: number): Pick<Replica, "name" | "rack"> => {
     const node = this.#byNumber.get(peer);

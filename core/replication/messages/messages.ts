@@ -97,7 +97,7 @@ export interface Heartbeat {
   readonly pace?: Pace | undefined;
   /** These two fields fill the table of health (health/). Versions before 0.6 don't send them. */
   readonly echo?: Echo | undefined;
-  /** Also undefined if it hasn't changed since the last heartbeat on this connection. */
+  /** Version 0.6 also leaves it out if it hasn't changed since the last heartbeat on this connection. */
   readonly report?: HealthReport | undefined;
 }
 

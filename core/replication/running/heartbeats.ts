@@ -66,10 +66,12 @@ export class Heartbeats {
     let datastoreMs = Infinity;
     for (const { datastore } of this.#table.replicas) datastoreMs = Math.min(datastoreMs, datastore.takeFastestMs());
     const isDatastoreDown = this.#node.isDatastoreDown && isInService?.() !== false;
-    this.#stalls.tick(lateMs, this.#node.health.report.speed);
+    const { now, peers, links, health, timings } = this.#node;
+    this.#stalls.tick(timings.heartbeatInterval, lateMs, health.report.speed);
     this.#server.tick(datastoreMs);
     const [{ cpuMs, stalledMs }, serverCpu] = [this.#stalls, this.#server.share];
-    this.#node.health.tick({ cpuMs, stalledMs, lateMs, disk, isDatastoreDown, datastoreMs, serverCpu });
+    const sentBytes = peers.reduce((sum, peer) => sum + links.sentBytes(peer), 0);
+    health.tick({ now, sentBytes, cpuMs, stalledMs, lateMs, disk, isDatastoreDown, datastoreMs, serverCpu });
     this.#hasPaused = false;
     for (const peer of this.#node.peers) this.#checkLink(peer);
     for (const peer of this.#node.remotePeers) this.#checkLink(peer);
@@ -88,9 +90,8 @@ export class Heartbeats {
     const pace = this.#node.pace.next(peer, peers.length, now, isUrgent);
     if (pace === undefined) return;
     const clock = clocks.readingFor(peer, timestamps.wall);
-    const report = health.takeReportFor(peer);
     const echo = health.contacts.echoFor(peer, now);
-    links.sendHeartbeat(peer, { type: "heartbeat", isDatastoreDown, clock, pace, echo, report });
+    links.sendHeartbeat(peer, { type: "heartbeat", isDatastoreDown, clock, pace, echo, report: health.report });
   }
 
   /** Tells the other nodes that this one may be silent for `ms`, and then calls `run` as an event of its own. */

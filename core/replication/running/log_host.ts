@@ -125,6 +125,9 @@ export class LogHost implements LogNode {
   describe(peer: number): Pick<Replica, "name" | "rack"> {
     return this.#options.describe?.(peer) ?? { name: `node ${peer}` };
   }
+  rackOf(peer: number): string | undefined {
+    return peer === this.self ? this.#options.ownRack?.() : this.describe(peer).rack;
+  }
   idOf(peer: number): number {
     return this.#options.idOf?.(peer) ?? peer;
   }

@@ -18,8 +18,6 @@ export class StallMeter {
   stalledMs = 0;
   cpuMs = 0;
   #readAt = -Infinity;
-  #needsProbes = false;
-  #isProbing = false;
 
   /** `isExcused` is true after a pause that the node has announced. */
   constructor(
@@ -28,21 +26,13 @@ export class StallMeter {
     readonly isExcused: () => boolean,
   ) {}
 
-  /** Called every heartbeat interval, `lateMs` after it was due. */
-  tick(lateMs: number, { cpuPercent, lagMs }: Pick<Speed, "cpuPercent" | "lagMs">): void {
-    this.#read(this.clock.now() - lateMs);
+  /** Called every `intervalMs`, `lateMs` after it was due. */
+  tick(intervalMs: number, lateMs: number, { cpuPercent, lagMs }: Pick<Speed, "cpuPercent" | "lagMs">): void {
+    const now = this.clock.now();
+    this.#read(now - lateMs);
     // A timer that is a little late every time has fallen into step with the stalls.
-    this.#needsProbes = cpuPercent > PROBED_CPU_PERCENT || lagMs > STALL_PROBE_MS / 2;
-    if (!this.#isProbing) this.#probe();
-  }
-  #probe(): void {
-    this.#isProbing = this.#needsProbes;
-    if (!this.#isProbing) return;
-    const dueAt = this.#readAt + STALL_PROBE_MS;
-    this.after(STALL_PROBE_MS, () => {
-      this.#read(dueAt);
-      this.#probe();
-    });
+    if (cpuPercent <= PROBED_CPU_PERCENT && lagMs <= STALL_PROBE_MS / 2) return;
+    for (let ms = STALL_PROBE_MS; ms < intervalMs; ms += STALL_PROBE_MS) this.after(ms, () => this.#read(now + ms));
   }
   #read(dueAt: number): void {
     const [now, cpuMs] = [this.clock.now(), this.clock.cpuMs?.() ?? 0];

@@ -37,6 +37,7 @@ export interface RunningLogsOptions {
   readonly protocol: LogProtocol;
   /** Names a peer in errors. */
   describe?(peer: number): Pick<Replica, "name" | "rack">;
+  ownRack?(): string | undefined;
   /** The `ProtocolLevel` that a peer has announced. By default, all peers are assumed to run this version. */
   levelOf?(peer: number): number | undefined;
   /** By default, the cluster version allows every `Feature`. */

@@ -32,7 +32,7 @@ export class PeerInput {
   opened(peer: number, isInbound = true): void {
     if (this.#loop.isStopped) return;
     this.#loop.wake();
-    this.#node.health.opened(peer, isInbound);
+    this.#contacts.opened(peer, this.#node.now, isInbound);
     if (isInbound) this.#heard(peer);
     this.#node.transfers.onMessage(peer);
     this.#node.pace.forget(peer);
@@ -74,9 +74,9 @@ export class PeerInput {
     this.#node.transfers.onMessage(peer);
     if (this.#node.pace.receive(peer, pace, this.#node.now)) this.#heartbeats.send(peer, true);
     if (clock !== undefined) this.#node.clocks.receive(peer, clock, this.#node.timestamps.wall);
-    const hadDatastore = this.#contacts.hasDatastore(peer);
+    const wasDown = this.#node.isDown(peer);
     this.#node.health.onHeartbeat(peer, heartbeat);
-    if (hadDatastore && heartbeat.isDatastoreDown) this.#lost(peer);
+    if (!wasDown && heartbeat.isDatastoreDown) this.#lost(peer);
     for (const { statuses, isFrozen } of this.#table.coordinators()) if (!isFrozen) statuses.consider(peer);
   }
   onPause(peer: number, ms: number): void {

@@ -79,7 +79,7 @@ export class RunningLogs implements Flushable {
     node.remotePeers = [...new Set(own.flatMap(({ remote }) => remote.map(({ peer }) => peer)))];
     for (const peer of node.remotePeers) node.health.contacts.add(peer, node.now);
     const members = replicaSets.map(membersOf).filter((members) => members.includes(self));
-    node.health.useMembers(replicaSets.flatMap(membersOf), node.remotePeers);
+    node.health.useMembers(replicaSets.flatMap(membersOf));
     node.pace.neighbors = new Set([...members.flat(), ...node.remotePeers]);
     node.pace.remote = new Set(node.remotePeers);
     for (const peer of node.pace.neighbors) node.pace.watch(peer, node.now);

@@ -20,6 +20,7 @@ const rareRuns: [name: string, seed: number, choices: Choices][] = [
   ["requests are queued on the links of a former primary", 12, { fault: "low-bandwidth", role: "primary" }],
   ["a pause is announced on a congested link", 13, { fault: "low-bandwidth", role: "primary" }],
   ["only one follower learns of a resignation", 8, { fault: "packet-loss", role: "primary", load: "busy" }],
+  ["large requests break one relay after the other", 3, { fault: "large-packets-dropped", layout: "workers" }],
 ];
 for (const [name, seed, choices] of rareRuns) {
   Deno.test(`a healthy majority serves: ${name}`, async () => {

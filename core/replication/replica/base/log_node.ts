@@ -101,7 +101,6 @@ export interface LockHost {
 /** What elections need of the table of health (health/health_table.ts). */
 export interface ElectionHealth {
   readonly isSick: boolean;
-  readonly sickMs: number;
   readonly hasBadNetwork: boolean;
   isReachable(peer: number): boolean;
   areConnected(a: number, b: number): boolean;

@@ -749,18 +749,19 @@ export class Primary {
     return this.followers.canTakeOver(successor) && this.#isTrusted(successor);
   }
   /**
-   * True if the other replicas should elect a successor themselves, because this node's messages are too slow for that.
+   * True if this node is sick, and the other replicas can elect a successor themselves. In a handover, their votes would
+   * wait behind all requests that are queued for this node.
    */
   get mustResign(): boolean {
     const { node, peers, majority, log, coordinator: { statuses } } = this.#replica;
-    const { hasBadNetwork, sickMs } = node.health;
-    // A handover loses no `dc_one` write, so it gets its chance. But its votes may be queued behind many requests.
-    const handoverMs = hasBadNetwork ? 0 : node.timings.primaryTimeout / 2;
-    if ((!hasBadNetwork && sickMs <= handoverMs) || node.isChangingRing || log.epoch.isDegraded) return false;
+    if (!node.health.isSick || node.isChangingRing || log.epoch.isDegraded) return false;
     const voters = peers.filter((peer) => !node.isDown(peer) && statuses.canVote(peer));
-    const ledMs = node.now - this.#begunAt - handoverMs;
+    // A follower that keeps up gets all entries before the resignation, so no `dc_one` write is lost. Behind a bad
+    // network, none may ever keep up.
+    const isReady = (peer: number) =>
+      node.health.hasBadNetwork ? statuses.isFit(peer) : this.followers.canTakeOver(peer, true);
     return voters.length >= majority &&
-      voters.some((peer) => statuses.isFit(peer) && mayRelieve(peer, ledMs, this.#replica));
+      voters.some((peer) => isReady(peer) && mayRelieve(peer, node.now - this.#begunAt, this.#replica));
   }
   #isTrusted(peer: number): boolean {
     return isTrusted(peer, this.#replica);

@@ -17,7 +17,7 @@ function exchange(ms: number, arrives: (from: number, now: number) => boolean, p
       nodes[1 - from]!.heard(from, now);
       nodes[1 - from]!.receive(from, true, echo, now);
     }
-    if (nodes[0]!.takeReset(1, now, false) !== undefined) resets.push(now);
+    if (nodes[0]!.takeReset(1, now, nodes[0]!.isUnheard(1)) !== undefined) resets.push(now);
     if (nodes[0]!.isDown(1, now)) down.push(now);
   }
   return { resets, down: [down[0], down.at(-1)] };
@@ -97,7 +97,6 @@ function stateOf(contacts: Contacts, now: number): string {
     unreachable: contacts.isUnreachable(1, now),
     stopped: contacts.hasStopped(1),
     paused: contacts.isPaused(1, now),
-    "without datastore": !contacts.hasDatastore(1),
   }).flatMap(([name, holds]) => holds ? [name] : []).join(", ");
 }
 const LOST = "down, silent, unreachable";
@@ -111,7 +110,7 @@ Deno.test("Contacts tells the ways apart in which a peer can fail", () => {
     ["refuses connections", (c) => c.refused(1, 10), 10, `${LOST}, stopped`],
     ["heard after a refusal", (c) => (c.refused(1, 10), c.heard(1, 20)), 20, ""],
     ["refuses after a timeout", (c) => (c.echoFor(1, 1500), c.refused(1, 1600)), 1600, LOST],
-    ["reports a failed datastore", (c) => c.receive(1, false, undefined, 0), 0, "down, without datastore"],
+    ["reports a failed datastore", (c) => c.receive(1, false, undefined, 0), 0, "down"],
     ["hears nothing for the timeout", (c) => receive(c, 2000, { silentMs: 1000 }), 2000, ""],
     ["hears nothing for longer", deaf, 2000, "down, unreachable"],
     ["hears nothing, and refuses", (c) => (deaf(c), c.refused(1, 2000)), 2000, "down, unreachable"],
@@ -141,7 +140,7 @@ Deno.test("Contacts tells the ways apart in which a peer can fail", () => {
 Deno.test("Contacts counts a peer as up from when it is added", () => {
   const contacts = create();
   contacts.expectSilence(1, 500, 9000);
-  assertEquals([stateOf(contacts, 500), contacts.resetAt(1)], [`${LOST}, without datastore`, -Infinity]);
+  assertEquals([stateOf(contacts, 500), contacts.resetAt(1)], [LOST, -Infinity]);
   contacts.add(1, 500);
   assertEquals([stateOf(contacts, 1500), stateOf(contacts, 1501)], ["", LOST]);
 });
@@ -149,8 +148,8 @@ Deno.test("Contacts counts a peer as up from when it is added", () => {
 Deno.test("Contacts excuses a peer until the end of its pause or rest", () => {
   const [paused, resting] = [inContact(), inContact(2000)];
   paused.pauses(1, 0, 500);
-  assertEquals([499, 500].map((now) => paused.excusedUntil(1, now)), [500, -Infinity]);
-  assertEquals([resting.excusedUntil(1, 0), stateOf(resting, 3000), stateOf(resting, 3001)], [2000, "", LOST]);
+  assertEquals([499, 500].map((now) => paused.pausedUntil(1, now)), [500, -Infinity]);
+  assertEquals([stateOf(resting, 3000), stateOf(resting, 3001)], ["", LOST]);
 });
 
 Deno.test("Contacts leaves this node's stall out of a peer's silence", () => {
@@ -169,7 +168,7 @@ Deno.test("Contacts echoes the peer's time, and for how long it has heard nothin
   assertEquals(contacts.echoFor(1, 1200).silentMs, 1100);
   // After a timeout, only a byte from the peer ends the silence.
   contacts.opened(1, 1300, true);
-  assertEquals(contacts.echoFor(1, 1400), { sentAt: 1400, receiverTime: undefined, silentMs: 1300 });
+  assertEquals(contacts.echoFor(1, 1400), { sentAt: 1400, receiverTime: undefined, silentMs: 1001 });
   assertEquals([contacts.heard(1, 1500), contacts.heard(1, 1500)], [true, false]);
 });
 
@@ -182,7 +181,7 @@ Deno.test("Contacts measures a round trip only if the echo shows one", () => {
     ["no time", { receiverTime: undefined }, undefined],
     ["a time before the first heartbeat", { receiverTime: -2 }, undefined],
     ["the peer hears nothing", { silentMs: 1001 }, undefined],
-    ["this node is stalled", {}, undefined, stall],
+    ["this node is stalled", { receiverTime: 1970 }, undefined, stall],
     ["sent during a stall", { receiverTime: 1900 }, undefined, (c) => (stall(c), c.expectTick(1950, 100))],
     ["sent after a stall", { receiverTime: 1960 }, 40, (c) => (stall(c), c.expectTick(1950, 100))],
   ];
@@ -211,9 +210,10 @@ Deno.test("Contacts replaces a dead link, and says why", () => {
   for (const [name, events, now, isPatient, reason] of cases) {
     const contacts = inContact();
     events(contacts);
-    assertEquals(contacts.takeReset(1, now, isPatient), reason, name);
+    const takeReset = () => contacts.takeReset(1, now, !isPatient && contacts.isUnheard(1));
+    assertEquals(takeReset(), reason, name);
     assertEquals(contacts.resetAt(1), reason === undefined ? -Infinity : now, name);
-    assertEquals(contacts.takeReset(1, now, isPatient), undefined, name);
+    assertEquals(takeReset(), undefined, name);
   }
 });
 
@@ -221,7 +221,7 @@ Deno.test("Contacts replaces a link early at most once in 30 timeouts", () => {
   const contacts = inContact();
   const isReset = [1000, 5000, 31_000, 31_001].map((now) => {
     receive(contacts, now, { silentMs: 600 });
-    return contacts.takeReset(1, now, false) !== undefined;
+    return contacts.takeReset(1, now, true) !== undefined;
   });
   assertEquals(isReset, [true, false, false, true]);
 });

@@ -34,18 +34,18 @@ const SILENT: Peer = { isSilent: true };
 const STOPPED: Peer = { isStopped: true };
 const DELAYED: Peer = { roundTripMs: 50 };
 
-/** Node 0, after a second in contact with all peers. */
+/** Node 0, after a period in contact with all peers. */
 class TestNode implements HealthNode {
   readonly self = 0;
   now = 0;
   readonly timings = TIMINGS;
-  readonly pace: { restsUntil(): number; neighbors: Set<number> };
+  readonly pace: { restsUntil(): number; neighbors: Set<number>; remote: Set<number> };
   readonly idOf = idOf;
-  /** The bytes per ms that each peer is sent. */
+  readonly rackOf = (peer: number) => `rack${peer}`;
+  /** The bytes that it sends per ms. */
   rate = 0;
-  readonly links = { sentBytes: () => this.rate * this.now };
   readonly logs = { isPrimary: false, leavesBehind: (_peer: number) => false };
-  sample: Sample = {
+  sample: Omit<Sample, "now" | "sentBytes"> = {
     cpuMs: 0,
     stalledMs: 0,
     lateMs: 0,
@@ -60,10 +60,10 @@ class TestNode implements HealthNode {
 
   constructor(members = [1, 2], remote: number[] = []) {
     this.#peers = [...members, ...remote];
-    this.pace = { restsUntil: () => -Infinity, neighbors: new Set(this.#peers) };
+    this.pace = { restsUntil: () => -Infinity, neighbors: new Set([0, ...this.#peers]), remote: new Set(remote) };
     this.table = new HealthTable(this, this.logs);
-    this.table.useMembers([0, ...members, ...members], remote);
-    this.run(1000);
+    this.table.useMembers([0, ...members, ...members]);
+    this.run(1100);
   }
 
   /** Exchanges heartbeats for `ms`. */
@@ -71,7 +71,7 @@ class TestNode implements HealthNode {
     for (const end = this.now + ms; this.now < end;) {
       this.now += TIMINGS.heartbeatInterval;
       for (const peer of this.#peers) this.hear(peer, peers[peer]);
-      this.table.tick({ ...this.sample, lateMs: this.lateMs });
+      this.table.tick({ ...this.sample, now: this.now, sentBytes: this.rate * this.now, lateMs: this.lateMs });
       for (const peer of this.#peers) this.table.contacts.echoFor(peer, this.now);
     }
     return this;
@@ -120,32 +120,19 @@ Deno.test("HealthTable reports losses, faults and load with the next heartbeat",
   assertEquals(node.faults, ["0 datastore-down"]);
 });
 
-Deno.test("HealthTable reports its rate and its logs once per period", () => {
+Deno.test("HealthTable reports its rate and its logs", () => {
   const node = new TestNode();
   node.logs.isPrimary = true;
   node.logs.leavesBehind = (peer) => peer === 2;
   node.rate = 5;
-  assertEquals(node.run(900).table.report, HEALTHY);
-  assertEquals(node.run(1100).table.report, { ...HEALTHY, rate: 10, isPrimary: true, leftBehind: ids(2) });
+  assertEquals(node.run(2000).table.report, { ...HEALTHY, rate: 5, isPrimary: true, leftBehind: ids(2) });
   assertEquals(node.faults, ["2 lagging"]);
-});
-
-Deno.test("HealthTable sends each report once per connection", () => {
-  const node = new TestNode();
-  const { table } = node;
-  assertEquals([1, 1, 2].map((peer) => table.takeReportFor(peer)), [HEALTHY, undefined, HEALTHY]);
-  node.run(100);
-  assertEquals(table.takeReportFor(1), undefined);
-  table.opened(1, false);
-  assertEquals([1, 2].map((peer) => table.takeReportFor(peer)), [HEALTHY, undefined]);
-  node.run(100, { 1: STOPPED });
-  assertEquals(table.takeReportFor(2)?.unreachable, ids(1));
 });
 
 Deno.test("HealthTable restarts a peer's timeout when the peer connects", () => {
   const node = new TestNode().run(900, { 1: SILENT, 2: SILENT });
-  node.table.opened(1, true);
-  node.table.opened(2, false);
+  node.table.contacts.opened(1, node.now, true);
+  node.table.contacts.opened(2, node.now, false);
   assertEquals(node.run(500, { 1: SILENT, 2: SILENT }).table.report.unreachable, ids(2));
 });
 
@@ -221,7 +208,7 @@ Deno.test("HealthTable calls a peer unstable that has stalled twice in twelve ti
   assertEquals(node.stall(1, 3).faults, []);
   assertEquals(node.stall(1, 3).faults, ["1 unstable", "3 unstable"]);
   assertEquals(node.table.report.unstableLinks, ids(1));
-  assertEquals(node.run(8000).faults, []);
+  assertEquals([node.run(8000).faults.length, node.run(2000).faults.length], [2, 0]);
 });
 
 Deno.test("HealthTable counts one outage if the two directions recover at different times", () => {
@@ -247,6 +234,7 @@ Deno.test("HealthTable replaces a link early only if no election is due anyway",
     ["a working link", 1, {}, false],
     ["only this link is dead", 1, { 1: deaf }, true],
     ["the peer has lost another node", 1, { 1: { ...deaf, unreachable: ids(2) } }, false],
+    ["another node has lost the peer", 1, { 1: deaf, 2: { unreachable: ids(1) } }, false],
     ["this node has lost another node", 1, { 1: deaf, 2: STOPPED }, false],
     ["both have lost the same node", 1, { 1: { ...deaf, unreachable: ids(2) }, 2: STOPPED }, true],
     ["a link to another datacenter", 3, { 3: deaf }, false],
@@ -256,10 +244,16 @@ Deno.test("HealthTable replaces a link early only if no election is due anyway",
   }
 });
 
+Deno.test("HealthTable finds its own link bad before the peer reports that it is lost", () => {
+  const isBad = (silentMs: number) => new TestNode().run(100, { 1: { silentMs } }).table.reportsBadLink(0, 1);
+  assertEquals([isBad(500), isBad(600)], [false, true]);
+});
+
 Deno.test("HealthTable calls a replaced link shaky for a while, if the peer is on probation", () => {
-  const node = new TestNode().run(100, { 1: { silentMs: 600, fault: SLOW_DISK }, 2: { silentMs: 600 } });
+  const node = new TestNode().run(100, { 1: { fault: SLOW_DISK } });
   const shaky = () => [1, 2].filter((peer) => node.table.isShaky(peer));
   assertEquals(shaky(), []);
+  node.run(100, { 1: { silentMs: 600 }, 2: { silentMs: 600 } });
   for (const peer of [1, 2]) assert(node.table.takeReset(peer));
   node.run(2900);
   assertEquals(shaky(), [1]);
@@ -303,7 +297,6 @@ Deno.test("HealthTable blames this node's network if most of its links are worse
     ["the peers have as many slow links", [1, 2], { 1: alsoSlow, 2: alsoSlow }, false],
     ["two of five links are slow", [1, 2, 3, 4, 5], { 1: DELAYED, 2: DELAYED }, false],
     ["three of five links are slow", [1, 2, 3, 4, 5], { 1: DELAYED, 2: DELAYED, 3: DELAYED }, true],
-    ["two are slow, and one is silent", [1, 2, 3, 4, 5], { 1: DELAYED, 2: DELAYED, 3: SILENT }, true],
   ];
   for (const [name, members, peers, isBad] of cases) {
     const { table } = new TestNode(members).run(4000, peers);
@@ -320,10 +313,10 @@ Deno.test("HealthTable blames this node for losing most members if another membe
   const lost = { 1: STOPPED, 2: STOPPED };
   const node = new TestNode([1, 2, 3]);
   const isSickAfter = (ms: number, peers: Peers) => node.run(ms, peers).table.isSick;
-  assertEquals([isSickAfter(200, lost), isSickAfter(100, lost), isSickAfter(100, {})], [false, true, false]);
-  assertEquals(isSickAfter(500, { 1: STOPPED }), false);
-  assertEquals(isSickAfter(500, { ...lost, 3: { unreachable: ids(1) } }), false);
-  assertEquals(isSickAfter(500, { ...lost, 3: STOPPED }), false);
+  assertEquals([isSickAfter(3000, lost), isSickAfter(100, lost), isSickAfter(100, {})], [false, true, false]);
+  assertEquals(isSickAfter(4000, { 1: STOPPED }), false);
+  assertEquals(isSickAfter(4000, { ...lost, 3: { unreachable: ids(1) } }), false);
+  assertEquals(isSickAfter(4000, { ...lost, 3: STOPPED }), false);
 });
 
 Deno.test("HealthTable compares this node's speed with that of the peers that could take over", () => {

@@ -1,39 +1,36 @@
 import { assertEquals } from "@std/assert";
 import { type Sample, SelfCheck } from "../../../../../core/replication/health/self_check.ts";
+import { TIMINGS } from "./timings.ts";
 
 const FAST = { lagMs: 0, cpuPercent: 0, stalledPercent: 0, diskMs: 0, datastoreMs: 0 };
 /** What happens in each heartbeat interval. */
 const IDLE = { lateMs: 0, cpuMs: 0, stalledMs: 0, writeMs: 0, datastoreMs: 0, serverCpu: 0 };
 
-function kindAfter(periods: number, changes: Partial<typeof IDLE>, peer = FAST) {
+function kindAfter(ticks: number, changes: Partial<typeof IDLE>, peer = FAST) {
   const { cpuMs, stalledMs, writeMs, ...sample } = { ...IDLE, ...changes };
-  const check = new SelfCheck();
-  for (let tick = 0; tick <= Math.round(10 * periods); tick++) {
-    const now = tick * (100 + sample.lateMs) / 1000;
+  const check = new SelfCheck(TIMINGS);
+  for (let tick = 0; tick <= ticks; tick++) {
+    const now = tick * (100 + sample.lateMs);
     const disk = { failure: undefined, writes: tick, waitedMs: tick * writeMs, syncMs: 0 };
-    check.add(
-      { ...sample, cpuMs: tick * cpuMs, stalledMs: tick * stalledMs, disk, isDatastoreDown: false },
-      now,
-      100,
-    );
-    if (tick > 0 && tick % 10 === 0) check.endPeriod(10 * (100 + sample.lateMs), [peer], now);
+    const totals = { sentBytes: 0, cpuMs: tick * cpuMs, stalledMs: tick * stalledMs };
+    check.add({ ...sample, ...totals, now, disk, isDatastoreDown: false }, tick > 10 ? [peer] : []);
   }
   return check.fault?.kind;
 }
 
 Deno.test("SelfCheck names a cause of slowness the sooner the worse it is", () => {
-  // The first period only measures the peers.
-  const cases: [changes: Partial<typeof IDLE>, periods: number, kind: string][] = [
-    [{ stalledMs: 50, writeMs: 50 }, 2.4, "slow-disk"],
-    [{ stalledMs: 50 }, 2.1, "slow-process"],
-    [{ stalledMs: 300, writeMs: 300, lateMs: 400 }, 1.3, "slow-disk"],
-    [{ stalledMs: 300, lateMs: 400 }, 1.3, "slow-process"],
-    [{ stalledMs: 100, writeMs: 100 }, 1.6, "slow-disk"],
-    [{ datastoreMs: 300 }, 3.1, "slow-datastore"],
+  // The node has no peers in the first ten ticks.
+  const cases: [changes: Partial<typeof IDLE>, ticks: number, kind: string][] = [
+    [{ stalledMs: 50, writeMs: 50 }, 24, "slow-disk"],
+    [{ stalledMs: 50 }, 21, "slow-process"],
+    [{ stalledMs: 300, writeMs: 300, lateMs: 400 }, 12, "slow-disk"],
+    [{ stalledMs: 300, lateMs: 400 }, 12, "slow-process"],
+    [{ stalledMs: 100, writeMs: 100 }, 16, "slow-disk"],
+    [{ datastoreMs: 300 }, 40, "slow-datastore"],
   ];
-  for (const [changes, periods, kind] of cases) {
+  for (const [changes, ticks, kind] of cases) {
     assertEquals(
-      [kindAfter(periods - 0.1, changes), kindAfter(periods, changes)],
+      [kindAfter(ticks - 1, changes), kindAfter(ticks, changes)],
       [undefined, kind],
       JSON.stringify(changes),
     );
@@ -41,7 +38,7 @@ Deno.test("SelfCheck names a cause of slowness the sooner the worse it is", () =
 });
 
 const DISK = { failure: undefined, writes: 0, waitedMs: 0, syncMs: 0 };
-const SAMPLE: Sample = { ...IDLE, disk: DISK, isDatastoreDown: false, datastoreMs: Infinity };
+const SAMPLE: Sample = { ...IDLE, now: 0, sentBytes: 0, disk: DISK, isDatastoreDown: false, datastoreMs: Infinity };
 
 Deno.test("SelfCheck tolerates work, slow peers, and waits up to their limits", () => {
   const cases: [name: string, changes: Partial<typeof IDLE>, kind: string | undefined, peer?: typeof FAST][] = [
@@ -59,7 +56,7 @@ Deno.test("SelfCheck tolerates work, slow peers, and waits up to their limits", 
     ["more stalls", { stalledMs: 21, cpuMs: 70 }, "slow-process"],
     ["stalls at the peer, too", { stalledMs: 90 }, undefined, { ...FAST, stalledPercent: 30 }],
   ];
-  for (const [name, changes, kind, peer] of cases) assertEquals(kindAfter(10, changes, peer), kind, name);
+  for (const [name, changes, kind, peer] of cases) assertEquals(kindAfter(100, changes, peer), kind, name);
 });
 
 Deno.test("SelfCheck reports a failure at once, and the worst one first", () => {
@@ -83,36 +80,34 @@ Deno.test("SelfCheck reports a failure at once, and the worst one first", () => 
     ],
   ];
   for (const [name, sample, text] of cases) {
-    const check = new SelfCheck();
-    check.add({ ...SAMPLE, ...sample }, 0, 100);
+    const check = new SelfCheck(TIMINGS);
+    check.add({ ...SAMPLE, ...sample }, [FAST]);
     assertEquals(check.fault?.text, text, name);
-    check.add(SAMPLE, 0, 100);
+    check.add(SAMPLE, [FAST]);
     assertEquals(check.fault, undefined, name);
   }
 });
 
 Deno.test("SelfCheck is busy after an interval with more work or delay than the last period had", () => {
-  const check = new SelfCheck();
-  const isBusy = (cpuMs: number, lateMs = 0) => (check.add({ ...SAMPLE, cpuMs, lateMs }, 0, 100), check.isBusy);
+  const check = new SelfCheck(TIMINGS);
+  let now = 0;
+  const isBusy = (cpuMs: number, lateMs = 0) => (check.add({ ...SAMPLE, now, cpuMs, lateMs }, [FAST]), check.isBusy);
   assertEquals([isBusy(0), isBusy(25), isBusy(51), isBusy(71, 6), isBusy(500)], [false, false, true, true, true]);
-  check.endPeriod(1000, [FAST], 0);
-  assertEquals([isBusy(576), isBusy(653)], [false, true]);
+  now = 1000;
+  assertEquals([isBusy(500), isBusy(576), isBusy(653)], [false, false, true]);
 });
 
 Deno.test("SelfCheck measures each period by itself, but keeps the speed of an idle disk or datastore", () => {
-  const check = new SelfCheck();
+  const check = new SelfCheck(TIMINGS);
+  let now = 0;
   const period = (cpuMs: number, writes: number, waitedMs: number, datastoreMs: number, lateMs: number) => {
-    check.add(
-      { ...SAMPLE, cpuMs, stalledMs: 200, lateMs, disk: { ...DISK, writes, waitedMs }, datastoreMs },
-      0,
-      100,
-    );
-    check.endPeriod(1000, [FAST], 0);
+    const disk = { ...DISK, writes, waitedMs };
+    check.add({ ...SAMPLE, now: now += 1000, cpuMs, stalledMs: 200, lateMs, disk, datastoreMs }, [FAST]);
     return check.speed;
   };
-  check.add(SAMPLE, 0, 100);
+  check.add(SAMPLE, [FAST]);
   assertEquals(period(50, 4, 40, 3, 400), {
-    lagMs: 200,
+    lagMs: 400,
     cpuPercent: 5,
     stalledPercent: 16,
     diskMs: 10,

@@ -1,15 +1,16 @@
 import { assertEquals } from "@std/assert";
-import { faultOf, type Observation } from "../../../../../core/replication/health/verdict.ts";
+import { faultsOf, type Observation } from "../../../../../core/replication/health/verdict.ts";
 
 type Row = Partial<Observation & NonNullable<Observation["report"]>>;
 
-function faultsOf(...rows: Row[]): (string | undefined)[] {
+function textsOf(...rows: Row[]): (string | undefined)[] {
   const nodes = rows.map((row, id): Observation => ({
     id,
     name: `n${id}`,
+    rack: `rack${id}`,
     isSilent: false,
     isMisdirected: false,
-    isOnProbation: false,
+    isSuspect: row.fault !== undefined,
     isUnstable: false,
     report: {
       fault: undefined,
@@ -22,30 +23,38 @@ function faultsOf(...rows: Row[]): (string | undefined)[] {
     },
     ...row,
   }));
-  return nodes.flatMap((node) => faultOf(node, nodes)?.text.replace(/^/, `${node.name} `) ?? []);
+  return faultsOf(nodes).flatMap((fault, id) => fault === undefined ? [] : `n${id} ${fault.text}`);
 }
 
-Deno.test("faultOf() calls a node down only if no other node reaches it", () => {
+Deno.test("faultsOf() calls a node down only if no other node reaches it", () => {
   const silent = { isSilent: true };
-  assertEquals(faultsOf({ unreachable: [1] }, silent, { unreachable: [1] }), ["n1 is down: no node hears it"]);
-  assertEquals(faultsOf({ unreachable: [1] }, silent, {}), ["n1 has a broken link to n0"]);
+  assertEquals(textsOf({ unreachable: [1] }, silent, { unreachable: [1] }), ["n1 is down: no node hears it"]);
+  assertEquals(textsOf({ unreachable: [1] }, silent, {}), ["n1 has a broken link to n0"]);
   // A node of an earlier version is no witness.
-  assertEquals(faultsOf({ unreachable: [1] }, silent, { report: undefined }), ["n1 is down: no node hears it"]);
+  assertEquals(textsOf({ unreachable: [1] }, silent, { report: undefined }), ["n1 is down: no node hears it"]);
 });
 
-Deno.test("faultOf() blames the end that has more bad links", () => {
-  assertEquals(faultsOf({ unreachable: [1, 2] }, {}, {}), ["n0 has a broken link to n1, n2"]);
-  assertEquals(faultsOf({}, { unstableLinks: [0] }, { unstableLinks: [0] }), [
+Deno.test("faultsOf() blames the end that has more bad links", () => {
+  assertEquals(textsOf({ unreachable: [1, 2] }, {}, {}), ["n0 has a broken link to n1, n2"]);
+  assertEquals(textsOf({}, { unstableLinks: [0] }, { unstableLinks: [0] }), [
     "n0 is unstable: it keeps losing contact with n1, n2",
   ]);
-  assertEquals(faultsOf({}, {}, { unreachable: [0], isPrimary: true }), ["n0 has a broken link to n2"]);
-  assertEquals(faultsOf({ slowLinks: [1, 2], leftBehind: [1] }, {}, {}), [
+  assertEquals(textsOf({}, {}, { unreachable: [0], isPrimary: true }), ["n0 has a broken link to n2"]);
+  assertEquals(textsOf({ slowLinks: [1, 2], leftBehind: [1] }, {}, {}), [
     "n0 is slow: its link to n1, n2 delays messages",
   ]);
-  assertEquals(faultsOf({ leftBehind: [1] }, {}, {}), ["n1 can't keep up with the writes of n0"]);
+  assertEquals(textsOf({ leftBehind: [1] }, {}, {}), ["n1 can't keep up with the writes of n0"]);
 });
 
-Deno.test("faultOf() gives each node the fault that explains the most", () => {
+Deno.test("faultsOf() blames a worker for the bad links of its machine", () => {
+  const [a, b] = [{ rack: "a" }, { rack: "b" }];
+  assertEquals(textsOf({ ...a, unreachable: [2, 3, 4] }, { ...a, unreachable: [2] }, b, b, {}), [
+    "n0 has a broken link to n2, n3, n4",
+    "n1 has a broken link to n2",
+  ]);
+});
+
+Deno.test("faultsOf() gives each node the fault that explains the most", () => {
   const slowDisk = { kind: "slow-disk", text: "has a slow disk" } as const;
   const slowProcess = { kind: "slow-process", text: "has a slow process" } as const;
   const unstable = "is unstable: it keeps losing contact";
@@ -77,9 +86,9 @@ Deno.test("faultOf() gives each node the fault that explains the most", () => {
       "n0 is slow: its link to n1, n2 delays messages",
     ]],
     ["the end that is left behind", [{}, { unreachable: [0] }, { leftBehind: [0] }], ["n0 has a broken link to n1"]],
-    ["the end that has failed before", [{ isOnProbation: true }, { unstableLinks: [0] }], [`n0 ${unstable} with n1`]],
+    ["the end that has failed before", [{ isSuspect: true }, { unstableLinks: [0] }], [`n0 ${unstable} with n1`]],
     ["three names", [{ unreachable: [1, 2, 3] }, {}, {}, {}], ["n0 has a broken link to n1, n2, n3"]],
     ["more names", [{ unreachable: [1, 2, 3, 4] }, {}, {}, {}, {}], ["n0 has a broken link to n1, n2, n3 and 1 more"]],
   ];
-  for (const [name, rows, faults] of cases) assertEquals(faultsOf(...rows), faults, name);
+  for (const [name, rows, faults] of cases) assertEquals(textsOf(...rows), faults, name);
 });

@@ -14,7 +14,7 @@ function runProcess(step: (process: SimProcess) => void, isExcused = false) {
   const beat = (dueAt = process.now() + 100) =>
     process.after(100, () => {
       const at = process.now();
-      meter.tick(at - dueAt, speed);
+      meter.tick(100, at - dueAt, speed);
       period.lateMs += at - dueAt;
       if (++period.ticks === 10) {
         speed = { cpuPercent: 100 * (meter.cpuMs - period.cpuMs) / (at - period.at), lagMs: period.lateMs / 10 };

@@ -29,6 +29,17 @@ Deno.test("Election replaces a primary with slow links without waiting for its r
   assertLess(runUntil(cluster, () => (primaryAt(cluster, 1) ?? 0) !== 0), DELAY_MS / 2);
 });
 
+Deno.test("Primary resigns when it is sick, and holds the election only if the others are no majority", () => {
+  for (const [size, holdsElection] of [[3, false], [2, true]] as const) {
+    using cluster = new LogCluster(size);
+    cluster.clock.advance(20_000);
+    cluster.sent.length = 0;
+    cluster.disks[0]!.syncMs = 6_000;
+    runUntil(cluster, () => (primaryAt(cluster, 1) ?? 0) !== 0);
+    assertEquals(cluster.sent.includes("0 prepare"), holdsElection, `${size} replicas`);
+  }
+});
+
 Deno.test("Election keeps a primary whose links are slow only to a minority", () => {
   using cluster = new LogCluster(5);
   cluster.delays[3] = cluster.delays[4] = DELAY_MS;
