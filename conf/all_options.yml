@@ -353,6 +353,12 @@ dyn_o_mite:
   # bytes more than its command.
   #backlog_size: 1gb
 
+  # Memory that this node, or each of its workers, uses for the times of the keys that have changed
+  # while another datacenter is behind. Beyond backlog_size, they let the later write win. A key takes
+  # 90 bytes and its name. 0 means a quarter of the heap limit: about 1 GB, or less with under 8 GB of
+  # memory.
+  #backlog_memory: 0
+
   # ---- Access ----
 
   # Password that clients must send before any other command: Redis clients with AUTH, Memcached

@@ -422,6 +422,12 @@ export type Conf = {
    */
   readonly backlogBytes: number;
   /**
+   * `backlog_memory`: Memory that this node, or each of its workers, uses for the times of the keys that have changed
+   * while another datacenter is behind. Beyond backlog_size, they let the later write win. A key takes 90 bytes and its
+   * name. 0 means a quarter of the heap limit: about 1 GB, or less with under 8 GB of memory.
+   */
+  readonly backlogMemoryBytes: number;
+  /**
    * `requirepass`: Password that clients must send before any other command: Redis clients with AUTH, Memcached clients
    * with SASL PLAIN (binary protocol) or a first `set` whose value is `user password`. It is independent of
    * datastore_password.

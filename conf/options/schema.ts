@@ -138,6 +138,7 @@ export const options = {
     holdUpgrade: scalar("hold_upgrade", boolean, { default: "false", isLater: true }),
     copyRate: scalar("copy_rate", byteSize(1024, 1024 ** 4), { default: "32mb" }),
     backlogBytes: scalar("backlog_size", byteSize(1024 ** 2, 1024 ** 4), { default: "1gb", isLater: true }),
+    backlogMemoryBytes: scalar("backlog_memory", byteSize(0, 1024 ** 4), { default: "0", isLater: true }),
   }),
   ...group("Access", {
     requirepass: scalar("requirepass", text, { secret: true }),

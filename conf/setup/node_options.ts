@@ -97,6 +97,7 @@ export function nodeOptions(
       areOffered: conf.replication === "ordered",
       primaryTimeoutMs: conf.primaryTimeoutMs,
       copyRate: conf.copyRate,
+      backlogMemoryBytes: conf.backlogMemoryBytes,
       holdsUpgrade: conf.holdUpgrade,
     },
     watchdogTimeoutMs: conf.watchdogTimeoutMs === AUTO ? undefined : conf.watchdogTimeoutMs,

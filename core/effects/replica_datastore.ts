@@ -277,6 +277,8 @@ export interface LogDatastore extends DatastoreStatus {
    */
   takeEvicted?(): readonly KeyName[];
   deleteCommand?(key: KeyName): ClientCommand;
+  /** The effect that deletes a key. With it, a flush reaches other datacenters even after a long outage. */
+  readonly deletionOf?: (key: KeyName) => Effect;
   /** Runs in place of `existsCommand` for a key of `findExpired`, if the datastore has already deleted those. */
   readonly idleCommand?: ClientCommand;
   /** Returns about `count` more keys. The cursor is undefined at the start and at the end of a scan. */

@@ -91,6 +91,8 @@ export interface NodeOptions extends FixedOptions {
     /** Silence after which a replica counts as down. */
     readonly primaryTimeoutMs: number;
     readonly copyRate?: number;
+    /** `backlog_memory`; 0 for the default. */
+    readonly backlogMemoryBytes?: number;
     /** The option `hold_upgrade`. */
     readonly holdsUpgrade?: boolean;
   };

@@ -28,6 +28,9 @@ import type { Clients } from "./clients.ts";
 /** The share of the heap that replication log entries may use, and the absolute limit. */
 const HEAP_SHARE = 1 / 8;
 const LOG_BYTES_MAX = 64 * 1024 * 1024;
+/** The default of `backlog_memory`, relative to the heap, and its minimum. */
+const TIMES_SHARE = 1 / 4;
+const TIMES_BYTES_MIN = 64 * 1024 * 1024;
 /** The maximum bytes of client requests that wait for their primary. Above it, clients are throttled. */
 const REQUEST_BYTES_MAX = 16 * 1024 * 1024;
 const REPAIRED_KEYS_PER_SECOND = 20_000;
@@ -78,10 +81,11 @@ export function createReplication(
     readWait: READ_WAIT_MS,
     outageWait: OUTAGE_TIMEOUTS * primaryTimeout,
   };
-  const sizes = logSizes(
-    Math.min(LOG_BYTES_MAX, heapBudgetOf(processInfo) * HEAP_SHARE),
-    stepBytesMaxOf(options.maxRequestBytes),
-  );
+  const heapBytes = heapBudgetOf(processInfo);
+  const sizes = {
+    ...logSizes(Math.min(LOG_BYTES_MAX, heapBytes * HEAP_SHARE), stepBytesMaxOf(options.maxRequestBytes)),
+    keyTimes: options.logs?.backlogMemoryBytes || Math.max(TIMES_BYTES_MIN, heapBytes * TIMES_SHARE),
+  };
   const requestBytesMax = Math.min(REQUEST_BYTES_MAX, backpressure.requests.limitBytes / 2);
   const offersLog = options.logs?.areOffered ?? false;
   const hasGossip = parts.gossip !== undefined;

@@ -3,7 +3,7 @@ import { assert, assertEquals } from "@std/assert";
 import { BACKLOG_FOLDER, racks, SimCluster, type SimClusterOptions } from "../support/sim_cluster.ts";
 
 /** The node 0 is in `other`, and the rest are in the datacenter "m". The logs hold about 150 entries. */
-async function startOutage(other: string, count: number, options: SimClusterOptions) {
+async function startOutage(other: string, count: number, options: SimClusterOptions, filled = [0, 1]) {
   const cluster = await SimCluster.start([...racks(1, 1, other), ...racks(count, 1, "m")], {
     delayMs: 1,
     splitsOnceIn: 1000,
@@ -14,7 +14,7 @@ async function startOutage(other: string, count: number, options: SimClusterOpti
   const nodes = [1, 2, 3].slice(0, count);
   const cut = () => nodes.forEach((node) => cluster.cut(0, node));
   await cluster.ready();
-  await cluster.call(0, "MSET", "set", 0, "deleted", 0, "theirs", 0);
+  await cluster.call(0, "MSET", "set", 0, "deleted", 0, "theirs", 0, "old", 0);
   await cluster.clock.run(1000);
   cut();
   await cluster.clock.run(2000);
@@ -26,8 +26,8 @@ async function startOutage(other: string, count: number, options: SimClusterOpti
   await cluster.call(1, "INCR", "counter");
   await cluster.clock.run(100);
   await cluster.call(0, "SET", "theirs", "new");
-  const fill = async () => {
-    for (const node of [0, 1]) for (let i = 0; i < 40; i++) await cluster.call(node, "SET", "filler", "x".repeat(500));
+  const fill = async (nodes = filled) => {
+    for (const node of nodes) for (let i = 0; i < 40; i++) await cluster.call(node, "SET", "filler", "x".repeat(500));
   };
   await fill();
   return {
@@ -46,6 +46,11 @@ async function startOutage(other: string, count: number, options: SimClusterOpti
       await cluster.clock.run(10_000);
     },
   };
+}
+
+/** The values in each datacenter. */
+function valuesOf(cluster: SimCluster, ...keys: string[]): Promise<string[]> {
+  return Array.fromAsync([0, 1], (node) => cluster.call(node, "MGET", ...keys));
 }
 
 for (const how of ["stop", "crash"] as const) {
@@ -75,15 +80,58 @@ for (const [where, [count, hasDisks]] of Object.entries(overflows)) {
   });
 }
 
-Deno.test("a node warns once when it no longer has the times of the keys in its backlog", async () => {
-  const { cluster, fill } = await startOutage("a", 1, { archiveBytes: 0 });
-  await using _ = cluster;
-  await cluster.clock.run(5000);
-  await cluster.call(1, "SWAPDB", 0, 1);
-  await fill();
-  await cluster.clock.run(10_000);
-  assertEquals(cluster.logger.lines.filter((line) => line.includes("older values can win")).length, 1);
-});
+const losses = {
+  "lose their data": {},
+  "keep only their data files": { hasDisks: true },
+  "keep only their Redis servers": { hasRedis: true },
+} as const;
+for (const [loss, options] of Object.entries(losses)) {
+  Deno.test(`no write is lost if the nodes with a backlog ${loss} one after another`, async () => {
+    const { cluster, restart, heal } = await startOutage("a", 3, options);
+    await using _ = cluster;
+    await restart("crash");
+    await heal();
+    assertEquals(await valuesOf(cluster, "set", "deleted", "theirs", "counter"), Array(2).fill("[new nil new 2]"));
+  });
+}
+
+for (const [store, options] of Object.entries({ embedded: {}, "in Redis": { hasRedis: true } })) {
+  for (const [lost, nodes] of Object.entries({ "there": [0], "here": [1], "on both sides": [0, 1] })) {
+    Deno.test(`a flush deletes only the earlier keys of another datacenter, ${store}, with entries lost ${lost}`, async () => {
+      for (const other of store === "embedded" ? ["a", "z"] : ["a"]) {
+        const { cluster, fill, heal } = await startOutage(other, 1, { ...options, archiveBytes: 0 }, []);
+        await using _ = cluster;
+        await cluster.clock.run(100);
+        await cluster.call(1, "FLUSHALL");
+        await cluster.call(1, "SET", "ours", "later");
+        await cluster.clock.run(100);
+        await cluster.call(0, "SET", "set", "later");
+        await cluster.call(0, "INCR", "created");
+        await fill(nodes);
+        await heal();
+        const values = await valuesOf(cluster, "old", "theirs", "counter", "set", "ours", "created");
+        assertEquals(values, Array(2).fill("[nil nil nil later later 1]"), other);
+        assert(!cluster.logger.lines.some((line) => line.includes("older values can win")));
+      }
+    });
+  }
+}
+
+for (const cause of ["a swap", "too many keys"]) {
+  Deno.test(`a node warns once when it no longer has the times of the keys in its backlog, after ${cause}`, async () => {
+    const conf = { replication: "ordered", backlogMemoryBytes: 2000 } as const;
+    const { cluster, fill } = await startOutage("a", 1, { archiveBytes: 0, conf });
+    await using _ = cluster;
+    const countWarnings = () => cluster.logger.lines.filter((line) => line.includes("older values can win")).length;
+    await cluster.clock.run(5000);
+    assertEquals(countWarnings(), 0);
+    if (cause === "a swap") await cluster.call(1, "SWAPDB", 0, 1);
+    else await cluster.call(1, "MSET", ...Array.from({ length: 60 }, (_, i) => `key${i}`));
+    await fill();
+    await cluster.clock.run(10_000);
+    assertEquals(countWarnings(), 1);
+  });
+}
 
 Deno.test("a cluster with one datacenter has no backlog", async () => {
   const options = { hasDisks: true, hasBacklogFiles: true, heapLimitBytes: 80_000, splitsOnceIn: 1000 };

@@ -179,6 +179,11 @@ export class RandomMessages {
   readonly entryId = (): EntryId => ({ epoch: this.integer(), position: this.integer() });
   readonly requestId = (): RequestId => ({ origin: this.integer(), number: this.integer() });
   readonly epochStart = (): EpochStart => ({ epoch: this.integer(), start: this.integer(), isDegraded: this.flag() });
+  readonly flush = () => ({
+    ...this.entryId(),
+    timestamp: this.integer(),
+    database: this.optional(() => this.integer()),
+  });
   readonly base = (): LogBase => ({ version: this.list(this.entryId), timestamp: this.integer() });
   readonly keyName = (): KeyName => ({ database: this.integer(), key: this.text() });
   readonly range = (): ByteRange => {
@@ -391,6 +396,7 @@ export class RandomMessages {
       needsEarlier: this.flag(),
       partial: this.optional(() => ({ since: this.integer(), lacksKeys: this.flag() })),
       takesParts: this.optional(() => this.flag()),
+      backlog: this.optional(() => ({ gapEnd: this.integer(), isEmpty: this.flag() })),
     }),
     appendOwn: () => ({
       type: "appendOwn",
@@ -431,7 +437,7 @@ export class RandomMessages {
       round: this.integer(),
       end: this.optional(() => this.integer()),
       dataBytes: this.optional(() => this.integer()),
-      times: this.optional(() => this.bytes()),
+      shared: this.optional(() => this.integer()),
     }),
     copy: () => ({
       type: "copy",
@@ -442,7 +448,22 @@ export class RandomMessages {
       isLast: this.flag(),
       round: this.integer(),
       parts: this.optional(() => this.list(() => ({ name: this.keyName(), bytes: this.bytes(), isLast: this.flag() }))),
+      times: this.optional(() => ({
+        records: this.bytes(),
+        head: this.optional(() => ({
+          after: this.integer(),
+          end: this.integer(),
+          forgottenAt: this.integer(),
+          lastId: this.entryId(),
+          skippedEnd: this.integer(),
+          skippedAt: this.integer(),
+          flushes: this.list(this.flush),
+          flushed: this.integer(),
+          hasRequests: this.flag(),
+        })),
+      })),
     }),
+    shared: () => ({ type: "shared", epoch: this.integer(), position: this.integer() }),
     pull: () => ({
       type: "pull",
       epoch: this.integer(),
@@ -478,6 +499,7 @@ export class RandomMessages {
           changedAt: this.integer(),
         }))
       ),
+      flushes: this.optional(() => this.list(this.flush)),
       isChanged: this.list(() => this.optional(() => this.flag())),
       version: this.list(this.entryId),
       isLast: this.flag(),

@@ -103,6 +103,7 @@ export function createRunningLogs(
       },
       existsCommand: (key) => ({ ...datastore!.existsCommand(key), kind: CommandKind.Read }),
       deleteCommand: (key) => datastore!.deleteCommand?.(key),
+      deletionOf: datastore?.deletionOf,
     },
     locks: protocol.spanning && { ...owner.locks, codec: protocol.spanning.locks, sampler: parts.sampler },
     describe: peers.describe,

@@ -3,23 +3,23 @@
  * of one segment (entry_store.ts), and is also its archive.
  *
  *     LOG.N          head: format, the position before its first entry, the log's base there | entries | entries ...
- *     LOG.N.times    format, and the times of the keys whose entries are lost (key_times.ts)
+ *     LOG.N.times    the times of the keys whose entries are lost (times_files.ts)
  *
  * `N` grows with each file. A start trusts nothing: it uses only the files that continue each other, and whose entries
  * add up to exactly the base that the datastore has stored. So a torn, damaged or stale file only shortens the backlog.
  */
-import { BinaryError, BinaryReader, type Codec, integer, struct } from "../../lib/binary_codec.ts";
-import { ByteWriter } from "../../lib/bytes.ts";
+import { integer, struct } from "../../lib/binary_codec.ts";
 import { checkEntries, endOfEntry, type EntryRange, epochOf, positionOf } from "../../effects/entry_codec.ts";
 import { logBase } from "../../effects/log_codec.ts";
 import type { LogBase } from "../../effects/log_entry.ts";
 import type { ArchivedBytes } from "../../system/log_archive.ts";
-import type { BacklogFolder, FramedFile } from "./backlog_folder.ts";
-import { type KeyTimes, keyTimes } from "./key_times.ts";
+import { type BacklogFolder, decoded, encoded, type FramedFile, numberOf, orUndefined } from "./backlog_folder.ts";
+import type { KeyTimes } from "./key_times.ts";
+import type { TimesHead } from "../messages/times_parts.ts";
+import { TIMES_SUFFIX, TimesFiles } from "./times_files.ts";
 import { VersionVector } from "./version_vector.ts";
 
 const FORMAT = 1;
-const TIMES_SUFFIX = ".times";
 
 /** A position of the log, with the summary of the entries up to there. */
 export interface LogPoint {
@@ -53,7 +53,7 @@ export class BacklogFiles {
   readonly #folder: BacklogFolder;
   readonly #log: number;
   #files: EntryFile[] = [];
-  #times: { readonly name: string; readonly end: number } | undefined;
+  readonly #times: TimesFiles;
   /** The files of an earlier process, oldest first, until they are loaded or deleted. */
   #found: string[];
   #number: number;
@@ -61,7 +61,7 @@ export class BacklogFiles {
   constructor(folder: BacklogFolder, log: number) {
     this.#folder = folder;
     this.#log = log;
-    const numberOf = (name: string) => parseInt(name.slice(`${log}.`.length));
+    this.#times = new TimesFiles(folder, (suffix) => this.#newFile(suffix).name);
     this.#found = folder.list().filter((name) => name.startsWith(`${log}.`) && numberOf(name) > 0)
       .sort((a, b) => numberOf(a) - numberOf(b));
     this.#number = this.#found.length === 0 ? 0 : numberOf(this.#found.at(-1)!);
@@ -76,7 +76,7 @@ export class BacklogFiles {
     return this.#folder.unitBytes;
   }
   get isEmpty(): boolean {
-    return this.#files.length + this.#found.length === 0 && this.#times === undefined;
+    return this.#files.length + this.#found.length === 0 && this.#times.isEmpty;
   }
   sync(): void {
     this.#folder.sync();
@@ -89,7 +89,7 @@ export class BacklogFiles {
     const payloads = [entries.bytes.subarray(entries.start, entries.end)];
     if (beginsSegment || this.#files.length === 0) {
       this.#files.push({ ...this.#newFile(""), ...start, end: start.after, length: 0 });
-      payloads.unshift(encoded(logPoint, start));
+      payloads.unshift(encoded(FORMAT, logPoint, start));
     }
     const file = this.#files.at(-1)!;
     if (!this.#folder.append(file, payloads)) return false;
@@ -122,7 +122,7 @@ export class BacklogFiles {
   /** Deletes the files that end at `position` or before. First stores `times`, unless a start can do without that. */
   release(position: number, times?: KeyTimes): void {
     const kept = this.#files.findIndex(({ end }) => end > position);
-    if (times !== undefined && (this.#times?.end ?? 0) < (this.#files[kept]?.after ?? position)) this.saveTimes(times);
+    if (times !== undefined && this.#times.end < (this.#files[kept]?.after ?? position)) this.saveTimes(times);
     this.#remove(this.#files.splice(0, kept < 0 ? Infinity : kept));
     if (this.#files.length === 0) this.next = undefined;
   }
@@ -144,29 +144,19 @@ export class BacklogFiles {
     for (const name of this.#found.splice(0)) this.#folder.remove(name);
   }
   saveTimes(times: KeyTimes): void {
-    const file = this.#newFile(TIMES_SUFFIX);
-    if (!this.#folder.append(file, [encoded(keyTimes, times)])) return this.#folder.remove(file.name);
-    this.removeTimes();
-    this.#times = { name: file.name, end: times.end };
+    this.#times.save(times);
   }
   removeTimes(): void {
     this.#removeFound();
-    if (this.#times !== undefined) this.#folder.remove(this.#times.name);
-    this.#times = undefined;
+    this.#times.clear();
   }
 
   // ---- After a restart
-  /** Returns the latest stored times that `fits` accepts. To be called before `load`. */
-  loadTimes(fits: (times: KeyTimes) => boolean): KeyTimes | undefined {
-    for (const name of this.#found.filter((name) => name.endsWith(TIMES_SUFFIX)).reverse()) {
-      const times = decoded(keyTimes, this.#folder.read(name)[0]);
-      if (times === undefined) this.#folder.warnOfDamage(name, "it is damaged");
-      if (times === undefined || !fits(times)) continue;
-      this.#found = this.#found.filter((other) => other !== name);
-      this.#times = { name, end: times.end };
-      return times;
-    }
-    return undefined;
+  /** Fills the empty `times` with the latest stored table that `fits` accepts. To be called before `load`. */
+  loadTimes(times: KeyTimes, fits: (head: TimesHead) => boolean): void {
+    const hasTimes = (name: string) => name.endsWith(TIMES_SUFFIX);
+    const unused = this.#times.load(this.#found.filter(hasTimes), times, fits);
+    this.#found = [...this.#found.filter((name) => !hasTimes(name)), ...unused];
   }
   /** Returns the consecutive segments that end at `point`, and deletes all other files. */
   load(point: LogPoint): RestoredSegment[] {
@@ -203,7 +193,7 @@ export class BacklogFiles {
   /** Reads the valid entries of a file up to the position `end`. */
   #check(name: string, end: number): FoundFile | undefined {
     const [head, ...frames] = this.#folder.read(name);
-    const start = decoded(logPoint, head);
+    const start = decoded(FORMAT, logPoint, head);
     if (start === undefined) return undefined;
     const version = new VersionVector(start.base.version);
     const offsets: number[] = [];
@@ -231,23 +221,4 @@ function join(payloads: readonly Uint8Array[], target: Uint8Array): boolean {
     length += part.length;
   }
   return length === target.length;
-}
-
-function encoded<T>(codec: Codec<T>, value: T): Uint8Array {
-  const out = new ByteWriter();
-  integer.write(FORMAT, out);
-  codec.write(value, out);
-  return out.bytes.subarray(0, out.length);
-}
-function decoded<T>(codec: Codec<T>, bytes: Uint8Array | undefined): T | undefined {
-  const input = bytes && new BinaryReader(bytes);
-  return input && orUndefined(() => integer.read(input) === FORMAT ? codec.read(input) : undefined);
-}
-function orUndefined<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch (error) {
-    if (error instanceof BinaryError) return undefined;
-    throw error;
-  }
 }

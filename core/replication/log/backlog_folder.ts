@@ -9,7 +9,8 @@
  */
 import { crc32 } from "node:zlib";
 import { dirname } from "node:path";
-import { readLength, writeLength } from "../../lib/binary_codec.ts";
+import { BinaryError, BinaryReader, type Codec, integer, readLength, writeLength } from "../../lib/binary_codec.ts";
+import { ByteWriter } from "../../lib/bytes.ts";
 import type { FileSystem } from "../../system/file_system.ts";
 import { type Logger, messageOf } from "../../system/logger.ts";
 
@@ -147,5 +148,35 @@ export class BacklogFolder {
     }
     await files.flushFolderInBackground(path);
     await files.flushFolderInBackground(dirname(path));
+  }
+}
+
+/** The `N` of a file `LOG.N`, with or without a suffix. */
+export function numberOf(name: string): number {
+  return parseInt(name.slice(name.indexOf(".") + 1));
+}
+
+/** Returns a payload that begins with the number of its format. */
+export function encoded<T>(format: number, codec: Pick<Codec<T>, "write">, value: T): Uint8Array {
+  const out = new ByteWriter();
+  integer.write(format, out);
+  codec.write(value, out);
+  return out.bytes.subarray(0, out.length);
+}
+/** Returns undefined if the payload is missing or invalid, or has another format. */
+export function decoded<T>(
+  format: number,
+  codec: Pick<Codec<T>, "read">,
+  bytes: Uint8Array | undefined,
+): T | undefined {
+  const input = bytes && new BinaryReader(bytes);
+  return input && orUndefined(() => integer.read(input) === format ? codec.read(input) : undefined);
+}
+export function orUndefined<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof BinaryError) return undefined;
+    throw error;
   }
 }

@@ -41,6 +41,7 @@ import { DroppedKeys } from "./dropped_keys.ts";
 import { DroppedRequests, type LoggedRequest } from "./dropped_requests.ts";
 import { type Archiver, EntryStore } from "./entry_store.ts";
 import { KeyTimes } from "./key_times.ts";
+import type { TimesPart } from "../messages/times_parts.ts";
 import type { LogMemory } from "./log_memory.ts";
 import { RequestIndex } from "./request_index.ts";
 import { RequestRanges } from "./request_ranges.ts";
@@ -59,8 +60,6 @@ const CACHE_LINE_BYTES = 64;
 const STEP_ENTRIES = 16;
 /** Entries that one call of `maintainBacklog` adds to the times of keys. */
 const TIMED_AT_ONCE = 5_000;
-/** `timesUpTo` blocks the node, so it reads at most this many entries. */
-const TIMED_MAX = 300_000;
 /** A log that is restored without entries in memory takes those of this many files. */
 const RELOADED_FILES = 2;
 
@@ -73,7 +72,7 @@ export class EntryLog {
   #savesAll = false;
   /** True after a write to `#files` has failed. The next drop tries again. */
   #hasFailed = false;
-  #times = new KeyTimes();
+  #times: KeyTimes;
   readonly #memory: LogMemory;
   /** Size of the entries in memory. */
   bytes = 0;
@@ -81,6 +80,11 @@ export class EntryLog {
   #archiveBase: LogBase = { version: [], timestamp: 0 };
   /** The position up to which the other datacenters have the log. Later entries are archived when they are dropped. */
   sharedWithOthers: () => number = () => Infinity;
+  /**
+   * The latest value of `sharedWithOthers` that a primary has known, and that no election can undo; 0 after a restart.
+   * A primary tells its followers.
+   */
+  lastShared = 0;
   /** Tests whether an epoch belongs to this datacenter. Undefined if there is only one datacenter. */
   isOwn: ((epoch: number) => boolean) | undefined;
   /** False if no replica will ask which keys have changed up to this position. */
@@ -111,6 +115,7 @@ export class EntryLog {
     this.#entries = new EntryStore(files?.unitBytes);
     this.#files = files;
     this.#memory = memory;
+    this.#times = new KeyTimes(0, 0, memory.times, files !== undefined);
   }
 
   /** Memory allocated for entries and key names. */
@@ -223,6 +228,7 @@ export class EntryLog {
   protected removeAfter(end: number, base: LogBase): void {
     this.#forEach(end, this.end, (bytes, offset) => this.#remove(bytes, offset));
     this.#entries.truncate(end);
+    this.lastShared = Math.min(this.lastShared, end);
     const saved = Math.min(end, this.#files?.next?.after ?? 0);
     this.#files?.truncate(end);
     this.#save(saved, base);
@@ -240,7 +246,8 @@ export class EntryLog {
     this.#forEach(this.after, this.end, (bytes, offset) => this.#remove(bytes, offset));
     this.#entries.clear(after);
     this.#files?.release(Infinity);
-    this.#times = new KeyTimes(after, timestamp);
+    this.#beginTimes(after, { version, timestamp });
+    this.lastShared = Math.min(this.lastShared, after);
     this.#runEpoch = NaN;
     this.#clearRequests();
     this.newestTimestamp = timestamp;
@@ -284,8 +291,8 @@ export class EntryLog {
     this.#archiveBase = this.oldestBase(base);
     const count = end - this.after;
     this.#entries.drop(end);
-    // The times stay ahead of half of the archive, so that they needn't be stored again for each lost file.
-    this.#readTimes(Math.min(Math.ceil((this.oldest + end) / 2), this.#times.end + 2 * count));
+    // The entries are still in memory, so this costs less than when they are lost.
+    this.#readTimes(Math.min(end, this.#times.end + 2 * count));
     while (archive?.isFull && this.oldest < end) this.#lose(Math.min(this.#entries.firstEnd, end));
     this.#entries.release(this.oldest);
     this.#hasFailed = false;
@@ -293,6 +300,8 @@ export class EntryLog {
       files === undefined ? this.#memory.archive?.store(bytes) : files.archived(end, bytes.length);
     const isSaved = archive !== undefined && this.#save(this.#savesAll ? this.end : end, newBase);
     if (!isSaved || !this.#entries.archive(store)) this.#lose(end);
+    // Otherwise the first loss would have to store the times of the whole archive at once.
+    if (isSaved && this.#times.changedCount > TIMED_AT_ONCE) files?.saveTimes(this.#times);
     files?.sync();
   }
 
@@ -311,20 +320,28 @@ export class EntryLog {
     this.#files?.release(this.#savesAll ? this.after : Infinity);
     this.#clearTimes(this.after, base);
   }
-  #clearTimes(after: number, { timestamp }: LogBase): void {
-    this.#times = new KeyTimes(after, timestamp);
+  #beginTimes(after: number, { version, timestamp }: LogBase): void {
+    this.#times.release();
+    this.#times = new KeyTimes(after, timestamp, this.#memory.times, this.#files !== undefined);
+    this.#times.lastId = version.at(-1) ?? this.#times.lastId;
+  }
+  #clearTimes(after: number, base: LogBase): void {
+    this.#beginTimes(after, base);
+    this.removeStoredTimes();
+  }
+  protected removeStoredTimes(): void {
     this.#files?.removeTimes();
   }
   /** True if the log keeps anything for other datacenters, apart from the entries in memory. */
   get hasBacklog(): boolean {
-    return this.oldest < this.after || this.#times.records.size > 0 || this.#files?.isEmpty === false;
+    return this.oldest < this.after || !this.#times.isEmpty || this.#files?.isEmpty === false;
   }
   /** To be called every heartbeat interval. Frees the backlog when the other datacenters have all of it. */
   protected maintainBacklog(base: LogBase): void {
     if (!this.hasBacklog) return;
     if (this.sharedWithOthers() >= this.after) this.#releaseShared(base);
     this.#skipDamaged(base);
-    if (this.#times.end < this.after) this.#readTimes(Math.min(this.after, this.#times.end + TIMED_AT_ONCE));
+    this.advanceTimes(this.after);
     this.#files?.sync();
   }
   /** Gives up the archive if one of its files can't be read any more. */
@@ -377,7 +394,8 @@ export class EntryLog {
     this.clear(point.after, point.base);
     const version = new VersionVector(point.base.version);
     for (const bytes of files === undefined ? [] : entries) version.addEntry(epochOf(bytes, 0), positionOf(bytes, 0));
-    const times = files?.loadTimes(({ end, lastId }) => end <= point.after + entries.length && version.has(lastId));
+    this.#beginTimes(0, { version: [], timestamp: 0 });
+    files?.loadTimes(this.#times, ({ end, lastId }) => end <= point.after + entries.length && version.has(lastId));
     const segments = files?.load(point) ?? [];
     this.#savesAll = !storesEntries && segments.length > 0;
     // A replica without entries in memory would be sent those of its primary, in place of its own backlog.
@@ -394,17 +412,16 @@ export class EntryLog {
       for (const offset of offsets) add(bytes.subarray(offset, endOfEntry(bytes, offset)));
     }
     entries.forEach(add);
-    this.#times = times ?? new KeyTimes(this.oldest, this.#archiveBase.timestamp);
     if (this.#times.end < this.oldest) this.#times.skipTo(this.oldest, this.#archiveBase.timestamp);
     if (reloaded.length > 0) files!.truncate(after + 1);
     if (this.#savesAll) this.#save(this.end, base);
     return base;
   }
-  /** Replaces the stored times, after `clear`. `times` are those of the primary whose log this one has taken. */
-  protected replaceTimes(times: KeyTimes | undefined): void {
-    if (times?.end !== this.end) return this.#files?.removeTimes();
-    this.#times = times;
-    this.#files?.saveTimes(times);
+  /** Adds a part of the primary's times, which reach back further. This log has all entries that they describe. */
+  mergeTimes({ records, head }: TimesPart): void {
+    this.#times.merge(records, this.end);
+    if (head !== undefined) this.#times.extend(head);
+    this.#files?.saveTimes(this.#times);
   }
   /** Frees the archive, unless it is meant to survive the process. To be called when the log isn't used any more. */
   close(): void {
@@ -412,7 +429,7 @@ export class EntryLog {
   }
   /** The size of the entries that follow `position`, as far as the log has them. */
   backlogBytes(position: number): number {
-    return this.#entries.lengthAfter(Math.max(position, this.oldest));
+    return this.#entries.lengthBetween(Math.max(position, this.oldest), this.end);
   }
   /** The size at which a backlog begins to lose entries. All logs of the node share it. */
   get backlogBytesMax(): number {
@@ -422,6 +439,11 @@ export class EntryLog {
   /** The times of the keys. They cover all lost entries, and may lag behind the archived ones. */
   get times(): KeyTimes {
     return this.#times;
+  }
+  /** Continues the times by one step toward the position `end`. Returns false once they have reached it. */
+  advanceTimes(end: number): boolean {
+    this.#readTimes(Math.min(end, this.#times.end + TIMED_AT_ONCE));
+    return this.isOwn !== undefined && this.#times.end < end;
   }
   #readTimes(end: number): void {
     this.addTimes(this.#times, end);
@@ -438,23 +460,6 @@ export class EntryLog {
       if (hasFlag(bytes, offset, EntryFlags.Operations)) copies.addCopies(bytes, offset);
     });
     copies.end = this.end;
-  }
-  /**
-   * To be called on a primary every heartbeat interval. Keeps the times near the middle of the entries in memory, from
-   * where a resynced replica is sent entries, so that `timesUpTo` needn't read any.
-   */
-  prepareTimes(committed: number): void {
-    if (!this.hasBacklog) return;
-    this.#readTimes(Math.min(committed, Math.floor((this.after + this.end) / 2), this.#times.end + TIMED_AT_ONCE));
-  }
-  /** The times for a replica whose log will begin after `end`. Undefined if no other datacenter is that far behind. */
-  timesUpTo(end: number): KeyTimes | undefined {
-    const { end: timed } = this.#times;
-    if (this.isOwn === undefined || this.sharedWithOthers() >= end || timed > end || end - timed > TIMED_MAX) return;
-    if (timed === end) return this.#times;
-    const times = this.#times.clone();
-    this.addTimes(times, end);
-    return times;
   }
 
   /** Advances `base`, the summary of the entries up to `after`, to `end`. Calls `visit` for each entry in between. */

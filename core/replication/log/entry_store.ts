@@ -57,7 +57,7 @@ export class EntrySegment {
   }
   /** The offset of the entry at `position`, or the end of the data if `position` is past the last entry. */
   offsetOf(position: number): number {
-    return position > this.end ? this.out.length : this.offsets[position - this.after - 1]!;
+    return position > this.end ? (this.archived ?? this.out).length : this.offsets[position - this.after - 1]!;
   }
 }
 
@@ -107,6 +107,10 @@ export class EntryStore {
 
   /** Returns the segment with the entry at `position`. */
   segmentOf(position: number): EntrySegment {
+    const segment = this.#segments[this.#indexOf(position)]!;
+    return segment.archived === undefined ? segment : this.#load(segment, segment.archived);
+  }
+  #indexOf(position: number): number {
     assert(position > this.oldest && position <= this.end, "a log is read where it has entries");
     const segments = this.#segments;
     let [low, high] = [0, segments.length - 1];
@@ -115,30 +119,20 @@ export class EntryStore {
       if (segments[middle]!.after < position) low = middle;
       else high = middle - 1;
     }
-    const segment = segments[low]!;
-    return segment.archived === undefined ? segment : this.#load(segment, segment.archived);
+    return low;
   }
   /** Memory used by the entries in `(after, end]`. */
   bytesBetween(after: number, end: number): number {
     return (end - after) * OFFSET_BYTES + this.lengthBetween(after, end);
   }
-  /** Encoded size of the entries in `(after, end]`. */
+  /** Encoded size of the entries in `(after, end]`. It reads nothing from the archive. */
   lengthBetween(after: number, end: number): number {
     let bytes = 0;
-    while (after < end) {
-      const segment = this.segmentOf(after + 1);
+    for (let index = after < end ? this.#indexOf(after + 1) : 0; after < end; index++) {
+      const segment = this.#segments[index]!;
       const next = Math.min(end, segment.end);
       bytes += segment.offsetOf(next + 1) - segment.offsetOf(after + 1);
       after = next;
-    }
-    return bytes;
-  }
-
-  /** The encoded size of the entries after `after`. It reads nothing from the archive. */
-  lengthAfter(after: number): number {
-    let bytes = 0;
-    for (const { archived, out, offsets, after: first, end } of this.#segments) {
-      if (end > after) bytes += (archived ?? out).length - offsets[Math.max(0, after - first)]!;
     }
     return bytes;
   }

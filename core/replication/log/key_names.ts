@@ -1,4 +1,4 @@
-import type { ClientCommand, KeyName } from "../../effects/effect.ts";
+import type { ClientCommand, Effect, KeyName } from "../../effects/effect.ts";
 import type { KeyPage } from "../../effects/replica_datastore.ts";
 
 /** Access to the names of this node's keys. Two replicas use it to find out which keys one of them is missing. */
@@ -11,6 +11,8 @@ export interface KeyNames {
   existsCommand(key: KeyName): ClientCommand;
   /** A write that deletes the key. Undefined unless the datastore deletes keys on its own. */
   deleteCommand?(key: KeyName): ClientCommand | undefined;
+  /** The effect that deletes the key. Undefined if the protocol has no flushes. */
+  readonly deletionOf?: ((key: KeyName) => Effect) | undefined;
 }
 
 const EXISTS = /^:1/;

@@ -4,22 +4,20 @@
  * whose value wins (replica/datacenters/copied_keys.ts).
  *
  * The table describes the entries up to `end`, and is complete for those after `after`. Of earlier entries, it knows
- * only that none is newer than `forgottenAt`. So a recorded time is never too late, but may be too early.
+ * only that none is newer than `forgottenAt`. So a recorded time is never too late, but may be too early. A table that
+ * has run out of memory *skips* new keys from then on, and stays exact for those that it has.
+ *
+ * Records merge in any order, and any number of times. So a table can be stored and sent in *parts* while it changes:
+ * the parts describe at least the entries that the table had when the first one was written.
  */
-import {
-  BinaryReader,
-  type Codec,
-  FIXED_BYTES,
-  integer,
-  latin1,
-  readFixed,
-  writeFixed,
-} from "../../lib/binary_codec.ts";
-import { ByteWriter, decodeLatin1 } from "../../lib/bytes.ts";
+import { type BinaryReader, FIXED_BYTES, integer, latin1, readFixed } from "../../lib/binary_codec.ts";
+import { ByteWriter } from "../../lib/bytes.ts";
 import { type Effect, EffectKind, type EntryId, marksExpired } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import { addEffects, addOperations, epochOf, positionOf, timestampOf } from "../../effects/entry_codec.ts";
 import { entryId } from "../../effects/log_codec.ts";
+import type { Flush, TimesHead } from "../messages/times_parts.ts";
+import { NameTable, NO_RECORD, type TableMemory } from "./name_table.ts";
 
 /** Identifies an entry, and orders it among those of all datacenters. */
 export interface Stamp extends EntryId {
@@ -31,39 +29,49 @@ export function isLater(a: Omit<Stamp, "position">, b: Stamp): boolean {
   return a.timestamp > b.timestamp || (a.timestamp === b.timestamp && a.epoch > b.epoch);
 }
 
+/** The newest of `flushes` that has emptied the database of the key `database:key`, or `NO_STAMP`. */
+export function flushOf(flushes: readonly Flush[], name: string): Stamp {
+  let last = NO_STAMP;
+  for (const flush of flushes) {
+    if ((flush.database === undefined || flush.database === parseInt(name)) && isLater(flush, last)) last = flush;
+  }
+  return last;
+}
+/** Returns the last flush of each database. */
+export function withFlush(flushes: readonly Flush[], added: Flush): readonly Flush[] {
+  const old = flushes.find(({ database }) => database === added.database);
+  return old !== undefined && !isLater(added, old) ? flushes : [...flushes.filter((other) => other !== old), added];
+}
+
 /** Positions are those of this log, and 0 stands for none. */
 export interface KeyRecord {
   /** The newest overwrite or deletion, by any datacenter. */
-  overwrite: Stamp;
+  readonly overwrite: Stamp;
   /** The timestamp of the newest change of any kind. */
-  changedAt: number;
+  readonly changedAt: number;
   /** Writes whose entries were lost in a crash may have changed the key until this timestamp. */
-  uncertainAt: number;
+  readonly uncertainAt: number;
   /** The positions of this datacenter's first and last change. */
-  firstOwn: number;
-  lastOwn: number;
+  readonly firstOwn: number;
+  readonly lastOwn: number;
   /** The positions of this datacenter's last snapshot, and of its last request for one. */
-  settled: number;
-  requested: number;
-  /** The position of the last entry that concerns the key. */
-  last: number;
+  readonly settled: number;
+  readonly requested: number;
 }
+/** The order of a record's fields in files and messages. */
+const Field = {
+  timestamp: 0,
+  epoch: 1,
+  position: 2,
+  changedAt: 3,
+  uncertainAt: 4,
+  firstOwn: 5,
+  lastOwn: 6,
+  settled: 7,
+  requested: 8,
+} as const;
+const FIELD_COUNT = 9;
 
-const NO_RECORD: KeyRecord = {
-  overwrite: NO_STAMP,
-  changedAt: 0,
-  uncertainAt: 0,
-  firstOwn: 0,
-  lastOwn: 0,
-  settled: 0,
-  requested: 0,
-  last: 0,
-};
-
-/** The maximum number of keys per replica set. */
-export const KEY_TIMES_MAX = 200_000;
-/** The fraction of a full table that is forgotten at once. */
-const FORGOTTEN_PART = 1 / 8;
 const STAMP_PREFIX = "@";
 /** The first element of an effect that requests a snapshot. merge.ts can't be imported, because it needs the log. */
 const REQUEST = "?";
@@ -78,22 +86,49 @@ function stampOf({ kind, firstElement }: EffectList): Stamp | undefined {
   return { timestamp: timestamp!, epoch: epoch!, position: position! };
 }
 
-export class KeyTimes {
+export class KeyTimes implements TimesHead {
   after: number;
   end: number;
   forgottenAt: number;
-  /** The id of the entry at `end`, which ties a stored table to its log. */
   lastId: EntryId = NO_STAMP;
-  /** By `database:key`. */
-  readonly records: Map<string, KeyRecord> = new Map();
-  readonly #sizeMax: number;
+  skippedEnd = 0;
+  skippedAt = 0;
+  flushes: readonly Flush[] = [];
+  flushed = 0;
+  hasRequests = false;
+  readonly #table: NameTable;
+  /** The records that have changed since `takeChanged` returned them. Undefined unless the table is stored. */
+  readonly #changed: number[] | undefined;
   readonly #effects = new EffectList();
 
   /** Begins after the entry at `after`. No entry up to there is newer than `timestamp`. */
-  constructor(after = 0, timestamp = 0, sizeMax = KEY_TIMES_MAX) {
+  constructor(after = 0, timestamp = 0, memory?: TableMemory, isStored = false) {
     this.after = this.end = after;
     this.forgottenAt = timestamp;
-    this.#sizeMax = sizeMax;
+    this.#table = new NameTable(FIELD_COUNT, memory);
+    this.#changed = isStored ? [] : undefined;
+  }
+  /** To be called when the table isn't continued any more. */
+  release(): void {
+    this.#table.release();
+  }
+  /** The number of keys. */
+  get size(): number {
+    return this.#table.size;
+  }
+  get bytes(): number {
+    return this.#table.bytes;
+  }
+  get isEmpty(): boolean {
+    return this.size + this.flushes.length + this.skippedEnd === 0;
+  }
+  /** The table has every key that an entry after this position names. */
+  get namesAfter(): number {
+    return Math.max(this.after, this.skippedEnd);
+  }
+  get head(): TimesHead {
+    const { after, end, forgottenAt, lastId, skippedEnd, skippedAt, flushes, flushed, hasRequests } = this;
+    return { after, end, forgottenAt, lastId, skippedEnd, skippedAt, flushes, flushed, hasRequests };
   }
 
   /** Skips the entries up to `position`, of which none is newer than `timestamp`. */
@@ -105,7 +140,12 @@ export class KeyTimes {
     this.after = Math.max(this.after, position);
     this.forgottenAt = Math.max(this.forgottenAt, timestamp);
   }
+  #skip(position: number, timestamp: number): void {
+    this.skippedEnd = Math.max(this.skippedEnd, position);
+    this.skippedAt = Math.max(this.skippedAt, timestamp);
+  }
 
+  // ---- Entries
   /** Adds the next entry of the log, which is borrowed. */
   add(bytes: Uint8Array, offset: number, isOwn: boolean): void {
     const timestamp = timestampOf(bytes, offset);
@@ -117,7 +157,6 @@ export class KeyTimes {
     addEffects(bytes, offset, effects);
     if (effects.isEmpty) this.addCopies(bytes, offset);
     else for (effects.rewind(); effects.next();) this.#addEffect(effects, stamp, isOwn);
-    if (this.records.size > this.#sizeMax) this.#forgetOldest();
   }
   /** Adds only the values that an entry has adopted in a resync. Such an entry has no effects. */
   addCopies(bytes: Uint8Array, offset: number): void {
@@ -128,115 +167,182 @@ export class KeyTimes {
     addOperations(bytes, offset, operations);
     for (operations.rewind(); operations.next();) {
       const stamp = operations.hasElements ? stampOf(operations) : undefined;
-      if (stamp !== undefined) this.#update(operations, (record) => addChange(record, stamp, true));
+      if (stamp !== undefined) this.#update(operations, stamp, (record) => this.#addChange(record, stamp, true));
     }
   }
   #addEffect(effect: EffectList, stamp: Stamp, isOwn: boolean): void {
     const { kind, hasElements } = effect;
-    // FLUSHALL and SWAPDB change keys that the table doesn't have.
+    if (!effect.hasKeys && kind === EffectKind.Overwrite) {
+      const database = hasElements ? Number(effect.firstElement) : undefined;
+      this.flushes = withFlush(this.flushes, { ...stamp, database });
+      if (isOwn) this.flushed = this.end;
+      return;
+    }
+    // SWAPDB changes keys that the table doesn't have.
     if (!effect.hasKeys) return void (isOwn && this.#forget(this.end, stamp.timestamp));
     if (hasElements && marksExpired(kind, effect.firstElement)) return;
     if (kind === EffectKind.Exact && hasElements) {
-      const field = effect.firstElement === REQUEST ? "requested" : "settled";
-      if (isOwn) this.#update(effect, (record) => record[field] = this.end);
-      return;
+      if (!isOwn) return;
+      const field = effect.firstElement === REQUEST ? Field.requested : Field.settled;
+      this.hasRequests ||= field === Field.requested;
+      return this.#update(effect, stamp, (record) => this.#raise(record, field, this.end));
     }
     // An `Exact` effect without a command names a key that a lost entry may have changed.
     if (kind === EffectKind.Exact && effect.start < effect.end) return;
-    this.#update(effect, (record) => {
-      addChange(record, stamp, kind === EffectKind.Overwrite);
-      if (kind === EffectKind.Exact) record.uncertainAt = Math.max(record.uncertainAt, stamp.timestamp);
-      if (isOwn) record.firstOwn ||= this.end;
-      if (isOwn) record.lastOwn = this.end;
+    this.#update(effect, stamp, (record) => {
+      this.#addChange(record, stamp, kind === EffectKind.Overwrite);
+      if (kind === EffectKind.Exact) this.#raise(record, Field.uncertainAt, stamp.timestamp);
+      if (isOwn) this.#addOwn(record, this.end, this.end);
     });
   }
-  #update(effect: EffectList, change: (record: KeyRecord) => void): void {
+  #update(effect: EffectList, { timestamp }: Stamp, change: (record: number) => void): void {
     effect.forEachKey((database, bytes, start, end) => {
-      const name = `${database}:${decodeLatin1(bytes, start, end)}`;
-      let record = this.records.get(name);
-      if (record === undefined) {
-        record = { ...NO_RECORD };
-        this.records.set(name, record);
-      }
-      record.last = this.end;
+      const record = this.#table.find(database, bytes, start, end, this.skippedEnd === 0);
+      if (record === NO_RECORD) return this.#skip(this.end, timestamp);
+      this.#touch(record);
       change(record);
     });
   }
-  #forgetOldest(): void {
-    const positions = Float64Array.from(this.records.values(), ({ last }) => last).sort();
-    const limit = positions[positions.length - Math.ceil(this.#sizeMax * (1 - FORGOTTEN_PART)) - 1]!;
-    for (const [name, { last, changedAt }] of this.records) {
-      if (last > limit) continue;
-      this.records.delete(name);
-      this.#forget(last, changedAt);
+  #touch(record: number): void {
+    if (this.#changed !== undefined && this.#table.mark(record, true)) this.#changed.push(record);
+  }
+  #raise(record: number, field: number, value: number): void {
+    if (value > this.#table.get(record, field)) this.#table.set(record, field, value);
+  }
+  #addChange(record: number, stamp: Stamp, isOverwrite: boolean): void {
+    this.#raise(record, Field.changedAt, stamp.timestamp);
+    if (!isOverwrite || !isLater(stamp, this.#overwriteOf(record))) return;
+    this.#table.set(record, Field.timestamp, stamp.timestamp);
+    this.#table.set(record, Field.epoch, stamp.epoch);
+    this.#table.set(record, Field.position, stamp.position);
+  }
+  #addOwn(record: number, first: number, last: number): void {
+    if (first < (this.#table.get(record, Field.firstOwn) || Infinity)) this.#table.set(record, Field.firstOwn, first);
+    this.#raise(record, Field.lastOwn, last);
+  }
+
+  // ---- Keys, as `database:key`
+  get(name: string): KeyRecord | undefined {
+    const record = this.#table.findName(name);
+    return record === NO_RECORD ? undefined : this.#recordAt(record);
+  }
+  /** The key's last overwrite, deletion or flush. */
+  overwriteOf(name: string): Stamp {
+    const record = this.#table.findName(name);
+    const [own, flush] = [record === NO_RECORD ? NO_STAMP : this.#overwriteOf(record), flushOf(this.flushes, name)];
+    return isLater(flush, own) ? flush : own;
+  }
+  /** Yields once for each key: its name if it passes `test`, and otherwise undefined. The table may grow meanwhile. */
+  *walk(test: (record: KeyRecord) => boolean): Generator<string | undefined, void> {
+    const table = this.#table;
+    for (let record = table.next(NO_RECORD); record !== NO_RECORD; record = table.next(record)) {
+      yield test(this.#recordAt(record)) ? table.nameOf(record) : undefined;
     }
   }
-
-  /** The known keys that this datacenter has changed or settled after `position`. */
-  namesAfter(position: number, field: "lastOwn" | "settled"): Set<string> {
-    const names = new Set<string>();
-    for (const [name, record] of this.records) if (record[field] > position) names.add(name);
-    return names;
+  /** Like `walk`, all at once. */
+  names(test: (record: KeyRecord) => boolean): Set<string> {
+    return new Set(this.walk(test).filter((name) => name !== undefined));
   }
-  encode(): Uint8Array {
-    const out = new ByteWriter();
-    keyTimes.write(this, out);
-    return out.bytes.subarray(0, out.length);
-  }
-  static decode(bytes: Uint8Array): KeyTimes {
-    return keyTimes.read(new BinaryReader(bytes));
-  }
-  /** Returns a table that can be continued without changing this one. */
-  clone(): KeyTimes {
-    const times = new KeyTimes(this.after, this.forgottenAt, this.#sizeMax);
-    Object.assign(times, { end: this.end, lastId: this.lastId });
-    for (const [name, record] of this.records) times.records.set(name, { ...record });
-    return times;
-  }
-}
-
-function addChange(record: KeyRecord, stamp: Stamp, isOverwrite: boolean): void {
-  record.changedAt = Math.max(record.changedAt, stamp.timestamp);
-  if (isOverwrite && isLater(stamp, record.overwrite)) record.overwrite = stamp;
-}
-
-const RECORD_FIELDS = 10;
-
-/** The form of a table in its file, and in a `catchup`. */
-export const keyTimes: Codec<KeyTimes> = {
-  write({ after, end, forgottenAt, lastId, records }, out) {
-    for (const number of [after, end, forgottenAt, records.size]) integer.write(number, out);
-    entryId.write(lastId, out);
-    const put = (number: number) => {
-      writeFixed(number, out.bytes, out.length);
-      out.length += FIXED_BYTES;
+  #overwriteOf(record: number): Stamp {
+    const table = this.#table;
+    return {
+      timestamp: table.get(record, Field.timestamp),
+      epoch: table.get(record, Field.epoch),
+      position: table.get(record, Field.position),
     };
-    for (const [name, { overwrite, changedAt, uncertainAt, firstOwn, lastOwn, settled, requested, last }] of records) {
-      latin1.write(name, out);
-      out.reserve(RECORD_FIELDS * FIXED_BYTES);
-      const { timestamp, epoch, position } = overwrite;
-      [timestamp, epoch, position, changedAt, uncertainAt, firstOwn, lastOwn, settled, requested, last].forEach(put);
+  }
+  #recordAt(record: number): KeyRecord {
+    const table = this.#table;
+    return {
+      overwrite: this.#overwriteOf(record),
+      changedAt: table.get(record, Field.changedAt),
+      uncertainAt: table.get(record, Field.uncertainAt),
+      firstOwn: table.get(record, Field.firstOwn),
+      lastOwn: table.get(record, Field.lastOwn),
+      settled: table.get(record, Field.settled),
+      requested: table.get(record, Field.requested),
+    };
+  }
+
+  // ---- Parts
+  /** Returns a function that writes the next records, until `out` has about `bytesMax`. It returns false at the end. */
+  reader(): (out: ByteWriter, bytesMax: number) => boolean {
+    const table = this.#table;
+    let last = NO_RECORD;
+    return (out, bytesMax) => {
+      for (let record = table.next(last); record !== NO_RECORD; record = table.next(last = record)) {
+        if (out.length >= bytesMax) return true;
+        table.write(record, out);
+      }
+      return false;
+    };
+  }
+  /** Writes changed records, until `out` has about `bytesMax`. Returns them, for `keepChanged` if they aren't stored. */
+  takeChanged(out: ByteWriter, bytesMax: number): number[] {
+    const taken: number[] = [];
+    while (this.changedCount > 0 && out.length < bytesMax) {
+      const record = this.#changed!.pop()!;
+      this.#table.mark(record, false);
+      this.#table.write(record, out);
+      taken.push(record);
     }
-  },
-  read(input) {
-    const times = new KeyTimes(integer.read(input));
-    times.end = integer.read(input);
-    times.forgottenAt = integer.read(input);
-    const count = integer.read(input);
-    times.lastId = entryId.read(input);
-    const next = () => readFixed(input.bytes, input.take(FIXED_BYTES));
-    for (let i = 0; i < count; i++) {
-      times.records.set(latin1.read(input), {
-        overwrite: { timestamp: next(), epoch: next(), position: next() },
-        changedAt: next(),
-        uncertainAt: next(),
-        firstOwn: next(),
-        lastOwn: next(),
-        settled: next(),
-        requested: next(),
-        last: next(),
-      });
+    return taken;
+  }
+  keepChanged(records: readonly number[]): void {
+    for (const record of records) this.#touch(record);
+  }
+  get changedCount(): number {
+    return this.#changed?.length ?? 0;
+  }
+  /** Merges the records of a table that describes this log up to `end`. Throws `BinaryError`. */
+  merge(records: Uint8Array, end: number, areStored = false): void {
+    this.#table.read(records, () => this.skippedEnd === 0, (record, offset) => {
+      const field = (index: number) => readFixed(records, offset + index * FIXED_BYTES);
+      if (record === NO_RECORD) return this.#skip(Math.max(1, end), field(Field.changedAt));
+      if (!areStored) this.#touch(record);
+      const overwrite = {
+        timestamp: field(Field.timestamp),
+        epoch: field(Field.epoch),
+        position: field(Field.position),
+      };
+      this.#addChange(record, overwrite, true);
+      if (field(Field.lastOwn) > 0) this.#addOwn(record, field(Field.firstOwn), field(Field.lastOwn));
+      for (const index of MAXIMA) this.#raise(record, index, field(index));
+    });
+  }
+  /** Becomes the table whose records have all been merged into this empty one. */
+  restore(head: TimesHead): void {
+    const { skippedEnd, skippedAt } = this;
+    Object.assign(this, head);
+    this.#skip(skippedEnd, skippedAt);
+  }
+  /** Extends the table backwards, once it has merged all records of the primary's table. */
+  extend(head: TimesHead): void {
+    this.flushes = head.flushes.reduce(withFlush, this.flushes);
+    this.flushed = Math.max(this.flushed, head.flushed);
+    this.hasRequests ||= head.hasRequests;
+    if (this.after > head.end || head.after > this.after) return;
+    this.after = head.after;
+    this.forgottenAt = head.forgottenAt;
+    // A later entry may have added a key here that the primary has skipped.
+    this.#forget(head.skippedEnd, head.skippedAt);
+  }
+}
+const MAXIMA = [Field.changedAt, Field.uncertainAt, Field.settled, Field.requested];
+
+/** Reads a table in the first format of its file, in which each record had its name first, and one more field. */
+export function readFirstFormat(input: BinaryReader): { readonly head: TimesHead; readonly records: Uint8Array } {
+  const next = () => integer.read(input);
+  const [after, end, forgottenAt, count] = [next(), next(), next(), next()];
+  const head = { ...new KeyTimes(after, forgottenAt).head, end, lastId: entryId.read(input), hasRequests: true };
+  const [table, out] = [new NameTable(FIELD_COUNT), new ByteWriter()];
+  for (let i = 0; i < count; i++) {
+    const record = table.findName(latin1.read(input), true);
+    for (let field = 0; field < FIELD_COUNT; field++) {
+      table.set(record, field, readFixed(input.bytes, input.take(FIXED_BYTES)));
     }
-    return times;
-  },
-};
+    input.take(FIXED_BYTES);
+    table.write(record, out);
+  }
+  return { head, records: out.bytes.subarray(0, out.length) };
+}

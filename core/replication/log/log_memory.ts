@@ -6,6 +6,7 @@ import type { Effect } from "../../effects/effect.ts";
 import { ENTRY_HEAD_BYTES } from "../../effects/entry_codec.ts";
 import type { LogArchive } from "../../system/log_archive.ts";
 import type { Entry } from "../../effects/log_entry.ts";
+import type { TableMemory } from "./name_table.ts";
 
 /** The part of `StoredLog` that trimming needs. */
 interface TrimmedLog {
@@ -14,12 +15,15 @@ interface TrimmedLog {
   readonly end: number;
   readonly neededAfter: number;
   readonly nameCount: number;
+  readonly hasBacklog: boolean;
   drop(count: number): void;
   dropNames(count: number): void;
 }
 
 /** The fraction of a log that is dropped in one step. */
 const PORTION = 1 / 16;
+/** Entries that go to a backlog cost far more, so a step has at most this size. */
+const SPILLED_BYTES = 256 * 1024;
 
 /** The memory budget that all replication logs of a node share. */
 export class LogMemory {
@@ -27,7 +31,17 @@ export class LogMemory {
   /** Number of key names that are remembered from dropped entries. */
   names = 0;
 
-  constructor(readonly maxBytes: number, readonly maxNames: number, readonly archive?: LogArchive) {}
+  /** For the times of the keys in backlogs (key_times.ts). */
+  readonly times: TableMemory;
+
+  constructor(
+    readonly maxBytes: number,
+    readonly maxNames: number,
+    readonly archive?: LogArchive,
+    timesBytes = Infinity,
+  ) {
+    this.times = { bytes: 0, maxBytes: timesBytes };
+  }
 
   get isFull(): boolean {
     return this.bytes > this.maxBytes || this.names > this.maxNames;
@@ -37,7 +51,8 @@ export class LogMemory {
     while (this.bytes > this.maxBytes) {
       const log = largest(logs, ({ bytes, after, neededAfter }) => neededAfter > after ? bytes : 0);
       if (log === undefined) break;
-      log.drop(Math.min(Math.ceil((log.end - log.after) * PORTION), log.neededAfter - log.after));
+      const portion = log.hasBacklog ? Math.min(PORTION, SPILLED_BYTES / log.bytes) : PORTION;
+      log.drop(Math.min(Math.ceil((log.end - log.after) * portion), log.neededAfter - log.after));
     }
     while (this.names > this.maxNames) {
       const log = largest(logs, ({ nameCount }) => nameCount);

@@ -30,7 +30,6 @@ import {
 import type { Reply } from "../../pipeline/reply.ts";
 import type { BacklogFiles } from "./backlog_files.ts";
 import { EntryLog } from "./entry_log.ts";
-import type { KeyTimes } from "./key_times.ts";
 import type { PartialCopy } from "../messages/messages.ts";
 import { type LogMemory, sizeOf } from "./log_memory.ts";
 import type { InitialKeys } from "../cluster/log_types.ts";
@@ -90,8 +89,10 @@ export class StoredLog extends EntryLog implements LogPosition {
    * The entries after this position must not be dropped: they are divergent, or a follower is about to receive them.
    */
   neededAfter = Infinity;
-  /** Called when the log has taken over a backlog for other datacenters: from its files, or from a primary. */
+  /** Called when the log has taken over a backlog for other datacenters from its files. */
   onBacklog: (() => void) | undefined;
+  /** True if the primary keeps `lastShared` up to date. A new node may not know the cluster version yet. */
+  isToldShared = false;
   /** True while this replica is the primary. */
   isLeading = false;
   /**
@@ -354,11 +355,10 @@ export class StoredLog extends EntryLog implements LogPosition {
     this.observer?.truncated(end);
     this.#datastore.trimEntries(this.after, end);
   }
-  /** Removes all entries. The next entry will have the position `after + 1`. `times` describe the earlier ones. */
-  replaceAfter(after: number, base: LogBase, times?: KeyTimes): void {
+  /** Removes all entries. The next entry will have the position `after + 1`. */
+  replaceAfter(after: number, base: LogBase): void {
     this.clear(after, base);
-    this.replaceTimes(times);
-    if (this.hasBacklog) this.onBacklog?.();
+    this.removeStoredTimes();
     this.observer?.replaced(base);
     this.#setState({ ...this.#state, base });
     this.#datastore.saveState(this.#state);
@@ -367,14 +367,15 @@ export class StoredLog extends EntryLog implements LogPosition {
   /** Frees the memory and the archive of a log that has ended. */
   release(): void {
     this.clear(this.end, this.baseAtEnd);
-    this.replaceTimes(undefined);
+    this.removeStoredTimes();
   }
   /** Drops the oldest `count` entries. */
   drop(count: number): void {
     assert(this.after + count <= this.neededAfter, "entries that another replica is about to get are kept");
     const base = this.removeOldest(count, this.base);
-    // The epochs also show which part of the backlog another datacenter has.
-    const known = Math.min(this.namesAfter, this.hasBacklog ? Math.min(this.oldest, this.times.after) : Infinity);
+    // The epochs also show which part of the backlog another datacenter has. A resync may yet extend the times.
+    const timed = this.isCopying ? 0 : this.times.after;
+    const known = Math.min(this.namesAfter, this.hasBacklog ? Math.min(this.oldest, timed) : Infinity);
     this.#setState({ ...this.#state, base, epochs: withoutDropped(this.epochs, known) });
     this.#datastore.saveState(this.#state);
     this.#datastore.trimEntries(this.after, this.end);

@@ -39,6 +39,7 @@ import type { SampledKey } from "../../effects/replica_memory.ts";
 import type { Fault, FaultKind } from "../../reports/health.ts";
 import type { CopyRate } from "../../frontend/node_view.ts";
 import { announcement } from "../cluster/announcement.ts";
+import { flush, timesPart } from "./times_parts.ts";
 import * as frequent from "./frequent_messages.ts";
 import {
   Attention,
@@ -47,6 +48,7 @@ import {
   type FollowerLag,
   type Gap,
   type HealthReport,
+  type JoinBacklog,
   type LogSummary,
   type MemoryStatus,
   type Message,
@@ -217,6 +219,7 @@ const message: UnionCodec<WrittenMessage> = union<WrittenMessage>({
     needsEarlier: flag,
     partial: added(struct<PartialCopy>({ since: integer, lacksKeys: flag })),
     takesParts: added(flag),
+    backlog: added(struct<JoinBacklog>({ gapEnd: integer, isEmpty: flag })),
   },
   catchup: {
     number: integer,
@@ -233,7 +236,7 @@ const message: UnionCodec<WrittenMessage> = union<WrittenMessage>({
     round: integer,
     end: added(integer),
     dataBytes: added(integer),
-    times: added(byteString),
+    shared: added(integer),
   },
   copy: {
     number: integer,
@@ -243,6 +246,7 @@ const message: UnionCodec<WrittenMessage> = union<WrittenMessage>({
     isLast: flag,
     round: integer,
     parts: added(list(struct<ValuePart>({ name: keyName, bytes: byteString, isLast: flag }))),
+    times: added(timesPart),
   },
   pull: { epoch: integer, number: integer, version: list(entryId), isCommitted: flag },
   pulled: { epoch: integer, number: integer, entries: list(entry) },
@@ -270,6 +274,7 @@ const message: UnionCodec<WrittenMessage> = union<WrittenMessage>({
         }),
       ),
     ),
+    flushes: added(list(flush)),
   },
   busy: {},
   offer: { number: integer, epoch: integer, keys: list(keyName) },
@@ -296,6 +301,7 @@ const message: UnionCodec<WrittenMessage> = union<WrittenMessage>({
   sample: { end: integer, keyCount: integer, keys: list(struct<SampledKey>({ rank: integer, bytes: integer })) },
   barrier: { epoch: integer, number: integer },
   barrierEnd: { epoch: integer, number: integer, version: list(entryId) },
+  shared: { epoch: integer, position: integer },
 });
 
 /** Appends a message to the payload in `out`. */

@@ -17,6 +17,7 @@ import type { Fault } from "../../reports/health.ts";
 import type { ReplicaLag } from "../../frontend/node_view.ts";
 import type { Abridged } from "../cluster/abridged.ts";
 import type { Announcement } from "../cluster/announcement.ts";
+import type { Flush, TimesPart } from "./times_parts.ts";
 import type { Cause, Packet } from "./packets.ts";
 
 /** What a replica reports about its log in an election. */
@@ -55,6 +56,14 @@ export interface PartialCopy {
   readonly since: number;
   /** True if keys that haven't changed since then may be missing, too. */
   readonly lacksKeys: boolean;
+}
+
+/** What a joining replica has for other datacenters. */
+export interface JoinBacklog {
+  /** It has neither the entries up to this position nor their times. 0 if it knows that no datacenter needs them. */
+  readonly gapEnd: number;
+  /** True if it has only the entries in memory. */
+  readonly isEmpty: boolean;
 }
 
 /** The part of a `status` message that only a primary sends. */
@@ -408,6 +417,8 @@ export type Message =
     readonly partial: PartialCopy | undefined;
     /** True if the replica can apply the `parts` of a `copy`. */
     readonly takesParts?: boolean | undefined;
+    /** Undefined with one datacenter, and from older versions. */
+    readonly backlog?: JoinBacklog | undefined;
   }
   /** The answer to the last part of a `join`. Entries that don't fit into it follow as `append`, keys as `copy`. */
   | {
@@ -437,8 +448,8 @@ export type Message =
     readonly end: number | undefined;
     /** The size of the primary's data on disk. Undefined without a disk, and from older versions. */
     readonly dataBytes: number | undefined;
-    /** With `base`, while another datacenter is missing entries up to `after`: their keys' times (log/key_times.ts). */
-    readonly times?: Uint8Array | undefined;
+    /** As in `shared`. Undefined if the primary won't send those messages. */
+    readonly shared?: number | undefined;
   }
   /** The next batch of values in a resync. These messages are interleaved with `append`s. */
   | {
@@ -452,7 +463,11 @@ export type Message =
     readonly round: number;
     /** Parts of large values, which are applied before `copies`. */
     readonly parts?: readonly ValuePart[] | undefined;
+    /** The times of the keys whose entries the replica isn't sent, although another datacenter is missing them. */
+    readonly times?: TimesPart | undefined;
   }
+  /** From a primary to a follower: the other datacenters no longer need the entries up to `position`. */
+  | { readonly type: "shared"; readonly epoch: number; readonly position: number }
   /** In a resumed resync: names of keys that the primary has. The replica answers with `wanted`. */
   | { readonly type: "offer"; readonly number: number; readonly epoch: number; readonly keys: readonly KeyName[] }
   /** The keys of an `offer` that the replica is missing, as indexes into `offer.keys`. */
@@ -506,6 +521,8 @@ export type Message =
     readonly claims: readonly number[] | undefined;
     /** For each value, its time. Undefined below `Feature.KeyTimes`. */
     readonly times?: readonly ValueTime[] | undefined;
+    /** The flushes in `version` that the receiver was missing. Undefined below `Feature.KeyTimes`. */
+    readonly flushes?: readonly Flush[] | undefined;
   }
   | {
     readonly type: "pulled";

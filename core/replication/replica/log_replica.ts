@@ -313,6 +313,8 @@ export class LogReplica implements SharedReplica {
         return this.follower.onAppend(from, message);
       case "rejoin":
         return this.follower.onRejoin(from, message.epoch);
+      case "shared":
+        return this.follower.onShared(from, message);
       case "ack":
         return this.primary.onAck(from, message);
       case "prepare":

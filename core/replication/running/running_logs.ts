@@ -50,7 +50,7 @@ export class RunningLogs implements Flushable {
     this.heartbeats = new Heartbeats(options, node, table, this);
     this.input = new PeerInput(node, table, this.heartbeats, this);
     this.ending = new EndingLogs(node, table, this);
-    this.#memory = new LogMemory(sizes.log, sizes.keyNames, options.archive);
+    this.#memory = new LogMemory(sizes.log, sizes.keyNames, options.archive, sizes.keyTimes);
     this.backlogs = options.backlog && new BacklogFolder(options.backlog);
     this.#datastoreRestarts = datastore.restarts;
   }

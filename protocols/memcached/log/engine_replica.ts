@@ -45,6 +45,7 @@ export class ItemLogs extends EngineLogs {
   protected createReplica(range: KeyRange): ItemReplica {
     return new ItemReplica(this.#host, range);
   }
+  readonly deletionOf = ({ key }: KeyName): Effect => deletionOf(key);
   existsCommand(key: KeyName): ClientCommand {
     return existsCommand(key);
   }

@@ -2,7 +2,7 @@
  * A Memcached server as the datastore of a node with ordered replication. The server stores no replication state, so
  * its contents are unknown after each reconnect, and its replicas need a full resync.
  */
-import type { ClientCommand, KeyName } from "../../../core/effects/effect.ts";
+import type { ClientCommand, Effect, KeyName } from "../../../core/effects/effect.ts";
 import type { DatastoreContent, KeyPage, KeyRange, ReplicaDatastore } from "../../../core/effects/replica_datastore.ts";
 import type { UpstreamParts } from "../../../core/net/upstream_options.ts";
 import type { ServerHost, ServerReplicas } from "../../../core/storage/tcp_datastore.ts";
@@ -10,7 +10,7 @@ import { messageOf } from "../../../core/system/logger.ts";
 import { formatAddress } from "../../../core/system/transport.ts";
 import { CasMask } from "./cas_mask.ts";
 import { createCommand, existsCommand } from "./commands.ts";
-import { requestOf } from "./item_effects.ts";
+import { deletionOf, requestOf } from "./item_effects.ts";
 import { DumpRefused, KeyDumps } from "./key_dump.ts";
 import { KeyScans } from "./key_scans.ts";
 import { ServerLink } from "./server_link.ts";
@@ -148,6 +148,7 @@ export class ServerLogs implements ServerReplicas, Server {
     if (page.keys.length === 0) await this.#pause(POLL_MS);
     return pageOf(page.keys, page.cursor);
   }
+  readonly deletionOf = ({ key }: KeyName): Effect => deletionOf(key);
   existsCommand(key: KeyName): ClientCommand {
     return existsCommand(key);
   }

@@ -329,6 +329,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     return { keys: page.names, cursor: next === databases ? undefined : `${next} ${page.cursor}` };
   }
   readonly existsCommand = existsCommand;
+  readonly deletionOf = deletionOf;
   readonly idleCommand = plainCommand(CommandKind.Write, commandOf("PING"), 0, 0);
   async createCommand(key: KeyName): Promise<ClientCommand | undefined> {
     const { codec } = this.#options;

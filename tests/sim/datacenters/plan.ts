@@ -27,10 +27,7 @@ export function generate(seed: number, fixed: Partial<Plan> = {}): Plan {
 }
 
 function isPossible(fault: Fault, { datacenters, racks, store, faults }: Plan): boolean {
-  // A replica that loses its data also loses its backlog, which is an overflow.
-  const losesData = store !== "file" && store !== "redis" && racks === 3 &&
-    (faults.includes("restart") || faults.includes("failover"));
-  if (fault === "spill") return !losesData && !faults.includes("overflow");
+  if (fault === "spill") return !faults.includes("overflow");
   if (fault === "relay") return datacenters === 3;
   if (fault === "failover") return racks === 3;
   return fault !== "restart" || racks === 3 || store === "file";

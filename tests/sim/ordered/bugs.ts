@@ -668,7 +668,10 @@ export const bugs: readonly LogBug[] = [
     description: "a key isn't copied when its snapshot has left the log",
     script: "snapshot-is-larger-than-the-log",
     check: "replicas-differ",
-    edits: [["replica/datacenters/datacenters.ts", 'this.#keysSince(position, "settled", snapshotsOf) ?? []', "[]"]],
+    edits: [
+      ["replica/datacenters/datacenters.ts", 'this.#keysSince(position, "settled", snapshotsOf) ?? []', "[]"],
+      ["replica/datacenters/resync_times.ts", "Math.max(record.lastOwn, record.settled)", "record.lastOwn"],
+    ],
   },
   {
     name: "claim-copied-values",
@@ -677,8 +680,8 @@ export const bugs: readonly LogBug[] = [
     check: "lost-write",
     edits: [[
       "log/key_times.ts",
-      "if (stamp !== undefined) this.#update(operations, (record) => addChange(record, stamp, true));",
-      "this.#update(operations, (record) => record.firstOwn = record.lastOwn = this.end);",
+      "if (stamp !== undefined) this.#update(operations, stamp, (record) => this.#addChange(record, stamp, true));",
+      "this.#update(operations, NO_STAMP, (record) => this.#addOwn(record, this.end, this.end));",
     ]],
   },
   {

@@ -15,6 +15,7 @@ import { nameOf } from "../../log/entry_log.ts";
 import { keysOfPlaceholders } from "../../log/lost_entries.ts";
 import type { StoredLog } from "../../log/stored_log.ts";
 import { sharedEnd, VersionVector } from "../../log/version_vector.ts";
+import { STEP_ENTRIES } from "./resync_times.ts";
 
 export const Claim = {
   None: 0,
@@ -42,7 +43,7 @@ export class Claims {
   readonly uncertain: ReadonlySet<string>;
   #end: number;
 
-  /** `version` describes the entries that the other datacenter has. */
+  /** `version` describes the entries that the other datacenter has. Call `update` next. */
   constructor(log: StoredLog, version: VersionVector) {
     this.#log = log;
     this.#end = sharedEnd(log, version);
@@ -54,20 +55,21 @@ export class Claims {
       if (dropped.has(id) && !version.has(id)) this.#raise(name, Claim.Lost);
       else if (this.uncertain.has(name)) this.#raise(name, Claim.Likely);
     }
-    this.update();
   }
-  /** Adds the entries that are new in the log. */
-  update(): void {
+  /** Adds the entries that are new in the log, or only one step of them. Returns false if more are left. */
+  update(isStep = false): boolean {
     const log = this.#log;
+    const after = Math.max(this.#end, log.after);
+    this.#end = isStep ? Math.min(log.end, after + STEP_ENTRIES) : log.end;
     const add = (database: number, bytes: Uint8Array, start: number, end: number) =>
       this.#raise(nameOf(database, decodeLatin1(bytes, start, end)), Claim.Logged);
-    log.forEachEffects(Math.max(this.#end, log.after), log.end, (effects, _, epoch) => {
+    log.forEachEffects(after, this.#end, (effects, _, epoch) => {
       while (log.isOwn!(epoch) && effects.next()) {
         const { kind, firstElement } = effects;
         if (kind !== EffectKind.Exact && !marksExpired(kind, firstElement)) effects.forEachKey(add);
       }
     });
-    this.#end = log.end;
+    return this.#end === log.end;
   }
   #raise(name: string, claim: Claim): void {
     if (claim > this.to(name)) this.#claims.set(name, claim);

@@ -2,7 +2,7 @@
  * The receiving side of a resync between datacenters (datacenter_resync.ts). The value that is based on the later
  * overwrite or deletion wins (resync_times.ts). A received value doesn't include this datacenter's unreplicated changes,
  * so they are replayed on top of it. If both values are based on the same overwrite, and this log has lost its changes
- * too, the value that changed last wins.
+ * too, the value that changed last wins. So does one that has changed after a flush (late_flushes.ts).
  *
  * Without those times, below `Feature.KeyTimes` or when a log has forgotten them, the choice is a guess:
  *
@@ -23,6 +23,7 @@
  *
  * A `version` (version vector) describes which entries a log has, by the last position of each primary's epoch.
  */
+import { Feature } from "../../../contracts/cluster_version.ts";
 import { assert } from "../../../lib/assert.ts";
 import { NO_BYTES } from "../../../lib/bytes.ts";
 import { type Effect, type EntryId, type KeyName } from "../../../effects/effect.ts";
@@ -31,15 +32,18 @@ import type { Entry } from "../../../effects/log_entry.ts";
 import { Applying, Copying } from "../base/datastore_link.ts";
 import type { SharedReplica } from "../base/shared.ts";
 import type { Primary } from "../primary/primary.ts";
-import { isLater, KeyTimes, withStamp } from "../../log/key_times.ts";
-import { laterOverwrite, ResyncTimes, Winner } from "./resync_times.ts";
+import { flushOf, isLater, KeyTimes, type Stamp, withStamp } from "../../log/key_times.ts";
+import type { Flush } from "../../messages/times_parts.ts";
+import { NameTable, NO_RECORD } from "../../log/name_table.ts";
+import { LateFlushes } from "./late_flushes.ts";
+import { MissingEntries } from "./missing_entries.ts";
+import { laterOverwrite, Winner } from "./resync_times.ts";
 import { datacenterOf } from "../../cluster/epochs.ts";
 import { Claims } from "./claims.ts";
 import { PLACEHOLDER_TIMESTAMP } from "../../log/hybrid_clock.ts";
-import { changesAllKeys, namesOf, withoutExact, withoutExpired } from "../../log/merge.ts";
+import { changesAllKeys, namesOf, withoutExact } from "../../log/merge.ts";
 import type { Message } from "../../messages/messages.ts";
 import { toKeyName } from "../../log/entry_log.ts";
-import type { StoredLog } from "../../log/stored_log.ts";
 import { VersionVector } from "../../log/version_vector.ts";
 
 interface ReceivingReplica extends SharedReplica {
@@ -53,6 +57,9 @@ interface ReceivingReplica extends SharedReplica {
   };
 }
 
+/** The keys of a table that one step reads. */
+const STEP_KEYS = 20_000;
+
 type Copied = Message & { type: "copied" };
 
 /** Describes which entries a received value includes. */
@@ -63,61 +70,37 @@ interface Origin {
   readonly timestamp: number;
 }
 
-/** The entries of this log that another datacenter was missing when it began to send its values. */
-class MissingEntries {
-  /** For each key, the positions of the missing entries that changed it. */
-  readonly #positions = new Map<string, number[]>();
-  /** The missing placeholders, for which the changed keys aren't known. */
-  readonly #unknown: EntryId[] = [];
-  #end = 0;
-  readonly #log: StoredLog;
-  readonly times: ResyncTimes;
+/** For each key that has adopted a received value, what that value includes. */
+class Origins {
+  readonly #keys = new NameTable(1);
+  readonly #origins: Origin[] = [];
 
-  constructor(log: StoredLog, readonly claims: Claims) {
-    this.#log = log;
-    this.times = new ResyncTimes(log);
+  get isEmpty(): boolean {
+    return this.#origins.length === 0;
   }
-  /** Adds the entries that are new in the log. */
-  update(version: VersionVector): void {
-    const log = this.#log;
-    for (let position = Math.max(this.#end, log.oldest) + 1; position <= log.end; position++) {
-      const { id, effects, timestamp } = log.at(position);
-      if (version.has(id)) continue;
-      if (timestamp === PLACEHOLDER_TIMESTAMP) this.#unknown.push(id);
-      for (const name of effects.flatMap(namesOf)) {
-        const positions = this.#positions.get(name);
-        if (positions === undefined) this.#positions.set(name, [position]);
-        else positions.push(position);
-      }
-    }
-    this.#end = log.end;
-    this.claims.update();
-    this.times.update(version);
+  get(name: string): Origin | undefined {
+    const record = this.#keys.findName(name);
+    return record === NO_RECORD ? undefined : this.#origins[this.#keys.get(record, 0)];
   }
-  /** The last entry of each epoch with changes that aren't in `version`, and that this log can no longer replay. */
-  unknownTo(version: VersionVector): readonly EntryId[] {
-    return [...this.#log.archiveBase.version, ...this.#unknown].filter((id) => !version.has(id));
+  set(name: string, origin: Origin): void {
+    if (this.#origins.at(-1) !== origin) this.#origins.push(origin);
+    this.#keys.set(this.#keys.findName(name, true), 0, this.#origins.length - 1);
   }
-  /**
-   * The changes to replay on a received value, oldest first. Changes before the value's last overwrite are left out.
-   */
-  changesOf(name: string, version: VersionVector, overwrittenAt: number): readonly Effect[] {
-    const log = this.#log;
-    const positions = new Set(this.#positions.get(name)?.filter((position) => position > log.oldest));
-    return [...positions].map((position) => log.at(position))
-      .filter(({ id, timestamp }) => !version.has(id) && timestamp > overwrittenAt)
-      .sort((a, b) => a.timestamp - b.timestamp)
-      .flatMap(({ effects }) => withoutExpired(withoutExact(effects)))
-      .filter((effect) => namesOf(effect).every((key) => key === name));
-  }
+}
+
+interface RunningResync {
+  readonly missing: MissingEntries;
+  readonly claims: Claims;
 }
 
 export class CopiedKeys {
   readonly #replica: ReceivingReplica;
   /** The state of each running resync, by sending datacenter. */
-  readonly #missing = new Map<number, MissingEntries>();
-  /** For each key that has adopted a received value, what that value includes. */
-  readonly #origins = new Map<string, Origin>();
+  readonly #resyncs = new Map<number, RunningResync>();
+  /** The datacenters from which nothing is pulled, because a long task must finish first. */
+  #paused = new Set<number>();
+  #origins = new Origins();
+  #flushes: LateFlushes;
   /** Keys whose local value was kept and logged again, instead of the received one. */
   readonly #kept = new Set<string>();
   /** The times of the adopted values that the log's own table doesn't have yet. Undefined until they are needed. */
@@ -125,19 +108,91 @@ export class CopiedKeys {
 
   constructor(replica: ReceivingReplica) {
     this.#replica = replica;
+    this.#flushes = this.#newFlushes();
+  }
+  #newFlushes(): LateFlushes {
+    return new LateFlushes(this.#replica, {
+      log: (operations) => this.#append([], operations),
+      settle: (name) => this.#replica.datacenters.conflicts.settle(name),
+    });
   }
   /** Called when this replica becomes the primary. Forgets all resyncs, and repeats the requests that are lost. */
   clear(): void {
-    this.#missing.clear();
-    this.#origins.clear();
+    this.#resyncs.clear();
+    this.#paused = new Set();
+    this.#origins = new Origins();
+    this.#flushes = this.#newFlushes();
     this.#kept.clear();
     this.#adopted = undefined;
     const { log: { times, oldest }, datacenters: { conflicts } } = this.#replica;
-    for (const [name, { requested, settled }] of times.records) {
-      if (requested > settled && requested <= oldest) conflicts.settle(name);
-    }
+    if (!times.hasRequests) return;
+    const requests = times.walk(({ requested, settled }) => requested > settled && requested <= oldest);
+    this.#inSteps(() => {
+      for (let count = 0; count < STEP_KEYS; count++) {
+        const { done, value: name } = requests.next();
+        if (done) return true;
+        if (name !== undefined) conflicts.settle(name);
+      }
+      return false;
+    });
+  }
+  /** Returns a test for whether this replica is still the primary that it is now. */
+  get #whilePrimary(): () => boolean {
+    const paused = this.#paused;
+    return () => this.#replica.isPrimary && paused === this.#paused;
+  }
+  /** Calls `step` in each turn of the event loop, until it returns true. */
+  #inSteps(step: () => boolean, isActive = this.#whilePrimary): void {
+    if (!step()) this.#replica.node.after(0, () => void (isActive() && this.#inSteps(step, isActive)));
   }
 
+  // ---- Long tasks
+  isPaused(datacenter: number): boolean {
+    return this.#paused.has(datacenter);
+  }
+  /**
+   * Returns false if a long task must precede this batch. The caller discards the stream, and pulls again once the
+   * datacenter isn't paused, so nothing piles up meanwhile.
+   */
+  isReadyFor(message: Copied, datacenter: number): boolean {
+    const version = new VersionVector(message.version);
+    if (!this.#hasApplied(message.flushes ?? [], version, datacenter)) return false;
+    if (this.#resyncs.has(datacenter)) return true;
+    const { missing, claims } = this.#resyncWith(datacenter, version);
+    const paused = this.#paused.add(datacenter);
+    this.#inSteps(() =>
+      [missing.update(version, true), claims.update(true)].every(Boolean) && paused.delete(datacenter)
+    );
+    return !paused.has(datacenter);
+  }
+  /** Like `isReadyFor`, for entries. `version` describes those that their datacenter has. */
+  isReadyForEntries(entries: readonly Entry[], version: VersionVector, datacenter: number): boolean {
+    return !this.#replica.node.allows(Feature.KeyTimes) ||
+      this.#hasApplied(this.#flushes.lateIn(entries), version, datacenter);
+  }
+  #hasApplied(flushes: readonly Flush[], version: VersionVector, datacenter: number): boolean {
+    const due = this.#flushes.due(flushes);
+    if (due.length === 0) return true;
+    const paused = this.#paused.add(datacenter);
+    this.#flushes.apply(due, version, this.#whilePrimary, () => paused.delete(datacenter));
+    return false;
+  }
+  /** Merges received entries with `merge`, apart from their flushes that have been applied. */
+  withoutFlushes(entries: readonly Entry[], merge: (entries: readonly Entry[]) => readonly Entry[]): readonly Entry[] {
+    const rest = entries.map((entry) => this.#flushes.without(entry));
+    return merge(rest).map((merged, i) =>
+      rest[i] === entries[i] ? merged : { ...merged, effects: entries[i]!.effects }
+    );
+  }
+  #resyncWith(datacenter: number, version: VersionVector): RunningResync {
+    const { log } = this.#replica;
+    const resync = this.#resyncs.get(datacenter) ??
+      { missing: new MissingEntries(log), claims: new Claims(log, version) };
+    this.#resyncs.set(datacenter, resync);
+    return resync;
+  }
+
+  // ---- Values
   /** Applies a batch of received values. The datastore must have answered all earlier commands. */
   take(message: Copied, from: number, done: (isRefused: boolean) => void): void {
     const { datastore, log, datacenters, replicaSet, node } = this.#replica;
@@ -146,10 +201,12 @@ export class CopiedKeys {
     const version = new VersionVector(message.version);
     const origin = { version, timestamp: message.timestamp ?? node.timestamps.next() };
     node.timestamps.observe(origin.timestamp);
-    const missing = this.#missing.get(datacenter) ?? new MissingEntries(log, new Claims(log, version));
-    this.#missing.set(datacenter, missing);
+    const { missing, claims } = this.#resyncWith(datacenter, version);
     missing.update(version);
-    const { claims } = missing;
+    claims.update();
+    const flushes = [...missing.times.flushes, ...message.flushes ?? []];
+    const isFlush = (name: string, stamp: Stamp) =>
+      stamp.timestamp > 0 && flushOf(flushes, name).timestamp === stamp.timestamp;
     const lacksThird = missing.unknownTo(version).some((id) => !this.#isOwn(id));
     const operations: Effect[] = [];
     const kept: KeyName[] = [];
@@ -158,8 +215,13 @@ export class CopiedKeys {
     for (const [i, copy] of message.copies.entries()) {
       const name = namesOf(copy)[0]!;
       const [local, time] = [missing.times.of(name), message.times?.[i]];
-      const winner = time === undefined ? Winner.Unknown : laterOverwrite(local, time, log, version);
+      let winner = time === undefined ? Winner.Unknown : laterOverwrite(local, time, log, version);
       const isChanged = hasDropped && missing.times.hasLostChange(name);
+      const isFlushed = isFlush(name, local);
+      const outlivesFlush = winner === Winner.Local
+        ? isFlushed && time!.changedAt > local.timestamp
+        : winner === Winner.Received && isChanged && isFlush(name, time!) && local.changedAt > time!.timestamp;
+      if (outlivesFlush) winner = Winner.Neither;
       const isChangedThere = message.isChanged[i];
       const isChangedTwice = isChanged === true && isChangedThere !== false;
       const givesWay = this.#kept.delete(name) && isChangedTwice && !isFirst;
@@ -181,7 +243,7 @@ export class CopiedKeys {
       }
       if (keeps && losesChanges) datacenters.conflicts.settle(name);
       if (keeps) continue;
-      const shared = version.has(local) ? local.timestamp : 0;
+      const shared = version.has(local) || isFlushed ? local.timestamp : 0;
       const changes = missing.changesOf(
         name,
         version,
@@ -198,7 +260,6 @@ export class CopiedKeys {
     const applied = (isRefused: boolean) => {
       if (isRefused) return done(true);
       if (operations.length > 0) this.#append([], operations);
-      if (this.#adopted !== undefined) log.addCopies(this.#adopted);
       if (message.isLast) this.#finish(message, datacenter);
       done(false);
     };
@@ -208,6 +269,7 @@ export class CopiedKeys {
   #append(effects: readonly Effect[], operations: readonly Effect[]): void {
     const { log, node: { timestamps } } = this.#replica;
     this.#log({ id: log.nextId(), timestamp: timestamps.next(), effects, operations });
+    if (this.#adopted !== undefined) log.addCopies(this.#adopted);
   }
   #log(entry: Pick<Entry, "id" | "timestamp" | "effects" | "operations">): void {
     const { log, primary, isPrimary } = this.#replica;
@@ -224,7 +286,7 @@ export class CopiedKeys {
   /** Ends a resync, by recording in the log which entries the values include. */
   #finish({ version, hasAllKeys }: Copied, datacenter: number): void {
     for (const id of version) if (hasAllKeys || datacenterOf(id.epoch) === datacenter) this.include(id);
-    this.#missing.delete(datacenter);
+    this.#resyncs.delete(datacenter);
     this.#replica.datacenters.conflicts.copyEnded();
   }
 
@@ -247,19 +309,20 @@ export class CopiedKeys {
   #withoutOverwritten(entry: Entry): Entry {
     const { log } = this.#replica;
     if (this.#adopted === undefined) log.addCopies(this.#adopted = new KeyTimes());
-    const [adopted, { times }] = [this.#adopted, log];
-    if (adopted.records.size > 0 && adopted.end <= times.end) adopted.records.clear();
+    const [{ times }, { begun }] = [log, this.#flushes];
+    if (this.#adopted.size > 0 && this.#adopted.end <= times.end) this.#adopted = new KeyTimes(times.end);
+    const adopted = this.#adopted;
     // The operations of a flush replay the later overwrites.
-    if (adopted.records.size + times.records.size === 0 || entry.effects.some(changesAllKeys)) return entry;
+    if ((adopted.isEmpty && times.isEmpty && begun.length === 0) || entry.operations.some(changesAllKeys)) return entry;
     const stamp = { ...entry.id, timestamp: entry.timestamp };
     const isOverwritten = (name: string) =>
-      [adopted, times].some(({ records }) => isLater(records.get(name)?.overwrite ?? stamp, stamp));
+      [adopted.overwriteOf(name), times.overwriteOf(name), flushOf(begun, name)].some((other) => isLater(other, stamp));
     const isVoid = (effect: Effect) => effect.keys.length > 0 && namesOf(effect).every(isOverwritten);
     if (!entry.operations.some(isVoid)) return entry;
     return { ...entry, operations: entry.operations.filter((effect) => !isVoid(effect)) };
   }
   #withoutIncluded(entry: Entry): Entry {
-    if (this.#origins.size === 0) return entry;
+    if (this.#origins.isEmpty) return entry;
     const includes = (name: string) => this.#origins.get(name)?.version.has(entry.id) === true;
     const isLate = (name: string) => entry.timestamp <= (this.#origins.get(name)?.timestamp ?? -1) && !includes(name);
     const late = withoutExact(entry.effects).flatMap(namesOf).filter(isLate);

@@ -4,6 +4,8 @@
  * all keys or those that were changed or had a conflict settled here. Keys that change meanwhile are sent again. The
  * last batch belongs to one log position, from which the stream of entries continues.
  *
+ * There can be millions of keys, so their names come from the tables of times (resync_times.ts), a batch at a time.
+ *
  * A `version` (version vector) describes which entries a log has, by the last position of each primary's epoch.
  */
 import { Feature } from "../../../contracts/cluster_version.ts";
@@ -14,8 +16,9 @@ import type { SharedReplica } from "../base/shared.ts";
 import { sharedEnd, type VersionVector } from "../../log/version_vector.ts";
 import { Claim, Claims } from "./claims.ts";
 import type { RecentChanges } from "./recent_changes.ts";
-import { ResyncTimes } from "./resync_times.ts";
+import { ResyncTimes, STEP_ENTRIES } from "./resync_times.ts";
 import type { ValueTime } from "../../messages/messages.ts";
+import type { Flush } from "../../messages/times_parts.ts";
 import { namesOf } from "../../log/merge.ts";
 import { isClientKey } from "../../log/entry_log.ts";
 
@@ -39,6 +42,7 @@ export interface CopiedPart {
   readonly timestamp: number;
   readonly claims: readonly Claim[];
   readonly times: readonly ValueTime[] | undefined;
+  readonly flushes: readonly Flush[] | undefined;
 }
 
 export class DatacenterResync {
@@ -53,10 +57,15 @@ export class DatacenterResync {
   readonly #version: VersionVector;
   /** True if the other datacenter is missing entries that have been dropped from memory. */
   readonly #hasDropped: boolean;
-  /** The keys that this datacenter has changed since the entries that the other one has; undefined if unknown. */
-  #changed: Set<string> | undefined;
+  /** False if this datacenter may have changed keys that `#times` doesn't list. */
+  #knowsChanged = true;
+  /** True once `#times` and `#claims` have read the log. */
+  #isPrepared = false;
+  /** The changed keys that have yet to be added to `#walk`, and about how many they are at most. */
+  #changed: Iterator<string | undefined, void> | undefined;
+  #changedLeft = 0;
   /** The keys that changed up to this position have been added to `#walk`. */
-  #since: number;
+  #since = 0;
   #isBusy = false;
 
   /** `version` describes the entries that the other datacenter has. */
@@ -65,21 +74,37 @@ export class DatacenterResync {
     this.#claims = new Claims(replica.log, version);
     this.#times = new ResyncTimes(replica.log);
     this.#version = version;
-    this.#times.update(version);
     this.#hasDropped = position < replica.log.after;
     this.#replica = replica;
     this.#walk = new KeyWalk(replica);
     this.#epoch = replica.log.epoch.epoch;
     this.#hasAllKeys = hasAllKeys;
-    this.#changed = replica.datacenters.changedSince(position);
-    if (hasAllKeys || this.#changed === undefined) this.#walk.isScanning = true;
-    else this.#walk.add([...this.#changed, ...replica.datacenters.settledSince(position)].filter(isClientKey));
-    // A scan wouldn't find deleted keys, so keys with unreplicated changes are added by name.
     this.#walk.add([...this.#claims.names].filter(isClientKey));
-    if (this.#walk.isScanning) {
-      this.#walk.add([...replica.log.times.namesAfter(position, "lastOwn")].filter(isClientKey));
+    this.#prepare();
+  }
+  /** Does one step of finding the next keys. Returns true if a batch can be read. */
+  #prepare(): boolean {
+    const { log, node } = this.#replica;
+    const [walk, times] = [this.#walk, this.#times];
+    if (!this.#isPrepared) {
+      const hasClaims = this.#claims.update(true);
+      if (!times.update(this.#version, true) || !hasClaims) return false;
+      this.#isPrepared = true;
+      this.#knowsChanged = times.knowsChanged && (node.allows(Feature.KeyTimes) || !times.hasFlushed);
+      // A scan wouldn't find deleted keys, so the known ones are still added by name.
+      walk.isScanning = this.#hasAllKeys || !this.#knowsChanged;
+      this.#changed = times.walk();
+      this.#changedLeft = times.size;
+      this.#since = log.end;
     }
-    this.#since = replica.log.end;
+    for (let count = 0; this.#changed !== undefined && walk.namesLeft < STEP_ENTRIES; count++) {
+      if (count === 4 * STEP_ENTRIES) return walk.namesLeft > 0;
+      const { done, value: name } = this.#changed.next();
+      this.#changedLeft = done ? 0 : Math.max(0, this.#changedLeft - 1);
+      if (done) this.#changed = undefined;
+      else if (name !== undefined && isClientKey(name)) walk.add([name]);
+    }
+    return true;
   }
 
   get copiedKeys(): number {
@@ -87,7 +112,7 @@ export class DatacenterResync {
   }
   /** Keys that are still to be read; undefined if their number is unknown. */
   get keysLeft(): number | undefined {
-    return this.#walk.isScanning ? undefined : this.#walk.namesLeft;
+    return this.#walk.isScanning || !this.#isPrepared ? undefined : this.#walk.namesLeft + this.#changedLeft;
   }
 
   /** Reads the next batch, unless one is waiting to be sent. */
@@ -100,46 +125,57 @@ export class DatacenterResync {
   #read(): void {
     const { log, datacenters } = this.#replica;
     const walk = this.#walk;
+    if (!this.#isCurrent) return;
+    if (!this.#prepare()) return this.#continueAfter(0);
     if (!walk.isScanning) {
       const own = datacenters.changedSince(this.#since);
       const changed = this.#hasAllKeys ? log.changedKeys(this.#since) : own;
       walk.add([...changed ?? [], ...datacenters.settledSince(this.#since)].filter(isClientKey));
-      if (own === undefined) this.#changed = undefined;
-      for (const name of own ?? []) this.#changed?.add(name);
+      if (own === undefined) this.#knowsChanged = false;
       this.#since = log.end;
       // If the log can't name the changed keys, all keys are scanned.
       walk.isScanning = changed === undefined;
     }
-    if (walk.isDone) return this.#copied([], true);
+    if (walk.isDone) return this.#copied([], this.#changed === undefined);
     // A scan's last batch doesn't end the resync: the keys that changed during the scan follow.
     const wasScanning = walk.isScanning;
     walk.read((copies, advance) => {
       advance();
-      this.#copied(copies, !wasScanning && walk.isDone);
+      this.#copied(copies, !wasScanning && walk.isDone && this.#changed === undefined);
     });
   }
+  get #isCurrent(): boolean {
+    return this.#replica.isPrimary && this.#replica.log.epoch.epoch === this.#epoch;
+  }
   #copied(copies: readonly Effect[], isLast: boolean): void {
-    const { log, isPrimary, node, datacenters: { changes } } = this.#replica;
-    if (!isPrimary || log.epoch.epoch !== this.#epoch) return;
+    const { log, node, datacenters: { changes } } = this.#replica;
+    if (!this.#isCurrent) return;
     assert(this.part === undefined, "a batch of a resync is sent before the next one is read");
     const names = copies.map((copy) => namesOf(copy)[0]!);
     this.#claims.update();
     this.#times.update(this.#version);
+    const hasTimes = node.allows(Feature.KeyTimes);
+    const times = hasTimes ? names.map((name) => this.#times.of(name)) : undefined;
+    const isChanged = names.map((name) => this.#times.hasChanged(name) || (this.#knowsChanged ? false : undefined));
     this.part = {
       position: log.end,
       copies,
-      overwrittenAt: names.map((name) => changes.overwrittenAt(name)),
-      isChanged: names.map((name) => this.#changed?.has(name)),
+      overwrittenAt: names.map((name, i) => times?.[i]?.timestamp ?? changes.overwrittenAt(name)),
+      isChanged,
       version: log.version.ids,
       isLast,
       hasAllKeys: this.#hasAllKeys,
       timestamp: node.timestamps.next(),
-      claims: names.map((name) =>
-        this.#claims.to(name) || (this.#hasDropped && this.#changed?.has(name) ? Claim.Lost : Claim.None)
+      claims: names.map((name, i) =>
+        this.#claims.to(name) || (this.#hasDropped && isChanged[i] ? Claim.Lost : Claim.None)
       ),
-      times: node.allows(Feature.KeyTimes) ? names.map((name) => this.#times.of(name)) : undefined,
+      times,
+      flushes: hasTimes ? this.#times.flushes.filter((flush) => !this.#version.has(flush)) : undefined,
     };
-    node.after(this.#walk.sent(copies), () => {
+    this.#continueAfter(this.#walk.sent(copies));
+  }
+  #continueAfter(ms: number): void {
+    this.#replica.node.after(ms, () => {
       this.#isBusy = false;
       if (this.#replica.isPrimary) this.#replica.scheduleFlush();
     });

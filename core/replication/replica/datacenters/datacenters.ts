@@ -15,6 +15,7 @@
  *
  * A `version` (version vector) describes which entries a log has, by the last position of each primary's epoch.
  */
+import { Feature } from "../../../contracts/cluster_version.ts";
 import { assert } from "../../../lib/assert.ts";
 import { type EntryId, isExpired } from "../../../effects/effect.ts";
 import { EffectList } from "../../../effects/effect_list.ts";
@@ -45,8 +46,8 @@ interface ExchangingReplica extends SharedReplica {
 /** Delay before pulling entries again that the datastore has refused, in ms. */
 const RESTART_AFTER = 1000;
 /**
- * How long followers keep the entries that another datacenter may have missed, after it is reachable again. In units of
- * `primary_timeout`.
+ * Below `Feature.KeyTimes`, no primary tells its followers what the other datacenters have. They then keep all entries
+ * for this long after a cut, in units of `primary_timeout`.
  */
 const KEPT_TIMEOUTS = 600;
 /**
@@ -129,7 +130,8 @@ export class Datacenters {
     replica.log.onBacklog = () => this.#noteCut();
     if (replica.log.hasBacklog) this.#noteCut();
     replica.log.sharedWithOthers = () => this.#sharedWithOthers();
-    replica.log.onDrop = () => void (replica.isPrimary && this.changes.index.advance());
+    // Unlike `advance`, this empties an index that has far more keys than the log has entries.
+    replica.log.onDrop = () => void (replica.isPrimary && this.changes.index.include(Infinity, Infinity));
   }
 
   /** Called when this replica becomes the primary or steps down. */
@@ -146,6 +148,7 @@ export class Datacenters {
     if (log.uncertainKeys.length > 0) { for (const id of log.sent(0)) this.copied.include(id); }
     log.forgetSent();
     if (replicaSet.remote.length === 0) return;
+    log.lastShared = Math.min(log.lastShared, log.epoch.start, log.end);
     this.changes.reset();
     this.copied.clear();
     this.conflicts.begin();
@@ -193,17 +196,18 @@ export class Datacenters {
     this.#emptied.tick();
     this.conflicts.tick();
     this.streams.forward();
-    this.#replica.log.prepareTimes(this.#replica.primary.followers.committed);
+    const { log, primary: { followers } } = this.#replica;
+    const final = log.epoch.isDegraded ? followers.replicated : followers.committed;
+    // Without a stream, it is 0 until the other datacenter pulls again.
+    log.lastShared = Math.min(this.#sharedWithOthers(), final) || log.lastShared;
   }
 
-  /**
-   * The position up to which other datacenters no longer need this log. Only the primary knows it. A follower keeps
-   * everything for a while after a partition, because it may become the primary.
-   */
+  /** The position up to which other datacenters no longer need this log. A follower hears it from its primary. */
   #sharedWithOthers(): number {
     const { isPrimary, replicaSet: { remote }, log, node } = this.#replica;
     const datacenters = new Set(remote.map(({ datacenter }) => datacenter));
     if (isPrimary) return Math.min(...[...datacenters].map((datacenter) => this.streams.sharedWith(datacenter)));
+    if (log.isToldShared || node.allows(Feature.KeyTimes)) return Math.min(log.lastShared, log.end);
     return node.now - this.#cutAt < KEPT_TIMEOUTS * node.timings.primaryTimeout ? 0 : log.end;
   }
   #noteCut(): void {
@@ -286,6 +290,7 @@ export class Datacenters {
       }
     }
     for (const [datacenter, peer] of best) {
+      if (this.copied.isPaused(datacenter)) continue;
       const { epoch } = this.#primaries.get(peer)!;
       const source = this.#sources.get(datacenter);
       if (source?.peer === peer && source.epoch === epoch) continue;
@@ -323,10 +328,12 @@ export class Datacenters {
   }
 
   // ---- Received entries
+  #datacenterOf(from: number): number {
+    return this.#replica.replicaSet.remote.find(({ peer }) => peer === from)!.datacenter;
+  }
   #isExpected(from: number, { epoch, number }: Pulled | Copied): boolean {
-    const { isPrimary, log, replicaSet } = this.#replica;
-    const { datacenter } = replicaSet.remote.find(({ peer }) => peer === from)!;
-    const source = this.#sources.get(datacenter);
+    const { isPrimary, log } = this.#replica;
+    const source = this.#sources.get(this.#datacenterOf(from));
     // Entries that were sent to an earlier primary, or for an earlier pull, could leave a gap.
     return isPrimary && source?.peer === from && epoch === log.epoch.epoch && number === source.number;
   }
@@ -343,6 +350,10 @@ export class Datacenters {
   }
   #apply(from: number, entries: readonly Entry[]): void {
     const { log, datastore } = this.#replica;
+    const datacenter = this.#datacenterOf(from);
+    if (!this.copied.isReadyForEntries(entries, this.streams.receivedFrom(datacenter), datacenter)) {
+      return void this.#sources.delete(datacenter);
+    }
     const merged = this.#merge(entries);
     for (const { id } of merged) log.willApply(id.epoch, id.position);
     const operations = merged.flatMap((entry) => entry.operations);
@@ -362,7 +373,8 @@ export class Datacenters {
     // Only a primary with a quorum can tell whether a majority had the entries that this datacenter has lost.
     const own = log.epoch.isDegraded ? [] : catchUp.merge(lost, true);
     const others = missing.filter((entry) => !this.#isOwn(entry));
-    const once = withoutRepeated(log, this.changes.merge(others), (names) => this.settle(names));
+    const merged = this.copied.withoutFlushes(others, (others) => this.changes.merge(others));
+    const once = withoutRepeated(log, merged, (names) => this.settle(names));
     return [...own, ...once.map((entry) => this.copied.without(entry))];
   }
   #isOwn({ id }: Entry): boolean {
@@ -379,6 +391,8 @@ export class Datacenters {
   }
   #onCopied(from: number, message: Copied): void {
     if (!this.#isExpected(from, message)) return;
+    const datacenter = this.#datacenterOf(from);
+    if (!this.copied.isReadyFor(message, datacenter)) return void this.#sources.delete(datacenter);
     this.copied.take(message, from, (isRefused) => {
       if (isRefused) this.#restart(from);
       this.#ackIsDue = true;
@@ -395,8 +409,8 @@ export class Datacenters {
   #keysSince(position: number, field: "lastOwn" | "settled", effectsOf: typeof changesOf): Set<string> | undefined {
     const { log, log: { times } } = this.#replica;
     const isLost = position < log.oldest;
-    if (isLost && position < times.after) return undefined;
-    const changed = isLost ? times.namesAfter(position, field) : new Set<string>();
+    if (isLost && position < Math.max(times.namesAfter, times.flushed)) return undefined;
+    const changed = isLost ? times.names((record) => record[field] > position) : new Set<string>();
     for (let next = (isLost ? times.end : position) + 1; next <= log.end; next++) {
       const entry = log.at(next);
       if (!this.#isOwn(entry)) continue;

@@ -380,8 +380,10 @@ export class LogStreams {
     const writes = counter.count(log, position, (epoch) => datacenterOf(epoch) === own);
     const hasLost = position < log.oldest ||
       (stream === undefined && log.oldest > 0 && timestamps.ageOf(log.archiveBase.timestamp) < cutMs);
-    const { after, forgottenAt } = log.times;
-    const hasForgotten = stream === undefined ? after > 0 && timestamps.ageOf(forgottenAt) < cutMs : position < after;
+    const { namesAfter, forgottenAt, skippedAt } = log.times;
+    const hasForgotten = stream === undefined
+      ? namesAfter > 0 && timestamps.ageOf(Math.max(forgottenAt, skippedAt)) < cutMs
+      : position < namesAfter;
     return {
       writes,
       ms: writes === 0 ? 0 : this.#ageAt(position),

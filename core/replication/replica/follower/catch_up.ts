@@ -18,9 +18,9 @@ import { BinaryError } from "../../../lib/binary_codec.ts";
 import { Applying, Copying } from "../base/datastore_link.ts";
 import { isDerived, nameOf, textOf, toKeyName } from "../../log/entry_log.ts";
 import { portionAfter } from "../primary/followers.ts";
+import { type BacklogPlan, planBacklog } from "./backlog_plan.ts";
 import { Resync, type ResyncPlan } from "../primary/resync.ts";
 import { exists } from "../../log/key_names.ts";
-import { KeyTimes } from "../../log/key_times.ts";
 import { beforePlaceholders, keysOfPlaceholders } from "../../log/lost_entries.ts";
 import type { SharedReplica } from "../base/shared.ts";
 import type { DiskRoom } from "../primary/disk_room.ts";
@@ -208,7 +208,10 @@ export class CatchUp {
     const uncertainKeys = hasUncertain ? log.uncertainKeys : [];
     const hasMerged = log.initialKeys?.type === "merged";
     const takesParts = largeValues !== undefined;
-    return { needsAllKeys, hasMerged, uncertainKeys, deletesExpired, needsEarlier, partial, takesParts };
+    const backlog = replicaSet.remote.length > 0
+      ? { gapEnd: log.times.after > log.lastShared ? log.times.after : 0, isEmpty: !log.hasBacklog }
+      : undefined;
+    return { needsAllKeys, hasMerged, uncertainKeys, deletesExpired, needsEarlier, partial, takesParts, backlog };
   }
 
   // ---- On the primary
@@ -296,18 +299,19 @@ export class CatchUp {
     const { log, datastore, node, replicaSet, coordinator: { statuses } } = this.#replica;
     // Entries use the replica's disk space even if it doesn't apply them.
     const room = statuses.roomOf(from);
-    const sizes = {
-      ...node.sizes,
-      log: Math.min(node.sizes.log, room),
-      portion: Math.min(node.sizes.portion, room / 4),
-    };
-    let plan = planCatchup(log, join, divergent, sizes, !statuses.canVote(from));
+    const sizes = { ...node.sizes, portion: Math.min(node.sizes.portion, room / 4) };
+    const backlog = planBacklog(log, join, room / 2);
+    let plan = planCatchup(log, join, divergent, sizes, !statuses.canVote(from), backlog);
+    if (plan.base !== undefined && backlog.lacked < plan.after && node.allows(Feature.KeyTimes)) {
+      plan = { ...plan, copy: { ...plan.copy, timesUpTo: plan.after } };
+    }
     if (plan.copy.scan !== undefined && [from, node.self].every((peer) => node.locks?.canLock(peer))) {
       // Scans don't return transaction records, so their key is added by name.
       const { database, key } = recordsOf(replicaSet.id);
       plan = { ...plan, copy: { ...plan.copy, names: new Set([...plan.copy.names, nameOf(database, key)]) } };
     }
-    const { scan, names } = plan.copy;
+    const { scan, names, timesUpTo } = plan.copy;
+    if (timesUpTo !== undefined) return this.#sendPartly(from, join, plan);
     if (scan === undefined && names.size === 0) return this.#send(from, join, plan, [], true);
     if (scan !== undefined || names.size > KEYS_AT_ONCE) return this.#sendPartly(from, join, plan);
     const { epoch } = log.epoch;
@@ -316,7 +320,7 @@ export class CatchUp {
     const copied = (copies: readonly Effect[]) => {
       if (!this.#replica.isPrimary || log.epoch.epoch !== epoch) return;
       // The log no longer has these entries.
-      if (plan.after < log.after) return this.#answer(from, join, divergent);
+      if (plan.after < log.oldest) return this.#answer(from, join, divergent);
       // The values are those after the last entry, so all entries must be in the same message.
       const isWhole = !hasLarge && this.#entriesAfter(plan.after).length === log.end - plan.after &&
         log.changedKeys(plan.copy.since, isDerived)?.size === 0;
@@ -347,9 +351,9 @@ export class CatchUp {
     const { log, round, primary, node, room: { dataBytes } } = this.#replica;
     const { epoch: { epoch }, epochs, isConsistent, end } = log;
     const entries = this.#entriesAfter(after);
-    const times = base && node.allows(Feature.KeyTimes) ? log.timesUpTo(after)?.encode() : undefined;
+    const shared = log.isOwn !== undefined && node.allows(Feature.KeyTimes) ? log.lastShared : undefined;
     const data = { after, base, entries, applyAfter, copies, hasAllKeys, isLast, isConsistent };
-    this.#replica.send(from, { type: "catchup", number, epoch, epochs, ...data, round, end, dataBytes, times });
+    this.#replica.send(from, { type: "catchup", number, epoch, epochs, ...data, round, end, dataBytes, shared });
     primary.followers.add(from, after + entries.length, copy);
     node.counters.keysCopied += copies.length;
   }
@@ -412,7 +416,9 @@ export class CatchUp {
     const { log, node, follower } = replica;
     assert(!replica.isPrimary, "a primary never adopts another log");
     if (base === undefined) log.truncate(after);
-    else log.replaceAfter(after, base, copy.times && KeyTimes.decode(copy.times));
+    else log.replaceAfter(after, base);
+    log.lastShared = copy.shared ?? Math.min(log.lastShared, after);
+    log.isToldShared = copy.shared !== undefined;
     assert(log.end === after, "entries keep the positions that their primary gave them");
     log.neededAfter = Infinity;
     for (const entry of entries) {
@@ -488,12 +494,14 @@ export class CatchUp {
     const { known, role } = this.#replica;
     return known.peer === from && role.is(RoleKind.Follower, epoch) && number === this.#joinCount;
   }
-  onCopy(from: number, { number, epoch, after, copies, isLast, round, parts }: Message & { type: "copy" }): void {
+  onCopy(from: number, message: Message & { type: "copy" }): void {
+    const { number, epoch, after, copies, isLast, round, parts, times } = message;
     const replica = this.#replica;
     const isJoined = () => this.#isLatestCopy(from, number, epoch);
     if (!isJoined()) return;
     // This replica has refused an entry that these values include.
     if (after !== replica.log.end) return replica.leaveEpoch();
+    if (times !== undefined) replica.log.mergeTimes(times);
     const applied = (isRefused: boolean) => {
       if (!isJoined()) return;
       if (isRefused) return this.#giveUp(epoch);
@@ -551,13 +559,18 @@ function planCatchup(
   divergent: ReadonlySet<string>,
   sizes: LogSizes,
   mayHaveRestarted: boolean,
+  backlog: BacklogPlan,
 ): CatchupPlan {
   const { end } = log;
   const hasEntries = shared >= log.after;
-  const after = hasEntries && !needsAllKeys && !needsEarlier
+  const isContinued = backlog.isContinued ?? (hasEntries && !needsAllKeys && !needsEarlier);
+  // The replica is also sent entries that its data already includes, because it would need them as the primary: the
+  // most recent ones, to deduplicate retries, and those that another datacenter is missing.
+  const after = isContinued
     ? shared
-    : earlierStart(log, hasEntries && !needsAllKeys ? shared : end, sizes);
-  const base = after < shared || !hasEntries || needsAllKeys ? log.baseAt(after, log.base) : undefined;
+    : Math.min(log.startOf(hasEntries && !needsAllKeys ? shared : end, 2 * sizes.portion), backlog.after);
+  const isReplaced = !isContinued && (after < shared || !hasEntries || needsAllKeys || backlog.isContinued === false);
+  const base = !isReplaced ? undefined : after < log.after ? log.archiveBase : log.baseAt(after, log.base);
   const keptAfter = (position: number) =>
     deletesExpired ? keptKeys(log, mayHaveRestarted ? beforeLostReports(log, position) : position) : [];
   if (!needsAllKeys && hasEntries) {
@@ -578,20 +591,6 @@ function planCatchup(
   const merged = hasMerged ? log.changedSinceMerge : undefined;
   const copy = { scan: "values", names: merged ?? new Set<string>(), since: end } as const;
   return { after, base, applyAfter: end, copy, hasAllKeys: merged === undefined };
-}
-
-/**
- * The position from which a replica is sent entries that its data already includes, because it would need them as the
- * primary. These are the most recent entries, to deduplicate retries, and the entries that another datacenter is
- * missing. Without the latter it could only resync that datacenter, which loses increments if both sides have to
- * resync.
- */
-function earlierStart(log: StoredLog, end: number, sizes: LogSizes): number {
-  // The replica is sent the times of the earlier keys, which are ready up to this position.
-  const timed = log.times.end;
-  if (log.hasBacklog && timed <= end && timed - log.after > (log.end - log.after) / 4) return timed;
-  const lacked = Math.max(log.sharedWithOthers(), log.startOf(end, sizes.log / 2));
-  return Math.min(log.startOf(end, 2 * sizes.portion), lacked);
 }
 
 /**

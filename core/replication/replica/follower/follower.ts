@@ -103,6 +103,9 @@ export class Follower {
       else if (this.#follows(from, epoch)) this.#replica.leaveEpoch();
     });
   }
+  onShared(from: number, { epoch, position }: Message & { type: "shared" }): void {
+    if (this.#follows(from, epoch)) this.#replica.log.lastShared = position;
+  }
   /** Batches small entries that nothing is waiting for, to save round trips to the server. */
   #collect({ isAwaited, entries: { count, start, end } }: Append, isAccepted: boolean): void {
     const { datastore, node } = this.#replica;

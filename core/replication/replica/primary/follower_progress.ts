@@ -57,6 +57,8 @@ export class FollowerProgress {
   end = 0;
   round = -1;
   remembersRequests = false;
+  /** The position in its last `shared` message. */
+  shared = 0;
   /** Positions of unsent entries with large requests that the follower's own node coordinated, and so already has. */
   readonly own = new Set<number>();
   /** The follower's resync, if it needed one. */

@@ -10,6 +10,7 @@
  * All requests wait while a majority lags. For a minority only bulk loads wait, and for a slow follower nothing does
  * (follower_pace.ts).
  */
+import { Feature } from "../../../contracts/cluster_version.ts";
 import { assert } from "../../../lib/assert.ts";
 import { BinaryError } from "../../../lib/binary_codec.ts";
 import { Consistency } from "../../../pipeline/consistency.ts";
@@ -37,6 +38,8 @@ const SKIP_SHARE = 1 / 4;
 const CROWDED_BYTES = 2048;
 /** The skipped followers are asked, too, if a round has had no majority for this long. */
 const HEDGE_MS = 4;
+/** The window of a follower that is sent archived entries, in units of `LogSizes.portion`. Reading them blocks. */
+const ARCHIVED_PORTIONS = 2;
 
 export class Followers {
   readonly #replica: SharedReplica;
@@ -96,7 +99,7 @@ export class Followers {
     follower.notedBytes = node.links.sentBytes(peer);
     this.#followers.push(follower);
     if (sent >= log.end) return;
-    follower.allowance = log.bytesBetween(Math.max(sent, log.after), log.end);
+    follower.allowance = this.#bytesBetween(sent, log.end);
     this.requestRound();
   }
   remove(peer: number): void {
@@ -224,7 +227,7 @@ export class Followers {
     let message: Append | undefined;
     for (const follower of this.#followers) {
       assert(follower.sent <= log.end, "a primary never takes back an entry that it has sent");
-      if (follower.sent < log.after) {
+      if (follower.sent < log.oldest) {
         if (follower.delivery !== Delivery.Postponed) this.#needsResync(follower);
         continue;
       }
@@ -269,7 +272,7 @@ export class Followers {
   }
   #canSkip({ canVote, isCoordinator, hasUnsent, sent, sentAt }: FollowerProgress): boolean {
     const { log, node } = this.#replica;
-    return canVote && !isCoordinator && !hasUnsent && node.now - sentAt < SKIP_MS &&
+    return canVote && !isCoordinator && !hasUnsent && sent >= log.after && node.now - sentAt < SKIP_MS &&
       log.bytesBetween(sent, log.end) < SKIP_SHARE * this.#sizes.portion;
   }
   /** Sends the skipped followers a round when the others are slow, or no more rounds follow. */
@@ -297,7 +300,8 @@ export class Followers {
     const throttles = !pace.isSlow && (allowance === 0 ? follower.isBehind : excess > allowance);
     follower.throttlesFrom = throttles ? Math.min(follower.throttlesFrom, unsent) : Infinity;
     if (pace.isSlow) return;
-    log.neededAfter = Math.min(log.neededAfter, sent);
+    // Otherwise the later entries go to the archive, too.
+    if (sent >= log.after) log.neededAfter = Math.min(log.neededAfter, sent);
     this.hasUnsent ||= allowance === 0;
     this.isAnyBehind ||= throttles;
   }
@@ -329,9 +333,9 @@ export class Followers {
     return message;
   }
   #hasRoom(follower: FollowerProgress): boolean {
-    const { node } = this.#replica;
-    const { inFlight } = this.#sizes;
-    const { window } = follower.pace;
+    const { node, log } = this.#replica;
+    const { inFlight, portion } = this.#sizes;
+    const window = Math.min(follower.pace.window, follower.sent < log.after ? ARCHIVED_PORTIONS * portion : Infinity);
     if (follower.inFlight > window) {
       follower.inFlight = this.#bytesBetween(follower.end, follower.sent);
     }
@@ -346,13 +350,14 @@ export class Followers {
     const { log, node: { now, timings: { primaryTimeout } } } = this.#replica;
     return this.#followers.some(({ end, movedAt }) =>
       end < log.end && now - movedAt < primaryTimeout &&
-      log.bytesBetween(Math.max(end, log.after), log.end) > this.#sizes.portion
+      this.#bytesBetween(end, log.end) > this.#sizes.portion
     );
   }
   /** Called every heartbeat interval. */
   tick(): void {
     for (const follower of this.#followers) {
       this.#sample(follower);
+      this.#sendShared(follower);
       this.#roundIsDue ||= follower.isOwedRound;
       if (follower.delivery !== Delivery.Postponed) continue;
       if (follower.pace.isResyncDue || !this.#isMajority(({ delivery }) => delivery !== Delivery.Postponed)) {
@@ -361,6 +366,13 @@ export class Followers {
     }
     this.#notedEnd = this.#replica.log.end;
     if (this.#roundIsDue || this.isAnyBehind) this.#replica.scheduleFlush();
+  }
+  /** Tells a follower which entries it needn't keep for other datacenters. Its first `ack` shows that it has joined. */
+  #sendShared(follower: FollowerProgress): void {
+    const { log: { lastShared, epoch: { epoch } }, node } = this.#replica;
+    if (follower.shared === lastShared || follower.round < 0 || !node.allows(Feature.KeyTimes)) return;
+    follower.shared = lastShared;
+    this.#replica.send(follower.peer, { type: "shared", epoch, position: lastShared });
   }
   #sample(follower: FollowerProgress): void {
     const { node, log } = this.#replica;
@@ -389,10 +401,10 @@ export class Followers {
     // Otherwise the log would grow with each such chance.
     if (follower.allowance > OVERRUN_SHARE * this.#sizes.log && this.#isMajority(keepsUp)) pace.isSlow = true;
   }
-  /** Dropped entries don't count. */
+  /** Entries that the log no longer has don't count. */
   #bytesBetween(after: number, end: number): number {
     const { log } = this.#replica;
-    return log.bytesBetween(Math.min(end, Math.max(after, log.after)), end);
+    return log.bytesBetween(Math.min(end, Math.max(after, log.oldest)), end);
   }
   /**
    * True if prompt acknowledgements are needed regardless of requests: for other datacenters, a resync or a handover.

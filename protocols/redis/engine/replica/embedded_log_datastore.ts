@@ -6,7 +6,7 @@ import type { ReplicaHost } from "../../../../core/storage/embedded/embedded_dat
 import { EngineLogs } from "../../../../core/storage/embedded/replica/engine_logs.ts";
 import { EmbeddedReplica, type ReplicaParts } from "./embedded_replica.ts";
 
-import { asWrite, existsCommand, overwrite } from "../../effects/key_commands.ts";
+import { asWrite, deletionOf, existsCommand, overwrite } from "../../effects/key_commands.ts";
 import { dumpFound } from "../dump/payload.ts";
 
 type LogDatastoreParts = ReplicaHost & Pick<ReplicaParts, "effects">;
@@ -38,6 +38,7 @@ export class EmbeddedLogDatastore extends EngineLogs {
     this.#parts.effects.usesLaterCommands = isAllowed;
   }
   readonly existsCommand = existsCommand;
+  readonly deletionOf = deletionOf;
   createCommand(name: KeyName): ClientCommand | undefined {
     const dataset = this.#parts.engine.dataset(name.database);
     if (dataset.keyspace.find(encodeLatin1(name.key)) === 0) return undefined;

@@ -4,6 +4,7 @@ import { BacklogFiles } from "../../../../../core/replication/log/backlog_files.
 import { BacklogFolder } from "../../../../../core/replication/log/backlog_folder.ts";
 import { LogMemory } from "../../../../../core/replication/log/log_memory.ts";
 import { StoredLog } from "../../../../../core/replication/log/stored_log.ts";
+import { ByteWriter } from "../../../../../core/lib/bytes.ts";
 import { SeededRandom } from "../../../../../core/system/random.ts";
 import firstFormat from "../../../../fixtures/backlog_files.json" with { type: "json" };
 import { entryAt, overwrite } from "../../../../support/log_entries.ts";
@@ -53,11 +54,11 @@ class Node {
     Object.assign(this.log, { isOwn: () => true, sharedWithOthers: () => this.shared });
   }
   /** Appends entries, and keeps the last `inMemory` of all. */
-  write(count: number, inMemory = 5, epoch = 1): void {
+  write(count: number, inMemory = 5, epoch = 1, keyCount = Infinity): void {
     const { log, datastore } = this;
     for (; count > 0; count--) {
       const position = log.end + 1;
-      const key = this.keys[position - 1] = `k${position}${epoch === 1 ? "" : `e${epoch}`}`;
+      const key = this.keys[position - 1] = `k${position % keyCount}${epoch === 1 ? "" : `e${epoch}`}`;
       log.append(entryAt(position, [overwrite(key)], { id: { epoch, position } }));
     }
     if (datastore instanceof ServerDatastore) datastore.writeRecord();
@@ -69,8 +70,10 @@ class Node {
     assertEquals(log.slice(oldest).map(({ effects }) => effects[0]!.keys[0]), this.keys.slice(oldest, end));
     assertEquals(Math.max(0, ...log.archiveBase.version.map(({ position }) => position)), oldest);
     assert(times.end >= oldest);
-    for (const [name, { overwrite }] of times.records) assertEquals(name, `0:${this.keys[overwrite.position - 1]}`);
-    for (const key of this.keys.slice(times.after, times.end)) assert(times.records.has(`0:${key}`), key);
+    for (const name of times.names(() => true)) {
+      assertEquals(name, `0:${this.keys[times.get(name)!.overwrite.position - 1]}`);
+    }
+    for (const key of this.keys.slice(times.after, times.end)) assert(times.get(`0:${key}`), key);
   }
   async paths(): Promise<string[]> {
     await settled();
@@ -199,7 +202,7 @@ Deno.test("BacklogFiles gives up the archive if a file is damaged while the node
   }
   assertThrows(() => node.log.at(1), Error, "damaged");
   node.log.releaseShared();
-  assertEquals([node.log.oldest, node.log.times.after], [55, 55]);
+  assertEquals([node.log.oldest, node.log.times.after], [55, 0]);
   node.check();
 });
 
@@ -209,19 +212,45 @@ Deno.test("BacklogFiles opens the files of its first format", () => {
   const files = Object.entries(firstFormat).map(([path, text]) => [path, Uint8Array.fromBase64(text)] as const);
   node.disk.restoreFiles(new Map(files));
   node.restart();
-  assertEquals([node.log.oldest, node.log.times.after, node.log.times.records.size], [29, 0, 29]);
+  assertEquals([node.log.oldest, node.log.times.after, node.log.times.size], [29, 0, 29]);
+  node.check();
+  for (let count = 0; count < 8; count++) node.write(9);
+  node.restart();
+  assertEquals(node.log.times.after, 0);
   node.check();
 });
 
-Deno.test("StoredLog.prepareTimes() reads committed entries up to the middle of memory, for another replica", () => {
-  const [node, other] = [new Node(new MemoryDatastore(), 0), new Node()];
-  const { log } = node;
-  node.write(60, 40);
-  assertEquals([30, 60].map((committed) => (log.prepareTimes(committed), log.times.end)), [30, 40]);
-  assert(log.timesUpTo(40) === log.times);
-  other.log.replaceAfter(45, log.baseAt(45, log.base), log.timesUpTo(45));
-  other.restart();
-  assertEquals([log.times.end, other.log.times.after, other.log.times.records.size], [40, 0, 45]);
+Deno.test("BacklogFiles compacts the files of the times while the same keys change, and loses none", async () => {
+  const node = new Node(new MemoryDatastore(), 0);
+  node.write(100);
+  for (let round = 1; round <= 400; round++) {
+    node.write(9, 5, 1, 7);
+    await settled();
+    if (round % 130 !== 0) continue;
+    node.restart();
+    assertEquals([node.log.times.after, node.log.times.size], [0, 101]);
+    node.check();
+  }
+  const bytes = node.disk.copyFiles().values().reduce((sum, { length }) => sum + length, 0);
+  assert(bytes < 5 * node.log.times.bytes, `${bytes} bytes`);
+});
+
+Deno.test("StoredLog.mergeTimes() stores the primary's times, which are complete only with the last part", () => {
+  for (const isInterrupted of [false, true]) {
+    const [{ log }, other] = [new Node(new MemoryDatastore(), 0), new Node()];
+    for (let position = 1; position <= 45; position++) log.append(entryAt(position, [overwrite(`k${position}`)]));
+    log.drop(45);
+    other.log.replaceAfter(45, log.base);
+    const read = log.times.reader();
+    for (let hasMore = true; hasMore;) {
+      const out = new ByteWriter();
+      hasMore = read(out, 500);
+      const head = hasMore || isInterrupted ? undefined : log.times.head;
+      other.log.mergeTimes({ records: out.bytes.subarray(0, out.length), head });
+    }
+    other.restart();
+    assertEquals([other.log.times.after, other.log.times.size], [isInterrupted ? 45 : 0, 45]);
+  }
 });
 
 Deno.test("BacklogFolder.keepOnly() deletes the files of other logs, and creates no folder", async () => {

@@ -53,7 +53,9 @@ for (const [name, { logged, has = "", written = "", dropped = 0, claim }] of Obj
     replica.elect("A2");
     if (dropped > 0) replica.log.drop(dropped);
     replica.store.writtenBefore = idsOf(written).map((id) => ({ id, database: 0, key: "k" }));
-    assertEquals(new Claims(replica.log, vectorOf(has)).to("0:k"), claim);
+    const claims = new Claims(replica.log, vectorOf(has));
+    claims.update();
+    assertEquals(claims.to("0:k"), claim);
   });
 }
 
@@ -62,6 +64,7 @@ Deno.test("Claims.update() adds the keys of new entries", () => {
   replica.log.isOwn = replica.isOwn;
   replica.add("A1 SET a");
   const claims = new Claims(replica.log, vectorOf(""));
+  claims.update();
   replica.add("A1 SET 1:b");
   assertEquals([...claims.names], ["0:a"]);
   claims.update();

@@ -52,7 +52,7 @@ function setUp(datacenter = A) {
   return { replica, copied, calls, take, dropWrite };
 }
 
-const WRITES = { no: "SET other", yes: "SET k", unknown: "FLUSHALL" };
+const WRITES = { no: "SET other", yes: "SET k", unknown: "SWAPDB 0 1" };
 const FLAGS = { no: false, yes: true, unknown: undefined };
 type Changed = keyof typeof WRITES;
 const LOGGED = { received: [["", "VALUE k"]], local: [], "local, logged again": [["VALUE k", ""]] };
@@ -97,7 +97,7 @@ const timed: Record<string, { lost: string[]; time: ValueTime; has?: string; app
     applied: "",
   },
   "adopts an overwrite that is later than all that this log has forgotten": {
-    lost: ["10 FLUSHALL"],
+    lost: ["10 SWAPDB 0 1"],
     time: timeOf(20),
     applied: "VALUE k",
   },
@@ -105,6 +105,12 @@ const timed: Record<string, { lost: string[]; time: ValueTime; has?: string; app
     lost: ["30 SET k", "31 SET other"],
     has: "1",
     time: timeOf(0, { changed: 40 }),
+    applied: "VALUE k",
+  },
+  "keeps the absence of a key that was flushed later": { lost: ["30 FLUSHALL"], time: timeOf(20), applied: "" },
+  "adopts a value that has changed since a flush": {
+    lost: ["10 FLUSHALL"],
+    time: timeOf(0, { changed: 20 }),
     applied: "VALUE k",
   },
   "settles a kept value that lacks later changes": {
@@ -179,7 +185,7 @@ Deno.test("CopiedKeys.take() gives way to the earlier datacenter if a value that
 
 Deno.test("CopiedKeys.take() follows the higher claim if it isn't known what has changed here", () => {
   const unknown = setUp();
-  unknown.dropWrite("FLUSHALL");
+  unknown.dropWrite("SWAPDB 0 1");
   assertEquals(unknown.take({ isChanged: [undefined], claims: [Claim.None] }).applied, "");
   assertEquals(unknown.take({ isChanged: [undefined], claims: [Claim.Perhaps] }).applied, "VALUE k");
   unknown.replica.add("A1 INCR k");

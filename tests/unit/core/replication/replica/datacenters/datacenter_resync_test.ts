@@ -7,8 +7,9 @@ import {
 } from "../../../../../../core/replication/replica/datacenters/datacenter_resync.ts";
 import { effectOf, idsOf, LOCK, TestReplica, textsOf, vectorOf } from "./test_replica.ts";
 
-function setUp(logged: readonly string[], { has = "", hasAllKeys = false, dropped = 0 } = {}) {
+function setUp(logged: readonly string[], { has = "", hasAllKeys = false, dropped = 0, isUpgrading = false } = {}) {
   const replica = new TestReplica();
+  replica.node.isUpgrading = isUpgrading;
   const parts = replica.resyncParts();
   replica.add(...logged);
   if (dropped > 0) replica.log.drop(dropped);
@@ -34,7 +35,7 @@ Deno.test("DatacenterResync sends the keys that were changed or settled here sin
   assertEquals(next(), {
     position: 5,
     copies: [effectOf("VALUE a"), effectOf("VALUE s")],
-    overwrittenAt: [7, 7],
+    overwrittenAt: [2, 0],
     isChanged: [true, false],
     version: idsOf("A1:5 B1:1"),
     isLast: true,
@@ -42,6 +43,7 @@ Deno.test("DatacenterResync sends the keys that were changed or settled here sin
     timestamp: 6,
     claims: [Claim.Logged, Claim.None],
     times: [{ ...idsOf("A1:2")[0]!, timestamp: 2, bound: 0, changedAt: 2 }, { ...NO_STAMP, bound: 0, changedAt: 0 }],
+    flushes: [],
   });
   assertEquals([resync.copiedKeys, resync.keysLeft], [2, 0]);
 });
@@ -73,12 +75,33 @@ Deno.test("DatacenterResync of all keys sends deleted keys, a scan, and what any
 
 for (const when of ["before", "after"]) {
   Deno.test(`DatacenterResync scans all keys if a flush ${when} its start hides which have changed`, () => {
-    const { replica, next } = setUp(when === "before" ? ["A1 FLUSHALL"] : []);
+    const { replica, next } = setUp(when === "before" ? ["A1 FLUSHALL"] : [], { isUpgrading: true });
     if (when === "after") replica.add("A1 FLUSHALL");
     assertEquals(summaryOf(next()), ["VALUE x; VALUE y", [undefined, undefined], false]);
     assertEquals(summaryOf(next()), ["", [], true]);
   });
 }
+
+Deno.test("DatacenterResync sends a flush in place of a scan", () => {
+  const { next } = setUp(["A1 SET a", "A1 FLUSHDB 0", "A1 INCR b"], { dropped: 2 });
+  const part = next();
+  assertEquals(summaryOf(part), ["VALUE a; VALUE b", [true, true], true]);
+  assertEquals(part.flushes, [{ ...idsOf("A1:2")[0]!, timestamp: 2, database: 0 }]);
+  assertEquals(part.times!.map(({ timestamp }) => timestamp), [2, 2]);
+});
+
+Deno.test("DatacenterResync reads a long log in steps, and sends each key once", () => {
+  const names = Array.from({ length: 9000 }, (_, i) => `k${i % 7000}`);
+  const { replica, resync } = setUp(names.map((name) => `A1 SET ${name}`), { dropped: 4000 });
+  assertEquals(resync.keysLeft, undefined);
+  const sent: string[] = [];
+  for (let isLast = false; !isLast; resync.part = undefined, replica.advance(5)) {
+    resync.read();
+    sent.push(...resync.part?.copies.map(({ keys }) => keys[0]!) ?? []);
+    isLast = resync.part?.isLast === true;
+  }
+  assertEquals(sent.sort(), names.slice(0, 7000).sort());
+});
 
 Deno.test("DatacenterResync.read() waits for the throttle, and until the last batch is taken", () => {
   const { replica, resync } = setUp(["A1 SET a"], { hasAllKeys: true });

@@ -408,8 +408,21 @@ Deno.test("Datacenters.watch() persists entries from well before a cut, until th
   assertEquals(keptAfter(1), undefined);
 });
 
-Deno.test("Datacenters makes a follower keep its log for 600 timeouts after one of two datacenters was cut off", () => {
+Deno.test("Datacenters makes a follower keep the entries that its primary hasn't released, however old", () => {
+  const { replica, datacenters } = setUp();
+  replica.add("A1 SET k", "A1 SET k", "A1 SET k");
+  datacenters.receive(10, pullOf("A1:2"));
+  const sharedAt = (committed: number) => (replica.committed = committed, datacenters.tick(), replica.log.lastShared);
+  assertEquals([sharedAt(1), sharedAt(3)], [1, 2]);
+  replica.isPrimary = false;
+  replica.advance(1e7);
+  datacenters.watch();
+  assertEquals(replica.log.sharedWithOthers(), 2);
+});
+
+Deno.test("Datacenters makes a follower keep its log for 600 timeouts after a cut, during an upgrade", () => {
   const { replica, datacenters } = setUp(new TestReplica(A, 3));
+  replica.node.isUpgrading = true;
   replica.isPrimary = false;
   replica.add("A1 SET k");
   assertEquals(replica.log.sharedWithOthers(), 1);

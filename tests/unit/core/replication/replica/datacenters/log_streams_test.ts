@@ -150,7 +150,7 @@ Deno.test("LogStreams.flush() sends values in place of dropped entries, once com
     ms: 0,
     streams: 1,
     exceedsLog: true,
-    lacksTimes: true,
+    lacksTimes: false,
     keysCopied: 2,
     keysLeft: 0,
   });

@@ -322,6 +322,7 @@ export class TestReplica {
   resyncParts(): CopyingReplica["datacenters"] {
     const ownSince = (position: number) => this.history.slice(position).filter(({ id }) => this.isOwn(id.epoch));
     this.log.isOwn = this.isOwn;
+    this.log.sharedWithOthers = () => 0;
     return {
       changes: { overwrittenAt: () => 7 },
       changedSince(position) {

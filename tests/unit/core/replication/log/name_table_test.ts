@@ -1,0 +1,34 @@
+import { assertEquals, assertThrows } from "@std/assert";
+import { BinaryError } from "../../../../../core/lib/binary_codec.ts";
+import { ByteWriter } from "../../../../../core/lib/bytes.ts";
+import { NameTable, NO_RECORD } from "../../../../../core/replication/log/name_table.ts";
+
+Deno.test("NameTable finds each name, and lists them in order, whatever their sizes", () => {
+  const names = Array.from({ length: 30_000 }, (_, i) => `${i % 3}:\xff:${Math.floor(i / 3)}`);
+  names.splice(9000, 0, "0:", `1:${"x".repeat(1_100_000)}`);
+  const table = new NameTable(2);
+  names.forEach((name, i) => table.set(table.findName(name, true), 1, 2 ** 40 + i));
+  assertEquals(names.filter((name, i) => table.get(table.findName(name), 1) !== 2 ** 40 + i), []);
+  const listed = [];
+  for (let record = table.next(NO_RECORD); record !== NO_RECORD; record = table.next(record)) {
+    listed.push(table.nameOf(record));
+  }
+  assertEquals([listed, table.findName("4:")], [names, NO_RECORD]);
+});
+
+Deno.test("NameTable adds nothing beyond the memory that it shares, until another table is released", () => {
+  const memory = { bytes: 0, maxBytes: 1000 };
+  const [one, other] = [new NameTable(1, memory), new NameTable(1, memory)];
+  for (let i = 0; i < 100; i++) one.findName(`0:${i}`, true);
+  assertEquals([one.size, other.findName("0:longer", true)], [30, NO_RECORD]);
+  one.release();
+  assertEquals(other.findName("0:longer", true), 0);
+});
+
+Deno.test("NameTable.read() refuses a record that is cut off", () => {
+  const [table, out] = [new NameTable(1), new ByteWriter()];
+  table.write(table.findName("0:key", true), out);
+  for (let length = 1; length < out.length; length++) {
+    assertThrows(() => table.read(out.bytes.subarray(0, length), () => true, () => {}), BinaryError);
+  }
+});
