@@ -87,3 +87,11 @@ Deno.test("DataFile maps what it expects, also after a rotation, until the value
   file.maintain(10_000);
   assertEquals(holeBytes(), 0);
 });
+
+Deno.test("DataFile spends no scarce space on a value that it only expects", () => {
+  const { disk, file, holeBytes } = create();
+  disk.capacity = 2 ** 29;
+  file.maintain(0);
+  file.writer.expect(STEP_BYTES, 0);
+  assertEquals(holeBytes(), 0);
+});

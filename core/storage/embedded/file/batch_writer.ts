@@ -21,6 +21,8 @@ export type Synchronous = typeof synchronousLevels[number];
 const CATCH_UP_FACTOR = 4;
 /** The hole is removed if no more of a value has arrived for this long. */
 const EXPECTED_MS = 5000;
+/** The hole takes space, so it grows only while the largest value would still fit beside it. */
+const FREE_BYTES_MIN = 2 ** 30;
 
 export class BatchWriter {
   synchronous: Synchronous;
@@ -35,7 +37,7 @@ export class BatchWriter {
   #isFlushDue = false;
   #isSealDue = false;
   /** The large values that are arriving: the bytes that aren't written yet, and when the last ones were announced. */
-  #expected: { bytes: number; at: number; readonly scratch: Uint8Array } | undefined;
+  #expected: { bytes: number; at: number; readonly zeros: Uint8Array } | undefined;
 
   constructor(parts: FileParts, synchronous: Synchronous) {
     this.synchronous = synchronous;
@@ -97,13 +99,14 @@ export class BatchWriter {
   /** Prepares the file for `bytes` more of a large value, so that its batch is written quickly (segment.ts). */
   expect(bytes: number, now: number): void {
     if (this.#condition.problem !== undefined || this.#condition.isClosed || this.#condition.isBehind) return;
-    const expected = this.#expected ??= { bytes: 0, at: now, scratch: new Uint8Array(STEP_BYTES) };
+    const expected = this.#expected ??= { bytes: 0, at: now, zeros: new Uint8Array(STEP_BYTES) };
     expected.bytes += bytes;
     expected.at = now;
+    if (this.#space.freeBytes < expected.bytes + FREE_BYTES_MIN) return;
     const { last } = this.#segments;
     try {
       for (let left = CATCH_UP_FACTOR * bytes; left > 0 && last.holeBytes < expected.bytes; left -= STEP_BYTES) {
-        last.extendHole(expected.scratch);
+        last.extendHole(expected.zeros);
       }
     } catch (error) {
       rethrowIfBug(error);

@@ -6,7 +6,8 @@
  * machine has stopped before the batch was complete, and the rest of the file is cut off.
  *
  * Most of the time for writing a large batch goes into mapping the pages of the system's cache. That can be done
- * beforehand in steps, by reading a hole at the end of the file. To every release, it looks like an incomplete batch:
+ * beforehand in steps, by writing zeros, the "hole", at the end of the file. Reading a sparse range would map small
+ * pages, which take three times as long to fill. To every release, the hole looks like an incomplete batch:
  *
  *     header | batch | batch | head of an endless batch | hole
  */
@@ -299,17 +300,16 @@ export class Segment {
   get holeBytes(): number {
     return Math.max(0, this.#holeEnd - this.size);
   }
-  /** Makes the hole longer by the size of `scratch`, which is overwritten. */
-  extendHole(scratch: Uint8Array): void {
+  /** Makes the hole longer by these zeros. */
+  extendHole(zeros: Uint8Array): void {
     if (this.#isTorn) return;
     const isNew = this.holeBytes === 0;
-    const start = isNew ? this.size + BATCH_HEAD_BYTES : this.#holeEnd;
+    const start = Math.max(this.size + BATCH_HEAD_BYTES, this.#holeEnd);
     this.#isTorn = true;
     if (isNew) this.#file.write(endlessBatchHead(this.size), this.size);
-    this.#file.truncate(start + scratch.length);
+    this.#file.write(zeros, start);
     this.#isTorn = false;
-    this.#holeEnd = start + scratch.length;
-    this.#file.read(scratch, start);
+    this.#holeEnd = start + zeros.length;
   }
   /** Must be called, and followed by an fsync, before another segment takes this one's name. */
   removeHole(): void {
