@@ -2,8 +2,9 @@
 import { assertEquals } from "@std/assert";
 import { startConfiguredCluster } from "../support/cluster/configured.ts";
 import type { RealCluster } from "../support/cluster/real_cluster.ts";
-import { waitForReplicas } from "../support/cluster/redis_racks.ts";
+import { waitForReplicas, withRedisRacks } from "../support/cluster/redis_racks.ts";
 import { until } from "../support/program.ts";
+import { testWith } from "../support/real_servers.ts";
 
 const MB = 2 ** 20;
 
@@ -46,3 +47,23 @@ for (const level of ["dc_one", "dc_quorum"]) {
     }
   });
 }
+
+testWith(["redis-server"], "a script's large arguments reach the Redis servers of all racks", async () => {
+  await withRedisRacks(async ({ engines, client }) => {
+    const [first, second] = ["a".repeat(5 * MB), "b".repeat(5 * MB + 1)];
+    const script = `local a, b = ARGV[2], ARGV[3] ARGV[2] = 'changed'
+      redis.call('SET', KEYS[1], b, 'EX', 1000) return redis.call('RPUSH', KEYS[2], a, ARGV[1], 7, b .. '!')`;
+    const call = (key: string) => ["EVAL", script, "2", key, `${key} list`, "small", first, second];
+    const replies = await client.pipeline([call("k"), ["MULTI"], ["INCR", "n"], call("l"), ["EXEC"]]);
+    assertEquals(replies[0]!.text, "4");
+    const describe = `local list = redis.call('LRANGE', KEYS[2], 0, -1)
+      return table.concat({#redis.call('GET', KEYS[1]), #list[1], list[1]:sub(-1), list[2], list[3], #list[4]}, ' ')`;
+    for (const engine of engines) {
+      await until("the server has the writes", async () => (await engine.call("EXISTS", "l list")).text === "1");
+      for (const key of ["k", "l"]) {
+        const { text } = await engine.call("EVAL", describe, "2", key, `${key} list`);
+        assertEquals(text, `${5 * MB + 1} ${5 * MB} a small 7 ${5 * MB + 2}`);
+      }
+    }
+  });
+});

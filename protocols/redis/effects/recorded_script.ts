@@ -4,6 +4,7 @@
  *
  *     run, reply, [SPOP, pool]       the last argument of the script is `run`, which the script itself doesn't see
  *     run, user_script:5:            redis.call has raised an error there
+ *     run:2, reply, [SET, k, [2]]    `run` lists the large elements of ARGV, which a message only refers to
  *
  * Where the effect depends on more than the reply, additional commands follow: `PEXPIREAT` with the time at which a key
  * expires, `XTRIM` with the length of a stream, and `RESTORE` with the value of a key that an unknown command or option
@@ -84,6 +85,19 @@ const RUNTIME = `
 local redis,run,kinds,known,selects=redis,ARGV[#ARGV],{},{},{}
 ARGV[#ARGV]=nil
 local call,pack,find,upper,format=redis.pcall,cmsgpack.pack,string.find,string.upper,string.format
+if find(run,':',1,true) then
+  local large,packAll={},pack
+  for index in string.gmatch(run,':(%d+)') do large[ARGV[tonumber(index)]]={tonumber(index)} end
+  pack=function(...)
+    local parts={...}
+    if type(parts[3])=='table' then
+      local args={}
+      for i,arg in ipairs(parts[3]) do args[i]=large[arg] or arg end
+      parts[3]=args
+    end
+    return packAll(unpack(parts,1,select('#',...)))
+  end
+end
 local lost
 local function must(...)
   local value=call(...)

@@ -9,6 +9,7 @@
 import { ByteWriter, decode, decodeLatin1, encode, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import type { KeyName } from "../../../core/effects/effect.ts";
 import { Needs, ScriptRun } from "../effects/needs.ts";
+import { LARGE_BYTES } from "../../../core/lib/large_buffers.ts";
 import { Deque } from "../../../core/lib/deque.ts";
 import { EffectList } from "../../../core/effects/effect_list.ts";
 import { Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
@@ -185,7 +186,7 @@ export class RedisScriptRecorder {
     const messages = this.#messages;
     const offset = messages.length;
     messages.copy(bytes, run.offset, end);
-    const number = Number(run.text);
+    const number = parseInt(run.text);
     this.#index.push({ run: number, start: offset, end: messages.length });
   }
 
@@ -304,7 +305,8 @@ export class RedisScriptRecorder {
     if (isByHash) out.text(hash);
     else out.bytes(text);
     out.copyArgs(write, 2);
-    out.number(run);
+    if (write.end - write.start < LARGE_BYTES) out.number(run);
+    else out.text([run, ...largeArguments(write)].join(":"));
   }
   #recordedOf(write: Request): RecordedScript {
     const script = this.#scriptOf(write)!;
@@ -456,8 +458,12 @@ export class RedisScriptRecorder {
     }
     command.begin(packed.text);
     while (--left > 0 && !packed.isAtEnd) {
-      if (packed.next() === Packed.Text) command.bytes(packed.bytes, packed.textStart, packed.textEnd);
-      else command.text(packed.digits);
+      const type = packed.next();
+      if (type === Packed.Text) command.bytes(packed.bytes, packed.textStart, packed.textEnd);
+      else if (type === Packed.Array) {
+        packed.next();
+        command.bytes(script.arg(lastKeyArg(script) + Number(packed.digits)));
+      } else command.text(packed.digits);
     }
     const partState = this.#partState;
     partState.clear();
@@ -517,4 +523,18 @@ export class RedisScriptRecorder {
     if (!hasCommand(this.#table, write, this.#part, usesOthers)) return [write.database];
     return Array.from({ length: databases }, (_, database) => database);
   }
+}
+
+/** The argument of a script's request that precedes `ARGV[1]`. */
+function lastKeyArg(script: Request): number {
+  return 2 + numberAt(script, 2);
+}
+/** Returns indexes of `ARGV`. Reporting such a value would copy it several times inside the server. */
+function largeArguments(script: Request): number[] {
+  const last = lastKeyArg(script);
+  const indexes: number[] = [];
+  for (let arg = last + 1; arg < script.argCount; arg++) {
+    if (script.argEnd(arg) - script.argStart(arg) >= LARGE_BYTES) indexes.push(arg - last);
+  }
+  return indexes;
 }
