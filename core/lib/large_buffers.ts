@@ -9,6 +9,8 @@
  *
  * The stock only affects speed. Like any allocator's, it belongs to the process. It refers to its buffers weakly, so the
  * garbage collector frees those that no reservation holds.
+ *
+ * The size of a reply isn't known in advance, so its buffer is shared with the socket instead of being copied.
  */
 import { assert } from "./assert.ts";
 
@@ -41,6 +43,7 @@ interface Stocked {
 }
 
 const stock: Stocked[] = [];
+const shared = new WeakMap<Uint8Array, { count: number }>();
 
 /** Returns a mapped buffer of at least `size` bytes with arbitrary content, if the stock has one. */
 export function takeLarge(size: number): Memory | undefined {
@@ -53,7 +56,15 @@ export function takeLarge(size: number): Memory | undefined {
 export function allocateLarge(size: number, isFilledInSteps = false): Memory {
   return take(size, !isFilledInSteps) ?? create(size);
 }
-/** Offers a buffer for reuse. Nothing may use it afterwards. */
+/** Lets others borrow from a buffer. Until it is recycled, its owner mustn't change what it has passed to them. */
+export function shareLarge(memory: Memory): void {
+  if (!shared.has(memory)) shared.set(memory, { count: 0 });
+}
+/** Returns the `Loans` (bytes.ts) of a buffer; undefined unless it is shared. */
+export function loansOf(memory: Uint8Array): { count: number } | undefined {
+  return shared.get(memory);
+}
+/** Offers a buffer for reuse, once its loans have ended. Nothing else may use it afterwards. */
 export function recycleLarge(memory: Memory): void {
   assert(stock.every((other) => other.memory.deref() !== memory), "a buffer is recycled once");
   add(memory, false);
@@ -63,9 +74,11 @@ function take(size: number, mayBeReserved: boolean): Memory | undefined {
   for (let i = stock.length - 1; i >= 0; i--) {
     const memory = stock[i]!.memory.deref();
     const fits = memory !== undefined && memory.length >= size && memory.length <= size * (1 + WASTE_SHARE) &&
-      (mayBeReserved || !stock[i]!.isReserved);
+      (mayBeReserved || !stock[i]!.isReserved) && !shared.get(memory)?.count;
     if (fits || memory === undefined) stock.splice(i, 1);
-    if (fits) return memory;
+    if (!fits) continue;
+    shared.delete(memory);
+    return memory;
   }
   return undefined;
 }

@@ -272,9 +272,9 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
     // A stranger could make this node map a multiple of the memory that the budget grants it.
     if (this.kind === "client" || !this.#role.isIdentified) return;
     const { bytes, start, end } = this.#in;
-    const isStored = this.#role.hasLargeReply?.(bytes, start, end) !== true;
-    this.#largeFrames.map(frameBytes, end - start, isStored);
-    if (isStored) this.#parts.expectWrite?.(count);
+    if (this.#role.hasLargeReply?.(bytes, start, end) === true) return;
+    this.#largeFrames.map(frameBytes, end - start);
+    this.#parts.expectWrite?.(count);
   }
   /** The postponed request stays in the read buffer meanwhile. */
   async #prepareLarge(): Promise<void> {

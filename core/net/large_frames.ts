@@ -28,9 +28,10 @@ export class LargeFrames {
     this.#clock = clock;
   }
 
-  /** To be called before a peer's frame is parsed, of which `arrivedBytes` have arrived. A reply is copied only once. */
-  map(frameBytes: number, arrivedBytes: number, isStored: boolean): void {
-    const reservation = this.#reservation ??= new Reservation(frameBytes, isStored ? STORED_COPIES : 1);
+  /** To be called before a peer's frame is parsed, of which `arrivedBytes` have arrived. */
+  map(frameBytes: number, arrivedBytes: number): void {
+    if (this.#reservation?.size !== frameBytes) this.#reservation = new Reservation(frameBytes, STORED_COPIES);
+    const reservation = this.#reservation;
     reservation.touch(arrivedBytes);
     if (arrivedBytes < reservation.size) return;
     reservation.release();

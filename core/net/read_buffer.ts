@@ -6,10 +6,10 @@
  * A pending read pins its buffer, and most connections are idle: they wait with a small buffer. When a read fills it,
  * or a frame doesn't fit, a buffer of `usualBytes` is taken from the pool until all is parsed. A larger one is taken
  * only for a larger frame, and charged to the budget. Little is read beyond such a frame, so that its memory is free as
- * soon as the frame is parsed.
+ * soon as the frame is parsed. Other connections may send a frame of megabytes straight from this memory.
  */
 import { assert } from "../lib/assert.ts";
-import { LARGE_BYTES } from "../lib/large_buffers.ts";
+import { LARGE_BYTES, loansOf, shareLarge } from "../lib/large_buffers.ts";
 import type { Connection } from "../system/transport.ts";
 import type { Budget } from "./budget.ts";
 import { pooledSize } from "./buffer_pool.ts";
@@ -147,6 +147,7 @@ export class ReadBuffer {
 
   #compact(): void {
     if (this.start === 0) return;
+    if (this.bytes.length > LARGE_BYTES && loansOf(this.bytes)?.count) return this.#resize(this.bytes.length);
     this.bytes.copyWithin(0, this.start, this.end);
     this.end -= this.start;
     this.start = 0;
@@ -179,6 +180,7 @@ export class ReadBuffer {
     const small = this.#small;
     if (this.#keepsUsual && size === this.#usualBytes && size > small.length) this.#small = new Uint8Array(size);
     const next = size === this.#small.length ? this.#small : memory.acquire(size, true);
+    if (size > LARGE_BYTES) shareLarge(next);
     next.set(this.bytes.subarray(this.start, this.end));
     this.end -= this.start;
     this.start = 0;

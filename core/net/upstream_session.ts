@@ -23,6 +23,8 @@ import { CONGESTED_BYTES_LOW_MEMORY, LinkOutput } from "./link_output.ts";
 import { Liveness } from "./liveness.ts";
 import type { RateLimiter } from "./rate_limiter.ts";
 import { PooledWriter } from "./pooled_writer.ts";
+import { LargeFrames } from "./large_frames.ts";
+import { LARGE_BYTES } from "../lib/large_buffers.ts";
 import { ReadBuffer } from "./read_buffer.ts";
 import type { RequestBatch } from "./request_batch.ts";
 import { TransactionReplies } from "./transaction_replies.ts";
@@ -62,6 +64,7 @@ export class UpstreamSession implements WriteOwner {
   readonly #limiter: RateLimiter | undefined;
   readonly #out: WriteBuffer;
   readonly #in: ReadBuffer;
+  #large: LargeFrames | undefined;
   readonly #output: LinkOutput;
   readonly #liveness: Liveness;
   /** The requests that wait for a key at a peer. */
@@ -241,6 +244,7 @@ export class UpstreamSession implements WriteOwner {
         this.#liveness.lastByteAt = tick.now;
         this.#observer.onAlive();
         this.#deliver(tick.now);
+        if (parser.needed >= LARGE_BYTES) await (this.#large ??= new LargeFrames(this.#parts.clock)).endRead();
       }
     } catch (error) {
       this.end("error", messageOf(error));

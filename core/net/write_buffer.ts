@@ -9,6 +9,7 @@
  */
 import { assert } from "../lib/assert.ts";
 import { ByteWriter, type Loans, NO_BYTES } from "../lib/bytes.ts";
+import { LARGE_BYTES, loansOf } from "../lib/large_buffers.ts";
 import type { Flushable, Tick } from "../system/clock.ts";
 import type { Connection } from "../system/transport.ts";
 import type { Budget } from "./budget.ts";
@@ -91,6 +92,11 @@ export class WriteBuffer extends ByteWriter implements Flushable {
     if (this.#closed) return;
     if (end - start < CHUNK_BYTES_MIN) return super.copy(source, start, end);
     const length = end - start;
+    const loans = length < LARGE_BYTES ? undefined : loansOf(source);
+    if (loans !== undefined) {
+      loans.count++;
+      return this.borrow(source.subarray(start, end), loans);
+    }
     const memory = this.#budget.memory.acquire(length);
     memory.set(source.subarray(start, end));
     this.#seal();

@@ -1,6 +1,6 @@
 /** Runs the commands of Redis, and applies their effects, for a replica in the embedded engine. */
 import { ByteWriter, decodeLatin1, encodeLatin1, NO_BYTES } from "../../../../core/lib/bytes.ts";
-import { LARGE_BYTES } from "../../../../core/lib/large_buffers.ts";
+import { LARGE_BYTES, shareLarge } from "../../../../core/lib/large_buffers.ts";
 import {
   type ClientCommand,
   CommandKind,
@@ -81,6 +81,7 @@ export class EmbeddedReplica extends EngineReplica {
   readonly #range: KeyRange;
   readonly #parser: RequestParser;
   readonly #nextParser: RequestParser;
+  /** Emptied only by `recycle`, because a connection may have borrowed a large reply. */
   readonly #out = new ByteWriter(1024);
   readonly #writer = new RespWriter(this.#out, ReplyFormat.Resp2);
   readonly #reply = new Reply();
@@ -451,7 +452,7 @@ export class EmbeddedReplica extends EngineReplica {
   }
   #run(request: Request): void {
     const out = this.#out;
-    out.clear();
+    out.recycle();
     this.#parts.executor.execute(request, request.replyFormat, out);
     this.#hasRun = true;
     this.#takeReply(request);
@@ -463,7 +464,7 @@ export class EmbeddedReplica extends EngineReplica {
   /** Scripts that take long without an announced pause are undone, and postponed. */
   #runScripts(request: Request): void {
     const limitMs = this.#isAnnounced ? Infinity : UNANNOUNCED_MS;
-    this.#out.clear();
+    this.#out.recycle();
     if (this.#parts.executor.executeWithin!(request, this.#out, limitMs, this.#range.contains)) {
       this.#takeReply(request);
     } else this.#pauseMs = pauseMsOf(this.#parts.engine);
@@ -498,7 +499,7 @@ export class EmbeddedReplica extends EngineReplica {
   /** Sets the reply to this error, or to OK. */
   #answer(error: string | undefined): void {
     const out = this.#out;
-    out.clear();
+    out.recycle();
     if (error === undefined) this.#writer.status("OK");
     else this.#writer.error(error);
     this.#reply.set(out.bytes, 0, out.length, error === undefined ? ReplyKind.Value : ReplyKind.Error);
@@ -528,6 +529,7 @@ export class EmbeddedReplica extends EngineReplica {
     if (!this.isIdle) return undefined;
     this.#parts.engine.expiry.stopAt(wallMs);
     this.readNow(command, noTask);
+    if (this.#out.length >= LARGE_BYTES) shareLarge(this.#out.bytes);
     return this.#reply;
   }
 

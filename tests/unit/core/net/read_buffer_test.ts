@@ -1,6 +1,7 @@
 import { assert, assertEquals, assertLessOrEqual, assertRejects } from "@std/assert";
 import fc from "../../../support/properties.ts";
 import { encode } from "../../../../core/lib/bytes.ts";
+import { LARGE_BYTES, loansOf } from "../../../../core/lib/large_buffers.ts";
 import { Budget } from "../../../../core/net/budget.ts";
 import { BufferPool } from "../../../../core/net/buffer_pool.ts";
 import { ReadBuffer } from "../../../../core/net/read_buffer.ts";
@@ -298,4 +299,16 @@ Deno.test("ReadBuffer.limitReads() limits a read, but not that of the rest of a 
   await writeAll(far, new Uint8Array(USUAL));
   input.limitReads(10);
   assertEquals([await input.fill(connection, 0), await input.fill(connection, 50)], [10, 40]);
+});
+
+Deno.test("ReadBuffer doesn't overwrite a large frame that was borrowed", async () => {
+  const size = LARGE_BYTES + 100;
+  const { input, connection, far } = await setUp({ limit: 8 * size, capacityBytes: 2 * size });
+  await writeAll(far, new Uint8Array(size + 2 * USUAL).fill(1).fill(2, size));
+  await fillTo(input, connection, size + 2 * USUAL, size + 2 * USUAL);
+  const { bytes } = input;
+  loansOf(bytes)!.count++;
+  input.start = size;
+  await input.makeRoom(size);
+  assertEquals([bytes[0], input.bytes[input.start], input.end - input.start], [1, 2, 2 * USUAL]);
 });

@@ -1,6 +1,14 @@
 import { assert, assertEquals, assertLess } from "@std/assert";
 import fc from "../../../support/properties.ts";
 import { encode } from "../../../../core/lib/bytes.ts";
+import {
+  allocateLarge,
+  LARGE_BYTES,
+  loansOf,
+  recycleLarge,
+  shareLarge,
+  takeLarge,
+} from "../../../../core/lib/large_buffers.ts";
 import { Budget } from "../../../../core/net/budget.ts";
 import { Tick } from "../../../../core/system/clock.ts";
 import { BufferPool } from "../../../../core/net/buffer_pool.ts";
@@ -225,4 +233,21 @@ Deno.test("WriteBuffer calls onDrained() each time all bytes are sent", async ()
     await settled();
     assertEquals(seen.drained, tick);
   }
+});
+
+Deno.test("WriteBuffer sends a large part of a shared buffer without a copy, and delays its reuse", async () => {
+  const { out, far } = await setUp({ capacityBytes: LARGE_BYTES });
+  // No other test leaves a buffer of this size in the stock.
+  const size = 1.7 * LARGE_BYTES | 0;
+  const memory = allocateLarge(size).fill(7);
+  shareLarge(memory);
+  out.copy(memory, 1, size);
+  recycleLarge(memory);
+  out.scheduleFlush();
+  await settled();
+  assert(takeLarge(size) === undefined);
+  assertEquals((await readExactly(far, size - 1)).findIndex((byte) => byte !== 7), -1);
+  await settled();
+  assert(takeLarge(size) === memory);
+  assertEquals(loansOf(memory), undefined);
 });
