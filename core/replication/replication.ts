@@ -259,7 +259,7 @@ export class Replication {
     // its own request back into the entry.
     const isPrimary = primary === running?.node.self;
     const own = log === undefined ? stored : (isPrimary || !isSent ? 2 : 1) + (hasReplica ? stored : 0);
-    return this.#links.staged.stage({
+    return this.#links.stage({
       bytes,
       hasReplica,
       copies: own + extra.coordinator + (isPrimary ? extra.primary : 0),

@@ -33,9 +33,9 @@ class Scene {
       onSent.call(this, count);
     };
   }
-  static async start(options: SimClusterOptions = {}): Promise<Scene> {
+  static async start(options: SimClusterOptions = {}, locations = racks(3)): Promise<Scene> {
     const conf = { ...quorum, ...options.conf };
-    const cluster = await SimCluster.start(racks(3), { delayMs: 1, splitsOnceIn: 1e9, ...options, conf });
+    const cluster = await SimCluster.start(locations, { delayMs: 1, splitsOnceIn: 1e9, ...options, conf });
     await cluster.ready();
     await cluster.clock.run(3_000);
     return new Scene(cluster);
@@ -144,6 +144,19 @@ Deno.test("a pipeline keeps its order around large writes", async () => {
   await scene.assertStored(valueOf("bb"));
 });
 
+Deno.test("large replies of a follower stay intact while they are sent", async () => {
+  await using scene = await Scene.start();
+  const { cluster, followers: [follower] } = scene;
+  const tags = ["aa", "bb"];
+  for (const tag of tags) assertEquals(await cluster.call(follower!, "SET", tag, valueOf(tag)), "OK");
+  scene.limit(follower!, LINK_RATE);
+  const clients = await Promise.all(tags.map(() => cluster.connect(follower!)));
+  for (const [i, tag] of tags.entries()) clients[i]!.send([["GET", tag]]);
+  await cluster.clock.until(() => clients.every(({ arrived }) => arrived.length > 0), 10_000);
+  assertEquals(tags.map((tag, i) => show(clients[i]!.arrived[0]!) === valueOf(tag)), [true, true]);
+  for (const client of clients) client.close();
+});
+
 Deno.test("a value isn't sent again when its primary fails, and is written once", async () => {
   await using scene = await Scene.start();
   const { cluster, primary, followers } = scene;
@@ -200,6 +213,26 @@ Deno.test("a slow follower doesn't hold up a large write, and its link counts as
   // A new connection would have begun the entry again.
   assertLess(scene.sentBytes, 2.6 * BYTES);
   assert(scene.leads(primary));
+});
+
+Deno.test("another datacenter's small writes pass a large value on its way to their followers", async () => {
+  const locations = [...racks(1), ...racks(3, 1, "dc2")];
+  await using scene = await Scene.start({}, locations);
+  const { cluster, cluster: { clock } } = scene;
+  const primary = [1, 2, 3].find((index) => scene.leads(index))!;
+  for (const follower of [1, 2, 3]) if (follower !== primary) scene.limit(follower, LINK_RATE);
+  const [client, bystander] = [await cluster.connect(0), await cluster.connect(primary)];
+  client.send([["SET", "k", valueOf("aa")], ["APPEND", "k", "!"]]);
+  for (let count = 1; count <= 100; count++) {
+    const sentAt = clock.now();
+    assertEquals(await bystander.call("INCR", "n"), String(count));
+    assertLess(clock.now() - sentAt, 300);
+    await clock.run(20);
+  }
+  await scene.assertStored(`${valueOf("aa")}!`);
+  assertEquals(scene.sentValues, 3);
+  client.close();
+  bystander.close();
 });
 
 Deno.test("a cluster whose upgrade is held sends a large value inside its entry", async () => {

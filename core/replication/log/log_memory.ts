@@ -47,8 +47,8 @@ export class LogMemory {
     return this.bytes > this.maxBytes || this.names > this.maxNames;
   }
   /** Drops the oldest entries and names, until the rest is within the limits. */
-  trim(logs: Iterable<TrimmedLog>): void {
-    while (this.bytes > this.maxBytes) {
+  trim(logs: Iterable<TrimmedLog>, extraBytes = 0): void {
+    while (this.bytes > this.maxBytes + extraBytes) {
       const log = largest(logs, ({ bytes, after, neededAfter }) => neededAfter > after ? bytes : 0);
       if (log === undefined) break;
       const portion = log.hasBacklog ? Math.min(PORTION, SPILLED_BYTES / log.bytes) : PORTION;

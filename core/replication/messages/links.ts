@@ -1,4 +1,5 @@
 import type { Heartbeat, Message } from "./messages.ts";
+import type { Staging } from "./staged_values.ts";
 
 /**
  * The interface through which the replication logs send messages to other nodes. It keeps the logs independent of
@@ -22,4 +23,6 @@ export interface RunningLogsLinks {
   unsentBytes(peer: number): number;
   /** Bytes written to this peer's connections since startup. */
   sentBytes(peer: number): number;
+  /** See `StagedValues.stage`. Without it, entries carry their values. */
+  stage?(staging: Staging): Promise<() => void>;
 }

@@ -33,7 +33,7 @@ import {
 import type { Heartbeat, Message, NodeMessage, Progress } from "./messages.ts";
 import { Causes } from "./causes.ts";
 import type { Cause, Packet } from "./packets.ts";
-import { StagedValues, type StagedValuesParts } from "./staged_values.ts";
+import { StagedValues, type StagedValuesParts, type Staging } from "./staged_values.ts";
 import type { CutMessage, ValueBytes } from "./value_cuts.ts";
 import type { ValueMessage } from "./value_messages.ts";
 
@@ -309,6 +309,9 @@ export class LogLinks implements RunningLogsLinks, Flushable {
     if (known?.cuts.every((cut) => values.some(({ id }) => id === cut.id))) return writeValueMessage(known, out);
     const cut = writeCutMessage(replicaSet, message, values, out);
     if (cut !== undefined && message.type === "append") this.#cutAppends.set(message, cut);
+  }
+  stage(staging: Staging): Promise<() => void> {
+    return this.staged.stage(staging);
   }
   /** These messages reveal nothing of this node's replicas. */
   #sendValue(peer: number, message: ValueMessage): boolean {

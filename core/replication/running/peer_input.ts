@@ -4,6 +4,7 @@ import type { Contacts } from "../health/contacts.ts";
 import type { Heartbeats } from "./heartbeats.ts";
 import type { LogHost } from "./log_host.ts";
 import type { LogTable } from "./log_table.ts";
+import { RemoteValues } from "./remote_values.ts";
 
 interface Loop {
   readonly isStopped: boolean;
@@ -16,6 +17,7 @@ export class PeerInput {
   readonly #heartbeats: Pick<Heartbeats, "send">;
   readonly #loop: Loop;
   readonly #contacts: Contacts;
+  readonly #remote: RemoteValues;
 
   constructor(node: LogHost, table: LogTable, heartbeats: Pick<Heartbeats, "send">, loop: Loop) {
     this.#node = node;
@@ -23,6 +25,15 @@ export class PeerInput {
     this.#heartbeats = heartbeats;
     this.#loop = loop;
     this.#contacts = node.health.contacts;
+    this.#remote = new RemoteValues({
+      node,
+      links: node.links,
+      replicaOf: (replicaSet) => table.coordinatorOf(replicaSet)?.replica,
+      deliver(peer, replicaSet, message) {
+        const coordinator = table.coordinatorOf(replicaSet);
+        if (coordinator?.isFrozen === false) coordinator.replica?.datacenters.receive(peer, message);
+      },
+    });
   }
 
   /**
@@ -32,6 +43,7 @@ export class PeerInput {
   opened(peer: number, isInbound = true): void {
     if (this.#loop.isStopped) return;
     this.#loop.wake();
+    this.#remote.flush(peer);
     this.#contacts.opened(peer, this.#node.now, isInbound);
     if (isInbound) this.#heard(peer);
     this.#node.transfers.onMessage(peer);
@@ -49,6 +61,7 @@ export class PeerInput {
   closed(peer: number): void {
     if (this.#loop.isStopped) return;
     this.#loop.wake();
+    this.#remote.flush(peer);
     this.#contacts.refused(peer, this.#node.now);
     this.#node.pace.forget(peer);
     this.#lost(peer);
@@ -90,7 +103,7 @@ export class PeerInput {
     this.#node.transfers.onMessage(peer);
     const coordinator = this.#table.coordinatorOf(replicaSet);
     if (coordinator === undefined || coordinator.isFrozen) return;
-    if (!this.#node.peers.includes(peer)) return coordinator.replica?.datacenters.receive(peer, message);
+    if (!this.#node.peers.includes(peer)) return this.#remote.receive(peer, replicaSet, message);
     switch (message.type) {
       case "request":
         return coordinator.onRequest(peer, message);

@@ -3,6 +3,7 @@
  * flush per tick. The other jobs have their parts in running/.
  */
 import { assert, halt } from "../../lib/assert.ts";
+import { LARGE_BYTES } from "../../lib/large_buffers.ts";
 import type { Flushable } from "../../system/clock.ts";
 import type { Consistency } from "../../pipeline/consistency.ts";
 import type { ClientCommand } from "../../effects/effect.ts";
@@ -21,6 +22,9 @@ import { LogHost } from "./log_host.ts";
 import { LogTable } from "./log_table.ts";
 import type { RunningLogsOptions } from "./options.ts";
 import { PeerInput } from "./peer_input.ts";
+
+/** How long a large entry may take to reach other datacenters before it is dropped from memory, in `primaryTimeout`s. */
+const LARGE_TIMEOUTS = 30;
 
 export class RunningLogs implements Flushable {
   readonly table: LogTable;
@@ -41,6 +45,10 @@ export class RunningLogs implements Flushable {
   #scheduled: Flushable[] = [];
   /** `now` has already been refreshed in this tick. */
   #isAwake = false;
+  /** The size of the logs after the last trim. */
+  #trimmedBytes = 0;
+  /** The size of the last large entry, until when it may exceed the logs' memory. */
+  #large = { bytes: 0, until: 0 };
 
   constructor(options: RunningLogsOptions) {
     const { sizes, datastore } = options;
@@ -220,7 +228,16 @@ export class RunningLogs implements Flushable {
     this.#trimLogs();
   }
   #trimLogs(): void {
-    if (this.#memory.isFull) this.#memory.trim(this.table.replicas.map(({ log }) => log));
+    const { now, remotePeers, timings } = this.node;
+    const memory = this.#memory;
+    const addedBytes = memory.bytes - this.#trimmedBytes;
+    // Until other datacenters have a large entry, dropping it would write it to the backlog, and read it again.
+    if (addedBytes >= LARGE_BYTES && remotePeers.length > 0) {
+      this.#large = { bytes: addedBytes, until: now + LARGE_TIMEOUTS * timings.primaryTimeout };
+    }
+    const extraBytes = now < this.#large.until ? this.#large.bytes : 0;
+    if (memory.isFull) memory.trim(this.table.replicas.map(({ log }) => log), extraBytes);
+    this.#trimmedBytes = memory.bytes;
   }
 
   // ---- The datastore
