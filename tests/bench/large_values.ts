@@ -8,6 +8,7 @@ import { assertEquals } from "@std/assert";
 import { concatBytes, decode, encode } from "../../core/lib/bytes.ts";
 import { LARGE_BYTES } from "../../core/lib/large_buffers.ts";
 import { sleep } from "../../core/system/clock.ts";
+import type { Machine } from "../support/cluster/machine.ts";
 import { RealCluster } from "../support/cluster/real_cluster.ts";
 import { type RealServer, startMemcached, startRedis } from "../support/real_servers.ts";
 import { baselineLauncher, type Launcher, ownLauncher } from "./contenders.ts";
@@ -20,7 +21,9 @@ const VALUE_BYTES = 64 * 2 ** 20;
 const ITEM_BYTES = 2 ** 20 - 1024;
 const PROBE_MS = 10;
 /** The clients keep measuring for this long after the reply, while the slower follower stores the value. */
-const AFTER_MS = 1_000;
+const [AFTER_MS, REMOTE_AFTER_MS] = [1_000, 5_000];
+/** How long a node keeps the memory of its last large value, and how long it and the system then need to free it. */
+const [KEPT_MS, TRIM_MS] = [5_000, 3_000];
 
 interface Exchange {
   readonly request: Uint8Array;
@@ -64,6 +67,8 @@ interface Datastore {
   readonly exchanges: Exchanges;
   readonly valueBytes: number;
   readonly flags?: string;
+  /** True if three more nodes form a second datacenter. They get only small writes. */
+  readonly hasRemoteNodes?: boolean;
   /** Undefined for the embedded engine. */
   readonly startServer?: () => Promise<RealServer>;
 }
@@ -72,6 +77,8 @@ const redis = { exchanges: redisExchanges, valueBytes: VALUE_BYTES };
 const memcached = { exchanges: memcachedExchanges, valueBytes: VALUE_BYTES, flags: "--set data_store=memcached" };
 const datastores: readonly Datastore[] = [
   { ...redis, name: "embedded" },
+  { ...redis, name: "2 workers", flags: "--workers 2 --set redis_cluster=false" },
+  { ...redis, name: "2 datacenters", hasRemoteNodes: true },
   { ...redis, name: "Redis", startServer: () => startRedis() },
   { ...memcached, name: "Memcached", startServer: () => startMemcached({ args: ["-I", "128m", "-m", "1024"] }) },
   { ...memcached, name: "embedded items", valueBytes: ITEM_BYTES },
@@ -128,29 +135,50 @@ async function measure(targets: readonly Target[], large: Exchange, small: Excha
   return { times: times.toSorted((a, b) => a - b), waitMs: Math.max(...waits) };
 }
 
+/** Most reads come long after the write, and can't use the memory that it has mapped. */
+async function freeSpareMemory(nodes: readonly Machine[]): Promise<void> {
+  await sleep(KEPT_MS);
+  for (const { pid } of nodes) Deno.kill(pid!, "SIGUSR2");
+  await sleep(TRIM_MS);
+}
+
 async function* rowsOf(datastore: Datastore, launcher: Launcher, flags: BenchFlags, stop: AbortSignal) {
   const { exchanges, valueBytes, startServer } = datastore;
   await using stack = new AsyncDisposableStack();
   const alone = startServer && stack.use(await startServer());
   const machines = stack.use(new RealCluster());
-  const nodes = [..."abc"].map((letter) => Object.assign(machines.get(letter), { env: launcher.env ?? {} }));
+  const machineOf = (letter: string) => Object.assign(machines.get(letter), { env: launcher.env ?? {} });
+  const nodes = [..."abc"].map(machineOf);
   const line = `--data node.db --join a.example,b.example,c.example --secret ${crypto.randomUUID()}`;
+  const program = [launcher.program, ...launcher.args];
   await Promise.all(nodes.map(async (node) => {
     const server = startServer && `--servers 127.0.0.1:${stack.use(await startServer()).port}`;
     const parts = [`--host ${node.name}`, line, server, datastore.flags].filter((part) => part !== undefined);
-    await node.start(parts.join(" "), [launcher.program, ...launcher.args]).ready();
+    await node.start(parts.join(" "), program).ready();
   }));
-  await nodes[0]!.reports("healthy: dc1 has 3 nodes and 3 copies of each key");
+  await nodes[0]!.reports(/^healthy: /);
+  if (datastore.hasRemoteNodes) {
+    const remote = [..."def"].map(machineOf);
+    await Promise.all(
+      remote.map((node) => node.start(`--host ${node.name} --datacenter dc2 ${line}`, program).ready()),
+    );
+    await nodes[0]!.reports(/^healthy: .*dc2 has 3 nodes and 3 copies/s);
+    nodes.push(...remote);
+  }
   const value = randomBytes(Math.min(valueBytes, flags.quick ? LARGE_BYTES + 1024 : Infinity));
-  const small = exchanges("small", encode("1")).SET!;
-  const afterMs = flags.quick ? 0 : AFTER_MS;
+  // The hash tag puts both keys into one shard.
+  const small = exchanges("{k}small", encode("1")).SET!;
+  const afterMs = flags.quick ? 0 : datastore.hasRemoteNodes ? REMOTE_AFTER_MS : AFTER_MS;
   const countElections = () => nodes[0]!.output.split("election:").length;
-  for (const [name, large] of Object.entries(exchanges("k", value))) {
+  for (const [name, large] of Object.entries(exchanges("{k}", value))) {
     if (stop.aborted) return;
     if (name !== "SET" && flags.commands.length > 0 && !flags.commands.includes(name)) continue;
+    if (name === "GET" && !flags.quick) await freeSpareMemory(nodes);
     const elections = countElections();
     const { times, waitMs } = await measure(nodes, large, small, afterMs);
-    const megabytes = Math.max(...nodes.map(({ pid }) => peakResidentMb(pid!)));
+    // With workers, these processes are only their supervisors.
+    const hasWorkers = datastore.flags?.includes("--workers");
+    const megabytes = hasWorkers ? undefined : Math.max(...nodes.map(({ pid }) => peakResidentMb(pid!)));
     const floor = alone && await measure([alone], large, small, afterMs);
     const figures = [waitMs, floor?.times[2], floor?.waitMs, countElections() - elections, megabytes];
     yield [name, (times[1]! / 1000).toFixed(1), ...figures.map((figure) => figure?.toFixed(0) ?? "")];

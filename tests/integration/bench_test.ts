@@ -108,7 +108,7 @@ if (Deno.build.os === "linux") {
 
   testWith([...programs, "memcached"], "bench large_values stores and reads a value in each datastore", async () => {
     const { rows } = await bench("large_values");
-    assertEquals(rows.filter((row) => Number(row[4]) > 0).length, 12);
+    assertEquals(rows.filter((row) => Number(row[4]) > 0).length, 20);
     assertEquals(rows.filter((row) => /^\d+$/.test(row[5] ?? "")).length, 6);
   });
 
