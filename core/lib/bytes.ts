@@ -17,7 +17,7 @@ export const BACKSLASH = 92;
 /** Up to this length a loop is faster than `TypedArray.set`, which needs a view of its source. */
 const LOOP_LIMIT = 64;
 /** Between these lengths it is fastest to copy or compare eight bytes at a time. */
-const WORDS_MIN = 16;
+const WORDS_MIN = 24;
 const WORDS_LIMIT = 200;
 /** Only an array of this size is likely to be used often enough to repay its `DataView`. */
 const VIEWED_BYTES_MIN = 4096;
@@ -80,6 +80,16 @@ export function decodeToZero(bytes: Uint8Array): string {
 }
 
 const viewOf = memoized((bytes: Uint8Array) => new DataView(bytes.buffer, bytes.byteOffset, bytes.length));
+/** Consecutive copies mostly have the same source: a request is copied to several places. */
+let lastSource: Uint8Array = NO_BYTES;
+let lastView = viewOf(NO_BYTES);
+
+function viewOfSource(bytes: Uint8Array): DataView {
+  if (bytes === lastSource) return lastView;
+  if (bytes.length >= LARGE_BYTES) return viewOf(bytes);
+  lastSource = bytes;
+  return lastView = viewOf(bytes);
+}
 
 function takesWords(length: number, a: Uint8Array, b: Uint8Array): boolean {
   return length >= WORDS_MIN && length <= WORDS_LIMIT && a.length >= VIEWED_BYTES_MIN && b.length >= VIEWED_BYTES_MIN;
@@ -106,7 +116,7 @@ function equalWords(a: DataView, aStart: number, length: number, b: DataView, bS
 export function copyBytes(source: Uint8Array, start: number, end: number, target: Uint8Array, offset: number): number {
   const length = end - start;
   if (takesWords(length, source, target)) {
-    copyWords(viewOf(source), start, length, viewOf(target), offset);
+    copyWords(viewOfSource(source), start, length, viewOf(target), offset);
     return offset + length;
   }
   if (length > LOOP_LIMIT) {
@@ -139,7 +149,7 @@ export function equalBytes(
   bEnd: number = b.length,
 ): boolean {
   if (aEnd - aStart !== bEnd - bStart) return false;
-  if (takesWords(aEnd - aStart, a, b)) return equalWords(viewOf(a), aStart, aEnd - aStart, viewOf(b), bStart);
+  if (takesWords(aEnd - aStart, a, b)) return equalWords(viewOfSource(a), aStart, aEnd - aStart, viewOf(b), bStart);
   for (let i = aStart, j = bStart; i < aEnd; i++, j++) if (a[i] !== b[j]) return false;
   return true;
 }
