@@ -38,8 +38,12 @@ const SPARSE = 4;
 const USUAL_CHAIN_MAX = 8;
 /** A scan ends early after this many buckets for each record that is asked for. */
 const SCANNED_BUCKETS = 256;
-/** `forEach` reads this many buckets at a time. */
+/** This many buckets are loaded together, so that their cache misses overlap. */
 const BATCH_BUCKETS = 64;
+/** A shorter scan gains nothing from loading its buckets together. */
+const LOADED_BUCKETS_MIN = 16;
+const scannedHeads: number[] = [];
+const ahead: number[] = [];
 
 export class HashTable {
   readonly #arena: Arena;
@@ -286,6 +290,7 @@ export class HashTable {
     let position = cursor;
     let visited = 0;
     let buckets = SCANNED_BUCKETS * count;
+    if (count >= LOADED_BUCKETS_MIN) this.#load(table, cursor, Math.min(count, BATCH_BUCKETS), scannedHeads);
     while (position < POSITIONS && ((visited < count && buckets-- > 0) || position % step !== 0)) {
       const hash = reverse(position);
       const end = this.#endOfBucket(table, hash);
@@ -304,32 +309,38 @@ export class HashTable {
     return position < POSITIONS ? position : 0;
   }
 
-  /**
-   * Visits all records in order. The table must not change. This is faster than `scan` for a large table, because the
-   * cache misses of many chains overlap.
-   */
+  /** Visits all records in order. The table must not change. */
   forEach(table: number, visit: (record: number) => void): void {
     const arena = this.#arena;
     const heads: number[] = [];
-    const ahead: number[] = [];
     for (let position = 0; position < POSITIONS;) {
-      let buckets = 0, count = 0;
-      while (buckets < BATCH_BUCKETS && position < POSITIONS) {
-        const hash = reverse(position);
-        heads[buckets++] = this.#bucketOf(table, hash);
-        position = this.#endOfBucket(table, hash);
-      }
-      for (let i = 0; i < buckets; i++) heads[i] = this.#head(table, heads[i]!);
-      for (let i = 0; i < buckets; i++) if (heads[i] !== 0) heads[count] = ahead[count++] = heads[i]!;
-      // Follow all chains in step, only to load their records.
-      for (let left = count, next; left > 0; left = next) {
-        for (let i = 0; i < left; i++) ahead[i] = arena.get(ahead[i]!, Link.Next);
-        for (let i = next = 0; i < left; i++) if (ahead[i] !== 0) ahead[next++] = ahead[i]!;
-      }
-      for (let i = 0; i < count; i++) {
+      position = this.#load(table, position, BATCH_BUCKETS, heads);
+      for (let i = 0; heads[i] !== 0; i++) {
         for (let record = heads[i]!; record !== 0; record = arena.get(record, Link.Next)) visit(record);
       }
     }
+  }
+  /**
+   * Brings the records of some buckets from `position` on into the processor's cache, and returns the position after
+   * them. `heads` gets the first record of each that isn't empty, and then 0.
+   */
+  #load(table: number, position: number, bucketsMax: number, heads: number[]): number {
+    const arena = this.#arena;
+    let buckets = 0, count = 0;
+    while (buckets < bucketsMax && position < POSITIONS) {
+      const hash = reverse(position);
+      heads[buckets++] = this.#bucketOf(table, hash);
+      position = this.#endOfBucket(table, hash);
+    }
+    for (let i = 0; i < buckets; i++) heads[i] = this.#head(table, heads[i]!);
+    for (let i = 0; i < buckets; i++) if (heads[i] !== 0) heads[count] = ahead[count++] = heads[i]!;
+    heads[count] = 0;
+    // Follow all chains in step, only to load their records.
+    for (let left = count, next; left > 0; left = next) {
+      for (let i = 0; i < left; i++) ahead[i] = arena.get(ahead[i]!, Link.Next);
+      for (let i = next = 0; i < left; i++) if (ahead[i] !== 0) ahead[next++] = ahead[i]!;
+    }
+    return position;
   }
 
   /** A cursor from which `scan` visits this record first, or after others with the same hash. */
