@@ -1,6 +1,7 @@
 /** A long outage between two datacenters, during which the nodes of one are restarted. */
 import { assert, assertEquals } from "@std/assert";
 import { BACKLOG_FOLDER, racks, SimCluster, type SimClusterOptions } from "../support/sim_cluster.ts";
+import { callMemcached, connectMemcached } from "../support/sim_memcached.ts";
 
 /** The node 0 is in `other`, and the rest are in the datacenter "m". The logs hold about 150 entries. */
 async function startOutage(other: string, count: number, options: SimClusterOptions, filled = [0, 1]) {
@@ -117,10 +118,40 @@ for (const [store, options] of Object.entries({ embedded: {}, "in Redis": { hasR
   }
 }
 
+Deno.test("a flush_all that the backlog has lost deletes only the earlier items of another datacenter", async () => {
+  await using cluster = await SimCluster.start([...racks(1, 1, "a"), ...racks(1, 1, "b")], {
+    splitsOnceIn: 1000,
+    heapLimitBytes: 80_000,
+    archiveBytes: 0,
+    conf: { replication: "ordered", dataStore: "memcached" },
+  });
+  await cluster.ready();
+  const clients = await Array.fromAsync([0, 1], (node) => connectMemcached(cluster, node));
+  const call = async (node: number, request: string, ms = 100) => {
+    const lines = await callMemcached(cluster, clients[node]!, `${request}\r\n`);
+    await cluster.clock.run(ms);
+    return lines;
+  };
+  await call(0, "set old 0 0 1\r\n1", 1000);
+  cluster.cut(0, 1);
+  await call(0, "set earlier 0 0 1\r\n2", 2000);
+  await call(1, "flush_all");
+  await call(0, "set later 0 0 1\r\n3");
+  for (const node of [0, 1]) {
+    for (let i = 0; i < 40; i++) await call(node, `set filler 0 0 500\r\n${"x".repeat(500)}`, 0);
+  }
+  cluster.heal(0, 1);
+  await cluster.clock.run(10_000);
+  for (const node of [0, 1]) {
+    const values = await Array.fromAsync(["old", "earlier", "later"], (key) => call(node, `mg ${key} v`));
+    assertEquals(values, [["EN"], ["EN"], ["VA 1", "3"]]);
+  }
+});
+
 for (const cause of ["a swap", "too many keys"]) {
   Deno.test(`a node warns once when it no longer has the times of the keys in its backlog, after ${cause}`, async () => {
     const conf = { replication: "ordered", backlogMemoryBytes: 2000 } as const;
-    const { cluster, fill } = await startOutage("a", 1, { archiveBytes: 0, conf });
+    const { cluster, fill, heal } = await startOutage("a", 1, { archiveBytes: 0, conf });
     await using _ = cluster;
     const countWarnings = () => cluster.logger.lines.filter((line) => line.includes("older values can win")).length;
     await cluster.clock.run(5000);
@@ -130,6 +161,9 @@ for (const cause of ["a swap", "too many keys"]) {
     await fill();
     await cluster.clock.run(10_000);
     assertEquals(countWarnings(), 1);
+    if (cause === "a swap") return;
+    await heal();
+    assertEquals(await valuesOf(cluster, "set", "deleted", "theirs", "key58"), Array(2).fill("[new nil new key59]"));
   });
 }
 
