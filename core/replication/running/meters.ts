@@ -5,6 +5,8 @@ import type { RunningLogsOptions } from "./options.ts";
 
 /** A CPU limit stops a process for a part of every 100 ms, which the heartbeat's timer can miss every time. */
 const STALL_PROBE_MS = 10;
+/** Those probes cost 1 % of a core, so they run only this long after a stall. Otherwise a single one moves about. */
+const WATCHED_MS = 2000;
 /** A process that uses less of a core reaches no such limit, and is spared the probes. */
 const PROBED_CPU_PERCENT = 5;
 /** The server's load is measured over at least this time, which makes it known within the first period. */
@@ -18,6 +20,8 @@ export class StallMeter {
   stalledMs = 0;
   cpuMs = 0;
   #readAt = -Infinity;
+  #stalledAt = -Infinity;
+  #searchedMs = 0;
 
   /** `isExcused` is true after a pause that the node has announced. */
   constructor(
@@ -32,13 +36,16 @@ export class StallMeter {
     this.#read(now - lateMs);
     // A timer that is a little late every time has fallen into step with the stalls.
     if (cpuPercent <= PROBED_CPU_PERCENT && lagMs <= STALL_PROBE_MS / 2) return;
-    for (let ms = STALL_PROBE_MS; ms < intervalMs; ms += STALL_PROBE_MS) this.after(ms, () => this.#read(now + ms));
+    const probe = (ms: number) => this.after(ms, () => this.#read(now + ms));
+    if (now - this.#stalledAt < WATCHED_MS) {
+      for (let ms = STALL_PROBE_MS; ms < intervalMs; ms += STALL_PROBE_MS) probe(ms);
+    } else probe(this.#searchedMs = (this.#searchedMs + 3 * STALL_PROBE_MS) % intervalMs);
   }
   #read(dueAt: number): void {
     const [now, cpuMs] = [this.clock.now(), this.clock.cpuMs?.() ?? 0];
     // Two timers can be late for the same stall.
     const ms = now - Math.max(dueAt, this.#readAt) - CPU_STRETCH * (cpuMs - this.cpuMs);
-    if (ms > WAIT_MS_MAX && !this.isExcused()) this.stalledMs += ms;
+    if (ms > WAIT_MS_MAX && !this.isExcused()) [this.stalledMs, this.#stalledAt] = [this.stalledMs + ms, now];
     [this.#readAt, this.cpuMs] = [now, cpuMs];
   }
 }

@@ -31,6 +31,7 @@ function runProcess(step: (process: SimProcess) => void, isExcused = false) {
   const before = probes;
   clock.advance(1_000);
   assertEquals(probes, before, "an idle process isn't probed");
+  assert(meter.stalledMs > 0 || probes <= 130, `${probes} probes without a stall`);
   return Math.round(meter.stalledMs / 100);
 }
 
