@@ -84,6 +84,8 @@ interface Unsettled {
   source?: number;
   /** The worst value whose datacenter is waiting for an answer. */
   bid?: Bid | undefined;
+  /** True if a datacenter with a better value has asked since this one did. It answers the others too. */
+  isOutbid?: boolean;
   /** When the key gets a snapshot or a request. Infinity while a request is waiting for its answer. */
   dueAt: number;
 }
@@ -305,8 +307,10 @@ export class ConflictedKeys {
   }
   /** Sends the key's value if it is better than `bid`, and otherwise asks for a better one. */
   #answer(name: string, bid: Bid): void {
-    // A request with a better value is already on its way, so the other datacenter knows.
-    if (this.#requested.has(name) && !beats(this.#bidOf(name), bid)) return;
+    const asking = this.#requested.has(name) ? this.#unsettled.get(name) : undefined;
+    // This datacenter's request is already on its way, so the other one knows.
+    if (asking !== undefined && !beats(this.#bidOf(name), bid)) return void (asking.isOutbid = true);
+    if (asking?.isOutbid && bid !== LOWEST_BID) return;
     const key = this.#open(name, Rank.Trusted, 0);
     if (key !== undefined && (key.bid === undefined || beats(key.bid, bid))) key.bid = bid;
   }
@@ -515,6 +519,7 @@ export class ConflictedKeys {
     const asked = this.#askedFor(key);
     key.dueAt = Infinity;
     key.bid = undefined;
+    key.isOutbid = false;
     this.#requested.delete(name);
     this.#requested.set(name, { id: log.nextId(), time: node.now });
     this.#hasNewRequests = asked !== undefined && !this.#isFirst;
