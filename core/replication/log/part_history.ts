@@ -189,7 +189,7 @@ export class PartHistory {
       if (entries === undefined) isConflict = true;
       else for (const repeated of this.#changesTo(change.creates!, entries, time)) operations.push(repeated);
     }
-    if (verb !== "remove" && kept.size > 0) operations.push(...this.#expiryAfter(time));
+    if (verb !== "remove") operations.push(...this.#expiryAfter(time));
     return { operations, isConflict, mayBeEmptied: verb === "remove" ? isAdded : isRemoved };
   }
   #restrict(effect: Effect, { parts }: PartChange, kept: ReadonlySet<string>): Effect {

@@ -393,6 +393,14 @@ export class StoredLog extends EntryLog implements LogPosition {
   saveBacklog(): void {
     this.saveAll(this.base);
   }
+  /** A cut that has just begun hasn't been noticed, so this stores whatever another datacenter hasn't acknowledged. */
+  override close(): void {
+    if (this.#datastore.keepEntries !== undefined && this.sharedWithOthers() < this.end) {
+      this.savesAll = true;
+      this.saveBacklog();
+    }
+    super.close();
+  }
   /** To be called every heartbeat interval. Frees the backlog when the other datacenters have all of it. */
   releaseShared(): void {
     this.maintainBacklog(this.base);

@@ -38,6 +38,7 @@ const settled: readonly Case[] = [
   [`SET % 5 PXAT ${SOON}000`, "DEL %", "MULTI; INCRBY % 3; DECR %; EXEC", "EXPIRETIME %", SOON],
   [`SET % 5 PXAT ${SOON}000`, "DEL %", "INCRBY % 3; DECR %", "GET %", 2],
   ["SET % 5", "DEL %", "INCR %", "TTL %", -1],
+  ["SADD % m", "DEL %; SADD % n", `EXPIREAT % ${SOON}; SADD % n`, "EXPIRETIME %", SOON],
   [`SADD % m; EXPIREAT % ${SOON}`, "SADD % n", "SREM % m", "EXPIRETIME %", SOON],
   [`SADD % m; EXPIREAT % ${SOON}`, "SREM % m", "SADD % n", "TTL %", -1],
 ];
@@ -99,6 +100,20 @@ Deno.test("3,000 lists are settled within two seconds of their writes' arrival",
   await cluster.clock.until(() => replicas.every(({ datacenters }) => datacenters.unsettledKeys === 0), 2000);
   const heads = await clients[1]!.pipeline(keys.map((key) => ["LINDEX", key, 0]));
   assertEquals(new Set(heads.map(({ text }) => text)), new Set(["0"]));
+});
+
+Deno.test("a node in front of Redis that stops before it has noticed a cut keeps its backlog", async () => {
+  const options = { delayMs: 1, hasRedis: true, hasBacklogFiles: true, conf: { replication: "ordered" } } as const;
+  await using cluster = await SimCluster.start(locations, options);
+  await cluster.ready();
+  await cluster.clock.run(2000);
+  cluster.cut(0, 1);
+  for (const node of [1, 0]) await (await cluster.connect(node)).call("HSET", "user", "name", `of${node}`);
+  await cluster.stop(0);
+  await cluster.restart(0);
+  cluster.heal(0, 1);
+  await cluster.clock.run(8000);
+  assertEquals(await cluster.engines("HGET", "user", "name"), ["of0", "of0"]);
 });
 
 Deno.test("a rate limiter in Redis ends, although its expiry time had left the log before a failover", async () => {
