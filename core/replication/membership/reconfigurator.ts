@@ -456,6 +456,10 @@ export class Reconfigurator {
       roster: () => nextRoster(view, view.config.ring),
       changingFor: (plan) => changingFor(view, plan),
       isInUnaffectedDatacenter: (identity) => changing !== undefined && !isInDatacenter(identity, changing),
+      isDown: (identity) =>
+        view.topology.nodes.some((node) =>
+          identityOf(node) === identity && this.#parts.faults().get(addressOf(node))?.kind === "down"
+        ),
       oldVersionPrepare: isRequested ? { ...plan!, ballot: id, stage: Stage.Ready } : undefined,
       nextBallot: (promised) => nextEpoch(promised, Math.floor(clock.wall()), number),
       newOrigin: () => nextEpoch(0, Math.floor(clock.wall()), random.below(REPLICAS_MAX)),

@@ -127,6 +127,8 @@ export interface ChangeView {
   roster(): Roster | undefined;
   changingFor(plan: ChangePlan): string | undefined;
   isInUnaffectedDatacenter(identity: string): boolean;
+  /** True if no node hears this one any more, so that its last announcement may be outdated. */
+  isDown(identity: string): boolean;
   /** Stands in for the prepare request if the leader runs an older version, which sends none. */
   readonly oldVersionPrepare: PrepareRequest | undefined;
   /** Returns a ballot above `promised` that no other node uses. */
@@ -251,7 +253,10 @@ function followPrepare(state: ChangeState, view: ChangeView): ChangeState {
     const { kept = [] } = prepare.config;
     return to({ name: "paused", ballot, change: changeId(prepare.config), since: now, kept, stage: Stage.Paused });
   }
-  if (now - participation.since > PAUSE_MS_MAX) return to({ name: "serving", skipped: ballot });
+  const isAbandoned = view.nodes.entries().some(([node, { membership }]) =>
+    membership?.prepare === prepare && view.isDown(node)
+  );
+  if (isAbandoned || now - participation.since > PAUSE_MS_MAX) return to({ name: "serving", skipped: ballot });
   const stage = participation.stage + 1 as Stage;
   const takesPart = prepare.participants.includes(view.self);
   const isDue = stage === Stage.Idle || (takesPart && stage <= prepare.stage);

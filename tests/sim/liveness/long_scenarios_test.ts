@@ -21,6 +21,10 @@ const rareRuns: [name: string, seed: number, choices: Choices][] = [
   ["a pause is announced on a congested link", 13, { fault: "low-bandwidth", role: "primary" }],
   ["only one follower learns of a resignation", 8, { fault: "packet-loss", role: "primary", load: "busy" }],
   ["large requests break one relay after the other", 3, { fault: "large-packets-dropped", layout: "workers" }],
+  ["the leader of a ring change is cut off after one node has paused", 1, {
+    fault: "large-packets-dropped",
+    role: "primary",
+  }],
 ];
 for (const [name, seed, choices] of rareRuns) {
   Deno.test(`a healthy majority serves: ${name}`, async () => {
