@@ -10,6 +10,7 @@ import { datacenterOf } from "../../cluster/epochs.ts";
 import { isOrdered, isSnapshot, namesOf, sumOf } from "../../log/merge.ts";
 import type { StoredLog } from "../../log/stored_log.ts";
 import { adoptedIn, isRequest, Rank, readRequest } from "./ranks.ts";
+import { FoundKeys, SettledKeys } from "./searched_keys.ts";
 
 /** Number of entries that are searched per heartbeat interval. */
 const SEARCHED_AT_ONCE = 5_000;
@@ -28,37 +29,15 @@ export interface Findings {
   settledBy(name: string, snapshot: Effect, id: EntryId): void;
 }
 
-/** Summary of the changes to a key that are later in the log. Overwrites don't count. */
-interface Found {
-  /** The epoch of the first change. */
-  readonly epoch: number;
-  /**
-   * True if the changes come from several datacenters, or if a change of a later epoch was logged before a change of an
-   * earlier epoch.
-   */
-  readonly isMixed: boolean;
-  /** True if the order matters for at least one change. */
-  readonly hasOrdered: boolean;
-  /** The family of commuting changes (the *sum*) that the first change belongs to. */
-  readonly sum: string;
-  /** The timestamp of the first change, and the lowest of all. */
-  readonly timestamp: number;
-  readonly oldest: number;
-  /** True if the first change is a server's notification that the key has expired. */
-  readonly isReport: boolean;
-  /** The rank that the value has if the order matters. */
-  readonly rank: number;
-}
-
 export class ConflictSearch {
   readonly #log: StoredLog;
   readonly #datacenter: number;
   readonly #findings: Findings;
   /** The entries up to this position are left. */
   #unsearched = 0;
-  readonly #found = new Map<string, Found>();
+  #found = new FoundKeys();
   /** The keys that were settled later in the log. True until the snapshot that did so is found. */
-  readonly #settled = new Map<string, boolean>();
+  #settled = new SettledKeys();
 
   constructor(log: StoredLog, datacenter: number, findings: Findings) {
     this.#log = log;
@@ -74,8 +53,8 @@ export class ConflictSearch {
     this.#unsearched = this.#log.end;
   }
   #forget(): void {
-    this.#found.clear();
-    this.#settled.clear();
+    this.#found = new FoundKeys();
+    this.#settled = new SettledKeys();
   }
   /** Searches the next batch of entries. */
   step(): void {
