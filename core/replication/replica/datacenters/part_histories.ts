@@ -13,6 +13,8 @@ import type { StoredLog } from "../../log/stored_log.ts";
 /** A history reaches this much further back than needed, because a third datacenter's changes may be older still. */
 const MARGIN = 1000 * TIMESTAMPS_PER_MS;
 const UNUSED_MS = 2000;
+/** A history takes over 1 KB even without parts. At this number, the half that was used least recently is dropped. */
+const HISTORIES_MAX = 32_768;
 
 interface Cached {
   readonly history: PartHistory;
@@ -43,8 +45,12 @@ export class PartHistories {
     this.#size = 0;
   }
   dropUnused(): void {
+    this.#dropUnused(Infinity);
+  }
+  /** Also drops used histories, until at most `count` are left. */
+  #dropUnused(count: number): void {
     for (const [name, { usedAt }] of this.#cached) {
-      if (this.#now() - usedAt < UNUSED_MS) break;
+      if (this.#cached.size <= count && this.#now() - usedAt < UNUSED_MS) break;
       this.#take(name);
     }
   }
@@ -77,6 +83,7 @@ export class PartHistories {
     for (const positions of [changes.sums, changes.ordered]) this.#addLogged(cached, positions);
     Object.assign(cached, { end: this.#log.end, usedAt: this.#now(), size: cached.history.size });
     if (this.#size + cached.size > PARTS_MAX) this.clear();
+    if (this.#cached.size >= HISTORIES_MAX) this.#dropUnused(HISTORIES_MAX / 2);
     this.#cached.set(name, cached);
     this.#size += cached.size;
     return cached.history;
