@@ -131,13 +131,13 @@ export class AppendOrders {
   }
   /** Undefined unless the key is a stream that another datacenter has recently changed. */
   find(name: string): AppendOrder | undefined {
-    const changes = this.index.get(name);
+    const changes = this.index.pinned(name);
     return changes && this.#orders.get(changes);
   }
   /** Returns the order of a key's logged entries, and of the entries `unlogged`. */
   of(name: string, unlogged: readonly Entry[] = []): AppendOrder {
     const { log } = this;
-    const changes = this.index.changesOf(name);
+    const changes = this.index.pin(name);
     const known = this.#orders.get(changes);
     const order = known ?? new AppendOrder(name, this.codec);
     for (const position of changes.positionsAfter(Math.max(order.end, log.oldest))) order.add(log.at(position));

@@ -11,18 +11,24 @@ import type { EffectList } from "../../../effects/effect_list.ts";
 import type { Entry } from "../../../effects/log_entry.ts";
 import { datacenterOf } from "../../cluster/epochs.ts";
 import type { LogReplicaSet } from "../../cluster/log_types.ts";
-import { nameOf } from "../../log/entry_log.ts";
 import { PLACEHOLDER_TIMESTAMP, TIMESTAMPS_PER_MS, wallTimeOf } from "../../log/hybrid_clock.ts";
-import { KeyChanges, NEVER, newer, type Time, timeOf } from "../../log/key_changes.ts";
+import { type Expiration, type KeyChanges, NEVER, newer, type Time, timeOf } from "../../log/key_changes.ts";
 import type { KeyNames } from "../../log/key_names.ts";
 import { databasesOf, isFlush, isSnapshot, mayNameSum, namesOf, sumOf } from "../../log/merge.ts";
+import { NO_RECORD } from "../../log/name_table.ts";
 import type { StoredLog } from "../../log/stored_log.ts";
 import { sharedEnd, type VersionVector } from "../../log/version_vector.ts";
 import type { LogProtocol } from "../base/log_node.ts";
+import { CHAIN_MAX, ChangeChains, Flag } from "./change_chains.ts";
 import { Flushes } from "./whole_databases.ts";
 
-/** The index is reset when it has more keys than this, and more than twice as many as the log has entries. */
+/**
+ * Once the log has dropped most of the indexed entries, the index is reset if it has more keys than this, and more than
+ * twice as many as the log has entries.
+ */
 const NAMES_MAX = 300_000;
+/** The index is then also reset if it has more records than this (change_chains.ts). */
+const RECORDS_MAX = NAMES_MAX * CHAIN_MAX;
 /**
  * The clock skew between datacenters that merging allows for. Changes to a key that are less than this far apart may
  * have been concurrent. For example, if two datacenters XADD to the same stream, no stream entry is lost as long as
@@ -53,7 +59,7 @@ export class KeyIndex {
   readonly #log: StoredLog;
   readonly #datacenter: number;
   readonly #parts: KeyIndexParts;
-  readonly #keys = new Map<string, KeyChanges>();
+  #keys = new ChangeChains();
   /** The index covers the entries in `(#after, #end]`. */
   #after = 0;
   #end = 0;
@@ -75,7 +81,7 @@ export class KeyIndex {
     this.#since = Infinity;
   }
   #begin(position: number): void {
-    this.#keys.clear();
+    this.#keys = new ChangeChains();
     this.flushes.clear();
     this.busy.clear();
     this.keyless = [];
@@ -84,8 +90,26 @@ export class KeyIndex {
     this.#after = this.#end = position;
   }
 
+  /** The result is valid until more entries are indexed. */
   get(name: string): KeyChanges | undefined {
-    return this.#keys.get(name);
+    const key = this.#keys.findName(name, false);
+    return key === NO_RECORD ? undefined : this.#keys.get(key);
+  }
+  /** Like `get`, but adds a missing key. */
+  changesOf(name: string): KeyChanges {
+    return this.#keys.get(this.#keys.findName(name, true));
+  }
+  /** Like `changesOf`, but the key keeps this object until the index is emptied. */
+  pin(name: string): KeyChanges {
+    return this.#keys.pin(this.#keys.findName(name, true));
+  }
+  /** Returns the object that the key keeps, if it has one. */
+  pinned(name: string): KeyChanges | undefined {
+    return this.#keys.pinned(this.#keys.findName(name, false));
+  }
+  /** The memory outside the heap, and the number of `KeyChanges` in it. */
+  get usage(): { readonly bytes: number; readonly objects: number } {
+    return { bytes: this.#keys.bytes, objects: this.#keys.objectCount };
   }
   /** The position of the last indexed entry. */
   get end(): number {
@@ -96,23 +120,34 @@ export class KeyIndex {
     return this.#after === 0 || this.#since <= timestamp;
   }
 
+  /** Notes that the key's value may have differed between datacenters at `timestamp`. */
+  setMixed(name: string, timestamp: number): void {
+    this.#keys.setMixed(this.#keys.findName(name, true), timestamp);
+  }
+  /** Indexes another datacenter's expiration that isn't in the log yet. */
+  expire(name: string, expiration: Expiration): void {
+    this.#keys.expire(this.#keys.findName(name, true), expiration, false);
+  }
   /** Indexes an entry that isn't in the log yet. */
   add(entry: Entry): void {
     const time = timeOf(entry);
     this.last = newer(this.last, time);
+    this.#keys.trim();
     for (const effect of entry.effects) {
       if (isFlush(effect)) this.flushes.add(databasesOf(effect)[0], time);
       if (isSnapshot(effect)) continue;
       for (const name of namesOf(effect)) {
-        const changes = this.#addKey(name, effect.kind, sumOf(effect), time, 0, continuesKey(effect));
-        if (effect.kind === EffectKind.Expiry) changes.setExpiry(Number(effect.elements[0]), time);
-        if (effect.kind === EffectKind.Overwrite) changes.setOverwrite(this.#isDeletion(effect.bytes, 0), time);
+        const key = this.#keys.findName(name, true);
+        const flags = this.#flagsOf(effect.kind, continuesKey(effect), effect.bytes, 0);
+        this.#addKey(key, effect.kind, flags, sumOf(effect), time, 0);
+        if (effect.kind === EffectKind.Expiry) this.#keys.setExpiry(key, Number(effect.elements[0]), time);
       }
     }
   }
   readonly #addLogged = (effects: EffectList, timestamp: number, epoch: number, position: number): void => {
     const time = { timestamp, epoch };
     this.last = newer(this.last, time);
+    this.#keys.trim();
     let isAtFront = true;
     while (effects.next()) {
       const { kind } = effects;
@@ -128,30 +163,33 @@ export class KeyIndex {
         const sum = mayNameSum(kind) ? effects.firstElement : "";
         const continues = kind === EffectKind.Commutative && effects.hasElements && sum === CONTINUES_KEY;
         const expiresAt = kind === EffectKind.Expiry ? Number(effects.firstElement) : undefined;
+        const flags = this.#flagsOf(kind, continues, effects.bytes, effects.start);
         effects.forEachKey((database, bytes, start, end) => {
-          const name = nameOf(database, decodeLatin1(bytes, start, end));
-          const changes = this.#addKey(name, kind, sum, time, position, continues);
-          if (expiresAt !== undefined) changes.setExpiry(expiresAt, time);
-          if (kind === EffectKind.Overwrite) changes.setOverwrite(this.#isDeletion(effects.bytes, effects.start), time);
+          const key = this.#keys.find(database, bytes, start, end, true);
+          this.#addKey(key, kind, flags, sum, time, position);
+          if (expiresAt !== undefined) this.#keys.setExpiry(key, expiresAt, time);
         });
       } else {
-        effects.forEachKey((database, bytes, start, end) =>
-          this.get(nameOf(database, decodeLatin1(bytes, start, end)))?.addSnapshot(position, this.#log.oldest)
-        );
+        effects.forEachKey((database, bytes, start, end) => {
+          const key = this.#keys.find(database, bytes, start, end, false);
+          if (key !== NO_RECORD) this.#keys.addSnapshot(key, position, this.#log.oldest);
+        });
       }
     }
   };
-  #isDeletion(bytes: Uint8Array, start: number): boolean {
-    return this.#parts.parts?.isDeletion?.(bytes, start) === true;
+  /** The effect's command begins at `start`. */
+  #flagsOf(kind: EffectKind, continues: boolean, bytes: Uint8Array, start: number): number {
+    if (kind === EffectKind.Overwrite && this.#parts.parts?.isDeletion?.(bytes, start) === true) return Flag.Deletes;
+    return continues ? Flag.Continues : Flag.None;
   }
   /** Indexes an embedded engine's removal of an expired key or of expired fields. */
   #addRemoval(effects: EffectList, time: Time, position: number): void {
     const { id } = this.#log.headAt(position);
     const isOwn = datacenterOf(id.epoch) === this.#datacenter;
     effects.forEachKey((database, bytes, start, end) => {
-      const name = nameOf(database, decodeLatin1(bytes, start, end));
-      if (effects.kind === EffectKind.Overwrite) this.changesOf(name).expire({ id, time, isCertain: isOwn }, isOwn);
-      else this.#addKey(name, EffectKind.Other, "", time, position);
+      const key = this.#keys.find(database, bytes, start, end, true);
+      if (effects.kind === EffectKind.Overwrite) this.#keys.expire(key, { id, time, isCertain: isOwn }, isOwn);
+      else this.#addKey(key, EffectKind.Other, Flag.None, "", time, position);
     });
   }
   /**
@@ -165,14 +203,14 @@ export class KeyIndex {
   #addExpired(effects: EffectList, time: Time, position: number): void {
     const isLost = effects.start === effects.end;
     effects.forEachKey((database, bytes, start, end) => {
-      const key = decodeLatin1(bytes, start, end);
-      const name = nameOf(database, key);
-      const changes = this.#keys.get(name);
+      const found = this.#keys.find(database, bytes, start, end, false);
+      const changes = found === NO_RECORD ? undefined : this.#keys.get(found);
       // A server expires keys lazily, so it may have noticed the expiry only when another datacenter's change arrived.
       // That change either recreated the key or failed to extend its TTL. In both cases, the values now
       // differ.
       if (changes?.isOnlyOf(time.epoch, time.timestamp - SKEW) === false) {
-        const deletion = this.#parts.deleteCommand?.({ database, key });
+        const name = this.#keys.nameOf(found);
+        const deletion = this.#parts.deleteCommand?.({ database, key: decodeLatin1(bytes, start, end) });
         const isCreated = deletion !== undefined &&
           !equalBytes(deletion.bytes, deletion.start, deletion.end, effects.bytes, effects.start, effects.end);
         if (isCreated || changes.expiresAt > wallTimeOf(time.timestamp)) {
@@ -180,27 +218,22 @@ export class KeyIndex {
           else this.#parts.onExpiredEarly(name, datacenterOf(changes.written.epoch));
         }
       }
-      const added = this.#addKey(name, isLost ? EffectKind.Other : EffectKind.Exact, "", time, position);
-      added.expiresAt = 0;
-      if (!isLost) added.expire({ id: this.#log.headAt(position).id, time, isCertain: false }, true);
+      const key = this.#keys.find(database, bytes, start, end, true);
+      this.#addKey(key, isLost ? EffectKind.Other : EffectKind.Exact, Flag.EndsExpiry, "", time, position);
+      if (!isLost) this.#keys.expire(key, { id: this.#log.headAt(position).id, time, isCertain: false }, true);
     });
   }
   /** Indexes a change to a key. `position` is 0 if the change isn't in the log yet. */
-  #addKey(name: string, kind: EffectKind, sum: string, time: Time, position: number, continues = false): KeyChanges {
-    const changes = this.changesOf(name);
-    changes.add(kind, sum, time, position, this.#log.oldest, continues);
-    if (changes.sums.length + changes.ordered.length === BUSY_CHANGES) this.busy.add(name);
-    return changes;
-  }
-  changesOf(name: string): KeyChanges {
-    let changes = this.#keys.get(name);
-    if (changes === undefined) this.#keys.set(name, changes = new KeyChanges());
-    return changes;
+  #addKey(key: number, kind: EffectKind, flags: number, sum: string, time: Time, position: number): void {
+    const changes = this.#keys.add(key, kind, flags, sum, time, position, this.#log.oldest);
+    if (changes === undefined) return;
+    if (changes.sums.length + changes.ordered.length === BUSY_CHANGES) this.busy.add(this.#keys.nameOf(key));
   }
   /** Indexes the log's new entries. It is called often, so that no burst of work is due when a partition heals. */
   advance(): void {
     const log = this.#log;
     if (this.#end < log.oldest) this.reset();
+    this.#keys.trim();
     log.forEachEffects(this.#end, log.end, this.#addLogged);
     this.#end = log.end;
     if (this.keyless[0]! <= log.oldest) this.keyless = this.keyless.filter((position) => position > log.oldest);
@@ -218,10 +251,16 @@ export class KeyIndex {
       this.include(Infinity, this.#after - 1, false);
     }
   }
+  /** True if the index is large, and describes mostly entries that the log has dropped. */
+  get #isOversized(): boolean {
+    const { end, oldest } = this.#log;
+    if (oldest - this.#after <= end - oldest) return false;
+    return this.#keys.keyCount > Math.max(NAMES_MAX, 2 * (end - oldest)) || this.#keys.recordCount > RECORDS_MAX;
+  }
   /** Indexes all entries that may be newer than `timestamp`, and those after `position`. */
   include(timestamp: number, position: number, mayReset = true): void {
     const log = this.#log;
-    if (mayReset && this.#keys.size > Math.max(NAMES_MAX, 2 * (log.end - log.oldest))) this.reset();
+    if (mayReset && this.#isOversized) this.reset();
     this.advance();
     let after = this.#after;
     while ((this.#since > timestamp || after > position) && after > log.oldest) {

@@ -301,8 +301,7 @@ export class RecentChanges {
   }
   #settle(name: string, { timestamp }: Entry): void {
     this.#parts.onConflict(name, timestamp);
-    const changes = this.index.changesOf(name);
-    changes.mixedAt = Math.max(changes.mixedAt, timestamp);
+    this.index.setMixed(name, timestamp);
   }
 
   // ---- Streams
@@ -346,10 +345,9 @@ export class RecentChanges {
     const time = timeOf(entry);
     return entry.effects.filter(isExpired).flatMap((removal) => {
       const name = namesOf(removal)[0]!;
-      const changes = this.index.changesOf(name);
-      const { written, overwritten } = changes;
+      const { written, overwritten } = this.index.changesOf(name);
       const part = this.#parts.expiredPart(removal, wallTimeOf(entry.timestamp));
-      if (removal.kind === EffectKind.Overwrite) changes.expire({ id: entry.id, time, isCertain: false }, false);
+      if (removal.kind === EffectKind.Overwrite) this.index.expire(name, { id: entry.id, time, isCertain: false });
       if (!isNewer(written, overwritten)) return part ?? [];
       // This datastore is a server, whose own expirations aren't sent to other datacenters. The key was written at
       // about the time when it expired, so one datacenter may have applied that write before the expiry, and another
