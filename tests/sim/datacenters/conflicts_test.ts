@@ -1,5 +1,7 @@
 /** The manual's table of conflicts, and what settling them costs. */
 import { assert, assertEquals } from "@std/assert";
+import { EntryLog } from "../../../core/replication/log/entry_log.ts";
+import { STEP_ENTRIES } from "../../../core/replication/replica/datacenters/key_index.ts";
 import { testOrdered } from "../../support/ordered_cluster.ts";
 import { racks, type SimClient, SimCluster } from "../../support/sim_cluster.ts";
 import { countSnapshots } from "./snapshots.ts";
@@ -100,6 +102,33 @@ Deno.test("3,000 lists are settled within two seconds of their writes' arrival",
   await cluster.clock.until(() => replicas.every(({ datacenters }) => datacenters.unsettledKeys === 0), 2000);
   const heads = await clients[1]!.pipeline(keys.map((key) => ["LINDEX", key, 0]));
   assertEquals(new Set(heads.map(({ text }) => text)), new Set(["0"]));
+});
+
+Deno.test("a new primary indexes a long backlog in steps, and then merges by it", async () => {
+  const options = { delayMs: 1, hasDisks: true, hasBacklogFiles: true, heapLimitBytes: 4e6, splitsOnceIn: 1e6 };
+  await using cluster = await SimCluster.start(locations, options);
+  await cluster.ready();
+  await cluster.clock.run(2000);
+  cluster.cut(0, 1);
+  await (await cluster.connect(1)).call("HSET", "user", "name", "old", "visits", 1);
+  const visits = Array.from({ length: 1000 }, () => ["HINCRBY", "user", "visits", 1]);
+  const client = await cluster.connect(0);
+  await client.call("HSET", "user", "name", "new");
+  for (let count = 0; count < 2.2 * STEP_ENTRIES; count += visits.length) await client.pipeline(visits);
+  await cluster.stop(0);
+  const { forEachEffects } = EntryLog.prototype;
+  let longest = 0;
+  using cleanUp = new DisposableStack();
+  cleanUp.defer(() => EntryLog.prototype.forEachEffects = forEachEffects);
+  EntryLog.prototype.forEachEffects = function (after, end, visit) {
+    longest = Math.max(longest, end - after);
+    forEachEffects.call(this, after, end, visit);
+  };
+  await cluster.restart(0);
+  cluster.heal(0, 1);
+  await cluster.clock.run(8000);
+  assertEquals(await cluster.engines("HMGET", "user", "name", "visits"), ["[new 11001]", "[new 11001]"]);
+  assertEquals(longest, STEP_ENTRIES);
 });
 
 Deno.test("a node in front of Redis that stops before it has noticed a cut keeps its backlog", async () => {

@@ -87,6 +87,7 @@ export class Datacenters {
   #oldMark = 0;
   #pullCount = 0;
   #notBefore = 0;
+  #isIndexing = false;
   /** True if received entries have yet to be acknowledged to the other datacenters. */
   #ackIsDue = false;
   /**
@@ -131,7 +132,10 @@ export class Datacenters {
     if (replica.log.hasBacklog) this.#noteCut();
     replica.log.sharedWithOthers = () => this.#sharedWithOthers();
     // Unlike `advance`, this empties an index that has far more keys than the log has entries.
-    replica.log.onDrop = () => void (replica.isPrimary && this.changes.index.include(Infinity, Infinity));
+    replica.log.onDrop = () => {
+      const { index } = this.changes;
+      if (replica.isPrimary && !index.isBehind) index.include(Infinity, Infinity);
+    };
   }
 
   /** Called when this replica becomes the primary or steps down. */
@@ -281,7 +285,7 @@ export class Datacenters {
     const { log, replicaSet, node } = this.#replica;
     // After this replica has lost its state, its data may include entries of other datacenters that the log doesn't
     // list.
-    if (node.now < this.#notBefore || (log.epoch.isDegraded && !log.isConsistent)) return;
+    if (node.now < this.#notBefore || (log.epoch.isDegraded && !log.isConsistent) || !this.#canMerge()) return;
     const best = new Map<number, number>();
     for (const { peer, datacenter } of replicaSet.remote) {
       const other = best.get(datacenter);
@@ -300,6 +304,17 @@ export class Datacenters {
       this.#ackIsDue = true;
       this.#replica.scheduleFlush();
     }
+  }
+  /** False while a long backlog is being indexed, a step in each turn of the event loop. */
+  #canMerge(): boolean {
+    if (this.#isIndexing) return false;
+    if (this.changes.catchUp()) return true;
+    this.#isIndexing = true;
+    this.#replica.node.after(0, () => {
+      this.#isIndexing = false;
+      if (this.#replica.isPrimary) this.#pull();
+    });
+    return false;
   }
   /** Prefers a primary that a majority elected, and then the one with the newer epoch. */
   #isBetter(a: number, b: number): boolean {
@@ -351,7 +366,9 @@ export class Datacenters {
   #apply(from: number, entries: readonly Entry[]): void {
     const { log, datastore } = this.#replica;
     const datacenter = this.#datacenterOf(from);
-    if (!this.copied.isReadyForEntries(entries, this.streams.receivedFrom(datacenter), datacenter)) {
+    if (
+      !this.#canMerge() || !this.copied.isReadyForEntries(entries, this.streams.receivedFrom(datacenter), datacenter)
+    ) {
       return void this.#sources.delete(datacenter);
     }
     const merged = this.#merge(entries);

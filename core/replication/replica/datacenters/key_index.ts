@@ -38,6 +38,8 @@ export const SKEW_MS = 10_000;
 export const SKEW = SKEW_MS * TIMESTAMPS_PER_MS;
 /** A key with this many changes in the index is busy. */
 const BUSY_CHANGES = 4096;
+/** A longer backlog is indexed in steps of this many entries. In one go, it would stall each new primary in turn. */
+export const STEP_ENTRIES = 5000;
 
 /** What the index reports when it finds a server's expirations and lost writes. */
 export interface KeyIndexParts extends Pick<KeyNames, "deleteCommand">, Pick<LogProtocol, "parts"> {
@@ -56,6 +58,8 @@ export class KeyIndex {
   last = NEVER;
   /** True if there are at least two other datacenters. */
   readonly hasThird: boolean;
+  /** True between the steps of `catchUp`. */
+  isBehind = false;
   readonly #log: StoredLog;
   readonly #datacenter: number;
   readonly #parts: KeyIndexParts;
@@ -87,6 +91,7 @@ export class KeyIndex {
     this.keyless = [];
     this.#unindexed = undefined;
     this.last = NEVER;
+    this.isBehind = false;
     this.#after = this.#end = position;
   }
 
@@ -230,13 +235,25 @@ export class KeyIndex {
     if (changes.sums.length + changes.ordered.length === BUSY_CHANGES) this.busy.add(this.#keys.nameOf(key));
   }
   /** Indexes the log's new entries. It is called often, so that no burst of work is due when a partition heals. */
-  advance(): void {
+  advance(countMax = Infinity): void {
     const log = this.#log;
     if (this.#end < log.oldest) this.reset();
     this.#keys.trim();
-    log.forEachEffects(this.#end, log.end, this.#addLogged);
-    this.#end = log.end;
+    const end = Math.min(log.end, this.#end + countMax);
+    log.forEachEffects(this.#end, end, this.#addLogged);
+    this.#end = end;
+    this.isBehind = end < log.end;
     if (this.keyless[0]! <= log.oldest) this.keyless = this.keyless.filter((position) => position > log.oldest);
+  }
+  /** Takes a step toward covering a long backlog, which merging will need whole. Returns false if none is due. */
+  catchUp(): boolean {
+    const { oldest, after, end, archiveBase } = this.#log;
+    if (oldest < after && end - oldest > STEP_ENTRIES && (this.#after > oldest || this.#end < oldest)) {
+      this.#begin(oldest);
+      this.#since = archiveBase.timestamp + 1;
+    } else if (!this.isBehind) return false;
+    this.advance(STEP_ENTRIES);
+    return true;
   }
   includeLast(count: number): void {
     this.include(Infinity, this.#log.end - count);

@@ -66,10 +66,11 @@ export class PartHistories {
     this.#cached.get(name)?.history.add(entry, 0);
   }
 
-  /** Brings the key's history up to date. If it has none, the new one begins at `timestamp`. */
-  keep(name: string, changes: KeyChanges, timestamp: number): void {
+  /** Continues the key's history up to the position `end`. If it has none, the new one begins at `timestamp`. */
+  keep(name: string, changes: KeyChanges, timestamp: number, end: number): void {
     const since = this.#cached.get(name)?.since;
     this.of(name, changes, since === undefined ? timestamp : since + MARGIN);
+    this.#cached.get(name)!.end = end;
   }
   /** Returns the history of a key's changes since `timestamp`, including those of the entries `unlogged`. */
   of(name: string, changes: KeyChanges, timestamp: number, unlogged: readonly Entry[] = []): PartHistory {

@@ -145,12 +145,21 @@ export class RecentChanges {
   /** Called every heartbeat interval. `lagMs` is the age of the oldest entry that another datacenter is missing. */
   tick(lagMs: number): void {
     const { index } = this;
+    if (index.isBehind) return;
     index.advance();
     this.#histories.dropUnused();
     // Once the log has dropped what the other datacenter lacks, a resync takes the place of merging.
     if (lagMs < BEHIND_MS || index.busy.size === 0 || this.#parts.hasDropped()) return;
-    const since = this.#log.newestTimestamp - lagMs * TIMESTAMPS_PER_MS;
-    for (const name of index.busy) this.#histories.keep(name, index.changesOf(name), since);
+    this.#keepHistories(this.#log.newestTimestamp - lagMs * TIMESTAMPS_PER_MS);
+  }
+  /** Reads the next part of a backlog from before this primary's time. Returns true once entries can be merged. */
+  catchUp(): boolean {
+    if (this.index.catchUp()) this.#keepHistories(this.#log.archiveBase.timestamp);
+    return !this.index.isBehind;
+  }
+  #keepHistories(since: number): void {
+    const { index } = this;
+    for (const name of index.busy) this.#histories.keep(name, index.changesOf(name), since, index.end);
   }
 
   /** The timestamp of the last overwrite of a key that the log has; 0 if there is none. */
