@@ -279,12 +279,15 @@ export class Election {
     this.#postpone();
     this.#usePrimary(primary, from);
   }
-  /** There is a primary. If this node alone can't reach it, `relay` forwards its requests. */
-  #usePrimary(primary: number, relay: number): void {
-    const { known, coordinator } = this.#replica;
+  /** `witness` has a primary. If this node alone can't reach it, the witness or a steadier replica relays requests. */
+  #usePrimary(primary: number, witness: number): void {
+    const { known, coordinator, peers, node } = this.#replica;
+    const isSteady = (peer: number) =>
+      peer !== primary && !node.isDown(peer) && !node.health.isOnProbation(peer) &&
+      node.health.areConnected(peer, primary);
     this.#handOver();
     known.peer = primary;
-    known.relay = relay;
+    known.relay = [witness, ...peers].find(isSteady) ?? witness;
     coordinator.resend();
   }
   /** Delays the next attempt by a random time, so that candidates don't keep colliding. */
