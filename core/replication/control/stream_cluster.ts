@@ -141,6 +141,9 @@ export class ReplicatedCluster implements StreamCluster {
     return this.#hasLostMost((peer) => !this.#isReachable(peer)) ||
       this.#of.logs.running?.node.health.hasBadNetwork === true;
   }
+  get doubtsMost(): boolean {
+    return this.#hasLostMost((peer) => !this.#isReachable(peer) || this.isOnProbation(peer));
+  }
   #hasLostMost(isLost: (peer: number) => boolean): boolean {
     const { logs: { running }, routing: { topology } } = this.#of;
     if (running === undefined || topology.localRacks.length < 2 || !this.needsQuorum) return false;

@@ -280,10 +280,10 @@ export class Outbox implements MessageRoute {
     const isDistrusted = this.#distrust !== undefined && now < this.#distrust.until &&
       this.#distrust.process === this.process;
     const isOverdue = this.#overdueMs > WAIT_TIMEOUTS * timeoutMs;
-    if (condition === "down") this.#state = cluster.isCutOff ? "cutOff" : "down";
-    else if (condition === "healthy" && !isDistrusted && !isOverdue) this.#state = "healthy";
     // A reply without the peer relies on the other nodes learning its cause, and causes travel only on direct links.
-    else if (cluster.isInMinority) this.#state = isOverdue ? "cutOff" : "healthy";
+    if (condition === "down") this.#state = cluster.isCutOff || cluster.isInMinority ? "cutOff" : "down";
+    else if (condition === "healthy" && !isDistrusted && !isOverdue) this.#state = "healthy";
+    else if (cluster.isInMinority || cluster.doubtsMost) this.#state = isOverdue ? "cutOff" : "healthy";
     else this.#state = condition === "sick" ? "sick" : "behind";
     if (this.#state !== "healthy") this.#releasePublishers();
   }

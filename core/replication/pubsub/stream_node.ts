@@ -47,6 +47,8 @@ export interface StreamCluster {
   readonly isCutOff: boolean;
   /** Like `isCutOff`, but only direct links count, and they don't if this node's network is bad. */
   readonly isInMinority: boolean;
+  /** True if most nodes of the datacenter seem unstable from here, which suggests that this one is. */
+  readonly doubtsMost: boolean;
   idOf(peer: number): number;
   peerWith(id: number): number | undefined;
   /** The process at the other end of the current connection. */

@@ -17,6 +17,8 @@ const rareRuns: [name: string, seed: number, choices: Choices][] = [
   ["a starved node would lead a removal, and take the keys of the node that leaves", 6028, {}],
   ["a slow node and a deaf one have equally many bad links", 6208, {}],
   ["the messages of a node with a bad network never leave it", 7267, {}],
+  ["to a node with a bad network, all others seem to be behind", 9057, {}],
+  ["a flapping follower is the first to offer itself as a relay", 9090, {}],
   ["requests are queued on the links of a former primary", 12, { fault: "low-bandwidth", role: "primary" }],
   ["a pause is announced on a congested link", 13, { fault: "low-bandwidth", role: "primary" }],
   ["only one follower learns of a resignation", 8, { fault: "packet-loss", role: "primary", load: "busy" }],

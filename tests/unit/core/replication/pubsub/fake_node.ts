@@ -125,6 +125,7 @@ export class FakeCluster implements StreamCluster {
   needsQuorum = true;
   isCutOff = false;
   isInMinority = false;
+  doubtsMost = false;
   isInRing = true;
   relays: readonly number[] = [];
   readonly known = new Map<number, KnownLog>();
