@@ -358,7 +358,7 @@ class Process implements FileSystem {
     this.#change(`remove ${path}`, { entry: this.#get(path), from: this.#nameOf(path) });
   }
   removeInBackground(path: string): Promise<void> {
-    if (this.#find(path) !== undefined) this.remove(path);
+    if (!this.hasEnded && this.#find(path) !== undefined) this.remove(path);
     return this.delay();
   }
   createFolder(path: string): void {
