@@ -83,6 +83,8 @@ const CHECK_MS = 5;
 const RESUME_MS_MAX = 500;
 /** A ring change that is blocked for this long is logged. */
 const REPORT_MS = 3_000;
+/** A slow node that delays a step for this long can't keep up, so an attempt would only time out. */
+const KEEP_UP_MS = 1_000;
 
 /** No step is tried while a participant has one of these faults. With any other fault, it gets one attempt. */
 const DISABLING: ReadonlySet<FaultKind> = new Set(
@@ -202,7 +204,7 @@ export class Reconfigurator {
   #contactedAt = Infinity;
   #resumeBy = -Infinity;
   #reportAt = Infinity;
-  /** The nodes that have long kept the pending change from beginning. While they are sick, they get no attempt. */
+  /** The nodes that have long kept a step of the pending change from beginning. While they are sick, they get no attempt. */
   #blockers: readonly string[] = [];
   #cancelCheck: (() => void) | undefined;
   #isClosed = false;
@@ -489,12 +491,14 @@ export class Reconfigurator {
     const now = clock.now();
     if (blockedReason !== this.blockedReason) this.#reportAt = blockedReason === undefined ? Infinity : now + REPORT_MS;
     this.blockedReason = blockedReason;
+    if (step instanceof BlockedReason && now >= this.#reportAt - REPORT_MS + KEEP_UP_MS) {
+      this.#blockers = step.addresses;
+    }
     if (now >= this.#reportAt) {
       this.#reportAt = Infinity;
       logger.warn("ring change blocked: {reason}", { reason: blockedReason });
-      if (step instanceof BlockedReason) this.#blockers = step.addresses;
     }
-    if (step === undefined || view.config.next !== undefined) this.#blockers = [];
+    if (step === undefined) this.#blockers = [];
     if (!peers.areAllUp && this.#repair === "done") this.#repair = "due";
     if (this.#repair === "due" && peers.areAllUp && peers.isFirst(this.desired.ring) && needsRepair(view)) {
       this.#runRepair();

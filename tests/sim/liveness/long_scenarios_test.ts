@@ -19,6 +19,7 @@ const rareRuns: [name: string, seed: number, choices: Choices][] = [
   ["the messages of a node with a bad network never leave it", 7267, {}],
   ["to a node with a bad network, all others seem to be behind", 9057, {}],
   ["a flapping follower is the first to offer itself as a relay", 9090, {}],
+  ["a starved node catches up just long enough for a join's second step", 9230, {}],
   ["requests are queued on the links of a former primary", 12, { fault: "low-bandwidth", role: "primary" }],
   ["a pause is announced on a congested link", 13, { fault: "low-bandwidth", role: "primary" }],
   ["only one follower learns of a resignation", 8, { fault: "packet-loss", role: "primary", load: "busy" }],
