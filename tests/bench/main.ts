@@ -4,6 +4,7 @@ import { sleep } from "../../core/system/clock.ts";
 import { benchBeyondMemory } from "./beyond_memory.ts";
 import { benchClusterClients } from "./cluster_clients.ts";
 import { baselineLauncher } from "./contenders.ts";
+import { benchDatacenters } from "./datacenters.ts";
 import { benchEmbedded } from "./embedded.ts";
 import { faults } from "./faults/faults.ts";
 import { benchFaults } from "./faults/mod.ts";
@@ -79,6 +80,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   many_keys: benchManyKeys,
   life: benchLife,
   large_values: benchLargeValues,
+  datacenters: benchDatacenters,
   faults: benchFaults,
   beyond_memory: benchBeyondMemory,
   idle: benchIdleClients,

@@ -112,6 +112,11 @@ if (Deno.build.os === "linux") {
     assertEquals(rows.filter((row) => /^\d+$/.test(row[5] ?? "")).length, 6);
   });
 
+  testWith([NAMESPACES, "nft"], "bench datacenters counts the bytes between two datacenters", async () => {
+    const { rows } = await bench("datacenters");
+    assertEquals(rows.filter((row) => Number(row[3]) > 0).length, 3);
+  });
+
   testWith([REFERENCE], "bench shapes says whether each target holds", async () => {
     const { rows } = await bench("shapes", "--groups", "memory,large", "--commands", "200 ids,`KEYS,`LLEN");
     const targets = rows.filter((row) => /^(yes|\*\*no\*\*)$/.test(row[4] ?? ""));
