@@ -54,8 +54,8 @@ class Row {
   /** The peer's last report. */
   report: HealthReport | undefined;
   /**
-   * A peer is `starting` until it first works, and again after it has closed its port. It has `stalled` if contact has
-   * ended although its port was open, and is `excused` if so many others were lost that the cause is elsewhere.
+   * A peer is `starting` until it first works, and again after it has closed its port. It has `stalled` if it went
+   * silent with its port still open. It is `excused` if so many peers went silent at once that it isn't the cause.
    */
   state: "starting" | "working" | "stalled" | "excused" = "starting";
   /** When the peer was last unreachable, and last reachable. */

@@ -5,7 +5,7 @@ import type { RunningLogsOptions } from "./options.ts";
 
 /** A CPU limit stops a process for a part of every 100 ms, which the heartbeat's timer can miss every time. */
 const STALL_PROBE_MS = 10;
-/** Those probes cost 1 % of a core, so they run only this long after a stall. Otherwise a single one moves about. */
+/** Such probes cost 1 % of a core, so they end this long after a stall. Then one per heartbeat runs, at varying times. */
 const WATCHED_MS = 2000;
 /** A process that uses less of a core reaches no such limit, and is spared the probes. */
 const PROBED_CPU_PERCENT = 5;
