@@ -13,8 +13,9 @@ import { assertData, dataOf, fill, Folder, samples, statsOf, untilStored } from 
 
 const failure = (status: number, code: string) => new Response(`\n <Error><Code>${code}</Code></Error>`, { status });
 
-function storeAt(endpoint: string, prefix: string, keys: Record<string, string> = S3_KEYS): S3Store {
-  return new S3Store(locateS3(`s3://bucket/${prefix}`, endpoint, (name) => keys[name]), {
+function storeAt(endpoint: string, prefix: string, secretAccessKey = S3_KEYS.AWS_SECRET_ACCESS_KEY): S3Store {
+  return new S3Store(locateS3(`s3://bucket/${prefix}`, endpoint, () => undefined), {
+    credentials: () => Promise.resolve({ accessKeyId: S3_KEYS.AWS_ACCESS_KEY_ID, secretAccessKey }),
     retryMs: 30_000,
     notice() {},
   });
@@ -41,7 +42,7 @@ testWith(["weed"], "backups in S3", async (test) => {
     ]);
     s3.intercept = (_, url, forward) => (url.search += "&max-keys=2", forward());
     for (const url of [s3.url, s3.proxyUrl]) assertEquals(await storeAt(url, prefix).list(), [..."abcd", "large"]);
-    const wrong = storeAt(s3.url, "x", { ...S3_KEYS, AWS_SECRET_ACCESS_KEY: "wrong" });
+    const wrong = storeAt(s3.url, "x", "wrong");
     await assertRejects(() => wrong.list(), Error, "SignatureDoesNotMatch");
   });
 

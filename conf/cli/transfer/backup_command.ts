@@ -10,7 +10,7 @@ import { localNodesOf } from "./cluster.ts";
 import { Unavailable } from "../../../protocols/redis/client/errors.ts";
 import { openSession, sessionFlags, type TransferSession } from "./session.ts";
 import { follow, type FollowFlags, followFlags } from "./follow.ts";
-import { endpointFlag, findRemoteFile } from "./locations.ts";
+import { findRemoteFile, targetFlags } from "./locations.ts";
 import { onStopSignal } from "./signals.ts";
 import { temporaryFolder } from "../../../protocols/redis/transfer/files/local_files.ts";
 import type { S3File } from "../../../protocols/redis/transfer/stores/s3_file.ts";
@@ -38,7 +38,7 @@ const singleFlags: readonly FlagRow[] = [
 const storeFlags: readonly FlagRow[] = [
   { long: "follow", doc: "store snapshots and all changes in the folder FILE, until SIGTERM or Ctrl-C" },
   ...followFlags,
-  endpointFlag,
+  ...targetFlags,
   {
     long: "state-dir",
     argument: textArgument("a folder"),

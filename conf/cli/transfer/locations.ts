@@ -2,37 +2,66 @@
 import { isUrl } from "../../../protocols/redis/client/endpoint.ts";
 import { TransferError } from "../../../protocols/redis/client/errors.ts";
 import { describeReadError } from "../../../core/system/read_error.ts";
+import { findCredentials } from "../../../protocols/redis/transfer/stores/credential_sources.ts";
 import { FolderStore } from "../../../protocols/redis/transfer/stores/folder_store.ts";
 import { S3File } from "../../../protocols/redis/transfer/stores/s3_file.ts";
 import { locateS3 } from "../../../protocols/redis/transfer/stores/s3_location.ts";
 import { S3Store } from "../../../protocols/redis/transfer/stores/s3_store.ts";
 import type { Store } from "../../../protocols/redis/transfer/stores/store.ts";
-import { FlagError, type FlagRow, textArgument } from "../shared/getopt.ts";
+import { oneOf } from "../../options/value_types.ts";
+import { FlagError, type FlagRow, refuseFlags, textArgument } from "../shared/getopt.ts";
 import { notice } from "../shared/progress.ts";
 import { DEFAULT_RETRY_SECONDS, readFlagFile, type SessionFlags } from "./session.ts";
 
 export interface LocationFlags extends SessionFlags {
   readonly endpoint: string;
+  readonly instanceRole: true;
+  readonly sse: string;
+  readonly sseKmsKeyId: string;
   readonly stateDir: string;
 }
 
-export const endpointFlag: FlagRow = {
-  long: "endpoint",
-  argument: { ...textArgument("a URL"), shown: "URL" },
-  doc: "the server for s3:// (default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, or Amazon S3)",
-  wholeName: true,
-};
+const bucketFlags: readonly FlagRow[] = [
+  {
+    long: "endpoint",
+    argument: { ...textArgument("a URL"), shown: "URL" },
+    doc: "the server for s3:// (default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, or Amazon S3)",
+    wholeName: true,
+  },
+  { long: "instance-role", doc: "for s3://, get credentials from the EC2 metadata service", wholeName: true },
+];
+const sseFlags: readonly FlagRow[] = [
+  {
+    long: "sse",
+    argument: { shown: "KIND", type: oneOf(["AES256", "aws:kms", "aws:kms:dsse"]) },
+    doc: "for s3://, request server-side encryption: AES256, aws:kms or aws:kms:dsse",
+  },
+  { long: "sse-kms-key-id", argument: { ...textArgument("a key's id"), shown: "ID" }, doc: "the key for aws:kms" },
+];
+/** The flags for the place that a backup is read from, and for the one that it is written to. */
+export const sourceFlags: readonly FlagRow[] = bucketFlags;
+export const targetFlags: readonly FlagRow[] = [...bucketFlags, ...sseFlags];
 
 /** Returns undefined for a local path. */
 async function findBucket(given: Partial<LocationFlags>, onRetry = notice) {
-  const { operands, endpoint, retrySeconds = DEFAULT_RETRY_SECONDS } = given;
+  const { operands, endpoint, sse, sseKmsKeyId, retrySeconds = DEFAULT_RETRY_SECONDS } = given;
   if (!isUrl(operands![0]!)) {
-    if (endpoint !== undefined) throw new FlagError("--endpoint is for s3://, not for a local path");
+    refuseFlags(given, [...bucketFlags, ...sseFlags], "is for s3://, not for a local path");
     return undefined;
   }
-  const location = locateS3(operands![0]!, endpoint, (name) => Deno.env.get(name));
-  const ca = await readFlagFile(Deno.env.get("AWS_CA_BUNDLE") || undefined);
-  return [location, { retryMs: 1000 * retrySeconds, notice: onRetry, ca }] as const;
+  if (sseKmsKeyId !== undefined && !sse?.startsWith("aws:kms")) {
+    throw new FlagError("--sse-kms-key-id needs --sse aws:kms");
+  }
+  const variable = (name: string) => Deno.env.get(name) || undefined;
+  const location = locateS3(operands![0]!, endpoint, variable);
+  const ca = await readFlagFile(variable("AWS_CA_BUNDLE"));
+  const client = ca === undefined ? undefined : Deno.createHttpClient({ caCerts: [ca] });
+  const credentials = await findCredentials({ ...location, variable, client, usesInstanceRole: given.instanceRole });
+  const objectHeaders = {
+    ...sse && { "x-amz-server-side-encryption": sse },
+    ...sseKmsKeyId && { "x-amz-server-side-encryption-aws-kms-key-id": sseKmsKeyId },
+  };
+  return [location, { retryMs: 1000 * retrySeconds, notice: onRetry, credentials, client, objectHeaders }] as const;
 }
 
 /** The single backup that the operand names; undefined for a local path. */

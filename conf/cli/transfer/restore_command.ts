@@ -18,7 +18,7 @@ import { fieldOf, FlagError, type FlagRow, refuseFlags, textArgument } from "../
 import { Progress } from "../shared/progress.ts";
 import { listArchive, printCheck } from "./archive_reports.ts";
 import { EXIT_CODES, fileSource, flagsWith, type ImportFlags, runImport, type Source } from "./import_command.ts";
-import { endpointFlag, findRemoteFile, type LocationFlags, openStore } from "./locations.ts";
+import { findRemoteFile, type LocationFlags, openStore, sourceFlags } from "./locations.ts";
 import { restoreSettings, restoreUsers } from "./restore_setup.ts";
 import { onStopSignal } from "./signals.ts";
 import { isUrl } from "../../../protocols/redis/client/endpoint.ts";
@@ -79,7 +79,7 @@ const importFlagsBut = (...names: string[]) => importFlags.filter(({ long }) => 
 
 export const restoreCommand: Command<RestoreFlags> = {
   operands: ["FILE"],
-  flags: [...archiveFlags.map((row) => ({ ...row, wholeName: true } as const)), endpointFlag, ...importFlags],
+  flags: [...archiveFlags.map((row) => ({ ...row, wholeName: true } as const)), ...sourceFlags, ...importFlags],
   details:
     "FILE is an RDB file, - for standard input, or the folder of a continuous backup; files and folders can be " +
     "at s3://bucket/path. All that is needed is checked first. After an interruption, the same command resumes. " +

@@ -3,16 +3,13 @@ import { createHash } from "node:crypto";
 import { AwsV4Signer } from "aws4fetch";
 import { decode } from "../../../../core/lib/bytes.ts";
 import { sleep } from "../../../../core/system/clock.ts";
-import { messageOf } from "../../../../core/system/logger.ts";
 import { TransferError, Unavailable } from "../../client/errors.ts";
+import { CredentialCache, type Credentials, type CredentialSource } from "./credentials.ts";
+import { exchange, isTemporaryStatus, textsOf } from "./http.ts";
 import type { S3Location } from "./s3_location.ts";
 
 const FIRST_PAUSE_MS = 100;
 const PAUSE_MS_MAX = 20_000;
-/** The time for one request, which carries at most one part of an object. */
-const REQUEST_MS = 120_000;
-/** Completing a multipart upload can take several minutes. */
-const POST_MS = 900_000;
 /** Errors that are temporary whatever their status. */
 const TEMPORARY = /^(InternalError|ServiceUnavailable|SlowDown|RequestTimeout|OperationAborted|BadDigest)$/;
 
@@ -20,13 +17,19 @@ export interface S3Options {
   /** How long a request is retried. */
   readonly retryMs: number;
   readonly notice: (text: string) => void;
-  /** Additional CA certificates to trust, in PEM format. */
-  readonly ca?: string | undefined;
+  readonly credentials: CredentialSource;
+  /** The client for HTTPS, if it has to trust more certificates. */
+  readonly client?: Deno.HttpClient | undefined;
+  /** The headers of each new object, which request server-side encryption. */
+  readonly objectHeaders?: Readonly<Record<string, string>>;
+  /** How long a request may make no progress. */
+  readonly silenceMs?: number | undefined;
 }
 interface S3Request {
   readonly query?: Readonly<Record<string, string>>;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Uint8Array;
+  readonly silenceMs?: number;
 }
 export interface S3Response {
   readonly headers: Headers;
@@ -40,27 +43,15 @@ export class S3Error extends TransferError {
   }
 }
 
-const entities: Readonly<Record<string, string>> = { amp: "&", lt: "<", gt: ">", quot: '"', apos: "'" };
-
-/** The text of each element with this name. S3's elements with text have neither attributes nor children. */
-export function textsOf(xml: Uint8Array, name: string): string[] {
-  return [...decode(xml).matchAll(new RegExp(`<${name}>([^<]*)</${name}>`, "g"))].map(([, text]) =>
-    text!.replaceAll(
-      /&(?:#(x[\da-fA-F]+|\d+)|(amp|lt|gt|quot|apos));/g,
-      (_, number, entity) => entities[entity] ?? String.fromCodePoint(Number(`0${number}`)),
-    )
-  );
-}
-
 export class S3Client {
   readonly #location: S3Location;
   readonly #options: S3Options;
-  readonly #http: Deno.HttpClient | undefined;
+  readonly #credentials: CredentialCache;
 
   constructor(location: S3Location, options: S3Options) {
     this.#location = location;
     this.#options = options;
-    this.#http = options.ca === undefined ? undefined : Deno.createHttpClient({ caCerts: [options.ca] });
+    this.#credentials = new CredentialCache(options.credentials, options.notice);
   }
 
   /** Throws `S3Error`, or `Unavailable` after the last retry. */
@@ -79,22 +70,27 @@ export class S3Client {
   }
 
   async sendOnce(method: string, key: string, request: S3Request): Promise<S3Response> {
-    const { name, url, region } = this.#location;
-    const { status, headers, body } = await this.#fetch(method, key, request).catch((error) => {
-      throw new Unavailable(`${name}: can't reach ${new URL(url).host}: ${messageOf(error.cause ?? error)}`);
-    });
+    const { name, region } = this.#location;
+    const credentials = await this.#credentials.get();
+    let response = await this.#exchange(method, key, request, credentials);
+    // Credentials can be revoked, or expire by another clock. The response to HEAD doesn't say so.
+    if ([400, 401, 403].includes(response.status) && await this.#credentials.replace(credentials)) {
+      response = await this.#exchange(method, key, request, await this.#credentials.get());
+    }
+    const { status, headers, body } = response;
     // CompleteMultipartUpload can fail after it has sent the status 200.
     if (status < 300 && !(method === "POST" && /<Error[\s>]/.test(decode(body)))) return { headers, body };
     const [[code = String(status)], [reason]] = [textsOf(body, "Code"), textsOf(body, "Message")];
     const actual = headers.get("x-amz-bucket-region") ?? region;
     const message = `${name}: ${method} failed with ${code}${reason ? `: ${reason}` : ""}` +
       (actual === region ? "" : `; set AWS_REGION to ${actual}`);
-    const isTemporary = [408, 429, 500, 502, 503, 504].includes(status) || TEMPORARY.test(code);
+    const isTemporary = isTemporaryStatus(status) || TEMPORARY.test(code);
     throw isTemporary ? new Unavailable(message) : new S3Error(message, code);
   }
 
-  async #fetch(method: string, key: string, { query = {}, headers, body }: S3Request) {
-    const { url, region, credentials } = this.#location;
+  async #exchange(method: string, key: string, request: S3Request, credentials: Credentials) {
+    const { name, url, region } = this.#location;
+    const { query = {}, headers, body, silenceMs = this.#options.silenceMs } = request;
     const search = Object.entries(query).map((pair) => pair.map(encodeURIComponent).join("=")).join("&");
     const signed = await new AwsV4Signer({
       ...credentials,
@@ -109,20 +105,9 @@ export class S3Client {
         ...body && { "content-md5": createHash("md5").update(body).digest("base64") },
       },
     }).sign();
-    const timeout = new AbortController();
-    const timer = setTimeout(() => timeout.abort(new Error("timed out")), method === "POST" ? POST_MS : REQUEST_MS);
-    try {
-      const response = await fetch(signed.url, {
-        method,
-        headers: signed.headers,
-        body: body as Uint8Array<ArrayBuffer> | undefined,
-        redirect: "manual",
-        signal: timeout.signal,
-        client: this.#http,
-      });
-      return { status: response.status, headers: response.headers, body: await response.bytes() };
-    } finally {
-      clearTimeout(timer);
-    }
+    // Compression would hide an object's size. Front ends rewrite this header, so it isn't signed.
+    signed.headers.set("accept-encoding", "identity");
+    const { client } = this.#options;
+    return await exchange(name, signed.url, { method, headers: signed.headers, body, client, silenceMs });
   }
 }

@@ -1,4 +1,4 @@
-/** Turns `s3://bucket/key` and the variables of the AWS tools into an address and credentials. */
+/** Turns `s3://bucket/key` and the variables of the AWS tools into an address. */
 import { UrlError } from "../../client/endpoint.ts";
 import { TransferError } from "../../client/errors.ts";
 
@@ -10,13 +10,14 @@ export interface S3Location {
   /** An object's key, or a prefix without its last slash. It can be empty. */
   readonly key: string;
   readonly region: string;
-  readonly credentials: { accessKeyId: string; secretAccessKey: string; sessionToken: string | undefined };
 }
+/** Returns an environment variable; undefined if it is unset or empty. */
+export type Variable = (name: string) => string | undefined;
 
 export function locateS3(
   text: string,
   givenEndpoint: string | undefined,
-  variable: (name: string) => string | undefined,
+  variable: Variable,
 ): S3Location {
   const [, bucket, key = ""] = /^s3:\/\/(\w[\w.-]*)(?:\/(.*?))?\/?$/.exec(text) ?? [];
   if (bucket === undefined) throw new UrlError("invalid URL; expected s3://bucket/path, or a local path");
@@ -24,29 +25,31 @@ export function locateS3(
   if (key !== "" && key.split("/").some((part) => /^\.{0,2}$/.test(part))) {
     throw new UrlError(`${text}: expected a path without empty parts, "." and ".."`);
   }
-  const [accessKeyId, secretAccessKey] = [variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY")];
-  if (!accessKeyId || !secretAccessKey) {
-    throw new TransferError(`${text}: expected the variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY`);
-  }
   const region = variable("AWS_REGION") || variable("AWS_DEFAULT_REGION") || "us-east-1";
   if (!/^[\w-]+$/.test(region)) throw new TransferError(`AWS_REGION: expected a region's name, got "${region}"`);
   const endpoint = givenEndpoint || variable("AWS_ENDPOINT_URL_S3") || variable("AWS_ENDPOINT_URL");
   return {
     name: text.replace(/\/$/, ""),
-    url: endpoint ? `${checked(endpoint)}/${bucket}` : urlAtAws(bucket, region),
+    url: endpoint ? urlAt(endpoint, bucket) : urlAtAws(bucket, region),
     key,
     region,
-    credentials: { accessKeyId, secretAccessKey, sessionToken: variable("AWS_SESSION_TOKEN") || undefined },
   };
 }
 
-function checked(endpoint: string): string {
-  if (/^https?:\/\/[^@?#]+$/.test(endpoint) && URL.canParse(endpoint)) return endpoint.replace(/\/+$/, "");
+/** The bucket goes into the path, unless the endpoint has a place for it. */
+function urlAt(endpoint: string, bucket: string): string {
+  const base = endpoint.replace(/\/+$/, "");
+  const url = base.includes("{bucket}") ? base.replace("{bucket}", bucket) : `${base}/${bucket}`;
+  if (/^https?:\/\/[^@?#]+$/.test(base) && URL.canParse(url)) return url;
   throw new UrlError("invalid endpoint; expected https://host[:port] or http://host[:port]");
 }
 
+export function domainAtAws(region: string): string {
+  return `${region}.amazonaws.com${region.startsWith("cn-") ? ".cn" : ""}`;
+}
+
 function urlAtAws(bucket: string, region: string): string {
-  const host = `s3.${region}.amazonaws.com${region.startsWith("cn-") ? ".cn" : ""}`;
+  const host = `s3.${domainAtAws(region)}`;
   // The wildcard certificate doesn't cover a bucket with a dot.
   return /^[a-z0-9-]+$/.test(bucket) ? `https://${bucket}.${host}` : `https://${host}/${bucket}`;
 }

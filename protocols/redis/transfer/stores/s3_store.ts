@@ -1,13 +1,16 @@
 /** A store in an S3-compatible bucket. Large objects travel in parts, so that a failure repeats only one part. */
 import { concatBytes, encode } from "../../../../core/lib/bytes.ts";
 import { TransferError } from "../../client/errors.ts";
-import { S3Client, S3Error, type S3Options, type S3Response, textsOf } from "./s3_client.ts";
+import { SILENCE_MS, textsOf } from "./http.ts";
+import { S3Client, S3Error, type S3Options, type S3Response } from "./s3_client.ts";
 import type { S3Location } from "./s3_location.ts";
 import type { Store } from "./store.ts";
 
 /** S3 accepts up to 10,000 parts. All but the last need at least 5 MiB. */
 const PART_BYTES = 16 * 2 ** 20;
 const PARTS_MAX = 10_000;
+/** A store can be silent while it joins the parts, so it gets time to copy them at this rate. */
+const JOINED_BYTES_PER_MS = 10_000;
 /** Metadata that tells whether an object is the result of a certain multipart upload. */
 const UPLOAD_MARK = "x-amz-meta-upload";
 
@@ -22,11 +25,13 @@ export class S3Store implements Store {
   readonly name: string;
   readonly #prefix: string;
   readonly #client: S3Client;
+  readonly #objectHeaders: S3Options["objectHeaders"];
 
   constructor(location: S3Location, options: S3Options) {
     this.name = location.name;
     this.#prefix = location.key && `${location.key}/`;
     this.#client = new S3Client(location, options);
+    this.#objectHeaders = options.objectHeaders;
   }
 
   put(name: string, bytes: Uint8Array): Promise<void> {
@@ -54,8 +59,7 @@ export class S3Store implements Store {
 
   /** The headers of an object; undefined if there is none. */
   async head(name: string): Promise<Headers | undefined> {
-    const headers = { "accept-encoding": "identity" };
-    return (await this.#client.send("HEAD", this.#prefix + name, { headers }).catch(unless("404")))?.headers;
+    return (await this.#client.send("HEAD", this.#prefix + name).catch(unless("404")))?.headers;
   }
 
   /** Throws `S3Error` if the object doesn't exist, or is replaced meanwhile. */
@@ -79,10 +83,13 @@ export class S3Store implements Store {
   }
 
   async upload(name: string, size: number, read: PartReader): Promise<void> {
-    const [client, key] = [this.#client, this.#prefix + name];
-    if (size <= PART_BYTES) return void await client.send("PUT", key, { body: read(0, size) });
+    const [client, key, headers] = [this.#client, this.#prefix + name, this.#objectHeaders];
+    if (size <= PART_BYTES) return void await client.send("PUT", key, { headers, body: read(0, size) });
     const mark = crypto.randomUUID();
-    const begun = await client.send("POST", key, { query: { uploads: "" }, headers: { [UPLOAD_MARK]: mark } });
+    const begun = await client.send("POST", key, {
+      query: { uploads: "" },
+      headers: { ...headers, [UPLOAD_MARK]: mark },
+    });
     const [uploadId] = textsOf(begun.body, "UploadId");
     if (uploadId === undefined) throw this.#unexpected("CreateMultipartUpload");
     try {
@@ -91,6 +98,7 @@ export class S3Store implements Store {
         query: { uploadId },
         headers: { "content-type": "application/xml" },
         body: encode(`<CompleteMultipartUpload>${parts}</CompleteMultipartUpload>`),
+        silenceMs: SILENCE_MS + size / JOINED_BYTES_PER_MS,
       }).catch(unless("NoSuchUpload"));
       if (done !== undefined && textsOf(done.body, "ETag").length > 0) return;
       // An earlier attempt may have completed the upload, and lost its response.

@@ -88,9 +88,8 @@ Deno.test("parseTime() reads offsets and local times, and refuses those that don
 });
 
 Deno.test("locateS3() follows the variables of the AWS tools", () => {
-  const keys = { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "secret" };
   const locate = (text: string, env: Record<string, string> = {}, endpoint?: string) => {
-    const { url, key } = locateS3(text, endpoint, (name) => new Map(Object.entries({ ...keys, ...env })).get(name));
+    const { url, key } = locateS3(text, endpoint, (name) => env[name]);
     return `${url} ${key}`;
   };
   assertEquals(locate("s3://b/x/y/"), "https://b.s3.us-east-1.amazonaws.com x/y");
@@ -98,9 +97,9 @@ Deno.test("locateS3() follows the variables of the AWS tools", () => {
   const endpoints = { AWS_ENDPOINT_URL: "http://all", AWS_ENDPOINT_URL_S3: "http://s3/" };
   assertEquals(locate("s3://b/x", endpoints), "http://s3/b x");
   assertEquals(locate("s3://b/x", endpoints, "https://flag:9000"), "https://flag:9000/b x");
+  assertEquals(locate("s3://b/x", {}, "https://{bucket}.store.example/"), "https://b.store.example x");
   for (const text of ["gs://b", "s3://", "s3://b/../c", "s3://b//c", "s3://id:key@b"]) {
     assertThrows(() => locate(text), Error, "expected");
   }
   assertThrows(() => locate("s3://b", {}, "host:9000"), Error, "invalid endpoint");
-  assertThrows(() => locate("s3://b", { AWS_ACCESS_KEY_ID: "" }), Error, "AWS_ACCESS_KEY_ID");
 });
