@@ -15,6 +15,7 @@ export function topologyOf({ node, joined }: AdminCall): TopologyBody {
     copies: joined?.copies,
     cluster_version: formatVersion(node.logs.version.current),
     backup_age_ms: node.settings.backup.ageMs ?? null,
+    backup_fault_ages_ms: node.settings.backup.faultAgesMs,
     ...describeTopology(ringOf(node, joined?.notices()), node.options.hash, node.options.hashTag),
   };
 }

@@ -76,6 +76,7 @@ const combines = new Map<string, Combine>([
     ...tableMetrics.filter(({ field }) => takesHighest(field)).map(({ name }) => name),
     ...["node_info", "node_state", "topology_version", "peer_state", "datacenter_waiting_writes"]
       .concat("cluster_version_info", "upgrade_outdated_nodes", "upgrade_holding_nodes", "backup_age_seconds")
+      .concat("backup_fault_age_seconds")
       .concat("ring_nodes", "ring_ownership_ratio", "requests_failing").map((name) => `dynomite_${name}`),
     "process_start_time_seconds",
   ].map((name) => [name, Math.max] as const),

@@ -102,7 +102,9 @@ function writeUpgrade({ logs }: AdminNode, out: MetricsText): void {
     .add(holding.length);
 }
 
-function writeBackup({ settings: { backup: { ageMs } } }: AdminNode, out: MetricsText): void {
+function writeBackup({ settings: { backup: { ageMs, faultAgesMs } } }: AdminNode, out: MetricsText): void {
+  out.family("dynomite_backup_fault_age_seconds", "gauge", "Time since a gap or damage in the continuous backup.");
+  for (const [kind, ms] of Object.entries(faultAgesMs)) out.add(ms / 1000, { kind });
   if (ageMs === undefined) return;
   out.family("dynomite_backup_age_seconds", "gauge", "Age of the newest moment that the continuous backup can restore.")
     .add(ageMs / 1000);

@@ -11,6 +11,9 @@ import { addressOf } from "../system/transport.ts";
 const LAG_MS = 5_000;
 /** As in the alert DynomiteBackupStale. */
 const BACKUP_AGE_MS_MAX = 300_000;
+/** A fault of the backup degrades the status as long as DynomiteBackupFault fires, and is then mentioned for a week. */
+const BACKUP_FAULT_MS = 3_600_000;
+const BACKUP_FAULT_SHOWN_MS = 7 * 86_400_000;
 
 /** `capacity` is an error if it couldn't be read. */
 export function judge(topology: TopologyBody, capacity: CapacityBody | Error): StatusBody {
@@ -90,6 +93,16 @@ export function examine(topology: TopologyBody, capacity: CapacityBody | Error):
     const text = `the newest restorable moment of the continuous backup is ${duration(topology.backup_age_ms)} old`;
     if (topology.backup_age_ms <= BACKUP_AGE_MS_MAX) add(text, undefined, "healthy");
     else add(text, "Check the log of dynomite backup --follow. If it is no longer needed: dynomite backup --forget");
+  }
+  for (const [kind, ageMs = Infinity] of Object.entries(topology.backup_fault_ages_ms ?? {})) {
+    if (ageMs > BACKUP_FAULT_SHOWN_MS) continue;
+    add(
+      `the continuous backup ${kind === "gap" ? "has a gap that ended" : "has damage that was found"} ${
+        duration(ageMs)
+      } ago`,
+      "dynomite restore ARCHIVE --list shows what can't be restored. To dismiss this: dynomite backup --forget",
+      ageMs < BACKUP_FAULT_MS ? "degraded" : "healthy",
+    );
   }
   for (const problem of problems) add(describeFailing(problem), problem.remedy, "failing");
   const own = racks.find(({ workers }) => workers.some(({ self }) => self))?.datacenter;

@@ -1,5 +1,6 @@
 /** The settings of a cluster (node/settings/), as nodes report and store them, and as commands change them. */
 import { array, type GenericSchema, nullable, number, object, optional, string } from "valibot";
+import type { BackupStatus } from "./backup.ts";
 import type { Replica } from "./replica.ts";
 import type { UserSharing } from "./users.ts";
 
@@ -61,16 +62,6 @@ export interface OptionControl {
   apply(name: string): boolean;
   list(): readonly OptionValue[];
   readonly summary: OptionSummary;
-}
-
-/** What the nodes know of the cluster's continuous backup. */
-export interface BackupStatus {
-  /** The age of the newest moment that it can restore; undefined if there is no such backup. */
-  readonly ageMs: number | undefined;
-  /** Called when a follower has stored the state at this Unix time in ms. */
-  report(time: number): void;
-  /** Ends the backup's age until the next report. */
-  forget(): void;
 }
 
 /** What commands need of the cluster's settings. */

@@ -111,6 +111,8 @@ export const topologyBody = looseObject({
   cluster_version: optional(string()),
   /** The age of the newest moment that a continuous backup can restore; null without one. Absent before 0.6.0. */
   backup_age_ms: optional(nullable(number())),
+  /** The time since its latest gap, and since damage was last found. Absent before 0.7.0. */
+  backup_fault_ages_ms: optional(object({ gap: optional(number()), damage: optional(number()) })),
   /** The client protocol. */
   protocol: optional(string()),
   notices: optional(array(notice), []),

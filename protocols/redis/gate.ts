@@ -94,7 +94,7 @@ export function describeAdmin(request: Request, secretArgs: SecretArgs): string 
   if (row.isPlaceholder || !(SWEEPING.test(row.name) || row.metadata.flags.includes("admin"))) return undefined;
   if (READING.test(row.name)) return undefined;
   // A continuous backup reports every second.
-  if (row.name === "dyno_backup" && !request.isWord(1, "forget")) return undefined;
+  if (row.name === "dyno_backup" && !request.isWord(1, "forget") && !request.isWord(1, "snapshot")) return undefined;
   const args = Array.from({ length: request.argCount }, (_, index) => request.arg(index));
   for (const index of secretArgs(row, args)) args[index] = redacted;
   const texts = args.slice(0, LOGGED_ARGS_MAX).map((arg) => decode(arg.subarray(0, LOGGED_BYTES_MAX)));

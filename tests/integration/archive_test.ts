@@ -1,5 +1,5 @@
 /** The recorder, the uploader and the restoration of a continuous backup, with scripted frames and a store in memory. */
-import { assert, assertEquals, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
 import { Progress } from "../../conf/cli/shared/progress.ts";
 import { ByteWriter, decode, encode, NO_BYTES } from "../../core/lib/bytes.ts";
 import { PayloadReader } from "../../protocols/redis/engine/dump/encoding.ts";
@@ -11,6 +11,7 @@ import { OtherSource } from "../../protocols/redis/transfer/archive/format.ts";
 import { Outbox } from "../../protocols/redis/transfer/archive/outbox.ts";
 import { Recorder } from "../../protocols/redis/transfer/archive/recorder.ts";
 import { findMoment, restoreTo } from "../../protocols/redis/transfer/archive/restoration.ts";
+import { formatTime } from "../../protocols/redis/transfer/archive/times.ts";
 import { Uploader } from "../../protocols/redis/transfer/archive/uploader.ts";
 import { RdbFile } from "../../protocols/redis/transfer/files/rdb_reader.ts";
 import { Selection } from "../../protocols/redis/transfer/keys.ts";
@@ -20,6 +21,8 @@ import { until } from "../support/until.ts";
 
 /** The times of these tests count from here. */
 const START = Date.parse("2020-01-01T00:00Z");
+const DAY_MS = 86_400_000;
+const lastGood = (time: number) => `the last good moment before it is ${formatTime(START + time)}`;
 
 class Archive extends AsyncDisposableStack {
   readonly name = "archive";
@@ -30,6 +33,8 @@ class Archive extends AsyncDisposableStack {
     notice: (text: string) => void this.notices.push(text),
   });
   requests = 0;
+  /** The uploaders' clock. */
+  now = 0;
 
   put = (name: string, bytes: Uint8Array) => this.#answer(void this.objects.set(name, bytes));
   get = (name: string) => this.#answer(this.objects.get(name));
@@ -46,6 +51,10 @@ class Archive extends AsyncDisposableStack {
   nameOf(kind: string, time: number): string {
     return this.objects.keys().find((name) => name.startsWith(`${kind}-${START + time}-`))!;
   }
+  /** Changes a byte of an object. A second call repairs it. */
+  damage(name: string): void {
+    this.objects.get(name)![30]! ^= 1;
+  }
   /** Returns `a=1 b=2`. */
   async at(time: number, isFlush = false): Promise<string> {
     const { folder, progress, catalog } = this;
@@ -61,6 +70,8 @@ class Archive extends AsyncDisposableStack {
   async follower({ retainMs = 1e9, bytesMax = Infinity, cluster = "one" } = {}) {
     const options = {
       retainMs,
+      recheckMs: DAY_MS,
+      now: () => this.now,
       bytesMax,
       intervalMs: 0,
       notice: this.progress.notice,
@@ -152,10 +163,115 @@ Deno.test("a damaged or missing object is an error, unless an earlier snapshot c
   archive.objects.get(archive.nameOf("keys", 400))![30]! ^= 1;
   assertEquals(await archive.at(400), "a=4");
   archive.objects.get(archive.nameOf("changes", 200))![30]! ^= 1;
-  await assertRejects(() => archive.at(400), Error, "is damaged");
+  await assertRejects(() => archive.at(400), Error, lastGood(200));
   archive.objects.delete(archive.nameOf("changes", 100));
   await assertRejects(() => archive.at(250), Error, "is missing");
   assertEquals((await check()).map((text) => /is (\w+)/.exec(text)![1]), ["damaged", "damaged", "missing"]);
+});
+
+Deno.test("an object counts as stored only once it has been read back", async () => {
+  await using archive = new Archive();
+  const { change, snapshot, upload, uploader, outbox } = await archive.follower();
+  await snapshot(0, 1);
+  await upload();
+  await change(100, "INCR a");
+  const { put } = archive;
+  for (
+    const faulty of [
+      () => Promise.resolve(undefined),
+      (name: string, bytes: Uint8Array) => put(name, bytes.slice(0, -1)),
+    ]
+  ) {
+    archive.put = faulty;
+    await assertRejects(upload, Error, "just after its upload");
+    assertEquals([uploader.storedUntil, outbox.count], [START, 1]);
+  }
+  archive.put = put;
+  await upload();
+  assertEquals([await archive.at(Infinity), uploader.storedUntil, uploader.faults.size], ["a=2", START + 100, 0]);
+
+  await change(200, "INCR a");
+  await Deno.truncate(`${outbox.folder}/${outbox.find()}`, 30);
+  await upload();
+  assertEquals([uploader.storedUntil, [...uploader.faults.keys()]], [undefined, ["damage"]]);
+});
+
+Deno.test("an idle agent finds damage within a day, replaces the chain, and notices a repair", async () => {
+  await using archive = new Archive();
+  const { change, snapshot, upload, uploader, recorder } = await archive.follower();
+  const passDay = async () => {
+    for (let hour = 0; hour < 24; hour++) await upload().then(() => archive.now += DAY_MS / 24);
+    await upload();
+  };
+  await snapshot(0, 1);
+  for (const time of [100, 200, 300]) await change(time, time === 200 ? "FLUSHALL" : "INCR a");
+  await passDay();
+  const victim = archive.nameOf("changes", 100);
+  archive.damage(victim);
+  await passDay();
+  assertEquals(uploader.faults.get("damage")?.text, `${victim} is damaged; ${lastGood(100)}`);
+  assertEquals([uploader.storedUntil, recorder.beginsSnapshot()], [undefined, true]);
+  for (const isFlush of [false, true]) await assertRejects(() => archive.at(Infinity, isFlush), Error, lastGood(100));
+  await snapshot(400, 7);
+  await passDay();
+  assertEquals([await archive.at(Infinity), uploader.storedUntil, recorder.beginsSnapshot()], [
+    "a=7",
+    START + 400,
+    false,
+  ]);
+
+  // Another process reports the same fault, so the nodes raise no second alarm.
+  const next = await archive.follower();
+  next.recorder.resume(structuredClone(recorder.tip!));
+  await next.upload();
+  assertEquals([next.uploader.faults, next.recorder.beginsSnapshot()], [uploader.faults, false]);
+
+  archive.damage(victim);
+  assertEquals(await archive.at(300), "a=1");
+  await passDay();
+  assertEquals(archive.catalog.damage, []);
+});
+
+Deno.test("an agent checks its chain when it starts, older objects within a week, and keeps what replaces damage", async () => {
+  await using archive = new Archive();
+  const first = await archive.follower();
+  await first.snapshot(0, 1);
+  for (let time = 1; time <= 30; time++) await first.change(time, "INCR a");
+  await first.snapshot(100, 5);
+  await first.change(200, "SET a 6");
+  await first.upload();
+  archive.damage(archive.nameOf("keys", 100));
+  const { upload, recorder, uploader, change } = await archive.follower({ retainMs: 50 });
+  recorder.resume(structuredClone(first.recorder.tip!));
+  await change(300, "INCR a");
+  await upload();
+  assertMatch(uploader.faults.get("damage")!.text, /^keys-.* other objects replace it/);
+  assertEquals([await archive.at(300), recorder.beginsSnapshot()], ["a=7", true]);
+
+  const older = Array.from({ length: 20 }, (_, time) => archive.nameOf("changes", time + 1));
+  await first.snapshot(400, 7);
+  await first.upload();
+  for (const name of older) archive.damage(name);
+  for (; archive.now < 9 * DAY_MS; archive.now += DAY_MS / 24) await first.upload();
+  assertEquals(new Set(older).difference(new Set(archive.catalog.damage.map(({ object }) => object))), new Set());
+});
+
+Deno.test("an agent reports a gap, and objects that have been deleted", async () => {
+  await using archive = new Archive();
+  const { change, snapshot, upload, recorder, uploader } = await archive.follower();
+  await snapshot(0, 1);
+  await change(100, "INCR a");
+  await recorder.add({ type: "gap", reason: "the logs are too short", body: NO_BYTES });
+  await snapshot(2000, 7);
+  for (const time of [2100, 2200, 2300]) await change(time, "INCR a");
+  await upload();
+  assertEquals([...uploader.faults.keys(), uploader.faults.get("gap")!.time], ["gap", START + 2000]);
+  assertMatch(uploader.faults.get("gap")!.text, /the logs are too short/);
+  archive.objects.delete(archive.nameOf("changes", 2100));
+  archive.now += DAY_MS;
+  await upload();
+  assertStringIncludes(uploader.faults.get("damage")!.text, `is missing; ${lastGood(2100)}`);
+  assert(recorder.beginsSnapshot());
 });
 
 Deno.test("two followers fork the chain, and one takes a snapshot when the other has deleted its objects", async () => {
@@ -175,6 +291,7 @@ Deno.test("two followers fork the chain, and one takes a snapshot when the other
   for (const time of [2000, 4000]) await first.snapshot(time, 1);
   await first.upload();
   assertEquals(archive.catalog.periods, [{ from: START + 2000, to: START + 4000 }]);
+  archive.now++;
   await second.change(5000, "INCR a");
   await second.upload();
   assertEquals([second.uploader.storedUntil, second.recorder.beginsSnapshot()], [undefined, true]);

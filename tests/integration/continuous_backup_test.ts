@@ -118,3 +118,15 @@ Deno.test("status is degraded by a backup that is over five minutes old", async 
   }
   assertMatch((await client.call("DYNO_BACKUP", "STORED", "soon")).text, /^ERR expected/);
 });
+
+Deno.test("status is degraded for an hour by a gap or damage, and mentions it for a week", async () => {
+  await using node = await startEmbeddedNode();
+  using client = await RespClient.connect(node.port);
+  for (const [hours, levels] of [[200, []], [2, ["healthy"]], [0.9, ["degraded"]]] as const) {
+    await fill(client, [["DYNO_BACKUP", "GAP", Date.now() - hours * 3_600_000, "a reason"]]);
+    const { findings } = await (await fetch(`${node.statsUrl}/status`)).json();
+    assertEquals(findings.map(({ level }: { level: string }) => level), levels);
+  }
+  assertMatch((await client.call("DYNO_BACKUP", "GAP", 1)).text, /^ERR expected/);
+  assertMatch((await client.call("DYNO_BACKUP", "SNAPSHOT")).text, /no continuous backup/);
+});

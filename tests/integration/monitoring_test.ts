@@ -73,6 +73,7 @@ async function liveFamilies(): Promise<Map<string, Family>> {
   using client = await RespClient.connect(node.port);
   for (const command of [["SET", "k", "v"], ["GET", "k"], ["LPUSH", "k", "v"]]) await client.call(...command);
   await client.call("DYNO_BACKUP", "STORED", Date.now());
+  await client.call("DYNO_BACKUP", "GAP", Date.now(), "a reason");
   const response = await fetch(`${node.statsUrl}/metrics`);
   assertEquals(response.status, 200);
   return parseMetrics(await response.text());

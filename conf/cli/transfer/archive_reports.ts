@@ -1,9 +1,9 @@
 /** `dynomite restore --list` and `--check`. Both return the exit code. */
 import { amount, bytes } from "../../../core/lib/amounts.ts";
-import type { Catalog } from "../../../protocols/redis/transfer/archive/catalog.ts";
+import { type Catalog, describeLastGood } from "../../../protocols/redis/transfer/archive/catalog.ts";
 import { checkArchive } from "../../../protocols/redis/transfer/archive/check.ts";
 import { explainGap, findBursts, findFlushes, gapsOf } from "../../../protocols/redis/transfer/archive/events.ts";
-import { BadObject } from "../../../protocols/redis/transfer/archive/format.ts";
+import { BadObject, timeOf } from "../../../protocols/redis/transfer/archive/format.ts";
 import { formatTime, timeZone } from "../../../protocols/redis/transfer/archive/times.ts";
 import type { Store } from "../../../protocols/redis/transfer/stores/store.ts";
 import { Progress } from "../shared/progress.ts";
@@ -12,8 +12,12 @@ import { printable } from "../shared/text_table.ts";
 const FLUSHES_MAX = 100;
 
 export async function listArchive(store: Store, catalog: Catalog, isJson: boolean): Promise<number> {
-  const { periods } = catalog;
-  const problems = catalog.missing.map(({ name }) => `${name} is missing`);
+  const { periods } = catalog.intact;
+  const problems = [
+    ...catalog.missing.map(({ name, time }) => `${name} is missing${describeLastGood(catalog, time)}`),
+    ...catalog.damage.filter(({ object }) => catalog.names.has(object))
+      .map(({ object }) => `${object} is damaged${describeLastGood(catalog, timeOf(object))}`),
+  ];
   const note = (error: unknown) => {
     if (!(error instanceof BadObject)) throw error;
     problems.push(`${error.message}; some events aren't listed`);

@@ -21,6 +21,7 @@ const LAG_MS_MAX = 5000;
 interface BackupFlags extends FollowFlags {
   readonly follow: true;
   readonly forget: true;
+  readonly snapshot: true;
   readonly scan: true;
   readonly keep: number;
   readonly forValkey: true;
@@ -45,14 +46,25 @@ const storeFlags: readonly FlagRow[] = [
     doc: "folder for the local files of --follow, s3:// and - (default: the current folder)",
   },
 ].map((row) => ({ ...row, wholeName: true }));
+const snapshotFlag: FlagRow = {
+  long: "snapshot",
+  doc: "ask the backup agent for a new snapshot; takes no FILE",
+  wholeName: true,
+};
+const forgetFlag: FlagRow = {
+  long: "forget",
+  doc: "make the cluster forget its continuous backup's age, gaps and damage; takes no FILE",
+  wholeName: true,
+};
 
 export const backupCommand: Command<BackupFlags> = {
   operands: ["FILE"],
-  insteadOfOperands: ["forget"],
+  insteadOfOperands: ["forget", "snapshot"],
   flags: [
     ...singleFlags,
     ...storeFlags,
-    { long: "forget", doc: "tell the cluster that its continuous backup has ended; takes no FILE", wholeName: true },
+    snapshotFlag,
+    forgetFlag,
     ...sessionFlags,
   ],
   details: "FILE is a path, s3://bucket/path, or - for standard output. " +
@@ -62,10 +74,17 @@ export const backupCommand: Command<BackupFlags> = {
     "kept under another name.",
   async run(given, admin) {
     if (given.forget) {
-      refuseFlags(given, [...singleFlags, ...storeFlags], "can't be combined with --forget");
+      refuseFlags(given, [...singleFlags, ...storeFlags, snapshotFlag], "can't be combined with --forget");
       using session = await openSession(given, admin);
       await session.client.expect(0, ["DYNO_BACKUP", "FORGET"]);
-      session.progress.print("the cluster expects no continuous backup until a follower reports again");
+      session.progress.print("the cluster expects no continuous backup until a backup agent reports again");
+      return 0;
+    }
+    if (given.snapshot) {
+      refuseFlags(given, [...singleFlags, ...storeFlags], "can't be combined with --snapshot");
+      using session = await openSession(given, admin);
+      await session.client.expect(0, ["DYNO_BACKUP", "SNAPSHOT"]);
+      session.progress.print("requested a snapshot; the backup agent logs when it has taken it");
       return 0;
     }
     if (given.follow) {

@@ -1,4 +1,4 @@
-/** `dynomite backup --follow`: connects the follower to its store, its cluster and the signals. */
+/** `dynomite backup --follow`: connects the backup agent to its store, its cluster and the signals. */
 import { createHash } from "node:crypto";
 import { topologyBody } from "../../../core/reports/admin_bodies.ts";
 import { Connection } from "../../../protocols/redis/client/connection.ts";
@@ -17,7 +17,7 @@ import { readAccess } from "./session.ts";
 import { onStopSignal } from "./signals.ts";
 
 const DAY_MS = 86_400_000;
-/** The follower itself retries after this time, and reports the outage. */
+/** The agent itself retries after this time, and reports the outage. */
 const STORE_RETRY_SECONDS = 5;
 /** A message isn't repeated within this time. */
 const REPEAT_MS = 60_000;
@@ -25,8 +25,9 @@ const REPEAT_MS = 60_000;
 export interface FollowFlags extends LocationFlags {
   readonly intervalMs: number;
   readonly retainMs: number;
+  readonly recheckMs: number;
   readonly spoolSize: number;
-  /** Internal: stop when stdin ends, so that the follower doesn't outlive the program that started it. */
+  /** Internal: stop when stdin ends, so that the agent doesn't outlive the program that started it. */
   readonly stopWithStdin: true;
 }
 
@@ -54,6 +55,12 @@ export const followFlags: readonly FlagRow[] = [
     doc: "with --follow: how long each moment stays restorable (default: 7d)",
   },
   {
+    long: "recheck",
+    field: "recheckMs",
+    argument: timeArgument(1000, 3650 * DAY_MS, "1s to 3650d"),
+    doc: "with --follow: how often the objects of the newest moment are read again (default: 1d)",
+  },
+  {
     long: "spool-size",
     argument: { shown: "SIZE", type: byteSize(2 ** 20, 2 ** 40) },
     doc: "with --follow: the space in --state-dir for what isn't stored yet (default: 4gb)",
@@ -62,7 +69,8 @@ export const followFlags: readonly FlagRow[] = [
 ];
 
 export async function follow(given: Partial<FollowFlags>): Promise<number> {
-  const { intervalMs = 10_000, retainMs = 7 * DAY_MS, spoolSize = 4 * 2 ** 30, stateDir = "." } = given;
+  const { intervalMs = 10_000, retainMs = 7 * DAY_MS, recheckMs = DAY_MS, spoolSize = 4 * 2 ** 30, stateDir = "." } =
+    given;
   const [notice, stop] = [createLog(), new AbortController()];
   using _signals = onStopSignal((code) => stop.signal.aborted ? Deno.exit(code) : stop.abort());
   if (given.stopWithStdin) void Deno.stdin.readable.pipeTo(new WritableStream()).then(() => stop.abort());
@@ -74,7 +82,7 @@ export async function follow(given: Partial<FollowFlags>): Promise<number> {
   using outbox = await Outbox.open(folder, { bytesMax: spoolSize, notice, signal: stop.signal });
   if (outbox === undefined) return 0;
   await new Follower({
-    ...{ store, outbox, intervalMs, retainMs, notice, stop },
+    ...{ store, outbox, intervalMs, retainMs, recheckMs, notice, stop },
     learnsNodes: given.clients === undefined,
     discover: () => discover(given).catch(asTransferError),
     // The files are read each time, because passwords and certificates are rotated.

@@ -222,6 +222,12 @@ groups:
         annotations:
           summary: "The newest restorable moment is {{ $value | humanizeDuration }} old"
           description: Check the log of dynomite backup --follow. If it is retired, run dynomite backup --forget.
+      - alert: DynomiteBackupFault
+        expr: min by (job, kind) (dynomite_backup_fault_age_seconds) < 3600
+        labels: { severity: warning }
+        annotations:
+          summary: "The continuous backup has a new fault: {{ $labels.kind }}"
+          description: Some moments may be lost. See the events, and dynomite restore ARCHIVE --list.
 
   - name: dynomite-process
     rules:

@@ -8,7 +8,7 @@ import unit from "../../../conf/deploy/dynomite-continuous-backup.service" with 
 import { backupText } from "../../support/deploy/compose.ts";
 import { container, manifests } from "../../support/deploy/manifests.ts";
 
-Deno.test("systemd, Compose and Kubernetes start a follower", () => {
+Deno.test("systemd, Compose and Kubernetes start a backup agent", () => {
   const { spec } = manifests.find(({ kind }) => kind === "Deployment") as unknown as Deployment;
   const { image, args } = spec!.template.spec!.containers[0]!;
   assertEquals(image, container.image);

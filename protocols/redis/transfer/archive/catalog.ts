@@ -1,6 +1,8 @@
 /** What the names of an archive's objects say: which moments can be restored, from what, and what is obsolete. */
 import {
+  type Damage,
   NO_PARENT,
+  parseDamage,
   parseSegment,
   parseSnapshot,
   partsOf,
@@ -8,6 +10,7 @@ import {
   type StoredSnapshot,
   timeOf,
 } from "./format.ts";
+import { formatTime } from "./times.ts";
 
 export interface Period {
   from: number;
@@ -33,11 +36,15 @@ export class Catalog {
   readonly segments: readonly Segment[];
   readonly snapshots: readonly StoredSnapshot[];
   readonly names: ReadonlySet<string>;
+  /** The notes about damage, oldest first. `names` has neither them, nor necessarily their objects. */
+  readonly damage: readonly Damage[];
   readonly #byId: ReadonlyMap<string, Segment>;
   readonly #bases = new Map<Segment, Bases | undefined>();
 
   constructor(names: Iterable<string>) {
-    const own = [...names].filter((name) => timeOf(name) !== undefined).sort();
+    const all = [...names].sort();
+    const own = all.filter((name) => timeOf(name) !== undefined);
+    this.damage = all.flatMap((name) => parseDamage(name) ?? []);
     this.names = new Set(own);
     this.snapshots = own.flatMap((name) => parseSnapshot(name) ?? []);
     this.#byId = new Map(own.flatMap((name) => parseSegment(name) ?? []).map((segment) => [segment.id, segment]));
@@ -52,6 +59,14 @@ export class Catalog {
     this.segments = segments.sort((a, b) => a.to - b.to);
   }
 
+  /** This catalog without the objects that are known to be damaged. */
+  get intact(): Catalog {
+    if (this.damage.length === 0) return this;
+    return new Catalog(this.names.difference(new Set(this.damage.map(({ object }) => object))));
+  }
+  without(object: string): Catalog {
+    return new Catalog([...this.names, ...this.damage.map(({ name }) => name)].filter((name) => name !== object));
+  }
   find(id: string): Segment | undefined {
     return this.#byId.get(id);
   }
@@ -72,6 +87,13 @@ export class Catalog {
       else last.to = Math.max(last.to, next.to);
     }
     return periods;
+  }
+
+  /** The objects that restore the end of a segment, newest first. Empty if that can't be restored. */
+  neededFor(segment: Segment | undefined): string[] {
+    const plan = segment && this.plan(segment.to, segment.id);
+    if (plan === undefined) return [];
+    return [plan.snapshot.name, ...partsOf(plan.snapshot), ...plan.segments.map(({ name }) => name)].reverse();
   }
 
   /** How to restore a moment, optionally within a certain segment. Undefined if that isn't possible. */
@@ -97,14 +119,19 @@ export class Catalog {
    * interruption leaves no snapshot with missing objects.
    */
   obsolete(cutoff: number): string[] {
+    const horizon = this.intact.#horizon(cutoff);
+    const names = [...this.snapshots.map(({ name }) => name), ...this.names];
+    const notes = this.damage.filter(({ object }) => !this.names.has(object)).map(({ name }) => name);
+    return [...new Set(names)].filter((name) => timeOf(name)! < horizon).concat(notes);
+  }
+  #horizon(cutoff: number): number {
     let horizon = cutoff = Math.min(cutoff, this.newest?.to ?? 0);
     for (const segment of this.segments) {
       const period = this.periodOf(segment);
       if (period === undefined || period.to < cutoff) continue;
       horizon = Math.min(horizon, this.#snapshotFor(segment, Math.max(cutoff, period.from)).start);
     }
-    const names = [...this.snapshots.map(({ name }) => name), ...this.names];
-    return [...new Set(names)].filter((name) => timeOf(name)! < horizon);
+    return horizon;
   }
 
   /** The objects that others refer to, and that retention can't have deleted. `*` stands for unknown parts of names. */
@@ -124,4 +151,12 @@ export class Catalog {
   #missingPart(snapshot: StoredSnapshot): string | undefined {
     return partsOf(snapshot).find((name) => !this.names.has(name));
   }
+}
+
+/** The end of an error about `time`: it names the last moment up to then that needs no missing or damaged object. */
+export function describeLastGood({ intact }: Catalog, time = Infinity): string {
+  const period = intact.periods.findLast(({ from }) => from <= time);
+  if (period === undefined) return "; no earlier moment can be restored";
+  if (period.to > time) return "; other objects replace it";
+  return `; the last good moment before it is ${formatTime(period.to)}`;
 }

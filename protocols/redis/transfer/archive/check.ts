@@ -4,9 +4,9 @@ import { TransferError } from "../../client/errors.ts";
 import { Selection } from "../keys.ts";
 import type { Progress } from "../progress.ts";
 import type { Store } from "../stores/store.ts";
-import { Catalog } from "./catalog.ts";
+import { Catalog, describeLastGood } from "./catalog.ts";
 import { ChangeReplay } from "./change_replay.ts";
-import { BadObject, unpack } from "./format.ts";
+import { BadObject, timeOf, unpack } from "./format.ts";
 import { download, readKeys } from "./restoration.ts";
 
 export interface CheckResult {
@@ -21,11 +21,12 @@ export interface CheckResult {
 export async function checkArchive(store: Store, catalog: Catalog, progress: Progress): Promise<CheckResult> {
   const result: CheckResult = { objects: 0, bytes: 0, keys: 0, changes: 0, problems: [] };
   const replay = new ChangeReplay(new Selection());
-  const present: string[] = [];
+  const present = new Set<string>();
+  const damaged = new Map<string, string>();
   for await (const [name, bytes] of download(store, [...catalog.names])) {
     // Retention may have deleted it meanwhile. If another object needs it, it is reported below.
     if (bytes === undefined) continue;
-    present.push(name);
+    present.add(name);
     progress.begin(`checking: ${count(++result.objects)} of ${amount(catalog.names.size, "object")}`);
     result.bytes += bytes.length;
     try {
@@ -35,11 +36,13 @@ export async function checkArchive(store: Store, catalog: Catalog, progress: Pro
       }
     } catch (error) {
       if (!(error instanceof TransferError)) throw error;
-      result.problems.push(error instanceof BadObject ? error.message : `${name}: ${error.message}`);
+      damaged.set(name, error instanceof BadObject ? error.message : `${name}: ${error.message}`);
     }
   }
   const { missing, newest } = new Catalog(present);
-  for (const { name } of missing) result.problems.push(`${name} is missing`);
+  const intact = new Catalog(present.difference(damaged));
+  for (const [name, text] of damaged) result.problems.push(text + describeLastGood(intact, timeOf(name)));
+  for (const { name, time } of missing) result.problems.push(`${name} is missing${describeLastGood(intact, time)}`);
   if (newest === undefined) result.problems.push("no moment can be restored");
   for (const name of replay.moduleCommands) {
     result.problems.push(`keys that ${name} has changed can't be restored until the next snapshot`);

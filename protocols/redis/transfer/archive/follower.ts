@@ -2,11 +2,12 @@
  * `dynomite backup --follow`. The nodes buffer nothing for it, so reading never waits for the store:
  *
  *     any node --feed--> Recorder --> Outbox (a local folder) --> Uploader --> store
- *         ^------ DYNO_BACKUP, ACL LIST: reports what is stored; learns the nodes, settings and users
+ *         ^------ DYNO_BACKUP, ACL LIST: reports what is stored, and faults; learns the nodes, settings and users
  *
  * Errors that are probably mistakes in the command end it at the start. Once it has worked, it retries everything.
  */
 import { parse } from "valibot";
+import type { BackupFault } from "../../../../core/contracts/backup.ts";
 import { amount } from "../../../../core/lib/amounts.ts";
 import { decodeLatin1, NO_BYTES } from "../../../../core/lib/bytes.ts";
 import { sleep, SystemClock, within } from "../../../../core/system/clock.ts";
@@ -21,7 +22,7 @@ import { Catalog } from "./catalog.ts";
 import { isSameSource, OtherSource, readTip } from "./format.ts";
 import type { Outbox } from "./outbox.ts";
 import { Recorder } from "./recorder.ts";
-import { Uploader } from "./uploader.ts";
+import { Uploader, type UploaderOptions } from "./uploader.ts";
 
 /** A node that is silent for this time is left for another one. Leaving costs more during a snapshot. */
 export const SILENCE_MS = 5000;
@@ -38,12 +39,10 @@ const ADDRESSES_MAX = 64;
 
 type Address = BackupSource["nodes"][number];
 
-export interface FollowerParts {
+export interface FollowerParts extends UploaderOptions {
   readonly store: Store;
   readonly outbox: Outbox;
   readonly intervalMs: number;
-  readonly retainMs: number;
-  readonly notice: (text: string) => void;
   readonly stop: AbortController;
   /** False if only the results of `discover` may be used, and not the addresses that the nodes report. */
   readonly learnsNodes: boolean;
@@ -65,6 +64,12 @@ export class Follower {
   #isNew = false;
   /** The most recently reported first. */
   #addresses: readonly Address[] = [];
+  /** The time of the last fault of each kind that a node has accepted. */
+  readonly #reported = new Map<BackupFault, number>();
+  /** The requests for a snapshot up to this Unix time in ms need no further one. */
+  #requestedAt = 0;
+  /** The connections to nodes of a release that knows neither faults nor requests. */
+  readonly #outdated = new WeakSet<Connection>();
 
   constructor(parts: FollowerParts) {
     this.#parts = parts;
@@ -77,6 +82,7 @@ export class Follower {
     const { stop, outbox } = this.#parts;
     await this.#resume();
     this.#isNew = this.#recorder.tip === undefined;
+    this.#requestedAt = this.#recorder.tip?.base?.time ?? 0;
     let failure: unknown;
     const fail = (error: unknown) => {
       failure ??= error;
@@ -245,5 +251,24 @@ export class Follower {
     }
     const { storedUntil } = this.#uploader;
     if (storedUntil !== undefined) await control.expect(["DYNO_BACKUP", "STORED", String(storedUntil)]);
+    if (!this.#outdated.has(control)) await this.#exchangeNews(control);
+  }
+  async #exchangeNews(control: Connection): Promise<void> {
+    const [recorder, { notice }] = [this.#recorder, this.#parts];
+    const [reply] = await control.call([["DYNO_BACKUP", "REQUESTED"]]);
+    if (reply instanceof ErrorReply) {
+      this.#outdated.add(control);
+      return notice(`${control.name} can neither show gaps and damage, nor request snapshots: ${reply.text}`);
+    }
+    if (Number(reply) > this.#requestedAt) {
+      this.#requestedAt = Number(reply);
+      notice("a snapshot was requested");
+      recorder.wantsSnapshot = true;
+    }
+    for (const [kind, { time, text }] of this.#uploader.faults) {
+      if (this.#reported.get(kind) === time) continue;
+      await control.expect(["DYNO_BACKUP", kind, String(time), text]);
+      this.#reported.set(kind, time);
+    }
   }
 }

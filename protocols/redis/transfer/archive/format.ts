@@ -1,10 +1,11 @@
 /**
- * The objects of an archive. They are immutable, have random ids, and each segment names its parent. So two followers
+ * The objects of an archive. They are immutable, have random ids, and each segment names its parent. So two agents
  * can only fork the chain, and a listing alone shows what can be restored (catalog.ts).
  *
  *     changes-FROM-TO-ID-PARENT-FLUSHES-DELETIONS.gz   a segment: its parent's tip, frames, and its own tip
  *     keys-START-ID-INDEX.gz                           a part of the snapshot that follows the segment ID
  *     snapshot-START-ID-FROM-PARTS.gz                  that snapshot is complete, and serves the moments since FROM
+ *     damaged-TIME-NAME                                at that time, an agent found the object NAME damaged
  *
  * Times are Unix ms. An object is a gzip file of records, the first of which has its name. A record is
  *
@@ -35,7 +36,7 @@ const HEAD_BYTES = 12;
 /** The parent of the first segment, and of the first one after a gap. */
 export const NO_PARENT = "0";
 
-/** All that a follower needs to continue after a segment. */
+/** All that an agent needs to continue after a segment. */
 const tip = object({
   type: literal("tip"),
   id: string(),
@@ -92,6 +93,13 @@ export interface StoredSnapshot {
   readonly parts: number;
 }
 
+/** A note that an object is damaged. A restore ignores it, because the object may have been repaired since. */
+export interface Damage {
+  readonly name: string;
+  readonly foundAt: number;
+  readonly object: string;
+}
+
 export function segmentName({ from, to, id, parent, flushes, deletions }: Omit<Segment, "name">): string {
   return `changes-${from}-${to}-${id}-${parent}-${flushes}-${deletions}.gz`;
 }
@@ -113,6 +121,13 @@ export function partName({ start, id }: Pick<StoredSnapshot, "start" | "id">, in
 }
 export function partsOf(snapshot: Pick<StoredSnapshot, "start" | "id" | "parts">): string[] {
   return Array.from({ length: snapshot.parts }, (_, index) => partName(snapshot, index));
+}
+export function damageName({ foundAt, object }: Omit<Damage, "name">): string {
+  return `damaged-${foundAt}-${object}`;
+}
+export function parseDamage(name: string): Damage | undefined {
+  const [, foundAt, object] = /^damaged-(\d+)-(.+)$/.exec(name) ?? [];
+  return object === undefined || timeOf(object) === undefined ? undefined : { name, foundAt: +foundAt!, object };
 }
 /** The end of a segment, or the start of a snapshot or its part. Undefined for a name that isn't the archive's. */
 export function timeOf(name: string): number | undefined {

@@ -1,4 +1,4 @@
-/** The segment that a follower is filling. Its records are also in the journal, so a crash loses none of them. */
+/** The segment that the backup agent is filling. Its records are also in the journal, so a crash loses none of them. */
 import { randomBytes } from "node:crypto";
 import { ByteWriter } from "../../../../core/lib/bytes.ts";
 import { type ArchiveRecord, segmentName, type Tip, writeRecord } from "./format.ts";

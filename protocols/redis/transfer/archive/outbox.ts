@@ -1,5 +1,5 @@
 /**
- * A follower's local folder: the objects that wait for their upload, and a journal of the open segment. Both survive a
+ * The backup agent's local folder: the objects that wait for their upload, and a journal of the open segment. Both survive a
  * crash of the process. Nothing is fsynced: after a power failure, checksums show what is lost, which leaves a gap.
  */
 import { bytes as formatSize } from "../../../../core/lib/amounts.ts";
@@ -37,19 +37,19 @@ export class Outbox implements Disposable {
     for (const name of names.sort()) this.#note(name, Deno.statSync(`${folder}/${name}`).size, false);
   }
 
-  /** Waits while another follower has the folder. Returns undefined if the signal ends the wait. */
+  /** Waits while another agent has the folder. Returns undefined if the signal ends the wait. */
   static async open(folder: string, options: OutboxOptions): Promise<Outbox | undefined> {
     for (let isFirst = true; !options.signal.aborted; isFirst = false) {
       try {
         Deno.mkdirSync(folder, { recursive: true, mode: 0o700 });
         const journal = Deno.openSync(`${folder}/journal`, { create: true, read: true, write: true, mode: 0o600 });
-        // The other follower deletes the folder when it stops.
+        // The other agent deletes the folder when it stops.
         if (tryLock(journal) && journal.statSync().nlink !== 0) return new Outbox(folder, journal, options);
         journal.close();
       } catch (error) {
         throw new TransferError(`can't use ${folder}: ${messageOf(error)}; name a writable folder with --state-dir`);
       }
-      if (isFirst) options.notice(`another follower has locked ${folder}; waiting until it stops`);
+      if (isFirst) options.notice(`another backup agent has locked ${folder}; waiting until it stops`);
       await sleep(POLL_MS);
     }
   }

@@ -60,6 +60,8 @@ export class Recorder {
   setup: Setup | undefined;
   /** The number of snapshots that have failed in a row. */
   failures = 0;
+  /** Set to get a snapshot that begins later than now. */
+  wantsSnapshot = false;
   readonly #outbox: Outbox;
   readonly #options: RecorderOptions;
   /** Undefined until the first frame, and after a gap. */
@@ -99,6 +101,8 @@ export class Recorder {
   /** Returns true if the caller has to request a snapshot now. */
   beginsSnapshot(): boolean {
     if (this.isInSnapshot || this.pauseMs > 0) return false;
+    if (this.wantsSnapshot && this.tip !== undefined) this.tip.base = undefined;
+    this.wantsSnapshot = false;
     const { base, time = 0 } = this.tip ?? {};
     // Retention can only delete what precedes a snapshot.
     const ageMax = Math.min(SNAPSHOT_AGE_MS_MAX, this.#options.retainMs / 2);

@@ -8,10 +8,10 @@ import { hasExpired } from "../key_writer.ts";
 import type { Selection } from "../keys.ts";
 import type { Progress } from "../progress.ts";
 import type { Store } from "../stores/store.ts";
-import { Catalog, type Plan } from "./catalog.ts";
+import { Catalog, describeLastGood, type Plan } from "./catalog.ts";
 import { ChangeReplay } from "./change_replay.ts";
 import { explainGap, findFlushes, type Flush, gapsOf } from "./events.ts";
-import { type ArchiveRecord, BadObject, partsOf, type Setup, unpack } from "./format.ts";
+import { type ArchiveRecord, BadObject, partsOf, type Setup, timeOf, unpack } from "./format.ts";
 import { formatTime } from "./times.ts";
 import { sleep } from "../../../../core/system/clock.ts";
 
@@ -55,7 +55,7 @@ export async function findMoment(store: Store, catalog: Catalog, wanted: number,
   // With objects missing, an earlier moment must not pass for the latest.
   const latest = Math.max(catalog.newest?.to ?? 0, ...catalog.missing.map(({ time }) => time));
   let moment: Moment | undefined = isFlush ? undefined : { time: isLatest ? latest : wanted };
-  for await (const flush of isFlush ? findFlushes(store, catalog, isLatest ? undefined : wanted) : []) {
+  for await (const flush of isFlush ? readFlushes(store, catalog, isLatest ? undefined : wanted) : []) {
     // Flushes that share a time are undone together.
     if (moment !== undefined && flush.time < moment.flush!.time) break;
     moment = { time: flush.before, flush };
@@ -73,6 +73,17 @@ export async function findMoment(store: Store, catalog: Catalog, wanted: number,
   throw new TransferError(`can't restore ${what}: ${await whyNot(store, catalog, moment.time)}`);
 }
 
+async function* readFlushes(store: Store, catalog: Catalog, time: number | undefined): AsyncGenerator<Flush> {
+  try {
+    yield* findFlushes(store, catalog, time);
+  } catch (error) {
+    if (error instanceof BadObject) {
+      error.message += describeLastGood(catalog.without(error.object), timeOf(error.object));
+    }
+    throw error;
+  }
+}
+
 async function whyNot(store: Store, catalog: Catalog, time: number): Promise<string> {
   const gap = gapsOf(catalog).find(({ from, to }) => time > from && time < to);
   if (gap !== undefined) {
@@ -82,7 +93,7 @@ async function whyNot(store: Store, catalog: Catalog, time: number): Promise<str
   const { periods: [first], newest, missing } = catalog;
   const isEarly = first !== undefined && time <= newest!.to;
   const lost = missing.find((one) => isEarly ? one.time < first.from : one.time >= (newest?.to ?? 0));
-  if (lost !== undefined) return `${lost.name} is missing; see --list`;
+  if (lost !== undefined) return `${lost.name} is missing${describeLastGood(catalog, time)}; see --list`;
   if (first === undefined) return "the archive has no complete snapshot yet";
   if (isEarly) return `the archive begins at ${formatTime(first.from)}`;
   return `the archive ends at ${formatTime(newest!.to)}. Either nothing has changed since, or the follower hasn't ` +
@@ -101,9 +112,9 @@ export async function restoreTo(
       return await replaceFile(path, (file) => writeState(file, plan!, moment, parts));
     } catch (error) {
       if (!(error instanceof BadObject)) throw error;
-      catalog = new Catalog(catalog.names.difference(new Set([error.object])));
+      catalog = catalog.without(error.object);
       plan = catalog.plan(moment.time, moment.flush?.segment);
-      if (plan === undefined) throw error;
+      if (plan === undefined) throw new TransferError(error.message + describeLastGood(catalog, moment.time));
       parts.progress.notice(`${error.message}; restoring from other objects`);
     }
   }

@@ -42,3 +42,18 @@ Deno.test("BackupMark stores the first report, and then one in ten minutes", () 
   });
   assertEquals(stored, [undefined, 1000, 1000, 601_000]);
 });
+
+Deno.test("BackupMark spreads faults and requests, accepts each fault once, and dismisses them", () => {
+  let now = 1e12;
+  const clock = Object.assign(new SimClock(), { wall: () => now });
+  const start = () => new TestNodeView(clock, silentLogger).settings;
+  const [own, peer] = [start(), start()];
+  assertEquals([own.backup.reportFault("gap", now - 1000), own.backup.reportFault("damage", now + 1e9)], [true, true]);
+  for (let i = 0; i < 2; i++) own.backup.requestSnapshot();
+  peer.merge({ settings: own.all });
+  now += 5000;
+  assertEquals([peer.backup.faultAgesMs, peer.backup.requestedAt], [{ gap: 6000, damage: 5000 }, 1e12 + 1]);
+  peer.backup.forget();
+  assertEquals([peer.backup.reportFault("gap", 1e12 - 1000), peer.backup.faultAgesMs], [false, {}]);
+  assertEquals([peer.backup.reportFault("gap", ++now), peer.backup.faultAgesMs], [true, { gap: 0 }]);
+});
