@@ -51,8 +51,10 @@ export function feedLogsOf(node: FeedNode, askAt: (address: string) => (request:
     get refusal() {
       const { hasLogs, router, version } = node.logs;
       if (!hasLogs && !router.canHandOver) return "its nodes don't all use `replication: ordered`";
-      if (version.allows(Feature.CommittedFeed)) return undefined;
-      return `its cluster version is below ${formatVersion(Feature.CommittedFeed)}`;
+      // A feed writes nothing, so it needn't wait for the cluster version. If a member is downgraded later, its
+      // transactions look unfinished, which is a gap.
+      if (version.allows(Feature.CommittedFeed) || !version.hasMemberWithout(Feature.CommittedFeed)) return undefined;
+      return `a member runs a release before ${formatVersion(Feature.CommittedFeed)}`;
     },
     get isAlone() {
       return node.topology.nodes.length === 1;

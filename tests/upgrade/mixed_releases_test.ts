@@ -5,6 +5,9 @@ import { startConfiguredCluster } from "../support/cluster/configured.ts";
 import type { Machine } from "../support/cluster/machine.ts";
 import { RealCluster } from "../support/cluster/real_cluster.ts";
 import { PREVIOUS_RELEASE, RELEASE_0_5, testWithRelease, testWithReleases } from "../support/releases.ts";
+import { RespClient } from "../support/resp_client.ts";
+import { startEmbeddedNode } from "../support/test_node.ts";
+import { assertData, dataOf, fill, Folder, statsOf, untilStored } from "../support/transfers.ts";
 import { until } from "../support/until.ts";
 
 const BOTH = [RELEASE_0_5, PREVIOUS_RELEASE];
@@ -86,3 +89,35 @@ testWithRelease(
     });
   },
 );
+
+testWithRelease(RELEASE_0_5, [], "a continuous backup works while a hold keeps the version at 0.5", async (oldest) => {
+  const places = [..."ab"].flatMap((rack) => [0, 2 ** 31].map((token) => ({ rack, tokens: [token], isDurable: true })));
+  await using cluster = await startConfiguredCluster(places, ["write_consistency: dc_quorum"], oldest);
+  await using folder = new Folder();
+  const first = cluster.node(0);
+  const stats = { statsUrl: `http://${first.host}:${first.statsPort}` };
+  const follow = ["backup", "--follow", "archive", "--interval=100ms", ...statsOf(stats)];
+  const untilReady = (node: Machine) => until("it is ready", async () => (await node.fetch("/readyz")).status === 200);
+  for (const node of cluster.nodes) await untilReady(node);
+  for (const node of cluster.nodes) {
+    if (node === cluster.nodes.at(-1)) {
+      await using refused = folder.start(...follow);
+      await refused.prints("a member runs a release before 0.6");
+    }
+    await node.stop();
+    await Deno.writeTextFile(`${node.disk}/node.yml`, "  hold_upgrade: true\n", { append: true });
+    await node.startFromFile();
+    await untilReady(node);
+  }
+  await using agent = folder.start(...follow);
+  await agent.prints("is restorable");
+  using client = await first.connect();
+  await fill(client, [..."abcd"].map((round) => ["MSET", ...[..."0123456789"].flatMap((i) => [round + i, i])]));
+  const moment = await untilStored(agent, stats);
+  assertStringIncludes((await first.fetch("/metrics")).body, 'dynomite_cluster_version_info{version="0.5"}');
+  assertEquals(await agent.stop("SIGTERM"), 0);
+  await using target = await startEmbeddedNode();
+  using copy = await RespClient.connect(target.port);
+  await folder.output("restore", "archive", "--at", moment, ...statsOf(target));
+  await assertData(copy, await dataOf(client));
+});
