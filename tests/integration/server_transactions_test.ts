@@ -45,6 +45,22 @@ for (const program of ["redis-server", "redis-server-8.8"]) {
     for (const server of direct) assertEquals((await server.call("CONFIG", "GET", "maxmemory")).items![1]!.text, LIMIT);
   });
 
+  testWith(
+    [program],
+    `${program} replicates a consumer group's change beside a script that it has to watch`,
+    async () => {
+      await using stack = new AsyncDisposableStack();
+      const { client, direct, exec } = await start(stack, program);
+      for (const one of [client, ...direct]) await one.call("SELECT", 2);
+      await client.call("XADD", "jobs", 1, "f", "v");
+      const script = ["EVAL", "return redis.call('XGROUP', 'CREATE', KEYS[1], 'of script', 0)", 1, "jobs"];
+      // The effect of an approximate trim depends on more than its reply.
+      await exec(script, ["XGROUP", "CREATE", "jobs", "own", 0], ["XTRIM", "jobs", "MAXLEN", "~", 9]);
+      const groups = await Promise.all(direct.map((server) => server.call("XINFO", "GROUPS", "jobs")));
+      assertEquals(groups.flatMap(({ items }) => items?.length ?? []), [2, 2]);
+    },
+  );
+
   testWith([program], `${program} discards a transaction that it gets after a watched key has expired`, async () => {
     await using stack = new AsyncDisposableStack();
     const { client, direct, exec } = await start(stack, program);

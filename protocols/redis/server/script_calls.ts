@@ -20,6 +20,7 @@ import type { WriteLink } from "./write_link.ts";
 import type { RedisReplicaCodec } from "./replica_codec.ts";
 import { decode } from "../../../core/lib/bytes.ts";
 import { commandOf } from "../wire/build_request.ts";
+import { textOf } from "../spanning/commands.ts";
 import { copyReply } from "./datastore_calls.ts";
 import type { EngineHost } from "../../../core/contracts/engine_host.ts";
 
@@ -160,6 +161,18 @@ class RecordedCall implements ReplySink {
   }
 }
 
+/** Adds the streams whose consumer groups a watched write may have changed. */
+async function withStreams(replica: ScriptReplica, write: Request, keys: readonly KeyName[]): Promise<KeyName[]> {
+  const { scripts, transactions, databases } = replica.parts;
+  const known = new Set(keys.map(textOf));
+  const suspects = scripts.findGroupKeys(write, databases).filter(({ key }) =>
+    !known.has(textOf(key)) && replica.owns(key)
+  );
+  const types = await Promise.all(suspects.map(({ query }) => transactions.run(query)));
+  const isStream = ({ bytes, start, end }: Reply) => decode(bytes, start, end) === "+stream\r\n";
+  return [...keys, ...suspects.filter((_, i) => isStream(types[i]!)).map(({ key }) => key)];
+}
+
 function runWatched(replica: ScriptReplica, write: Request, task: ExecuteTask, deadline: number | undefined): void {
   const { link, transactions, scripts, codec, databases } = replica.parts;
   let reply: Reply | undefined;
@@ -201,6 +214,7 @@ function runWatched(replica: ScriptReplica, write: Request, task: ExecuteTask, d
     // The replicas of a node share the link. With two scripts at once, the first would take the keys of both.
     const watched = link.watchedScript = link.watchedScript?.then(watch, watch) ?? watch();
     await watched.finally(() => link.watchedScript === watched && (link.watchedScript = undefined));
+    if (refusal === undefined && !scripts.wasUndone(write, reply!)) keys = await withStreams(replica, write, keys);
     for (let i = 0; i < keys.length; i += KEYS_MAX) {
       const part = keys.slice(i, i + KEYS_MAX);
       const copy = check(await transactions.run(codec.copyRequest(part, undefined, 0)));

@@ -14,7 +14,8 @@ import { Deque } from "../../../core/lib/deque.ts";
 import { EffectList } from "../../../core/effects/effect_list.ts";
 import { Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import { Access, Request } from "../../../core/pipeline/request.ts";
-import { commandOf } from "../wire/build_request.ts";
+import { commandOf, resolvedRequest } from "../wire/build_request.ts";
+import { commandsOf, keysOf, wordsOf } from "../spanning/commands.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { CommandWriter } from "../wire/command_writer.ts";
 import { hasCaller } from "../caller_codec.ts";
@@ -38,6 +39,7 @@ const PLACE = /:(\d+): $/;
 /** The end of an error: `script: 5332031c..., on @user_script:5.` */
 const LINE = /(on @user_script:)(\d+)(?=\.\r\n$)/;
 
+const GROUP_WRITE = /\bx(n?ack|ackdel|group|readgroup|(auto)?claim|setid)\b/i;
 const HASH = /(?<=script: )[0-9a-f]{40}(?=, on @)/g;
 
 /** Sends a command ahead of the script, and returns its reply. */
@@ -513,6 +515,28 @@ export class RedisScriptRecorder {
     this.#changed = new Set();
     this.#wasFlushed = false;
     return used.flatMap((database) => [...changed].map((key) => ({ database, key })));
+  }
+  /**
+   * A server sends no invalidation when a consumer group changes. Returns a query for the type of each key whose groups
+   * the write may have changed. That misses a key that a script neither declares nor gets with such a command's name.
+   */
+  findGroupKeys(write: Request, databases: number): { key: KeyName; query: Request }[] {
+    const names = new Set<string>();
+    const isNamed = (word: Uint8Array) => word.length < 12 && GROUP_WRITE.test(decodeLatin1(word));
+    for (const command of commandsOf(write, this.#table)) {
+      const words = wordsOf(command);
+      const script = isScript(command) ? this.#effects.scriptOf(command) : undefined;
+      const isInText = isScript(command) && (script === undefined || GROUP_WRITE.test(decodeLatin1(script.text)));
+      if (isScript(command) && words.slice(2).some(isNamed)) {
+        for (const word of words.slice(3)) names.add(decodeLatin1(word));
+      } else if (isInText || isNamed(words[0]!)) { for (const { key } of keysOf(command)) names.add(key); }
+    }
+    return this.#databasesOf(write, databases).flatMap((database) =>
+      [...names].map((key) => ({
+        key: { database, key },
+        query: Object.assign(resolvedRequest(this.#table, ["TYPE", encodeLatin1(key)]), { database }),
+      }))
+    );
   }
   /** Returns the databases that the write may have changed. Invalidation messages don't name the database. */
   #databasesOf(write: Request, databases: number): readonly number[] {
