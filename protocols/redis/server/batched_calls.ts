@@ -74,9 +74,10 @@ export class BatchedCalls {
     effects.writeOwnEffect(request, this.#out);
     this.#lengths[index] = this.#out.length - length;
   }
-  /** Adds a write whose effects are already known, and copies the effects. */
-  pushKnown(request: Request, effects: EffectList, task: ExecuteTask): void {
+  /** Adds a write whose effects are already known, and copies them. Its `now` is the first expiry time that they set. */
+  pushKnown(request: Request, effects: EffectList, expiresAt: number, task: ExecuteTask): void {
     const index = this.#push(BatchedKind.KnownWrite, request, task);
+    this.#times[index] = expiresAt;
     this.#makeRoom();
     const { length } = this.#out;
     effects.copyTo(this.#out);

@@ -21,6 +21,7 @@ import { commandsOf, keysOf, textOf } from "../spanning/commands.ts";
 import { encodeCommands } from "../wire/build_request.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
 import { copyReply } from "./datastore_calls.ts";
+import { EndingHashes } from "./ending_hashes.ts";
 import { hashOfKey } from "./recent_overwrites.ts";
 
 /** A follower may apply a write this much later than the primary, or have a clock that differs by as much. */
@@ -45,6 +46,7 @@ end
 return found`;
 
 export class ExpiringKeys {
+  readonly hashes = new EndingHashes();
   /** The lower 32 bits of expiry times (Unix ms), by key hash. Allocated when the first key has an expiry time. */
   #times: Int32Array | undefined;
   /** The expiry time that the current effect sets. */

@@ -8,7 +8,7 @@
  * A server can't undo a write. If an exception comes before the write is sent, the client gets an error. If it comes
  * afterwards, the node reconnects, and the replicas resume from the journal, which names the write's keys.
  */
-import { decode, encode, encodeLatin1 } from "../../../core/lib/bytes.ts";
+import { decode, decodeLatin1, encode, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import {
   type ClientCommand,
   CommandKind,
@@ -40,6 +40,7 @@ import { NO_TOUCH } from "../../../core/pipeline/session.ts";
 import { Applying, type CallOwner, Reading, sinkOf, UnbatchedWrite } from "./datastore_calls.ts";
 import type { Memory } from "../../../core/contracts/capacity.ts";
 import { sendBefore } from "./deadlines.ts";
+import { NEW_FIELDS_MAX } from "./ending_hashes.ts";
 import { type ExpiringKeys, LoggedWithValues } from "./expiring_keys.ts";
 import { librariesQuery } from "./function_scripts.ts";
 import { isNearLimit, type MemoryLimit, memoryQuery } from "./memory_limit.ts";
@@ -69,10 +70,14 @@ import {
   stallRefusal,
 } from "../effects/replica_requests.ts";
 import { internalError, readOutage } from "../failures.ts";
+import type { CommandTable } from "../commands/command_table.ts";
+import { resolvedRequest } from "../wire/build_request.ts";
+import { integerOf } from "../wire/reply_cursor.ts";
 import { withoutDiscarded } from "../transaction_codec.ts";
 import { isOfConsumer } from "../effects/streams.ts";
 
 export interface RedisReplicaParts extends ScriptParts {
+  readonly protocol: ScriptParts["protocol"] & { readonly table: CommandTable };
   readonly journal: Journal;
   readonly logger: Pick<Logger, "error">;
   readonly memoryLimit: MemoryLimit;
@@ -216,9 +221,9 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     if (needs === Needs.Nothing && write.command.byPrimary === undefined) {
       const changes = this.#noEffects();
       effects.addEffects(write, now, SUCCESS, undefined, changes);
-      this.#noteEffects(changes);
+      const expiresAt = this.#noteEffects(changes);
       journal.willApply(this.#range.replicaSet, changes);
-      this.#batched.pushKnown(write, changes, task);
+      this.#batched.pushKnown(write, changes, expiresAt, task);
       return link.send(write, this, 0);
     }
     const query = needs === Needs.State
@@ -368,8 +373,11 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
       try {
         if (kind === BatchedKind.Write) {
           effects.addEffects(this.#parse(batched), batched.now, reply, undefined, changes);
-          this.#noteEffects(changes);
-        } else if (kind >= BatchedKind.KnownWrite && reply.kind !== ReplyKind.Error) changes = this.#withKnown(changes);
+          this.#reportExpired(changes, this.#noteEffects(changes));
+        } else if (kind >= BatchedKind.KnownWrite && reply.kind !== ReplyKind.Error) {
+          changes = this.#withKnown(changes);
+          this.#reportExpired(changes, kind === BatchedKind.KnownWrite ? batched.now : Infinity);
+        }
         reply = codec.toClientReply(command!, argCount, replyFormat, reply);
       } catch (error) {
         if (kind >= BatchedKind.Write) {
@@ -432,7 +440,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
           if (command.command.publishesTo === undefined) effects.addEffects(command, now, own, state, changes);
         });
       } else effects.addEffects(write, now, value, state, changes);
-      this.#noteEffects(changes);
+      this.#reportExpired(changes, this.#noteEffects(changes));
       if (!isBlocked) value = this.toClientReply(write, value);
     } catch (error) {
       return this.failUnlogged(error, task);
@@ -526,17 +534,46 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     if (this.#reported.hasUnlogged) this.#reported.takeUnlogged(effects);
     return effects;
   }
-  /** Records the expiry times that a command sets, and the keys that it derives from others. */
-  #noteEffects(effects: EffectList): void {
-    const { expiring, codec } = this.parts;
+  /** Records the expiry times that a command sets, and the keys that it derives from others. Returns the first time. */
+  #noteEffects(effects: EffectList): number {
     let derivesKeys = false;
+    let first = Infinity;
     for (effects.rewind(); effects.next();) {
-      if (effects.readsOtherKeys) derivesKeys = true;
-      else if (effects.kind === EffectKind.Expiry) expiring.add(effects, timeOfExpiry(effects));
-      else if (effects.kind === EffectKind.Overwrite) expiring.add(effects, codec.expiryOf(effects));
+      derivesKeys ||= effects.readsOtherKeys;
+      const time = this.#expirySetBy(effects);
+      this.parts.expiring.add(effects, time);
+      first = Math.min(first, time);
     }
     if (derivesKeys) this.#reported.noteDerived(effects.decode());
+    return first;
   }
+  /** The expiry time that the current effect sets; Infinity for none. */
+  #expirySetBy(effects: EffectList): number {
+    if (effects.readsOtherKeys) return Infinity;
+    if (effects.kind === EffectKind.Expiry) return timeOfExpiry(effects);
+    return (effects.kind === EffectKind.Overwrite && this.parts.codec.expiryOf(effects)) || Infinity;
+  }
+  /** A server sends no event for a key whose time passed while the write was on its way. `first` is the earliest. */
+  #reportExpired(effects: EffectList, first: number): void {
+    const { clock, expiring, effects: { expiresFields } } = this.parts;
+    if (first === Infinity && !expiresFields) return;
+    const now = clock.wall();
+    if (expiresFields) expiring.hashes.check(effects, now, this.#reportIfNew);
+    if (first > now) return;
+    for (effects.rewind(); effects.next();) if (this.#expirySetBy(effects) <= now) effects.forEachKey(this.#reportKey);
+  }
+  readonly #reportKey = (database: number, bytes: Uint8Array, start: number, end: number): void =>
+    this.report({ database, key: decodeLatin1(bytes, start, end), isEvicted: false });
+  readonly #reportIfNew = (database: number, bytes: Uint8Array, start: number, end: number): void => {
+    const key = bytes.slice(start, end);
+    const counted = (reply: Reply) => {
+      if (reply.kind === ReplyKind.Error || integerOf(reply) <= NEW_FIELDS_MAX) {
+        this.#reportKey(database, key, 0, key.length);
+      }
+    };
+    const request = resolvedRequest(this.parts.protocol.table, ["HLEN", key]);
+    this.#send(Object.assign(request, { database }), sinkOf(counted, () => {}));
+  };
 
   // ---- Effects
   protected applyNow(effects: EffectList, task: ApplyTask): void {
@@ -623,7 +660,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
   }
   scriptRan(write: Request, reply: Reply, changes: EffectList, task: ExecuteTask): void {
     try {
-      this.#noteEffects(changes);
+      this.#reportExpired(changes, this.#noteEffects(changes));
       reply = this.toClientReply(write, reply);
     } catch (error) {
       return this.failUnlogged(error, task);

@@ -1,0 +1,76 @@
+/**
+ * Writes to a hash whose last field is just expiring. If the field has gone first, the write creates a new hash, which
+ * lacks the old one's expiry time. No event says so, and a follower or a restore may see the other order. So the primary
+ * logs such a hash as it logs an expired key (reported_keys.ts).
+ *
+ * As in expiring_keys.ts, the times come from the effects, and are kept by a hash of their keys. Those from before the
+ * replica became the primary are missed, and so are those whose slot was reused.
+ */
+import type { EffectList } from "../../../core/effects/effect_list.ts";
+import { equalsIgnoreCase } from "../../../core/lib/bytes.ts";
+import { integerAt, ReplyCursor } from "../wire/reply_cursor.ts";
+import { hashOfKey } from "./recent_overwrites.ts";
+
+/** A write is answered, and a follower applies it, at most this long after it has run. */
+const NEAR_MS = 250;
+/** The server's clock differs by at most this much. */
+const SKEW_MS = 20;
+const LETTER_H = 0x68;
+const SLOT_BITS = 19;
+/** A key has one slot for the times of each period of 256 ms, and one for the time that was set last. */
+const PERIOD_BITS = 8;
+const LAST_FIELD = 2 ** 30;
+
+/** A larger hash can't have begun a moment ago, and is too costly to log. */
+export const NEW_FIELDS_MAX = 512;
+
+type Report = (database: number, bytes: Uint8Array, start: number, end: number) => void;
+
+export class EndingHashes {
+  /** The lower 32 bits of expiry times (Unix ms). Allocated at the first check. */
+  #times: Int32Array | undefined;
+  readonly #cursor = new ReplyCursor();
+
+  /** Takes the effects of a write that has just been answered, and reports the hashes that may have ended before it. */
+  check(effects: EffectList, now: number, report: Report): void {
+    const times = this.#times ??= new Int32Array(1 << SLOT_BITS);
+    for (effects.rewind(); effects.next();) {
+      if (!effects.hasKeys || effects.start === effects.end) continue;
+      const { bytes } = effects;
+      const cursor = this.#cursor.beginAt(bytes, effects.start);
+      const { count } = cursor;
+      const { start, end } = cursor.next();
+      if (count < 3) continue;
+      const key = hashOfKey(0, bytes, cursor.next().start, cursor.end);
+      if (equalsIgnoreCase(bytes, start, end, "hpexpireat")) this.#add(key, integerAt(bytes, cursor.next().start) | 0);
+      else if (effects.readsOtherKeys) {
+        // RENAME and COPY pass the time on, and fail at a follower whose hash has ended.
+        const last = times[slotOf(key, LAST_FIELD)]!;
+        if (last !== 0) this.#add(hashOfKey(0, bytes, cursor.next().start, cursor.end), last);
+        if (this.#mayHaveEnded(key, now | 0)) effects.forEachKey(report);
+      } else if ((bytes[start]! | 32) === LETTER_H && this.#mayHaveEnded(key, now | 0)) effects.forEachKey(report);
+    }
+  }
+  #add(key: number, time: number): void {
+    this.#times![slotOf(key, LAST_FIELD)] = this.#times![slotOf(key, time >> PERIOD_BITS)] = time;
+  }
+  #mayHaveEnded(key: number, now: number): boolean {
+    const times = this.#times!;
+    // A hash whose fields keep being renewed doesn't end.
+    if ((times[slotOf(key, LAST_FIELD)]! - now | 0) > NEAR_MS) return false;
+    let isNear = false;
+    for (let period = now - NEAR_MS >> PERIOD_BITS; period <= now + NEAR_MS >> PERIOD_BITS; period++) {
+      const slot = slotOf(key, period);
+      const age = now - times[slot]! | 0;
+      if (times[slot] === 0 || Math.abs(age) > NEAR_MS) continue;
+      // The value that is logged now is from after that time.
+      if (age > SKEW_MS) times[slot] = 0;
+      isNear = true;
+    }
+    return isNear;
+  }
+}
+
+function slotOf(key: number, kind: number): number {
+  return Math.imul(key ^ Math.imul(kind, 0x85ebca6b), 0x9e3779b1) >>> 32 - SLOT_BITS;
+}
