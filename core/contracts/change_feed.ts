@@ -36,8 +36,8 @@ export interface FeedCodec {
 export interface ChangeSink {
   /** The size of what was added since the last consistent point. */
   readonly byteCount: number;
-  /** Adds the current effect of the list, which is borrowed. */
-  add(effects: EffectList, isOfClient: boolean): void;
+  /** Adds the current effect of the list, which is borrowed. `time` is when its primary logged it, in Unix ms. */
+  add(effects: EffectList, isOfClient: boolean, time: number): void;
   /** The effects since the last call belong together. */
   commit(): void;
 }

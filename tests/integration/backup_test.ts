@@ -67,8 +67,11 @@ testWith(
     await test.step("one node restores it, and then needs --on-conflict", async () => {
       await using node = await startEmbeddedNode();
       using client = await RespClient.connect(node.port);
-      const restored = `restored ${SAMPLE_KEYS} keys, 1 library\n`;
-      assertEquals(await folder.output("restore", "dump.rdb", ...statsOf(node)), restored);
+      assertEquals((await folder.output("restore", "dump.rdb", ...statsOf(node))).split("\n").slice(1), [
+        `the backup has ${SAMPLE_KEYS} keys; in the cluster: 0 changed, ${SAMPLE_KEYS} missing, 0 extra`,
+        `restored ${SAMPLE_KEYS} keys, 1 library`,
+        "",
+      ]);
       await assertData(client, data);
       assertMatch(
         await folder.error("restore", "dump.rdb", ...statsOf(node)),

@@ -338,7 +338,10 @@ Deno.test("dynomite import reads files as people save them", async (test) => {
     const bytes = gzipSync(await Deno.readFile(`${folder.path}/file`));
     await Deno.writeFile(`${folder.path}/file`, bytes);
     const program = ["sh", "-c", 'cat file | "$@"', "sh", ...ownCommand];
-    assertEquals((await runProgram(["restore", "-", ...stats], folder.path, { program })).stdout, "restored 3 keys\n");
+    assertMatch(
+      (await runProgram(["restore", "-", ...stats], folder.path, { program })).stdout,
+      /\nrestored 3 keys\n$/,
+    );
     await takeValues();
     await Deno.writeFile(`${folder.path}/file`, gzipSync(text).subarray(0, -20));
     assertMatch(await folder.error("import", "file", ...stats), /file: can't decompress it with gzip/);

@@ -155,7 +155,7 @@ testWith(["redis-server"], "dynomite import as a replica", async (test) => {
     await running.prints("copying all keys again");
     await running.until("it has copied the keys", async () => (await client.call("GET", "text")).text === "changed");
     assertEquals(await running.stop("SIGINT"), 0, running.output);
-    assertStringIncludes(running.output, 'no difference\nonly in the cluster: 1 key\n  "own"\n');
+    assertStringIncludes(running.output, 'all equal\nonly in the cluster: 1 key\n  "own"\n');
   });
   await test.step("--verify finds a key that a client has changed, and FLUSHALL isn't passed on", async () => {
     await using verifying = folder.start(...args, "--verify");

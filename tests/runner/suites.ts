@@ -14,7 +14,7 @@ export function matches(paths: readonly string[], file: string): boolean {
 /** True if the test file imports a launcher of clusters, or runs the command `torture`. */
 export function startsCluster(file: string): boolean {
   return file.endsWith("_test.ts") &&
-    /from "(\.\.\/support\/(cluster\/|framework_nodes|torture)|\.\/deployments)|"torture"/.test(
+    /from "(\.\.\/support\/(cluster\/|framework_nodes|restore\/|torture)|\.\/deployments)|"torture"/.test(
       readFileSync(file, "utf8"),
     );
 }

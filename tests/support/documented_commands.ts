@@ -77,8 +77,8 @@ async function runExample({ command, output: shown }: Example, folder: string): 
   throw new Error(`a document has a command that this test can't run: ${command}`);
 }
 
-function withoutTimes(text: string): string {
-  return text.replaceAll(/\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)|(?<=time zone: )[\w/+-]+/g, "TIME");
+export function withoutTimes(text: string): string {
+  return text.replaceAll(/\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)|(?<=time zone: )[\w/+-]+|[^(\n]+(?= ago;)/g, "TIME");
 }
 
 /**

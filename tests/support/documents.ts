@@ -34,6 +34,7 @@ import operateDisasters from "../../docs/operate/disasters.md" with { type: "tex
 import operateDiscovery from "../../docs/operate/discovery.md" with { type: "text" };
 import operateBackup from "../../docs/operate/backup.md" with { type: "text" };
 import operateContinuousBackup from "../../docs/operate/continuous-backup.md" with { type: "text" };
+import operateRestore from "../../docs/operate/restore.md" with { type: "text" };
 import operateProduction from "../../docs/operate/production.md" with { type: "text" };
 import startCluster from "../../docs/start/cluster.md" with { type: "text" };
 import operateKeepTogether from "../../docs/operate/keep-together.md" with { type: "text" };
@@ -107,6 +108,7 @@ export const documents: Readonly<Record<string, string>> = {
   "docs/operate/discovery.md": operateDiscovery,
   "docs/operate/backup.md": operateBackup,
   "docs/operate/continuous-backup.md": operateContinuousBackup,
+  "docs/operate/restore.md": operateRestore,
   "docs/operate/production.md": operateProduction,
   "docs/start/cluster.md": startCluster,
   "docs/operate/keep-together.md": operateKeepTogether,

@@ -2,8 +2,15 @@
 import { amount, bytes } from "../../../core/lib/amounts.ts";
 import { type Catalog, describeLastGood } from "../../../protocols/redis/transfer/archive/catalog.ts";
 import { checkArchive } from "../../../protocols/redis/transfer/archive/check.ts";
-import { explainGap, findBursts, findFlushes, gapsOf } from "../../../protocols/redis/transfer/archive/events.ts";
-import { BadObject, timeOf } from "../../../protocols/redis/transfer/archive/format.ts";
+import {
+  countAtEnd,
+  explainGap,
+  findBursts,
+  findFlushes,
+  type Flush,
+  gapsOf,
+} from "../../../protocols/redis/transfer/archive/events.ts";
+import { BadObject, timeOf, unlessBad } from "../../../protocols/redis/transfer/archive/format.ts";
 import { formatTime, timeZone } from "../../../protocols/redis/transfer/archive/times.ts";
 import type { Store } from "../../../protocols/redis/transfer/stores/store.ts";
 import { Progress } from "../shared/progress.ts";
@@ -12,7 +19,6 @@ import { printable } from "../shared/text_table.ts";
 const FLUSHES_MAX = 100;
 
 export async function listArchive(store: Store, catalog: Catalog, isJson: boolean): Promise<number> {
-  const { periods } = catalog.intact;
   const problems = [
     ...catalog.missing.map(({ name, time }) => `${name} is missing${describeLastGood(catalog, time)}`),
     ...catalog.damage.filter(({ object }) => catalog.names.has(object))
@@ -23,20 +29,28 @@ export async function listArchive(store: Store, catalog: Catalog, isJson: boolea
     problems.push(`${error.message}; some events aren't listed`);
     return [];
   };
-  const flushes: { time: number; command: string }[] = [];
+  const periods = await Array.fromAsync(catalog.intact.periods, async (period) => ({
+    ...period,
+    keys: await countAtEnd(store, catalog.intact, period).catch(unlessBad),
+  }));
+  const flushes: Pick<Flush, "time" | "command" | "keysBefore">[] = [];
   try {
-    for await (const { time, command } of findFlushes(store, catalog)) {
-      if (flushes.unshift({ time, command }) === FLUSHES_MAX) break;
+    for await (const { time, command, keysBefore } of findFlushes(store, catalog)) {
+      if (flushes.unshift({ time, command, keysBefore }) === FLUSHES_MAX) break;
     }
   } catch (error) {
     note(error);
   }
   const deletions = await findBursts(store, catalog).catch(note);
   const gaps = await Array.fromAsync(gapsOf(catalog), (gap) => explainGap(store, catalog, gap));
+  const about = (keys: number | undefined, when: string) =>
+    keys === undefined ? "" : ` (about ${amount(keys, "key")} ${when})`;
   const events = [
-    ...periods.map(({ from, to }) => [from, `restorable until ${formatTime(to)}`] as const),
-    ...flushes.map(({ time, command }) => [time, command] as const),
-    ...deletions.map(({ from, to, keys }) => [from, `${amount(keys, "key")} deleted until ${formatTime(to)}`] as const),
+    ...periods.map(({ from, to, keys }) => [from, `restorable until ${formatTime(to)}${about(keys, "then")}`] as const),
+    ...flushes.map(({ time, command, keysBefore }) => [time, command + about(keysBefore, "before")] as const),
+    ...deletions.map(({ from, to, keys, keysBefore }) =>
+      [from, `${amount(keys, "key")} deleted until ${formatTime(to)}${about(keysBefore, "before")}`] as const
+    ),
     ...gaps.map(({ from, reason }) => [from, `gap: ${reason}`] as const),
   ].sort(([a], [b]) => a - b).map(([time, text]) => `${formatTime(time)}  ${text}`);
   const lines = [

@@ -182,7 +182,7 @@ export async function runImport(
   if (state !== undefined && existing === 0) state.saved = nothingSaved();
   if (source.needsEmptyCluster && existing > 0 && state?.saved.hasBegun === false) {
     throw new TransferError(
-      `the cluster has ${amount(existing, "key")}; add --on-conflict replace or --on-conflict keep`,
+      `the cluster has ${amount(existing, "key")}; add --on-conflict replace or --on-conflict keep, or --exact`,
     );
   }
   const failures = state?.saved.failures ?? {};
@@ -215,7 +215,7 @@ export async function runImport(
 }
 
 function describeResult(verb: string, counts: KeyWriter["counts"], failures: Record<string, string>): string[] {
-  const { written, changes, libraries, kept, expired, withoutFieldExpiry } = counts;
+  const { written, deleted, changes, libraries, kept, expired, withoutFieldExpiry } = counts;
   const failed = Object.entries(failures).map(([name, reason]) => `  ${name}: ${reason}`);
   const ifAny = (number: number, text: string) => number > 0 ? [text] : [];
   return [
@@ -224,6 +224,7 @@ function describeResult(verb: string, counts: KeyWriter["counts"], failures: Rec
       ...ifAny(changes, amount(changes, "change")),
       ...ifAny(libraries, `${count(libraries)} ${libraries === 1 ? "library" : "libraries"}`),
     ].join(", "),
+    ...ifAny(deleted, `${verb.replace(/\w+$/, "deleted")} ${amount(deleted, "extra key")}`),
     ...ifAny(kept, `kept ${amount(kept, "key")} of the cluster`),
     ...ifAny(expired, `skipped ${amount(expired, "expired key")}`),
     ...ifAny(

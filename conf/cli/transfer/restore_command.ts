@@ -1,10 +1,17 @@
 /** `dynomite restore`, from a single backup or from the archive of a continuous one. */
 import { dirname } from "node:path";
-import { amount } from "../../../core/lib/amounts.ts";
+import { amount, duration } from "../../../core/lib/amounts.ts";
 import { TransferError } from "../../../protocols/redis/client/errors.ts";
+import type { Flush } from "../../../protocols/redis/transfer/archive/events.ts";
 import { findMoment, readCatalog, restoreTo } from "../../../protocols/redis/transfer/archive/restoration.ts";
 import { formatTime, parseTime, timeZone } from "../../../protocols/redis/transfer/archive/times.ts";
-import { findFiles, importFiles, type SourceFile } from "../../../protocols/redis/transfer/files/file_import.ts";
+import {
+  type Content,
+  findFiles,
+  readContent,
+  type SourceFile,
+} from "../../../protocols/redis/transfer/files/file_import.ts";
+import { restoreContent } from "../../../protocols/redis/transfer/files/file_restore.ts";
 import { temporaryFolder } from "../../../protocols/redis/transfer/files/local_files.ts";
 import { isRdbFile } from "../../../protocols/redis/transfer/files/rdb_reader.ts";
 import { timeOf } from "../../../protocols/redis/transfer/archive/format.ts";
@@ -15,11 +22,12 @@ import { mismatch } from "../../options/value_types.ts";
 import type { AdminClient } from "../shared/admin_client.ts";
 import type { Command } from "../shared/command.ts";
 import { fieldOf, FlagError, type FlagRow, refuseFlags, textArgument } from "../shared/getopt.ts";
-import { Progress } from "../shared/progress.ts";
+import { notice, Progress } from "../shared/progress.ts";
 import { listArchive, printCheck } from "./archive_reports.ts";
 import { EXIT_CODES, fileSource, flagsWith, type ImportFlags, runImport, type Source } from "./import_command.ts";
+import { awaitLastFlush } from "./last_flush.ts";
 import { findRemoteFile, type LocationFlags, openStore, sourceFlags } from "./locations.ts";
-import { restoreSettings, restoreUsers } from "./restore_setup.ts";
+import { SetupPlan } from "./restore_setup.ts";
 import { onStopSignal } from "./signals.ts";
 import { isUrl } from "../../../protocols/redis/client/endpoint.ts";
 
@@ -27,6 +35,7 @@ interface RestoreFlags extends ImportFlags, LocationFlags {
   /** Unix ms; Infinity for the latest. */
   readonly at: number;
   readonly beforeFlush: number;
+  readonly exact: true;
   readonly list: true;
   readonly check: true;
   readonly json: true;
@@ -39,7 +48,7 @@ type Given = Partial<RestoreFlags>;
 
 const ARCHIVE_HINT = "a continuous backup needs --at, --before-flush, --list or --check";
 
-const expected = "a time such as '2027-01-05 14:31:07' or 2027-01-05T13:31:07Z, or latest";
+const expected = "a time such as -10m, 14:31:07, '2027-01-05 14:31:07', 2027-01-05T13:31:07Z or 1799155867, or latest";
 function parse(text: string) {
   const time = text === "latest" ? Infinity : parseTime(text);
   return typeof time === "number" ? time : mismatch(expected, text, time);
@@ -50,14 +59,18 @@ const modeFlags: readonly FlagRow[] = [
   {
     long: "at",
     argument,
-    doc: "restore this moment of a continuous backup, or latest; local time unless it has an offset",
+    doc: "restore this moment of a continuous backup: latest, an age such as -10m, Unix time, or a time with or " +
+      "without a date, which is local unless it has an offset",
   },
   {
     long: "before-flush",
     argument,
     doc: "restore the state just before the flush that --list shows at this time, or latest",
   },
-  { long: "list", doc: "print the restorable periods, gaps, flushes and bursts of deletions" },
+  {
+    long: "list",
+    doc: "print the restorable periods, gaps, flushes and bursts of deletions, with their numbers of keys",
+  },
   { long: "check", doc: "read a continuous backup through, and report missing and damaged objects" },
 ];
 const jsonFlag: FlagRow = { long: "json", doc: "print the result of --list or --check as JSON" };
@@ -71,27 +84,41 @@ const outputFlags: readonly FlagRow[] = [
 ];
 const setupFlags: readonly FlagRow[] = [
   { long: "with-users", doc: "also restore the moment's users, except default and --user" },
-  { long: "with-settings", doc: "also restore what CONFIG SET and dynomite config had set by that moment" },
+  { long: "with-settings", doc: "also restore the options that commands, flags and files had set by that moment" },
 ];
+const exactFlag: FlagRow = {
+  long: "exact",
+  wholeName: true,
+  doc: "replace the selected keys, and delete those that the backup lacks",
+};
 const archiveFlags = [...modeFlags, jsonFlag, ...outputFlags, ...setupFlags];
 const importFlags = flagsWith("refuse a cluster that has keys");
 const importFlagsBut = (...names: string[]) => importFlags.filter(({ long }) => !names.includes(long));
 
 export const restoreCommand: Command<RestoreFlags> = {
   operands: ["FILE"],
-  flags: [...archiveFlags.map((row) => ({ ...row, wholeName: true } as const)), ...sourceFlags, ...importFlags],
+  flags: [
+    ...archiveFlags.map((row) => ({ ...row, wholeName: true } as const)),
+    ...sourceFlags,
+    exactFlag,
+    ...importFlags,
+  ],
   details:
     "FILE is an RDB file, - for standard input, or the folder of a continuous backup; files and folders can be " +
-    "at s3://bucket/path. All that is needed is checked first. After an interruption, the same command resumes. " +
+    "at s3://bucket/path. Before it writes, it checks all that is needed, and prints the " +
+    "moment and the numbers of changed, missing and extra keys. After an interruption, the same command resumes. " +
     EXIT_CODES,
   async run(given, admin) {
+    if (given.exact && given.onConflict === "keep") {
+      throw new FlagError("option --exact can't be combined with --on-conflict keep");
+    }
     const [mode, ...others] = modeFlags.filter((row) => fieldOf(row) in given);
     if (mode === undefined) {
       refuseFlags(given, archiveFlags, `isn't for a single backup; ${ARCHIVE_HINT}`);
       return await restore(given, admin, await findBackup(given));
     }
     const isReport = given.list ?? given.check;
-    const unused = isReport ? [...outputFlags, ...setupFlags, ...importFlagsBut("retry")] : [jsonFlag];
+    const unused = isReport ? [exactFlag, ...outputFlags, ...setupFlags, ...importFlagsBut("retry")] : [jsonFlag];
     refuseFlags(given, [...others, ...unused], `can't be combined with --${mode.long}`);
     if (!isReport) return await restoreMoment(given, admin);
     const { store } = await openStore(given);
@@ -99,49 +126,84 @@ export const restoreCommand: Command<RestoreFlags> = {
   },
 };
 
-function restore(given: Given, admin: AdminClient, source: Source): Promise<number> {
-  return runImport(given, admin, { ...source, needsEmptyCluster: given.onConflict === undefined }, "restored");
+/** The file to restore, and what to do around the writing of its keys. */
+interface Backup extends Pick<Source, "identity"> {
+  open(job: Job): Promise<{
+    readonly content: Content;
+    beforeWriting?(): Promise<void>;
+    afterWriting?(): Promise<void>;
+  }>;
 }
 
-async function findBackup(given: Given): Promise<Source> {
+function restore(given: Given, admin: AdminClient, { identity, open }: Backup): Promise<number> {
+  const { exact: isExact = false, dryRun: isDryRun = false, stateDir = ".", databases } = given;
+  const onConflict = isExact ? "replace" : given.onConflict;
+  return runImport({ ...given, ...onConflict && { onConflict } }, admin, {
+    identity,
+    databases,
+    needsEmptyCluster: onConflict === undefined,
+    async run(job) {
+      const { content, beforeWriting, afterWriting } = await open(job);
+      await restoreContent(content, job, { isExact, isDryRun, stateDir, beforeWriting });
+      if (!isDryRun) await afterWriting?.();
+    },
+  }, "restored");
+}
+
+async function findBackup(given: Given): Promise<Backup> {
   const name = given.operands![0]!;
   const notRdb = new TransferError(`${name}: expected an RDB file; dynomite import reads other sources`);
+  const read = async (files: readonly SourceFile[], job: Job) => {
+    const content = await readContent(files, job);
+    if (content.time !== undefined) job.progress.print(describeMoment(content.time));
+    return { content };
+  };
   const remote = await findRemoteFile(given);
   if (remote === undefined) {
     const names = await new FolderStore(name).list().catch(() => []);
     if (names.some(timeOf)) throw new FlagError(`${name}: ${ARCHIVE_HINT}`);
-    const source = await fileSource(given);
-    const [first] = source.files as [SourceFile];
+    const { files, identity } = await fileSource(given);
+    const [first] = files as [SourceFile];
     if ((first.name !== name && name !== "-") || !await isRdbFile(first.path)) throw notRdb;
-    return source;
+    return { identity, open: (job) => read(files, job) };
   }
   const stat = await remote.stat();
   if (stat === undefined) throw new TransferError(`${name}: no such object; ${ARCHIVE_HINT}`);
   return {
     identity: [name, stat],
-    databases: given.databases,
-    async run(job) {
+    async open(job) {
       const path = `${await temporaryFolder(given.stateDir ?? ".")}/backup.rdb`;
       await remote.download(path, job.progress);
       const [file] = await findFiles(path, given.stateDir ?? ".") as [SourceFile];
       if (!await isRdbFile(file.path)) throw notRdb;
-      await importFiles([{ ...file, name }], job);
+      return await read([{ ...file, name }], job);
     },
   };
+}
+
+function describeMoment(time: number, flush?: Flush): string {
+  const before = flush === undefined ? "" : `, before the ${flush.command} at ${formatTime(flush.time)}`;
+  const age = duration(Math.max(0, Date.now() - time));
+  return `moment: ${formatTime(time)}${before} (${age} ago; time zone: ${timeZone()})`;
 }
 
 async function restoreMoment(given: Given, admin: AdminClient): Promise<number> {
   const { at, beforeFlush, output, databases, stateDir = dirname(output ?? ".") } = given;
   if (output === undefined) refuseFlags(given, outputFlags, "needs --output");
   else {
-    const unused = [...setupFlags, ...importFlagsBut("match", "db", "state-dir", "retry")];
+    const unused = [exactFlag, ...setupFlags, ...importFlagsBut("match", "db", "state-dir", "retry")];
     refuseFlags(given, unused, "is for a cluster, and can't be combined with --output");
     if (output === "-" || isUrl(output)) throw new FlagError("option --output: expected a local file");
   }
-  if (given.dryRun) refuseFlags(given, setupFlags, "can't be combined with --dry-run");
   const { store, identity } = await openStore(given);
-  const catalog = await readCatalog(store);
+  const isLatestFlush = beforeFlush === Infinity;
+  const catalog = isLatestFlush && output === undefined
+    ? await awaitLastFlush(store, given, admin)
+    : await readCatalog(store);
   const moment = await findMoment(store, catalog, at ?? beforeFlush!, at === undefined);
+  if (isLatestFlush && output !== undefined) {
+    notice(`the archive ends at ${formatTime(catalog.newest!.to)}; --output doesn't ask the cluster for later flushes`);
+  }
   const folder = await temporaryFolder(stateDir);
   const path = output ?? `${folder}/moment.rdb`;
   const build = async (progress: Job["progress"]) => {
@@ -150,9 +212,7 @@ async function restoreMoment(given: Given, admin: AdminClient): Promise<number> 
       ...parts,
       selection: new Selection(given.match, databases),
     });
-    const { flush } = moment;
-    const before = flush === undefined ? "" : `, before the ${flush.command} at ${formatTime(flush.time)}`;
-    progress.print(`moment: ${formatTime(restored.time)}${before} (time zone: ${timeZone()})`);
+    progress.print(describeMoment(restored.time, moment.flush));
     return restored;
   };
   if (output !== undefined) {
@@ -163,18 +223,21 @@ async function restoreMoment(given: Given, admin: AdminClient): Promise<number> 
   }
   return await restore(given, admin, {
     identity: [identity, moment],
-    databases,
-    async run(job) {
-      const { users, settings = {} } = (await build(job.progress)).setup ?? {};
-      if (given.withUsers && users === undefined) {
-        throw new TransferError("the archive has no users, because the follower wasn't allowed to run ACL LIST");
+    async open(job) {
+      const { setup = { settings: {} } } = await build(job.progress);
+      if (given.withUsers && setup.users === undefined) {
+        throw new TransferError("the archive has no users, because the backup agent wasn't allowed to run ACL LIST");
       }
-      // The keys may need a setting, such as maxmemory.
-      if (given.withSettings) await restoreSettings(settings, admin, job);
+      const plan = await SetupPlan.of(setup, given, admin, job);
+      for (const line of plan.describe()) job.progress.print(line);
       // The order of the keys can differ from that of an interrupted run.
       if (job.state !== undefined) job.state.saved.fileKeys = 0;
-      await importFiles(await findFiles(path, folder), job);
-      if (given.withUsers) await restoreUsers(users!, given.user, job);
+      return {
+        content: await readContent(await findFiles(path, folder), job),
+        // The keys may need a setting, such as maxmemory.
+        beforeWriting: () => plan.restoreSettings(),
+        afterWriting: () => plan.restoreUsers(),
+      };
     },
   });
 }

@@ -167,18 +167,20 @@ export class LogMerge {
   #passFlushes(sink: ChangeSink): void {
     assert(this.lanes.every(({ head }) => head?.flushes !== undefined), "all lanes have arrived at a flush");
     const parts = this.lanes.map(({ head, effects }) => [head!, head!.read(effects)] as const);
-    while (parts.map(([part, effects]) => this.#passUntilFlush(part, effects, sink))[0]) sink.add(parts[0]![1], true);
+    while (parts.map(([part, effects]) => this.#passUntilFlush(part, effects, sink))[0]) {
+      sink.add(parts[0]![1], true, parts[0]![0].time);
+    }
     for (const [part] of parts) part.lane.take(part);
   }
   /** Returns true if it has stopped at a flush. */
-  #passUntilFlush({ bytes, offset, step }: Change, effects: EffectList, sink: ChangeSink): boolean {
+  #passUntilFlush({ bytes, offset, step, time }: Change, effects: EffectList, sink: ChangeSink): boolean {
     const isOfClient = hasFlag(bytes, offset, EntryFlags.Request);
     while (effects.next()) {
       if (effects.database === LOCKS_DATABASE || effects.start === effects.end) continue;
       // A prepared range suspends expiry times, which no client can see.
       if (step?.type === "prepare" && effects.kind === EffectKind.Expiry) continue;
       if (!effects.hasKeys && this.#codec.describeFlush(effects) !== undefined) return true;
-      sink.add(effects, isOfClient);
+      sink.add(effects, isOfClient, time);
     }
     return false;
   }

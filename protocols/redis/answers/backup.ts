@@ -2,7 +2,7 @@
  * DYNO_BACKUP, for `dynomite backup --follow`. It is on the client port, because nodes don't know each other's stats
  * ports.
  *
- *     SOURCE           describes the cluster and its settings
+ *     SOURCE           describes the cluster and its options
  *     STORED ms        the archive can restore this moment
  *     GAP ms text      the archive has a gap that ends at this time
  *     DAMAGE ms text   a damaged or missing object was found at this time
@@ -12,7 +12,7 @@
  */
 import { backupFaults } from "../../../core/contracts/backup.ts";
 import { encode } from "../../../core/lib/bytes.ts";
-import type { SourceReply } from "../client/backup_source.ts";
+import { clusterOptionsOf, type SourceReply } from "../client/backup_source.ts";
 import type { Call } from "./call.ts";
 
 export function backup({ args, node, client, out }: Call): void {
@@ -27,6 +27,8 @@ export function backup({ args, node, client, out }: Call): void {
       settings: Object.fromEntries(
         node.settings.all.flatMap(({ name, value }) => value === null ? [] : [[name, value]]),
       ),
+      options: node.settings.options && clusterOptionsOf([...node.settings.options.list()]),
+      time: Math.ceil(node.clock.wall()),
     };
     return out.bulk(encode(JSON.stringify(reply)));
   }

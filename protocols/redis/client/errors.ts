@@ -17,10 +17,10 @@ export const SLOTS_MOVED = "slots of the source were moved during the import; st
 const SHOWN_BYTES = 100;
 
 /** Formats a key for a message, quoted as in redis-cli. */
-export function describeKey(database: number, key: Uint8Array): string {
-  const text = decodeLatin1(key.subarray(0, SHOWN_BYTES)).replaceAll(/["\\]/g, "\\$&")
+export function describeKey(database: number, key: Uint8Array, bytesMax = SHOWN_BYTES): string {
+  const text = decodeLatin1(key.subarray(0, bytesMax)).replaceAll(/["\\]/g, "\\$&")
     .replaceAll(/[^ -~]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`);
-  return `"${text}"${key.length > SHOWN_BYTES ? "..." : ""}${database === 0 ? "" : ` (database ${database})`}`;
+  return `"${text}"${key.length > bytesMax ? "..." : ""}${database === 0 ? "" : ` (database ${database})`}`;
 }
 
 /** True for an error of the operating system, such as a full disk. Its message names the call and the file. */

@@ -8,7 +8,7 @@ export class Dialects {
   readonly #node: { readonly host?: EngineHost | undefined };
 
   constructor(
-    readonly announced: Dialect,
+    public announced: Dialect,
     expiry: Pick<Expiry, "mode">,
     node: { readonly host?: EngineHost | undefined },
   ) {

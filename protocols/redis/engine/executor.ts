@@ -133,6 +133,7 @@ export class RedisExecutor implements Executor {
   readonly #part: Request;
   /** The command whose handler is running. During a script, the command that the script is calling. */
   #running: Request | undefined;
+  readonly dialects: Dialects;
   /** `#time` is running. */
   #isTimed = false;
   readonly #timedKeys = new KeyList();
@@ -153,7 +154,7 @@ export class RedisExecutor implements Executor {
     this.#part = new Request(commands[0]!);
     this.#engine = engine;
     this.#costs = new CostEstimator(table, engine);
-    const dialects = new Dialects(dialect, engine.expiry, protocol);
+    const dialects = this.dialects = new Dialects(dialect, engine.expiry, protocol);
     const formatNumber = (value: number) => dialects.current.formatNumber(value);
     this.#call = new Call(engine, Object.assign(createWriter(), { formatDouble: formatNumber }), dialects);
     this.#scriptCall = new Call(engine, createWriter(), dialects);

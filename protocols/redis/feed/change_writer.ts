@@ -2,11 +2,13 @@
 import { type ChangeSink, FeedGap } from "../../../core/contracts/change_feed.ts";
 import type { EffectList } from "../../../core/effects/effect_list.ts";
 import { ByteWriter, CR, equalsIgnoreCase, LF } from "../../../core/lib/bytes.ts";
+import type { DatastoreVersion } from "../datastore_version.ts";
 import { convertPayload, portablePayload } from "../engine/dump/conversion.ts";
 import { VALKEY_VERSION } from "../engine/dump/payload.ts";
 import type { Word } from "../spanning/commands.ts";
 import { commandOf, encodeCommands } from "../wire/build_request.ts";
 import { describeFlush, wordsOfEffect } from "./feed_codec.ts";
+import { Mark } from "./frames.ts";
 
 export type ReaderKind = "redis" | "valkey" | "archive";
 
@@ -39,25 +41,30 @@ export function payloadForReplica(payload: Uint8Array, isForValkey: boolean): Ui
 export class ChangeWriter implements ChangeSink {
   readonly #reader: ReaderKind;
   readonly #out = new ByteWriter();
+  readonly #server: (() => DatastoreVersion) | undefined;
   #database = -1;
+  #time: number | undefined;
   /** The offset of the commands since the last `commit`, and their number. */
   #start = 0;
   #count = 0;
   #deletions = 0;
   #flush: string | undefined;
 
-  constructor(reader: ReaderKind) {
+  /** With `server`, the changes get a `Mark` of each kind. */
+  constructor(reader: ReaderKind, server?: () => DatastoreVersion) {
+    this.#server = server;
     this.#reader = reader;
   }
 
   get byteCount(): number {
     return this.#out.length;
   }
-  add(effects: EffectList, isOfClient: boolean): void {
+  add(effects: EffectList, isOfClient: boolean, time: number): void {
     const treatment = treatmentOf(effects);
     const [out, isArchive] = [this.#out, this.#reader === "archive"];
     if (treatment === "drop" || (treatment === "archive" && !isArchive)) return;
     if (effects.database !== this.#database) out.copy(commandOf("SELECT", String(this.#database = effects.database)));
+    if (this.#server !== undefined && time !== this.#time) this.#mark(this.#server(), time);
     if (treatment === "count" && isOfClient) this.#deletions++;
     if (!effects.hasKeys) this.#flush ??= describeFlush(effects);
     if (treatment === "restore" && !isArchive) return this.#writeRestore(wordsOfEffect(effects));
@@ -80,10 +87,14 @@ export class ChangeWriter implements ChangeSink {
     const out = this.#out;
     const taken = { commands: out.bytes.subarray(0, out.length), deletions: this.#deletions, flush: this.#flush };
     out.reset();
-    [this.#database, this.#start, this.#deletions, this.#flush] = [-1, 0, 0, undefined];
+    [this.#database, this.#time, this.#start, this.#deletions, this.#flush] = [-1, undefined, 0, 0, undefined];
     return taken;
   }
 
+  #mark({ server, version }: DatastoreVersion, time: number): void {
+    if (this.#time === undefined) this.#out.copy(commandOf("PUBLISH", Mark.Server, `${server} ${version}`));
+    this.#out.copy(commandOf("PUBLISH", Mark.Time, String(this.#time = time)));
+  }
   #writeRestore(words: Uint8Array[]): void {
     const payload = payloadForReplica(words[3]!, this.#reader === "valkey");
     if (payload === undefined) throw new FeedGap(UNSUPPORTED_TYPE);

@@ -8,6 +8,7 @@ import { encode, NO_BYTES } from "../../../core/lib/bytes.ts";
 import type { ClientView } from "../../../core/contracts/client_view.ts";
 import { type Clock, sleep } from "../../../core/system/clock.ts";
 import { type Logger, messageOf, stackOf } from "../../../core/system/logger.ts";
+import type { DatastoreVersion } from "../datastore_version.ts";
 import { ChangeWriter } from "./change_writer.ts";
 import type { FrameHeader } from "./frames.ts";
 import type { RackSource } from "./rack_reader.ts";
@@ -18,6 +19,8 @@ interface FrameParts {
   readonly clock: Clock;
   readonly logger: Pick<Logger, "error">;
   readonly libraries: LibraryWatch;
+  /** Undefined for the embedded engine. */
+  readonly server?: (() => DatastoreVersion) | undefined;
   openChanges(start: string | SnapshotCut): CommittedChanges;
   /** Throws if no rack has all keys. */
   openRack(): RackSource;
@@ -48,7 +51,7 @@ class Turns {
 export class FrameFeed {
   readonly #client: ClientView;
   readonly #parts: FrameParts;
-  readonly #writer = new ChangeWriter("archive");
+  readonly #writer: ChangeWriter;
   readonly #reading = new Turns();
   readonly #sending = new Turns();
   #changes: CommittedChanges | undefined;
@@ -59,6 +62,7 @@ export class FrameFeed {
   constructor(client: ClientView, cursor: string | undefined, parts: FrameParts) {
     this.#client = client;
     this.#parts = parts;
+    this.#writer = new ChangeWriter("archive", parts.server);
     this.#keepAlive().catch((error) => this.end(error));
     const [position, digest = ""] = cursor?.split(" ") ?? [];
     parts.libraries.digest = digest;

@@ -11,6 +11,15 @@
  */
 import { type InferOutput, literal, number, object, optional, string, variant } from "valibot";
 
+/**
+ * In front of servers, the changes have marks, which a replay needs to do as the server did. They are the only messages
+ * there, and earlier releases skip them.
+ *
+ *     PUBLISH server "redis 7.0.15"     precedes the first change of a frame
+ *     PUBLISH time 1766000000000        when the next changes were logged
+ */
+export const Mark = { Server: "server", Time: "time" } as const;
+
 export const frameHeader = variant("type", [
   /**
    * The body has commands in RESP, beginning with SELECT; it is empty while nothing changes. After them, the data is

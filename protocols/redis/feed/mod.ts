@@ -28,6 +28,7 @@ interface SyncCall {
 
 export class Feeds {
   readonly #sources: Sources;
+  readonly #isOfServer: boolean;
   readonly #random: Random;
   readonly #clock: ScopedClock;
   #frameFeeds: FrameFeed[] = [];
@@ -42,6 +43,7 @@ export class Feeds {
   ) {
     this.#clock = new ScopedClock(clock);
     this.#sources = new Sources(datastore, this.#clock);
+    this.#isOfServer = datastore.check !== undefined;
     this.#random = random;
   }
 
@@ -137,6 +139,7 @@ export class Feeds {
     reader.frames = new FrameFeed(client, cursor === "?" ? undefined : cursor, {
       clock: this.#clock,
       logger: call.node.logger,
+      server: this.#isOfServer ? () => table.dialect.version : undefined,
       libraries: this.#watchLibraries(call),
       openChanges: (start) => logs.open(start, feedCodec(table), this.#clock),
       openRack: this.#rackOpener(call, () => choose(true), false),

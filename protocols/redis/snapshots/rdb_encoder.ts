@@ -1,6 +1,6 @@
 import type { ByteWriter } from "../../../core/lib/bytes.ts";
 import { describeKey, TransferError } from "../client/errors.ts";
-import { convertPayload, firstVersionOf, portablePayload, reads } from "../engine/dump/conversion.ts";
+import { convertPayload, firstVersionOf, losslessPayload, portablePayload, reads } from "../engine/dump/conversion.ts";
 import { Type, VALKEY_VERSION, VERSION } from "../engine/dump/payload.ts";
 import { type Entry, entryOf, payloadOf, writeDatabase, writeEntry } from "../engine/dump/rdb_file.ts";
 
@@ -10,7 +10,8 @@ export class RdbEncoder {
   version: number = VERSION;
   #database = -1;
 
-  constructor(readonly isForValkey: boolean) {}
+  /** `isLossless`: a stream gets the form of Redis 8.8 if that of 7.0 would lose something. */
+  constructor(readonly isForValkey: boolean, readonly isLossless = false) {}
 
   write(entries: readonly Entry[], out: ByteWriter): void {
     for (const entry of entries) {
@@ -23,7 +24,7 @@ export class RdbEncoder {
   /** Converts the value, or raises the version of the file. */
   #fit(entry: Entry): Entry {
     const { database, key, expiresAt } = entry;
-    let payload = portablePayload(payloadOf(entry));
+    let payload = (this.isLossless ? losslessPayload : portablePayload)(payloadOf(entry));
     if (this.isForValkey) {
       const converted = convertPayload(payload, VALKEY_VERSION);
       if (converted === undefined) {

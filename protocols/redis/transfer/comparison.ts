@@ -5,7 +5,7 @@ import { describeKey } from "../client/errors.ts";
 import type { KeyReader } from "./keys.ts";
 import { findDifference } from "./values.ts";
 
-const EXAMPLES_MAX = 20;
+export const EXAMPLES_MAX = 20;
 /** Expiry times that are calculated from the time left differ by as much as a request takes. */
 const SLACK_MS = 1000;
 
@@ -52,8 +52,9 @@ export class Comparison {
 
   describe(): string[] {
     const { compared, different, changing, extra } = this;
+    const result = different > 0 ? `${count(different)} different` : extra > 0 ? "all equal" : "no difference";
     return [
-      `compared ${amount(compared, "key")}: ${different === 0 ? "no difference" : `${count(different)} different`}`,
+      `compared ${amount(compared, "key")}: ${result}`,
       ...withRest(this.#examples, different),
       ...changing > 0 ? [`${amount(changing, "key")} changed too often to be compared`] : [],
       ...extra > 0 ? [`only in the cluster: ${amount(extra, "key")}`, ...withRest(this.#extraExamples, extra)] : [],

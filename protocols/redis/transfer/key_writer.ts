@@ -2,7 +2,7 @@
 import { randomUUID } from "node:crypto";
 import { amount, formatBytes, parseBytes } from "../../../core/lib/amounts.ts";
 import { ByteWriter } from "../../../core/lib/bytes.ts";
-import { convertPayload, hasExpiringFields, portablePayload } from "../engine/dump/conversion.ts";
+import { convertPayload, hasExpiringFields, losslessPayload, portablePayload } from "../engine/dump/conversion.ts";
 import { BadPayload, PayloadReader } from "../engine/dump/encoding.ts";
 import { FIELD_EXPIRY_VERSION, readPayload, Type, VALKEY_VERSION, writePayload } from "../engine/dump/payload.ts";
 import { type Entry, payloadOf } from "../engine/dump/rdb_file.ts";
@@ -40,9 +40,29 @@ interface Limits {
   readonly reader: KeyReader;
 }
 
+/** The keys of a batch that weren't written, because the cluster has them, or because they have expired. */
+export interface Skipped {
+  readonly database: number;
+  readonly kept: Entry[];
+  readonly expired: Entry[];
+}
+
+async function readLimits(client: Client): Promise<Limits> {
+  const setting = async (name: string) => {
+    const value = parseBytes(textOf(elementsOf(await client.probe(["CONFIG", "GET", name]))[1]));
+    return value >= 1 ? value : Infinity;
+  };
+  return {
+    databases: await setting("databases"),
+    valueBytes: await setting("max_request_bytes"),
+    reader: await KeyReader.of(client),
+  };
+}
+
 export class KeyWriter {
   readonly counts = {
     written: 0,
+    deleted: 0,
     changes: 0,
     kept: 0,
     expired: 0,
@@ -54,20 +74,16 @@ export class KeyWriter {
   /** The datastore lets the fields of a hash expire. Undefined until there is such a hash. */
   #hasFieldExpiry: boolean | undefined;
 
-  private constructor(readonly client: Client, readonly limits: Limits, options: WriterOptions) {
+  private constructor(readonly client: Client, public limits: Limits, options: WriterOptions) {
     this.#options = options;
   }
 
   static async of(client: Client, options: WriterOptions): Promise<KeyWriter> {
-    const setting = async (name: string) => {
-      const value = parseBytes(textOf(elementsOf(await client.probe(["CONFIG", "GET", name]))[1]));
-      return value >= 1 ? value : Infinity;
-    };
-    return new KeyWriter(client, {
-      databases: await setting("databases"),
-      valueBytes: await setting("max_request_bytes"),
-      reader: await KeyReader.of(client),
-    }, options);
+    return new KeyWriter(client, await readLimits(client), options);
+  }
+  /** To be called after a change of the cluster's settings. */
+  async updateLimits(): Promise<void> {
+    this.limits = await readLimits(this.client);
   }
 
   /** Throws if the cluster doesn't have the database. */
@@ -82,16 +98,20 @@ export class KeyWriter {
 
   /**
    * Writes distinct keys, several batches at a time. `onDone` gets the number of keys that are done since its last
-   * call, in the order of `chunks`.
+   * call, in the order of `chunks`. A batch is done only after `onSkipped`.
    */
-  async writeAll(chunks: AsyncIterable<readonly Entry[]>, onDone: (keys: number) => void = () => {}): Promise<void> {
+  async writeAll(
+    chunks: AsyncIterable<readonly Entry[]>,
+    onDone: (keys: number) => void,
+    onSkipped?: (skipped: Skipped) => Promise<void>,
+  ): Promise<void> {
     const pending: Promise<number>[] = [];
     try {
       for await (const chunk of chunks) {
         for (const batch of this.#batchesOf(chunk)) {
           if (pending.length === BATCHES_MAX) onDone(await pending.shift()!);
           await this.#options.progress.pace(batch.length, sizeOf(batch));
-          const done = this.#write(batch, "written").then(() => batch.length);
+          const done = this.#write(batch, "written").then(onSkipped).then(() => batch.length);
           // The error is handled when the promise is awaited.
           done.catch(() => {});
           pending.push(done);
@@ -150,9 +170,10 @@ export class KeyWriter {
     if (batch.length > 0) yield batch;
   }
 
-  async #write(batch: readonly Entry[], counter: "written" | "changes"): Promise<void> {
+  async #write(batch: readonly Entry[], counter: "written" | "changes"): Promise<Skipped> {
     const { counts } = this;
     const { database } = batch[0]!;
+    const skipped: Skipped = { database, kept: [], expired: [] };
     this.checkDatabase(database);
     if (batch.some(({ type }) => hasExpiringFields(type))) {
       this.#hasFieldExpiry ??=
@@ -162,42 +183,44 @@ export class KeyWriter {
     const [entries, commands]: [Entry[], Command[]] = [[], []];
     for (const entry of batch) {
       const command = this.#commandFor(entry, now);
-      if (command === undefined) continue;
-      if (isLargeCollection(entry) && !this.#options.isDryRun && await this.#writeLarge(entry, counter)) continue;
-      entries.push(entry);
-      commands.push(command);
-    }
-    if (this.#options.isDryRun || commands.length === 0) return void (counts[counter] += commands.length);
-    for (let [i, reply] of (await this.client.run(database, commands)).entries()) {
-      const entry = entries[i]!;
-      if (reply instanceof ErrorReply && hasExpiringFields(entry.type) && reply.text.includes("payload version")) {
-        // Redis and Valkey each have their own type for such a hash.
-        const other = entry.type === Type.ValkeyHash ? FIELD_EXPIRY_VERSION : VALKEY_VERSION;
-        const payload = convertPayload(payloadOf(entry), other)!;
-        reply = (await this.client.run(database, [this.#restore(entry, payload)]))[0]!;
+      if (command === "expired") skipped.expired.push(entry);
+      else if (command === undefined) continue;
+      else if (this.#options.isDryRun) counts[counter]++;
+      else {
+        const isWritten = isLargeCollection(entry) ? await this.#writeLarge(entry) : undefined;
+        if (isWritten === undefined) {
+          entries.push(entry);
+          commands.push(command);
+        } else if (isWritten) counts[counter]++;
+        else skipped.kept.push(entry);
       }
+    }
+    for (let [i, reply] of (commands.length === 0 ? [] : await this.client.run(database, commands)).entries()) {
+      const entry = entries[i]!;
+      const payload = reply instanceof ErrorReply && reply.text.includes("payload version") && otherFormOf(entry);
+      if (payload) reply = (await this.client.run(database, [this.#restore(entry, payload)]))[0]!;
       if (reply === "OK") counts[counter]++;
-      else if (reply === null || textOf(reply).startsWith("BUSYKEY")) counts.kept++;
+      else if (reply === null || textOf(reply).startsWith("BUSYKEY")) skipped.kept.push(entry);
       else this.fail(describeKey(database, entry.key), explain(entry, textOf(reply)));
     }
+    counts.kept += skipped.kept.length;
+    counts.expired += skipped.expired.length;
+    return skipped;
   }
 
-  /** Returns false if the key still has to be written. */
-  async #writeLarge(entry: Entry, counter: "written" | "changes"): Promise<boolean> {
+  /** Returns false if the cluster's key was kept, and undefined if the key still has to be written. */
+  async #writeLarge(entry: Entry): Promise<boolean | undefined> {
     const { keepsExisting, progress } = this.#options;
     try {
-      const isWritten = await writeInParts(this.client, entry, keepsExisting);
-      this.counts[isWritten ? counter : "kept"]++;
-      return true;
+      return await writeInParts(this.client, entry, keepsExisting);
     } catch (error) {
       if (!(error instanceof NeedsOnePiece)) throw error;
       progress.notice(`writing ${describeKey(entry.database, entry.key)} in one piece: ${error.message}`);
-      return false;
     }
   }
 
-  /** Returns the command that writes the key, or undefined if the key is skipped. */
-  #commandFor(entry: Entry, now: number): Command | undefined {
+  /** Returns the command that writes the key, or undefined if it can't be written. */
+  #commandFor(entry: Entry, now: number): Command | "expired" | undefined {
     const { key, type, body, expiresAt, database } = entry;
     try {
       const value = hasExpired(entry, now)
@@ -205,7 +228,7 @@ export class KeyWriter {
         : type === Type.String
         ? new PayloadReader(body).string()
         : this.#payloadFor(entry, now);
-      if (value === undefined) return void this.counts.expired++;
+      if (value === undefined) return "expired";
       const { valueBytes } = this.limits;
       if (Math.max(value.length, key.length) > valueBytes || value.length + key.length > valueBytes + KEY_ROOM) {
         const reason = `it has ${amount(value.length + key.length, "byte")}; max_request_bytes is ${
@@ -224,7 +247,7 @@ export class KeyWriter {
   /** Returns the payload for RESTORE, or undefined if all fields of a hash have expired. */
   #payloadFor(entry: Entry, now: number): Uint8Array | undefined {
     if (entry.type === Type.PlainStream) return this.#withTrueLength(entry);
-    if (!hasExpiringFields(entry.type)) return portablePayload(payloadOf(entry));
+    if (!hasExpiringFields(entry.type)) return losslessPayload(payloadOf(entry));
     const value = liveValueOf(entry, now);
     if (value.elements.length === 0) return undefined;
     if (this.#hasFieldExpiry) return payloadOf(entry);
@@ -259,6 +282,15 @@ export class KeyWriter {
       `more than ${amount(FAILURES_MAX, "key")} can't be written; the last is ${name}: ${reason}`,
     );
   }
+}
+
+/** The payload for a datastore that has refused the first one, if there is another. */
+function otherFormOf(entry: Entry): Uint8Array | undefined {
+  const { type } = entry;
+  if (type === Type.StreamOfProducers || type === Type.StreamOfReleased) return portablePayload(payloadOf(entry));
+  // Redis and Valkey each have their own type for a hash whose fields expire.
+  const other = type === Type.ValkeyHash ? FIELD_EXPIRY_VERSION : VALKEY_VERSION;
+  return hasExpiringFields(type) ? convertPayload(payloadOf(entry), other) : undefined;
 }
 
 export function hasExpired({ expiresAt }: Entry, now: number): boolean {

@@ -47,8 +47,11 @@ export class Selection {
 
 /** The number of keys in each database that has some. */
 export async function countKeys(client: Client): Promise<Map<number, number>> {
-  const info = textOf(await client.expect(0, ["INFO", "keyspace"]));
-  return new Map([...info.matchAll(/^db(\d+):keys=([1-9]\d*)/gm)].map((match) => [Number(match[1]), Number(match[2])]));
+  return keyCountsIn(await client.expect(0, ["INFO", "keyspace"]));
+}
+export function keyCountsIn(info: Reply): Map<number, number> {
+  const lines = textOf(info).matchAll(/^db(\d+):keys=([1-9]\d*)/gm);
+  return new Map(lines.map((match) => [Number(match[1]), Number(match[2])]));
 }
 
 export function sum(numbers: Iterable<number>): number {

@@ -3,6 +3,7 @@ import { decodeLatin1, equalBytes } from "../../../core/lib/bytes.ts";
 import { KeyType } from "../../../core/storage/embedded/schema.ts";
 import type { DumpedStream, DumpedValue } from "../../../core/storage/embedded/values.ts";
 import { withoutCachedCount } from "../digests.ts";
+import { hasExpiringFields } from "../engine/dump/conversion.ts";
 import { readPayload } from "../engine/dump/payload.ts";
 import { type Entry, payloadOf } from "../engine/dump/rdb_file.ts";
 import { inOlderForm } from "../engine/dump/stream.ts";
@@ -25,11 +26,21 @@ export function liveValueOf(entry: Entry, now: number): DumpedValue {
   };
 }
 
+/** When a key ends by its own expiry time, or with the last field of its hash. Unix ms; Infinity for never. */
+export function endOf(entry: Entry): number {
+  const end = entry.expiresAt || Infinity;
+  if (!hasExpiringFields(entry.type)) return end;
+  const times = readPayload(payloadOf(entry)).fieldExpiries ?? [0];
+  return Math.min(end, times.reduce((last, time) => Math.max(last, time || Infinity), 0));
+}
+
 export function haveEqualBytes(a: Entry | undefined, b: Entry | undefined): boolean {
   return a === undefined || b === undefined
     ? a === b
     : a.type === b.type && equalBytes(a.body, 0, a.body.length, b.body);
 }
+
+export const MISSING = "missing in the cluster";
 
 /** Says how the copy of a key in the cluster differs; undefined if it doesn't. Expiry times may differ by `slackMs`. */
 export function findDifference(
@@ -42,7 +53,7 @@ export function findDifference(
     entry === undefined || (entry.expiresAt !== 0 && entry.expiresAt <= now + slackMs);
   if (isGone(source) && isGone(copy)) return undefined;
   if (source === undefined) return "only in the cluster";
-  if (copy === undefined) return "missing in the cluster";
+  if (copy === undefined) return MISSING;
   if (!haveEqualBytes(source, copy) && !haveEqualValues(source, copy, now)) return "different value";
   return Math.abs(source.expiresAt - copy.expiresAt) > slackMs ? "different expiry time" : undefined;
 }

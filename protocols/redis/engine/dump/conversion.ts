@@ -18,7 +18,7 @@ import {
   versionOf,
   writePayload,
 } from "./payload.ts";
-import { inOlderForm } from "./stream.ts";
+import { inOlderForm, needsLatestForm } from "./stream.ts";
 import { BadPayload } from "./encoding.ts";
 
 /** The RDB version of Redis 7.0. */
@@ -78,9 +78,15 @@ export function convertPayload(payload: Uint8Array, server: number): Uint8Array 
   }
 }
 
-/** Returns the payload in the form of Redis 7.0, which every server reads, unless that would lose something. */
+/** Returns the payload in the form of Redis 7.0, which every server reads, unless its fields can expire. */
 export function portablePayload(payload: Uint8Array): Uint8Array {
   return hasExpiringFields(payload[0]!) ? payload : convertPayload(payload, OLDEST_VERSION) ?? payload;
+}
+
+/** Like `portablePayload`, but a stream also keeps its released entries and its idempotent producers. */
+export function losslessPayload(payload: Uint8Array): Uint8Array {
+  const isLater = payload[0] === Type.StreamOfProducers || payload[0] === Type.StreamOfReleased;
+  return isLater && needsLatestForm(readPayload(payload).stream!) ? payload : portablePayload(payload);
 }
 
 export function hasExpiringFields(type: number): boolean {

@@ -17,9 +17,11 @@ import { OF_MODULES } from "../../commands/modules.ts";
 import { PayloadReader, writeString } from "../../engine/dump/encoding.ts";
 import { Type } from "../../engine/dump/payload.ts";
 import { type Entry, entryOf, moduleName, payloadOf } from "../../engine/dump/rdb_file.ts";
+import { Mark } from "../../feed/frames.ts";
 import { resolvedRequest } from "../../wire/build_request.ts";
 import { Replay } from "../files/replay.ts";
 import type { Selection } from "../keys.ts";
+import { executeAsServer } from "./server_expiry.ts";
 import { fnv1a } from "../../../../core/lib/fnv1a.ts";
 
 /** The names of the used keys set one of 2 ** 28 bits (32 MB) each. A collision only loads another key. */
@@ -116,12 +118,15 @@ export class ChangeReplay {
     return this.#destinations.get(database);
   }
 
-  /** Returns the number of commands. */
-  apply(changes: Uint8Array): number {
-    return this.#forEach(changes, (request) => {
+  /** Returns the number of commands. `since` is the time of the frame before. */
+  apply(changes: Uint8Array, since: number): number {
+    return this.#forEach(changes, (request, loggedAt) => {
       if (!this.#replay.supports(request)) return this.#applyOfModule(request);
       const isRestore = request.command.name === "restore";
-      const error = this.#replay.execute(isRestore ? this.#withStandIn(request) : request);
+      if (isRestore) request = this.#withStandIn(request);
+      const error = loggedAt === undefined
+        ? this.#replay.execute(request)
+        : executeAsServer(this.#replay, request, since, loggedAt);
       if (error === undefined) return;
       // A log can have commands that failed at the primary too, such as a push to a string. These two kinds had worked.
       if (
@@ -187,9 +192,11 @@ export class ChangeReplay {
     throw unreplayable(entry, this.#timeSeriesCommand);
   }
 
-  /** Visits each command but SELECT, borrowed, and returns their number. */
-  #forEach(changes: Uint8Array, visit: (request: Request) => void): number {
+  /** Visits each command but SELECT, borrowed, with the time of the last `Mark`. Returns their number. */
+  #forEach(changes: Uint8Array, visit: (request: Request, loggedAt: number | undefined) => void): number {
     const parser = this.#parser;
+    let loggedAt: number | undefined;
+    this.#replay.imitate(undefined);
     let count = 0;
     for (let offset = 0, database = 0; offset < changes.length;) {
       parser.reset();
@@ -199,9 +206,10 @@ export class ChangeReplay {
       if (request.command.name === "select") database = numberAt(request, 1);
       else if (request.command.publishesTo === undefined) {
         request.database = database;
-        visit(request);
+        visit(request, loggedAt);
         count++;
-      }
+      } else if (request.isWord(1, Mark.Time)) loggedAt = numberAt(request, 2);
+      else if (request.isWord(1, Mark.Server)) this.#replay.imitate(decode(request.arg(2)));
     }
     return count;
   }

@@ -1,7 +1,7 @@
 /** The events in an archive that an operator may want to undo. The names say which segments have to be read for them. */
 import type { Store } from "../stores/store.ts";
 import type { Catalog, Period } from "./catalog.ts";
-import { NO_PARENT, readObject, type Segment, unlessBad } from "./format.ts";
+import { type Changes, NO_PARENT, readObject, type Segment, unlessBad } from "./format.ts";
 
 /** A segment has a burst if it has this many deletions, and this many times those of the median segment. */
 const BURST_KEYS_MIN = 100;
@@ -18,17 +18,20 @@ export interface Flush {
   readonly segment: string;
   readonly index: number;
   readonly before: number;
+  /** About how many keys the datacenter had before it, if the agent has counted them. */
+  readonly keysBefore?: number | undefined;
 }
 /** `from` is the last moment before the burst. */
 export interface Burst extends Period {
   keys: number;
+  readonly keysBefore?: number | undefined;
 }
 export interface Gap extends Period {
   readonly reason: string;
 }
 
 /**
- * The segments that cover each time once, newest first, even if several followers have recorded it. The frames after
+ * The segments that cover each time once, newest first, even if several agents have recorded it. The frames after
  * `until` belong to the next segment's time.
  */
 function timelineOf(catalog: Catalog): { segment: Segment; until: number }[] {
@@ -40,7 +43,7 @@ function timelineOf(catalog: Catalog): { segment: Segment; until: number }[] {
     if (last.from >= until) continue;
     for (let segment: Segment | undefined = last; segment !== undefined; segment = catalog.find(segment.parent)) {
       const period = catalog.periodOf(segment);
-      // Another follower may be able to restore the time of this one's first snapshot.
+      // Another agent may be able to restore the time of this one's first snapshot.
       if (period === undefined && isRestorable(segment.from)) break;
       timeline.push({ segment, until });
       until = Math.min(until, segment.from);
@@ -58,7 +61,7 @@ export async function* findFlushes(store: Store, catalog: Catalog, time?: number
     for (const [index, record] of (await readObject(store, name)).entries()) {
       if (record.type !== "changes" || record.time > until) continue;
       if (record.flush !== undefined && record.time === (time ?? record.time)) {
-        flushes.push({ time: record.time, command: record.flush, segment: id, index, before });
+        flushes.push({ time: record.time, command: record.flush, segment: id, index, before, ...keysBeforeOf(record) });
       }
       before = record.time;
     }
@@ -77,14 +80,28 @@ export async function findBursts(store: Store, catalog: Catalog): Promise<Burst[
   const bursts: Burst[] = [];
   for (const { segment, until } of suspects.slice(0, BURST_SEGMENTS_MAX).reverse()) {
     const frames = (await readObject(store, segment.name)).filter((record) => record.type === "changes");
-    for (const { time, deletions } of frames) {
+    for (const frame of frames) {
+      const { time, deletions } = frame;
       if (time > until || deletions <= BURST_RATIO / 2 * usual / frames.length) continue;
-      if (time - (bursts.at(-1)?.to ?? 0) > BURST_PAUSE_MS) bursts.push({ from: time - 1, to: time, keys: 0 });
+      if (time - (bursts.at(-1)?.to ?? 0) > BURST_PAUSE_MS) {
+        bursts.push({ from: time - 1, to: time, keys: 0, ...keysBeforeOf(frame) });
+      }
       bursts.at(-1)!.to = time;
       bursts.at(-1)!.keys += deletions;
     }
   }
   return bursts.filter(({ keys }) => keys >= keysMin / 2);
+}
+
+function keysBeforeOf({ keys }: Changes): { keysBefore?: number } {
+  return keys === undefined ? {} : { keysBefore: keys };
+}
+
+/** About how many keys the datacenter had at the end of a period. Throws `BadObject`. */
+export async function countAtEnd(store: Store, catalog: Catalog, { to }: Period): Promise<number | undefined> {
+  const { name } = catalog.plan(to)!.segments.at(-1)!;
+  const last = (await readObject(store, name)).findLast((record) => record.type === "changes");
+  return last?.flush === undefined ? last?.keys : undefined;
 }
 
 /** The times between the restorable periods. */

@@ -17,6 +17,7 @@ import { nameOf } from "../../client/endpoint.ts";
 import { isSystemError, TransferError, Unavailable } from "../../client/errors.ts";
 import { FeedReader } from "../../client/feed_reader.ts";
 import { elementsOf, ErrorReply, textOf } from "../../client/resp.ts";
+import { keyCountsIn, sum } from "../keys.ts";
 import type { Store } from "../stores/store.ts";
 import { Catalog } from "./catalog.ts";
 import { isSameSource, OtherSource, readTip } from "./format.ts";
@@ -231,8 +232,9 @@ export class Follower {
   /** Checks that the node belongs to the archive's datacenter, and only then reports to it. */
   async #exchange(control: Connection, address: Address): Promise<void> {
     const recorder = this.#recorder;
+    const [info] = await control.call([["INFO", "keyspace"]]);
     const reply = await control.expect(["DYNO_BACKUP", "SOURCE"]);
-    const { source, settings } = parse(sourceReply, JSON.parse(textOf(reply)));
+    const { source, settings, options, time } = parse(sourceReply, JSON.parse(textOf(reply)));
     source.nodes = [address, ...source.nodes.filter((node) => nameOf(node) !== nameOf(address))].slice(
       0,
       ADDRESSES_MAX,
@@ -245,9 +247,10 @@ export class Follower {
     const users = list instanceof ErrorReply
       ? undefined
       : elementsOf(list).map((line) => decodeLatin1(line as Uint8Array));
-    if (JSON.stringify({ users, settings }) !== JSON.stringify(recorder.setup)) {
+    if (info instanceof Uint8Array && time !== undefined) recorder.noteCount(sum(keyCountsIn(info).values()), time);
+    if (JSON.stringify({ users, settings, options }) !== JSON.stringify(recorder.setup)) {
       if (users === undefined) this.#parts.notice(`not saving the users: ${textOf(list)}`);
-      recorder.setup = { users, settings };
+      recorder.setup = { users, settings, options };
     }
     const { storedUntil } = this.#uploader;
     if (storedUntil !== undefined) await control.expect(["DYNO_BACKUP", "STORED", String(storedUntil)]);

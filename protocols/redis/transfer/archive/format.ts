@@ -26,7 +26,7 @@ import {
 } from "valibot";
 import { ByteWriter, concatBytes, decode, encode, NO_BYTES } from "../../../../core/lib/bytes.ts";
 import { messageOf } from "../../../../core/system/logger.ts";
-import { type BackupSource, backupSource } from "../../client/backup_source.ts";
+import { type BackupSource, backupSource, clusterOptions } from "../../client/backup_source.ts";
 import { nameOf } from "../../client/endpoint.ts";
 import { TransferError } from "../../client/errors.ts";
 import type { Store } from "../stores/store.ts";
@@ -52,18 +52,20 @@ const setup = object({
   time: number(),
   users: optional(array(string())),
   settings: record(string(), string()),
+  options: optional(clusterOptions),
 });
 const header = variant("type", [
   object({ type: literal("object"), version: number(), name: string() }),
   tip,
   setup,
-  /** As in feed/frames.ts. */
+  /** As in feed/frames.ts. `keys` is the datacenter's number of keys, as counted shortly before. */
   object({
     type: literal("changes"),
     time: number(),
     cursor: string(),
     deletions: number(),
     flush: optional(string()),
+    keys: optional(number()),
   }),
   object({ type: literal("keys") }),
   /** Why this segment has no parent. */
@@ -71,7 +73,7 @@ const header = variant("type", [
 ]);
 export type Header = InferOutput<typeof header>;
 export type Tip = InferOutput<typeof tip>;
-export type Setup = Pick<InferOutput<typeof setup>, "users" | "settings">;
+export type Setup = Pick<InferOutput<typeof setup>, "users" | "settings" | "options">;
 export type ArchiveRecord = Header & { readonly body: Uint8Array };
 export type Changes = Extract<ArchiveRecord, { type: "changes" }>;
 

@@ -12,6 +12,7 @@ export class OpenSegment {
   flushes = 0;
   #deletions = 0;
   #from = 0;
+  #keys: number | undefined;
   /** The offset of the last record, if that is a frame without changes. The next such frame replaces it. */
   #idleOffset: number | undefined;
   readonly #out = new ByteWriter();
@@ -33,7 +34,8 @@ export class OpenSegment {
 
   add(record: ArchiveRecord): void {
     const [out, tip] = [this.#out, this.tip];
-    const isIdle = record.type === "changes" && record.body.length === 0;
+    // A new number of keys has to be stored too: the last changes before a quiet time precede their count.
+    const isIdle = record.type === "changes" && record.body.length === 0 && record.keys === this.#keys;
     if (isIdle) out.length = this.#idleOffset ?? out.length;
     const offset = out.length;
     this.#idleOffset = isIdle ? offset : undefined;
@@ -41,6 +43,7 @@ export class OpenSegment {
     if (record.type === "changes") {
       record = { ...record, time: tip.time = Math.max(tip.time, Math.floor(record.time)) };
       tip.cursor = record.cursor;
+      this.#keys = record.keys;
       if (tip.base !== undefined) tip.base.changedBytes += record.body.length;
       if (record.flush !== undefined) this.flushes++;
       this.#deletions += record.deletions;

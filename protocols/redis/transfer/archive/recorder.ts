@@ -71,6 +71,9 @@ export class Recorder {
   readonly #keys = new ByteWriter();
   #recordedSetup: Setup | undefined;
   #gapReason: string | undefined;
+  /** The number of keys for the next frames, and a count that the frames haven't reached yet. */
+  #keyCount: number | undefined;
+  #nextCount: { readonly keys: number; readonly time: number } | undefined;
 
   constructor(outbox: Outbox, options: RecorderOptions) {
     this.#outbox = outbox;
@@ -112,11 +115,26 @@ export class Recorder {
     return isDue;
   }
 
+  /** The datacenter had this many keys just before `time`, by the nodes' clocks. */
+  noteCount(keys: number, time: number): void {
+    this.#nextCount ??= { keys, time };
+  }
+  /** A flush gets the number of keys before it, and the frames after it have none until the next count. */
+  #countAt({ time, flush }: { readonly time: number; readonly flush?: string | undefined }): number | undefined {
+    const [keys, next] = [this.#keyCount, this.#nextCount];
+    if (flush !== undefined) {
+      this.#keyCount = this.#nextCount = undefined;
+      return keys;
+    }
+    if (next !== undefined && next.time <= time) [this.#keyCount, this.#nextCount] = [next.keys, undefined];
+    return this.#keyCount;
+  }
+
   /** Records a frame. `sealIfDue` has to follow. */
   async add(frame: Frame): Promise<void> {
     switch (frame.type) {
       case "changes":
-        this.#segmentAt(frame).add(frame);
+        this.#segmentAt(frame).add({ ...frame, keys: this.#countAt(frame) });
         this.#recordSetup();
         return await this.#finishSnapshot();
       case "snapshot":
@@ -138,7 +156,7 @@ export class Recorder {
         else this.#dropSnapshot(0);
         await this.sealAll();
         this.#gapReason = frame.reason;
-        this.#segment = undefined;
+        this.#segment = this.#keyCount = undefined;
     }
   }
   async sealIfDue(): Promise<void> {
@@ -185,7 +203,8 @@ export class Recorder {
   }
   async #beginSnapshot({ time, cursor }: Pick<Tip, "time" | "cursor">): Promise<void> {
     this.#dropSnapshot(0);
-    this.#segmentAt({ time, cursor }).add({ type: "changes", time, cursor, deletions: 0, body: NO_BYTES });
+    const keys = this.#keyCount;
+    this.#segmentAt({ time, cursor }).add({ type: "changes", time, cursor, deletions: 0, keys, body: NO_BYTES });
     await this.#seal();
     const { time: start, id } = this.tip!;
     this.#snapshot = { state: "receiving", start, id, parts: 0, bytes: 0, completeAt: Infinity };

@@ -4,10 +4,10 @@ import { type Entry, HEADER_BYTES, RdbParser, versionOfFile } from "../../engine
 import { TransferError } from "../../client/errors.ts";
 import { replaceFile } from "../files/local_files.ts";
 import { RdbWriter } from "../files/rdb_writer.ts";
-import { hasExpired } from "../key_writer.ts";
 import type { Selection } from "../keys.ts";
 import type { Progress } from "../progress.ts";
 import type { Store } from "../stores/store.ts";
+import { endOf } from "../values.ts";
 import { Catalog, describeLastGood, type Plan } from "./catalog.ts";
 import { ChangeReplay } from "./change_replay.ts";
 import { explainGap, findFlushes, type Flush, gapsOf } from "./events.ts";
@@ -96,11 +96,11 @@ async function whyNot(store: Store, catalog: Catalog, time: number): Promise<str
   if (lost !== undefined) return `${lost.name} is missing${describeLastGood(catalog, time)}; see --list`;
   if (first === undefined) return "the archive has no complete snapshot yet";
   if (isEarly) return `the archive begins at ${formatTime(first.from)}`;
-  return `the archive ends at ${formatTime(newest!.to)}. Either nothing has changed since, or the follower hasn't ` +
-    "stored it; --at latest restores that moment";
+  return `the archive ends at ${formatTime(newest!.to)}. Either nothing has changed since, or the backup agent ` +
+    "hasn't stored it; --at latest restores that moment";
 }
 
-/** If an object is damaged, an earlier snapshot or another follower's copy is used where there is one. */
+/** If an object is damaged, an earlier snapshot or another agent's copy is used where there is one. */
 export async function restoreTo(
   path: string,
   catalog: Catalog,
@@ -128,9 +128,11 @@ async function writeState(file: Deno.FsFile, plan: Plan, moment: Moment, parts: 
   let setup: Setup | undefined;
   /** Returns the changes of a segment up to the moment. */
   const changesOf = (name: string, bytes: Uint8Array | undefined) => {
-    const changes: Uint8Array[] = [];
+    const changes: { body: Uint8Array; since: number }[] = [];
+    let since = 0;
     for (const record of unpack(name, bytes).slice(0, name === names.at(-1) ? moment.flush?.index : undefined)) {
-      if (record.type === "setup") setup = { users: record.users, settings: record.settings };
+      if (record.type === "setup") setup = { users: record.users, settings: record.settings, options: record.options };
+      if (record.type === "tip") since = record.time;
       if (record.type !== "changes") continue;
       if (record.time > moment.time) {
         // The state has lasted until the first change of this frame, if it has any.
@@ -138,22 +140,23 @@ async function writeState(file: Deno.FsFile, plan: Plan, moment: Moment, parts: 
         break;
       }
       time = Math.max(time, record.time);
-      changes.push(record.body);
+      changes.push({ body: record.body, since });
+      since = record.time;
     }
     return changes;
   };
   progress.begin("reading changes");
   for await (const [name, bytes] of download(store, names)) {
-    for (const changes of changesOf(name, bytes)) {
-      const count = replay.survey(changes);
+    for (const { body } of changesOf(name, bytes)) {
+      const count = replay.survey(body);
       commands += count;
-      progress.add(count, changes.length);
+      progress.add(count, body.length);
     }
     await Deno.writeFile(`${folder}/${name}`, bytes!, { mode: 0o600 });
   }
 
-  const writer = new RdbWriter(file, parts.isForValkey, time);
-  const write = (entries: readonly Entry[]) => writer.write(entries.filter((entry) => !hasExpired(entry, time)));
+  const writer = new RdbWriter(file, parts.isForValkey, time, true);
+  const write = (entries: readonly Entry[]) => writer.write(entries.filter((entry) => endOf(entry) > time));
   progress.begin("reading the snapshot");
   for await (const [name, bytes] of download(store, partsOf(plan.snapshot))) {
     for (const record of unpack(name, bytes)) {
@@ -165,7 +168,7 @@ async function writeState(file: Deno.FsFile, plan: Plan, moment: Moment, parts: 
   progress.begin("replaying changes", commands);
   for (const name of names) {
     const bytes = await Deno.readFile(`${folder}/${name}`);
-    for (const changes of changesOf(name, bytes)) progress.add(replay.apply(changes), changes.length);
+    for (const { body, since } of changesOf(name, bytes)) progress.add(replay.apply(body, since), body.length);
     await Deno.remove(`${folder}/${name}`);
   }
   progress.begin("saving changed keys");

@@ -12,7 +12,7 @@ import { describeReadError } from "../../../../core/system/read_error.ts";
 import { compareKeys, type Comparison } from "../comparison.ts";
 import { describeKey, TransferError } from "../../client/errors.ts";
 import type { Job } from "../job.ts";
-import { sizeOf } from "../key_writer.ts";
+import { sizeOf, type Skipped } from "../key_writer.ts";
 import { idOf, Selection, sum } from "../keys.ts";
 import { type CommandFile, describePosition, readCommands, readManifest } from "./command_reader.ts";
 import { isPlain, writePlainCopy } from "./plain_copy.ts";
@@ -75,7 +75,9 @@ async function chooseIn(folder: string): Promise<string> {
 }
 
 /** The keys of the files. */
-interface Content {
+export interface Content {
+  /** When the file was saved, in Unix ms, if it says so. */
+  readonly time?: number | undefined;
   readonly keys: number;
   readonly libraries: readonly Uint8Array[];
   /** False if the order of the keys can differ in another run. */
@@ -84,9 +86,16 @@ interface Content {
 }
 
 export async function importFiles(files: readonly SourceFile[], job: Job): Promise<void> {
-  const { writer, progress, state, selection, comparison } = job;
-  progress.begin("reading");
   const content = await readContent(files, job);
+  await writeContent(content, job);
+  if (job.comparison !== undefined) await compareContent(content, job.comparison, job);
+}
+
+export async function writeContent(
+  content: Content,
+  { writer, progress, state, selection }: Job,
+  onSkipped?: (skipped: Skipped) => Promise<void>,
+): Promise<void> {
   const skipped = content.isResumable ? state?.saved.fileKeys ?? 0 : 0;
   if (skipped > 0) progress.notice(`resuming after ${amount(skipped, "key")}`);
   progress.begin("writing", content.keys);
@@ -95,34 +104,44 @@ export async function importFiles(files: readonly SourceFile[], job: Job): Promi
   if (selection.isAll) await writer.writeLibraries(content.libraries);
   await writer.writeAll(content.entries(skipped), (keys) => {
     if (state !== undefined && content.isResumable) state.saved.fileKeys += keys;
-  });
-  if (comparison !== undefined) await compare(content, comparison, job);
+  }, onSkipped);
 }
 
-async function compare(content: Content, comparison: Comparison, { writer, progress }: Job): Promise<void> {
-  progress.begin("comparing", content.keys);
+export async function compareContent(content: Content, comparison: Comparison, job: Job): Promise<void> {
+  job.progress.begin("comparing", content.keys);
   for await (const chunk of content.entries(0)) {
-    for (const [database, entries] of Map.groupBy(chunk, ({ database }) => database)) {
-      const keys = entries.map((entry) => ({ key: entry.key, entry }));
-      for (const [i, difference] of (await compareKeys(writer.limits.reader, database, keys, true)).entries()) {
-        if (difference !== undefined) comparison.addDifference(database, keys[i]!.key, difference);
-      }
+    for (const [{ database, key }, difference] of await findDifferences(chunk, job)) {
+      comparison.addDifference(database, key, difference);
     }
     comparison.compared += chunk.length;
-    await progress.pace(chunk.length, sizeOf(chunk));
+    await job.progress.pace(chunk.length, sizeOf(chunk));
   }
 }
 
-async function readContent(files: readonly SourceFile[], job: Job): Promise<Content> {
-  const { selection, writer } = job;
+/** Returns the entries that differ in the cluster, and how. */
+export async function findDifferences(chunk: readonly Entry[], { writer }: Job): Promise<[Entry, string][]> {
+  const found: [Entry, string][] = [];
+  for (const [database, entries] of Map.groupBy(chunk, ({ database }) => database)) {
+    const keys = entries.map((entry) => ({ key: entry.key, entry }));
+    for (const [i, difference] of (await compareKeys(writer.limits.reader, database, keys, true)).entries()) {
+      if (difference !== undefined) found.push([entries[i]!, difference]);
+    }
+  }
+  return found;
+}
+
+export async function readContent(files: readonly SourceFile[], job: Job): Promise<Content> {
+  const { selection, writer, progress } = job;
+  progress.begin("reading");
   const first = files[0]!;
   const base = await isRdbFile(first.path) ? await RdbFile.check(first.path, selection, first.name) : undefined;
   const parts = files.map((file, i) => ({ ...file, start: i === 0 ? base?.end ?? 0 : 0 }))
     .filter(({ size, start }) => start < size);
   if (base !== undefined && parts.length === 0) {
     base.announce(job);
-    const { libraries } = base.records;
-    return { keys: sum(base.keys.values()), libraries, isResumable: true, entries: (skipped) => base.entries(skipped) };
+    const { libraries, facts } = base.records;
+    const [keys, time] = [sum(base.keys.values()), 1000 * Number(facts.get("ctime")) || undefined];
+    return { keys, time, libraries, isResumable: true, entries: (skipped) => base.entries(skipped) };
   }
   const replay = new Replay();
   const isUsed = base === undefined ? () => true : await findUsedKeys(parts, replay);

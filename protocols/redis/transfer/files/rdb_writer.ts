@@ -13,8 +13,8 @@ export class RdbWriter {
   readonly #out = new ByteWriter();
   readonly #encoder: RdbEncoder;
 
-  constructor(file: Deno.FsFile, isForValkey: boolean, time: number) {
-    this.#encoder = new RdbEncoder(isForValkey);
+  constructor(file: Deno.FsFile, isForValkey: boolean, time: number, isLossless = false) {
+    this.#encoder = new RdbEncoder(isForValkey, isLossless);
     this.#file = file;
     const out = this.#out;
     out.copy(headerOf(VERSION));

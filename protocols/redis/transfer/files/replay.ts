@@ -2,13 +2,16 @@
  * Runs the commands of a file in an embedded engine of this process. The import then copies the resulting keys. So a
  * command can combine keys of different nodes, and a retry can't count an increment twice.
  */
-import { ByteWriter, decode, MINUS } from "../../../../core/lib/bytes.ts";
+import { ByteWriter, decode, encode, equalBytes, MINUS } from "../../../../core/lib/bytes.ts";
 import { KeyList, type Request } from "../../../../core/pipeline/request.ts";
 import { ExpiryMode } from "../../../../core/storage/embedded/expiry.ts";
 import { Engine } from "../../../../core/storage/embedded/mod.ts";
+import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { SystemClock } from "../../../../core/system/clock.ts";
 import { SeededRandom } from "../../../../core/system/random.ts";
 import type { RedisCommand } from "../../commands/command_table.ts";
+import { embeddedVersion } from "../../datastore_version.ts";
+import { dialectOf } from "../../dialect.ts";
 import { dumpFound } from "../../engine/dump/payload.ts";
 import { type Entry, entryOf, payloadOf } from "../../engine/dump/rdb_file.ts";
 import { RedisExecutor } from "../../engine/executor.ts";
@@ -21,6 +24,7 @@ import type { FileCommand } from "./command_reader.ts";
 
 /** More than any server is configured with. */
 const DATABASES = 65_536;
+const ZERO = encode(":0\r\n");
 const CHUNK_KEYS = 1000;
 const CHUNK_BYTES = 1024 * 1024;
 /** Commands that can change keys that they don't name, or in another database. */
@@ -48,6 +52,7 @@ export class Replay {
   });
   readonly #executor = new RedisExecutor(this.#engine, this.protocol);
   readonly #reply = new ByteWriter();
+  #imitated: string | undefined;
 
   constructor() {
     this.#engine.isReplaying = true;
@@ -131,5 +136,44 @@ export class Replay {
     this.#executor.execute(request, ReplyFormat.Resp2, reply);
     this.#engine.maintain();
     return reply.bytes[0] === MINUS ? decode(reply.bytes, 1, reply.length - 2) : undefined;
+  }
+  /** True if the reply to the last request was the integer 0. */
+  get repliedZero(): boolean {
+    return equalBytes(this.#reply.bytes, 0, this.#reply.length, ZERO);
+  }
+  /** Versions differ in how they count a consumer group's reads. `name` is `redis 7.0.15`, or undefined for the engine. */
+  imitate(name: string | undefined): void {
+    if (name === this.#imitated) return;
+    const [server, version] = (this.#imitated = name)?.split(" ") ?? [];
+    this.#executor.dialects.announced = dialectOf(
+      server && version ? { server, version, entries: [] } : embeddedVersion,
+    );
+  }
+
+  /** Returns a key even if it has expired. */
+  find(database: number, key: Uint8Array): Entry | undefined {
+    this.#engine.expiry.mode = ExpiryMode.Ignore;
+    const dataset = this.#engine.dataset(database);
+    if (dataset.keyspace.find(key) === 0) return undefined;
+    const { expiresAt } = dataset.keyspace;
+    return entryOf(database, key, dumpFound(dataset), expiresAt);
+  }
+  delete(database: number, key: Uint8Array): void {
+    this.#execute(database, ["DEL", key]);
+  }
+  /** Deletes a key that has expired by `time`, or all of whose fields have by `fieldTime`. Times are Unix ms. */
+  expire(database: number, key: Uint8Array, time: number, fieldTime: number): void {
+    const { expiry } = this.#engine;
+    const { keyspace } = this.#engine.dataset(database);
+    expiry.mode = ExpiryMode.Ignore;
+    if (keyspace.find(key) === 0) return;
+    const expiresAt = keyspace.expiresAt || Infinity;
+    if (expiresAt < time) return this.delete(database, key);
+    if (keyspace.type !== KeyType.Hash) return;
+    expiry.mode = ExpiryMode.Remove;
+    expiry.stopAt(Math.min(fieldTime, expiresAt));
+    const hasEnded = keyspace.find(key) === 0;
+    expiry.stopAt(undefined);
+    if (hasEnded) this.delete(database, key);
   }
 }

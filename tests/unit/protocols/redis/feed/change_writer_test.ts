@@ -1,6 +1,7 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { FeedGap } from "../../../../../core/contracts/change_feed.ts";
 import { decodeLatin1 } from "../../../../../core/lib/bytes.ts";
+import { baseVersion } from "../../../../../protocols/redis/datastore_version.ts";
 import { LATEST_VERSION, Type, VERSION } from "../../../../../protocols/redis/engine/dump/payload.ts";
 import { ChangeWriter, type ReaderKind } from "../../../../../protocols/redis/feed/change_writer.ts";
 import { listOf, payloadOf, textOf } from "./fakes.ts";
@@ -8,7 +9,7 @@ import { listOf, payloadOf, textOf } from "./fakes.ts";
 /** A bar stands for a commit. */
 function write(writer: ChangeWriter, text: string, database = 0, isOfClient = true): ChangeWriter {
   for (const group of text.split(" | ")) {
-    for (const command of group.split("; ")) writer.add(listOf(command, database), isOfClient);
+    for (const command of group.split("; ")) writer.add(listOf(command, database), isOfClient, 0);
     writer.commit();
   }
   return writer;
@@ -41,13 +42,24 @@ Deno.test("ChangeWriter reports the first flush and the deletions of clients, an
 for (const [reader, version] of [["redis", VERSION], ["valkey", VERSION], ["archive", LATEST_VERSION]] as const) {
   Deno.test(`ChangeWriter gives a reader of kind ${reader} payloads of version ${version}`, () => {
     const writer = new ChangeWriter(reader);
-    writer.add(listOf(["RESTORE", "a", "0", payloadOf(LATEST_VERSION)]), true);
+    writer.add(listOf(["RESTORE", "a", "0", payloadOf(LATEST_VERSION)]), true, 0);
     assertEquals(textOf(writer.take().commands), `SELECT 0; RESTORE a 0 ${decodeLatin1(payloadOf(version))}`);
   });
 }
 
 Deno.test("ChangeWriter reports a gap for a type that Valkey lacks", () => {
   const array = listOf(["RESTORE", "a", "0", payloadOf(LATEST_VERSION, Type.Array)]);
-  new ChangeWriter("redis").add(array, true);
-  assertThrows(() => new ChangeWriter("valkey").add(array, true), FeedGap, "Valkey doesn't support");
+  new ChangeWriter("redis").add(array, true, 0);
+  assertThrows(() => new ChangeWriter("valkey").add(array, true, 0), FeedGap, "Valkey doesn't support");
+});
+
+Deno.test("ChangeWriter marks each new time of the changes that it keeps, and the first of each frame", () => {
+  const writer = new ChangeWriter("archive", () => baseVersion);
+  const start = "SELECT 0; PUBLISH server redis 7.0.15";
+  for (const [text, time] of [["DEL a", 7], ["DEL b", 7], ["TOUCH a", 8], ["DEL c", 9]] as const) {
+    writer.add(listOf(text), true, time);
+  }
+  assertEquals(textOf(writer.take().commands), `${start}; PUBLISH time 7; DEL a; DEL b; PUBLISH time 9; DEL c`);
+  writer.add(listOf("DEL d"), true, 9);
+  assertEquals(textOf(writer.take().commands), `${start}; PUBLISH time 9; DEL d`);
 });

@@ -217,7 +217,7 @@ export class FakeChanges implements CommittedChanges {
   next(sink: ChangeSink): Promise<void> {
     if (this.error !== undefined) return Promise.reject(this.error);
     const effects = this.waiting.shift();
-    if (effects !== undefined) sink.add(effects, true);
+    if (effects !== undefined) sink.add(effects, true, this.time);
     sink.commit();
     this.isCurrent = this.waiting.length === 0;
     this.time = this.clock.wall() - this.lagMs;

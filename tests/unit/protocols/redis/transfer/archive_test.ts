@@ -84,7 +84,26 @@ Deno.test("parseTime() reads offsets and local times, and refuses those that don
   assertMatch(String(read("2027-03-28 02:30")), /skips/);
   assertMatch(String(read("2027-10-31 02:30")), /repeats/);
   for (const text of ["2027-02-30 10:00", "2027-01-05 25:00"]) assertEquals(read(text), "no such date or time");
-  for (const text of ["", "14:31", "2027-01-05", "2027-01-05 14:31 CET"]) assertEquals(read(text), "unknown format");
+  for (const text of ["", "1431", "10m", "-10", "14:", "2027-01-05", "2027-01-05 14:31 CET"]) {
+    assertEquals(read(text), "unknown format");
+  }
+});
+
+Deno.test("parseTime() reads an age, Unix time, and the last occurrence of a time of day", () => {
+  const now = Date.parse("2027-01-05T23:30Z");
+  const read = (text: string) => new Date(parseTime(text, () => 3_600_000, now)).toISOString().slice(5);
+  const cases = {
+    "-10m": "01-05T23:20:00.000Z",
+    "-1d1h30s": "01-04T22:29:30.000Z",
+    "0:29:59.5": "01-05T23:29:59.500Z",
+    "00:31": "01-04T23:31:00.000Z",
+    "23:00Z": "01-05T23:00:00.000Z",
+    "1799155867": "01-05T13:31:07.000Z",
+    "@1799155867.42": "01-05T13:31:07.420Z",
+    "1799155867420": "01-05T13:31:07.420Z",
+  };
+  for (const [text, time] of Object.entries(cases)) assertEquals(read(text), time, text);
+  assertEquals(parseTime("25:00"), "no such date or time");
 });
 
 Deno.test("locateS3() follows the variables of the AWS tools", () => {

@@ -1,7 +1,7 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { ByteWriter, decode, encode } from "../../../../../core/lib/bytes.ts";
 import { PayloadReader, writeString } from "../../../../../protocols/redis/engine/dump/encoding.ts";
-import { Type } from "../../../../../protocols/redis/engine/dump/payload.ts";
+import { readPayload, Type } from "../../../../../protocols/redis/engine/dump/payload.ts";
 import { type Entry, payloadOf } from "../../../../../protocols/redis/engine/dump/rdb_file.ts";
 import { ChangeReplay } from "../../../../../protocols/redis/transfer/archive/change_replay.ts";
 import { Selection } from "../../../../../protocols/redis/transfer/keys.ts";
@@ -16,13 +16,13 @@ function entryOf(text: string): Entry {
   return { database: Number(database), key: encode(key!), type, body: out.take(), expiresAt: Number(expiresAt) };
 }
 
-function replayed(snapshot: string, changes: string, pattern?: string): string {
+function replayed(snapshot: string, changes: string, pattern?: string, since = 0): string {
   const replay = new ChangeReplay(new Selection(pattern));
   const wordOf = (word: string) => word === "PAYLOAD" ? payloadOf(entryOf("0 k module")) : word;
   const bytes = encodeCommands(changes.split(", ").map((line) => line.split(" ").map(wordOf)));
   replay.survey(bytes);
   const passed = replay.load(snapshot.split(", ").map(entryOf), []);
-  replay.apply(bytes);
+  replay.apply(bytes, since);
   return [passed, ...replay.entries()].flat().map(({ database, key, type, body, expiresAt }) => {
     const value = decode(new PayloadReader(body).string());
     assertEquals(type === Type.Module, value === "module");
@@ -56,4 +56,35 @@ Deno.test("ChangeReplay keeps the values of modules, and refuses only the keys t
   assertEquals(replayed("0 a module", `${changes}, SET c 1`), "0 c 1");
   assertThrows(() => replayed("0 b 1", "CL.THROTTLE a", "b"), Error, "can't replay CL.THROTTLE");
   assertThrows(() => replayed("0 b 1", "EVAL redis.call('JSON.SET','a') 0"), Error, "can't replay EVAL");
+});
+
+/** In front of a server: the frame before has the time 5000, and these changes were logged at 6000. */
+const afterMark = (snapshot: string, changes: string) => replayed(snapshot, `PUBLISH time 6000, ${changes}`, "*", 5000);
+
+Deno.test("ChangeReplay lets a server's keys expire, unless the command may have run before their time", () => {
+  assertEquals(afterMark("0 a 5 4000, 0 b 5 5500", "INCR a, INCR b, PERSIST b"), "0 a 1, 0 b 6");
+  assertEquals(afterMark("0 a 5 4000", "PEXPIREAT a 9000, INCR a"), "0 a 6 9000");
+});
+
+Deno.test("ChangeReplay deletes the expired key that is in the way of a server's command, and no other", () => {
+  assertEquals(afterMark("0 a 1 5900, 0 b 2 5500", "RENAMENX a b"), "0 b 1 5900");
+  assertEquals(afterMark("0 a 1, 2 a 2 5500, 0 b 3, 1 c 4 5500", "MOVE a 2, COPY b c DB 1"), "0 b 3, 1 c 3, 2 a 1");
+  assertEquals(afterMark("0 a 1 9000", "LPUSH a x"), "0 a 1 9000");
+});
+
+Deno.test("ChangeReplay ends a server's hash with its last field, and the hash's expiry time with it", () => {
+  const hash = (time: number) => `PUBLISH time 1, HSET h f 1, PEXPIREAT h 9000, HPEXPIREAT h ${time} FIELDS 1 f`;
+  const after = (time: number, line: string) =>
+    replayed("0 a 1", `${hash(time)}, PUBLISH time 6000, ${line}`, "h", 5000);
+  assertEquals(after(5500, "INCR h"), "0 h 1");
+  assertEquals([after(5500, "SET h 1 KEEPTTL"), after(6500, "SET h 1 KEEPTTL")], ["0 h 1", "0 h 1 9000"]);
+});
+
+Deno.test("ChangeReplay counts the reads of a consumer group as the server's version does", () => {
+  const readCountAfter = (...marks: string[][]) => {
+    const replay = new ChangeReplay(new Selection());
+    replay.apply(encodeCommands([...marks, "XGROUP CREATE s g 0 MKSTREAM ENTRIESREAD 4".split(" ")]), 0);
+    return readPayload(payloadOf([...replay.entries()].flat()[0]!)).stream!.groups[0]!.readCount;
+  };
+  assertEquals([readCountAfter(["PUBLISH", "server", "redis 7.0.15"]), readCountAfter()], [4, 0]);
 });
