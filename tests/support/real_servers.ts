@@ -9,7 +9,7 @@
 import { freePort, until } from "./program.ts";
 
 /** The server of tests that don't name one. `tests/run.ts` sets it. */
-const redisProgram = Deno.env.get("REDIS_SERVER") ?? "redis-server";
+export const redisProgram = Deno.env.get("REDIS_SERVER") ?? "redis-server";
 
 /** A module for `redis-server --loadmodule`, of Debian's package redis-redisearch. Not all distributions have it. */
 export const SEARCH_MODULE = "/usr/lib/redis/modules/redisearch.so";

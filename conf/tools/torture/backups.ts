@@ -32,7 +32,7 @@ export class Backups {
   readonly #cluster: Cluster;
   readonly #folder: string;
   readonly #checklist: Checklist | undefined;
-  readonly #follower: NodeProcess;
+  readonly #agent: NodeProcess;
   #startedAt = 0;
   #kills = 0;
   #isStopped = false;
@@ -42,7 +42,7 @@ export class Backups {
     this.#folder = folder;
     this.#checklist = checklist;
     const log = `${folder}/backup.log`;
-    this.#follower = new NodeProcess({
+    this.#agent = new NodeProcess({
       onLog: (line) => Deno.writeTextFileSync(log, `${line}\n`, { append: true }),
       onEnd: (reason) => onFailure(`backup --follow exited unexpectedly: ${reason}; see ${log}`),
     });
@@ -52,37 +52,44 @@ export class Backups {
   async start(): Promise<void> {
     this.#launch();
     await this.#cluster.waitFor("the backup didn't begin", [], async () => {
-      if (!this.#follower.isRunning) throw new ClusterError(`the backup failed; see ${this.#folder}/backup.log`);
+      if (!this.#agent.isRunning) throw new ClusterError(`the backup failed; see ${this.#folder}/backup.log`);
       return await this.#list().then(({ periods }) => periods.length > 0, () => false) ? undefined : "no snapshot";
     });
     this.#startedAt = Date.now();
   }
-  /** Ends the follower with SIGKILL, and starts it again. */
+  /** Ends the agent with SIGKILL, and starts it again. */
   async crash(): Promise<void> {
     this.#kills++;
-    await this.#follower.kill();
+    await this.#agent.kill();
     this.#launch();
   }
   async stop(): Promise<void> {
     this.#isStopped = true;
-    await this.#follower.kill();
+    await this.#agent.kill();
+  }
+
+  /** Stops the agent, which stores what it has received, and checks the archive. */
+  async finish(): Promise<Listing & { readonly problems: string[] }> {
+    const end = await this.#agent.terminate(STOP_MS_MAX);
+    await this.#restore("--check");
+    return { ...await this.#list(), problems: end === undefined ? [] : [`backup --follow ${end}`] };
+  }
+  /** Writes the moment `time`, in Unix ms, to an RDB file. */
+  async restoreTo(path: string, time: number): Promise<void> {
+    await this.#restore("--at", new Date(time).toISOString(), "--output", path);
   }
 
   /** Restores random moments up to `endedAt`, in Unix ms. */
   async check(count: number, endedAt: number, random: Random): Promise<BackupResults> {
-    const end = await this.#follower.terminate(STOP_MS_MAX);
-    const problems = end === undefined ? [] : [`backup --follow ${end}`];
-    await this.#restore("--check");
-    const { periods, gaps } = await this.#list();
+    const { problems, periods, gaps } = await this.finish();
     const spans = periods.map(({ from, to }) => [Math.max(from, this.#startedAt), Math.min(to, endedAt)] as const);
     const restorableMs = spans.reduce((sum, [from, to]) => sum + Math.max(0, to - from), 0);
     if (restorableMs === 0) throw new ClusterError(`no moment can be restored; see ${this.#folder}/backup.log`);
     for (let left = count; left > 0 && !this.#isStopped;) {
       const time = this.#startedAt + random.below(endedAt - this.#startedAt);
       if (!spans.some(([from, to]) => time >= from && time <= to)) continue;
-      const at = new Date(time).toISOString();
-      const problem = this.transfers.findProblem(await this.#accountsAt(at), time);
-      if (problem !== undefined) problems.push(`restore --at ${at}: ${problem}`);
+      const problem = this.transfers.findProblem(await this.#accountsAt(time), time);
+      if (problem !== undefined) problems.push(`restore --at ${new Date(time).toISOString()}: ${problem}`);
       left--;
     }
     return {
@@ -100,7 +107,7 @@ export class Backups {
     const [cluster, folder] = [this.#cluster, this.#folder];
     const address = `127.0.0.1:${cluster.membersOf(cluster.datacenters[0]!)[0]!.ports.stats}`;
     const target = this.#checklist === undefined ? [address] : [`https://${address}`, ...this.#access(this.#checklist)];
-    this.#follower.start([
+    this.#agent.start([
       "backup",
       "--follow",
       `${folder}/archive`,
@@ -120,9 +127,9 @@ export class Backups {
   async #list(): Promise<Listing> {
     return JSON.parse(await this.#restore("--list", "--json"));
   }
-  async #accountsAt(at: string): Promise<string[]> {
+  async #accountsAt(time: number): Promise<string[]> {
     const path = `${this.#folder}/restored.rdb`;
-    await this.#restore("--at", at, "--output", path);
+    await this.restoreTo(path, time);
     const file = await Deno.readFile(path);
     await Deno.remove(path);
     return new RdbParser(versionOfFile(file)!).readWhole(new PayloadReader(file.subarray(HEADER_BYTES)))
