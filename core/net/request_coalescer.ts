@@ -18,16 +18,23 @@ const CLIENTS_SHARE = 1 / 2;
 /** Smaller batches aren't worth a wait, and larger ones save little more. */
 const BATCH_MIN = 10;
 const BATCH_MAX = 32;
+/**
+ * Setting a timer wakes the runtime, which costs as much as a request. Under a steady load no batch needs one, because
+ * the next request ends its wait. So after this many such batches in a row, the timer only guards against the load's end.
+ */
+const STEADY_BATCHES = 20;
+const STEADY_WAIT_MS = 5;
 
 interface Batch {
   /** The number of clients that the batch still waits for. */
   missing: number;
+  readonly dueAt: number;
   readonly begun: Promise<void>;
   begin(): void;
 }
 
 export class RequestCoalescer {
-  readonly #clock: Pick<Clock, "after">;
+  readonly #clock: Pick<Clock, "after" | "now">;
   readonly #tick: Pick<Tick, "now">;
   #periodStart = -Infinity;
   /** The socket reads of this period, and the clients that they came from. */
@@ -36,8 +43,11 @@ export class RequestCoalescer {
   /** 0 while nothing has to wait. */
   #batchSize = 0;
   #batch: Batch | undefined;
+  /** The number of batches since the last one that a timer had to begin. */
+  #steadyCount = 0;
+  #cancelTimer: (() => void) | undefined;
 
-  constructor(clock: Pick<Clock, "after">, tick: Pick<Tick, "now">) {
+  constructor(clock: Pick<Clock, "after" | "now">, tick: Pick<Tick, "now">) {
     this.#clock = clock;
     this.#tick = tick;
   }
@@ -60,18 +70,33 @@ export class RequestCoalescer {
   join(lastAt: number): Promise<void> | undefined {
     if (this.#batchSize === 0 || this.#tick.now - lastAt > PERIOD_MS) return undefined;
     const batch = this.#batch ??= this.#createBatch();
-    if (--batch.missing === 0) batch.begin();
+    if (--batch.missing === 0 || this.#tick.now >= batch.dueAt) batch.begin();
     return batch.begun;
   }
 
   #createBatch(): Batch {
     const { promise, resolve } = Promise.withResolvers<void>();
-    const cancel = this.#clock.after(WAIT_MS, resolve);
+    this.#cancelTimer ??= this.#clock.after(
+      this.#steadyCount < STEADY_BATCHES ? WAIT_MS : STEADY_WAIT_MS,
+      this.#onTimer,
+    );
     // Reads that are ready together with the one that fills the batch still join it.
-    promise.then(() => {
-      cancel();
-      this.#batch = undefined;
-    });
-    return { missing: this.#batchSize, begun: promise, begin: resolve };
+    promise.then(this.#onBegun);
+    return { missing: this.#batchSize, dueAt: this.#tick.now + WAIT_MS, begun: promise, begin: resolve };
   }
+  readonly #onBegun = () => {
+    this.#batch = undefined;
+    if (this.#steadyCount++ >= STEADY_BATCHES) return;
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
+  };
+  readonly #onTimer = () => {
+    this.#cancelTimer = undefined;
+    const batch = this.#batch;
+    if (batch === undefined) return;
+    const isEarly = this.#steadyCount >= STEADY_BATCHES && this.#clock.now() < batch.dueAt;
+    if (isEarly) return void (this.#cancelTimer = this.#clock.after(STEADY_WAIT_MS, this.#onTimer));
+    this.#steadyCount = 0;
+    batch.begin();
+  };
 }

@@ -1,4 +1,4 @@
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertLess } from "@std/assert";
 import { RequestCoalescer } from "../../../../core/net/request_coalescer.ts";
 import { Tick } from "../../../../core/system/clock.ts";
 import { settled } from "../../../support/settled.ts";
@@ -10,6 +10,7 @@ function create() {
   const coalescer = new RequestCoalescer(clock, tick);
   const subject = {
     clock,
+    tick,
     /** The number of clients whose requests are held back. */
     waiting: 0,
     /** Counts 50 ms of reads from clients that take turns. */
@@ -61,6 +62,30 @@ Deno.test("RequestCoalescer begins an incomplete batch after 1 ms", async () => 
   load(50, 40_000);
   assertEquals(await arrive(3), 3);
   clock.advance(1);
+  assertEquals(await arrive(0), 0);
+});
+
+Deno.test("RequestCoalescer needs few timers under a steady load, and notices its end", async () => {
+  const { clock, tick, load, arrive } = create();
+  load(50, 40_000);
+  const after = clock.after.bind(clock);
+  let timers = 0;
+  clock.after = (ms, task) => (timers++, after(ms, task));
+  const advance = (ms: number) => (clock.advance(ms), tick.refresh());
+  for (let i = 0; i < 120; i++) {
+    assertEquals(await arrive(10), 10);
+    advance(0.5);
+    assertEquals(await arrive(15), 0);
+  }
+  assertLess(timers, 40);
+  // The next request ends the wait.
+  assertEquals(await arrive(3), 3);
+  advance(1);
+  assertEquals(await arrive(1), 0);
+  assertEquals(await arrive(3), 3);
+  advance(6);
+  assertEquals([await arrive(0), await arrive(3)], [0, 3]);
+  advance(1);
   assertEquals(await arrive(0), 0);
 });
 
