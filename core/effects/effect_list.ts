@@ -23,7 +23,7 @@
  * ```
  */
 import { BinaryError, BinaryReader, flag, integer, latin1 } from "../lib/binary_codec.ts";
-import { type ByteRange, ByteWriter, decodeLatin1, NO_BYTES } from "../lib/bytes.ts";
+import { type ByteRange, ByteWriter, decodeLatin1, NO_BYTES, VIEWED_BYTES_MIN } from "../lib/bytes.ts";
 import { type Effect, EffectKind, type KeyName } from "./effect.ts";
 import { effect } from "./log_codec.ts";
 import type { KeyList, Request } from "../pipeline/request.ts";
@@ -42,7 +42,7 @@ export class EffectList {
   readsOtherKeys = false;
   /** True if the list has a single effect, which is the executed command verbatim. */
   isCommand = false;
-  readonly #own = new ByteWriter();
+  readonly #own: ByteWriter;
   /** The ranges of `bytes` that hold the effects, as pairs of start and end. */
   #parts = new Uint32Array(16);
   #partsLength = 0;
@@ -57,6 +57,13 @@ export class EffectList {
   #keys = 0;
   #elements = 0;
 
+  constructor(capacity = 0) {
+    this.#own = new ByteWriter(capacity);
+  }
+  /** A list that is filled for each write. Its buffer is large enough for the fastest way of copying. */
+  static reused(): EffectList {
+    return new EffectList(VIEWED_BYTES_MIN);
+  }
   static of(effects: readonly Effect[]): EffectList {
     const list = new EffectList();
     for (const value of effects) list.add(value);

@@ -20,7 +20,7 @@ const LOOP_LIMIT = 64;
 const WORDS_MIN = 24;
 const WORDS_LIMIT = 200;
 /** Only an array of this size is likely to be used often enough to repay its `DataView`. */
-const VIEWED_BYTES_MIN = 4096;
+export const VIEWED_BYTES_MIN = 4096;
 /** Up to this length it is faster to decode a few characters at a time. */
 const SHORT_TEXT = 32;
 /** The maximum number of arguments of one `String.fromCharCode` call. */
@@ -137,6 +137,21 @@ export function copyBytes(source: Uint8Array, start: number, end: number, target
   }
   for (; i < end; i++) target[offset++] = source[i]!;
   return offset;
+}
+
+/** Like `copyBytes`, for a target whose owner keeps its `view`. That is faster, above all if the target is small. */
+export function copyToViewed(
+  source: Uint8Array,
+  start: number,
+  end: number,
+  target: Uint8Array,
+  view: DataView,
+  offset: number,
+): number {
+  const length = end - start;
+  if (!takesWords(length, source, source)) return copyBytes(source, start, end, target, offset);
+  copyWords(viewOfSource(source), start, length, view, offset);
+  return offset + length;
 }
 
 /** Returns whether `a[aStart, aEnd)` and `b[bStart, bEnd)` are equal. */

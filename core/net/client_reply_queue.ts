@@ -197,7 +197,7 @@ export class ClientReplyQueue extends ReplyQueue {
 
 function textOf(request: Request): RequestText {
   const bytes = new Uint8Array(textBytesMax(request));
-  return { bytes, start: 0, end: writeText(request, bytes, 0), argCount: request.argCount };
+  return { bytes, start: 0, end: writeText(request, bytes, new DataView(bytes.buffer), 0), argCount: request.argCount };
 }
 
 const TEXT_BYTES_MIN = 256;
@@ -206,6 +206,7 @@ const TEXT_BYTES_MAX = 16 * 1024;
 /** A larger buffer is freed when it holds no text. */
 const TEXT_BYTES_IDLE = 4 * 1024;
 const NO_TEXT = -1;
+const NO_VIEW = new DataView(NO_BYTES.buffer);
 
 /** An entry is four numbers in a row, to touch one cache line. `START` is NO_TEXT if there is no text. */
 const ROW = 0;
@@ -229,6 +230,7 @@ export class PendingRequests implements RequestText {
   readonly #slowLog: SlowLog;
   #entries: Int32Array;
   #text: Uint8Array = NO_BYTES;
+  #view: DataView = NO_VIEW;
   /** Where the oldest text starts and where the newest ends. */
   #textStart = 0;
   #textEnd = 0;
@@ -274,7 +276,7 @@ export class PendingRequests implements RequestText {
     if (start === NO_TEXT) return;
     entries[at + START] = start;
     entries[at + ARG_COUNT] = request.argCount;
-    entries[at + END] = this.#textEnd = writeText(request, this.#text, start);
+    entries[at + END] = this.#textEnd = writeText(request, this.#text, this.#view, start);
     this.#textCount++;
   }
 
@@ -345,5 +347,6 @@ export class PendingRequests implements RequestText {
   #setText(text: Uint8Array): void {
     this.#slowLog.textBytes += text.length - this.#text.length;
     this.#text = text;
+    this.#view = text === NO_BYTES ? NO_VIEW : new DataView(text.buffer);
   }
 }

@@ -6,7 +6,7 @@
  * offsets from the frame's first byte, so the buffer may move while a frame is still arriving.
  */
 
-import { ByteWriter, copyBytes, encode, equalBytes, equalsIgnoreCase, NO_BYTES, sliceBytes } from "../lib/bytes.ts";
+import { ByteWriter, copyToViewed, encode, equalBytes, equalsIgnoreCase, NO_BYTES, sliceBytes } from "../lib/bytes.ts";
 
 export const Access = { None: 0, Read: 1, Write: 2 } as const;
 export type Access = typeof Access[keyof typeof Access];
@@ -379,8 +379,8 @@ export function textBytesMax(request: Request): number {
   return Math.min(ARG_BYTES_MAX * count, request.end - request.start) + count * (1 + 4);
 }
 
-/** Writes the text of `request` to `target` at `offset`, and returns the offset after it. */
-export function writeText(request: Request, target: Uint8Array, offset: number): number {
+/** Writes the text of `request` to `target`, which `view` covers, at `offset`, and returns the offset after it. */
+export function writeText(request: Request, target: Uint8Array, view: DataView, offset: number): number {
   const { bytes, start, offsets, argCount } = request;
   const count = argCount > ARGS_MAX ? ARGS_MAX - 1 : argCount;
   for (let i = 0; i < count; i++) {
@@ -388,14 +388,14 @@ export function writeText(request: Request, target: Uint8Array, offset: number):
     const length = start + offsets[2 * i + 1]! - from;
     if (length <= ARG_BYTES_MAX) {
       target[offset] = length;
-      offset = copyBytes(bytes, from, from + length, target, offset + 1);
+      offset = copyToViewed(bytes, from, from + length, target, view, offset + 1);
     } else {
       target[offset] = LONG;
       target[offset + 1] = length >>> 24;
       target[offset + 2] = length >>> 16;
       target[offset + 3] = length >>> 8;
       target[offset + 4] = length;
-      offset = copyBytes(bytes, from, from + ARG_BYTES_MAX, target, offset + 5);
+      offset = copyToViewed(bytes, from, from + ARG_BYTES_MAX, target, view, offset + 5);
     }
   }
   return offset;

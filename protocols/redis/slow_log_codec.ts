@@ -65,7 +65,7 @@ function shownArgs(request: Request): Uint8Array[] {
     arg += count;
   }
   const bytes = new Uint8Array(textBytesMax(view));
-  writeText(view, bytes, 0);
+  writeText(view, bytes, new DataView(bytes.buffer), 0);
   const args = readText(bytes, 0, view.argCount);
   return hasSeveral ? args.with(0, encode("EXEC")) : args;
 }

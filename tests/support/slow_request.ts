@@ -12,7 +12,12 @@ export function logSlow(
 ): void {
   const request = redisRequest(...words);
   const bytes = new Uint8Array(textBytesMax(request));
-  const text: RequestText = { bytes, start: 0, end: writeText(request, bytes, 0), argCount: request.argCount };
+  const text: RequestText = {
+    bytes,
+    start: 0,
+    end: writeText(request, bytes, new DataView(bytes.buffer), 0),
+    argCount: request.argCount,
+  };
   log.add(durationUs, request.command.id, text, client, clientName);
   bytes.fill(0);
 }

@@ -67,7 +67,7 @@ class ItemReplica extends EngineReplica {
   readonly #out = new ByteWriter(1024);
   readonly #reply = new Reply();
   /** The effects of the current command, starting with the deletions of expired or evicted keys. */
-  readonly #effects = new EffectList();
+  readonly #effects = EffectList.reused();
 
   constructor(host: ReplicaHost, range: KeyRange) {
     super(host, range);

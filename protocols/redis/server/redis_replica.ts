@@ -113,7 +113,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
   readonly #copies: KeyCopies;
   readonly #reported: ReportedKeys;
   /** The effects of the command that was answered. */
-  readonly #effects = new EffectList();
+  readonly #effects = EffectList.reused();
   readonly #batched = new BatchedCalls();
   readonly #known = new EffectList();
   #keepsEntries = false;

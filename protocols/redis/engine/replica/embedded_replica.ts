@@ -86,7 +86,7 @@ export class EmbeddedReplica extends EngineReplica {
   readonly #writer = new RespWriter(this.#out, ReplyFormat.Resp2);
   readonly #reply = new Reply();
   /** The effects of the current command. They begin with the deletions of keys that it has found expired. */
-  readonly #effects = new EffectList();
+  readonly #effects = EffectList.reused();
   /** The write inside a script or a transaction that is running. */
   #running: Request | undefined;
   /** Whether the current command can be undone: then `#savepoint` is open. `unchanged`: no write has begun. */

@@ -9,7 +9,7 @@ function shortened(args: readonly Uint8Array[]): Uint8Array[] {
   const request = redisRequest(...args);
   const room = textBytesMax(request);
   const memory = new Uint8Array(room + 20).fill(7);
-  const end = writeText(request, memory, 10);
+  const end = writeText(request, memory, new DataView(memory.buffer), 10);
   assertEquals([...memory.subarray(0, 10)], new Array(10).fill(7));
   assertEquals(end <= 10 + room && room <= TEXT_BYTES_MAX, true, `${end - 10} bytes in ${room}`);
   return readText(memory, 10, request.argCount);
