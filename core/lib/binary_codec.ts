@@ -9,7 +9,18 @@
  * bytes that are left, and throws `BinaryError` for everything that a writer can't have written.
  */
 import { assert } from "./assert.ts";
-import { type ByteRange, ByteWriter, decode, decodeLatin1, encode, equalBytes, NO_BYTES, sliceBytes } from "./bytes.ts";
+import {
+  type ByteRange,
+  ByteWriter,
+  decode,
+  decodeLatin1,
+  encode,
+  equalBytes,
+  keepBytes,
+  NO_BYTES,
+  sliceBytes,
+} from "./bytes.ts";
+import { LARGE_BYTES, loansOf } from "./large_buffers.ts";
 import { memoized } from "./memoized.ts";
 
 export class BinaryError extends Error {}
@@ -160,6 +171,15 @@ export const byteRange: Codec<ByteRange> = {
     const start = input.take(input.count());
     return { bytes: input.bytes, start, end: input.offset };
   },
+};
+
+/** Like `byteString`, for bytes that nothing changes. If they are large, neither side copies them. */
+export const keptBytes: Codec<Uint8Array> = {
+  write(bytes, out) {
+    const loans = bytes.length < LARGE_BYTES ? undefined : loansOf(bytes);
+    byteRange.write({ bytes, start: 0, end: bytes.length, loans }, out);
+  },
+  read: (input) => keepBytes(input.bytes, input.take(input.count()), input.offset),
 };
 
 /** A string with one byte for each character. */

@@ -1,5 +1,5 @@
 /** Functions for ranges of bytes, and `ByteWriter`, a growable buffer. */
-import { allocateLarge, LARGE_BYTES, recycleLarge, takeLarge } from "./large_buffers.ts";
+import { allocateLarge, keepLarge, LARGE_BYTES, recycleLarge, takeLarge } from "./large_buffers.ts";
 import { memoized } from "./memoized.ts";
 
 export const CR = 13;
@@ -229,6 +229,11 @@ export function sliceBytes(bytes: Uint8Array, start: number, end: number): Uint8
   const copy = end - start < LARGE_BYTES ? undefined : takeLarge(end - start)?.subarray(0, end - start);
   copy?.set(bytes.subarray(start, end));
   return copy ?? bytes.slice(start, end);
+}
+
+/** Like `sliceBytes`, for a caller that only reads the result. A large part of a shared buffer isn't copied. */
+export function keepBytes(bytes: Uint8Array, start: number, end: number): Uint8Array {
+  return (end - start < LARGE_BYTES ? undefined : keepLarge(bytes, start, end)) ?? sliceBytes(bytes, start, end);
 }
 
 export function copyRange({ bytes, start, end }: ByteRange): ByteRange {

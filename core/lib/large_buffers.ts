@@ -64,6 +64,18 @@ export function shareLarge(memory: Memory): void {
 export function loansOf(memory: Uint8Array): { count: number } | undefined {
   return shared.get(memory);
 }
+/**
+ * Returns a part of a shared buffer, whose content never changes: its loan doesn't end, so the buffer is collected
+ * instead of being reused. The part is shared, too. Returns undefined unless the buffer is shared.
+ */
+export function keepLarge(memory: Uint8Array, start: number, end: number): Uint8Array | undefined {
+  const loans = shared.get(memory);
+  if (loans === undefined) return undefined;
+  loans.count++;
+  const part = memory.subarray(start, end);
+  shared.set(part, loans);
+  return part;
+}
 /** Offers a buffer for reuse, once its loans have ended. Nothing else may use it afterwards. */
 export function recycleLarge(memory: Memory): void {
   assert(stock.every((other) => other.memory.deref() !== memory), "a buffer is recycled once");

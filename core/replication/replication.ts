@@ -114,6 +114,7 @@ export class Replication {
         idPrefix: () => `${processOf({ location, startedAt })}/${parts.random.below(2 ** 30)}`,
         bytesMax: options.sizes.log,
         primaryTimeout: options.timings.primaryTimeout,
+        isAllowed: () => this.version.allows(Feature.StagedValues),
         expectWrite: this.expectWrite,
         expectArgument: (part) => parts.datastore?.expectArgument?.(part),
         isDown: (peer) => this.#logs.running?.node.isDown(peer) !== false,

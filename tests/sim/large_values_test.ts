@@ -157,6 +157,37 @@ Deno.test("large replies of a follower stay intact while they are sent", async (
   for (const client of clients) client.close();
 });
 
+const SPARSE = `aa${"\0".repeat(BYTES - 4)}aa`;
+/** Three nodes in front of Redis, whose followers get large replies from the primary. The key `k` is `SPARSE`. */
+async function startWithLargeKey(): Promise<Scene> {
+  const scene = await Scene.start({ hasRedis: true });
+  for (const offset of [0, BYTES - 2]) await scene.cluster.call(scene.primary, "SETRANGE", "k", String(offset), "aa");
+  await scene.cluster.clock.run(200);
+  scene.limit(scene.followers[0]!, LINK_RATE);
+  scene.sentBytes = 0;
+  return scene;
+}
+
+Deno.test("small replies pass a large one on its way to a follower, which is sent once", async () => {
+  await using scene = await startWithLargeKey();
+  const follower = scene.followers[0]!;
+  const [replies, longestMs] = await scene.run(follower, [["GET", "k"], ["STRLEN", "k"]], follower);
+  assertEquals([replies[0] === SPARSE, replies[1], scene.sentValues], [true, String(BYTES), 1]);
+  assertLess(longestMs, 300);
+});
+
+Deno.test("a large reply whose link is replaced is read again, before the next write of its pipeline", async () => {
+  await using scene = await startWithLargeKey();
+  const { cluster, followers: [follower] } = scene;
+  const client = await cluster.connect(follower!);
+  client.send([["GET", "k"], ["SET", "k", "short"]]);
+  await cluster.clock.until(() => scene.sentBytes > BYTES / 2);
+  cluster.resetLinks(follower!);
+  await cluster.clock.until(() => client.arrived.length === 2, 10_000);
+  assertEquals([show(client.arrived[0]!) === SPARSE, show(client.arrived[1]!)], [true, "OK"]);
+  client.close();
+});
+
 Deno.test("a value isn't sent again when its primary fails, and is written once", async () => {
   await using scene = await Scene.start();
   const { cluster, primary, followers } = scene;

@@ -47,6 +47,7 @@ interface PeerListener {
     begun(peer: number): void;
     closed(peer: number): void;
     onPart(peer: number): void;
+    onReplyPart(peer: number): void;
     onHeartbeat(peer: number, heartbeat: Heartbeat): void;
     onPause(peer: number, ms: number): void;
     receive(peer: number, replicaSet: number, message: Message): void;
@@ -383,6 +384,7 @@ export class LogPeers {
       },
       receive: (replicaSet, message) => runningLogs()?.input.receive(peer, replicaSet, message),
       heardPart: () => runningLogs()?.input.onPart(peer),
+      heardReplyPart: () => runningLogs()?.input.onReplyPart(peer),
     };
   }
 

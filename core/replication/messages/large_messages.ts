@@ -14,6 +14,8 @@ export class Transfers {
   readonly #incoming = new Map<number, number>();
   /** The bytes that each link had sent by the last heartbeat. */
   readonly #sentBytes = new Map<number, number>();
+  /** The peers that have sent a part of a reply since the last heartbeat. */
+  readonly #replying = new Set<number>();
   readonly #active = new Set<number>();
   readonly #links: Links;
 
@@ -24,6 +26,9 @@ export class Transfers {
   /** Called when part of a message has arrived. */
   onPart(peer: number, now: number): void {
     if (!this.#incoming.has(peer)) this.#incoming.set(peer, now);
+  }
+  onReplyPart(peer: number): void {
+    this.#replying.add(peer);
   }
   /** Called when a complete message has arrived, or the connection has closed. */
   onMessage(peer: number): void {
@@ -36,7 +41,7 @@ export class Transfers {
       // The heartbeat of this tick is always unsent.
       const isSending = sentBytes - (this.#sentBytes.get(peer) ?? 0) > IDLE_BYTES &&
         this.#links.unsentBytes(peer) > IDLE_BYTES;
-      const isReceiving = now - (this.#incoming.get(peer) ?? now) >= ms;
+      const isReceiving = this.#replying.delete(peer) || now - (this.#incoming.get(peer) ?? now) >= ms;
       this.#sentBytes.set(peer, sentBytes);
       if (isSending || isReceiving) this.#active.add(peer);
       else this.#active.delete(peer);

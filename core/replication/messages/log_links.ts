@@ -34,8 +34,9 @@ import type { Heartbeat, Message, NodeMessage, Progress } from "./messages.ts";
 import { Causes } from "./causes.ts";
 import type { Cause, Packet } from "./packets.ts";
 import { StagedValues, type StagedValuesParts, type Staging } from "./staged_values.ts";
+import { SteppedReplies, type SteppedRepliesParts } from "./stepped_replies.ts";
 import type { CutMessage, ValueBytes } from "./value_cuts.ts";
-import type { ValueMessage } from "./value_messages.ts";
+import { isReplyMessage, type ValueMessage } from "./value_messages.ts";
 
 /** The first message on each connection, which identifies the sender. */
 export interface LogHandshake {
@@ -81,12 +82,14 @@ export interface PeerObserver extends MessageReceiver {
   onHandshake(handshake: LogHandshake): void;
   /** Called when part of a large message from the peer has arrived. */
   heardPart(): void;
+  /** Called when a part of a large reply has arrived. Other messages come between the parts. */
+  heardReplyPart?(): void;
 }
 
 export interface LogLinksParts {
   readonly clock: Pick<Clock, "now" | "after">;
   readonly tick: Pick<Tick, "scheduleFirst">;
-  readonly staging: Omit<StagedValuesParts, "clock" | "send" | "idOf" | "peerOf">;
+  readonly staging: Omit<StagedValuesParts, "clock" | "send" | "idOf" | "peerOf"> & Omit<SteppedRepliesParts, "send">;
   /** Returns this node's handshake. */
   handshake(): Omit<LogHandshake, "connection">;
   /** Writes this tick's changes to disk. Returns false if they are still pending. */
@@ -172,6 +175,7 @@ class PeerState {
 export class LogLinks implements RunningLogsLinks, Flushable {
   readonly causes: Causes = new Causes();
   readonly staged: StagedValues;
+  readonly stepped: SteppedReplies;
   readonly #parts: LogLinksParts;
   readonly #numbers = new Map<string, number>();
   readonly #peers: PeerState[] = [];
@@ -195,6 +199,7 @@ export class LogLinks implements RunningLogsLinks, Flushable {
       idOf: (peer) => this.idOf(peer),
       peerOf: (id) => this.#numbers.values().find((peer) => this.idOf(peer) === id && this.hasLink(peer)),
     });
+    this.stepped = new SteppedReplies({ ...parts.staging, send: (peer, message) => this.#sendValue(peer, message) });
   }
 
   /** Returns the peer number for a location (datacenter, rack and tokens). Numbers never change. */
@@ -297,7 +302,7 @@ export class LogLinks implements RunningLogsLinks, Flushable {
   send(peer: number, replicaSet: number, message: Message): void {
     if (this.isUnwritten && !STATELESS.has(message.type)) return;
     const link = this.#use(this.#peers[peer]!);
-    if (link === undefined) return;
+    if (link === undefined || (message.type === "reply" && this.stepped.take(peer, replicaSet, message))) return;
     const values = this.staged.isEmpty ? undefined : this.staged.heldBy(peer);
     if (values === undefined || values.length === 0) writeMessage(replicaSet, message, link.payload);
     else this.#writeCut(replicaSet, message, values, link.payload);
@@ -377,6 +382,7 @@ export class LogLinks implements RunningLogsLinks, Flushable {
     this.#peers[peer]!.announced = undefined;
     this.#peers[peer]!.causesVersion = 0;
     this.staged.opened(peer);
+    this.stepped.opened(peer);
     this.#peers[peer]!.observer.opened(false);
   }
   refused(peer: number): void {
@@ -414,6 +420,7 @@ export class LogLinks implements RunningLogsLinks, Flushable {
     peer.isRemote = handshake.address.datacenter !== this.#parts.handshake().address.datacenter;
     peer.heardAt = this.#parts.clock.now();
     this.staged.opened(number);
+    this.stepped.opened(number);
     peer.observer.opened(true);
     peer.observer.onHandshake(handshake);
     return peer;
@@ -491,7 +498,10 @@ export class LogInput {
   }
   readonly #onValue = (message: ValueMessage): void => {
     const { location, observer } = this.#sender!;
-    const restored = this.#links.staged.receive(this.#links.numberOf(location), message);
+    const peer = this.#links.numberOf(location);
+    if (message.type === "replyPart") observer.heardReplyPart?.();
+    if (isReplyMessage(message)) return this.#links.stepped.receive(peer, message, observer);
+    const restored = this.#links.staged.receive(peer, message);
     if (restored !== undefined) readMessages(restored.bytes, restored.start, restored.end, observer);
   };
   readonly hasLargeReply = hasLargeReply;

@@ -21,6 +21,7 @@ import {
   type Codec,
   flag,
   integer,
+  keptBytes,
   latin1,
   list,
   optional,
@@ -72,7 +73,7 @@ const REPLICA_SET_BYTES = 6;
 const NO_REPLICA_SET = 0;
 
 const outcome = union<Outcome>({
-  done: { reply: byteString, entry: optional(entryId), missingVote: optional(entryId) },
+  done: { reply: keptBytes, entry: optional(entryId), missingVote: optional(entryId) },
   retry: {},
   waiting: {},
   unknown: {},

@@ -20,10 +20,8 @@ import { type ArgumentPart, LARGE_BYTES, recycleLarge, Reservation, STEP_BYTES }
 import type { Clock } from "../../system/clock.ts";
 import { runSlice } from "../../system/slices.ts";
 import { restoreValues, ValueBytes } from "./value_cuts.ts";
-import type { ValueMessage } from "./value_messages.ts";
+import { type StagingMessage, VALUE_BYTES_MAX, WINDOW_BYTES } from "./value_messages.ts";
 
-/** The unacknowledged bytes per peer. Other messages wait for at most these: 8 ms at 1 Gbit/s. */
-const WINDOW_BYTES = 4 * STEP_BYTES;
 /** Once a value has reached half of the peers, the others get as long again, plus its time at this rate per ms. */
 const SLOW_RATE = 20_000;
 /** The longest wait for the memory of earlier values, in `primaryTimeout`s. A transaction may be holding them. */
@@ -35,8 +33,6 @@ const KEEP_MS = 5000;
 const CHECK_MS = 50;
 /** The values of all coordinators may take this multiple of `bytesMax`. Memory is mapped for the first half. */
 const HELD_FACTOR = 4;
-/** The highest `max_request_bytes`, with room for the rest of the request. */
-const VALUE_BYTES_MAX = 2 ** 29 + 2 ** 20;
 const COPIES_MAX = 16;
 
 export interface StagedValuesParts {
@@ -47,7 +43,7 @@ export interface StagedValuesParts {
   readonly bytesMax: number;
   readonly primaryTimeout: number;
   /** Returns false if there is no connection. */
-  send(peer: number, message: ValueMessage): boolean;
+  send(peer: number, message: StagingMessage): boolean;
   isDown(peer: number): boolean;
   /** Called with the size of each part that the local datastore will store. */
   expectWrite(bytes: number): void;
@@ -225,7 +221,7 @@ export class StagedValues {
 
   // ---- On all nodes
   /** Returns the original of a cut message, which is borrowed. Throws `BinaryError` if the connection has to end. */
-  receive(peer: number, message: ValueMessage): ByteRange | undefined {
+  receive(peer: number, message: StagingMessage): ByteRange | undefined {
     switch (message.type) {
       case "part":
         return void this.#onPart(peer, message);
@@ -244,7 +240,7 @@ export class StagedValues {
     if (value?.stored !== undefined && value.end === value.length) return value.stored;
     throw new BinaryError(`it refers to the value ${id}, which this node doesn't have`);
   }
-  #onPart(peer: number, { id, length, copies, script, offset, bytes }: ValueMessage & { type: "part" }): void {
+  #onPart(peer: number, { id, length, copies, script, offset, bytes }: StagingMessage & { type: "part" }): void {
     const { send, clock, bytesMax } = this.#parts;
     const part = bytes.bytes.subarray(bytes.start, bytes.end);
     if (length < LARGE_BYTES || length > VALUE_BYTES_MAX || copies > COPIES_MAX) {

@@ -1,6 +1,15 @@
-/** The messages with which nodes stage large values (staged_values.ts). They need `Feature.StagedValues`. */
-import { byteRange, type Codec, integer, latin1, list, struct, union } from "../../lib/binary_codec.ts";
+/**
+ * The messages that carry large values in parts: those of requests (staged_values.ts) and of replies
+ * (stepped_replies.ts). They need `Feature.StagedValues`.
+ */
+import { byteRange, byteString, type Codec, integer, latin1, list, struct, union } from "../../lib/binary_codec.ts";
 import type { ByteRange } from "../../lib/bytes.ts";
+import { STEP_BYTES } from "../../lib/large_buffers.ts";
+
+/** The unacknowledged bytes of a value. Other messages wait for at most these: 8 ms at 1 Gbit/s. */
+export const WINDOW_BYTES = 4 * STEP_BYTES;
+/** The highest `max_request_bytes`, with room for the rest of the request. */
+export const VALUE_BYTES_MAX = 2 ** 29 + 2 ** 20;
 
 /** A staged value that was cut out of a message, and its offset in the rest. */
 export interface Cut {
@@ -8,7 +17,9 @@ export interface Cut {
   readonly offset: number;
 }
 
-export type ValueMessage =
+export type ValueMessage = StagingMessage | ReplyMessage;
+
+export type StagingMessage =
   /** The bytes at `offset` of a value of `length` bytes, of which the receiver will make about `copies` copies. */
   | {
     readonly type: "part";
@@ -28,10 +39,29 @@ export type ValueMessage =
   /** A message of a log, without the values that the receiver holds. */
   | { readonly type: "cut"; readonly cuts: readonly Cut[]; readonly rest: ByteRange };
 
+export type ReplyMessage =
+  | {
+    readonly type: "replyPart";
+    readonly id: number;
+    readonly length: number;
+    readonly offset: number;
+    readonly bytes: ByteRange;
+  }
+  | { readonly type: "replyReceived"; readonly id: number; readonly end: number }
+  /** `rest` is the message that the reply belongs in. It is empty if the reply is given up. */
+  | { readonly type: "replyEnd"; readonly id: number; readonly rest: Uint8Array };
+
+export function isReplyMessage(message: ValueMessage): message is ReplyMessage {
+  return message.type.startsWith("reply");
+}
+
 export const valueMessage: Codec<ValueMessage> = union<ValueMessage>({
   part: { id: latin1, length: integer, copies: integer, script: latin1, offset: integer, bytes: byteRange },
   received: { id: latin1, end: integer },
   held: { id: latin1, others: list(integer) },
   released: { id: latin1 },
   cut: { cuts: list(struct<Cut>({ id: latin1, offset: integer })), rest: byteRange },
+  replyPart: { id: integer, length: integer, offset: integer, bytes: byteRange },
+  replyReceived: { id: integer, end: integer },
+  replyEnd: { id: integer, rest: byteString },
 });

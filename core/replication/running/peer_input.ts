@@ -80,6 +80,9 @@ export class PeerInput {
     this.#heard(peer);
     this.#node.transfers.onPart(peer, this.#node.now);
   }
+  onReplyPart(peer: number): void {
+    if (!this.#loop.isStopped) this.#node.transfers.onReplyPart(peer);
+  }
   onHeartbeat(peer: number, heartbeat: Heartbeat): void {
     if (this.#loop.isStopped) return;
     const { clock, pace } = heartbeat;

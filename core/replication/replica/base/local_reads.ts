@@ -2,7 +2,7 @@
  * Reads at `dc_one`. Any replica can serve them once it has the coordinator's last acknowledged write
  * (read-your-writes).
  */
-import { NO_BYTES } from "../../../lib/bytes.ts";
+import { keepBytes, NO_BYTES } from "../../../lib/bytes.ts";
 import type { ClientCommand, EntryId } from "../../../effects/effect.ts";
 import type { Reply } from "../../../pipeline/reply.ts";
 import { DatastoreCall } from "./datastore_link.ts";
@@ -83,7 +83,7 @@ export class Reading extends DatastoreCall {
     super();
   }
   override executed(reply: Reply | undefined): void {
-    if (!this.isLate) this.sink.replied(reply!.copyBytes());
+    if (!this.isLate) this.sink.replied(keepBytes(reply!.bytes, reply!.start, reply!.end));
   }
   failed(): void {
     this.sink.failed();

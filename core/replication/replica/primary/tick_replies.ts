@@ -7,11 +7,9 @@ import type { Reply } from "../../../pipeline/reply.ts";
 import type { ReplicaCoordinator } from "../base/shared.ts";
 import type { LogRequest } from "../../messages/messages.ts";
 import { requestsOf, writeBatchedReply } from "../../messages/batched_reply.ts";
-import { BatchedRequest } from "../../messages/batched_request.ts";
-import { type UnbatchedRequest, unbatchedRequest } from "./waiting_replies.ts";
+import { isBatchedReply, type UnbatchedReply, unbatchedReply, type UnbatchedRequest } from "./waiting_replies.ts";
 
-interface UnbatchedReply extends UnbatchedRequest {
-  readonly reply: Uint8Array;
+interface OtherReply extends UnbatchedReply {
   readonly entry: number | undefined;
 }
 
@@ -23,23 +21,25 @@ export class TickReplies {
   #spare: ByteWriter | undefined = new ByteWriter();
   /** The position of the last entry that the batched requests logged. */
   #entry: number | undefined;
-  #others: UnbatchedReply[] = [];
+  #others: OtherReply[] = [];
+  #otherBytes = 0;
 
   /** Queues a reply, which is borrowed. `entry` is the position at which the command was logged. */
   add(request: LogRequest, reply: Reply, entry: number | undefined): void {
     const { id } = request;
     const out = this.#out;
     if (out.length === 0) this.#origin = id.origin;
-    // The origin differs if the coordinator has restarted since the first queued request.
-    if (request instanceof BatchedRequest && id.origin === this.#origin) {
+    if (isBatchedReply(request, this.#origin, reply)) {
       writeBatchedReply(id.number, reply, out);
       if (entry !== undefined) this.#entry = entry;
-    } else this.#others.push({ ...unbatchedRequest(request), reply: reply.copyBytes(), entry });
+    } else {
+      this.#others.push({ ...unbatchedReply(request, reply), entry });
+      this.#otherBytes += reply.length;
+    }
   }
 
-  /** Size of the replies to batched requests. */
   get byteCount(): number {
-    return this.#out.length;
+    return this.#out.length + this.#otherBytes;
   }
 
   /** Sends the replies to the coordinator `to`. If that is this node, new replies may be added during the call. */
@@ -59,6 +59,7 @@ export class TickReplies {
     if (this.#others.length === 0) return;
     const others = this.#others;
     this.#others = [];
+    this.#otherBytes = 0;
     for (const { id, attempt, reply, entry } of others) {
       coordinator.answer(to, id, attempt, { type: "done", reply, entry: idOf(entry), missingVote: undefined });
     }
@@ -70,6 +71,7 @@ export class TickReplies {
     const requests = [...batched.map((id) => ({ id, attempt: 1 })), ...this.#others];
     this.#out.clear();
     this.#others = [];
+    this.#otherBytes = 0;
     this.#entry = undefined;
     return requests;
   }

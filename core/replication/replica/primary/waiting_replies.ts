@@ -4,7 +4,8 @@
  */
 import type { EntryId } from "../../../effects/effect.ts";
 import { ByteQueue } from "../../../lib/byte_queue.ts";
-import type { ByteRange } from "../../../lib/bytes.ts";
+import { type ByteRange, keepBytes } from "../../../lib/bytes.ts";
+import { LARGE_BYTES } from "../../../lib/large_buffers.ts";
 import type { RequestId } from "../../../effects/log_entry.ts";
 import type { Reply } from "../../../pipeline/reply.ts";
 import { RingBuffer } from "../../../lib/ring_buffer.ts";
@@ -18,8 +19,17 @@ export interface UnbatchedRequest {
   readonly attempt: number;
 }
 
-export function unbatchedRequest({ id: { origin, number }, attempt }: LogRequest): UnbatchedRequest {
-  return { id: { origin, number }, attempt };
+export interface UnbatchedReply extends UnbatchedRequest {
+  readonly reply: Uint8Array;
+}
+
+/** True if a reply can share a message with those to other requests of `origin`. That would copy a large one. */
+export function isBatchedReply(request: LogRequest, origin: number, reply: Reply): boolean {
+  // The origin differs if the coordinator has restarted since the first queued request.
+  return request instanceof BatchedRequest && request.id.origin === origin && reply.length < LARGE_BYTES;
+}
+export function unbatchedReply({ id: { origin, number }, attempt }: LogRequest, reply: Reply): UnbatchedReply {
+  return { id: { origin, number }, attempt, reply: keepBytes(reply.bytes, reply.start, reply.end) };
 }
 
 /** Replies from the head of the queue that can be sent in one message. */
@@ -41,14 +51,15 @@ export class WaitingReplies {
   #everywhere = new Array<readonly EntryId[] | undefined>(this.#ring.capacity).fill(undefined);
   #isLogged = new Uint8Array(this.#ring.capacity);
   #ends = new Float64Array(this.#ring.capacity);
-  #others = new Array<UnbatchedRequest | undefined>(this.#ring.capacity).fill(undefined);
+  #others = new Array<UnbatchedReply | undefined>(this.#ring.capacity).fill(undefined);
+  #otherBytes = 0;
 
   get count(): number {
     return this.#ring.count;
   }
 
   get byteCount(): number {
-    return this.#bytes.length;
+    return this.#bytes.length + this.#otherBytes;
   }
 
   /**
@@ -73,14 +84,10 @@ export class WaitingReplies {
     this.#rounds[index] = round;
     this.#everywhere[index] = everywhere;
     this.#isLogged[index] = isLogged ? 1 : 0;
-    const { out } = this.#bytes;
-    // The origin differs if the coordinator has restarted since the first queued request.
-    if (request instanceof BatchedRequest && id.origin === this.origin) {
-      writeBatchedReply(id.number, reply, out);
-      this.#others[index] = undefined;
-    } else {
-      this.#others[index] = unbatchedRequest(request);
-      out.copy(reply.bytes, reply.start, reply.end);
+    if (isBatchedReply(request, this.origin, reply)) writeBatchedReply(id.number, reply, this.#bytes.out);
+    else {
+      this.#others[index] = unbatchedReply(request, reply);
+      this.#otherBytes += reply.length;
     }
     this.#ends[index] = this.#bytes.end;
   }
@@ -94,7 +101,7 @@ export class WaitingReplies {
     );
     this.#isLogged = ring.moved(this.#isLogged, new Uint8Array(capacity));
     this.#ends = ring.moved(this.#ends, new Float64Array(capacity));
-    this.#others = ring.moved(this.#others, new Array<UnbatchedRequest | undefined>(capacity).fill(undefined));
+    this.#others = ring.moved(this.#others, new Array<UnbatchedReply | undefined>(capacity).fill(undefined));
   }
 
   positionAt(offset: number): number {
@@ -106,8 +113,8 @@ export class WaitingReplies {
   everywhereAt(offset: number): readonly EntryId[] | undefined {
     return this.#everywhere[this.#ring.indexAt(offset)];
   }
-  /** The request at the head of the queue, if its reply needs a message of its own. */
-  get other(): UnbatchedRequest | undefined {
+  /** The reply at the head of the queue, if it needs a message of its own. */
+  get other(): UnbatchedReply | undefined {
     return this.#others[this.#ring.headIndex];
   }
   /** The first replies, up to `max`, that can be sent together. The bytes are borrowed until `remove`. */
@@ -133,6 +140,7 @@ export class WaitingReplies {
     for (; count > 0; count--) {
       const index = this.#ring.headIndex;
       end = this.#ends[index]!;
+      this.#otherBytes -= this.#others[index]?.reply.length ?? 0;
       this.#others[index] = undefined;
       this.#ring.removeHead();
     }
@@ -143,7 +151,7 @@ export class WaitingReplies {
     const requests: UnbatchedRequest[] = [];
     while (this.count > 0) {
       const { other } = this;
-      if (other !== undefined) requests.push(other);
+      if (other !== undefined) requests.push({ id: other.id, attempt: other.attempt });
       else for (const id of requestsOf(this.origin, this.first(1).replies)) requests.push({ id, attempt: 1 });
       this.remove(1);
     }

@@ -50,6 +50,7 @@ function createNode(location: string, startedAt = 1, datacenter = "dc") {
     clock,
     tick,
     staging: {
+      isAllowed: () => true,
       idPrefix: () => location,
       bytesMax: 2 ** 26,
       primaryTimeout: 1000,

@@ -5,7 +5,7 @@ import { concatBytes, encode } from "../../../../../core/lib/bytes.ts";
 import { type ArgumentPart, LARGE_BYTES, STEP_BYTES } from "../../../../../core/lib/large_buffers.ts";
 import { StagedValues, type Staging } from "../../../../../core/replication/messages/staged_values.ts";
 import { CuttingWriter, restoreValues, ValueBytes } from "../../../../../core/replication/messages/value_cuts.ts";
-import type { ValueMessage } from "../../../../../core/replication/messages/value_messages.ts";
+import type { StagingMessage } from "../../../../../core/replication/messages/value_messages.ts";
 import { SimClock } from "../../../../support/sim_clock.ts";
 
 const VALUE = new Uint8Array(LARGE_BYTES).fill(1);
@@ -13,7 +13,7 @@ const VALUE = new Uint8Array(LARGE_BYTES).fill(1);
 /** Three nodes, whose messages take 1 ms unless their link is held. */
 function createNodes(bytesMax = 4 * LARGE_BYTES) {
   const clock = new SimClock();
-  const held = new Map<string, ValueMessage[]>();
+  const held = new Map<string, StagingMessage[]>();
   const expected: ArgumentPart[][] = [[], [], []];
   const nodes: StagedValues[] = [0, 1, 2].map((self) =>
     new StagedValues({

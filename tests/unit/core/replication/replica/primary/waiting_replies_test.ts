@@ -58,9 +58,8 @@ Deno.test("WaitingReplies sends replies to batched requests together, and others
   const rest = waiting.first(waiting.count);
   assertEquals([rest.count, rest.entry, read(rest).at(-1)], [17, 9, [20, "reply 20"]]);
   waiting.remove(17);
-  assertEquals(waiting.other, { id: other.id, attempt: 2 });
-  const { count, replies: { bytes, start, end } } = waiting.first(2);
-  assertEquals([count, decode(bytes, start, end)], [1, "other"]);
+  assertEquals(waiting.other, { id: other.id, attempt: 2, reply: encode("other") });
+  assertEquals(waiting.first(2).count, 1);
   waiting.remove(1);
   assertEquals(read(waiting.first(1)), [[22, "last"]]);
 });
