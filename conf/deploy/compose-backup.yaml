@@ -1,5 +1,5 @@
 # Adds a continuous backup to the cluster of compose.yaml. It goes to the volume backup, unless you set
-# ARCHIVE=s3://bucket/path and the AWS_* variables.
+# ARCHIVE=s3://bucket/path and the AWS_* variables. To encrypt it, add --recipient=age1... to the command.
 services:
   backup:
     image: dynomite:local

@@ -1,5 +1,6 @@
 # A continuous backup of the cluster in kubernetes/. The Secret dynomite-db-archive has ARCHIVE, which is s3://bucket/path
-# or a folder in /backup, and the AWS_* variables.
+# or a folder in /backup, and the AWS_* variables. For a pod's own credentials, set serviceAccountName instead of keys.
+# To encrypt the archive, add --recipient=age1... to the arguments.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

@@ -27,7 +27,7 @@ import { benchAtomic } from "./atomic.ts";
 import { benchTransactions } from "./transactions.ts";
 import { benchTransfers } from "./transfers.ts";
 import { benchWorkers } from "./workers.ts";
-import { benchArchive } from "./archive.ts";
+import { benchArchive, benchEncryption } from "./archive.ts";
 
 export interface BenchFlags {
   /** A few hundred requests, once: shows that everything runs, measures nothing. */
@@ -77,6 +77,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   workers: benchWorkers,
   transfers: benchTransfers,
   archive: benchArchive,
+  encryption: benchEncryption,
   many_keys: benchManyKeys,
   life: benchLife,
   large_values: benchLargeValues,
@@ -99,7 +100,7 @@ const usage = `deno task bench NAME... [options]
   --contenders a,b       only contenders whose name contains a or b
   --commands SET,GET     only these commands
   --loads 50x1,500x16    only these loads: CLIENTSxDEPTH
-  --keys 100000          life, archive: these numbers of keys
+  --keys 100000          life, archive, encryption: these numbers of keys
   --steps join,flush     life: only these steps
   --nodes 3,4            growth: these sizes of the cluster
   --faults a,b           faults: some of ${Object.keys(faults).join(", ")}

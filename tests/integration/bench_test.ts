@@ -101,6 +101,11 @@ if (Deno.build.os === "linux") {
     assertEquals(rows.filter((row) => Number(row[4]) > 0).map((row) => row[1]), ["Redis", "embedded"]);
   });
 
+  testWith(programs, "bench encryption prints the CPU time of two backup agents", async () => {
+    const { rows } = await bench("encryption");
+    assertEquals(rows.filter((row) => /^\d+, \d+ \(/.test(row[2] ?? "")).length, 2);
+  });
+
   testWith(programs, "bench life takes a cluster through all its steps", async () => {
     const { rows } = await bench("life");
     assertEquals(rows.filter((row) => Number(row[6]) > 0).map((row) => row[2]), [...lifeSteps]);

@@ -37,6 +37,7 @@ export const packages: Readonly<Record<string, string>> = {
   "memcached": "memcached",
   "memccapable": "libmemcached-tools",
   "chromium": "chromium",
+  "age": "age",
   "haproxy": "haproxy",
   "promtool": "prometheus",
   "go": "golang-go",

@@ -10,7 +10,7 @@ import { localNodesOf } from "./cluster.ts";
 import { Unavailable } from "../../../protocols/redis/client/errors.ts";
 import { openSession, sessionFlags, type TransferSession } from "./session.ts";
 import { follow, type FollowFlags, followFlags } from "./follow.ts";
-import { findRemoteFile, targetFlags } from "./locations.ts";
+import { findRemoteFile, readRecipients, targetFlags } from "./locations.ts";
 import { onStopSignal } from "./signals.ts";
 import { temporaryFolder } from "../../../protocols/redis/transfer/files/local_files.ts";
 import type { S3File } from "../../../protocols/redis/transfer/stores/s3_file.ts";
@@ -43,7 +43,7 @@ const storeFlags: readonly FlagRow[] = [
   {
     long: "state-dir",
     argument: textArgument("a folder"),
-    doc: "folder for the local files of --follow, s3:// and - (default: the current folder)",
+    doc: "folder for the local files of --follow, --recipient, s3:// and - (default: the current folder)",
   },
 ].map((row) => ({ ...row, wholeName: true }));
 const snapshotFlag: FlagRow = {
@@ -141,6 +141,8 @@ async function save(
   return await writeBackup(path, {
     client,
     progress,
+    recipients: await readRecipients(given),
+    stateDir: given.stateDir ?? ".",
     keep: given.keep ?? 1,
     isForValkey: given.forValkey === true,
     scanReason: given.scan ? "--scan" : findScanReason(topology),

@@ -75,7 +75,7 @@ export async function follow(given: Partial<FollowFlags>): Promise<number> {
   using _signals = onStopSignal((code) => stop.signal.aborted ? Deno.exit(code) : stop.abort());
   if (given.stopWithStdin) void Deno.stdin.readable.pipeTo(new WritableStream()).then(() => stop.abort());
   const { store, identity } = await openStore({ ...given, retrySeconds: STORE_RETRY_SECONDS }, {
-    creates: true,
+    isForAgent: true,
     onRetry: notice,
   });
   const folder = `${stateDir}/dynomite-backup-${createHash("sha256").update(identity).digest("hex").slice(0, 12)}`;
@@ -83,6 +83,7 @@ export async function follow(given: Partial<FollowFlags>): Promise<number> {
   if (outbox === undefined) return 0;
   await new Follower({
     ...{ store, outbox, intervalMs, retainMs, recheckMs, notice, stop },
+    hasOtherKeys: (name) => store.hasOtherKeys(name),
     learnsNodes: given.clients === undefined,
     discover: () => discover(given).catch(asTransferError),
     // The files are read each time, because passwords and certificates are rotated.

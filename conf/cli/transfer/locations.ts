@@ -1,13 +1,16 @@
-/** The places that backup and restore accept besides local files: folders and buckets. */
+/** The places that backup and restore accept besides local files, which are folders and buckets, and their keys. */
 import { isUrl } from "../../../protocols/redis/client/endpoint.ts";
 import { TransferError } from "../../../protocols/redis/client/errors.ts";
 import { describeReadError } from "../../../core/system/read_error.ts";
+import { type ArchiveKeys, EncryptedStore } from "../../../protocols/redis/transfer/archive/encrypted_store.ts";
+import { Identities, isEncrypted, needsKey, Recipients } from "../../../protocols/redis/transfer/files/age.ts";
+import { type SourceFile } from "../../../protocols/redis/transfer/files/file_import.ts";
+import { writePlainCopy } from "../../../protocols/redis/transfer/files/plain_copy.ts";
 import { findCredentials } from "../../../protocols/redis/transfer/stores/credential_sources.ts";
 import { FolderStore } from "../../../protocols/redis/transfer/stores/folder_store.ts";
 import { S3File } from "../../../protocols/redis/transfer/stores/s3_file.ts";
 import { locateS3 } from "../../../protocols/redis/transfer/stores/s3_location.ts";
 import { S3Store } from "../../../protocols/redis/transfer/stores/s3_store.ts";
-import type { Store } from "../../../protocols/redis/transfer/stores/store.ts";
 import { oneOf } from "../../options/value_types.ts";
 import { FlagError, type FlagRow, refuseFlags, textArgument } from "../shared/getopt.ts";
 import { notice } from "../shared/progress.ts";
@@ -18,6 +21,8 @@ export interface LocationFlags extends SessionFlags {
   readonly instanceRole: true;
   readonly sse: string;
   readonly sseKmsKeyId: string;
+  readonly recipients: readonly string[];
+  readonly identityFile: string;
   readonly stateDir: string;
 }
 
@@ -39,8 +44,39 @@ const sseFlags: readonly FlagRow[] = [
   { long: "sse-kms-key-id", argument: { ...textArgument("a key's id"), shown: "ID" }, doc: "the key for aws:kms" },
 ];
 /** The flags for the place that a backup is read from, and for the one that it is written to. */
-export const sourceFlags: readonly FlagRow[] = bucketFlags;
-export const targetFlags: readonly FlagRow[] = [...bucketFlags, ...sseFlags];
+export const sourceFlags: readonly FlagRow[] = [...bucketFlags, {
+  long: "identity",
+  field: "identityFile",
+  argument: { ...textArgument("a file name"), shown: "FILE" },
+  doc: "decrypt with the private keys in this file of age-keygen",
+  wholeName: true,
+}];
+export const targetFlags: readonly FlagRow[] = [...bucketFlags, ...sseFlags, {
+  long: "recipient",
+  field: "recipients",
+  argument: { ...textArgument("a public key"), shown: "KEY" },
+  repeated: true,
+  doc: "encrypt with age for this public key; can be repeated",
+}];
+
+export async function readRecipients({ recipients }: Partial<LocationFlags>): Promise<Recipients | undefined> {
+  return recipients && await Recipients.of(recipients);
+}
+async function readIdentities({ identityFile: path }: Partial<LocationFlags>): Promise<Identities | undefined> {
+  // An error about the file would print the key.
+  if (path?.startsWith("AGE-SECRET-KEY-")) throw new FlagError("--identity: expected a file name, got a private key");
+  return path === undefined ? undefined : await Identities.of((await readFlagFile(path))!, path);
+}
+
+/** Returns a decrypted copy of a single backup, or the file itself if it isn't encrypted. */
+export async function decrypted(file: SourceFile, given: Partial<LocationFlags>): Promise<SourceFile> {
+  if (!await isEncrypted(file.path)) return file;
+  const identities = await readIdentities(given);
+  if (identities === undefined) throw needsKey(file.name);
+  const chunks = identities.decrypt(file.name, (await Deno.open(file.path)).readable);
+  const path = await writePlainCopy(file.name, chunks, given.stateDir ?? ".");
+  return { ...file, path, size: (await Deno.stat(path)).size };
+}
 
 /** Returns undefined for a local path. */
 async function findBucket(given: Partial<LocationFlags>, onRetry = notice) {
@@ -73,17 +109,22 @@ export async function findRemoteFile(given: Partial<LocationFlags>): Promise<S3F
 /** The archive that the operand names. `identity` is the same for each way to name it. */
 export async function openStore(
   given: Partial<LocationFlags>,
-  { creates = false, onRetry = notice } = {},
-): Promise<{ store: Store; identity: string }> {
+  { isForAgent = false, onRetry = notice } = {},
+): Promise<{ store: EncryptedStore; identity: string }> {
+  const keys: ArchiveKeys = isForAgent
+    ? { role: "agent", recipients: await readRecipients(given) }
+    : { role: "reader", identities: await readIdentities(given) };
   const bucket = await findBucket(given, onRetry);
-  if (bucket !== undefined) return { store: new S3Store(...bucket), identity: `${bucket[0].url}/${bucket[0].key}` };
+  if (bucket !== undefined) {
+    return { store: new EncryptedStore(new S3Store(...bucket), keys), identity: `${bucket[0].url}/${bucket[0].key}` };
+  }
   const path = given.operands![0]!;
   if (path === "-" || (await Deno.stat(path).catch(() => undefined))?.isDirectory === false) {
     throw new TransferError(`${path}: expected the folder or s3:// prefix of a continuous backup, got a file`);
   }
-  if (creates) await Deno.mkdir(path, { recursive: true, mode: 0o700 });
+  if (isForAgent) await Deno.mkdir(path, { recursive: true, mode: 0o700 });
   const identity = await Deno.realPath(path).catch((error) => {
     throw new TransferError(`can't read ${path}: ${describeReadError(error)}`);
   });
-  return { store: new FolderStore(path), identity };
+  return { store: new EncryptedStore(new FolderStore(path), keys), identity };
 }

@@ -14,6 +14,7 @@ import {
 import { restoreContent } from "../../../protocols/redis/transfer/files/file_restore.ts";
 import { temporaryFolder } from "../../../protocols/redis/transfer/files/local_files.ts";
 import { isRdbFile } from "../../../protocols/redis/transfer/files/rdb_reader.ts";
+import { parseName } from "../../../protocols/redis/transfer/archive/encrypted_store.ts";
 import { timeOf } from "../../../protocols/redis/transfer/archive/format.ts";
 import type { Job } from "../../../protocols/redis/transfer/job.ts";
 import { Selection } from "../../../protocols/redis/transfer/keys.ts";
@@ -26,7 +27,7 @@ import { notice, Progress } from "../shared/progress.ts";
 import { listArchive, printCheck } from "./archive_reports.ts";
 import { EXIT_CODES, fileSource, flagsWith, type ImportFlags, runImport, type Source } from "./import_command.ts";
 import { awaitLastFlush } from "./last_flush.ts";
-import { findRemoteFile, type LocationFlags, openStore, sourceFlags } from "./locations.ts";
+import { decrypted, findRemoteFile, type LocationFlags, openStore, sourceFlags } from "./locations.ts";
 import { SetupPlan } from "./restore_setup.ts";
 import { onStopSignal } from "./signals.ts";
 import { isUrl } from "../../../protocols/redis/client/endpoint.ts";
@@ -161,11 +162,11 @@ async function findBackup(given: Given): Promise<Backup> {
   const remote = await findRemoteFile(given);
   if (remote === undefined) {
     const names = await new FolderStore(name).list().catch(() => []);
-    if (names.some(timeOf)) throw new FlagError(`${name}: ${ARCHIVE_HINT}`);
+    if (names.some((stored) => timeOf(parseName(stored).name))) throw new FlagError(`${name}: ${ARCHIVE_HINT}`);
     const { files, identity } = await fileSource(given);
-    const [first] = files as [SourceFile];
+    const first = await decrypted(files[0]!, given);
     if ((first.name !== name && name !== "-") || !await isRdbFile(first.path)) throw notRdb;
-    return { identity, open: (job) => read(files, job) };
+    return { identity, open: (job) => read([first], job) };
   }
   const stat = await remote.stat();
   if (stat === undefined) throw new TransferError(`${name}: no such object; ${ARCHIVE_HINT}`);
@@ -174,9 +175,10 @@ async function findBackup(given: Given): Promise<Backup> {
     async open(job) {
       const path = `${await temporaryFolder(given.stateDir ?? ".")}/backup.rdb`;
       await remote.download(path, job.progress);
-      const [file] = await findFiles(path, given.stateDir ?? ".") as [SourceFile];
+      const [found] = await findFiles(path, given.stateDir ?? ".") as [SourceFile];
+      const file = await decrypted({ ...found, name }, given);
       if (!await isRdbFile(file.path)) throw notRdb;
-      return await read([{ ...file, name }], job);
+      return await read([file], job);
     },
   };
 }

@@ -3,7 +3,8 @@ import { readLibraries } from "../engine/dump/libraries.ts";
 import type { Entry } from "../engine/dump/rdb_file.ts";
 import { NoSnapshot, readOneByOne, readSnapshots, type SourceParts } from "./backup_sources.ts";
 import { TransferError } from "../client/errors.ts";
-import { replaceFile } from "./files/local_files.ts";
+import type { Recipients } from "./files/age.ts";
+import { replaceFile, temporaryFolder } from "./files/local_files.ts";
 import { RdbWriter } from "./files/rdb_writer.ts";
 import { retireBackup } from "./former_backups.ts";
 
@@ -16,6 +17,9 @@ export interface BackupParts extends SourceParts {
   readonly keep: number;
   /** Valkey has to be able to load the file. */
   readonly isForValkey: boolean;
+  /** Encrypts the file. Until then, its content is in a temporary folder in `stateDir`. */
+  readonly recipients: Recipients | undefined;
+  readonly stateDir: string;
 }
 
 /** The first attempt can fail because a node or its server restarts. */
@@ -24,14 +28,33 @@ const SNAPSHOT_ATTEMPTS = 2;
 /** Returns the number of keys. */
 export function writeBackup(path: string, parts: BackupParts): Promise<number> {
   return replaceFile(path, async (file) => {
-    const folder = `${path}.partial-keys`;
-    const writer = await writeKeys(file, folder, parts)
-      .finally(() => Deno.remove(folder, { recursive: true }).catch(() => {}));
-    await writer.finish();
-    const notice = await retireBackup(path, { keys: writer.keys, bytes: (await file.stat()).size }, parts.keep);
+    const { recipients } = parts;
+    const keys = await (recipients ? writeEncrypted(file, recipients, parts) : writePlain(file, path, parts));
+    const notice = await retireBackup(path, { keys, bytes: (await file.stat()).size }, parts.keep);
     if (notice !== undefined) parts.progress.notice(notice);
-    return writer.keys;
+    return keys;
   });
+}
+
+async function writePlain(file: Deno.FsFile, path: string, parts: BackupParts): Promise<number> {
+  const folder = `${path}.partial-keys`;
+  const writer = await writeKeys(file, folder, parts)
+    .finally(() => Deno.remove(folder, { recursive: true }).catch(() => {}));
+  await writer.finish();
+  return writer.keys;
+}
+
+/** An RDB file's header is known only at its end, so it can't be encrypted while it is written. */
+async function writeEncrypted(file: Deno.FsFile, recipients: Recipients, parts: BackupParts): Promise<number> {
+  const path = `${await temporaryFolder(parts.stateDir)}/plain.rdb`;
+  using plain = await Deno.open(path, { createNew: true, read: true, write: true, mode: 0o600 });
+  // Without a name, it doesn't outlast a crash. Windows can't delete an open file.
+  if (Deno.build.os !== "windows") await Deno.remove(path);
+  const keys = await writePlain(plain, path, parts);
+  parts.progress.begin("encrypting");
+  await recipients.encryptFile(plain, file);
+  await file.sync();
+  return keys;
 }
 
 async function writeKeys(file: Deno.FsFile, folder: string, parts: BackupParts): Promise<RdbWriter> {

@@ -13,7 +13,7 @@ Deno.test("systemd, Compose and Kubernetes start a backup agent", () => {
   const { image, args } = spec!.template.spec!.containers[0]!;
   assertEquals(image, container.image);
   const { command } = (parse(backupText) as { services: { backup: { command: string[] } } }).services.backup;
-  const line = /^ExecStart=\S+ (.*)/m.exec(unit)![1]!.replace("${RETAIN}", /RETAIN=(\w+)/.exec(unit)![1]!);
+  const line = /^ExecStart=\S+ (.*) \$OPTIONS/m.exec(unit)![1]!.replace("${RETAIN}", /RETAIN=(\w+)/.exec(unit)![1]!);
   for (const [name, ...rest] of [args!, command, line.split(" ")]) {
     assertEquals([name, "follow" in readCommand(rest, backupCommand)], ["backup", true]);
   }

@@ -43,6 +43,8 @@ export interface UploaderOptions {
   /** The duration of a pass over the stored objects. */
   readonly recheckMs: number;
   readonly notice: (text: string) => void;
+  /** True for an object that isn't encrypted for the current recipients. */
+  readonly hasOtherKeys?: (name: string) => boolean;
   /** A monotonic clock in ms. */
   readonly now?: () => number;
 }
@@ -208,24 +210,29 @@ export class Uploader {
   }
 
   async #audit(): Promise<void> {
-    const { retainMs, notice } = this.#options;
+    const { retainMs, notice, hasOtherKeys = () => false } = this.#options;
     this.#headId ??= this.#recorder.tip?.id;
     const catalog = await this.#list();
     const hasNewLoss = await this.#findFaults(catalog);
     const { intact } = catalog;
     const head = intact.find(this.#headId ?? NO_PARENT);
     const { tip, isInSnapshot } = this.#recorder;
+    const awaitsSnapshot = tip?.base === undefined || this.#outbox.find(parseSnapshot) !== undefined;
     this.#auditedAt = this.#now();
     if (head !== undefined && intact.periodOf(head) !== undefined) {
       if (this.#restorable === undefined) notice(`${this.#store.name} is restorable up to ${formatTime(head.to)}`);
       this.#restorable = head;
+      if (!awaitsSnapshot && intact.neededFor(head).some(hasOtherKeys)) {
+        notice("the recipients have changed; taking a snapshot, so that new moments need only their keys");
+        tip!.base = undefined;
+      }
       // One wrong clock, here or at the nodes, must not delete the archive.
       return this.discard(catalog.obsolete(Math.min(Date.now(), head.to) - retainMs));
     }
     this.#restorable = undefined;
-    if (tip?.base === undefined || this.#outbox.find(parseSnapshot) !== undefined) return;
+    if (awaitsSnapshot) return;
     if (!isInSnapshot) notice(`${this.#store.name} lacks objects that new changes need; taking a snapshot`);
-    tip.base = undefined;
+    tip!.base = undefined;
     const listed = catalog.find(this.#headId ?? NO_PARENT);
     if (hasNewLoss || (listed && catalog.periodOf(listed))) return;
     // Without a snapshot or later objects, the listing can't name what is missing.
