@@ -31,7 +31,9 @@ const changes = {
   hasClock: ["7.4", "9.1"],
   /** A consumer group's `entries-read` and `lag` account for entries that were removed before it read them. */
   countsRemovedEntries: ["7.2", undefined],
-  /** A group's `entries-read` includes trimmed entries, and can't be set above the stream's `entries-added`. */
+  /** A read counts `entries-read` anew if the group's last entry was trimmed, or one after it was deleted. */
+  checksLastRead: ["7.2", "9.1"],
+  /** A group's `entries-read` can't be set above the stream's `entries-added`. */
   limitsEntriesRead: ["8.8", undefined],
   /** LREM refuses a count that it can't negate. */
   checksRemovalCount: ["7.4", "9.1"],

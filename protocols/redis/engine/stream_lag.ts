@@ -47,9 +47,8 @@ export function advance(
 ): ConsumerGroup {
   const next = { ...group };
   for (const id of ids) {
-    const isValid = dialect.countsRemovedEntries
-      ? validCount(next, stream) !== undefined && (next.lastId >= stream.firstId || !dialect.limitsEntriesRead)
-      : !hasGapFrom(stream, id);
+    const isValid = !dialect.checksLastRead ? !hasGapFrom(stream, id) : next.lastId >= stream.firstId &&
+      (dialect.countsRemovedEntries ? validCount(next, stream) !== undefined : !hasGapFrom(stream, next.lastId));
     if (next.readCount !== undefined && isValid) next.readCount++;
     else if (stream.added > 0) {
       next.readCount = (dialect.countsRemovedEntries ? safeCountUntil : countUntil)(stream, id);
