@@ -67,6 +67,8 @@ export class RedisEffects {
    * against an older write that hasn't arrived here yet.
    */
   logsAbsent = false;
+  /** Set if a server runs the writes, instead of the embedded engine. */
+  isOfServer = false;
   /** False while the cluster version lacks `Feature.PartEffects`. */
   allowsParts = (): boolean => true;
   /** Set if the datastores of all nodes have the commands of Redis 8.8, so that effects may use them. */
@@ -321,9 +323,10 @@ export class RedisEffects {
       const outcome = this.#writeOne(fixed, cursor, nowMs, isRemote, out);
       return outcome === Outcome.Written ? out.finish(write) : outcome === Outcome.AsIs ? fixed : undefined;
     }
+    const expiredAt = this.isOfServer ? nowMs : undefined;
     if (isFieldIncrement(write)) {
       if (isRemote) return fixed;
-      writeFields(write, this.#state, out);
+      writeFields(write, this.#state, out, expiredAt);
       return out.finish(write);
     }
     const { row } = write.command as RedisCommand;
@@ -334,7 +337,7 @@ export class RedisEffects {
     }
     const needed = this.#stateOf(write);
     if (needed === State.Fields) {
-      writeFields(write, this.#state, out);
+      writeFields(write, this.#state, out, expiredAt);
       return out.count === 0 ? undefined : out.finish(write);
     }
     if (needed === State.Length && write.command.name === "xadd") {

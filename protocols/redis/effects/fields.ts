@@ -58,19 +58,24 @@ export function writeFieldsQuery(write: Request, out: CommandWriter): void {
   writeList(write, fields, out);
 }
 
-/** `cursor` is directly before the two replies to the query. */
-export function writeFields(write: Request, cursor: ReplyCursor, out: CommandWriter): void {
+/**
+ * `cursor` is directly before the two replies to the query. A field that has expired between them gets the time
+ * `expiredAt`, if there is one: a server may not have removed it yet, so its hash can outlast a deletion in the log.
+ */
+export function writeFields(write: Request, cursor: ReplyCursor, out: CommandWriter, expiredAt = MISSING): void {
   const fields = fieldsOf(write);
   const { isError } = cursor.next();
   const values = fields.args;
-  const contents: Uint8Array[] = [];
-  while (!isError && contents.length < fields.count) contents.push(cursor.next().value);
+  const contents: (Uint8Array | undefined)[] = [];
+  while (!isError && contents.length < fields.count) contents.push(cursor.next().isNull ? undefined : cursor.value);
   const hasTimes = cursor.next().count > 0;
   /** The fields with each expiry time. */
   const found = new Map<number, KeyList>();
   const present: number[] = [];
   for (let i = 0; i < contents.length; i++) {
-    const time = hasTimes ? cursor.next().integer : -1;
+    let time = hasTimes ? cursor.next().integer : -1;
+    if (contents[i] === undefined) time = MISSING;
+    else if (time === MISSING) time = expiredAt;
     if (time !== MISSING) present.push(i);
     if (time === -1) continue;
     if (!found.has(time)) found.set(time, new KeyList());

@@ -75,8 +75,6 @@ firstArg.add(1);
 export class LoggedEffects extends RedisEffects {
   /** The instance that the node's replication logs use. A script that runs on scratch copies has a separate one. */
   logged: Pick<LoggedEffects, "logsAbsent" | "logsParts" | "usesLaterCommands"> = this;
-  /** Set if a server runs the writes, instead of the embedded engine. */
-  isOfServer = false;
   /** True if the server's ACL forbids a query. Shared forms (shared.ts) then do without it. */
   isDenied = (_query: Request): boolean => false;
   readonly #table: CommandTable;

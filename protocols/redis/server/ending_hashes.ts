@@ -7,6 +7,7 @@
  * replica became the primary are missed, and so are those whose slot was reused.
  */
 import type { EffectList } from "../../../core/effects/effect_list.ts";
+import { LOCKS_DATABASE } from "../../../core/effects/locks.ts";
 import { equalsIgnoreCase } from "../../../core/lib/bytes.ts";
 import { integerAt, ReplyCursor } from "../wire/reply_cursor.ts";
 import { hashOfKey } from "./recent_overwrites.ts";
@@ -15,6 +16,8 @@ import { hashOfKey } from "./recent_overwrites.ts";
 const NEAR_MS = 250;
 /** The server's clock differs by at most this much. */
 const SKEW_MS = 20;
+/** Redis keeps a hash until it gets around to removing the expired fields. */
+const REMOVED_MS_MAX = 60_000;
 const LETTER_H = 0x68;
 const SLOT_BITS = 19;
 /** A key has one slot for the times of each period of 256 ms, and one for the time that was set last. */
@@ -35,12 +38,12 @@ export class EndingHashes {
   check(effects: EffectList, now: number, report: Report): void {
     const times = this.#times ??= new Int32Array(1 << SLOT_BITS);
     for (effects.rewind(); effects.next();) {
-      if (!effects.hasKeys || effects.start === effects.end) continue;
+      if (!effects.hasKeys || effects.start === effects.end || effects.database === LOCKS_DATABASE) continue;
       const { bytes } = effects;
       const cursor = this.#cursor.beginAt(bytes, effects.start);
       const { count } = cursor;
       const { start, end } = cursor.next();
-      if (count < 3) continue;
+      if (count < 3 || equalsIgnoreCase(bytes, start, end, "hdel")) continue;
       const key = hashOfKey(0, bytes, cursor.next().start, cursor.end);
       if (equalsIgnoreCase(bytes, start, end, "hpexpireat")) this.#add(key, integerAt(bytes, cursor.next().start) | 0);
       else if (effects.readsOtherKeys) {
@@ -56,18 +59,21 @@ export class EndingHashes {
   }
   #mayHaveEnded(key: number, now: number): boolean {
     const times = this.#times!;
+    const lastSlot = slotOf(key, LAST_FIELD);
+    const lastAge = times[lastSlot] === 0 ? Infinity : now - times[lastSlot]! | 0;
     // A hash whose fields keep being renewed doesn't end.
-    if ((times[slotOf(key, LAST_FIELD)]! - now | 0) > NEAR_MS) return false;
-    let isNear = false;
+    if (lastAge < -NEAR_MS) return false;
+    let isNear = lastAge < REMOVED_MS_MAX && this.#take(lastSlot, now);
     for (let period = now - NEAR_MS >> PERIOD_BITS; period <= now + NEAR_MS >> PERIOD_BITS; period++) {
       const slot = slotOf(key, period);
-      const age = now - times[slot]! | 0;
-      if (times[slot] === 0 || Math.abs(age) > NEAR_MS) continue;
-      // The value that is logged now is from after that time.
-      if (age > SKEW_MS) times[slot] = 0;
-      isNear = true;
+      if (times[slot] !== 0 && Math.abs(now - times[slot]! | 0) <= NEAR_MS) isNear = this.#take(slot, now);
     }
     return isNear;
+  }
+  /** Forgets a time that has surely passed: the value that is logged now is from after it. */
+  #take(slot: number, now: number): true {
+    if ((now - this.#times![slot]! | 0) > SKEW_MS) this.#times![slot] = 0;
+    return true;
   }
 }
 

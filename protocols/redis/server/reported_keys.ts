@@ -135,6 +135,8 @@ export class ReportedKeys {
     const keys = [...this.#asked.values()];
     this.#parts.copyValues(keys, (values) => {
       if (values === undefined) return this.#putBack();
+      // Commands have run since the keys were counted.
+      this.#addDerived();
       keys.forEach((key, i) => this.#log(key, values[i]!));
       this.#answered();
     });

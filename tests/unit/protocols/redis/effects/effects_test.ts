@@ -338,6 +338,12 @@ Deno.test("commands for the expiry times of fields are logged as what they have 
     assertEquals(show(effects.queryFor(write)), query, line);
     assertEquals(show(effects.effectOf(write, NOW, reply("*[:1]"), reply(state))), effect, line);
   }
+  const write = request("HEXPIRE h 1 FIELDS 1 a");
+  own.resolve(write);
+  const ifExpiredBetweenQueries = () => show(effects.effectOf(write, NOW, reply("*[:1]"), reply("*[*[$1] *[:-2]]")));
+  assertEquals(ifExpiredBetweenQueries(), "HDEL h a");
+  effects.isOfServer = true;
+  assertEquals(ifExpiredBetweenQueries(), `HSET h a 1; HPEXPIREAT h ${NOW} FIELDS 1 a`);
 });
 
 Deno.test("deletions of later versions are logged in the form of older ones", () => {

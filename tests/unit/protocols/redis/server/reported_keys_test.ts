@@ -127,6 +127,20 @@ Deno.test("ReportedKeys logs keys again that were derived from an expired one", 
   assertEquals(test.logged(), ["copy"]);
 });
 
+Deno.test("ReportedKeys logs a key that was derived while its source was being queried", () => {
+  const test = new Test();
+  const { keys, existing } = test;
+  keys.lead();
+  existing.add("source").add("copy");
+  keys.add(reportOf("source"));
+  test.waiting.shift()!();
+  keys.noteDerived([{ ...overwrite("copy"), readsOtherKeys: true }]);
+  test.answer();
+  assertEquals(test.logged(), ["source"]);
+  test.answer();
+  assertEquals(test.logged(), ["copy"]);
+});
+
 Deno.test("ReportedKeys trusts a follower's key that the log has replaced, before or after the report", () => {
   const test = new Test();
   const { keys, existing } = test;
