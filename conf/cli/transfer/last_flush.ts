@@ -65,7 +65,9 @@ export async function awaitLastFlush(store: Store, given: Partial<SessionFlags>,
     if (newest === undefined) return catalog;
     const { source } = await readTip(store, newest.name) ?? {};
     // Another cluster's flushes say nothing about this archive, but those of another datacenter do.
-    if (source && target && !isSameSource(source, { ...target.source, datacenter: source.datacenter })) {
+    const differs = source && target && !isSameSource(source, { ...target.source, datacenter: source.datacenter });
+    // Without an id, a cluster that has a backup agent may be the same one under another address.
+    if (differs && (source.cluster !== undefined || typeof ageMs !== "number")) {
       session.progress.notice(`the archive is of another cluster, and ends at ${formatTime(newest.to)}`);
       return catalog;
     }

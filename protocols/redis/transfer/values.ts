@@ -30,8 +30,14 @@ export function liveValueOf(entry: Entry, now: number): DumpedValue {
 export function endOf(entry: Entry): number {
   const end = entry.expiresAt || Infinity;
   if (!hasExpiringFields(entry.type)) return end;
-  const times = readPayload(payloadOf(entry)).fieldExpiries ?? [0];
-  return Math.min(end, times.reduce((last, time) => Math.max(last, time || Infinity), 0));
+  try {
+    const times = readPayload(payloadOf(entry)).fieldExpiries ?? [0];
+    return Math.min(end, times.reduce((last, time) => Math.max(last, time || Infinity), 0));
+  } catch (error) {
+    // Writing the key reports the damage.
+    if (error instanceof BadPayload) return end;
+    throw error;
+  }
 }
 
 export function haveEqualBytes(a: Entry | undefined, b: Entry | undefined): boolean {

@@ -71,6 +71,8 @@ export class Follower {
   #requestedAt = 0;
   /** The connections to nodes of a release that knows neither faults nor requests. */
   readonly #outdated = new WeakSet<Connection>();
+  /** The connections whose user may not count the keys. */
+  readonly #uncounted = new WeakSet<Connection>();
 
   constructor(parts: FollowerParts) {
     this.#parts = parts;
@@ -232,7 +234,9 @@ export class Follower {
   /** Checks that the node belongs to the archive's datacenter, and only then reports to it. */
   async #exchange(control: Connection, address: Address): Promise<void> {
     const recorder = this.#recorder;
-    const [info] = await control.call([["INFO", "keyspace"]]);
+    const [info] = this.#uncounted.has(control) ? [] : await control.call([["INFO", "keyspace"]]);
+    // Each denial would appear in ACL LOG.
+    if (info instanceof ErrorReply && info.text.startsWith("NOPERM")) this.#uncounted.add(control);
     const reply = await control.expect(["DYNO_BACKUP", "SOURCE"]);
     const { source, settings, options, time } = parse(sourceReply, JSON.parse(textOf(reply)));
     source.nodes = [address, ...source.nodes.filter((node) => nameOf(node) !== nameOf(address))].slice(
