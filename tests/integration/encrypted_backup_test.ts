@@ -4,7 +4,14 @@ import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes 
 import { generateHybridIdentity, generateX25519Identity, identityToRecipient } from "age-encryption";
 import { ByteWriter, encode } from "../../core/lib/bytes.ts";
 import { EncryptedStore, parseName } from "../../protocols/redis/transfer/archive/encrypted_store.ts";
-import { BadObject, pack, readObject, unpack, writeRecord } from "../../protocols/redis/transfer/archive/format.ts";
+import {
+  BadObject,
+  pack,
+  readObject,
+  summarize,
+  unpack,
+  writeRecord,
+} from "../../protocols/redis/transfer/archive/format.ts";
 import { Identities, Recipients } from "../../protocols/redis/transfer/files/age.ts";
 import { FolderStore } from "../../protocols/redis/transfer/stores/folder_store.ts";
 import { MemoryBucket } from "../support/memory_bucket.ts";
@@ -65,7 +72,7 @@ Deno.test("EncryptedStore shows the agent no data, but a change of any byte", as
   writeRecord({ type: "setup", time: 1, users: ["user a #hash"], settings: {} }, out);
   writeRecord({ type: "keys" }, out, encode("value"));
   const object = pack("a", out.take());
-  for (let attempt = 0; attempt < 2; attempt++) await agent.put("a", object);
+  for (let attempt = 0; attempt < 2; attempt++) await agent.put("a", object, summarize("a", unpack("a", object)));
   assertEquals((await readObject(agent, "a")).map(({ type }) => type), ["gap"]);
   const identities = await Identities.of(await Deno.readTextFile(`${keys.path}/key`), "key");
   const reader = new EncryptedStore(files, { role: "reader", identities });

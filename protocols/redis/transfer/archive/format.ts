@@ -172,6 +172,16 @@ export function pack(name: string, records: Uint8Array): Uint8Array {
   return gzipSync(concatBytes(first.take(), records), { level: 1, chunkSize: 2 ** 18 });
 }
 
+/** The records that an agent needs of a stored object, packed as an object of the same name. They have no user data. */
+export function summarize(name: string, records: readonly ArchiveRecord[]): Uint8Array {
+  const out = new ByteWriter();
+  for (const record of [records.find(({ type }) => type === "gap"), records.findLast(({ type }) => type === "tip")]) {
+    if (record !== undefined) writeRecord(record, out);
+  }
+  // The copy doesn't retain zlib's large buffer.
+  return Uint8Array.from(pack(name, out.take()));
+}
+
 /** An object is missing or damaged. */
 export class BadObject extends TransferError {
   constructor(readonly object: string, problem: string) {

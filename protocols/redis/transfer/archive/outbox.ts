@@ -2,6 +2,7 @@
  * The backup agent's local folder: the objects that wait for their upload, and a journal of the open segment. Both survive a
  * crash of the process. Nothing is fsynced: after a power failure, checksums show what is lost, which leaves a gap.
  */
+import { crc32 } from "node:zlib";
 import { bytes as formatSize } from "../../../../core/lib/amounts.ts";
 import { sleep } from "../../../../core/system/clock.ts";
 import { tryLock } from "../../../../core/system/file_lock.ts";
@@ -9,7 +10,7 @@ import { messageOf } from "../../../../core/system/logger.ts";
 import { isSystemError, TransferError } from "../../client/errors.ts";
 import { unlessMissing } from "../files/local_files.ts";
 import { writeAll } from "../files/write_all.ts";
-import { type ArchiveRecord, pack, readRecords, timeOf, unlessBad, unpack } from "./format.ts";
+import { type ArchiveRecord, pack, readRecords, summarize, timeOf, unlessBad, unpack } from "./format.ts";
 
 const POLL_MS = 100;
 /** The least space that a file takes. */
@@ -21,20 +22,26 @@ interface OutboxOptions {
   readonly signal: AbortSignal;
 }
 
+/** What is known of a file that this process has written, so that it needn't be unpacked. */
+interface Written {
+  readonly checksum: number;
+  readonly summary: Uint8Array;
+}
+
 export class Outbox implements Disposable {
   readonly #options: OutboxOptions;
   readonly #journal: Deno.FsFile;
   /** A write to the journal has failed, so later records must not follow. */
   #isJournalCut = false;
-  /** The waiting objects, oldest first. `isOwn`: this process has written the file. */
-  readonly #objects = new Map<string, { readonly bytes: number; readonly isOwn: boolean }>();
+  /** The waiting objects, oldest first. */
+  readonly #objects = new Map<string, { readonly bytes: number; readonly written: Written | undefined }>();
   #bytes = 0;
 
   private constructor(readonly folder: string, journal: Deno.FsFile, options: OutboxOptions) {
     this.#journal = journal;
     this.#options = options;
     const names = [...Deno.readDirSync(folder)].map(({ name }) => name).filter((name) => timeOf(name) !== undefined);
-    for (const name of names.sort()) this.#note(name, Deno.statSync(`${folder}/${name}`).size, false);
+    for (const name of names.sort()) this.#note(name, Deno.statSync(`${folder}/${name}`).size);
   }
 
   /** Waits while another agent has the folder. Returns undefined if the signal ends the wait. */
@@ -70,7 +77,7 @@ export class Outbox implements Disposable {
       if (signal.aborted) throw new TransferError(problem);
       notice(`${problem}; not reading changes until there is room`);
     }
-    this.#note(name, bytes.length, true);
+    this.#note(name, bytes.length, { checksum: crc32(bytes), summary: summarize(name, readRecords(records).records) });
   }
   #write(name: string, bytes: Uint8Array): string | undefined {
     const { bytesMax, signal } = this.#options;
@@ -83,17 +90,21 @@ export class Outbox implements Disposable {
       return error.message;
     }
   }
-  #note(name: string, size: number, isOwn: boolean): void {
-    this.#objects.set(name, { bytes: size + BLOCK_BYTES, isOwn });
+  #note(name: string, size: number, written?: Written): void {
+    this.#objects.set(name, { bytes: size + BLOCK_BYTES, written });
     this.#bytes += size + BLOCK_BYTES;
   }
 
   /** Returns undefined if the file is lost or damaged. */
-  async read(name: string): Promise<Uint8Array | undefined> {
+  async read(name: string): Promise<{ bytes: Uint8Array; summary: Uint8Array } | undefined> {
     const bytes = await Deno.readFile(`${this.folder}/${name}`).catch(unlessMissing);
+    const { written } = this.#objects.get(name)!;
+    if (bytes === undefined) return undefined;
+    if (written !== undefined) {
+      return crc32(bytes) === written.checksum ? { bytes, summary: written.summary } : undefined;
+    }
     try {
-      if (!this.#objects.get(name)!.isOwn) unpack(name, bytes);
-      return bytes;
+      return { bytes, summary: summarize(name, unpack(name, bytes)) };
     } catch (error) {
       return unlessBad(error);
     }

@@ -121,9 +121,10 @@ export class Uploader {
 
   async #upload(name: string): Promise<void> {
     if (this.#obsolete.has(name)) return await this.#outbox.remove(name);
-    const [bytes, segment] = [await this.#outbox.read(name), parseSegment(name)];
-    if (bytes === undefined) this.#options.notice(`${name} was damaged in ${this.#outbox.folder}, and is lost`);
-    const isStored = bytes !== undefined && await this.#put(name, bytes);
+    const [object, segment] = [await this.#outbox.read(name), parseSegment(name)];
+    const isStored = object !== undefined;
+    if (isStored) await this.#put(name, object.bytes, object.summary);
+    else this.#options.notice(`${name} was damaged in ${this.#outbox.folder}, and is lost`);
     this.hasStored ||= isStored;
     await this.#outbox.remove(name);
     if (segment !== undefined) {
@@ -135,19 +136,13 @@ export class Uploader {
     const isLate = this.#now() - (this.#auditedAt ?? 0) > intervalMs;
     if (isLate || !isStored || parseSnapshot(name)) this.#auditedAt = undefined;
   }
-  /** Returns false if the bytes were damaged already. Throws if the store has lost or changed them. */
-  async #put(name: string, bytes: Uint8Array): Promise<boolean> {
-    try {
-      await this.#store.put(name, bytes);
-      await readObject(this.#store, name);
-      return true;
-    } catch (error) {
+  /** Throws if the store has lost or changed the object. */
+  async #put(name: string, bytes: Uint8Array, summary: Uint8Array): Promise<void> {
+    await this.#store.put(name, bytes, summary);
+    await readObject(this.#store, name).catch((error) => {
       if (!(error instanceof BadObject)) throw error;
-      const own = await Promise.try(unpack, name, bytes).then(() => undefined, (error: Error) => error);
-      if (own === undefined) throw new Unavailable(`${this.#store.name}: just after its upload, ${error.message}`);
-      await this.#noteDamage(name, own);
-      return false;
-    }
+      throw new Unavailable(`${this.#store.name}: just after its upload, ${error.message}`);
+    });
   }
 
   /** Returns false if no object is due. */

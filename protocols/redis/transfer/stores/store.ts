@@ -2,8 +2,8 @@
 export interface Store {
   /** The location, for messages. */
   readonly name: string;
-  /** The object appears whole or not at all. */
-  put(name: string, bytes: Uint8Array): Promise<void>;
+  /** The object appears whole or not at all. If it gets encrypted, `summary` stays readable without the key. */
+  put(name: string, bytes: Uint8Array, summary?: Uint8Array): Promise<void>;
   /** Returns undefined if there is no such object. */
   get(name: string): Promise<Uint8Array | undefined>;
   /** Returns all names, in any order. */
