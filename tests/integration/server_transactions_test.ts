@@ -75,3 +75,12 @@ for (const program of ["redis-server", "redis-server-8.8"]) {
     }
   });
 }
+
+testWith(["valkey-server"], "a script's large value reaches the followers of Valkey", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { client, direct } = await start(stack, "valkey-server");
+  const script = ["EVAL", "return redis.call('APPEND', KEYS[1], string.rep('x', 20000))", 1, "large"];
+  assertEquals((await client.pipeline([script, script])).map(({ text }) => text), ["20000", "40000"]);
+  const lengths = await Promise.all(direct.map((server) => server.call("STRLEN", "large")));
+  assertEquals(lengths.map(({ text }) => text).sort(), ["0", "0", "40000", "40000"]);
+});

@@ -481,6 +481,10 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   async #enableScripts(): Promise<void> {
     const { scripts } = this.#options;
     let canPublish = !this.#avoidsChannel;
+    if (canPublish && this.#options.codec.isOfValkey) {
+      const reply = await this.#ask(scripts.copyCommand);
+      canPublish = reply.kind !== ReplyKind.Error || reasonOf(reply).includes("Unknown option");
+    }
     for (const command of [scripts.publishCommand, scripts.limitCommand, scripts.subscribeCommand]) {
       canPublish &&= (await this.#ask(command)).kind !== ReplyKind.Error;
     }

@@ -179,6 +179,10 @@ export class RedisReplicaCodec {
     const { value, isError } = this.#cursor.begin(reply);
     this.#payloadVersion = isError ? 0 : versionOf(value);
   }
+  /** True for Valkey 9 and later, once the payload version is known. */
+  get isOfValkey(): boolean {
+    return this.#payloadVersion >= VALKEY_VERSION;
+  }
   /** How long a command or a transaction can keep the server busy; undefined if it is brief. */
   workOf(request: Request): keyof ServerWork | undefined {
     const { table } = this.#protocol;

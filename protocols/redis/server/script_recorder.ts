@@ -68,6 +68,20 @@ export class RedisScriptRecorder {
    * same connection can be large: the server would close the connection.
    */
   readonly limitCommand = commandOf("CONFIG", "SET", "client-output-buffer-limit", "pubsub 0 0 0");
+  /**
+   * Valkey 9.1 sends large strings without copying them. If such a string is a script's message to its own connection,
+   * it overtakes the head of that message, and the connection is out of step.
+   */
+  readonly copyCommand = commandOf(
+    "CONFIG",
+    "SET",
+    ...[
+      "min-string-size-avoid-copy-reply",
+      "min-string-size-avoid-copy-reply-threaded",
+      "min-io-threads-avoid-copy-reply",
+    ]
+      .flatMap((name) => [name, "0"]),
+  );
   /** Fails if scripts may not publish in their channel. To be sent before `subscribeCommand`. */
   readonly publishCommand: Uint8Array;
   readonly subscribeCommand: Uint8Array;
