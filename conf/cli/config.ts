@@ -28,16 +28,25 @@ const columns: readonly Column<Row>[] = [
   { title: "SOURCE", cell: ({ source }) => source },
 ];
 
-export const config: Command<CommonArguments & { json: true; changed: true }> = {
+/** A change waits for its turn, and for nodes that have just failed. */
+export const CHANGE_TIMEOUT_MS = 20_000;
+export const forceFlag = {
+  long: "force",
+  doc: "make the change even if most nodes of the datacenter are down",
+} as const;
+
+export const config: Command<CommonArguments & { json: true; changed: true; force: true }> = {
   subcommands: { get: ["NAME"], set: ["NAME=VALUE"], reset: ["NAME"] },
+  timeoutMs: CHANGE_TIMEOUT_MS,
   flags: [
     { long: "changed", doc: "omit the options that have their default value" },
+    forceFlag,
     { long: "json", doc: "print the options as JSON" },
   ],
   details:
     "set changes an option of the cluster, or a parameter of Redis such as notify-keyspace-events, on all nodes. " +
     "reset returns each node to its configuration. They exit with 1 if a node that is up doesn't confirm the change.",
-  async run({ operands: [action, operand = ""] = [], json, changed }, client) {
+  async run({ operands: [action, operand = ""] = [], json, changed, force }, client) {
     const [, written = "", value] = /^([^=]*)(?:=(.*))?$/s.exec(operand)!;
     if ((action === "set") !== (value !== undefined) || (action && !written)) {
       throw new FlagError(`expected ${action} ${action === "set" ? "NAME=VALUE" : "NAME"}`);
@@ -46,7 +55,7 @@ export const config: Command<CommonArguments & { json: true; changed: true }> = 
     const field = findField(name) ?? fieldOfSetting(name);
     const listed = field === undefined ? name : optionTable[field].key;
     const isChange = action === "set" || action === "reset";
-    const code = isChange ? await change(client, name, value, json ? console.error : console.log) : 0;
+    const code = isChange ? await change(client, name, value, force, json ? console.error : console.log) : 0;
     const { options } = await client.getObject("/config", configBody);
     const rows = options.filter((row) => action ? row.name === listed : !changed || row.source !== "default");
     if (action === "get" && rows.length === 0) {
@@ -71,11 +80,11 @@ async function change(
   client: AdminClient,
   name: string,
   value: string | undefined,
+  force: true | undefined,
   print: (line: string) => void,
 ): Promise<number> {
-  const path = value === undefined
-    ? `/config/reset/${encodeURIComponent(name)}`
-    : `/config/set/${encodeURIComponent(name)}?${new URLSearchParams({ value })}`;
+  const query = String(new URLSearchParams({ ...value !== undefined && { value }, ...force && { force: "" } }));
+  const path = `/config/${value === undefined ? "reset" : "set"}/${encodeURIComponent(name)}${query && `?${query}`}`;
   const body = await client.getObject(path, configChangeBody);
   for (const line of describeOutcome(name, body)) print(line);
   if (body.needs_restart) print("it takes effect when a node restarts; restart them one at a time");

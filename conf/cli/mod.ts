@@ -55,7 +55,8 @@ export async function runCommand(
       console.log(describeCommand(name, command));
       return 0;
     }
-    return command.isLocal ? await command.run(given) : await command.run(given, await connect(given));
+    if (command.isLocal) return await command.run(given);
+    return await command.run(given, await connect({ timeoutMs: command.timeoutMs, ...given }));
   } catch (error) {
     if (error instanceof FlagError || error instanceof UrlError) {
       fail(`${error.message}\nTry 'dynomite ${name} --help'.`);

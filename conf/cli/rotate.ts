@@ -8,7 +8,7 @@ import { type AdminClient, AdminError } from "./shared/admin_client.ts";
 import { type CommonArguments, findConf } from "./shared/arguments.ts";
 import type { Command } from "./shared/command.ts";
 import { FlagError } from "./shared/getopt.ts";
-import { describeOutcome } from "./config.ts";
+import { CHANGE_TIMEOUT_MS, describeOutcome, forceFlag } from "./config.ts";
 
 const names = new Map<string, CredentialName>([["password", "requirepass"], ["token", "admin_token"], [
   "secret",
@@ -17,9 +17,10 @@ const names = new Map<string, CredentialName>([["password", "requirepass"], ["to
 /** A change of the secret takes four requests, and one more for each second that a node needs to confirm a step. */
 const REQUESTS_MAX = 30;
 
-export const rotate: Command<CommonArguments> = {
+export const rotate: Command<CommonArguments & { force: true }> = {
   operands: ["password, token or secret", "FILE"],
-  flags: [],
+  timeoutMs: CHANGE_TIMEOUT_MS,
+  flags: [forceFlag],
   details: "FILE contains the new value; - is standard input. Run the command on a node's machine, with its --data. " +
     "It exits with 1 if a node that is up doesn't confirm the change. To change the secret, all nodes must be up.",
   async run(given, client) {
@@ -41,15 +42,24 @@ export const rotate: Command<CommonArguments> = {
     if (problem !== undefined) throw new AdminError(problem);
     if (warning !== undefined) console.error(`${path}: ${warning}`);
     const body =
-      await (name === "secret" ? changeSecret(client, conf.secret, text) : send(client, name, text, conf.secret));
+      await (name === "secret"
+        ? changeSecret(client, conf.secret, text)
+        : send(client, name, text, conf.secret, given.force));
     console.log(describeOutcome(`the ${what}`, body).join("\n"));
     if (name === "secret") console.log("put it in each machine's secret file or variable, and restart any spares");
     return body.unconfirmed.length === 0 ? 0 : 1;
   },
 };
 
-function send(client: AdminClient, name: CredentialName, value: string, secret: string): Promise<RotationBody> {
-  return client.withHeaders(writeRotation(name, value, secret)).getObject(`/rotate/${name}`, rotationBody);
+function send(
+  client: AdminClient,
+  name: CredentialName,
+  value: string,
+  secret: string,
+  isForced = false,
+): Promise<RotationBody> {
+  const path = `/rotate/${name}${isForced ? "?force" : ""}`;
+  return client.withHeaders(writeRotation(name, value, secret)).getObject(path, rotationBody);
 }
 
 /** Takes the cluster through the steps of core/contracts/secrets.ts. Throws an AdminError if a node doesn't follow. */

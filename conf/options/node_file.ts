@@ -3,6 +3,7 @@
  * configuration file. The cluster map in the data still decides whether the node file and the data belong together.
  */
 import { array, type InferOutput, literal, object, optional, parse, record, string } from "valibot";
+import { storedStateSchema } from "../../core/contracts/cluster_state.ts";
 import { storedCredentialsSchema } from "../../core/contracts/credential.ts";
 import { encode } from "../../core/lib/bytes.ts";
 import { nodeFilePath } from "../../core/system/data_file_names.ts";
@@ -25,6 +26,8 @@ const schema = object({
   /** The cluster's settings, and the changes of its credentials. */
   settings: optional(settingsSchema),
   credentials: optional(storedCredentialsSchema),
+  /** The cluster's users, function libraries and search indexes. */
+  state: optional(storedStateSchema),
   /** The node's place. Absent until the node is in the cluster map, and after it has left. */
   place: optional(placeSchema),
   /** The most recent addresses of this place, including those of a replaced predecessor. */

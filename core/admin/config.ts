@@ -1,6 +1,7 @@
 /** `/config`: shows the options of this node, and changes those of the cluster. */
 import { SETTING_LENGTH_MAX, type SettingChange, type SettingSharing } from "../contracts/setting.ts";
 import type { ConfigBody, ConfigChangeBody, RotationBody } from "../reports/admin_bodies.ts";
+import { Failure } from "../pipeline/reply.ts";
 import type { NodeReport } from "../reports/node_report.ts";
 import { sleep } from "../system/clock.ts";
 import { addressOf } from "../system/transport.ts";
@@ -8,7 +9,7 @@ import type { AdminNode } from "./admin_node.ts";
 import { json, text } from "./responses.ts";
 import type { AdminCall } from "./router.ts";
 
-/** How long to wait for the peers to confirm. Shorter than the default timeout of a CLI command. */
+/** How long to wait for the peers to confirm. */
 const CONFIRM_MS = 1_000;
 const CHECK_MS = 10;
 
@@ -18,20 +19,30 @@ export function showConfig({ settings }: AdminNode): Response {
 
 /** A null value resets the setting. */
 export async function changeConfig(
-  { node, args, client = "the stats port" }: AdminCall,
+  call: AdminCall,
   value: string | null,
 ): Promise<Response> {
-  const { settings } = node;
+  const { node, node: { settings }, args, client = "the stats port" } = call;
   const name = args[0]!.toLowerCase();
-  const change = await check(settings, name, value);
+  const change = await inTurn(call, async () => {
+    const change = await check(settings, name, value);
+    if (!(change instanceof Error)) settings.set([change], client);
+    return change;
+  });
+  if (change instanceof Response) return change;
   if (change instanceof Error) return text(`${name}: ${change.message}\n`, 400);
-  settings.set([change], client);
   const { at } = settings.changeOf(change.name)!;
   const nodes = await confirm(
     node,
     (report) => report.settings?.some((one) => one.name === change.name && one.at >= at),
   );
   return json({ ...nodes, needs_restart: change.needsRestart === true } satisfies ConfigChangeBody);
+}
+
+/** Runs a change, which needs a quorum unless the call has `?force`. Returns the response if that fails. */
+export async function inTurn<T>({ node, query }: AdminCall, run: () => T | Promise<T>): Promise<T | Response> {
+  const result = await (node.settings.state?.change(query.has("force"), run) ?? run());
+  return result instanceof Failure ? text(`${result.text}\n`, 503) : result;
 }
 
 async function check(settings: SettingSharing, name: string, value: string | null): Promise<SettingChange | Error> {

@@ -5,11 +5,12 @@ import { nextSecrets } from "../contracts/secrets.ts";
 import type { RotationBody } from "../reports/admin_bodies.ts";
 import { messageOf } from "../system/logger.ts";
 import type { AdminNode } from "./admin_node.ts";
-import { confirm } from "./config.ts";
+import { confirm, inTurn } from "./config.ts";
 import { badValue, json, text } from "./responses.ts";
 import type { AdminCall } from "./router.ts";
 
-export async function rotate({ node, joined, args, headers, client = "the stats port" }: AdminCall): Promise<Response> {
+export async function rotate(call: AdminCall): Promise<Response> {
+  const { node, joined, args, headers, client = "the stats port" } = call;
   const { settings, settings: { credentials } } = node;
   const name = credentialNames.find((name) => name === args[0]);
   if (name === undefined) return badValue("option", args[0]!, credentialNames.join(" or "));
@@ -21,11 +22,12 @@ export async function rotate({ node, joined, args, headers, client = "the stats 
     return text(`${messageOf(error)}\n`, 400);
   }
   if (name === "secret") return await advanceSecret(node, credentials, value, client);
-  if (name === "requirepass") settings.setPassword(value, client);
-  else {
+  const refusal = await inTurn(call, () => {
+    if (name === "requirepass") return settings.setPassword(value, client);
     credentials.change(name, value);
     node.eventLog.record("settings", "changed the admin token", client);
-  }
+  });
+  if (refusal instanceof Response) return refusal;
   return json(
     await confirm(node, (report) => report.credentials?.some((one) => one.name === name && one.value === value)),
   );

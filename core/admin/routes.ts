@@ -235,14 +235,14 @@ export const routes: readonly Route[] = [
   {
     path: "/config/set/<name>",
     changes: true,
-    doc: "Sets an option of the cluster to `?value=` on all nodes.",
+    doc: "Sets an option of the cluster to `?value=` on all nodes. It needs a quorum, unless `&force` is added.",
     handle: (call) =>
       call.query.has("value") ? changeConfig(call, call.query.get("value")) : text("expected ?value=\n", 400),
   },
   {
     path: "/config/reset/<name>",
     changes: true,
-    doc: "Returns an option of the cluster to each node's configuration.",
+    doc: "Returns an option of the cluster to each node's configuration. `?force` needs no quorum.",
     handle: (call) => changeConfig(call, null),
   },
   {

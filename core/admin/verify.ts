@@ -40,6 +40,7 @@ function describeReport(report: VerifyReport, { nodes }: Topology): VerifyBody {
       count,
       examples: examples.map(({ database, key }) => ({ database, key: decode(encodeLatin1(key)) })),
     })),
+    different_state: [...report.differentState],
     examples: report.examples.map(({ database, key, copies, problem }) => ({
       database,
       key: decode(encodeLatin1(key)),

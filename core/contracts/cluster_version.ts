@@ -60,6 +60,8 @@ export const Feature = {
   KeyTimes: 7,
   /** Replication messages between datacenters are compressed (lib/compressed_payloads.ts). */
   CompressedLinks: 7,
+  /** A change of settings, users or definitions needs a quorum (node/settings/cluster_state.ts). */
+  AgreedState: 7,
 } as const satisfies Record<string, Version>;
 
 export interface VersionGate {

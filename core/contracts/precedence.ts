@@ -1,9 +1,22 @@
 /**
- * Which value of a setting applies. Of two changes, the later one wins. A change overrides the values that the nodes
- * were configured with when it was made. A node that is configured with any other value has been edited, and keeps it.
+ * Which change of a setting, a user or a definition applies. The later one wins, but a deletion wins over a change that
+ * hadn't seen it.
+ *
+ * A change of a setting overrides the values that the nodes were configured with when it was made. A node that is
+ * configured with any other value has been edited, and keeps it.
  */
 import { createHash } from "node:crypto";
-import type { Setting } from "./setting.ts";
+
+/** Orders the changes of one name. Times are Unix times in ms. */
+export interface Stamp {
+  readonly at: number;
+  /** The time of the last deletion that the change has seen. It is `at` if absent, as in changes by earlier releases. */
+  readonly since?: number | undefined;
+}
+interface Overriding {
+  /** Digests of the configured values that a change overrides. */
+  readonly overrides: readonly string[];
+}
 
 /** The value of an option in a node's configuration. */
 export interface Configured {
@@ -22,15 +35,24 @@ export function digestOf(value: string): string {
 }
 
 /** True if the node's configuration takes precedence over the change. */
-export function isEdited(configured: Configured | undefined, { overrides }: Setting): boolean {
+export function isEdited(configured: Configured | undefined, { overrides }: Overriding): boolean {
   return configured?.isOwn === true && !overrides.includes(digestOf(configured.text));
 }
 
-export function withOverrides(change: Setting, digests: readonly string[]): Setting {
+export function withOverrides<T extends Overriding>(change: T, digests: readonly string[]): T {
   return { ...change, overrides: [...new Set([...change.overrides, ...digests])].slice(0, OVERRIDES_MAX) };
 }
 
+/** Stamps a change that follows `last`, whatever the clocks say. `resetAt`: when all names were last deleted. */
+export function nextStamp(last: Stamp | undefined, now: number, isDeletion: boolean, resetAt = 0): Stamp {
+  const at = Math.max(now, (last?.at ?? 0) + 1, resetAt + 1);
+  return isDeletion ? { at } : { at, since: last?.since ?? last?.at ?? resetAt };
+}
+
+type Change = Stamp & { readonly value: string | null };
+
 /** Positive if `a` wins over `b`, and 0 for the same change. All nodes break a tie in the same way. */
-export function compareChanges(a: Setting, b: Setting): number {
-  return a.at - b.at || (a.value === b.value ? 0 : JSON.stringify(a.value) > JSON.stringify(b.value) ? 1 : -1);
+export function compareChanges(a: Change, b: Change): number {
+  return (a.since ?? a.at) - (b.since ?? b.at) || a.at - b.at ||
+    (a.value === b.value ? 0 : JSON.stringify(a.value) > JSON.stringify(b.value) ? 1 : -1);
 }

@@ -1,17 +1,17 @@
 /** The settings of a cluster (node/settings/), as nodes report and store them, and as commands change them. */
 import { array, type GenericSchema, nullable, number, object, optional, string } from "valibot";
 import type { BackupStatus } from "./backup.ts";
+import type { StateChanges } from "./cluster_state.ts";
+import type { Stamp } from "./precedence.ts";
 import type { Replica } from "./replica.ts";
 import type { UserSharing } from "./users.ts";
 
 /** The latest change of a setting. */
-export interface Setting {
+export interface Setting extends Stamp {
   /** Earlier versions pass the name and the value to CONFIG SET. */
   readonly name: string;
   /** Null if there is nothing to apply: the setting was reset, or the value is stored with the users. */
   readonly value: string | null;
-  /** Unix time in ms. The later change wins. */
-  readonly at: number;
   /** Digests of the configured values that this change overrides. */
   readonly overrides: readonly string[];
   /** The client that made the change. Earlier versions drop this field. */
@@ -22,6 +22,7 @@ export const settingsSchema: GenericSchema<readonly Setting[]> = array(object({
   name: string(),
   value: nullable(string()),
   at: number(),
+  since: optional(number()),
   overrides: array(string()),
   by: optional(string()),
 }));
@@ -69,13 +70,15 @@ export interface SettingSharing {
   /** The value that overrides this node's configuration, if there is one. */
   valueOf(name: string): string | undefined;
   readonly users: UserSharing;
+  /** Undefined unless the node has the option `host`. */
+  readonly state: StateChanges | undefined;
   readonly backup: BackupStatus;
   readonly options?: OptionControl | undefined;
   /** True if the password itself reaches the other nodes, and not only its hash. */
   readonly sharesPassword: boolean;
   /** True if a peer runs a version that expects CONFIG SET to be relayed. */
   readonly hasEarlierPeers: boolean;
-  /** The peers that are up. Each answers a request only after it has applied this node's earlier changes. */
+  /** The peers that a change has to wait for. Each answers a request only after it has applied the earlier changes. */
   readonly peers: readonly Pick<Replica, "send">[];
   /** The changes other than those of credentials and users. */
   readonly all: readonly Setting[];

@@ -33,7 +33,7 @@ import { type ReplyBudget, ReplyBuffer } from "../pipeline/reply_buffer.ts";
 import type { ReplyQueue, RetryingSink } from "../frontend/reply_queue.ts";
 import { type Replica, SendFlags } from "../contracts/replica.ts";
 import { Access, Request, Routing, Scope, Span } from "../pipeline/request.ts";
-import type { Client, RequestSink } from "../frontend/request_sink.ts";
+import type { Client, Permit, RequestSink } from "../frontend/request_sink.ts";
 import type { PrivateCopies, ScriptContext } from "../contracts/spanning.ts";
 import type { Stats } from "../stats/stats.ts";
 import { WatchedKeys } from "../frontend/watched_keys.ts";
@@ -42,6 +42,8 @@ import { mayStoreJob } from "./atomic/deferred_pushes.ts";
 import { BlockedClient, type BlockedClientParts } from "./blocked_client.ts";
 import { type ClusterView, isUnready } from "./cluster_view.ts";
 import { waitForCopies } from "./copies_wait.ts";
+import type { StateChanges } from "../contracts/cluster_state.ts";
+import { StateRequests } from "./state_requests.ts";
 import { DatacenterReads } from "./datacenter_reads.ts";
 import { LatestRead, type Reader } from "./latest_read.ts";
 import { tellAll } from "./datastore_messages.ts";
@@ -92,6 +94,7 @@ export interface CoordinatorParts {
   readonly privateCopies?: PrivateCopies | undefined;
   /** Called with each database of a client's SWAPDB. */
   onSwap?(database: number): void;
+  readonly state?: StateChanges | undefined;
   /** Called when a replica has missed a write that others may have. */
   onMissedWrite(replica: Replica, failure: Failure): void;
 }
@@ -111,6 +114,7 @@ export class Coordinator implements RequestSink {
   readonly #logs: SpanParts | undefined;
   readonly #localReader: LocalReader | undefined;
   readonly #datacenterReads: DatacenterReads | undefined;
+  readonly #stateRequests: StateRequests | undefined;
   readonly #order: RequestOrder;
   readonly #unlogged: UnloggedMessages;
   readonly #blockedParts: BlockedClientParts;
@@ -177,6 +181,17 @@ export class Coordinator implements RequestSink {
     this.#atomic = this.#logs &&
       new AtomicCommands({ span: this.#logs, planner, send: this.#sendDeferred }, this.#merged);
     this.#datacenterReads = this.#logs && new DatacenterReads(this.#logs, planner);
+    this.#stateRequests = this.#logs && parts.state && new StateRequests({
+      state: parts.state,
+      node: parts.node,
+      router: this.#logs.router,
+      cluster: () => this.cluster,
+      submit: (request, client) => this.submit(request, client),
+      submitLocally: (request, { replies }) => {
+        this.commandCounts[request.command.id]!++;
+        this.cluster.replicas[0]!.send(request, replies, replies.push(request.quiet));
+      },
+    });
     this.#localReader = this.#logs && new LocalReader(this.#logs, times?.tick);
   }
 
@@ -199,6 +214,9 @@ export class Coordinator implements RequestSink {
   }
   awaitsDatacenters(request: Request, client: Client, isFollowed: boolean): boolean | Failure {
     return this.#datacenterReads?.awaits(request, client, isFollowed, this.cluster) ?? false;
+  }
+  awaitsTurn(request: Request, client: Client): boolean | Failure | Permit {
+    return this.#stateRequests?.awaits(request, client) ?? false;
   }
   fail(request: Request, client: Client, failure: Failure): void {
     this.commandCounts[request.command.id]!++;
@@ -426,7 +444,8 @@ export class Coordinator implements RequestSink {
     client.queuedBytes = 0;
     // A client that sends a whole transaction at once gets all replies at once, as from Redis.
     if (replies.count === 1) replies.out.delayFlush();
-    if (transaction.isLocal && client.watchedKeys === undefined) return void sink.finish(undefined);
+    const isLocal = transaction.isLocal && client.watchedKeys === undefined;
+    if (isLocal && failure === undefined) return void sink.finish(undefined);
     const plan = this.#plan;
     if (failure === undefined) this.#planner.plan(whole, session, cluster, plan);
     else plan.refuse(failure);

@@ -6,6 +6,7 @@
  * more bytes, and continues where it stopped. It checks a length against its limit before it uses it, and skips over
  * payload bytes without scanning them.
  */
+import type { DefinitionHost, DefinitionKeeper } from "../contracts/cluster_state.ts";
 import type { RequestTrace } from "../contracts/tracer.ts";
 import type { BlockingCodec } from "../pipeline/blocked_request.ts";
 import type { ClientView } from "../contracts/client_view.ts";
@@ -449,6 +450,8 @@ export interface Protocol extends ErrorCodec {
     datastore: Pick<Replica, "send">,
     isRestored?: boolean,
   ): Promise<string | undefined>;
+  /** Creates the keeper of a node's definitions, such as function libraries. */
+  keepDefinitions?(host: DefinitionHost): DefinitionKeeper;
   /** The command that an invalid request names (`Command.isPlaceholder`); undefined if it is unknown. */
   commandNamedBy(request: Request): Command | undefined;
   /** Returns an administrative request as text for the node log, without passwords. Undefined for other requests. */

@@ -79,6 +79,9 @@ export interface ReplyQueueParts {
   readonly blocked?: BlockedCount | undefined;
 }
 
+/** Examines a reply before its client gets it. Resolves with a failure to replace it. */
+export type Review = (reply: Reply) => Promise<Failure | undefined>;
+
 /** The time of submission of an entry that belongs to no request. */
 const NO_REQUEST = -1;
 
@@ -110,6 +113,7 @@ export class ReplyQueue implements RetryingSink {
   /** Count at which the owner wants `onSpace`; -1 for never. */
   #wantedCount = -1;
   #onOnlyNewest: (() => void) | undefined;
+  #review: Review | undefined;
   #blocked: BlockedRequest | undefined;
   /** The number of `#blocked`. */
   #blockedNumber = 0;
@@ -243,7 +247,25 @@ export class ReplyQueue implements RetryingSink {
     this.#retries[number & this.ring.mask] = retry;
   }
 
+  /** Lets `submit` add one request to the empty queue. `review` gets its reply, even if the client has left by then. */
+  review(submit: () => void, review: Review): void {
+    // A request that isn't the oldest is never answered past the queue.
+    const barrier = this.pushBarrier();
+    this.#review = review;
+    submit();
+    this.onReply(barrier, SUPPRESSED);
+  }
+  #awaitReview(number: number, reply: Reply): boolean {
+    const [review, kept] = [this.#review!, Reply.of(reply.copyBytes(), reply.kind)];
+    this.#review = undefined;
+    void review(kept).then((failure) => this.onReply(number, failure === undefined ? kept : this.errorReply(failure)));
+    return true;
+  }
+
   onReply(number: number, reply: Reply): boolean {
+    if (this.#review !== undefined && this.#submittedAt[number & this.ring.mask] !== NO_REQUEST) {
+      return this.#awaitReview(number, reply);
+    }
     this.order.pushes?.onAnswered(number);
     if (this.closed) return false;
     const index = number & this.ring.mask;
@@ -260,7 +282,7 @@ export class ReplyQueue implements RetryingSink {
   }
 
   onFailure(number: number, failure: Failure): void {
-    if (this.closed) return;
+    if (this.closed && this.#review === undefined) return;
     const { retries } = this.#parts;
     const retry = this.#retries[number & this.ring.mask]!;
     if (retry !== NO_RETRY && retries.retry(retry, failure, this, number)) return;

@@ -21,6 +21,12 @@ export interface Client extends ClientView {
   end(after: After): void;
 }
 
+/** The right to run one request. */
+export interface Permit {
+  /** To be called in place of `RequestSink.submit`. */
+  submit(request: Request): void;
+}
+
 /** Receives the requests of all connections. */
 export interface RequestSink {
   /** The request is borrowed until the call returns. Its reply goes to `client.replies`. */
@@ -37,5 +43,7 @@ export interface RequestSink {
    * have arrived. A failure must be passed to `fail`, in place of submitting the request.
    */
   awaitsDatacenters?(request: Request, client: Client, isFollowed: boolean): boolean | Failure;
+  /** Like `awaitsDatacenters`, for each request with `Command.changesState`. */
+  awaitsTurn?(request: Request, client: Client): boolean | Failure | Permit;
   fail?(request: Request, client: Client, failure: Failure): void;
 }

@@ -18,7 +18,7 @@ import { Consistency } from "../pipeline/consistency.ts";
 import type { Failure, Reply } from "../pipeline/reply.ts";
 import type { ReplyQueue } from "../frontend/reply_queue.ts";
 import { Access, type Request } from "../pipeline/request.ts";
-import type { Client } from "../frontend/request_sink.ts";
+import type { Client, Permit } from "../frontend/request_sink.ts";
 import type { Session } from "../pipeline/session.ts";
 import type { Usage } from "../stats/client_usage.ts";
 import type { Stats } from "../stats/stats.ts";
@@ -437,8 +437,10 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
       // Watched keys and SCRIPT KILL have links of their own, so only replies show that earlier requests are done.
       const hasOwnLink = this.watchedKeys !== undefined || request.command.byPrimary === "watch" ||
         (!isPeer && request.command.interrupts === true);
-      const awaits = (session.readConsistency ?? levels.read) === Consistency.EachSafeQuorum && !isPeer &&
-        this.#awaitsDatacenters(request, next < input.end);
+      const awaits = !isPeer &&
+        ((session.readConsistency ?? levels.read) === Consistency.EachSafeQuorum ||
+          request.command.changesState === true) &&
+        this.#awaitsCluster(request, next < input.end);
       if (awaits === true || (replies.count > 0 && (hasOwnLink || (!isPeer && sink.mustWait(request, this))))) {
         this.#waitsForReplies = true;
       } else if (
@@ -477,6 +479,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
       replies.order.isFollowed = next < input.end;
       budget.spend(request.command.isBrief === true ? BRIEF_UNITS : OTHER_UNITS);
       if (typeof awaits === "boolean") sink.submit(request, this);
+      else if ("submit" in awaits) awaits.submit(request);
       else sink.fail!(request, this, awaits);
       if (backpressure.busyLink !== undefined) this.#busyLink = backpressure.busyLink;
       if (replies.count === 0) continue;
@@ -488,9 +491,12 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
   }
 
   /** A ring change may replace the logs of a request that it holds. */
-  #awaitsDatacenters(request: Request, isFollowed: boolean): boolean | Failure {
-    const { sink, node: { gate } } = this.#parts;
-    return !gate.isHolding(request, this) && (sink.awaitsDatacenters?.(request, this, isFollowed) ?? false);
+  #awaitsCluster(request: Request, isFollowed: boolean): boolean | Failure | Permit {
+    const { sink, node: { gate, levels } } = this.#parts;
+    if (gate.isHolding(request, this)) return false;
+    const readsAll = (this.session.readConsistency ?? levels.read) === Consistency.EachSafeQuorum;
+    return (readsAll && sink.awaitsDatacenters?.(request, this, isFollowed)) ||
+      (request.command.changesState && sink.awaitsTurn?.(request, this)) || false;
   }
 
   #needsPreparing(request: Request): boolean {

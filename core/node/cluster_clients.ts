@@ -16,7 +16,7 @@ import type { LogReport, NodeView } from "../frontend/node_view.ts";
 import { locationOf } from "../replication/cluster/locations.ts";
 import { type Failure, Reply, ReplyKind } from "../pipeline/reply.ts";
 import { Access, KeyList, type Request, Routing, Scope } from "../pipeline/request.ts";
-import type { Client, RequestSink } from "../frontend/request_sink.ts";
+import type { Client, Permit, RequestSink } from "../frontend/request_sink.ts";
 import { tokenOfSlot } from "../ring/hash/redis_slots.ts";
 import type { Partitioner } from "../ring/partitioner.ts";
 import type { ReplicaSet } from "../ring/replica_set.ts";
@@ -146,6 +146,11 @@ export class ClusterClients implements ClusterClientsView, RequestSink {
   awaitsDatacenters(request: Request, client: Client, isFollowed: boolean): boolean | Failure {
     return this.#node.coordinator.awaitsDatacenters?.(request, client, isFollowed) ?? false;
   }
+  awaitsTurn(request: Request, client: Client): boolean | Failure | Permit {
+    const permit = this.#node.coordinator.awaitsTurn?.(request, client) ?? false;
+    if (typeof permit === "boolean" || !("submit" in permit)) return permit;
+    return { submit: (request) => permit.submit(this.#asRepeated(request, client) ?? request) };
+  }
   fail(request: Request, client: Client, failure: Failure): void {
     this.#node.coordinator.fail!(request, client, failure);
   }
@@ -182,9 +187,8 @@ export class ClusterClients implements ClusterClientsView, RequestSink {
    */
   #submitShare(request: Request, client: Client): void {
     const { coordinator } = this.#node;
-    if (request.quiet === 0 && this.#codec.isRepeated(request.command) && this.#mapFor(client) !== undefined) {
-      return coordinator.submit(Object.assign(request.copy(), { quiet: REPEATED }), client);
-    }
+    const repeated = this.#asRepeated(request, client);
+    if (repeated !== undefined) return coordinator.submit(repeated, client);
     const empty = this.#codec.emptyReplyOf(request.command);
     const map = empty && this.#mapFor(client);
     if (map === undefined) return coordinator.submit(request, client);
@@ -195,6 +199,12 @@ export class ClusterClients implements ClusterClientsView, RequestSink {
     }
     if ((map.ranges[0]?.master ?? SELF) === SELF) return coordinator.submit(request, client);
     client.replies.onReply(client.replies.push(request.quiet), Reply.of(empty!));
+  }
+
+  /** Marks a request that its client sends to every master, and that only the first one can execute. */
+  #asRepeated(request: Request, client: Client): Request | undefined {
+    const isRepeated = request.quiet === 0 && this.#codec.isRepeated(request.command);
+    return isRepeated && this.#mapFor(client) ? Object.assign(request.copy(), { quiet: REPEATED }) : undefined;
   }
 
   /** Replies with MOVED if that saves the client a hop. Returns false if it doesn't. */

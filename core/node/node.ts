@@ -56,6 +56,7 @@ import { DatacenterView } from "./insight/datacenter_view.ts";
 import { describeFlush, isFlush } from "../pipeline/flushes.ts";
 import { RingChanges } from "./ring_changes.ts";
 import { ClusterSettings } from "./settings/cluster_settings.ts";
+import { statePartsOf } from "./state_parts.ts";
 import { StoredMap } from "./stored_map.ts";
 import { BlockingStore } from "../storage/blocking_store.ts";
 import { DeferringDataStore } from "../storage/deferring_datastore.ts";
@@ -204,6 +205,7 @@ export class Node implements NodeView {
     this.map = this.#storedMap.keeper;
     this.settings = new ClusterSettings(this, {
       file: parts.settingsFile,
+      state: options.logs?.areOffered ? statePartsOf(this) : undefined,
       setParameter: (name, value, isRestored) =>
         protocol.setParameter?.(name, value, this, dataStore, isRestored) ?? Promise.resolve("unknown option"),
       store: () => this.#storedMap.storeSettings(),
@@ -233,6 +235,7 @@ export class Node implements NodeView {
         limitMs: () => limitMs() || Infinity,
         stepBytesMax: stepBytesMaxOf(options.maxRequestBytes),
       },
+      state: this.settings.state,
       sampler,
       privateCopies: options.privateCopies,
       times: { tick, clock, limitMs },
@@ -251,6 +254,7 @@ export class Node implements NodeView {
       partitioner: this.partitioner,
       databases: options.databases,
       logs: this.logs.router,
+      state: this.settings.state,
       cluster: () => this.coordinator.cluster,
     };
     this.verifier = new Verifier(verifierParts);
@@ -307,6 +311,7 @@ export class Node implements NodeView {
       this.ports.unbind();
       throw error;
     }
+    this.settings.state?.restoreUsers();
     await this.#storedMap.open();
     await this.#abortIfRefused();
     this.localStore.enter(this.options.startState ?? "NORMAL");
@@ -365,6 +370,7 @@ export class Node implements NodeView {
     for (const cancel of this.#timers) cancel();
     this.stallGuard?.close();
     this.ringChanges.stop();
+    this.settings.state?.close();
     this.datacenterView.close();
     await this.logs.close();
     await this.ports.peers?.close(patienceMs);
@@ -399,6 +405,7 @@ export class Node implements NodeView {
     this.clientAddresses.update();
     this.#storedMap.update();
     this.logs.update();
+    this.settings.state?.update();
     this.clusterClients?.update();
     const now = this.clock.now();
     this.#healthWatch.update(now);

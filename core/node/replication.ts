@@ -8,6 +8,7 @@ import type { NodeOptions, NodeParts } from "./options.ts";
 import type { KeySampler } from "../replication/replica/base/log_node.ts";
 import { logSizes } from "../replication/cluster/log_sizes.ts";
 import type { ClusterMapManager } from "../replication/membership/cluster_map_manager.ts";
+import type { StateReceiver } from "../replication/membership/log_peers.ts";
 import { Replication } from "../replication/replication.ts";
 import type { Partitioner } from "../ring/partitioner.ts";
 import type { Protocol } from "../frontend/protocol.ts";
@@ -57,6 +58,7 @@ export interface ReplicationOwner {
   readonly verifier: Pick<Verifier, "repair" | "movePrivateCopies">;
   readonly clients: Pick<Clients, "list">;
   readonly logs: Pick<Replication, "hasLogs">;
+  readonly settings: { readonly state: StateReceiver | undefined };
 }
 
 export function createReplication(
@@ -116,6 +118,7 @@ export function createReplication(
     connect: ({ host, port }, link) =>
       new LogLink({ kind: "tcp", host, port }, peerCodec, { ...parts, logger }, link, primaryTimeout),
     onHandshake: (address) => peerOf(address)?.pool.reconnectNow(),
+    state: owner.settings.state,
     onAskedToLeave: () => void owner.states.set("LEAVING"),
     partitioner,
     sampler: owner.autoGrouping.sampler,

@@ -15,6 +15,7 @@ import type { Verifier } from "../verify/verifier.ts";
 import type { NodeOptions } from "./options.ts";
 
 interface ChangingNode {
+  readonly settings: { readonly state: { readonly isActive: boolean } | undefined };
   readonly options: NodeOptions;
   readonly parts: { readonly gossip?: GossipPort | undefined };
   readonly clock: Clock;
@@ -161,6 +162,7 @@ export class RingChanges {
   /**
    * To be called when the ring has changed. Function libraries aren't keys, so replication logs don't carry them. A
    * node copies them when it becomes a learner, and again when it becomes an owner, to get those loaded in between.
+   * That isn't needed in a cluster that agrees on its state.
    */
   update(): void {
     const { topology, logs } = this.#node;
@@ -177,7 +179,8 @@ export class RingChanges {
     this.#role = role;
   }
   async #copyLibraries(replaces: boolean, retryMs: number): Promise<void> {
-    const { verifier, peers, clock } = this.#node;
+    const { verifier, peers, clock, settings } = this.#node;
+    if (settings.state?.isActive) return;
     const isAlone = peers.list().length > 0 && !peers.list().some(({ up }) => up);
     if ((!isAlone && await verifier.copyLibraries(replaces)) || this.#isStopped) return;
     const nextMs = isAlone ? Math.min(1.05 * retryMs, RETRY_MS.aloneMax) : Math.min(2 * retryMs, RETRY_MS.max);

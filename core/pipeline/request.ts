@@ -132,6 +132,8 @@ export interface Command {
   readonly subscribes?: boolean;
   /** The command can change the cluster's users. Its reply waits until the other nodes know of the change. */
   readonly changesUsers?: boolean;
+  /** The command can change or use the cluster's state (contracts/cluster_state.ts). */
+  readonly changesState?: boolean;
   /** Routing.Local: the answer may need statistics from the datastores or from other workers (`Protocol.ask`). */
   readonly asksDatastores?: boolean;
   /** The command waits until enough replicas have the client's writes (CopiesWaitCodec). Needs `asksDatastores`. */

@@ -238,6 +238,14 @@ export class Replication {
     return this.#reports.report(this.#logs.running, this.routing.ids, this.routing.topology, this.#peers.numberOf);
   }
 
+  /** The number of the link to another node, and whether it works. */
+  linkTo(node: TopologyNode): { readonly peer: number; readonly isUp: boolean } {
+    return { peer: this.#peers.numberOf(node), isUp: this.#peers.isLinked(node) };
+  }
+  sendState(peer: number, text: string): void {
+    this.#links.sendState(peer, text);
+  }
+
   /**
    * Gets `replicas` ready for a client's large value, as `StagedValues.stage` does. `log` is their log, if they have
    * one. `extra` counts the copies that the request needs beyond those of a plain SET.

@@ -281,6 +281,8 @@ export const verifyBody = looseObject({
   repaired_keys: number(),
   changing_keys: number(),
   missing_nodes: array(looseObject({ ...location, node: string(), reason: string() })),
+  /** The settings, users, function libraries and search indexes that differ. Absent before 0.7.0. */
+  different_state: optional(array(string())),
   /** Orphaned keys, by node. Absent before 0.4.0. */
   stray_keys: optional(array(looseObject({
     ...location,

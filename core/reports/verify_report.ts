@@ -20,6 +20,8 @@ export interface VerifyReport {
   readonly orphans: ReadonlyMap<number, OrphanedKeys>;
   /** The first keys that differ. */
   readonly examples: readonly DifferentKey[];
+  /** The settings, users and definitions that differ between nodes, one line each. */
+  readonly differentState: readonly string[];
 }
 
 export interface OrphanedKeys {

@@ -66,6 +66,8 @@ export interface VerificationParts {
   /** The nodes to which a key is moving. */
   learnersOf(name: KeyName): readonly number[];
   readonly repair: Pick<Repair, "isSafe" | "run">;
+  /** Compares the state that isn't a key. */
+  readonly state?: { findDifferences(): Promise<readonly string[]> } | undefined;
 }
 
 class Stopped extends Error {}
@@ -80,6 +82,7 @@ export class Verification {
   readonly #missingNodes = new Map<number, string>();
   readonly #orphans = new Map<number, OrphanedKeys>();
   readonly #examples: DifferentKey[] = [];
+  #differentState: readonly string[] = [];
   readonly #suspects: Suspect[] = [];
   readonly #pacer = new Pacer(0);
   /** Keys in the next request. It follows the sizes of the values that were read last. */
@@ -110,6 +113,7 @@ export class Verification {
       missingNodes: this.#missingNodes,
       orphans: this.#orphans,
       examples: this.#examples,
+      differentState: this.#differentState,
     };
   }
 
@@ -120,6 +124,7 @@ export class Verification {
       await Promise.all(nodes.map((node) => this.#count(node)));
       await Promise.all(nodes.map((node) => this.#scan(node)));
       while (this.#suspects.length > 0) await this.#compareAgain();
+      await this.#compareState();
       // Keys may have moved during the last step.
       this.#check();
       this.#state = "finished";
@@ -129,6 +134,13 @@ export class Verification {
       this.#state = "stopped";
       this.#problem = `internal error: ${messageOf(error)}`;
     }
+  }
+  async #compareState(): Promise<void> {
+    const { state } = this.#parts;
+    const first = await state?.findDifferences() ?? [];
+    if (first.length === 0) return;
+    await this.#pause(RECHECK_MS);
+    this.#differentState = (await state!.findDifferences()).filter((line) => first.includes(line));
   }
   /** To be called before each step. */
   #check(): void {

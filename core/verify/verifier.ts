@@ -19,7 +19,7 @@ import { type DataSize, estimateSize } from "./data_size.ts";
 import { movePrivateCopies } from "./private_copies.ts";
 import type { Refetch } from "./refetch.ts";
 import { Repair } from "./repair.ts";
-import { Verification } from "./verification.ts";
+import { Verification, type VerificationParts } from "./verification.ts";
 
 export interface VerifierParts {
   readonly protocol: Protocol;
@@ -29,6 +29,7 @@ export interface VerifierParts {
   readonly databases: number;
   readonly logs: LogRouter;
   readonly refetch: Refetch;
+  readonly state?: VerificationParts["state"];
   cluster(): ClusterView;
 }
 
@@ -71,6 +72,7 @@ export class Verifier {
       ownersOf: (name) => [...replicaSetOf(name, this.#parts).nearest].sort((a, b) => a - b),
       learnersOf: (name) => replicaSetOf(name, this.#parts).learners ?? [],
       repair,
+      state: this.#parts.state,
     });
     return undefined;
   }

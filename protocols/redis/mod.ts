@@ -66,6 +66,8 @@ import { datastoreChanges, trackingCodec } from "./tracking.ts";
 import { type QueuedTransaction, TransactionPool } from "./transaction.ts";
 import { countCommands, FIRST_COMMAND, readCommand, writeDiscarded, writeTransaction } from "./transaction_codec.ts";
 import { finishTransaction, sliceReply } from "./transaction_reply.ts";
+import type { DefinitionHost, DefinitionKeeper } from "../../core/contracts/cluster_state.ts";
+import { RedisDefinitions } from "./definitions/mod.ts";
 import { LoggedEffects } from "./effects/logged_effects.ts";
 import { portablePayload } from "./engine/dump/conversion.ts";
 import type { EngineHost } from "../../core/contracts/engine_host.ts";
@@ -131,6 +133,8 @@ export class RedisProtocol implements Protocol {
     this.host = host;
     this.effects.repeatsModules = () => host.isUpgraded();
   };
+  readonly keepDefinitions = (host: DefinitionHost): DefinitionKeeper =>
+    new RedisDefinitions(host, this.table, this.effects.scripts);
   readonly close = (): void => this.feeds?.close();
   readonly copiesWait: CopiesWaitCodec = {
     read: readWait,

@@ -40,6 +40,8 @@ export class QueuedTransaction implements Transaction {
   /** The commands by which the client has called scripts, by their index. An EVALSHA may be queued as EVAL. */
   readonly scriptCalls = new Map<number, Command>();
   hasRestrictedScripts = false;
+  /** True if a command has `changesState`. */
+  mayChangeState = false;
   readonly messages: Request[] = [];
   bytesMax = 0;
   #databases = 0;
@@ -58,7 +60,11 @@ export class QueuedTransaction implements Transaction {
   }
   /** Removes all commands. */
   clear(): void {
-    this.isAborted = this.isRefused = this.hasRestrictedScripts = false;
+    this.isAborted =
+      this.isRefused =
+      this.hasRestrictedScripts =
+      this.mayChangeState =
+        false;
     if (this.scriptCalls.size > 0) this.scriptCalls.clear();
     this.commands.length = 0;
     if (this.messages.length > 0) this.messages.length = 0;
@@ -130,6 +136,7 @@ export class QueuedTransaction implements Transaction {
       return false;
     }
     list.add(request);
+    if (request.command.changesState) this.mayChangeState = true;
     if (database !== undefined) this.selected.set(this.commands.length, database);
     this.commands.push(command as RedisCommand);
     return true;

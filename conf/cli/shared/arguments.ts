@@ -64,7 +64,7 @@ export const commonFlags: readonly FlagRow[] = [
     long: "timeout",
     field: "timeoutMs",
     argument: { shown: "MS", type: integer(1, 3_600_000) },
-    doc: `milliseconds to wait for a response (default: ${DEFAULT_TIMEOUT_MS})`,
+    doc: `milliseconds to wait for a response (default: ${DEFAULT_TIMEOUT_MS}; longer for config and rotate)`,
   },
 ];
 

@@ -104,6 +104,8 @@ export interface Command<Flags = unknown> {
   readonly flags: readonly FlagRow[];
   /** Shown by `--help` below the command's `doc`. */
   readonly details?: string;
+  /** Replaces the default of `--timeout`, for requests that wait for other nodes. */
+  readonly timeoutMs?: number;
   /**
    * Returns the exit code.
    *

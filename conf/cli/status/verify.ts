@@ -47,7 +47,8 @@ export const verify: Command<{ repair: true; rate: number; json: true }> = {
       if (json) console.log(JSON.stringify(body, null, 1));
       else console.log(describeResult(body).join("\n"));
       if (body.state === "stopped") throw new AdminError(`stopped: ${body.problem ?? "by an operator"}`);
-      return body.different_keys === body.repaired_keys && body.missing_nodes.length === 0 ? 0 : 1;
+      const isEqual = body.different_keys === body.repaired_keys && !body.different_state?.length;
+      return isEqual && body.missing_nodes.length === 0 ? 0 : 1;
     } finally {
       Deno.removeSignalListener("SIGINT", stop);
     }
@@ -77,6 +78,7 @@ export function describeResult(body: VerifyBody): string[] {
         (body.repairs ? `, ${count(repaired)} ${repaired === 1 ? "was" : "were"} repaired` : ""),
   ];
   if (body.changing_keys > 0) lines.push(`${amount(body.changing_keys, "key")} changed too often to be compared`);
+  for (const line of body.different_state ?? []) lines.push(`nodes differ in the ${printable(line)}`);
   for (const { node, datacenter, rack, reason } of body.missing_nodes) {
     lines.push(`not compared: ${node} in ${datacenter}/${rack}: ${reason}`);
   }

@@ -40,6 +40,8 @@ export function inheritChanges({ settings = "[]", credentials = "[]" }: Settings
   return {
     settings: parse(settingsSchema, JSON.parse(settings)),
     credentials: { changes: parse(credentialsSchema, JSON.parse(credentials)), seen: {} },
+    // It may be that of another cluster. The peers send it.
+    state: undefined,
   };
 }
 

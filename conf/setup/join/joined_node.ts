@@ -12,6 +12,9 @@
  * It answers calls on its peer port in each state. It remembers its place only while the cluster map has it, so a node
  * that ends before that asks again.
  */
+import { createHash } from "node:crypto";
+import type { StoredState } from "../../../core/contracts/cluster_state.ts";
+import { memoized } from "../../../core/lib/memoized.ts";
 import { resolve } from "node:path";
 import { OWN_VERSION } from "../../../core/contracts/cluster_version.ts";
 import type { Notice } from "../../../core/reports/admin_bodies.ts";
@@ -505,7 +508,8 @@ export class JoinedNode implements RunningNode {
   }
   /** Throws if the file can't be written. */
   #write(file: NodeFile): void {
-    const [{ nodeFile }, text] = [this.#loaded, JSON.stringify(this.#file = file)];
+    const [{ nodeFile }, { state, ...rest }] = [this.#loaded, this.#file = file];
+    const text = JSON.stringify(rest) + (state === undefined ? "" : digestOfState(state));
     if (nodeFile !== undefined && text !== this.#written) this.#machine.writeNodeFile(nodeFile, file);
     this.#written = text;
   }
@@ -519,6 +523,9 @@ export class JoinedNode implements RunningNode {
     }
   }
 }
+
+/** The state can have megabytes, and changes much less often than the file is checked. */
+const digestOfState = memoized((state: StoredState) => createHash("sha1").update(JSON.stringify(state)).digest("hex"));
 
 /** Makes the ports that listen on all interfaces by default accept IPv6 too. */
 function withIpv6({ conf, chosen }: ProgramConf): Conf {

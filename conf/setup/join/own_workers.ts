@@ -51,7 +51,8 @@ export function assignedFile(assignment: Assignment, number: number, stored = em
   const hasPlace = stored.place !== undefined && sharesToken(stored.place, workers![number - 1]!);
   if (!hasPlace && isLeaving) throw new Error("this machine was removed from its cluster; stop it");
   // The worker may have missed changes, such as a new secret, which it needs before it can ask its peers.
-  return { ...hasPlace ? stored : withoutPlace(stored), flags, inherited, members, workers, settings, credentials };
+  const own = hasPlace ? stored : { ...withoutPlace(stored), state: undefined };
+  return { ...own, flags, inherited, members, workers, settings, credentials };
 }
 /** The arrival of a worker that remembers no place. */
 export function assignedArrival({ file, cluster, options, holders }: Assignment, number: number): Arrival {

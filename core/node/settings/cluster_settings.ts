@@ -1,6 +1,7 @@
 /**
  * The replicated store of a cluster's settings: options, parameters of the datastores, credentials and users. Every
- * node has all of it, and merges what its peers report, so a node that restarts or joins catches up.
+ * node has all of it, and merges what its peers report, so a node that restarts or joins catches up. With `host`,
+ * changes also need a quorum (cluster_state.ts).
  *
  *                    rules            stored in
  *     options        precedence.ts    the cluster map, and the node file, which is read before the data
@@ -18,13 +19,23 @@ import type { OptionControl, Setting, SettingChange, SettingSharing } from "../.
 import type { NodeReport } from "../../reports/node_report.ts";
 import { messageOf, withFields } from "../../system/logger.ts";
 import { Credentials } from "./credentials.ts";
-import { compareChanges, type Configuration, digestOf, isEdited, withOverrides } from "../../contracts/precedence.ts";
+import {
+  compareChanges,
+  type Configuration,
+  digestOf,
+  isEdited,
+  nextStamp,
+  withOverrides,
+} from "../../contracts/precedence.ts";
 import { DEFAULT_USER, SharedUsers, type SharedUsersNode } from "./users.ts";
+import type { StoredState } from "../../contracts/cluster_state.ts";
+import { ClusterState, type StateParts } from "./cluster_state.ts";
 import { BackupMark } from "./backup_mark.ts";
 
 export interface StoredSettings {
   readonly settings?: readonly Setting[] | undefined;
   readonly credentials?: StoredCredentials | undefined;
+  readonly state?: StoredState | undefined;
 }
 
 /** The node file of a node with `host`. */
@@ -42,6 +53,8 @@ export interface SettingsNode extends SharedUsersNode {
 
 export interface SettingsParts {
   readonly file?: SettingsFile | undefined;
+  /** Needed with `file`. */
+  readonly state?: Omit<StateParts, "settings" | "stored">;
   /** See `Protocol.setParameter`. */
   setParameter(name: string, value: string, isRestored?: boolean): Promise<string | undefined>;
   /** Called when the settings have to be stored in the cluster map. */
@@ -63,7 +76,10 @@ export class ClusterSettings implements SettingSharing {
   readonly backup: BackupMark;
   /** Undefined unless the node has the option `host`. */
   readonly credentials: Credentials | undefined;
+  readonly state: ClusterState | undefined;
   options: OptionControl | undefined;
+  /** Settles when the datastore has answered for all changes so far. */
+  applying: Promise<unknown> = Promise.resolve();
   readonly #node: SettingsNode;
   readonly #parts: SettingsParts;
   readonly #startedAt: number;
@@ -88,7 +104,11 @@ export class ClusterSettings implements SettingSharing {
         this.#publish();
       },
       onApplied: () => this.#preferNewerPassword(),
-      store: parts.store,
+      agreedTime: () => this.#agreedTime,
+      store: () => {
+        parts.store();
+        this.state?.onChanged();
+      },
     });
     this.credentials = file && new Credentials(file.inherited, file.credentials?.seen, {
       clock: node.clock,
@@ -101,8 +121,12 @@ export class ClusterSettings implements SettingSharing {
         this.#publish();
       },
     });
+    this.state = file && parts.state && new ClusterState({ ...parts.state, settings: this, stored: file.state });
   }
 
+  get #agreedTime(): number | undefined {
+    return this.state?.isActive ? this.state.timeOfChange : undefined;
+  }
   get all(): readonly Setting[] {
     return [...this.#changes.values()].filter((change) => !("madeAt" in change)).sort((a, b) =>
       a.name < b.name ? -1 : 1
@@ -136,7 +160,7 @@ export class ClusterSettings implements SettingSharing {
       this.credentials.configure(credentials);
       this.#useCredential("admin_token");
       if (this.#node.auth.password !== this.credentials.get(PASSWORD)) this.#useCredential(PASSWORD);
-      return this.#write();
+      return void this.write();
     }
     this.#node.auth.adminToken = credentials.admin_token;
     if (!(PASSWORD in before) || before[PASSWORD]!.text === (password ?? "")) return;
@@ -150,9 +174,14 @@ export class ClusterSettings implements SettingSharing {
   set(changes: readonly SettingChange[], client: string): void {
     if (changes.length === 0) return;
     for (const { name, value, isApplied } of changes) {
-      // Clocks differ, so a change is explicitly ordered after the last one that this node knows.
-      const at = Math.max(Math.floor(this.#node.clock.wall()), (this.#changes.get(name)?.at ?? 0) + 1);
-      this.#put({ name, value, at, by: client.slice(0, CLIENT_LENGTH_MAX) });
+      const agreed = this.#agreedTime;
+      const stamp = nextStamp(this.#changes.get(name), agreed ?? Math.floor(this.#node.clock.wall()), value === null);
+      this.#put({
+        name,
+        value,
+        ...agreed === undefined ? { at: stamp.at } : stamp,
+        by: client.slice(0, CLIENT_LENGTH_MAX),
+      });
       this.#apply(name, { isApplied });
     }
     const texts = changes.map(({ name, value }) =>
@@ -214,6 +243,7 @@ export class ClusterSettings implements SettingSharing {
     return true;
   }
   get peers(): readonly Pick<Replica, "send">[] {
+    if (this.state?.isActive) return [];
     return this.#node.peers.list().filter(({ up, legacy }) => up && !legacy).map((peer) => ({
       send: (request, sink, target) => peer.send(request, sink, target, SendFlags.Subscribers),
     }));
@@ -222,15 +252,19 @@ export class ClusterSettings implements SettingSharing {
     return this.#node.peers.list().some(({ up, legacy, report }) => up && !legacy && report?.configured === undefined);
   }
   #publish(): void {
-    this.#write();
+    this.write();
+    this.state?.onChanged();
     this.#parts.store();
     this.#parts.tellPeers();
   }
-  #write(): void {
+  /** Writes the node file. Returns false if that fails. */
+  write(): boolean {
     try {
-      this.#parts.file?.write({ settings: this.all, credentials: this.credentials!.stored });
+      this.#parts.file?.write({ settings: this.all, credentials: this.credentials!.stored, state: this.state?.stored });
+      return true;
     } catch (error) {
       this.#node.logger.error("failed to store the cluster's settings: {reason}", { reason: messageOf(error) });
+      return false;
     }
   }
 
@@ -245,10 +279,11 @@ export class ClusterSettings implements SettingSharing {
   #apply(name: string, { isApplied = false, isRestored = false }): void {
     const value = this.valueOf(name);
     if (this.options?.apply(name) || value === undefined || isApplied) return;
-    void this.#parts.setParameter(name, value, isRestored).then((reason) => {
+    const applied = this.#parts.setParameter(name, value, isRestored).then((reason) => {
       if (reason === undefined) return;
       this.#node.logger.warn("the cluster's {name} can't be applied on this node: {reason}", { name, reason });
     });
+    this.applying = this.applying.then(() => applied);
   }
 
   // ---- The password

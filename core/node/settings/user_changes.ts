@@ -1,21 +1,22 @@
 /**
- * The changes that clients have made to the users of a cluster. Nodes exchange and store them. For each user the latest
- * change wins, in whatever order they arrive. The text format is:
+ * The changes that clients have made to the users of a cluster. Nodes exchange and store them. For each user the same
+ * change wins, in whatever order they arrive (precedence.ts). The text format is:
  *
  *     loaded 1798145810000                            ACL LOAD: earlier changes don't count any more
  *     file user ann on #1f3... ~* +@read              the ACL file that was loaded then
  *     changed 1798145813377 user ben on #77b... ~b:*  ben has these rights
+ *     since 1798145810000                             that change's `Stamp.since`, if it has one
  *     deleted 1798145813999 eve
  *
  * Deletions are kept until the next ACL LOAD: an ACL file may still have the user, who would come back at a restart.
  * Times are Unix times in ms, and never equal at one node. All texts have a character for each byte (latin-1).
  */
 import { createHash } from "node:crypto";
+import { compareChanges, nextStamp, type Stamp } from "../../contracts/precedence.ts";
 
-interface Change {
-  readonly at: number;
-  /** The user's line in an ACL file: `user NAME RULES`. Undefined if the user is deleted. */
-  readonly line: string | undefined;
+interface Change extends Stamp {
+  /** The user's line in an ACL file: `user NAME RULES`. Null if the user is deleted. */
+  readonly value: string | null;
 }
 
 /** The new changes that `merge` has found. */
@@ -32,7 +33,6 @@ export class UserChanges {
   #loadedAt = 0;
   #file: readonly string[] = [];
   readonly #changes = new Map<string, Change>();
-  /** The time of the latest change. */
   #latest = 0;
   #digest: string | undefined;
 
@@ -44,11 +44,15 @@ export class UserChanges {
   get loadedAt(): number {
     return this.#loadedAt;
   }
+  /** The time of the latest change. */
+  get latest(): number {
+    return this.#latest;
+  }
   get names(): readonly string[] {
     return [...this.#changes.keys()].sort();
   }
   lineOf(name: string): string | undefined {
-    return this.#changes.get(name)?.line;
+    return this.#changes.get(name)?.value ?? undefined;
   }
   /** When the user was changed last; 0 for never. */
   timeOf(name: string): number {
@@ -56,8 +60,9 @@ export class UserChanges {
   }
 
   /** A user was changed, or deleted if `line` is undefined. `now` is Unix time in ms. */
-  set(name: string, line: string | undefined, now: number): void {
-    this.#put(name, { at: this.#next(now), line });
+  set(name: string, line: string | undefined, now: number, hasSince = false): void {
+    const { at, since } = nextStamp(this.#changes.get(name), this.#next(now), line === undefined, this.#loadedAt);
+    this.#put(name, { at, since: hasSince ? since : undefined, value: line ?? null });
   }
   /** An ACL file with these lines was loaded. */
   load(lines: readonly string[], now: number): void {
@@ -74,8 +79,11 @@ export class UserChanges {
   #load(at: number, lines: readonly string[]): void {
     this.#loadedAt = at;
     this.#file = lines;
-    for (const [name, change] of this.#changes) if (change.at <= at) this.#changes.delete(name);
+    for (const [name, change] of this.#changes) if (this.#isBeforeLoad(change)) this.#changes.delete(name);
     this.#changed(at);
+  }
+  #isBeforeLoad({ at, since = at }: Stamp): boolean {
+    return at <= this.#loadedAt || since < this.#loadedAt;
   }
   #changed(at: number): void {
     this.#latest = Math.max(this.#latest, at);
@@ -108,8 +116,11 @@ export class UserChanges {
         if (lines[i] !== "") wrongLine ??= i + 1;
         continue;
       }
-      const change = { at, line: kind === "changed" ? rest : undefined };
-      if (at <= this.#loadedAt || !isNewer(change, this.#changes.get(name))) continue;
+      const since = /^since \d{1,16}$/.test(lines[i + 1] ?? "")
+        ? Number(lines[++i]!.slice("since ".length))
+        : undefined;
+      const [change, last] = [{ at, since, value: kind === "changed" ? rest! : null }, this.#changes.get(name)];
+      if (this.#isBeforeLoad(change) || (last !== undefined && !isNewer(change, last))) continue;
       this.#put(name, change);
       names.add(name);
     }
@@ -122,8 +133,9 @@ export class UserChanges {
       ? []
       : [`loaded ${this.#loadedAt}`, ...this.#file.map((line) => `file ${line}`)];
     const changed = (names ?? this.names).map((name) => {
-      const { at, line } = this.#changes.get(name)!;
-      return line === undefined ? `deleted ${at} ${name}` : `changed ${at} ${line}`;
+      const { at, since, value } = this.#changes.get(name)!;
+      if (value === null) return `deleted ${at} ${name}`;
+      return `changed ${at} ${value}${since === undefined ? "" : `\nsince ${since}`}`;
     });
     return [...loaded, ...changed].map((line) => `${line}\n`).join("");
   }
@@ -136,7 +148,8 @@ export class UserChanges {
 function digestOf(text: string): string {
   return text === "" ? "" : createHash("sha256").update(text, "latin1").digest("hex").slice(0, 16);
 }
-/** True if `a` wins over `b`. All nodes break a tie between simultaneous changes in the same way. */
-function isNewer(a: Change, b: Change | undefined): boolean {
-  return b === undefined || a.at > b.at || (a.at === b.at && (a.line ?? "") > (b.line ?? ""));
+/** Earlier releases break a tie by the lines themselves, and all nodes have to agree. */
+function isNewer(a: Change, b: Change): boolean {
+  const order = compareChanges({ ...a, value: null }, { ...b, value: null });
+  return order === 0 ? (a.value ?? "") > (b.value ?? "") : order > 0;
 }

@@ -7,7 +7,8 @@
  *     receive, save             a peer has sent such a change
  *     compare                   a peer has different changes: one of the two nodes was unavailable
  *
- * The changes are stored in the cluster map, and beside the ACL file.
+ * In a cluster that agrees on changes, cluster_state.ts spreads them instead. They are stored in the cluster map, and
+ * beside the ACL file.
  */
 import { ChangeKind } from "../../contracts/datastore.ts";
 import { decodeLatin1, encodeLatin1 } from "../../lib/bytes.ts";
@@ -43,6 +44,8 @@ export interface UserParts {
   onDefaultChanged(at: number): void;
   /** Users were replaced, which may have brought back an older password. */
   onApplied(): void;
+  /** The time for a change in a cluster that agrees on changes; undefined in any other. */
+  agreedTime(): number | undefined;
   /** Stores the changes in the cluster map. */
   store(): void;
 }
@@ -73,6 +76,9 @@ export class SharedUsers implements UserSharing {
   get digest(): string {
     return this.#changes.digest;
   }
+  get latest(): number {
+    return this.#changes.latest;
+  }
   get changes(): string {
     return this.#changes.write();
   }
@@ -89,7 +95,11 @@ export class SharedUsers implements UserSharing {
    * The time for a new change. Clocks differ, so it is forced to be after the last change of the cluster's password.
    */
   get #now(): number {
-    return Math.max(this.#node.clock.wall(), this.#parts.passwordChangedAt() + 1);
+    return Math.max(this.#parts.agreedTime() ?? this.#node.clock.wall(), this.#parts.passwordChangedAt() + 1);
+  }
+
+  get #isAgreed(): boolean {
+    return this.#parts.agreedTime() !== undefined;
   }
 
   /**
@@ -114,7 +124,7 @@ export class SharedUsers implements UserSharing {
   // ---- Clients of this node
   changed(names: readonly string[]): void {
     const { users } = this.#node.auth;
-    for (const name of names) this.#changes.set(name, users!.lineOf(name), this.#now);
+    for (const name of names) this.#changes.set(name, users!.lineOf(name), this.#now, this.#isAgreed);
     if (names.includes(DEFAULT_USER)) this.#parts.onDefaultChanged(this.timeOfDefault);
     this.#store();
     this.#tell(ChangeKind.Users, this.#changes.write(names));
@@ -137,7 +147,8 @@ export class SharedUsers implements UserSharing {
 
   // ---- Other nodes
   #tell(kind: ChangeKind, text: string): void {
-    const peers = this.#node.peers.list().filter(({ up, legacy }) => up && !legacy);
+    const isSent = kind !== ChangeKind.Users || !this.#isAgreed;
+    const peers = this.#node.peers.list().filter(({ up, legacy }) => isSent && up && !legacy);
     const broadcast = this.#latest = { left: peers.length, waiting: [] as (() => void)[] };
     const settle = () => {
       if (--broadcast.left === 0) { for (const answer of broadcast.waiting) answer(); }
@@ -151,7 +162,7 @@ export class SharedUsers implements UserSharing {
   }
   /** Sends the changes to a peer whose digest differs. To be called after its report, and after connecting to it. */
   compare(peer: SettingsPeer): void {
-    const theirs = peer.report?.users;
+    const theirs = this.#isAgreed ? undefined : peer.report?.users;
     if (this.#node.auth.users === undefined || theirs === undefined || theirs === this.digest || !peer.up) return;
     this.#send(peer, ChangeKind.Users, this.#changes.write(), { onReply: () => false, onFailure: () => {} });
   }

@@ -67,7 +67,15 @@ export interface ExpectingDatastore {
 export interface ReplicationParts extends
   Pick<
     LogPeersParts,
-    "isUp" | "isReady" | "isForeign" | "reportsMoves" | "willAnnounce" | "onAskedToLeave" | "connect" | "onHandshake"
+    | "isUp"
+    | "isReady"
+    | "isForeign"
+    | "reportsMoves"
+    | "willAnnounce"
+    | "onAskedToLeave"
+    | "state"
+    | "connect"
+    | "onHandshake"
   >,
   Pick<ReconfiguratorParts, "repair" | "isContacted" | "markWrites" | "movePrivateCopies"> {
   /** Called when replicas may differ in unknown keys, so that a full repair is needed. */

@@ -58,7 +58,14 @@ interface PeerListener {
   };
 }
 
+/** The cluster's state (node/settings/cluster_state.ts), whose messages use the same links. */
+export interface StateReceiver {
+  opened(peer: number): void;
+  receive(peer: number, text: string): void;
+}
+
 export interface LogPeersParts {
+  readonly state?: StateReceiver | undefined;
   readonly links: LogLinks;
   /** Keeps the peers' reports of their followers' lag. */
   readonly reports: { receive(peer: number, progress: Progress): void; forget(peer: number): void };
@@ -244,6 +251,12 @@ export class LogPeers {
     return this.#parts.isUp(node) || this.#isPaused(number) ||
       this.#parts.now() - this.#parts.links.heardAt(number) < SILENCE_MS_MAX;
   }
+  /** True if messages can pass in both directions, as far as this node knows. */
+  isLinked(node: TopologyNode): boolean {
+    const number = this.numberOf(node);
+    return this.#connections.get(number)?.link.isOpen === true && this.#parts.links.handshakeOf(number) !== undefined &&
+      !this.isUnreachable(node);
+  }
   /** True if the node misses its heartbeats. Its connections can stay open for much longer. */
   isUnreachable(node: TopologyNode): boolean {
     return this.#parts.runningLogs()?.node.health.isReachable(this.numberOf(node)) === false;
@@ -344,7 +357,7 @@ export class LogPeers {
 
   /** Returns the handlers for the events and messages of a peer's link. */
   observe(peer: number): PeerObserver {
-    const { runningLogs, onAnnouncement, onHandshake, reports, streams, links } = this.#parts;
+    const { runningLogs, onAnnouncement, onHandshake, reports, streams, links, state } = this.#parts;
     const announced = (announcement: Announcement) => {
       this.#announcements.set(peer, announcement);
       onAnnouncement(announcement);
@@ -355,6 +368,7 @@ export class LogPeers {
         reports.forget(peer);
         runningLogs()?.input.opened(peer, isInbound);
         streams()?.opened(peer);
+        state?.opened(peer);
       },
       refused: () => {
         this.#refusing.add(peer);
@@ -374,6 +388,7 @@ export class LogPeers {
         else if (message.type === "pause") runningLogs()?.input.onPause(peer, Math.min(message.ms, PAUSE_MS_MAX));
         else if (message.type === "misdirected") this.#onMisdirected(message.location);
         else if (message.type === "progress") reports.receive(peer, message);
+        else if (message.type === "state") state?.receive(peer, message.text);
         else if (message.type === "leave") this.#parts.onAskedToLeave();
         else {
           const last = this.#announcements.get(peer);

@@ -133,6 +133,7 @@ const STATELESS: ReadonlySet<(Message | NodeMessage)["type"]> = new Set(
     "misdirected",
     "leave",
     "packet",
+    "state",
     "request",
     "requests",
     "retry",
@@ -297,6 +298,9 @@ export class LogLinks implements RunningLogsLinks, Flushable {
   }
   sendPacket(peer: number, packet: Packet): void {
     if (this.#tell(peer, { type: "packet", packet })) this.#peers[peer]!.link!.endMessage();
+  }
+  sendState(peer: number, text: string): void {
+    if (this.#tell(peer, { type: "state", text })) this.#peers[peer]!.link!.endMessage();
   }
 
   send(peer: number, replicaSet: number, message: Message): void {

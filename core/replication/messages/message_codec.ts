@@ -142,6 +142,7 @@ const nodeMessage: UnionCodec<WrittenNodeMessage> = union<WrittenNodeMessage>({
   packet: { packet },
   causes: { causes },
   value: { message: valueMessage },
+  state: { text },
 });
 
 function toWritten(value: NodeMessage): WrittenNodeMessage {

@@ -199,6 +199,8 @@ export type NodeMessage =
   | { readonly type: "misdirected"; readonly location: string }
   /** A part of a stream of published messages. */
   | { readonly type: "packet"; readonly packet: Packet }
+  /** About the cluster's settings, users and definitions (node/settings/state_calls.ts). */
+  | { readonly type: "state"; readonly text: string }
   /** Published messages that precede whatever follows on this link (messages/causes.ts). */
   | { readonly type: "causes"; readonly causes: readonly Cause[] };
 

@@ -102,7 +102,7 @@ function closeDeleted({ client, node }: { readonly client?: ClientView; readonly
 
 /** Disconnects the clients that are no longer permitted after the users were replaced. */
 export function closeFormerUsers(node: NodeView): void {
-  closeSubscribers(usersOf(node).default, node);
+  for (const user of usersOf(node).all) closeSubscribers(user, node);
   closeDeleted({ node });
 }
 

@@ -385,6 +385,7 @@ function buildRow(
     publishesTo: row.publishesTo,
     subscribes: row.subscribes ?? false,
     changesUsers: row.changesUsers ?? false,
+    changesState: row.changesState ?? name.startsWith("ft."),
     asksDatastores: row.asksDatastores ?? row.isTest ?? row.isReport ?? false,
     awaitsCopies: row.awaitsCopies ?? false,
     spans: row.spans,

@@ -12,6 +12,7 @@ type CommandFields = Pick<
   Command,
   | "asksDatastores"
   | "awaitsCopies"
+  | "changesState"
   | "changesUsers"
   | "expiresFrom"
   | "groups"

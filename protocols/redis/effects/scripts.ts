@@ -50,6 +50,8 @@ const LIBRARIES_MAX = 256;
 
 /** The scripts that this node has seen, by their SHA-1. */
 export class Scripts {
+  /** Counts the commands that this node has seen change libraries. */
+  libraryChanges = 0;
   readonly #table: CommandTable;
   readonly #byHash = new Map<string, Script>();
   readonly #hashes = new WordCache();
@@ -112,6 +114,7 @@ export class Scripts {
   /** Updates the known functions for FUNCTION LOAD, and for commands that remove functions. */
   learnFunctions(request: Request): void {
     const { name } = request.command;
+    this.libraryChanges++;
     if (name === "function|flush" || name === "function|restore") this.#functions.clear();
     if (name === "function|delete") this.#removeLibrary(decode(request.arg(2)));
     const library = name === "function|load" ? this.#loadedBy(request) : undefined;
@@ -140,6 +143,7 @@ export class Scripts {
   }
   /** Forgets the library that a FUNCTION LOAD may replace. */
   doubtLibrary(request: Request): void {
+    this.libraryChanges++;
     const library = this.#loadedBy(request);
     if (library !== undefined && !this.#isCurrent(library)) this.#removeLibrary(libraryNameOf(library.text));
   }
@@ -162,6 +166,11 @@ export class Scripts {
   }
   #removeLibrary(library: string | undefined): void {
     for (const [name, { text }] of this.#functions) if (libraryNameOf(text) === library) this.#functions.delete(name);
+  }
+  /** Replaces all known functions by those of the datastore's libraries. */
+  useLibraries(codes: readonly Uint8Array[]): void {
+    this.#functions.clear();
+    for (const code of codes) this.addLibrary(code);
   }
   /** Records the functions of a library. */
   addLibrary(code: Uint8Array): void {

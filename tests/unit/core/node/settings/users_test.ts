@@ -13,6 +13,7 @@ function create(passwordChangedAt = 0) {
   const shared = new SharedUsers(node, {
     passwordChangedAt: () => passwordChangedAt,
     onDefaultChanged: (at) => calls.push(`default changed at ${at}`),
+    agreedTime: () => undefined,
     onApplied: () => calls.push("applied"),
     store: () => calls.push("store"),
   });

@@ -1,0 +1,352 @@
+/**
+ * Replicates all state that isn't a key: settings, credentials, users and definitions. Every node has all of it, and
+ * stores it in its node file.
+ *
+ * - A change takes a turn, which needs a majority of its datacenter (turns.ts).
+ * - Two nodes compare digests when they connect and after a change, and merge their states if those differ. So a change
+ *   reaches the nodes that were down, that join later, or that are in another datacenter.
+ * - The protocol's keeper makes the datastore match the definitions.
+ *
+ * This needs `host` and `Feature.AgreedState`. Other clusters spread changes without a quorum, in reports and
+ * broadcasts, and send changes of definitions straight to the datastores.
+ */
+import { createHash } from "node:crypto";
+import type {
+  DefinitionHost,
+  DefinitionKeeper,
+  StateChange,
+  StateChanges,
+  StateLinks,
+  StateNode,
+  StoredState,
+  Turn,
+} from "../../contracts/cluster_state.ts";
+import { Feature } from "../../contracts/cluster_version.ts";
+import type { Credential } from "../../contracts/credential.ts";
+import type { Setting } from "../../contracts/setting.ts";
+import { nextStamp } from "../../contracts/precedence.ts";
+import type { Replica } from "../../contracts/replica.ts";
+import { labelOf } from "../../contracts/users.ts";
+import { Failure, FailureKind, Reply } from "../../pipeline/reply.ts";
+import type { Request } from "../../pipeline/request.ts";
+import type { Session } from "../../pipeline/session.ts";
+import type { Clock } from "../../system/clock.ts";
+import type { Logger } from "../../system/logger.ts";
+import { DEFINITION_BYTES_MAX, Definitions } from "./definitions.ts";
+import { type Answer, type Call, type Changes, StateCalls } from "./state_calls.ts";
+import { Turns } from "./turns.ts";
+import type { SharedUsers } from "./users.ts";
+
+const CALL_MS = 10_000;
+
+const noDatastore = new Failure(FailureKind.NotConnected, "Storage", "This node's datastore doesn't answer");
+const tooLarge = new Failure(
+  FailureKind.Overloaded,
+  "Dynomite",
+  `Function libraries and search indexes are limited to ${DEFINITION_BYTES_MAX / 2 ** 20} MB; delete some first`,
+  undefined,
+  false,
+);
+
+export interface StateParts {
+  /** See cluster_settings.ts. */
+  readonly settings: {
+    readonly all: readonly Setting[];
+    readonly credentials: { readonly all: readonly Credential[] } | undefined;
+    readonly users: Pick<SharedUsers, "changes" | "digest" | "latest" | "receive">;
+    readonly applying: Promise<unknown>;
+    merge(changes: Changes): void;
+    write(): boolean;
+  };
+  readonly stored: StoredState | undefined;
+  readonly links: StateLinks;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Identifies this process. */
+  readonly id: string;
+  readonly version: { allows(feature: number): boolean; hasMemberWithout(feature: number): boolean };
+  readonly datastore: Pick<Replica, "send" | "up"> & {
+    readonly keyCount?: unknown;
+    readonly sessions?: number;
+    readonly logDatastore?: { readonly restarts: number } | undefined;
+  };
+  /** False while the datastore may belong to another cluster. */
+  mayUseDatastore(): boolean;
+  /** The users in effect, as the lines of an ACL file. */
+  userLines(): readonly string[];
+  /** Disconnects the clients that changed users no longer allow. */
+  onUsersChanged(): void;
+  tagOf: DefinitionHost["tagOf"];
+  createKeeper(host: DefinitionHost): DefinitionKeeper | undefined;
+}
+
+export class ClusterState implements StateChanges {
+  readonly #parts: StateParts;
+  readonly #definitions = new Definitions();
+  readonly #applied: Map<string, string>;
+  readonly #calls: StateCalls;
+  readonly #turns: Turns;
+  readonly #keeper: DefinitionKeeper | undefined;
+  /** `voting`: this node has had all acknowledged changes. */
+  #stage: "unused" | "learning" | "voting";
+  /** While learning: the peers whose changes this node has merged. */
+  readonly #merged = new Set<number>();
+  /** The peers that have had this node's state since it last changed, or are being asked. */
+  readonly #inSync = new Set<number>();
+  #hasChanged = false;
+  /** The keeper's last run, when it began, and the state of the datastore then. */
+  #run = { done: Promise.resolve(false), at: -Infinity, digest: "", sessions: 0, restarts: 0 };
+  #runCount = 0;
+
+  constructor(parts: StateParts) {
+    const { stored, links, clock, id } = this.#parts = parts;
+    this.#stage = stored === undefined ? "unused" : stored.isComplete ? "voting" : "learning";
+    this.#definitions.merge(stored?.definitions ?? []);
+    this.#applied = new Map(Object.entries(stored?.applied ?? {}));
+    this.#calls = new StateCalls({ links, clock, answer: (call, peer) => this.#answer(call, peer) });
+    this.#turns = new Turns({ links, clock, id, calls: this.#calls, state: this });
+    this.#keeper = parts.createKeeper({
+      logger: parts.logger,
+      isEmbedded: parts.datastore.keyCount !== undefined,
+      applied: this.#applied,
+      tagOf: parts.tagOf,
+      valuesOf: (kind) => this.#definitions.valuesOf(kind),
+      put: (kind, name, value) => {
+        const stamp = nextStamp(this.#definitions.changeOf(kind, name), this.timeOfChange, value === null);
+        this.#definitions.merge([{ kind, name, value, ...stamp }]);
+        this.onChanged();
+      },
+      adopt: (kind, name, value) => void (this.#definitions.merge([{ kind, name, value, at: 0 }]) && this.onChanged()),
+      run: (request) =>
+        new Promise((resolve) =>
+          parts.datastore.send(request, {
+            onReply: (_, reply) => (resolve(Reply.of(reply.copyBytes(), reply.kind)), true),
+            onFailure: () => resolve(undefined),
+          }, 0)
+        ),
+    });
+  }
+
+  /**
+   * True if changes take turns. A node that has begun to use them continues while its first peers agree on the cluster
+   * version, because a change that bypassed the state would be undone.
+   */
+  get isActive(): boolean {
+    if (this.#stage === "unused" && this.#parts.version.allows(Feature.AgreedState)) this.#stage = "learning";
+    return this.#stage !== "unused";
+  }
+  /** The time for a new change, in Unix ms. */
+  get timeOfChange(): number {
+    return this.#turns.ballot ?? Math.floor(this.#parts.clock.wall());
+  }
+  get stored(): StoredState | undefined {
+    const { isComplete } = this;
+    const [users, definitions] = [this.#parts.settings.users.changes, this.#definitions.all];
+    return this.isActive ? { users, definitions, isComplete, applied: Object.fromEntries(this.#applied) } : undefined;
+  }
+
+  /** To be called at the start, when the configured users are loaded. */
+  restoreUsers(): void {
+    const { settings, stored } = this.#parts;
+    if (stored !== undefined) settings.users.receive(stored.users, "the node file");
+  }
+
+  // ---- Changes
+  changeOf(request: Request, session: Session, isPartitioned: boolean): StateChange | Failure | undefined {
+    const change = this.isActive ? this.#keeper?.changeOf(request, session, isPartitioned) : undefined;
+    if (change === undefined || change instanceof Failure || change.via === "node") return change;
+    // The datastore's flag for a command that adds data.
+    const addedBytes = request.command.denyOom ? request.end - request.start : -Infinity;
+    return this.#definitions.byteCount + addedBytes > DEFINITION_BYTES_MAX ? tooLarge : change;
+  }
+  async begin(isForced: boolean, usesDatastore: boolean): Promise<Turn | Failure> {
+    this.#updateStage();
+    const turn = await this.#turns.begin(isForced);
+    if (turn instanceof Failure || !usesDatastore || await this.#applyDefinitions()) return turn;
+    turn.abort();
+    return noDatastore;
+  }
+  async change<T>(isForced: boolean, run: () => T | Promise<T>): Promise<T | Failure> {
+    if (!this.isActive) return await run();
+    const turn = await this.begin(isForced, false);
+    if (turn instanceof Failure) return turn;
+    const result = await run();
+    return await turn.commit() ?? result;
+  }
+  /** To be called after any change, whether it was made here or merged. */
+  onChanged(): void {
+    this.#hasChanged = true;
+  }
+
+  // ---- The state, for turns.ts
+  get digest(): string {
+    const { all, credentials, users } = this.#parts.settings;
+    const changes = [...all, ...credentials!.all].map(({ name, value, at }) => [name, value, at]);
+    return shortDigestOf(JSON.stringify([changes, users.digest, this.#definitions.digest]));
+  }
+  get latest(): number {
+    const { all, users } = this.#parts.settings;
+    return [...all, ...this.#definitions.all].reduce((latest, { at }) => Math.max(latest, at), users.latest);
+  }
+  get isComplete(): boolean {
+    return this.#stage === "voting";
+  }
+  changesFrom(from: number): Changes {
+    const { all: settings, credentials, users } = this.#parts.settings;
+    const definitions = this.#definitions.all.filter(({ at }) => at >= from);
+    return { settings, credentials: credentials!.all, users: users.changes, definitions };
+  }
+  merge(changes: Changes): void {
+    const { settings, onUsersChanged } = this.#parts;
+    const { digest } = settings.users;
+    settings.merge(changes);
+    settings.users.receive(changes.users);
+    if (settings.users.digest !== digest) onUsersChanged();
+    if (this.#definitions.merge(changes.definitions)) this.onChanged();
+  }
+  store(): boolean {
+    return this.#parts.settings.write();
+  }
+  applied(): Promise<unknown> {
+    return Promise.all([this.#parts.settings.applying, this.#keepDefinitions()]);
+  }
+
+  // ---- Other nodes
+  receive(peer: number, text: string): void {
+    if (this.#stage === "unused" && !this.#hasOlderMember) this.#stage = "learning";
+    if (this.#stage !== "unused") this.#calls.receive(peer, text);
+  }
+  /** To be called when a connection to or from the peer was replaced. */
+  opened(peer: number): void {
+    this.#calls.opened(peer);
+    this.#inSync.delete(peer);
+    // The links are in the middle of a change.
+    queueMicrotask(() => this.#syncAll());
+  }
+  async #answer(call: Call, peer: number | undefined): Promise<Answer> {
+    if (call.type === "inspect") return { found: await this.#inspect() };
+    if (call.type !== "sync") return await this.#turns.answer(call, peer);
+    if (call.changes !== undefined) this.merge(call.changes);
+    const isEqual = call.digest === this.digest;
+    if (isEqual || call.changes !== undefined) this.#onMerged(peer!);
+    return { changes: isEqual ? undefined : this.changesFrom(0) };
+  }
+  #syncAll(): void {
+    if (!this.isActive) return;
+    for (const node of this.#parts.links.nodes()) {
+      if (node.peer !== undefined && node.isUp && !this.#inSync.has(node.peer)) void this.#sync(node, node.peer);
+    }
+  }
+  async #sync(node: StateNode, peer: number): Promise<void> {
+    this.#inSync.add(peer);
+    const ask = async (changes?: Changes) => {
+      const call = { type: "sync", digest: this.digest, changes } as const;
+      const answer = (await this.#calls.ask([node], () => call, () => CALL_MS)).get(node.name);
+      if (answer === undefined) return void this.#inSync.delete(peer);
+      if (answer.changes !== undefined) this.merge(answer.changes);
+      this.#onMerged(peer);
+      return answer;
+    };
+    if ((await ask())?.changes !== undefined) await ask(this.changesFrom(0));
+  }
+  #onMerged(peer: number): void {
+    if (this.#stage === "learning") this.#merged.add(peer);
+    this.#updateStage();
+    void this.#keepDefinitions();
+  }
+  /** A node that starts empty may have voted before. It needs a peer from every majority that it was a part of. */
+  #updateStage(): void {
+    if (this.#stage !== "learning") return;
+    const others = this.#parts.links.nodes().filter(({ isVoter, peer }) => isVoter && peer !== undefined);
+    const missing = others.filter(({ peer }) => !this.#merged.has(peer!));
+    if (missing.length > 0 && missing.length >= Math.floor((others.length + 1) / 2)) return;
+    this.#stage = "voting";
+    this.store();
+  }
+  get #hasOlderMember(): boolean {
+    return this.#parts.version.hasMemberWithout(Feature.AgreedState);
+  }
+
+  /** To be called a few times per second. */
+  update(): void {
+    if (!this.isActive) return;
+    if (this.#hasOlderMember && !this.#parts.version.allows(Feature.AgreedState)) return this.#stopUsing();
+    this.#turns.update();
+    this.#updateStage();
+    if (this.#hasChanged && !this.#turns.isOpen) {
+      this.#hasChanged = false;
+      this.#inSync.clear();
+      this.store();
+    }
+    this.#syncAll();
+    if (this.#runCount === 0) void this.#keepDefinitions();
+  }
+  /** A node of an earlier release has joined. Its changes of definitions go straight to the datastores. */
+  #stopUsing(): void {
+    this.#stage = "unused";
+    this.#definitions.clear();
+    this.#merged.clear();
+    this.store();
+  }
+  close(): void {
+    this.#calls.close();
+    this.#turns.close();
+  }
+
+  // ---- The datastore
+  /** Runs the keeper if that is due. While a turn is open, it would undo the turn's command. */
+  #keepDefinitions(): Promise<boolean> {
+    const { clock, datastore: { sessions = 0 } } = this.#parts;
+    const run = this.#run;
+    const isDue = run.digest !== this.#definitions.digest || run.sessions !== sessions ||
+      clock.now() - run.at >= (this.#keeper?.periodMs ?? Infinity);
+    return isDue && !this.#turns.isOpen ? this.#applyDefinitions() : run.done;
+  }
+  #applyDefinitions(): Promise<boolean> {
+    const { clock, datastore, datastore: { sessions = 0, logDatastore }, mayUseDatastore } = this.#parts;
+    const keeper = this.#keeper;
+    if (keeper === undefined || !datastore.up || !mayUseDatastore()) return Promise.resolve(false);
+    const [last, restarts] = [this.#run, logDatastore?.restarts ?? 0];
+    const apply = async () => {
+      if (restarts !== last.restarts) this.#applied.clear();
+      const before = JSON.stringify([...this.#applied]);
+      const isDone = await keeper.apply().finally(() => this.#runCount--);
+      if (!isDone) this.#run.at = -Infinity;
+      if (JSON.stringify([...this.#applied]) !== before) this.store();
+      return isDone;
+    };
+    const done = this.#runCount++ === 0 ? apply() : last.done.then(apply);
+    this.#run = { done, at: clock.now(), digest: this.#definitions.digest, sessions, restarts };
+    return done;
+  }
+
+  // ---- Verifying
+  async #inspect(): Promise<Record<string, string> | undefined> {
+    const { settings, userLines } = this.#parts;
+    if (this.#keeper !== undefined && !this.#turns.isOpen && !await this.#applyDefinitions()) return undefined;
+    const found = [
+      ...settings.all.flatMap(({ name, value }) => value === null ? [] : [[`setting ${name}`, value] as const]),
+      ...userLines().map((line) => [`user ${line.split(" ")[1]}`, line] as const),
+      ...this.#keeper?.found ?? [],
+    ];
+    return Object.fromEntries(found.map(([label, value]) => [label, shortDigestOf(value)]));
+  }
+  /** Describes what isn't equal on all nodes that answer, one line each. */
+  async findDifferences(): Promise<readonly string[]> {
+    if (!this.isActive) return [];
+    const answers = await this.#calls.ask(this.#parts.links.nodes(), () => ({ type: "inspect" }), () => CALL_MS);
+    const nodes = [...answers].flatMap(([name, { found }]) => found === undefined ? [] : [{ name, found }]);
+    const labels = new Set(nodes.flatMap(({ found }) => Object.keys(found)));
+    return [...labels].sort().flatMap((label) => {
+      const groups = [...Map.groupBy(nodes.toSorted((a, b) => a.name < b.name ? -1 : 1), ({ found }) => found[label])];
+      const texts = groups.map(([digest, group], i) =>
+        `${digest === undefined ? "missing" : `version ${i + 1}`} at ${group.map(({ name }) => name).join(", ")}`
+      );
+      return groups.length > 1 ? [`${labelOf([label])}: ${texts.join("; ")}`] : [];
+    });
+  }
+}
+
+function shortDigestOf(text: string): string {
+  return createHash("sha256").update(text).digest("hex").slice(0, 16);
+}

@@ -1,0 +1,143 @@
+/** The calls between nodes about the cluster's state, as JSON on the replication links. */
+import {
+  boolean,
+  type InferOutput,
+  literal,
+  number,
+  object,
+  optional,
+  record,
+  safeParse,
+  string,
+  variant,
+} from "valibot";
+import { definitionsSchema, type StateLinks, type StateNode } from "../../contracts/cluster_state.ts";
+import { credentialsSchema } from "../../contracts/credential.ts";
+import { settingsSchema } from "../../contracts/setting.ts";
+import type { Clock } from "../../system/clock.ts";
+
+const changes = object({
+  settings: settingsSchema,
+  credentials: credentialsSchema,
+  users: string(),
+  definitions: definitionsSchema,
+});
+/** Some or all of the state. Merging it is always safe. */
+export type Changes = InferOutput<typeof changes>;
+
+const call = variant("type", [
+  /** The answer has the callee's state if the digests still differ after it has merged `changes`. */
+  object({ type: literal("sync"), digest: string(), changes: optional(changes) }),
+  /** Answered when the earlier callers' turns have ended. */
+  object({ type: literal("queue"), turn: string() }),
+  /** Answered like `sync`, with a promise to count no earlier ballot. */
+  object({ type: literal("prepare"), turn: string(), ballot: number(), digest: string() }),
+  /** Ends a turn. Answered when the changes are stored and applied. */
+  object({ type: literal("commit"), turn: string(), changes }),
+  object({ type: literal("abort"), turn: string() }),
+  /** The answer has the digests of what the callee and its datastore use. */
+  object({ type: literal("inspect") }),
+]);
+export type Call = InferOutput<typeof call>;
+
+const answer = object({
+  /** For `prepare` and `commit`: the callee's vote. */
+  agrees: optional(boolean()),
+  /** The highest ballot that the callee knows. */
+  highest: optional(number()),
+  changes: optional(changes),
+  found: optional(record(string(), string())),
+});
+export type Answer = InferOutput<typeof answer>;
+
+const message = object({ id: number(), call: optional(call), answer: optional(answer) });
+
+/** How often a caller checks whether the nodes that haven't answered are still up. */
+const CHECK_MS = 50;
+
+export interface CallParts {
+  readonly links: StateLinks;
+  readonly clock: Pick<Clock, "now" | "after">;
+  /** `peer` is undefined for a call of this node itself. */
+  answer(call: Call, peer: number | undefined): Promise<Answer> | Answer;
+}
+
+/** The answers by the names of their nodes. */
+export type Answers = ReadonlyMap<string, Answer>;
+
+export class StateCalls {
+  readonly #parts: CallParts;
+  readonly #pending = new Map<number, { readonly peer: number; end(answer: Answer | undefined): void }>();
+  #count = 0;
+  #isClosed = false;
+
+  constructor(parts: CallParts) {
+    this.#parts = parts;
+  }
+
+  /**
+   * Calls the nodes that are up. Resolves when each has answered or is down, or after `limitMs`, which can depend on the
+   * answers so far.
+   */
+  ask(nodes: readonly StateNode[], callOf: (node: StateNode) => Call, limitMs: (answers: Answers) => number) {
+    const { links, clock } = this.#parts;
+    const { promise, resolve } = Promise.withResolvers<Answers>();
+    const [answers, startedAt, ids] = [new Map<string, Answer>(), clock.now(), [] as number[]];
+    const asked = nodes.filter(({ isUp }) => isUp && !this.#isClosed);
+    const awaited = new Set(asked.map(({ name }) => name));
+    let cancel = () => {};
+    const check = () => {
+      cancel();
+      const isAwaited = links.nodes().some(({ name, isUp }) => isUp && awaited.has(name));
+      if (isAwaited && !this.#isClosed && clock.now() - startedAt < limitMs(answers)) {
+        return void (cancel = clock.after(CHECK_MS, check));
+      }
+      awaited.clear();
+      for (const id of ids) this.#pending.delete(id);
+      resolve(answers);
+    };
+    for (const node of asked) {
+      const end = (answer: Answer | undefined) => {
+        if (!awaited.delete(node.name)) return;
+        if (answer !== undefined) answers.set(node.name, answer);
+        check();
+      };
+      if (node.peer === undefined) void Promise.resolve(this.#parts.answer(callOf(node), undefined)).then(end);
+      else {
+        ids.push(++this.#count);
+        this.#pending.set(this.#count, { peer: node.peer, end });
+        links.send(node.peer, JSON.stringify({ id: this.#count, call: callOf(node) }));
+      }
+    }
+    check();
+    return promise;
+  }
+
+  /** Ignores what it can't read, because a later release may have more calls. */
+  receive(peer: number, text: string): void {
+    const parsed = safeParse(message, parseJson(text));
+    if (!parsed.success || this.#isClosed) return;
+    const { id, call, answer } = parsed.output;
+    if (call !== undefined) {
+      const send = (answer: Answer) => this.#parts.links.send(peer, JSON.stringify({ id, answer }));
+      return void Promise.resolve(this.#parts.answer(call, peer)).then(send);
+    }
+    if (this.#pending.get(id)?.peer === peer) this.#pending.get(id)!.end(answer);
+  }
+  /** To be called when a connection to or from the peer was replaced. */
+  opened(peer: number): void {
+    for (const pending of [...this.#pending.values()]) if (pending.peer === peer) pending.end(undefined);
+  }
+  close(): void {
+    this.#isClosed = true;
+    for (const { end } of [...this.#pending.values()]) end(undefined);
+  }
+}
+
+function parseJson(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,55 @@
+/** Connects the cluster's state (settings/cluster_state.ts) to the parts of a node. */
+import type { NodeView } from "../frontend/node_view.ts";
+import { decodeLatin1, encodeLatin1 } from "../lib/bytes.ts";
+import type { ClusterMapManager } from "../replication/membership/cluster_map_manager.ts";
+import type { Replication } from "../replication/replication.ts";
+import type { Partitioner } from "../ring/partitioner.ts";
+import type { Topology } from "../ring/topology.ts";
+import { withFields } from "../system/logger.ts";
+import { randomId } from "../system/random.ts";
+import { addressOf } from "../system/transport.ts";
+import type { NodeParts } from "./options.ts";
+import type { SettingsParts } from "./settings/cluster_settings.ts";
+
+interface StateOwner extends NodeView {
+  readonly parts: NodeParts;
+  readonly topology: Topology;
+  readonly logs: Replication;
+  readonly map: ClusterMapManager;
+  readonly partitioner: Partitioner;
+  readonly ring: NodeView["ring"] & { readonly latest: Topology };
+}
+
+export function statePartsOf(node: StateOwner): SettingsParts["state"] {
+  const { clock, logger, random, protocol, dataStore, settingsFile } = node.parts;
+  if (settingsFile === undefined) return undefined;
+  const nodes = () => {
+    const { logs, ring: { latest } } = node;
+    const ring = logs.routing.isAgreed ? node.topology : latest;
+    const known = new Map([...latest.nodes, ...ring.nodes].map((other) => [addressOf(other), other]));
+    return [...known].map(([name, other]) => ({
+      name,
+      isVoter: other.datacenter === ring.local.datacenter && ring.owners.includes(other),
+      ...other.index === 0 ? { peer: undefined, isUp: true } : logs.linkTo(other),
+    }));
+  };
+  return {
+    clock,
+    logger: withFields(logger, { category: "clients" }),
+    id: randomId(random),
+    links: { nodes, send: (peer, text) => node.logs.sendState(peer, text) },
+    version: {
+      allows: (feature) => node.logs.version.allows(feature),
+      hasMemberWithout: (feature) => node.logs.version.hasMemberWithout(feature),
+    },
+    datastore: dataStore,
+    mayUseDatastore: () => !node.map.isLocked,
+    userLines: () => node.auth.users?.lines ?? [],
+    onUsersChanged: () => protocol.users?.closeFormerUsers(node),
+    tagOf(key) {
+      const tag = node.partitioner.tagOf(encodeLatin1(key), 0);
+      return tag && decodeLatin1(tag);
+    },
+    createKeeper: (host) => protocol.keepDefinitions?.(host),
+  };
+}
