@@ -34,7 +34,7 @@ import { isDenied, settingOf } from "./server_rights.ts";
 import { Resp2Replies } from "../wire/resp2.ts";
 import { FIELD_EXPIRY_VERSION, LATEST_VERSION, Type, VALKEY_VERSION, versionOf } from "../engine/dump/payload.ts";
 import { asWrite, deletionOf, overwrite } from "../effects/key_commands.ts";
-import { convertPayload } from "../engine/dump/conversion.ts";
+import { convertPayload, isEmptyHash } from "../engine/dump/conversion.ts";
 import { parseInteger } from "../../../core/storage/embedded/numbers.ts";
 import { LOCKS_DATABASE } from "../../../core/effects/locks.ts";
 import type { ServerWork } from "../../../core/storage/server_work.ts";
@@ -502,7 +502,7 @@ export class RedisReplicaCodec {
     // Kept as a string, because very distant times exceed a number's precision.
     const expiresAt = cursor.next().text;
     // The key may have expired after DUMP.
-    if (isNull || expiresAt === "-2") return undefined;
+    if (isNull || expiresAt === "-2" || isEmptyHash(value[0], value[1])) return undefined;
     return overwrite(key, "RESTORE", expiresAt === "-1" ? "0" : expiresAt, value, ...options, "ABSTTL");
   }
   /**

@@ -89,6 +89,11 @@ export function losslessPayload(payload: Uint8Array): Uint8Array {
   return isLater && needsLatestForm(readPayload(payload).stream!) ? payload : portablePayload(payload);
 }
 
+/** Valkey can dump a hash whose last field has expired, without any field. No datastore restores that. */
+export function isEmptyHash(type: number | undefined, count: number | undefined): boolean {
+  return (type === Type.Hash || type === Type.ValkeyHash) && count === 0;
+}
+
 export function hasExpiringFields(type: number): boolean {
   return type >= Type.ValkeyHash && type <= Type.ExpiringHashListpack;
 }

@@ -14,6 +14,7 @@ import { ByteWriter, decode, decodeLatin1, encode } from "../../../../core/lib/b
 import { KeyList, type Request } from "../../../../core/pipeline/request.ts";
 import { describeKey, TransferError } from "../../client/errors.ts";
 import { OF_MODULES } from "../../commands/modules.ts";
+import { isEmptyHash } from "../../engine/dump/conversion.ts";
 import { PayloadReader, writeString } from "../../engine/dump/encoding.ts";
 import { Type } from "../../engine/dump/payload.ts";
 import { type Entry, entryOf, moduleName, payloadOf } from "../../engine/dump/rdb_file.ts";
@@ -92,6 +93,7 @@ export class ChangeReplay {
     }
     const passed: Entry[] = [];
     for (const entry of entries) {
+      if (isEmptyHash(entry.type, entry.body[0])) continue;
       const bit = bitOf(entry.key);
       if (this.#used === undefined || this.#used[bit >> 3]! & 1 << (bit & 7)) {
         this.#add(entry);
@@ -123,6 +125,9 @@ export class ChangeReplay {
     return this.#forEach(changes, (request, loggedAt) => {
       if (!this.#replay.supports(request)) return this.#applyOfModule(request);
       const isRestore = request.command.name === "restore";
+      if (isRestore && isEmptyHash(request.arg(3)[0], request.arg(3)[1])) {
+        return this.#replay.delete(request.database, request.arg(1));
+      }
       if (isRestore) request = this.#withStandIn(request);
       const error = loggedAt === undefined
         ? this.#replay.execute(request)

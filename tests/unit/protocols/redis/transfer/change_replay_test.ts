@@ -88,3 +88,14 @@ Deno.test("ChangeReplay counts the reads of a consumer group as the server's ver
   };
   assertEquals([readCountAfter(["PUBLISH", "server", "redis 7.0.15"]), readCountAfter()], [4, 0]);
 });
+
+Deno.test("ChangeReplay takes a hash without fields, which Valkey can dump, for a deletion", () => {
+  const [replay, empty] = [new ChangeReplay(new Selection()), {
+    ...entryOf("0 h x"),
+    type: Type.Hash,
+    body: Uint8Array.of(0),
+  }];
+  assertEquals(replay.load([empty], []), []);
+  replay.apply(encodeCommands([["HSET", "h", "f", "1"], ["RESTORE", "h", "0", payloadOf(empty), "REPLACE"]]), 0);
+  assertEquals([...replay.entries()].flat(), []);
+});
