@@ -50,29 +50,32 @@ export class EndingHashes {
         // RENAME and COPY pass the time on, and fail at a follower whose hash has ended.
         const last = times[slotOf(key, LAST_FIELD)]!;
         if (last !== 0) this.#add(hashOfKey(0, bytes, cursor.next().start, cursor.end), last);
-        if (this.#mayHaveEnded(key, now | 0)) effects.forEachKey(report);
-      } else if ((bytes[start]! | 32) === LETTER_H && this.#mayHaveEnded(key, now | 0)) effects.forEachKey(report);
+        if (this.#mayHaveEnded(key, now | 0, false)) effects.forEachKey(report);
+      } else if ((bytes[start]! | 32) === LETTER_H && this.#mayHaveEnded(key, now | 0, true)) {
+        effects.forEachKey(report);
+      }
     }
   }
   #add(key: number, time: number): void {
     this.#times![slotOf(key, LAST_FIELD)] = this.#times![slotOf(key, time >> PERIOD_BITS)] = time;
   }
-  #mayHaveEnded(key: number, now: number): boolean {
+  /** `isWritten`: the hash itself will be logged, and not only a copy of it. */
+  #mayHaveEnded(key: number, now: number, isWritten: boolean): boolean {
     const times = this.#times!;
     const lastSlot = slotOf(key, LAST_FIELD);
     const lastAge = times[lastSlot] === 0 ? Infinity : now - times[lastSlot]! | 0;
     // A hash whose fields keep being renewed doesn't end.
     if (lastAge < -NEAR_MS) return false;
-    let isNear = lastAge < REMOVED_MS_MAX && this.#take(lastSlot, now);
+    let isNear = lastAge < REMOVED_MS_MAX && this.#take(lastSlot, now, isWritten);
     for (let period = now - NEAR_MS >> PERIOD_BITS; period <= now + NEAR_MS >> PERIOD_BITS; period++) {
       const slot = slotOf(key, period);
-      if (times[slot] !== 0 && Math.abs(now - times[slot]! | 0) <= NEAR_MS) isNear = this.#take(slot, now);
+      if (times[slot] !== 0 && Math.abs(now - times[slot]! | 0) <= NEAR_MS) isNear = this.#take(slot, now, isWritten);
     }
     return isNear;
   }
   /** Forgets a time that has surely passed: the value that is logged now is from after it. */
-  #take(slot: number, now: number): true {
-    if ((now - this.#times![slot]! | 0) > SKEW_MS) this.#times![slot] = 0;
+  #take(slot: number, now: number, isWritten: boolean): true {
+    if (isWritten && (now - this.#times![slot]! | 0) > SKEW_MS) this.#times![slot] = 0;
     return true;
   }
 }

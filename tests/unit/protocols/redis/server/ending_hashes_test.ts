@@ -26,7 +26,7 @@ Deno.test("EndingHashes reports the writes around the end of a hash's last field
   assertEquals(reportedAfter([-200, "HSET h g 1"], [50, "hset h g 1"], [60, "HSET h g 1"]), "h h");
   assertEquals(reportedAfter([-300, "RENAME h new"], [5, "HSET new g 1"]), "new");
   assertEquals(reportedAfter([5000, "HSET h g 1"], [5001, "HSET h g 1"]), "h");
-  assertEquals(reportedAfter([-5, "RENAME h new"]), "h");
+  assertEquals(reportedAfter([50, "RENAME h new"], [60, "HSET h g 1"]), "h h");
 });
 
 Deno.test("EndingHashes never reports the records of transactions, even if their key has a hash's slot", () => {
