@@ -35,6 +35,8 @@ const changes = {
   checksLastRead: ["7.2", "9.1"],
   /** A group's `entries-read` can't be set above the stream's `entries-added`. */
   limitsEntriesRead: ["8.8", undefined],
+  /** LSET uses only the low 32 bits of its index. Only a replay imitates that. */
+  cutsListIndex: ["7.2", "7.2"],
   /** LREM refuses a count that it can't negate. */
   checksRemovalCount: ["7.4", "9.1"],
   /** SORT refuses empty and padded numbers. */

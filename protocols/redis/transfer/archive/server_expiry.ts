@@ -10,6 +10,8 @@
  * command. If that is wrong, the log's next entries have the key's value (see server/reported_keys.ts,
  * expiring_keys.ts and ending_hashes.ts).
  */
+import { decode } from "../../../../core/lib/bytes.ts";
+import { resolvedRequest } from "../../wire/build_request.ts";
 import { KeyList, type Request } from "../../../../core/pipeline/request.ts";
 import { otherDatabaseOf } from "../../databases.ts";
 import type { Replay } from "../files/replay.ts";
@@ -31,6 +33,7 @@ const ifAbsent: ReadonlySet<string> = new Set(["renamenx", "copy", "move"]);
 export function executeAsServer(replay: Replay, request: Request, since: number, loggedAt: number): string | undefined {
   const { command: { name }, database } = request;
   if (renewals.has(name)) return replay.execute(request);
+  if (name === "lset" && replay.dialect.cutsListIndex) request = withCutIndex(replay, request);
   const keys = new KeyList();
   replay.protocol.findKeys(request, keys);
   const names = Array.from({ length: keys.count }, (_, i) => [database, request.arg(keys.args[i]!)] as const);
@@ -47,4 +50,11 @@ export function executeAsServer(replay: Replay, request: Request, since: number,
     if (first === undefined) return error;
     replay.delete(first.entry.database, first.entry.key);
   }
+}
+
+function withCutIndex({ protocol: { table } }: Replay, lset: Request): Request {
+  const index = decode(lset.arg(2));
+  if (!/^-?[1-9]\d{9,18}$/.test(index) || BigInt.asIntN(64, BigInt(index)) !== BigInt(index)) return lset;
+  const words = ["LSET", lset.arg(1), String(BigInt.asIntN(32, BigInt(index))), lset.arg(3)];
+  return Object.assign(resolvedRequest(table, words), { database: lset.database });
 }

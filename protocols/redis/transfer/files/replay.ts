@@ -11,7 +11,7 @@ import { SystemClock } from "../../../../core/system/clock.ts";
 import { SeededRandom } from "../../../../core/system/random.ts";
 import type { RedisCommand } from "../../commands/command_table.ts";
 import { embeddedVersion } from "../../datastore_version.ts";
-import { dialectOf } from "../../dialect.ts";
+import { type Dialect, dialectOf } from "../../dialect.ts";
 import { dumpFound } from "../../engine/dump/payload.ts";
 import { type Entry, entryOf, payloadOf } from "../../engine/dump/rdb_file.ts";
 import { RedisExecutor } from "../../engine/executor.ts";
@@ -140,6 +140,9 @@ export class Replay {
   /** True if the reply to the last request was the integer 0. */
   get repliedZero(): boolean {
     return equalBytes(this.#reply.bytes, 0, this.#reply.length, ZERO);
+  }
+  get dialect(): Dialect {
+    return this.#executor.dialects.announced;
   }
   /** Versions differ in how they count a consumer group's reads. `name` is `redis 7.0.15`, or undefined for the engine. */
   imitate(name: string | undefined): void {

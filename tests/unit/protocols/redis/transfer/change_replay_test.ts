@@ -66,6 +66,18 @@ Deno.test("ChangeReplay lets a server's keys expire, unless the command may have
   assertEquals(afterMark("0 a 5 4000", "PEXPIREAT a 9000, INCR a"), "0 a 6 9000");
 });
 
+Deno.test("ChangeReplay cuts the index of LSET to 32 bits for the servers that do", () => {
+  const firstAfter = (server: string) => {
+    const replay = new ChangeReplay(new Selection());
+    const lines = ["RPUSH l old", "LSET l 4294967296 new"].map((line) => line.split(" "));
+    const bytes = encodeCommands([["PUBLISH", "server", server], ["PUBLISH", "time", "6000"], ...lines]);
+    replay.survey(bytes);
+    replay.apply(bytes, 5000);
+    return /old|new/.exec(decode([...replay.entries()].flat()[0]!.body))![0];
+  };
+  assertEquals(["redis 7.0.15", "redis 8.8.0"].map(firstAfter), ["old", "new"]);
+});
+
 Deno.test("ChangeReplay deletes the expired key that is in the way of a server's command, and no other", () => {
   assertEquals(afterMark("0 a 1 5900, 0 b 2 5500", "RENAMENX a b"), "0 b 1 5900");
   assertEquals(afterMark("0 a 1, 2 a 2 5500, 0 b 3, 1 c 4 5500", "MOVE a 2, COPY b c DB 1"), "0 b 3, 1 c 3, 2 a 1");
