@@ -21,7 +21,7 @@ import {
   writeLength,
 } from "../lib/binary_codec.ts";
 import { type ByteRange, type ByteWriter, NO_BYTES } from "../lib/bytes.ts";
-import type { Effect } from "./effect.ts";
+import { type Effect, EffectKind } from "./effect.ts";
 import type { EffectList } from "./effect_list.ts";
 import { effect, skipEffect } from "./log_codec.ts";
 import type { Entry, RequestId } from "./log_entry.ts";
@@ -89,6 +89,17 @@ export function addOperations(bytes: Uint8Array, offset: number, list: EffectLis
 /** Adds the effects to `list`, which borrows `bytes`. */
 export function addEffects(bytes: Uint8Array, offset: number, list: EffectList): void {
   list.addPart(offset + EFFECTS, offset + EFFECTS + readLength(bytes, offset + EFFECTS_LENGTH));
+}
+
+/** A quick test for the most common entry: one effect that overwrites one key. It may miss unusual ones. */
+export function isPlainOverwrite(bytes: Uint8Array, offset: number): boolean {
+  const start = offset + EFFECTS;
+  const low = bytes[start + 1]!;
+  if (bytes[start] !== EffectKind.Overwrite || (low > 127 && bytes[start + 2]! > 127)) return false;
+  // The database, the number of keys, the first key, the number of elements, and a flag.
+  const database = start + 2 + (low < 128 ? low : 1 + (bytes[start + 2]! << 7 | low & 127));
+  if (bytes[database]! > 127 || bytes[database + 1] !== 1 || bytes[database + 2]! > 127) return false;
+  return database + 5 + bytes[database + 2]! === start + readLength(bytes, offset + EFFECTS_LENGTH);
 }
 
 /** The request of the first effect. */

@@ -91,6 +91,17 @@ function viewOfSource(bytes: Uint8Array): DataView {
   return lastView = viewOf(bytes);
 }
 
+/** The same for targets: a data file's batch gets several parts of each write. */
+let lastTarget: Uint8Array = NO_BYTES;
+let lastTargetView = lastView;
+
+function viewOfTarget(bytes: Uint8Array): DataView {
+  if (bytes === lastTarget) return lastTargetView;
+  if (bytes.length >= LARGE_BYTES) return viewOf(bytes);
+  lastTarget = bytes;
+  return lastTargetView = viewOf(bytes);
+}
+
 function takesWords(length: number, a: Uint8Array, b: Uint8Array): boolean {
   return length >= WORDS_MIN && length <= WORDS_LIMIT && a.length >= VIEWED_BYTES_MIN && b.length >= VIEWED_BYTES_MIN;
 }
@@ -116,7 +127,7 @@ function equalWords(a: DataView, aStart: number, length: number, b: DataView, bS
 export function copyBytes(source: Uint8Array, start: number, end: number, target: Uint8Array, offset: number): number {
   const length = end - start;
   if (takesWords(length, source, target)) {
-    copyWords(viewOfSource(source), start, length, viewOf(target), offset);
+    copyWords(viewOfSource(source), start, length, viewOfTarget(target), offset);
     return offset + length;
   }
   if (length > LOOP_LIMIT) {
@@ -164,7 +175,9 @@ export function equalBytes(
   bEnd: number = b.length,
 ): boolean {
   if (aEnd - aStart !== bEnd - bStart) return false;
-  if (takesWords(aEnd - aStart, a, b)) return equalWords(viewOfSource(a), aStart, aEnd - aStart, viewOf(b), bStart);
+  if (takesWords(aEnd - aStart, a, b)) {
+    return equalWords(viewOfSource(a), aStart, aEnd - aStart, viewOfTarget(b), bStart);
+  }
   for (let i = aStart, j = bStart; i < aEnd; i++, j++) if (a[i] !== b[j]) return false;
   return true;
 }

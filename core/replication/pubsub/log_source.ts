@@ -13,6 +13,7 @@ import {
   EntryFlags,
   epochOf,
   hasFlag,
+  isPlainOverwrite,
   positionOf,
   timestampOf,
 } from "../../effects/entry_codec.ts";
@@ -123,6 +124,7 @@ export class LogSource implements ReplicaMessages {
   }
 
   appended(bytes: Uint8Array, offset: number, position: number): void {
+    if (isPlainOverwrite(bytes, offset)) return;
     const effects = this.#effects;
     effects.borrow(bytes);
     addEffects(bytes, offset, effects);
