@@ -180,7 +180,8 @@ export type Conf = {
   /**
    * `data_store_maxmemory_policy`: Which keys the embedded engine evicts at data_store_maxmemory, as in Redis. With
    * noeviction and a data file, the least recently used Redis values become cold: they are kept only in the file. When
-   * no more memory can be freed, commands that add data are refused.
+   * no more memory can be freed, commands that add data are refused. With host, a new Memcached cluster defaults to
+   * allkeys-lru.
    */
   readonly maxMemoryPolicy:
     | "noeviction"

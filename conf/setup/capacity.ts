@@ -5,10 +5,15 @@ import { EmbeddedDataStore } from "../../core/storage/embedded/mod.ts";
 import type { DiskSpace } from "../../core/storage/embedded/file/disk_space.ts";
 import type { Conf } from "../options/schema.ts";
 
-export function readCapacity({ server }: Conf, dataStore: DataStore, expiresAt: number | undefined): Capacity {
+export function readCapacity(
+  { server, dataStore: protocol }: Conf,
+  dataStore: DataStore,
+  expiresAt: number | undefined,
+): Capacity {
   if (!(dataStore instanceof EmbeddedDataStore) || server.kind !== "embedded") return { expiresAt };
   const { usedBytes, limitBytes } = dataStore.cacheFigures();
-  const makesRoom = server.path !== undefined || dataStore.engine.settings.policy !== "noeviction";
+  const hasColdValues = server.path !== undefined && protocol === "redis";
+  const makesRoom = hasColdValues || dataStore.engine.settings.policy !== "noeviction";
   const isFull = !dataStore.diskIsFull &&
     (dataStore.memoryRefusal() !== undefined || dataStore.engine.eviction.wasRecentlyFull);
   const disk = dataStore.engine.file && readDisk(dataStore.engine.file.space);

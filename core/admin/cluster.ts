@@ -102,6 +102,7 @@ export function ringOf(node: AdminNode, joinNotices: readonly Notice[] = []): Ri
       ...node.ringChanges.candidateNotices,
       ...joinNotices,
       ...noticesOfUpgrade(node.logs.version.status),
+      ...noticesOfEviction(node),
     ],
     reportOf: (one) => node.insight.reportOf(addressOf(one)),
     get clientProblems() {
@@ -377,6 +378,16 @@ function remedyForLink(own: string, { name, isPartial }: DatacenterStatus): stri
 function noticesOfFormation(reason: string | undefined): Notice[] {
   const text = `transactions don't work yet: ${reason}`;
   return reason === undefined ? [] : [{ about: "members", name: null, state: "forming", problem: true, text }];
+}
+
+/** Memcached's clients expect evictions, which only new clusters have by default. */
+function noticesOfEviction({ parts, insight, topology }: AdminNode): Notice[] {
+  if (parts.protocol.name !== "memcached") return [];
+  const memories = topology.nodes.map((one) => insight.reportOf(addressOf(one))?.capacity?.memory);
+  if (!memories.some((memory) => memory?.limitBytes && !memory.makesRoom)) return [];
+  const text = "the eviction policy is noeviction: unlike Memcached, a full node refuses writes";
+  const remedy = "To evict items instead: dynomite config set data_store_maxmemory_policy=allkeys-lru";
+  return [{ about: "settings", name: null, state: "noeviction", problem: false, text, remedy }];
 }
 
 function describeChange({ text, isStuck }: RingNotice): Notice {

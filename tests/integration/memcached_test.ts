@@ -8,7 +8,7 @@ import { assertEquals, assertMatch, fail } from "@std/assert";
 import { SeededRandom } from "../../core/system/random.ts";
 import { MemcachedClient } from "../support/memcached_client.ts";
 import { CasClient, compare, invalidRequests, RequestGenerator } from "../support/memcached_differential.ts";
-import { until } from "../support/program.ts";
+import { runProgram, until } from "../support/program.ts";
 import { startMemcached, testWith } from "../support/real_servers.ts";
 import { seed } from "../support/seed.ts";
 import { startCluster, startEmbeddedNode, startEngineNode, startRacks } from "../support/test_node.ts";
@@ -275,5 +275,13 @@ Deno.test("the embedded engine keeps items in a file across restarts, and never 
     ]);
   } finally {
     await Deno.remove(folder, { recursive: true });
+  }
+});
+
+Deno.test("dynomite status points out a Memcached node that has a memory limit and doesn't evict", async () => {
+  for (const maxMemoryPolicy of ["noeviction", "allkeys-lru"] as const) {
+    await using node = await startEmbeddedNode({ ...memcached, maxMemoryBytes: 1 << 24, maxMemoryPolicy });
+    const { code, stdout } = await runProgram(["status", new URL(node.statsUrl).host], ".");
+    assertEquals([code, stdout.includes("a full node refuses writes")], [0, maxMemoryPolicy === "noeviction"], stdout);
   }
 });

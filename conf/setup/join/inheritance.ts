@@ -45,6 +45,13 @@ export function inheritChanges({ settings = "[]", credentials = "[]" }: Settings
   };
 }
 
+/** The defaults that only new clusters get. The founder stores them as if it had inherited them, and passes them on. */
+export function foundingOptions({ conf, chosen }: Pick<ProgramConf, "conf" | "chosen">): Settings {
+  const { key } = options.maxMemoryPolicy;
+  const isCache = conf.dataStore === "memcached" && conf.server.kind === "embedded";
+  return isCache && !chosen.has(key) ? { [key]: "allkeys-lru" } : {};
+}
+
 /** Omits what a node inherits again when it is admitted. */
 export function withoutClusterOptions(inherited: Settings): Settings {
   const keys = settableFields.map((field) => options[field].key);

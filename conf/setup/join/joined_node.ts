@@ -49,6 +49,7 @@ import type { Overrides, RunningNode } from "../running_node.ts";
 import { startNode } from "../start_node.ts";
 import {
   acceptsDatabase15,
+  foundingOptions,
   inherit,
   inheritChanges,
   sharedOptions,
@@ -333,6 +334,7 @@ export class JoinedNode implements RunningNode {
     const getsDatabase15 = this.#arrival.hasDatabase15 && conf.standalonePort && !chosen.has("databases");
     const inherited = {
       ...getsDatabase15 && withDatabases({}, true),
+      ...how === "founded" && remembered.place === undefined && foundingOptions(this.#loaded),
       ...how === "admitted" ? withoutClusterOptions(this.#file.inherited) : this.#file.inherited,
       ...how === "admitted" && inherit(shared, this.#loaded),
       ...conf.secret === undefined && { secret },
