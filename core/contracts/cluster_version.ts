@@ -62,6 +62,8 @@ export const Feature = {
   CompressedLinks: 7,
   /** A change of settings, users or definitions needs a quorum (node/settings/cluster_state.ts). */
   AgreedState: 7,
+  /** Replicas tell each other of reads, and eviction ranks are finer (replication/replica/eviction/read_sharing.ts). */
+  SharedReads: 7,
 } as const satisfies Record<string, Version>;
 
 export interface VersionGate {

@@ -15,6 +15,8 @@ export interface DatastoreMemory {
   readonly isRefusing: boolean;
   /** Makes the datastore evict above this size too, for the sake of smaller replicas. Infinity for no such limit. */
   setPeerLimit(bytes: number): void;
+  /** Forgets the noted reads. If `isWanted` and the policy ranks keys by their use, notes reads from now on. */
+  noteReads(isWanted: boolean): void;
   /** The memory that evictions should free. */
   measureExcess(): number;
   /** The memory above `limitBytes` that neither evictions nor cold values can free. */
@@ -47,10 +49,14 @@ export interface RangeMemory {
   readonly dataBytes: number;
   /** Refuses the range's writes that add data while `dataBytes` exceeds `bytes`, or until `maxmemory` changes. */
   setCeiling(bytes: number): void;
-  sample(): KeySample;
+  /** The range's reads since `noteReads`, for `countReads` of other replicas. Undefined unless reads are noted. */
+  listReads(): Uint8Array | undefined;
+  countReads(reads: Uint8Array): void;
+  /** Ranks are multiplied by `scale`, and rounded down. */
+  sample(scale: number): KeySample;
   /**
    * Does one short step toward evicting `bytes` of keys with ranks up to `rankMax`. Returns the effects, which are
    * borrowed and must be logged. They are empty if no such key was found.
    */
-  evict(bytes: number, rankMax: number): EffectList;
+  evict(bytes: number, rankMax: number, scale: number): EffectList;
 }

@@ -463,6 +463,7 @@ export class RandomMessages {
         })),
       })),
     }),
+    reads: () => ({ type: "reads", keys: this.bytes() }),
     shared: () => ({ type: "shared", epoch: this.integer(), position: this.integer() }),
     pull: () => ({
       type: "pull",

@@ -304,6 +304,7 @@ const message: UnionCodec<WrittenMessage> = union<WrittenMessage>({
   barrier: { epoch: integer, number: integer },
   barrierEnd: { epoch: integer, number: integer, version: list(entryId) },
   shared: { epoch: integer, position: integer },
+  reads: { keys: byteString },
 });
 
 /** Appends a message to the payload in `out`. */

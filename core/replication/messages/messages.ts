@@ -361,6 +361,8 @@ export type Message =
   }
   /** The answer to `evict`, unless the replica already has it: the primary's keys at the position `end`. */
   | KeySample & { readonly type: "sample"; readonly end: number }
+  /** The keys that clients have recently read at the sender, as `RangeMemory.listReads` returns them. */
+  | { readonly type: "reads"; readonly keys: Uint8Array }
   // ---- Elections
   | {
     readonly type: "prepare";

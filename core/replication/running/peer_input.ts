@@ -106,6 +106,7 @@ export class PeerInput {
     this.#node.transfers.onMessage(peer);
     const coordinator = this.#table.coordinatorOf(replicaSet);
     if (coordinator === undefined || coordinator.isFrozen) return;
+    if (message.type === "reads") return coordinator.replica?.memory?.reads.receive(peer, message);
     if (!this.#node.peers.includes(peer)) return this.#remote.receive(peer, replicaSet, message);
     switch (message.type) {
       case "request":

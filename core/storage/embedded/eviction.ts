@@ -13,6 +13,9 @@
  * For LRU and LFU, a few keys are sampled, and the best candidates are kept for the next time. That comes close to the
  * exact order without the memory that it needs (`maxmemory-samples`).
  *
+ * Memcached's LRU protects items that are fetched repeatedly, so that a scan doesn't displace them. Here, such an item
+ * ages more slowly: its idle time is divided by 1 plus the number of its fetches.
+ *
  * With ordered replication, replicas don't evict on their own. The primary does, and logs the deletions, like those of
  * expired keys (expiry.ts). If the node has several ranges, a command evicts nothing, because the coldest keys may be in
  * another range: replication asks each range's primary for its part (replica/engine_memory.ts).
@@ -20,6 +23,7 @@
 import type { Clock } from "../../system/clock.ts";
 import type { Random } from "../../system/random.ts";
 import { runSlice, SpacedSlices } from "../../system/slices.ts";
+import { fetchesOf } from "./data_types/item_record.ts";
 import type { Dataset } from "./dataset.ts";
 import { type Expiry, ExpiryMode } from "./expiry.ts";
 import type { ChangeBuffer } from "./file/change_buffer.ts";
@@ -27,6 +31,7 @@ import { makeCold } from "./file/key_state.ts";
 import type { Keyspace } from "./keyspace.ts";
 import type { Arena } from "./memory/arena.ts";
 import type { Usage } from "./memory/usage.ts";
+import { KeyType } from "./schema.ts";
 import type { EngineSettings } from "./settings.ts";
 
 const CANDIDATES_MAX = 16;
@@ -244,9 +249,10 @@ export class Eviction {
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       for (const dataset of this.#parts.datasets()) this.#sample(dataset);
       for (let next = this.#candidates.pop(); next !== undefined; next = this.#candidates.pop()) {
-        // It may have been removed since.
+        // It may have been removed or used since.
         const id = next.dataset.keyspace.peek(next.key);
         if (id === 0 || (this.#isVolatile && next.dataset.keyspace.expiresAt === 0)) continue;
+        if (this.rankOf(next.dataset, id) > next.rank) continue;
         this.evict(next.dataset, id, this.scope, next.key);
         return true;
       }
@@ -309,12 +315,17 @@ export class Eviction {
     });
   }
 
-  /** A non-negative integer. Keys with lower ranks are evicted first. */
-  rankOf({ keyspace, index }: Dataset, id: number): number {
+  /** A non-negative number. Keys with lower ranks are evicted first. */
+  rankOf({ keyspace: { records }, index }: Dataset, id: number): number {
     const { usage, settings: { policy } } = this.#parts;
-    if (policy === "allkeys-lru" || policy === "volatile-lru") return usage.lastUseOf(keyspace.records.usageOf(id));
-    if (usage.countsUses) return usage.frequencyOf(keyspace.records.usageOf(id));
-    return policy === "volatile-ttl" ? Math.min(Math.floor(index.expiryOf(id)), Number.MAX_SAFE_INTEGER) : 0;
+    if (usage.countsUses) return usage.frequencyOf(records.usageOf(id));
+    if (!this.ranksByUse) return policy === "volatile-ttl" ? index.expiryOf(id) : 0;
+    return usage.lastUseOf(records.usageOf(id), records.typeOf(id) === KeyType.Item ? 1 + fetchesOf(id, records) : 1);
+  }
+  /** True for LRU and LFU. */
+  get ranksByUse(): boolean {
+    const { usage, settings: { policy } } = this.#parts;
+    return usage.countsUses || policy === "allkeys-lru" || policy === "volatile-lru";
   }
 
   get #isVolatile(): boolean {

@@ -102,8 +102,19 @@ export class Keyspace {
     if (id === 0) return 0;
     if (type !== 0 && this.type !== type) throw new CommandError(wrongType);
     const { usage } = this.#parts;
-    if (usage.countsUses || this.#usage !== usage.seconds) this.records.setUsage(id, usage.next(this.#usage));
+    if (usage.countsUses || this.#usage !== usage.seconds) this.countUse(id, false);
     return id;
+  }
+  /** Counts a use of the key `id`. `isNews`: other replicas should hear of it even if the key's usage stays the same. */
+  countUse(id: number, isNews: boolean): void {
+    const { records } = this;
+    const { usage } = this.#parts;
+    const old = records.usageOf(id);
+    const next = usage.next(old);
+    records.setUsage(id, next);
+    if (usage.reads.isOn && usage.isReading && (isNews || next !== old || usage.repeatsRead)) {
+      usage.reads.add(this.#database, records.arena.get(id, KeyWord.Hash));
+    }
   }
   /** Like `find`, but doesn't count as a use of the key. */
   peek(key: Uint8Array): number {

@@ -4,7 +4,8 @@
  *
  *     MemoryKeeper   one per node: divides the excess among the shards (apportion.ts)
  *      '- ShardMemory  --evict-->  Evictor, at the shard's primary: logs deletions
- *                      <-sample--
+ *          |           <-sample--
+ *          '- ReadSharing: tells the other replicas which keys were read
  */
 import type { DatastoreMemory } from "../../../effects/replica_memory.ts";
 import { ColdestKeys } from "./apportion.ts";
@@ -19,7 +20,7 @@ const SLACK_BYTES_MAX = 256 * 1024;
 
 export class MemoryKeeper {
   /** The replicas of this node. */
-  shards: readonly Pick<ShardMemory, "peerLimit" | "tick" | "report" | "findSample" | "ask">[] = [];
+  shards: readonly Pick<ShardMemory, "peerLimit" | "sharesReads" | "tick" | "report" | "findSample" | "ask">[] = [];
   readonly #memory: DatastoreMemory;
   #isReportedFull = false;
   #coldest = new ColdestKeys([]);
@@ -32,6 +33,7 @@ export class MemoryKeeper {
   /** To be called every heartbeat interval. */
   tick(): void {
     for (const shard of this.shards) shard.tick();
+    this.#memory.noteReads(this.shards.some(({ sharesReads }) => sharesReads));
     this.usePeerLimits();
     this.#report(this.#measureOverflow());
     const excessBytes = this.#memory.measureExcess();

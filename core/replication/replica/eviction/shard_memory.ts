@@ -3,6 +3,7 @@ import type { DatastoreMemory, KeySample, RangeMemory } from "../../../effects/r
 import type { MemoryStatus, Message } from "../../messages/messages.ts";
 import { RoleKind } from "../base/role.ts";
 import { type EvictingReplica, Evictor } from "./evictor.ts";
+import { ReadSharing } from "./read_sharing.ts";
 
 type Sample = Message & { type: "sample" };
 
@@ -22,6 +23,7 @@ interface PeerMemory {
 
 export class ShardMemory {
   readonly evictor: Evictor;
+  readonly reads: ReadSharing;
   /** What this replica reports of its node. */
   status: MemoryStatus | undefined;
   /** The memory that this node may use for the sake of the other replicas. */
@@ -44,6 +46,12 @@ export class ShardMemory {
     this.#memory = memory;
     this.#ownLimit = memory.limitBytes;
     this.evictor = new Evictor(replica, range);
+    this.reads = new ReadSharing(replica, range);
+  }
+
+  /** True if this node's reads may matter to another replica, because a node of the shard has a memory limit. */
+  get sharesReads(): boolean {
+    return (this.#memory.limitBytes > 0 || this.#peers.size > 0) && this.reads.isPossible;
   }
 
   // ---- Limits
@@ -67,6 +75,7 @@ export class ShardMemory {
   /** To be called every heartbeat interval. */
   tick(): void {
     this.evictor.tick();
+    this.reads.send();
     if (this.#peers.size === 0) return;
     this.#checkOwnLimit();
     this.#applyLimits();

@@ -13,7 +13,7 @@ import type { Keyspace, KeyspaceParts } from "../keyspace.ts";
 import type { KeyRecords } from "../memory/key_records.ts";
 import type { Usage } from "../memory/usage.ts";
 import { KeyType } from "../schema.ts";
-import { CAS_AT, FETCHED, HEAD_BYTES, recordItem } from "./item_record.ts";
+import { CAS_AT, FETCHES_MAX, fetchesOf, HEAD_BYTES, MARKS_MASK, recordItem, setItemForm } from "./item_record.ts";
 
 export const ItemMark = {
   /** Invalidated by `md` with flag I: clients may still use the value, and one of them should replace it. */
@@ -33,8 +33,6 @@ const RELATIVE_SECONDS_MAX = 30 * 24 * 60 * 60;
  * twice.
  */
 const CAS_BLOCK = 1 << 20;
-/** The time of the last access is updated at most this often, as in memcached. */
-const UPDATE_SECONDS = 60;
 
 export class Items {
   /** Id of the item last loaded or stored; 0 if it doesn't exist. */
@@ -47,8 +45,6 @@ export class Items {
   expiresAt = 0;
   /** Seconds since the previous access. */
   idleSeconds = 0;
-  /** The value was returned to a client since it was stored. */
-  wasFetched = false;
   /** If not 0, the CAS value that the primary assigned. Changed items take it instead of a new one. */
   givenCas = 0;
 
@@ -59,6 +55,8 @@ export class Items {
   readonly #clock: Clock;
   readonly #expiry: Pick<Clock, "wall">;
   readonly #nodeChanges: NodeChanges;
+  /** How often the item last loaded was returned since it was stored, up to `FETCHES_MAX`. */
+  #fetches = 0;
   #lastCas = 0;
   /** No CAS value above this is reserved. */
   #casLimit = 0;
@@ -94,24 +92,25 @@ export class Items {
     this.expiresAt = keyspace.expiresAt;
     this.flags = readFixed(bytes, start);
     this.cas = readFixed(bytes, start + CAS_AT);
-    const form = this.#records.formOf(id);
-    this.marks = form & ~FETCHED;
-    this.wasFetched = (form & FETCHED) !== 0;
+    this.marks = this.#records.formOf(id) & MARKS_MASK;
+    this.#fetches = fetchesOf(id, this.#records);
     this.idleSeconds = this.#usage.idleSecondsOf(this.#records.usageOf(id));
     return id;
   }
 
+  /** The value of the item last loaded was returned to a client since it was stored. */
+  get wasFetched(): boolean {
+    return this.#fetches > 0;
+  }
   /** The item last loaded was accessed, but its value was not returned. */
   touched(): void {
-    if (this.idleSeconds >= UPDATE_SECONDS || this.#usage.countsUses) this.#countUse();
+    this.#records.setUsage(this.id, this.#usage.next(this.#records.usageOf(this.id)));
   }
   /** The value of the item last loaded was returned. */
   fetched(): void {
-    this.touched();
-    if (!this.wasFetched) this.#records.setForm(this.id, this.marks | FETCHED);
-  }
-  #countUse(): void {
-    this.#records.setUsage(this.id, this.#usage.next(this.#records.usageOf(this.id)));
+    const isCounted = this.#fetches < FETCHES_MAX;
+    if (isCounted) setItemForm(this.id, this.marks, this.#fetches + 1, this.#records);
+    this.#keyspace.countUse(this.id, isCounted);
   }
 
   /** Overwrites the item last loaded, or creates it if it didn't exist. */
@@ -125,9 +124,9 @@ export class Items {
     this.flags = flags;
     this.marks = marks;
     this.expiresAt = expiresAt;
-    this.wasFetched = false;
+    this.#fetches = 0;
     this.overwrite(value);
-    this.#countUse();
+    this.touched();
   }
 
   /** Changes only the value of the item last loaded. */
@@ -155,7 +154,7 @@ export class Items {
     const start = this.#records.stringStart(this.id);
     writeFixed(this.flags, bytes, start);
     writeFixed(this.cas, bytes, start + CAS_AT);
-    this.#records.setForm(this.id, this.marks | (this.wasFetched ? FETCHED : 0));
+    setItemForm(this.id, this.marks, this.#fetches, this.#records);
     recordItem(this.id, this.#keyspace.index.expiryOf(this.id), this.#records, this.#keyspace.changes);
   }
 
@@ -240,7 +239,7 @@ export class Items {
     this.marks = 0;
     this.expiresAt = 0;
     this.idleSeconds = 0;
-    this.wasFetched = false;
+    this.#fetches = 0;
     return 0;
   }
 }

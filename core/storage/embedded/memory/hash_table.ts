@@ -142,6 +142,15 @@ export class HashTable {
     return 0;
   }
 
+  /** Returns a record with this hash; 0 if there is none among the first of its chain. */
+  findByHash(table: number, hash: number): number {
+    let record = this.#headOf(table, hash);
+    for (let steps = 0; record !== 0 && steps < LONG_CHAIN; steps++) {
+      if (this.#arena.get(record, Link.Hash) === hash) return record;
+      record = this.#arena.get(record, Link.Next);
+    }
+    return 0;
+  }
   /** Returns the record with this name; 0 if there is none, or if `table` is 0. */
   findNamed(table: number, name: Uint8Array): number {
     return table === 0 ? 0 : this.find(table, hashOf(name), name, 0, name.length);

@@ -9,6 +9,7 @@
  * Also counts the lookups of commands that read.
  */
 import type { Random } from "../../../system/random.ts";
+import { RecentReads } from "./recent_reads.ts";
 
 export const USAGE_BITS = 24;
 export const USAGE_MASK = (1 << USAGE_BITS) - 1;
@@ -17,6 +18,8 @@ const COUNTER_MAX = 255;
 const MINUTES_MASK = 0xffff;
 /** The initial LFU counter, which keeps a new key from being evicted first. */
 const NEW_COUNTER = 5;
+/** A high LFU counter rarely changes, so one in this many reads is noted anyway, for replicas that have restarted. */
+const REPEATED_READS = 32;
 
 export interface UsageSettings {
   readonly "lfu-log-factor": number;
@@ -34,12 +37,14 @@ export class Usage {
   isReading = false;
   hits = 0;
   misses = 0;
+  readonly reads: RecentReads;
   readonly #random: Random;
   readonly #settings: UsageSettings;
   #minutes = 0;
   #unixSeconds = 0;
 
   constructor(random: Random, settings: UsageSettings) {
+    this.reads = new RecentReads(random);
     this.#random = random;
     this.#settings = settings;
   }
@@ -66,13 +71,23 @@ export class Usage {
     return this.#minutes << COUNTER_BITS | counter;
   }
 
+  /** True if the current read should be noted in `reads` although it changes no usage. */
+  get repeatsRead(): boolean {
+    return this.countsUses && !this.isIgnored && this.#random.below(REPEATED_READS) === 0;
+  }
+  /** Returns the usage after an access at another replica, where the key's LFU counter is `counter`. */
+  merge(usage: number, counter: number): number {
+    return this.countsUses ? this.ofFrequency(Math.max(counter, this.frequencyOf(usage))) : this.seconds;
+  }
+
   /** Seconds since the last use. LFU knows only minutes. */
   idleSecondsOf(usage: number): number {
     return this.countsUses ? 60 * this.#minutesOf(usage) : (this.seconds - usage) & USAGE_MASK;
   }
-  /** The time of the last use, in Unix seconds. */
-  lastUseOf(usage: number): number {
-    return Math.max(0, this.#unixSeconds - this.idleSecondsOf(usage));
+  /** The time of the last use, in Unix seconds, for a key that ages `weight` times slower than others. */
+  lastUseOf(usage: number, weight: number): number {
+    // Counting from the end of the current second lets the weight order the keys that were used in it.
+    return Math.max(0, this.#unixSeconds + 1 - (this.idleSecondsOf(usage) + 1) / weight);
   }
   #minutesOf(usage: number): number {
     return (this.#minutes - (usage >>> COUNTER_BITS)) & MINUTES_MASK;

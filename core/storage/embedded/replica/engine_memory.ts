@@ -6,6 +6,7 @@ import type { Dataset } from "../dataset.ts";
 import type { ReplicaHost } from "../embedded_datastore.ts";
 import type { Engine } from "../engine.ts";
 import { type EvictionScope, memoryOf } from "../eviction.ts";
+import { countReads, encodeReads } from "./shared_reads.ts";
 
 /** A sample has about this many keys of its range, unless they are too rare among the node's keys. */
 const SAMPLED_KEYS = 96;
@@ -42,6 +43,9 @@ export class EngineMemory implements DatastoreMemory {
   }
   setPeerLimit(bytes: number): void {
     this.#engine.eviction.peerLimit = bytes;
+  }
+  noteReads(isWanted: boolean): void {
+    this.#engine.usage.reads.restart(isWanted && this.#engine.eviction.ranksByUse);
   }
   measureExcess(): number {
     return this.#engine.eviction.measureExcess();
@@ -100,28 +104,38 @@ export class EngineRangeMemory implements RangeMemory, EvictionScope {
     return this.dataBytes > this.#ceiling && values.maxmemory === this.#limitOfCeiling && !policy.startsWith("allkeys");
   }
 
-  sample(): KeySample {
+  listReads(): Uint8Array | undefined {
+    return this.#engine.usage.reads.isOn ? encodeReads(this.#engine, this.#range) : undefined;
+  }
+  countReads(reads: Uint8Array): void {
+    countReads(this.#engine, reads);
+  }
+
+  sample(scale: number): KeySample {
     const { eviction } = this.#engine;
     const keys: SampledKey[] = [];
     let seen = 0;
     eviction.search(SEEN_KEYS_MAX, (dataset, id) => {
       seen++;
-      if (this.#owns(dataset, id)) keys.push({ rank: eviction.rankOf(dataset, id), bytes: memoryOf(dataset, id) });
+      if (this.#owns(dataset, id)) keys.push({ rank: this.#rankOf(dataset, id, scale), bytes: memoryOf(dataset, id) });
       return keys.length < SAMPLED_KEYS;
     });
     return { keys, keyCount: seen && Math.ceil(eviction.evictableCount * keys.length / seen) };
   }
-  evict(bytes: number, rankMax: number): EffectList {
+  evict(bytes: number, rankMax: number, scale: number): EffectList {
     const { eviction } = this.#engine;
     const goal = this.evictedBytes + bytes;
     let count = 0;
     return this.#record(() =>
       eviction.search(SEARCHED_KEYS_MAX, (dataset, id) => {
-        if (eviction.rankOf(dataset, id) > rankMax || !this.#owns(dataset, id)) return true;
+        if (this.#rankOf(dataset, id, scale) > rankMax || !this.#owns(dataset, id)) return true;
         eviction.evict(dataset, id, this);
         return this.evictedBytes < goal && ++count < EVICTED_KEYS_MAX;
       })
     );
+  }
+  #rankOf(dataset: Dataset, id: number, scale: number): number {
+    return Math.min(Math.floor(scale * this.#engine.eviction.rankOf(dataset, id)), Number.MAX_SAFE_INTEGER);
   }
   #owns({ keyspace, number }: Dataset, id: number): boolean {
     return this.#range.owns(keyspace.records.nameOf(id), number);

@@ -58,6 +58,21 @@ Deno.test("allkeys-lfu evicts the keys that were used least often", () => {
   assertEquals(redis.run("OBJECT FREQ key:1"), "0");
 });
 
+Deno.test("a candidate for eviction that is used again stays", () => {
+  using redis = new EmbeddedRedis();
+  for (let i = 0; i < 20; i++) redis.args("SET", `key:${i}`, value);
+  redis.clock.advance(100_000);
+  for (let i = 0; i < 20; i++) redis.args("SET", `other:${i}`, value);
+  redis.run("CONFIG SET maxmemory-samples 40");
+  fill(redis, "allkeys-lru", 0);
+  redis.args("SET", "new:0", value);
+  redis.clock.advance(100_000);
+  for (let i = 0; i < 20; i++) redis.args("GET", `key:${i}`);
+  const left = keysLeft(redis, 0, 20);
+  for (let i = 1; i < 10; i++) redis.args("SET", `new:${i}`, value);
+  assertEquals(keysLeft(redis, 0, 20), left);
+});
+
 Deno.test("the volatile policies evict only keys with an expiry", () => {
   for (const policy of ["volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl"]) {
     using redis = new EmbeddedRedis();
@@ -84,7 +99,7 @@ Deno.test("a primary with several ranges evicts only when it is asked, and only 
   primary.engine.setEvictionPolicy("allkeys-random");
   primary.execute(["SET", "a new one", value]);
   assertEquals(primary.execute(["SET", "a", value]).effects.length, 1);
-  const effects = primary.replica.memory!.evict(2_000, 0).decode();
+  const effects = primary.replica.memory!.evict(2_000, 0, 1).decode();
   assert(effects.length > 10 && effects.length < 20, `${effects.length} keys were evicted`);
   for (const { bytes } of effects) assertMatch(new TextDecoder().decode(bytes), /^\*2\r\n\$3\r\nDEL\r\n\$\d\r\na/);
   assertEquals(primary.engine.keyCount, 202 - effects.length);

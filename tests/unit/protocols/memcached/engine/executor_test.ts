@@ -143,6 +143,8 @@ Deno.test("MemcachedExecutor returns the last access before the request", () => 
   clock.advance(90_000);
   assertEquals(run("mg a h l u\r\nmg a h l\r\nmg a h l\r\n"), "HD h0 l90\r\nHD h0 l90\r\nHD h1 l0\r\n");
   assertMatch(run("me a\r\n"), /^ME a exp=-1 la=0 cas=\d+ fetch=yes cls=0 size=2\r\n$/);
+  clock.advance(5_000);
+  assertEquals(run("mg a l\r\nmg a l\r\n"), "HD l5\r\nHD l0\r\n");
   assertEquals(run("me none\r\n"), "EN\r\n");
 });
 

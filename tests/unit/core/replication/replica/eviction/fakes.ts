@@ -1,4 +1,5 @@
 /** A replica and its memory, whose state the tests of eviction set directly. */
+import { OWN_VERSION } from "../../../../../../core/contracts/cluster_version.ts";
 import { EffectKind } from "../../../../../../core/effects/effect.ts";
 import { EffectList } from "../../../../../../core/effects/effect_list.ts";
 import type { DatastoreMemory, KeySample, RangeMemory } from "../../../../../../core/effects/replica_memory.ts";
@@ -20,6 +21,9 @@ const DELETION = EffectList.of([
 export class FakeReplica implements EvictingReplica {
   readonly clock = new SimClock(0);
   readonly peers = [1, 2];
+  readonly replicaSet = { learners: [] as number[], remote: [] as { peer: number; datacenter: number }[] };
+  readonly unsentBytes = new Map<number, number>();
+  version = OWN_VERSION;
   readonly down = new Set<number>();
   readonly node: EvictingReplica["node"];
   readonly log = {
@@ -45,6 +49,8 @@ export class FakeReplica implements EvictingReplica {
       },
       timings: TIMINGS,
       isDown: (peer) => this.down.has(peer),
+      allows: (feature) => feature <= this.version,
+      links: { unsentBytes: (peer) => this.unsentBytes.get(peer) ?? 0 },
       after: (ms, task) => void clock.after(ms, task),
       evictionSlices: new SpacedSlices(clock),
     };
@@ -71,9 +77,17 @@ export class FakeRange implements RangeMemory {
   dataBytes = 5000;
   ceiling = Infinity;
   onEvict = () => {};
+  reads: Uint8Array | undefined;
+  readonly counted: Uint8Array[] = [];
 
   setCeiling(bytes: number): void {
     this.ceiling = bytes;
+  }
+  listReads(): Uint8Array | undefined {
+    return this.reads;
+  }
+  countReads(reads: Uint8Array): void {
+    this.counted.push(reads);
   }
   sample(): KeySample {
     return { keys: [{ rank: 5, bytes: KEY_BYTES }], keyCount: 64 };
@@ -94,9 +108,13 @@ export class FakeMemory implements DatastoreMemory {
   peerLimit = Infinity;
   excessBytes = 0;
   overflowBytes = 0;
+  notesReads = false;
 
   setPeerLimit(bytes: number): void {
     this.peerLimit = bytes;
+  }
+  noteReads(isWanted: boolean): void {
+    this.notesReads = isWanted;
   }
   measureExcess(): number {
     return this.excessBytes;

@@ -6,6 +6,7 @@ import { FakeMemory } from "./fakes.ts";
 const sampleOf = (rank: number): KeySample => ({ keys: [{ rank, bytes: 100 }], keyCount: 100 });
 
 class FakeShard {
+  sharesReads = false;
   peerLimit = Infinity;
   tickCount = 0;
   readonly reports: [evictsAt: number, overflowBytes: number][] = [];
