@@ -11,6 +11,7 @@ import { benchFaults } from "./faults/mod.ts";
 import { systems } from "./faults/systems.ts";
 import { benchGossip } from "./gossip.ts";
 import { benchGrowth } from "./growth/mod.ts";
+import { benchHitRates } from "./hit_rates/mod.ts";
 import { benchIdleClients } from "./idle_clients.ts";
 import { benchKeepTogether } from "./keep_together.ts";
 import { benchLargeValues } from "./large_values.ts";
@@ -45,7 +46,7 @@ export interface BenchFlags {
   /** For `life`: the numbers of keys, and the steps; its own if empty. */
   readonly keys: readonly number[];
   readonly steps: readonly string[];
-  /** For `growth`: the sizes of the cluster; its own if empty. */
+  /** For `growth` and `hit_rates`: the sizes of the cluster; its own if empty. */
   readonly nodes: readonly number[];
   /** For `faults`: the rows and the columns; all if empty. */
   readonly faults: readonly string[];
@@ -84,6 +85,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   datacenters: benchDatacenters,
   faults: benchFaults,
   beyond_memory: benchBeyondMemory,
+  hit_rates: benchHitRates,
   idle: benchIdleClients,
   gossip: benchGossip,
 };
@@ -102,7 +104,7 @@ const usage = `deno task bench NAME... [options]
   --loads 50x1,500x16    only these loads: CLIENTSxDEPTH
   --keys 100000          life, archive, encryption: these numbers of keys
   --steps join,flush     life: only these steps
-  --nodes 3,4            growth: these sizes of the cluster
+  --nodes 3,4            growth, hit_rates: these sizes of the cluster
   --faults a,b           faults: some of ${Object.keys(faults).join(", ")}
   --systems a,b          faults: some of ${Object.keys(systems).join(", ")}
   --groups a,b           shapes: some of ${Object.keys(shapeGroups).join(", ")}

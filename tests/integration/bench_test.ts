@@ -128,6 +128,11 @@ if (Deno.build.os === "linux") {
     assertEquals(targets.map((row) => row[3]), ["1.25", "1", "3", "3"]);
   });
 
+  testWith(["redis-server", "memcached"], "bench hit_rates prints a row for each cache", async () => {
+    const { rows } = await bench("hit_rates", "--nodes", "3");
+    assertEquals(rows.filter((row) => /^[\d.]+$/.test(row[5] ?? "")).length, 6);
+  });
+
   Deno.test("bench beyond_memory reads all values back after each step", async () => {
     const { rows } = await bench("beyond_memory");
     assertEquals(rows.filter((row) => /^[\d.]+$/.test(row[3] ?? "")).length, 8);
