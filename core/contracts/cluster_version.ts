@@ -64,6 +64,8 @@ export const Feature = {
   AgreedState: 7,
   /** Replicas tell each other of reads, and eviction ranks are finer (replication/replica/eviction/read_sharing.ts). */
   SharedReads: 7,
+  /** Peers list and compare Memcached items (protocols/memcached/inspection.ts). */
+  InspectedItems: 7,
 } as const satisfies Record<string, Version>;
 
 export interface VersionGate {

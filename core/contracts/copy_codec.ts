@@ -33,7 +33,8 @@ export interface CopyDigest {
  */
 export type RefetchState = "primary" | "ready" | "busy" | "unable";
 
-export interface CopyCodec {
+/** Enough to list, measure and compare keys, and to repair them through a replication log. */
+export interface KeyCodec {
   /** Returns a request for the number of keys in a database. */
   countKeys(): Request;
   /** Reads the reply to a request that counts. */
@@ -55,6 +56,16 @@ export interface CopyCodec {
   readDigests(reply: Reply): readonly (CopyDigest | undefined)[];
   addDigests(a: bigint, b: bigint): bigint;
 
+  /** Returns a request for the approximate memory of a key. */
+  askSize(key: Uint8Array): Request;
+  /** Reads the reply to `askSize`, in bytes; 0 if there is no such key. */
+  readSize(reply: Reply): number;
+  /** A write that changes nothing, but whose effect is the key's current value (effects/effect.ts). */
+  logAgain(key: Uint8Array): Request;
+}
+
+/** Also copies values from one datastore to another. */
+export interface CopyCodec extends KeyCodec {
   type(key: Uint8Array): Request;
   /** Reads the reply to `type`. False for a type that some versions of the datastore can't store. */
   isCommonType(reply: Reply): boolean;
@@ -72,16 +83,10 @@ export interface CopyCodec {
    * Like `restore`, but only if the key doesn't exist. The reply counts the keys created. Undefined without a value.
    */
   create(key: Uint8Array, dump: Reply, timeToLive: Reply, nowMs: number): Request | undefined;
-  /** A write that changes nothing, but whose effect is the key's current value (effects/effect.ts). */
-  logAgain(key: Uint8Array): Request;
   /** Asks a peer for its `RefetchState`. With `starts`, a peer that is ready also begins to fetch the key. */
   refetch(key: Uint8Array, starts: boolean): Request;
   readRefetchState(reply: Reply): RefetchState;
 
-  /** Returns a request for the approximate memory of a key. */
-  askSize(key: Uint8Array): Request;
-  /** Reads the reply to `askSize`, in bytes; 0 if there is no such key. */
-  readSize(reply: Reply): number;
   /** Returns a request for a datastore's memory usage and limit. */
   askMemory(): Request;
   readMemory(reply: Reply): Memory | undefined;

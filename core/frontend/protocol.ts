@@ -12,7 +12,7 @@ import type { BlockingCodec } from "../pipeline/blocked_request.ts";
 import type { ClientView } from "../contracts/client_view.ts";
 import type { ClientAddress, SlotCodec } from "../pipeline/slots.ts";
 import type { ByteWriter } from "../lib/bytes.ts";
-import type { CopyCodec } from "../contracts/copy_codec.ts";
+import type { CopyCodec, KeyCodec } from "../contracts/copy_codec.ts";
 import type { Effect, KeyName } from "../effects/effect.ts";
 import type { PartCodec } from "../effects/parts.ts";
 import type { ExpiryCodec } from "../contracts/expiry_codec.ts";
@@ -475,6 +475,8 @@ export interface Protocol extends ErrorCodec {
   readonly expiry?: ExpiryCodec;
   readonly lateEffects?: LateEffectCodec;
   readonly copies?: CopyCodec;
+  /** For a protocol without `copies`. Only the embedded engine answers its requests. */
+  readonly engineKeys?: KeyCodec;
   readonly copiesWait?: CopiesWaitCodec;
   /** Called once, by the node that uses this protocol. */
   useHost?(host: EngineHost): void;

@@ -63,6 +63,7 @@ import { DeferringDataStore } from "../storage/deferring_datastore.ts";
 import { Workers } from "./workers.ts";
 import { AutoRepair } from "../verify/auto_repair.ts";
 import { Refetch } from "../verify/refetch.ts";
+import { findKeyCodec } from "../verify/cluster_copies.ts";
 import { replicaSetOf, Verifier } from "../verify/verifier.ts";
 import { addressError } from "../system/transport.ts";
 import { engineHostOf } from "./engine_host.ts";
@@ -256,6 +257,7 @@ export class Node implements NodeView {
       logs: this.logs.router,
       state: this.settings.state,
       cluster: () => this.coordinator.cluster,
+      keyCodec: () => findKeyCodec(protocol, dataStore, this.logs.version),
     };
     this.verifier = new Verifier(verifierParts);
     this.autoRepair = new AutoRepair({

@@ -1,7 +1,9 @@
 /** Reads digests of keys from their replicas, so that they can be compared without transferring the values. */
 import { encodeLatin1 } from "../lib/bytes.ts";
 import type { Clock } from "../system/clock.ts";
-import type { CopyCodec, CopyDigest, KeysPage } from "../contracts/copy_codec.ts";
+import type { CopyCodec, CopyDigest, KeyCodec, KeysPage } from "../contracts/copy_codec.ts";
+import { Feature, formatVersion, type VersionGate } from "../contracts/cluster_version.ts";
+import type { DataStore } from "../contracts/datastore.ts";
 import type { ClusterView } from "../coordinator/cluster_view.ts";
 import { QueryReply, type SendPart } from "../coordinator/query.ts";
 import type { KeyName } from "../effects/effect.ts";
@@ -38,13 +40,30 @@ export function areEqual({ digest: a }: Copy, { digest: b }: Copy): boolean {
   return a.value === b.value && isSameExpiry;
 }
 
-export class ClusterCopies {
-  readonly codec: CopyCodec;
+/** Returns the codec with which this node can inspect the cluster's keys, or why there is none. */
+export function findKeyCodec(
+  { name, copies, engineKeys }: Protocol,
+  { keyCount }: Pick<DataStore, "keyCount">,
+  version: VersionGate,
+): KeyCodec | string {
+  if (copies !== undefined) return copies;
+  if (engineKeys === undefined || keyCount === undefined) {
+    return `the keys of a ${name} server can't be listed; this works only with the embedded engine`;
+  }
+  return version.allows(Feature.InspectedItems)
+    ? engineKeys
+    : `listing the keys of ${name} needs ordered replication and cluster version ${
+      formatVersion(Feature.InspectedItems)
+    }`;
+}
+
+export class ClusterCopies<Codec extends KeyCodec = CopyCodec> {
+  readonly codec: Codec;
   readonly clock: Clock;
   readonly #protocol: Protocol;
   readonly #cluster: () => ClusterView;
 
-  constructor(codec: CopyCodec, protocol: Protocol, clock: Clock, cluster: () => ClusterView) {
+  constructor(codec: Codec, protocol: Protocol, clock: Clock, cluster: () => ClusterView) {
     this.codec = codec;
     this.clock = clock;
     this.#protocol = protocol;

@@ -7,6 +7,7 @@
  * Without a log, the value that most replicas have is written to the others. If several are
  * equally frequent, the one in the first rack wins, and a value wins over a missing key.
  */
+import type { KeyCodec } from "../contracts/copy_codec.ts";
 import { encodeLatin1 } from "../lib/bytes.ts";
 import { Consistency } from "../pipeline/consistency.ts";
 import { LogReceiver } from "../coordinator/log_primary.ts";
@@ -17,7 +18,9 @@ import { areEqual, type ClusterCopies, type Copy, CopyError } from "./cluster_co
 import type { Pause, Refetch } from "./refetch.ts";
 
 export class Repair {
-  readonly #copies: ClusterCopies;
+  readonly #copies: ClusterCopies<KeyCodec>;
+  /** Undefined if values can be repaired only through a log. */
+  readonly #values: ClusterCopies | undefined;
   readonly #logs: LogParts;
   readonly #logOf: (name: KeyName) => number | undefined;
 
@@ -26,13 +29,15 @@ export class Repair {
    * even if most replicas don't have it.
    */
   constructor(
-    copies: ClusterCopies,
+    copies: ClusterCopies<KeyCodec>,
+    values: ClusterCopies | undefined,
     logs: LogParts,
     logOf: (name: KeyName) => number | undefined,
     readonly refetch: Refetch,
     readonly keepsKeys = false,
   ) {
     this.#copies = copies;
+    this.#values = values;
     this.#logs = logs;
     this.#logOf = logOf;
   }
@@ -45,9 +50,14 @@ export class Repair {
   /** Repairs a key. Returns the reason if that isn't possible. */
   async run(name: KeyName, copies: readonly Copy[], pause: Pause): Promise<string | undefined> {
     const log = this.#logOf(name);
+    const values = this.#values;
     try {
-      if (log === undefined) await this.#copyMajority(name, copies);
-      else if (!await this.refetch.run(name, copies, this.#copies, pause)) await this.#logAgain(name, log);
+      if (log !== undefined) {
+        if (values === undefined || !await this.refetch.run(name, copies, values, pause)) {
+          await this.#logAgain(name, log);
+        }
+      } else if (values === undefined) return "a repair needs ordered replication";
+      else await this.#copyMajority(name, copies, values);
     } catch (error) {
       if (!(error instanceof CopyError)) throw error;
       return error.message;
@@ -55,8 +65,11 @@ export class Repair {
     return undefined;
   }
 
-  async #copyMajority({ database, key }: KeyName, copies: readonly Copy[]): Promise<void> {
-    const { codec, clock } = this.#copies;
+  async #copyMajority(
+    { database, key }: KeyName,
+    copies: readonly Copy[],
+    { codec, clock }: ClusterCopies,
+  ): Promise<void> {
     const bytes = encodeLatin1(key);
     const source = mostFrequent(this.keepsKeys ? copies.filter(({ digest }) => digest !== undefined) : copies);
     const read = (request: Request) => this.#copies.run(source.node, database, request);

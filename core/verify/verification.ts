@@ -8,6 +8,7 @@
  * A write reaches the replicas one after the other, so a difference is reported only if no replica has changed in that
  * second.
  */
+import type { KeyCodec } from "../contracts/copy_codec.ts";
 import { usesAutomatic } from "../contracts/key_groups.ts";
 import { ringId } from "../replication/cluster/cluster_config.ts";
 import { decodeLatin1 } from "../lib/bytes.ts";
@@ -56,7 +57,7 @@ interface Suspect {
 }
 
 export interface VerificationParts {
-  readonly copies: ClusterCopies;
+  readonly copies: ClusterCopies<KeyCodec>;
   readonly databases: number;
   /** The nodes whose keys are listed. Default: all that have tokens. */
   readonly nodes?: readonly number[];

@@ -3,6 +3,7 @@
  * verification.ts), moving orphaned keys, measuring data size and memory, and copying function libraries.
  */
 import type { Memory } from "../contracts/capacity.ts";
+import type { KeyCodec } from "../contracts/copy_codec.ts";
 import { encodeLatin1 } from "../lib/bytes.ts";
 import { type Clock, within } from "../system/clock.ts";
 import type { ClusterView } from "../coordinator/cluster_view.ts";
@@ -31,6 +32,8 @@ export interface VerifierParts {
   readonly refetch: Refetch;
   readonly state?: VerificationParts["state"];
   cluster(): ClusterView;
+  /** See `findKeyCodec`. */
+  keyCodec(): KeyCodec | string;
 }
 
 /** The number of nodes that are asked for their function libraries, because the nearest one may be new too. */
@@ -55,11 +58,13 @@ export class Verifier {
   start(options: VerifyOptions): string | undefined {
     const { protocol, clock, logger, databases, cluster } = this.#parts;
     if (this.#current?.isRunning) return "a verification is already running";
-    if (protocol.copies === undefined) return `the copies of ${protocol.name} can't be compared`;
-    const copies = new ClusterCopies(protocol.copies, protocol, clock, cluster);
+    const codec = this.#parts.keyCodec();
+    if (typeof codec === "string") return codec;
+    const copies = new ClusterCopies(codec, protocol, clock, cluster);
     const requests = { router: this.#parts.logs, protocol, clock, logger };
     const repair = new Repair(
       copies,
+      protocol.copies && new ClusterCopies(protocol.copies, protocol, clock, cluster),
       requests,
       (name) => cluster().logs[replicaSetOf(name, this.#parts).id],
       this.#parts.refetch,

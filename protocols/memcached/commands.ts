@@ -162,6 +162,9 @@ export const metaGetOfReplica = row("mg", Syntax.MetaGet, Read, Owner, nondeterm
 export const metaGetWrite = row("mg", Syntax.MetaGet, Write, Owner, mayReturnCas);
 /** A browser was tricked into sending HTTP to this port: the connection is closed without a reply, as in memcached. */
 export const httpRequest = row("http", Syntax.Any, None, Local, { isPlaceholder: true });
+/** Only peers can send these two (inspection.ts). */
+export const inspectCommand = row("dynomite.inspect", Syntax.Any, Read, AllNodes, { isPlaceholder: true });
+export const rewriteCommand = row("dynomite.rewrite", Syntax.Any, Write, AllNodes, { isPlaceholder: true });
 
 /** The fixed replies, worded as in memcached 1.6.18. */
 const texts = {

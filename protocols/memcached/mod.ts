@@ -15,6 +15,7 @@ import { answer, logIn } from "./answer.ts";
 import { DetectingConnection } from "./binary/connection.ts";
 import { commands, findCommand, Quiet } from "./commands.ts";
 import { MemcachedExpiry } from "./expiry.ts";
+import { itemCodec } from "./inspection.ts";
 import { findKeys, mergeReplies, writePart } from "./multi_key.ts";
 import { errorText, readOutage } from "./failures.ts";
 import { isError, MemcachedReplyParser, startsWith } from "./reply_parser.ts";
@@ -40,6 +41,7 @@ export class MemcachedProtocol implements Protocol {
   readonly commands = commands;
   readonly usualFormats = 1;
   readonly expiry = new MemcachedExpiry();
+  readonly engineKeys = itemCodec;
   readonly split = { writePart, mergesByKey: true, mergeReplies };
   readonly server = {
     handshake: () => undefined,
@@ -56,8 +58,8 @@ export class MemcachedProtocol implements Protocol {
     isLegacy: ({ command }: Request): boolean => legacyWrites.has(command.name),
   };
 
-  createRequestParser(limits: ParserLimits): MemcachedRequestParser {
-    return new MemcachedRequestParser(limits);
+  createRequestParser(limits: ParserLimits, session?: Session): MemcachedRequestParser {
+    return new MemcachedRequestParser(limits, session === undefined);
   }
   createReplyParser(maxReplyBytes: number): MemcachedReplyParser {
     return new MemcachedReplyParser(maxReplyBytes);

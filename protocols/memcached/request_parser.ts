@@ -12,7 +12,16 @@ import { ByteWriter, CR, LF, SPACE } from "../../core/lib/bytes.ts";
 import { INCOMPLETE, INVALID, type ParserLimits, type RequestParser } from "../../core/frontend/protocol.ts";
 import { Request } from "../../core/pipeline/request.ts";
 import { CommandLine, NO_DATA } from "./command_line.ts";
-import { deleteCommand, findCommand, fixedReplies, type MemcachedCommand, Quiet, Syntax } from "./commands.ts";
+import {
+  deleteCommand,
+  findCommand,
+  fixedReplies,
+  inspectCommand,
+  type MemcachedCommand,
+  Quiet,
+  rewriteCommand,
+  Syntax,
+} from "./commands.ts";
 
 /**
  * Maximum line length of a command with one key. memcached's is 2 KB, but only if the line arrives in several reads.
@@ -49,7 +58,8 @@ export class MemcachedRequestParser implements RequestParser {
   /** Bytes of a request that differs from what the client sent. */
   readonly #scratch = new ByteWriter();
 
-  constructor(limits: ParserLimits) {
+  /** With `isInternal`, it also accepts the commands that only nodes send. */
+  constructor(limits: ParserLimits, readonly isInternal = false) {
     this.#bytesMax = limits.maxRequestBytes;
   }
 
@@ -144,6 +154,7 @@ export class MemcachedRequestParser implements RequestParser {
     if (this.#word >= 0 && this.#word < end) request.setArg(this.#wordCount++, this.#word, end);
     request.argCount = this.#wordCount;
     line.complete(request, this.#controlCharacters > 0);
+    if (request.command === fixedReplies.unknown) request.command = this.#findInternal() ?? request.command;
     if (line.dataBytes === NO_DATA) return;
     if ((request.command as MemcachedCommand).fixedReply === undefined) {
       if (line.dataBytes <= this.#bytesMax) return;
@@ -155,8 +166,14 @@ export class MemcachedRequestParser implements RequestParser {
     line.dataBytes = NO_DATA;
   }
 
+  #findInternal(): MemcachedCommand | undefined {
+    if (!this.isInternal || this.#wordCount < 2) return undefined;
+    return [inspectCommand, rewriteCommand].find(({ name }) => this.request.isWord(0, name));
+  }
+
   #lineBytesMax(): number {
     const { request } = this;
+    if (this.#findInternal() !== undefined) return KEYS_LINE_BYTES_MAX;
     const command = this.#wordCount > 0
       ? findCommand(request.bytes, request.argStart(0), request.argEnd(0))
       : undefined;

@@ -207,9 +207,8 @@ testWith(["script"], "dynomite verify shows how far it is, and Ctrl-C ends it", 
   assertEquals(node.running.node.verifier.report!.state, "stopped");
 });
 
-Deno.test("dynomite verify says that it can't compare the copies of Memcached", async () => {
+Deno.test("dynomite verify works for Memcached in the embedded engine", async () => {
   await using node = await startEmbeddedNode({ dataStore: "memcached" });
   const { code, stderr } = await runProgram(["verify", new URL(node.statsUrl).host], ".");
-  assertEquals(code, 1);
-  assertMatch(stderr, /the copies of memcached can't be compared\n$/);
+  assertEquals(code, 0, stderr);
 });

@@ -2,6 +2,9 @@
  * Finds the largest keys of the datacenter, on request. It scans one complete replica of each key with ordinary reads,
  * so it works with servers and earlier releases, and costs nothing at other times.
  */
+import type { VersionGate } from "../../contracts/cluster_version.ts";
+import type { KeyCodec } from "../../contracts/copy_codec.ts";
+import type { DataStore } from "../../contracts/datastore.ts";
 import type { Protocol } from "../../frontend/protocol.ts";
 import type { ClusterView } from "../../coordinator/cluster_view.ts";
 import { decode } from "../../lib/bytes.ts";
@@ -11,7 +14,7 @@ import type { TopologyNode } from "../../ring/topology.ts";
 import { type Clock, sleep } from "../../system/clock.ts";
 import { messageOf } from "../../system/logger.ts";
 import { addressOf } from "../../system/transport.ts";
-import { ClusterCopies } from "../../verify/cluster_copies.ts";
+import { ClusterCopies, findKeyCodec } from "../../verify/cluster_copies.ts";
 
 const LISTED_MAX = 50;
 const KEY_BYTES_MAX = 1024;
@@ -21,10 +24,13 @@ const KEYS_PER_SECOND = 10_000;
 interface SearchingNode {
   readonly clock: Clock;
   readonly options: { readonly databases: number };
-  readonly parts: { readonly protocol: Protocol };
+  readonly parts: { readonly protocol: Protocol; readonly dataStore: Pick<DataStore, "keyCount"> };
   readonly partitioner: Partitioner;
   readonly coordinator: { readonly cluster: ClusterView };
-  readonly logs: { readonly status: { hasAllKeysAt(node: TopologyNode): boolean | undefined } };
+  readonly logs: {
+    readonly version: VersionGate;
+    readonly status: { hasAllKeysAt(node: TopologyNode): boolean | undefined };
+  };
 }
 
 type Search = { -readonly [Name in keyof BigKeysBody]: BigKeysBody[Name] };
@@ -44,18 +50,19 @@ export class BigKeys {
 
   /** Starts a search, unless one is running. Returns why that isn't possible, or undefined. */
   start(): string | undefined {
-    const { clock, parts: { protocol }, coordinator: { cluster } } = this.#node;
-    if (protocol.copies === undefined) return `the keys of ${protocol.name} can't be listed`;
+    const { clock, parts: { protocol, dataStore }, coordinator: { cluster }, logs } = this.#node;
+    const codec = findKeyCodec(protocol, dataStore, logs.version);
+    if (typeof codec === "string") return codec;
     if (this.#search.state === "running") return undefined;
     this.#search = { state: "running", time: Math.round(clock.wall()), scanned_keys: 0, problem: null, keys: [] };
-    void this.#run(this.#search, cluster, new ClusterCopies(protocol.copies, protocol, clock, () => cluster));
+    void this.#run(this.#search, cluster, new ClusterCopies(codec, protocol, clock, () => cluster));
     return undefined;
   }
   stop(): void {
     if (this.#search.state === "running") this.#search.state = "stopped";
   }
 
-  async #run(search: Search, { topology }: ClusterView, copies: ClusterCopies): Promise<void> {
+  async #run(search: Search, { topology }: ClusterView, copies: ClusterCopies<KeyCodec>): Promise<void> {
     const { partitioner, options, logs, coordinator } = this.#node;
     let left = new Set(topology.replicaSets.replicaSets);
     let reason = "no replica is complete";
@@ -82,7 +89,7 @@ export class BigKeys {
 
 async function scan(
   search: Search,
-  copies: ClusterCopies,
+  copies: ClusterCopies<KeyCodec>,
   node: TopologyNode,
   database: number,
   isWanted: (key: Uint8Array) => boolean,

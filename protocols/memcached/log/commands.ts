@@ -35,7 +35,7 @@ function commandOf(bytes: Uint8Array): ClientCommand {
 
 /** Parses the requests in commands and effects. A returned request is valid until the next call. */
 export class RequestReader {
-  readonly #parser = new MemcachedRequestParser({ maxRequestBytes: Infinity });
+  readonly #parser = new MemcachedRequestParser({ maxRequestBytes: Infinity }, true);
   readonly #expiry = new MemcachedExpiry();
 
   /** The request of a client, with absolute times. */

@@ -21,6 +21,8 @@ import type { Engine } from "../../../core/storage/embedded/engine.ts";
 import { ExpiryMode } from "../../../core/storage/embedded/expiry.ts";
 import { EngineLogs } from "../../../core/storage/embedded/replica/engine_logs.ts";
 import { EngineReplica, mayBeTorn } from "../../../core/storage/embedded/replica/engine_replica.ts";
+import { rewriteCommand } from "../commands.ts";
+import { keyAt } from "../inspection.ts";
 import { isError } from "../reply_parser.ts";
 import {
   createCommand,
@@ -115,6 +117,7 @@ class ItemReplica extends EngineReplica {
       if (refusal !== undefined) return this.#refuse(`SERVER_ERROR ${refusal}`);
       engine.guard?.enter(request, command.sender ?? "");
       if (request.command.access !== Access.Write) return this.#run(request);
+      if (request.command === rewriteCommand) return this.#rewrite(request);
       if (request.command.name !== "flush_all") return this.#write(request, now);
       const time = flushTimeOf(request, now);
       this.#flush(time);
@@ -142,6 +145,12 @@ class ItemReplica extends EngineReplica {
       for (const effect of effectsOf(write, outcome)) this.#effects.add(effect);
     }
     return reply;
+  }
+  #rewrite(request: Request): Reply {
+    const { engine } = this.#host;
+    engine.items.flushIfDue();
+    this.#effects.add(this.copyOf(engine.dataset(0), keyAt(request, 1)));
+    return OK;
   }
   #addCopy(write: Request): void {
     this.#effects.add(this.copyOf(this.#host.engine.dataset(0), write.arg(write.keyArg)));
