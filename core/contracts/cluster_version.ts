@@ -66,6 +66,8 @@ export const Feature = {
   SharedReads: 7,
   /** Peers list and compare Memcached items (protocols/memcached/inspection.ts). */
   InspectedItems: 7,
+  /** A transaction says of each watched key whether it existed (coordinator/log_watches.ts). */
+  MissingWatches: 7,
 } as const satisfies Record<string, Version>;
 
 export interface VersionGate {

@@ -74,6 +74,8 @@ export interface LogRouter {
   readonly canHandOver: boolean;
   /** True if all primaries can check keys that were watched in a log which has ended. */
   readonly carriesWatches: boolean;
+  /** True if `ClientCommand.awaited` may have only some of a transaction's watched keys. */
+  readonly namesMissingWatches?: boolean;
   /** True while clients are paused for a change of the replication logs. */
   readonly hasPausedClients: boolean;
   /** True if a ring change pauses this log, but not all logs. It doesn't wait for requests that have yet to reach it. */

@@ -2,7 +2,7 @@
  * What a client watches in replica sets with a log.
  *
  *     WATCH      each primary answers with the end of its log, from which its keys are watched
- *     EXEC       runs, unless an entry since then has changed a watched key, or one has expired
+ *     EXEC       runs, unless an entry since its WATCH has changed a key, or one has expired
  */
 import { Consistency } from "../pipeline/consistency.ts";
 import { CommandKind, type EntryId, type KeyName } from "../effects/effect.ts";
@@ -18,13 +18,12 @@ import { Ranges, type SpanParts } from "./spanning/ranges.ts";
 import { pass, runSpanning } from "./spanning/spanning_request.ts";
 
 interface WatchedRange {
-  keys: readonly KeyName[];
-  /**
-   * The end of the log at the first WATCH. Keys of a later WATCH count as changed even if they changed between the two.
-   */
-  readonly since: EntryId;
-  /** True if none of the keys existed when it was watched. */
-  areMissing: boolean;
+  /** The keys by the end of the log at their first WATCH. */
+  readonly groups: { readonly keys: KeyName[]; readonly since: EntryId }[];
+  /** A client watches in one database. */
+  readonly names: Set<string>;
+  /** The keys that didn't exist when they were watched. */
+  readonly missing: KeyName[];
   /** When the first key expires, wall ms. The log has its deletion only some time later. */
   expiresAt: number;
 }
@@ -61,9 +60,16 @@ export class LogWatches implements DedicatedLink {
     for (const [range, awaited] of byRange) {
       const replied = (found: Uint8Array, since: EntryId | undefined) => {
         const { areMissing, expiresAt } = readWatched(found);
-        const watched = this.#ranges.get(range) ?? { keys: [], since: since!, areMissing, expiresAt };
-        watched.keys = watched.keys.concat(awaited);
-        watched.areMissing &&= areMissing;
+        const watched: WatchedRange = this.#ranges.get(range) ??
+          { groups: [], names: new Set(), missing: [], expiresAt };
+        for (const [i, name] of awaited.entries()) {
+          if (watched.names.has(name.key)) continue;
+          watched.names.add(name.key);
+          if (areMissing[i]) watched.missing.push(name);
+          const last = watched.groups.at(-1);
+          if (last?.since.epoch === since!.epoch && last.since.position === since!.position) last.keys.push(name);
+          else watched.groups.push({ keys: [name], since: since! });
+        }
         this.#ranges.set(range, watched);
         watched.expiresAt = Math.min(watched.expiresAt, expiresAt);
         answered();
@@ -80,14 +86,19 @@ export class LogWatches implements DedicatedLink {
 
   /** The watches by the log in which they began. Undefined if a key has expired. */
   #watchesOf({ replyFormat }: Request): ReadonlyMap<number, RangeWatch> | undefined {
-    const { protocol, clock } = this.#parts;
+    const { protocol, clock, router } = this.#parts;
     const changedReply = protocol.transactions!.changedReply(replyFormat);
     const watches = new Map<number, RangeWatch>();
-    for (const [range, { keys, since, areMissing, expiresAt }] of this.#ranges) {
+    for (const [range, { groups, missing, expiresAt }] of this.#ranges) {
       // Earlier versions ignore the deadline.
       if (clock.wall() > expiresAt) return undefined;
       const deadline = expiresAt === Infinity ? undefined : expiresAt;
-      watches.set(range, { watched: { keys, since, changedReply }, awaited: areMissing ? keys : [], deadline });
+      const keys = groups.flatMap(({ keys }) => keys);
+      // Replies can arrive out of order. Without `byLog`, all keys count as watched from the earliest position.
+      const since = groups.map(({ since }) => since).reduce((a, b) => isEarlier(b, a) ? b : a);
+      const byLog = groups.length > 1 && router.carriesWatches && groups.map((group) => ({ ...group, log: range }));
+      const awaited = missing.length === keys.length || router.namesMissingWatches ? missing : [];
+      watches.set(range, { watched: { keys, since, changedReply, ...byLog && { byLog } }, awaited, deadline });
     }
     return watches;
   }
@@ -124,6 +135,10 @@ export class LogWatches implements DedicatedLink {
       runSpanning(this.#parts, request.copy(), this.#level, begun).then((outcome) => pass(outcome, sink, target));
     }
   }
+}
+
+function isEarlier(a: EntryId, b: EntryId): boolean {
+  return a.epoch === b.epoch ? a.position < b.position : a.epoch < b.epoch;
 }
 
 export function keysOf(request: Request, find: (keys: KeyList) => void): KeyName[] {

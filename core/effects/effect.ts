@@ -91,7 +91,8 @@ export interface ClientCommand {
   readonly replyFormat: number;
   /**
    * For `Block`: the keys that it waits for. For `Watch`: the watched keys, if `bytes` is a read whose reply tells
-   * whether one of them exists. For a transaction: the watched keys, if none of them existed. Otherwise empty.
+   * which of them exist. For a transaction: the watched keys that didn't exist; before `Feature.MissingWatches`, only if
+   * none did. Otherwise empty.
    */
   readonly awaited: readonly KeyName[];
   /** A transaction isn't run if one of these keys has changed. */
@@ -195,7 +196,7 @@ export interface WatchedKeys {
   readonly since: EntryId;
   /** The reply if a key has changed: null. */
   readonly changedReply: Uint8Array;
-  /** Replaces `since` if a ring change has ended a log in which keys were watched (`Feature.CarriedWatches`). */
+  /** Replaces `since` if the keys were watched at several positions, or in a log that has ended (`Feature.CarriedWatches`). */
   readonly byLog?: readonly LogWatch[];
 }
 /** The keys that were watched in the log with the id `log`. */

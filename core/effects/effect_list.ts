@@ -42,6 +42,8 @@ export class EffectList {
   readsOtherKeys = false;
   /** True if the list has a single effect, which is the executed command verbatim. */
   isCommand = false;
+  /** Watched keys that the executed command has left as they were, although effects may name them. It isn't logged. */
+  unchanged: readonly KeyName[] | undefined = undefined;
   readonly #own: ByteWriter;
   /** The ranges of `bytes` that hold the effects, as pairs of start and end. */
   #parts = new Uint32Array(16);
@@ -76,6 +78,7 @@ export class EffectList {
     this.#partsLength = 0;
     this.#own.length = 0;
     this.isCommand = false;
+    this.unchanged = undefined;
   }
 
   /** The encoded size of all effects. */

@@ -58,8 +58,8 @@ export interface LockCodec {
   undoneTry(command: ClientCommand): ClientCommand | undefined;
   /** True if the effect only deletes a key. */
   isDeletion(effect: Effect): boolean;
-  /** True if the effect aborts no transaction that watches its key. */
-  isUnwatched(effect: Effect): boolean;
+  /** True if the effect aborts no transaction that watches its key. `wasMissing`: the WATCH didn't find the key. */
+  isUnwatched(effect: Effect, wasMissing: boolean): boolean;
   /** A read of all records. */
   recordsQuery(records: KeyName): ClientCommand;
   /** The records by their names; undefined if the reply to `recordsQuery` is an error. */

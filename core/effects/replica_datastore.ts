@@ -321,6 +321,8 @@ export interface ReplicaDatastore {
    * this size or more that add data.
    */
   followerRoom?: number;
+  /** Set by the primary. For these keys, `execute` may fill `EffectList.unchanged`. */
+  watched?: WatchFilter | undefined;
   /** `apply` can refuse effects. Otherwise it applies all of them, unless it fails. */
   readonly canRefuse?: boolean;
   /** Answers a read at once, as it would at this wall time. The reply is borrowed; undefined if it must wait. */
@@ -406,3 +408,10 @@ export interface WrittenKey extends KeyName {
 
 /** How late a server can report that it has deleted an expired key. */
 export const LATE_MS = 1_000;
+
+/** The keys that clients may be watching. */
+export interface WatchFilter {
+  readonly isEmpty: boolean;
+  /** False if the key `bytes[start, end)` is watched in no database. */
+  mayHave(bytes: Uint8Array, start: number, end: number): boolean;
+}

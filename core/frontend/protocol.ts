@@ -217,8 +217,8 @@ export interface DatastoreMessages {
 
 /** @internal */
 export interface WatchedState {
-  /** None of the keys exists. */
-  readonly areMissing: boolean;
+  /** For each key, true if it doesn't exist. Empty if that isn't known. */
+  readonly areMissing: readonly boolean[];
   /** When the first of the keys expires, in wall-clock ms; Infinity for never. */
   readonly expiresAt: number;
 }

@@ -25,10 +25,10 @@ export function expiryTimeOf(reply: number): number {
 
 export function readWatched(reply: Uint8Array): WatchedState {
   const [first, ...lines] = decode(reply).trimEnd().split("\r\n");
-  if (!first!.startsWith("*")) return { areMissing: false, expiresAt: Infinity };
+  if (!first!.startsWith("*")) return { areMissing: [], expiresAt: Infinity };
   const times = lines.map((line) => Number(line.slice(1)));
   return {
-    areMissing: times.every((time) => time === MISSING),
+    areMissing: times.map((time) => time === MISSING),
     expiresAt: times.reduce((first, time) => Math.min(first, expiryTimeOf(time)), Infinity),
   };
 }

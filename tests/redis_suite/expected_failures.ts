@@ -188,11 +188,6 @@ export const expectedFailures: readonly ExpectedFailures[] = [
     tests: { "unit/type/set": ["SINTER with same integer elements but different encoding"] },
   },
   {
-    reason: "`WATCH` considers all keys changed that an entry of the log names",
-    with: "replicas",
-    tests: { "unit/type/set": ["SMOVE only notify dstset when the addition is successful"] },
-  },
-  {
     reason: "the embedded engine ends a script at its time limit, so none is left that could be killed",
     neverRun: true,
     with: "embedded",
@@ -302,7 +297,7 @@ export const expectedFailures: readonly ExpectedFailures[] = [
     },
   },
   {
-    reason: "with a log, `WATCH` considers all keys changed that an entry names; `SWAPDB` names those of its databases",
+    reason: "`WATCH` takes the keys that a cross-shard command rewrites for changed; `SWAPDB` rewrites all of them",
     neverRun: true,
     with: "shards",
     tests: {

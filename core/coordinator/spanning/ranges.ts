@@ -67,6 +67,9 @@ export class Ranges implements SpanContext {
   get carriesWatches(): boolean {
     return this.#cluster.logs.length > 0 && this.#parts.router.carriesWatches;
   }
+  get namesMissingWatches(): boolean {
+    return this.#parts.router.namesMissingWatches === true;
+  }
   countReceivers(message: Request): Promise<number> {
     return this.#parts.countReceivers(message);
   }

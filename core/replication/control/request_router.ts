@@ -199,6 +199,9 @@ export class RequestRouter {
   get canHandOver(): boolean {
     return this.#ring.canHandOver;
   }
+  get namesMissingWatches(): boolean {
+    return this.#reconfigurator.version.allows(Feature.MissingWatches);
+  }
   get carriesWatches(): boolean {
     return this.#reconfigurator.version.allows(Feature.CarriedWatches);
   }

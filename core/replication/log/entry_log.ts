@@ -63,6 +63,7 @@ const TIMED_AT_ONCE = 5_000;
 /** A log that is restored without entries in memory takes those of this many files. */
 const RELOADED_FILES = 2;
 
+type KeyTest = (database: number, bytes: Uint8Array, start: number, end: number) => boolean;
 type EntryVisitor = (bytes: Uint8Array, offset: number, position: number) => void;
 
 export class EntryLog {
@@ -91,6 +92,8 @@ export class EntryLog {
   needsNames: (position: number) => boolean = () => true;
   /** Called before entries are dropped. */
   onDrop: (() => void) | undefined;
+  /** The primary's index of watched keys, which reads entries before they are dropped. */
+  watches: { catchUp(): void } | undefined;
   readonly #dropped = new DroppedKeys();
   /** The position of the entry that is being dropped. */
   #droppedPosition = 0;
@@ -260,6 +263,7 @@ export class EntryLog {
   /** Removes the oldest `count` entries. Returns the new base: the summary of all dropped entries. */
   protected removeOldest(count: number, base: LogBase): LogBase {
     this.onDrop?.();
+    this.watches?.catchUp();
     const end = Math.min(this.end, this.after + count);
     this.#memory.names -= this.#dropped.count;
     const keepsRequests = this.end - end < FEW_ENTRIES;
@@ -607,9 +611,17 @@ export class EntryLog {
   /** The entries that may have changed one of the keys in `names`, which have the form `database:key`. */
   changesOf(names: { has(name: string): boolean }, after: number = this.after): Entry[] {
     const entries: Entry[] = [];
+    const isWanted: KeyTest = (database, bytes, start, end) =>
+      names.has(nameOf(database, decodeLatin1(bytes, start, end)));
+    this.forEachChange(isWanted, after, (entry) => entries.push(entry));
+    return entries;
+  }
+  /** Calls `visit` for each entry after the position `after` that may have changed a wanted key. */
+  forEachChange(isWanted: KeyTest, after: number, visit: (entry: Entry, position: number) => void): void {
+    if (after >= this.end) return;
     let isFound = false;
     const find = (database: number, bytes: Uint8Array, start: number, end: number) =>
-      void (isFound ||= names.has(nameOf(database, decodeLatin1(bytes, start, end))));
+      void (isFound ||= isWanted(database, bytes, start, end));
     const changes = new EffectList();
     this.#forEach(after, this.end, (bytes, offset, position) => {
       changes.borrow(bytes);
@@ -621,9 +633,8 @@ export class EntryLog {
         if (changes.hasKeys) changes.forEachKey(find);
         else isFound = true;
       }
-      if (isFound) entries.push(this.at(position));
+      if (isFound) visit(this.at(position), position);
     });
-    return entries;
   }
   /** True if one of the keys may have changed after the position `after`, by an effect that isn't ignored. */
   hasChanged(keys: readonly KeyName[], after: number, isIgnored?: (effect: Effect) => boolean): boolean {

@@ -8,7 +8,7 @@
 import { assert } from "../../lib/assert.ts";
 import { BinaryError } from "../../lib/binary_codec.ts";
 import type { ByteRange } from "../../lib/bytes.ts";
-import type { Effect, EntryId, KeyName, WatchedKeys } from "../../effects/effect.ts";
+import type { EntryId, KeyName } from "../../effects/effect.ts";
 import type { EffectList } from "../../effects/effect_list.ts";
 import {
   checkEntries,
@@ -446,10 +446,6 @@ export class StoredLog extends EntryLog implements LogPosition {
   /** True if the entry was originally logged at `position`, rather than merged from another log. */
   isFirstAt(id: EntryId, position: number): boolean {
     return id.position === position && this.epochs.findLast(({ start }) => start < position)?.epoch === id.epoch;
-  }
-  /** True if a key may have changed since it was watched. After a change of epoch, all keys count as changed. */
-  hasWatchedChanged({ keys, since }: WatchedKeys, isIgnored?: (effect: Effect) => boolean): boolean {
-    return since.epoch !== this.epoch.epoch || this.hasChanged(keys, since.position, isIgnored);
   }
   /** True if the log has, or had, this entry; or if it has followed the epoch up to this position. */
   has(id: EntryId): boolean {

@@ -91,6 +91,8 @@ export interface Executor {
   onScriptCommand?: ((request: Request, index: number) => void) | undefined;
   /** Records the writes inside transactions and scripts. */
   recorder?: WriteRecorder | undefined;
+  /** Set while a replica executes a command, if clients watch keys. */
+  witness?: WriteWitness | undefined;
   /** If true, writes newer than Redis 7.0 are refused, because older nodes can't apply them. */
   refusesLaterWrites?: boolean;
   /** Set while clients cache keys: called with each key that has changed, or without one if any may have. */
@@ -102,6 +104,13 @@ export interface Executor {
   refusalText(problem: string | undefined): string;
   /** The reply from which the effect of the last write is derived, where that differs from the client's reply. */
   resultOf?(write: Request, reply: Reply): Reply;
+}
+
+/** Sees each command that may write, also in transactions and scripts. Requests are borrowed. */
+export interface WriteWitness {
+  willWrite(request: Request): void;
+  /** `isTouched`, if defined, says whether its key counts as changed. */
+  wrote(request: Request, isTouched: boolean | undefined): void;
 }
 
 export interface EmbeddedParts {

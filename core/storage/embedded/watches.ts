@@ -81,11 +81,14 @@ export class Watches {
   get changeCount(): number {
     return this.#watches.size === 0 ? -1 : this.#engine.changeCount;
   }
-  /** The number of elements of each key that a request may write; 0 for a missing one. */
+  /** The number of elements of each key that a request may write; -1 for a missing one. */
   sizesOf(request: Request, findWrittenKeys: KeyFinder): number[] {
     const { keyspace } = this.#engine.dataset(request.database);
     const keys = this.#findKeys(request, findWrittenKeys);
-    return Array.from({ length: keys.count }, (_, i) => keyspace.peek(request.arg(keys.args[i]!)) && keyspace.count);
+    return Array.from(
+      { length: keys.count },
+      (_, i) => keyspace.peek(request.arg(keys.args[i]!)) === 0 ? -1 : keyspace.count,
+    );
   }
   /**
    * Call after each command, with the `changeCount` from before the command. If `sizes` (from `sizesOf`) is given, a

@@ -28,11 +28,13 @@ const POLL_ID = "18446744073709551615-18446744073709551614";
 export function isOfConsumer({ name }: Command): boolean {
   return name === "xreadgroup" || name === "xclaim" || name === "xautoclaim";
 }
-/** Like `isOfConsumer`, for the frame of an effect. */
-export function isConsumerEffect(bytes: Uint8Array): boolean {
-  return CONSUMER_EFFECT.test(decodeLatin1(bytes.subarray(0, 32)));
+/** True for the frame of an effect that changes only consumer groups. Only XGROUP CREATE can create a missing key. */
+export function isGroupEffect(bytes: Uint8Array, mayBeMissing: boolean): boolean {
+  const head = decodeLatin1(bytes.subarray(0, 48));
+  return GROUP_EFFECT.test(head) && !(mayBeMissing && CREATES_GROUP.test(head));
 }
-const CONSUMER_EFFECT = /^\*\d+\r\n\$\d+\r\nx(?:readgroup|claim)\r|^\*7\r\n\$6\r\nxgroup\r\n\$5\r\nsetid\r/i;
+const GROUP_EFFECT = /^\*\d+\r\n\$\d+\r\nx(?:readgroup|claim|ack|group)\r/i;
+const CREATES_GROUP = /^\*\d+\r\n\$6\r\nxgroup\r\n\$6\r\ncreate\r/i;
 /** True for an effect of `writeRefresh`. */
 export function isPoll(effect: Request): boolean {
   return effect.command.name === "xreadgroup" && effect.argCount === 7 && decodeLatin1(effect.arg(6)) === POLL_ID;

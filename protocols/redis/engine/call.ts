@@ -25,6 +25,8 @@ export class Call {
   events: readonly string[] | undefined;
   /** True if the last XADD was a duplicate from an idempotent producer, and added nothing. */
   isDuplicate = false;
+  /** Whether the write aborts the transactions that watch its key, if the engine's changes don't tell that. */
+  isTouched: boolean | undefined = undefined;
   onEvent: ((kind: string, event: string, database: number, key: Uint8Array) => void) | undefined;
   #request!: Request;
   readonly #words = new WordCache();

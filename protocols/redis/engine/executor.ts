@@ -16,7 +16,7 @@ import {
   outOfMemory,
   replicaDiskFull,
 } from "../../../core/storage/embedded/command_error.ts";
-import type { Executor, WriteRecorder } from "../../../core/storage/embedded/embedded_datastore.ts";
+import type { Executor, WriteRecorder, WriteWitness } from "../../../core/storage/embedded/embedded_datastore.ts";
 import type { Engine } from "../../../core/storage/embedded/engine.ts";
 import type { Watch } from "../../../core/storage/embedded/watches.ts";
 import { Callers } from "../acl/callers.ts";
@@ -44,7 +44,7 @@ import { readOutage } from "../failures.ts";
 import { type Dialect, dialectOf } from "../dialect.ts";
 import { Dialects } from "./dialects.ts";
 import type { EngineHost } from "../../../core/contracts/engine_host.ts";
-import { isOfConsumer } from "../effects/streams.ts";
+import { changesSizes, isOfGroup } from "./watched_writes.ts";
 import { unwrapped } from "../message_codec.ts";
 import type { Spool } from "../../../core/contracts/rack_data.ts";
 
@@ -109,6 +109,7 @@ export class RedisExecutor implements Executor {
   scriptHooks: ScriptHooks | undefined;
   readonly expectArgument: (part: ArgumentPart) => void;
   recorder: WriteRecorder | undefined;
+  witness: WriteWitness | undefined;
   refusesLaterWrites = false;
   /** The write observers; undefined if there are none. */
   observers: readonly WriteObserver[] | undefined;
@@ -458,9 +459,13 @@ export class RedisExecutor implements Executor {
     const isOfClient = request.database !== LOCKS_DATABASE;
     const observers = usage.isReading || !isOfClient ? undefined : this.observers;
     if (observers !== undefined) notify(observers, "willWrite", request);
+    if (this.witness !== undefined && isOfClient) {
+      call.isTouched = undefined;
+      this.witness.willWrite(request);
+    }
     // The commands of a script note their own changes.
     const changeCount = request.command.scripts === "run" ? -1 : watches.changeCount;
-    const sizes = changeCount >= 0 && changesSizes(request.command)
+    const sizes = changeCount >= 0 && (changesSizes(request.command) || isOfGroup(request.command))
       ? watches.sizesOf(request, this.#protocol.findWrittenKeys)
       : undefined;
     call.begin(request, this.#engine.dataset(request.database));
@@ -485,10 +490,8 @@ export class RedisExecutor implements Executor {
       call.out.error(error.message);
     }
     if (observers !== undefined) notify(observers, "wrote", request);
-    // As in Redis, consumers don't abort the transactions that watch their stream.
-    if (changeCount >= 0 && !isOfConsumer(request.command)) {
-      watches.onCommand(request, changeCount, this.#protocol.findWrittenKeys, sizes);
-    }
+    if (isOfClient) this.witness?.wrote(request, call.isTouched);
+    if (changeCount >= 0) watches.onCommand(request, changeCount, this.#protocol.findWrittenKeys, sizes);
     this.#running = undefined;
   }
   #publish(message: Request, isEvent: boolean): void {
@@ -507,11 +510,6 @@ function notify(observers: readonly WriteObserver[], event: "willWrite" | "wrote
 
 function isSingleWrite({ command: { access, scripts, publishesTo }, database }: Request): boolean {
   return access === Access.Write && scripts !== "run" && publishesTo === undefined && database !== LOCKS_DATABASE;
-}
-
-/** True if a command may write several keys, and changes the number of elements of each that it does write. */
-function changesSizes(command: Command): boolean {
-  return command.name === "smove" || (command as RedisCommand).row.remote === "pop of several";
 }
 
 function notSupported(command: Command): CommandError {

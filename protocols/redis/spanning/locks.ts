@@ -15,7 +15,7 @@ import { ReplyCursor } from "../wire/reply_cursor.ts";
 import { INTEGER } from "../wire/type_bytes.ts";
 import { commandsOf, encodeTransaction, keyArgsOf, keysOf, textOf, type Word, wordsOf } from "./commands.ts";
 import { TRY, undoneError } from "../try_codec.ts";
-import { isConsumerEffect } from "../effects/streams.ts";
+import { isGroupEffect } from "../effects/streams.ts";
 
 /**
  * Temporary errors, such as full memory or disk, or a read-only server. The cause may follow `EXECABORT`. An internal
@@ -66,7 +66,7 @@ export function lockCodec(table: CommandTable, effects: LoggedEffects, parser: R
     mayAddData: (command) =>
       command.start < command.end && parse(command).some(({ command }) => command.denyOom || command.scripts === "run"),
     isDeletion: ({ bytes }) => isDeletion(bytes, 0),
-    isUnwatched: ({ bytes }) => isConsumerEffect(bytes),
+    isUnwatched: ({ bytes }, wasMissing) => isGroupEffect(bytes, wasMissing),
     recordsQuery: ({ key, database }) => plainCommand(CommandKind.Read, commandOf("HGETALL", key), database, 0),
     readRecords(reply) {
       const cursor = new ReplyCursor().beginAt(reply, 0);

@@ -17,6 +17,7 @@ import type {
   ExecuteTask,
   LargeValues,
   ReplicaDatastore,
+  WatchFilter,
 } from "../../../effects/replica_datastore.ts";
 import type { Reply } from "../../../pipeline/reply.ts";
 
@@ -124,6 +125,9 @@ export class DatastoreLink implements ExecuteTask, ApplyTask, CopyTask {
   }
   set followerRoom(bytes: number) {
     if (this.#datastore.disk !== undefined) this.#datastore.followerRoom = bytes;
+  }
+  set watched(filter: WatchFilter) {
+    this.#datastore.watched = filter;
   }
   follow(): void {
     this.#datastore.follow?.();

@@ -52,6 +52,8 @@ interface PrimaryReplica extends SharedReplica {
 }
 
 const ABANDONED_MAX = 16 * 1024;
+/** How long a watch keeps the primary from moving to a busier node. The primary doesn't learn of UNWATCH. */
+const OPEN_WATCH_MS = 60_000;
 const RETRY: Outcome = { type: "retry" };
 const REFUSED: Outcome = { type: "refused" };
 const noReply = new Reply();
@@ -161,6 +163,7 @@ export class Primary {
     const lost = new Set(log.uncertainKeys.map(({ database, key }) => nameOf(database, key)));
     log.addUncertainKeys(this.#replica.datastore.takeWrongKeys(0));
     if (log.uncertainKeys.length > 0) this.#logUncertainKeys(lost);
+    this.transactions.watches.clear();
     this.transactions.begin();
     replica.coordinator.resend();
   }
@@ -321,6 +324,7 @@ export class Primary {
     const { now } = this.#replica.node;
     this.followers.tick();
     this.transactions.tick();
+    this.transactions.watches.tick(now);
     this.#flow.report(this.transactions.waitingNodes);
     if (this.blocked.isSuspended) {
       // A client that was woken may never come back to lock its key.
@@ -392,6 +396,9 @@ export class Primary {
       if (this.replies.hasBarrier(request.level)) return this.#awaitDatacenters(from, request);
       return this.replies.add(request.level, from, request, end, noReply, true);
     }
+    const { watches } = this.transactions;
+    watches.add(request.command.awaited, this.#replica.node.now);
+    datastore.watched = log.watches = watches;
     // Postpone any handover, because a new primary would abort the transaction.
     this.#replica.sources.restart(this.#replica.node.now);
     datastore.read(
@@ -504,9 +511,12 @@ export class Primary {
       const isMerged = level === Consistency.One && kind !== CommandKind.Read;
       const flags = (isMerged ? EntryFlags.RepliedEarly : 0) | (isRetry ? EntryFlags.Retry : 0);
       const timestamp = this.#timestampFor(effects);
+      const { unchanged } = effects;
+      const position = log.end + 1;
       if (!effects.isCommand) effects = replica.messages?.withCauses(effects) ?? effects;
       if (kind === CommandKind.Read && !isRecorded) log.appendWrite(flags, timestamp, undefined, effects, undefined);
       else log.appendWrite(flags, timestamp, id, effects, reply);
+      if (unchanged !== undefined) this.transactions.watches.catchUp(unchanged, position);
       if (effects.isCommand && from !== node.self) this.#noteOwn(from, request, effects);
       if (this.blocked.count > 0) this.#noteChanges(effects.decode(), id);
       replica.scheduleFlush();
@@ -715,12 +725,13 @@ export class Primary {
     const { sources, node, log } = this.#replica;
     // Don't hand over to an older version, which would hand the role straight back to the first replica. Also don't
     // hand over while clients of several nodes are blocked, as in BLPOP, because they would lose their order in the
-    // queue.
+    // queue, or while a transaction with WATCH would be aborted.
     const canLead = (peer: number) =>
       peer === node.self || (
         node.understands(peer, ProtocolLevel.Announced) && this.followers.canTakeOver(peer, true) &&
         this.#isTrusted(peer) &&
-        !log.epoch.isDegraded && this.blocked.nodes.size <= 1
+        !log.epoch.isDegraded && this.blocked.nodes.size <= 1 &&
+        !this.transactions.watches.hasOpenSince(node.now - OPEN_WATCH_MS)
       );
     return sources.decide(node.now, node.self, canLead) && sources.preferredPrimary !== node.self;
   }

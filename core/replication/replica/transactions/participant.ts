@@ -26,6 +26,7 @@ import { Consistency } from "../../../pipeline/consistency.ts";
 import { Reply, ReplyKind } from "../../../pipeline/reply.ts";
 import { nameOf, textOf } from "../../log/entry_log.ts";
 import { TIMESTAMPS_PER_MS, wallTimeOf } from "../../log/hybrid_clock.ts";
+import { WatchIndex } from "../../log/watch_index.ts";
 import type { LockHost } from "../base/log_node.ts";
 import type { LogRequest, Outcome } from "../../messages/messages.ts";
 import { Reading } from "../base/local_reads.ts";
@@ -88,6 +89,7 @@ const UNKNOWN: Outcome = { type: "unknown" };
 const LOCKED: Outcome = { type: "locked" };
 
 export class Participant {
+  readonly watches: WatchIndex;
   /** False if no request has to wait. */
   isActive = false;
   readonly #replica: SharedReplica;
@@ -105,6 +107,7 @@ export class Participant {
 
   constructor(replica: SharedReplica, primary: StepRunner) {
     this.#replica = replica;
+    this.watches = new WatchIndex(replica, this.#isIgnored.bind(this));
     this.#primary = primary;
   }
 
@@ -158,6 +161,7 @@ export class Participant {
     const waiting = this.#locks.takeWaiting();
     this.#phase = "unread";
     this.#parts.clear();
+    this.watches.clear();
     this.#locks = new KeyLocks();
     this.#finished = new FinishReplies();
     this.isActive = this.#isDue = false;
@@ -480,14 +484,27 @@ export class Participant {
     part.since = node.now;
     return undefined;
   }
+  /** True if a key may have changed since it was watched. After a change of epoch, all keys count as changed. */
   hasWatchedChanged({ watched, awaited }: ClientCommand): boolean {
     if (watched === undefined) return false;
-    const { log, replicaSet, node: { locks } } = this.#replica;
-    // If none of the keys existed, neither a flush nor the late removal of an expired key changes them.
-    const removes = (effect: Effect) => isFlush(effect) || locks!.codec.isDeletion(effect);
-    const isIgnored = (effect: Effect) => locks!.codec.isUnwatched(effect) || (awaited.length > 0 && removes(effect));
-    return watched.byLog?.some((watch) => locks!.hasChanged(watch, replicaSet.id, isIgnored)) ??
-      log.hasWatchedChanged(watched, locks && isIgnored);
+    const { log, replicaSet: { id }, node: { locks } } = this.#replica;
+    const missing = new Set(awaited.map(({ database, key }) => nameOf(database, key)));
+    return (watched.byLog ?? [{ ...watched, log: id }]).some((watch) => {
+      const groups = Map.groupBy(watch.keys, ({ database, key }) => missing.has(nameOf(database, key)));
+      const { epoch, position } = watch.since;
+      if (watch.log === id && epoch !== log.epoch.epoch) return true;
+      return [...groups].some(([wereMissing, keys]) =>
+        watch.log === id
+          ? this.watches.hasChanged(keys, position, wereMissing)
+          : locks!.hasChanged({ ...watch, keys }, id, this.watches.ignoredFor(keys, wereMissing))
+      );
+    });
+  }
+  /** If a key didn't exist, neither a flush nor the late removal of an expired key changes it. */
+  #isIgnored(effect: Effect, wasMissing: boolean): boolean {
+    const codec = this.#replica.node.locks?.codec;
+    if (codec === undefined) return false;
+    return codec.isUnwatched(effect, wasMissing) || (wasMissing && (isFlush(effect) || codec.isDeletion(effect)));
   }
   /**
    * Executes the read of a `Lock` step, and replies. The reply's log position is the ticket, which later steps must

@@ -181,6 +181,12 @@ export class Strings {
     return id;
   }
 
+  /** Makes a string one of at least `length` bytes, in the form `Changed`, and returns its id. */
+  reserve(key: Uint8Array, id: number, length: number): number {
+    const isReady = id !== 0 && length <= this.#records.sizeOf(id) && this.#records.formOf(id) === StringForm.Changed;
+    return isReady ? id : this.patch(key, id, length, NO_BYTES);
+  }
+
   /** Writes an integer to the string `id`; with id 0, to a new one with the name `name[start, end)`. */
   writeInteger(id: number, name: Uint8Array, start: number, end: number, value: number | bigint): void {
     const digits = this.#digits;

@@ -8,7 +8,7 @@ import { parseInteger } from "../../../../core/storage/embedded/numbers.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import type { Call, Handler } from "../call.ts";
 import { badOffset, parseBitOffset } from "./bits.ts";
-import { decodeLatin1, NO_BYTES } from "../../../../core/lib/bytes.ts";
+import { decodeLatin1 } from "../../../../core/lib/bytes.ts";
 
 const badType = "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.";
 
@@ -38,8 +38,9 @@ function run(call: Call, readOnly: boolean): void {
   for (const { kind, offset, width } of operations) {
     if (kind !== "get") bytesNeeded = Math.max(bytesNeeded, Math.ceil((offset + width) / 8));
   }
+  call.isTouched = bytesNeeded > keyspace.count;
   // As in Redis, the string grows even if every write overflows.
-  if (bytesNeeded > 0) id = strings.patch(key, id, bytesNeeded, NO_BYTES);
+  if (bytesNeeded > 0) id = strings.reserve(key, id, bytesNeeded);
   const { out } = call;
   out.array(operations.length);
   for (const operation of operations) {
@@ -56,7 +57,10 @@ function run(call: Call, readOnly: boolean): void {
       out.nil();
       continue;
     }
-    if (stored !== old) strings.patch(key, id, start, withField(bytes, operation, stored));
+    if (stored !== old) {
+      call.isTouched = true;
+      strings.patch(key, id, start, withField(bytes, operation, stored));
+    }
     out.integer(operation.kind === "set" ? old : stored);
   }
 }

@@ -37,7 +37,11 @@ export function setbit(call: Call): void {
   const index = Math.floor(offset / 8);
   const old = index < keyspace.count ? strings.bytesOf(id)[strings.startOf(id) + index]! : 0;
   const mask = 128 >> (offset % 8);
-  strings.patch(call.arg(1), id, index, Uint8Array.of(bit === 1 ? old | mask : old & ~mask));
+  const byte = bit === 1 ? old | mask : old & ~mask;
+  // A change of the encoding alone aborts no transaction.
+  call.isTouched = byte !== old || index >= keyspace.count;
+  if (byte === old) strings.reserve(call.arg(1), id, index + 1);
+  else strings.patch(call.arg(1), id, index, Uint8Array.of(byte));
   call.out.integer((old & mask) !== 0 ? 1 : 0);
 }
 

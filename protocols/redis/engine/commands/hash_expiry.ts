@@ -148,6 +148,7 @@ class HashChange {
   }
   /** A time in the past deletes the field. */
   expire(field: Uint8Array, expiresAt: number): number {
+    this.#call.isTouched = true;
     if (expiresAt <= this.#now) {
       this.delete(field);
       return Result.Deleted;

@@ -20,6 +20,7 @@ import {
   type ApplyTask,
   type ExecuteTask,
   type KeyRange,
+  type WatchFilter,
 } from "../../../../core/effects/replica_datastore.ts";
 import { Reply, ReplyKind } from "../../../../core/pipeline/reply.ts";
 import { Access, KeyList, Request } from "../../../../core/pipeline/request.ts";
@@ -33,6 +34,7 @@ import { CHECK_UNITS } from "../../../../core/system/time_budget.ts";
 import { ARGUMENT_COST, isBriefEffect } from "../../commands/cost_estimator.ts";
 import { OF_MODULES } from "../../commands/modules.ts";
 import { otherDatabaseOf } from "../../databases.ts";
+import { UnchangedKeys } from "./unchanged_keys.ts";
 import { copyOf } from "./key_copies.ts";
 import { EngineReplica, mayBeTorn } from "../../../../core/storage/embedded/replica/engine_replica.ts";
 import { ReplyFormat, RespWriter } from "../../wire/encode.ts";
@@ -77,6 +79,10 @@ export interface ReplicaParts extends Pick<ReplicaHost, "budget" | "inNextTurn">
 }
 
 export class EmbeddedReplica extends EngineReplica {
+  watched: WatchFilter | undefined = undefined;
+  readonly #unchanged: UnchangedKeys;
+  /** `#unchanged`, while it sees the current command. */
+  #witness: UnchangedKeys | undefined = undefined;
   readonly #parts: ReplicaParts;
   readonly #range: KeyRange;
   readonly #parser: RequestParser;
@@ -113,6 +119,7 @@ export class EmbeddedReplica extends EngineReplica {
     super(parts, range);
     this.#parts = parts;
     this.#range = range;
+    this.#unchanged = new UnchangedKeys(parts.engine);
     this.#parser = parts.protocol.createRequestParser({ maxRequestBytes: Infinity });
     this.#nextParser = parts.protocol.createRequestParser({ maxRequestBytes: Infinity });
   }
@@ -185,8 +192,12 @@ export class EmbeddedReplica extends EngineReplica {
     this.#parts.executor.logsMessage = command.kind === CommandKind.Read ? this.#logsEvent : this.#logsMessage;
     // The first run of a postponed script may have evicted keys.
     if (!this.#isAnnounced) this.#effects.clear();
+    if (this.watched?.isEmpty === false) {
+      this.#parts.executor.witness = this.#witness = this.#unchanged.begin(this.watched, !this.#effects.isEmpty);
+    }
     try {
       this.#execute(command);
+      this.#effects.unchanged = this.#witness?.keys;
     } catch (error) {
       this.#recover(command, error);
     } finally {
@@ -199,6 +210,7 @@ export class EmbeddedReplica extends EngineReplica {
       eviction.scope = undefined;
       eviction.isExempt = false;
       engine.followerRoom = Infinity;
+      this.#parts.executor.witness = this.#witness = undefined;
       this.#parts.executor.logsMessage = this.#parts.executor.recorder = this.#running = undefined;
     }
     if (this.#pauseMs !== undefined) return this.#callLater(this.executeNow.bind(this, copyCommand(command), task));
@@ -235,10 +247,12 @@ export class EmbeddedReplica extends EngineReplica {
   };
   readonly #dropsEvent = (_: Request, isEvent: boolean): boolean => isEvent && this.#range.dropsEvent!();
   readonly #onExpired = (database: number, key: Uint8Array, isEvicted?: boolean): void => {
+    this.#witness?.onRemoved(key);
     this.#effects.add(this.removal(deletionOf({ database, key: decodeLatin1(key) }), isEvicted));
     if (this.#stage === "final") this.#keptBytes = this.#effects.byteCount;
   };
   readonly #onFieldsExpired = (database: number, key: Uint8Array, fields: readonly Uint8Array[]): void => {
+    this.#witness?.onRemoved(key);
     const deletion = overwrite({ database, key: decodeLatin1(key) }, "HDEL", ...fields);
     this.#effects.add(this.removal({ ...deletion, kind: EffectKind.Other }));
     if (this.#stage === "final") this.#keptBytes = this.#effects.byteCount;
