@@ -9,13 +9,11 @@ import type { Transaction } from "../../core/frontend/protocol.ts";
 import { Access, type Command, Request, Routing } from "../../core/pipeline/request.ts";
 import { endOfName } from "./caller_codec.ts";
 import type { CommandTable, RedisCommand } from "./commands/command_table.ts";
-import { FIRST_COMMAND, numberAt } from "./transaction_codec.ts";
+import { ARGUMENTS_MAX, FIRST_COMMAND, numberAt } from "./transaction_codec.ts";
 import { buildRequest, writeLine } from "./wire/build_request.ts";
 import { BULK } from "./wire/type_bytes.ts";
 import { carrierOf } from "./message_codec.ts";
 
-/** The maximum number of arguments that a node accepts in a request. */
-const ARGUMENTS_MAX = 1024 * 1024;
 /** The number of pooled transactions, and the memory that each may keep. */
 const IDLE_MAX = 8 * 1024;
 const IDLE_BYTES_MAX = 2 * 1024;

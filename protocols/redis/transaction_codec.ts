@@ -20,6 +20,8 @@ const DISCARDED = encode("-EXECABORT Transaction discarded because of: ");
 /** Argument index of the first command. */
 export const FIRST_COMMAND = 2;
 const DIGITS_MAX = 7;
+/** The most arguments that a transaction can count. A request of the default `max_request_bytes` has fewer. */
+export const ARGUMENTS_MAX = 10 ** DIGITS_MAX - 1;
 
 /** The decimal number in an argument; -1 if it isn't one. */
 export function numberAt(request: Request, arg: number): number {

@@ -64,7 +64,7 @@ export const hostileText: fc.Arbitrary<string> = fc.array(
       arbitrary: fc.constantFrom(
         "$99999999999\r\n",
         "*99999999\r\n",
-        "*1048577\r\n",
+        "*10000000\r\n",
         "$536870912\r\n",
         "$2147483647\r\n",
       ),

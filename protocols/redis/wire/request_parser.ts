@@ -17,6 +17,7 @@ import {
 import { Request } from "../../../core/pipeline/request.ts";
 import type { Session } from "../../../core/pipeline/session.ts";
 import type { CommandTable } from "../commands/command_table.ts";
+import { ARGUMENTS_MAX } from "../transaction_codec.ts";
 import { writeBulk, writeLine } from "./build_request.ts";
 import { InlineArguments } from "./inline.ts";
 import * as typeBytes from "./type_bytes.ts";
@@ -27,8 +28,6 @@ const { ARRAY, BULK } = typeBytes;
 
 /** Redis' limit for a line, PROTO_INLINE_MAX_SIZE. */
 const INLINE_BYTES_MAX = 64 * 1024;
-/** Redis 6's limit. Redis 7 has none, but here each argument takes memory for its offsets. */
-const ARGUMENTS_MAX = 1024 * 1024;
 /** Redis' limits for a client that hasn't authenticated yet: enough for HELLO and AUTH. */
 const UNAUTHENTICATED_ARGUMENTS_MAX = 10;
 const UNAUTHENTICATED_BULK_BYTES_MAX = 16 * 1024;

@@ -110,7 +110,7 @@ const malformed: readonly (readonly [input: string, problem: string])[] = [
   ["*--1\r\n", "invalid multibulk length"],
   ["*1 \r\n", "invalid multibulk length"],
   ["*1\rx", "invalid multibulk length"],
-  ["*1048577\r\n", "invalid multibulk length"],
+  ["*10000000\r\n", "invalid multibulk length"],
   ["*99999999999999999999\r\n", "invalid multibulk length"],
   ["*1\r\nPING\r\n", "expected '$', got 'P'"],
   ["*1\r\n:4\r\n", "expected '$', got ':'"],
@@ -233,10 +233,15 @@ Deno.test("RedisRequestParser returns any arguments unchanged", () => {
 });
 
 Deno.test("RedisRequestParser takes any number of arguments from the node itself", () => {
+  const head = new TextEncoder().encode("*10000000\r\n");
+  assertEquals(new RedisRequestParser(table, { maxRequestBytes: Infinity }).parse(head, 0, head.length), INCOMPLETE);
+});
+
+Deno.test("RedisRequestParser takes over a million arguments, within the limit of bytes", () => {
   const count = 2 ** 20 + 1;
   const bytes = new TextEncoder().encode(`*${count}\r\n${"$0\r\n\r\n".repeat(count)}`);
-  assertEquals(
-    new RedisRequestParser(table, { maxRequestBytes: Infinity }).parse(bytes, 0, bytes.length),
-    bytes.length,
-  );
+  const parse = (maxRequestBytes: number) =>
+    new RedisRequestParser(table, { maxRequestBytes }).parse(bytes, 0, bytes.length);
+  assertEquals(parse(bytes.length), bytes.length);
+  assertEquals(parse(bytes.length / 2), INVALID);
 });
