@@ -68,6 +68,8 @@ export const Feature = {
   InspectedItems: 7,
   /** A transaction says of each watched key whether it existed (coordinator/log_watches.ts). */
   MissingWatches: 7,
+  /** A client asks a primary to hand over (coordinator/handover.ts). */
+  RequestedHandover: 7,
 } as const satisfies Record<string, Version>;
 
 export interface VersionGate {

@@ -41,6 +41,7 @@ import { AtomicCommands } from "./atomic/atomic_commands.ts";
 import { mayStoreJob } from "./atomic/deferred_pushes.ts";
 import { BlockedClient, type BlockedClientParts } from "./blocked_client.ts";
 import { type ClusterView, isUnready } from "./cluster_view.ts";
+import { requestHandovers } from "./handover.ts";
 import { waitForCopies } from "./copies_wait.ts";
 import type { StateChanges } from "../contracts/cluster_state.ts";
 import { StateRequests } from "./state_requests.ts";
@@ -574,6 +575,7 @@ export class Coordinator implements RequestSink {
   /** Asks the datastores what the answer to a request depends on. Returns false if it depends on nothing. */
   #ask(request: Request, client: Client, cluster: ClusterView): boolean {
     const { protocol, node } = this.#parts;
+    if (protocol.handover?.isRequest(request)) return requestHandovers(request, client, cluster.logs, this.#logs);
     if (request.command.awaitsCopies === true) {
       const sync = client.session.localOnly ? undefined : protocol.copiesWait?.readSync(request, node);
       if (sync === undefined) return waitForCopies(request, client, cluster.logs, this.#logs);

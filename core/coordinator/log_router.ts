@@ -74,6 +74,8 @@ export interface LogRouter {
   readonly canHandOver: boolean;
   /** True if all primaries can check keys that were watched in a log which has ended. */
   readonly carriesWatches: boolean;
+  /** True if the primaries know `CommandKind.HandOver`. */
+  readonly acceptsHandovers?: boolean;
   /** True if `ClientCommand.awaited` may have only some of a transaction's watched keys. */
   readonly namesMissingWatches?: boolean;
   /** True while clients are paused for a change of the replication logs. */

@@ -44,6 +44,8 @@ export const CommandKind = {
   Lock: 7,
   /** Any other `step` that doesn't wait for a key. */
   Step: 8,
+  /** The primary hands its role to another replica (`Feature.RequestedHandover`). The reply is empty if none is fit. */
+  HandOver: 9,
 } as const;
 export type CommandKind = typeof CommandKind[keyof typeof CommandKind];
 

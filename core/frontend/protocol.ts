@@ -223,6 +223,13 @@ export interface WatchedState {
   readonly expiresAt: number;
 }
 
+/** The request that makes the primaries hand over (SENTINEL FAILOVER). Its command needs `asksDatastores`. */
+export interface HandoverCodec {
+  isRequest(request: Request): boolean;
+  /** `begun` of `all` primaries have found a successor. */
+  replyFor(begun: number, all: number): Reply;
+}
+
 /** Requests that wait until enough replicas have the earlier writes of their client (WAIT). */
 export interface CopiesWaitCodec {
   /** `timeoutMs` is 0 for no timeout. Undefined if the request is invalid: then `Protocol.answer` replies. */
@@ -478,6 +485,7 @@ export interface Protocol extends ErrorCodec {
   /** For a protocol without `copies`. Only the embedded engine answers its requests. */
   readonly engineKeys?: KeyCodec;
   readonly copiesWait?: CopiesWaitCodec;
+  readonly handover?: HandoverCodec;
   /** Called once, by the node that uses this protocol. */
   useHost?(host: EngineHost): void;
   readonly gate?: GateCodec;

@@ -5,6 +5,7 @@ import { type ByteWriter, decode, encode } from "../../core/lib/bytes.ts";
 import type { NodeView } from "../../core/frontend/node_view.ts";
 import type {
   CopiesWaitCodec,
+  HandoverCodec,
   NodeRequests,
   ParserLimits,
   Protocol,
@@ -32,7 +33,7 @@ import { askNoTouch } from "./answers/client.ts";
 import { askKeysInSlot, isClusterClient, slotCodec } from "./answers/cluster.ts";
 import { askSettings, restoreParameter, setParameter } from "./answers/config.ts";
 import { askInfo } from "./answers/info.ts";
-import { lostMessages } from "./answers/sentinel.ts";
+import { handoverCodec, lostMessages } from "./answers/sentinel.ts";
 import { findWatched, readWatched } from "./watched.ts";
 import { readSync, readWait } from "./answers/waits.ts";
 import { askOthers } from "./answers/workers.ts";
@@ -141,6 +142,7 @@ export class RedisProtocol implements Protocol {
     readSync,
     writeReply: (copies, out) => new RespWriter(out, ReplyFormat.Resp2).integer(copies),
   };
+  readonly handover: HandoverCodec = handoverCodec;
   readonly gate = gateCodec(this.table, secretArgs, this.effects.scripts);
   readonly copies = copyCodec(this.table, portablePayload);
   readonly lateEffects = new LateEffects(this.table);

@@ -1,5 +1,5 @@
 /** Which node SENTINEL names as the master. */
-import { assertEquals, assertNotEquals } from "@std/assert";
+import { assertEquals, assertMatch, assertNotEquals } from "@std/assert";
 import { racks, SimCluster } from "../support/sim_cluster.ts";
 import { nodeOf } from "../support/state_cluster.ts";
 
@@ -44,4 +44,46 @@ Deno.test("with sentinel_spread, each node names itself", async () => {
   await using cluster = await SimCluster.start(racks(3), { delayMs: 1, conf: { sentinelSpread: true } });
   await cluster.ready();
   assertEquals(await namedBy(cluster, [0, 1, 2]), [0, 1, 2].map(addressOf));
+});
+
+Deno.test("SENTINEL FAILOVER makes another node the primary, and loses no write", async () => {
+  await using cluster = await SimCluster.start(racks(3), { delayMs: 1 });
+  await cluster.ready();
+  await cluster.clock.run(3000);
+  const client = await cluster.connect(0);
+  let count = 0;
+  for (const node of [0, 0, 1]) {
+    const before = primaryAmong(cluster, [0, 1, 2]);
+    assertEquals(await cluster.call(node, "SENTINEL", "FAILOVER", "any"), "OK");
+    for (const end = cluster.clock.now() + 500; cluster.clock.now() < end; await cluster.clock.run(5)) {
+      assertEquals(await client.call("INCR", "n"), String(++count));
+    }
+    await cluster.clock.run(10_000);
+    const after = primaryAmong(cluster, [0, 1, 2]);
+    assertNotEquals(after, before);
+    assertEquals(await namedBy(cluster, [0, 1, 2]), [addressOf(after)]);
+  }
+});
+
+Deno.test("SENTINEL FAILOVER moves the primary of each shard", async () => {
+  await using cluster = await SimCluster.start(racks(3, 2), { delayMs: 1 });
+  await cluster.ready();
+  await cluster.clock.run(3000);
+  const leaders = () => [0, 1, 2, 3, 4, 5].filter((index) => nodeOf(cluster, index).logs.report()!.replicaSetsLed > 0);
+  const before = leaders();
+  assertEquals(await cluster.call(0, "SENTINEL", "FAILOVER", "any"), "OK");
+  await cluster.clock.run(3000);
+  assertEquals(leaders().map((index) => before.includes(index)), [false, false]);
+});
+
+Deno.test("SENTINEL FAILOVER is refused without a fit replica, and during an upgrade", async () => {
+  await using cluster = await SimCluster.start(racks(3), { delayMs: 1 });
+  await cluster.ready();
+  const primary = primaryAmong(cluster, [0, 1, 2]);
+  for (const node of [0, 1, 2]) if (node !== primary) await cluster.crash(node);
+  await cluster.clock.run(5000);
+  assertMatch(await cluster.call(primary, "SENTINEL", "FAILOVER", "any"), /^-NOGOODSLAVE/);
+  await using held = await SimCluster.start(racks(3), { delayMs: 1, conf: { holdUpgrade: true } });
+  await held.ready();
+  assertMatch(await held.call(0, "SENTINEL", "FAILOVER", "any"), /cluster version 0.7/);
 });

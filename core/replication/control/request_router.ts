@@ -202,6 +202,9 @@ export class RequestRouter {
   get namesMissingWatches(): boolean {
     return this.#reconfigurator.version.allows(Feature.MissingWatches);
   }
+  get acceptsHandovers(): boolean {
+    return this.#reconfigurator.version.allows(Feature.RequestedHandover);
+  }
   get carriesWatches(): boolean {
     return this.#reconfigurator.version.allows(Feature.CarriedWatches);
   }

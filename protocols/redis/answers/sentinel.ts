@@ -4,6 +4,9 @@
  */
 import { createHash } from "node:crypto";
 import type { ClientAddress } from "../../../core/pipeline/slots.ts";
+import type { HandoverCodec } from "../../../core/frontend/protocol.ts";
+import { encode } from "../../../core/lib/bytes.ts";
+import { Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import { buildRequest } from "../wire/build_request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
@@ -111,7 +114,19 @@ export const sentinelHandlers: Readonly<Record<string, Handler>> = {
     if (length === 0) call.out.error("NOQUORUM no node can serve clients");
     else call.out.status(`OK ${length} usable Sentinels. Quorum and failover authorization can be reached`);
   },
+  // The coordinator takes the requests that can succeed.
+  "sentinel|failover": ({ out }) =>
+    out.error("ERR SENTINEL FAILOVER needs ordered replication and cluster version 0.7, and no open transaction"),
   "sentinel|myid": ({ node, out }) => out.bulkText(node.processInfo.runId),
+};
+
+export const handoverCodec: HandoverCodec = {
+  isRequest: ({ command }) => command.name === "sentinel|failover",
+  replyFor(begun, all) {
+    if (begun === all) return Reply.of(encode("+OK\r\n"));
+    const shards = begun === 0 ? "" : ` in ${all - begun} of ${all} shards; the others fail over`;
+    return Reply.of(encode(`-NOGOODSLAVE No suitable replica to promote${shards}\r\n`), ReplyKind.Error);
+  },
 };
 
 /** The messages by which clients learn that a node is lost. They may connect to `next` instead. */

@@ -86,6 +86,7 @@ const sentinel: CommandMetadata = {
     ...["masters", "myid"].map((name) => [name, ofConnection(2)]),
     ...["get-master-addr-by-name", "master", "replicas", "slaves", "sentinels", "ckquorum"]
       .map((name) => [name, ofConnection(3)]),
+    ["failover", ofOperator(3)],
   ]),
 };
 
@@ -441,6 +442,7 @@ export const rows: Readonly<Record<string, Row>> = {
   readwrite: { local: true },
   reset: { local: true },
   sentinel: { metadata: sentinel, local: true },
+  "sentinel|failover": { asksDatastores: true },
   unwatch: { local: true, ignoresDatabase: true },
   wait: { run: connection.wait, local: true, awaitsCopies: true, asksDatastores: true },
   waitaof: { metadata: ofConnection(4), run: connection.waitaof, local: true, awaitsCopies: true, asksDatastores: true,

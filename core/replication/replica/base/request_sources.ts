@@ -21,6 +21,8 @@ export class RequestSources {
   readonly #counts: Float64Array;
   readonly #limits: MoveLimits;
   #decideAt = Infinity;
+  /** The replica that the next decision prefers, whatever the counts. */
+  #requested: number | undefined;
 
   constructor(replicas: readonly number[], limits: MoveLimits) {
     this.#limits = limits;
@@ -36,6 +38,7 @@ export class RequestSources {
   begin(now: number, chosen: number | undefined): void {
     this.preferredPrimary = chosen ?? this.#replicas[0]!;
     this.isChosenByLoad = chosen !== undefined;
+    this.#requested = undefined;
     this.#decideAt = now + (this.isChosenByLoad ? this.#limits.restMs : 0);
     this.restart(now);
   }
@@ -44,12 +47,21 @@ export class RequestSources {
     this.#counts.fill(0);
     this.#decideAt = Math.max(this.#decideAt, now + this.#limits.periodMs);
   }
+  /** An operator wants this replica to lead. It then keeps the role like one that the counts have chosen. */
+  choose(replica: number): void {
+    this.#requested = replica;
+  }
   count(from: number): void {
     this.#counts[this.#replicas.indexOf(from) + 1]!++;
   }
 
   /** Returns true if the preferred primary has changed. `canLead` tests whether a replica could take over now. */
   decide(now: number, primary: number, canLead: (replica: number) => boolean): boolean {
+    if (this.#requested !== undefined) {
+      this.#prefer(this.#requested, now);
+      this.#requested = undefined;
+      return true;
+    }
     if (now < this.#decideAt) return false;
     const total = this.#counts.reduce((sum, count) => sum + count);
     if (total < this.#limits.requests) return false;
@@ -61,12 +73,13 @@ export class RequestSources {
     const chosen = shareOf(busiest) - shareOf(primary) >= KEEPING_LEAD ? busiest : primary;
     const preferredPrimary = shareOf(busiest) - shareOf(kept) >= GAINING_LEAD ? chosen : kept;
     const isNew = preferredPrimary !== this.preferredPrimary && canLead(preferredPrimary);
-    if (isNew) {
-      this.preferredPrimary = preferredPrimary;
-      this.isChosenByLoad = true;
-      this.#decideAt = now + this.#limits.restMs;
-    }
+    if (isNew) this.#prefer(preferredPrimary, now);
     this.restart(now);
     return isNew;
+  }
+  #prefer(replica: number, now: number): void {
+    this.preferredPrimary = replica;
+    this.isChosenByLoad = true;
+    this.#decideAt = now + this.#limits.restMs;
   }
 }

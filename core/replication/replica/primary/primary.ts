@@ -62,6 +62,7 @@ const changesNothing: ReadonlySet<CommandKind> = new Set([
   CommandKind.Read,
   CommandKind.Watch,
   CommandKind.CountCopies,
+  CommandKind.HandOver,
   CommandKind.Lock,
 ]);
 /** Maximum size of the pool of `Execution` objects. */
@@ -379,6 +380,7 @@ export class Primary {
     }
     if (kind === CommandKind.Watch) return this.#watch(from, request);
     if (kind === CommandKind.CountCopies) return this.#countCopies(from, request);
+    if (kind === CommandKind.HandOver) return this.#chooseSuccessor(from, request);
     if (kind === CommandKind.Cancel) return this.#cancel(from, request);
     if (kind === CommandKind.Lock || kind === CommandKind.Step) return this.transactions.step(from, request);
     if (isBlocking(kind) && this.blocked.has(id)) return this.#block(from, request);
@@ -420,6 +422,17 @@ export class Primary {
       if (hasPassed) this.replies.add(Consistency.Quorum, from, request, log.end, noReply, true);
       else this.#refuse(from, request);
     });
+  }
+  /** The election begins at the next heartbeat, after the reply has been sent. */
+  #chooseSuccessor(from: number, request: LogRequest): void {
+    const { log, node, sources, replicaSet: { replicas } } = this.#replica;
+    const own = replicas.indexOf(node.self);
+    const successor = [...replicas.slice(own + 1), ...replicas.slice(0, own)].find((peer) =>
+      !log.epoch.isDegraded && this.followers.canTakeOver(peer, true) && this.#isTrusted(peer)
+    );
+    if (successor !== undefined) sources.choose(successor);
+    const reply = successor === undefined ? noReply : Reply.of(encode("1"));
+    this.replies.add(Consistency.One, from, request, log.end, reply, true);
   }
   #countCopies(from: number, request: LogRequest): void {
     const { log } = this.#replica;

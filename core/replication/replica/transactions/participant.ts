@@ -266,7 +266,7 @@ export class Participant {
   }
   #namesOf(command: ClientCommand): Names {
     const { kind, step, awaited, watched } = command;
-    if (kind === CommandKind.Cancel || kind === CommandKind.CountCopies) return [];
+    if (kind === CommandKind.Cancel || kind === CommandKind.CountCopies || kind === CommandKind.HandOver) return [];
     if (kind === CommandKind.Watch || step?.kind === StepKind.Wake) return namesOf(awaited);
     const keys = step?.keys ?? this.#host.codec.keysOf(command);
     return keys && namesOf(step === undefined && watched !== undefined ? [...keys, ...watched.keys] : keys);

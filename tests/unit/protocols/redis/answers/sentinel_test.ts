@@ -13,7 +13,8 @@ Deno.test("SENTINEL names this node as the master, whatever name a client knows,
     assertStringIncludes(client.line(`SENTINEL ${command} cache`), "$2\r\nip\r\n$8\r\n10.0.0.2\r\n");
   }
   assertEquals(client.line("SENTINEL CKQUORUM cache").slice(0, 5), "+OK 2");
-  assertStringIncludes(client.line("SENTINEL FAILOVER cache"), "unknown subcommand");
+  assertStringIncludes(client.line("SENTINEL FAILOVER cache"), "needs ordered replication");
+  assertStringIncludes(client.line("SENTINEL REMOVE cache"), "unknown subcommand");
 });
 
 Deno.test("a lost node is announced as one that sentinels have replaced", () => {

@@ -27,7 +27,7 @@ const classes: Readonly<Record<string, string>> = {
     hotkeys|get hotkeys|help hotkeys|reset hotkeys|start hotkeys|stop info latency|doctor
     latency|graph latency|help latency|histogram latency|history latency|latest latency|reset lolwut memory|doctor
     memory|help memory|malloc-stats memory|purge memory|stats module|help module|list monitor multi object|help ping psubscribe sentinel|ckquorum
-    sentinel|get-master-addr-by-name sentinel|master sentinel|masters sentinel|myid sentinel|replicas sentinel|sentinels
+    sentinel|failover sentinel|get-master-addr-by-name sentinel|master sentinel|masters sentinel|myid sentinel|replicas sentinel|sentinels
     sentinel|slaves pubsub|help punsubscribe quit readonly readwrite reset role script|help select slowlog|get slowlog|help slowlog|len
     slowlog|reset ssubscribe subscribe sunsubscribe time unsubscribe unwatch save wait waitaof xgroup|help xinfo|help`,
   subscribers: `
