@@ -70,6 +70,8 @@ export const Feature = {
   MissingWatches: 7,
   /** A client asks a primary to hand over (coordinator/handover.ts). */
   RequestedHandover: 7,
+  /** The embedded engine's `notify-keyspace-events` has the classes of Redis 8.8 (protocols/redis/answers/config.ts). */
+  LaterEvents: 7,
 } as const satisfies Record<string, Version>;
 
 export interface VersionGate {

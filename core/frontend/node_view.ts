@@ -231,6 +231,8 @@ export interface RingStatusView {
   readonly memoryRefusal?: string | undefined;
   /** True if the datastores of all nodes can check the permissions of a script's user. */
   readonly enginesCheckUsers?: boolean;
+  /** False while a node may lack the classes of keyspace events that `Feature.LaterEvents` adds. */
+  readonly knowsLaterEvents?: boolean;
   /** The nodes on the datacenter's other machines that are up, and whose client ids are unique. */
   otherMachines?(): readonly Pick<Replica, "send">[];
 }

@@ -110,6 +110,9 @@ export class NodeRing implements RingStatusView {
   get enginesCheckUsers(): boolean {
     return this.#node.logs.router.allAreEmbedded() && this.#node.logs.version.allows(Feature.ScriptCaller);
   }
+  get knowsLaterEvents(): boolean {
+    return this.#node.logs.version.allows(Feature.LaterEvents);
+  }
   get hasLegacyPeers(): boolean {
     return this.#node.peers.list().some(({ legacy }) => legacy);
   }

@@ -19,7 +19,7 @@ import { ReplyCursor } from "./wire/reply_cursor.ts";
 const HIDDEN_CHANNEL = `__keyevent@${LOCKS_DATABASE}__:causes`;
 /** In a server, markers on this channel surround the messages of scripts (`DatastoreMessages.markOf`). */
 export const MARK_CHANNEL = "dynomite:unlogged";
-const EVENT_PREFIX = "__key";
+const EVENT_PREFIXES = ["__key", "__subkey"];
 const [PUBLISH, SPUBLISH] = [encode("*3\r\n$7\r\npublish\r"), encode("*3\r\n$8\r\nspublish\r")];
 const LOWER_CASE = 0x20;
 const replyWith = (count: number) => Reply.of(encode(`:${count}\r\n`));
@@ -67,5 +67,7 @@ export function unwrapped(command: Request, table: CommandTable): Request {
 export function mayMatchEvents(name: Uint8Array, kind: ChannelKind): boolean {
   const text = decodeLatin1(name);
   const literal = kind === ChannelKind.Pattern ? /^[^*?[\\]*/.exec(text)![0] : text;
-  return literal.startsWith(EVENT_PREFIX) || (literal !== text && EVENT_PREFIX.startsWith(literal));
+  return EVENT_PREFIXES.some((prefix) =>
+    literal.startsWith(prefix) || (literal !== text && prefix.startsWith(literal))
+  );
 }

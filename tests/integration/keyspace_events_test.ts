@@ -25,6 +25,8 @@ const commands = parse(`
   ZADD z 1 a 2 b 3 c 4 d 5 e 6 f 7 g | ZADD z 1 a | ZINCRBY z 1 a | ZREM z a | ZPOPMIN z | ZPOPMAX z | BZPOPMIN z 0 | ZMPOP 1 z MAX
   ZREMRANGEBYRANK z 0 0 | ZUNIONSTORE y 1 z | ZRANGESTORE x z 0 -1 | ZREMRANGEBYSCORE z 0 100 | ZINTERSTORE y 1 z
   GEOADD g 1 1 a | GEOSEARCHSTORE p g FROMMEMBER a BYRADIUS 1 km | GEORADIUS g 1 1 1 km STORE q
+  SET v 1 | SADD w a | SUNIONSTORE v w | SUNIONSTORE v w | SET w 1 | COPY w v REPLACE | RPUSH v1 1 | RENAME v1 v | MSET v 1 w 2
+  BITOP NOT v w | SORT none STORE v | HSET h2 a 1 a 2 bb 3 | HDEL h2 a none a | RENAME w v | SET w 1 | RENAME w v
   XADD x1 1-1 a 1 | XADD x1 2-1 a 1 | XGROUP CREATE x1 g 0 | XGROUP CREATECONSUMER x1 g c | XGROUP DELCONSUMER x1 g c
   XREADGROUP GROUP g c STREAMS x1 > | XREADGROUP GROUP g c STREAMS x1 0 | XCLAIM x1 g d 0 1-1 | XAUTOCLAIM x1 g e 0 0
   EVAL return(redis.call("incr",KEYS[1])) 1 s | XGROUP SETID x1 g 0 | XGROUP DESTROY x1 g | XDEL x1 1-1 | XDEL x1 1-1 | XTRIM x1 MAXLEN 0 | XSETID x1 5-1
@@ -61,7 +63,7 @@ async function eventsOf(port: number, classes: string, commands: readonly Args[]
 testWith([REFERENCE], "the embedded engine sends the keyspace notifications of Redis", async () => {
   await using server = await startRedis(REDIS_8_8);
   await using node = await startEmbeddedNode();
-  for (const classes of ["KEA", "Eln"]) {
+  for (const classes of ["KEA", "Eln", "EAnoc", "hSTIV"]) {
     const [actual, expected] = [
       await eventsOf(node.port, classes, [["FLUSHALL"], ...commands]),
       await eventsOf(server.port, classes, [["FLUSHALL"], ...commands]),
@@ -76,7 +78,11 @@ testWith(
   async () => {
     await using server = await startRedis({ program: "redis-server-8.8" });
     await using node = await startEmbeddedNode();
-    assertEquals(await eventsOf(node.port, "EAn", laterCommands), await eventsOf(server.port, "EAn", laterCommands));
+    const classes = "EAnocSTIV";
+    assertEquals(
+      await eventsOf(node.port, classes, laterCommands),
+      await eventsOf(server.port, classes, laterCommands),
+    );
   },
 );
 

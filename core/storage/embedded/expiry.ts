@@ -29,8 +29,12 @@ export class Expiry {
   onFieldsRemoved: ((database: number, key: Uint8Array, fields: readonly Uint8Array[]) => void) | undefined;
   /**
    * Called with every hash whose expired fields were removed. `isEmpty`: the key was removed too. `key` is borrowed.
+   * `fields` is empty unless `namesFields` returns true.
    */
-  onFieldsExpired: ((database: number, key: Uint8Array, isEmpty: boolean) => void) | undefined;
+  onFieldsExpired:
+    | ((database: number, key: Uint8Array, isEmpty: boolean, fields: readonly Uint8Array[]) => void)
+    | undefined;
+  namesFields: () => boolean = () => false;
   /** Called with all keys and fields that expire or are evicted, by a lookup or a sweep. They are borrowed. */
   onDropped: ((database: number, key: Uint8Array, fields?: readonly Uint8Array[]) => void) | undefined;
   /** The only fields of a hash that the running write can see; undefined if it may see all of them. */

@@ -186,7 +186,8 @@ export class Keyspace {
     const key = this.records.nameOf(id);
     const isMany = expired > FIELDS_PER_LOOKUP;
     let removed = 0;
-    if (isMany && expired === count) {
+    const named: Uint8Array[] | undefined = expiry.namesFields() ? [] : undefined;
+    if (isMany && expired === count && named === undefined) {
       this.remove(id);
       expiry.onRemoved?.(this.#database, key);
       expiry.onDropped?.(this.#database, key);
@@ -197,14 +198,15 @@ export class Keyspace {
         expiry.onFieldsRemoved?.(this.#database, key, names);
         expiry.onDropped?.(this.#database, key, names);
         removed += names.length;
+        if (named !== undefined) { for (const name of names) named.push(name.slice()); }
       };
-      const visible = !isMany ? undefined : usage.isReading ? [] : expiry.visibleFields();
+      const visible = !isMany || expired === count ? undefined : usage.isReading ? [] : expiry.visibleFields();
       if (visible !== undefined) report(fields.removeIfExpired(id, now, visible));
       const wanted = visible === undefined ? expired : FIELDS_PER_LOOKUP;
       while (removed < wanted) report(fields.removeExpired(id, now, FIELDS_AT_ONCE));
       this.setCount(id, count - removed);
     }
-    expiry.onFieldsExpired?.(this.#database, key, expired === count);
+    expiry.onFieldsExpired?.(this.#database, key, expired === count, named ?? []);
     return removed;
   }
 

@@ -235,8 +235,12 @@ function failure(name: string, problem: string): string {
   return `ERR CONFIG SET failed (possibly related to argument '${name}') - ${problem}`;
 }
 
-/** Returns the error for a value that doesn't fit into the reports between nodes. */
-export function checkLengths(args: readonly string[], { settings }: NodeView): string | undefined {
+/** Returns the error for a value that other nodes can't take, as one that doesn't fit into the reports between them. */
+export function checkShared(args: readonly string[], { settings, ring, dataStore }: NodeView): string | undefined {
+  const hasLaterEvents = pairsIn(args).some(([name, value = ""]) => name === EVENTS && /[ocSTIV]/.test(value));
+  if (hasLaterEvents && dataStore.keyCount !== undefined && ring.knowsLaterEvents === false) {
+    return failure(EVENTS, "the classes o, c, S, T, I and V need cluster version 0.7");
+  }
   const lengthMax = (name: string) =>
     name !== "requirepass" ? SETTING_LENGTH_MAX : settings.sharesPassword ? CREDENTIAL_LENGTH_MAX : Infinity;
   const [name] = pairsIn(args).find(([name, value = ""]) => value.length > lengthMax(name)) ?? [];
@@ -302,8 +306,8 @@ export function shareSettings(args: readonly string[], node: NodeView, client: s
 
 function set({ args, node, client, out }: Call): void {
   if (args.length % 2 !== 0) return out.error("ERR syntax error");
-  const tooLong = checkLengths(args, node);
-  if (tooLong !== undefined) return out.error(tooLong);
+  const refusal = checkShared(args, node);
+  if (refusal !== undefined) return out.error(refusal);
   const { own, stored } = parametersIn(args);
   const restore = apply(own, node);
   if (restore instanceof Problem) return out.error(restore.text);
@@ -462,7 +466,7 @@ function askToSet(
   table: CommandTable,
   client: string | undefined,
 ): Query | undefined {
-  if (args.length % 2 !== 0 || checkLengths(args, node) !== undefined) return undefined;
+  if (args.length % 2 !== 0 || checkShared(args, node) !== undefined) return undefined;
   const { own, stored } = parametersIn(args);
   const restore = apply(own, node);
   if (restore instanceof Problem) return undefined;

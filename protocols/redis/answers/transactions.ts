@@ -7,7 +7,7 @@ import { legacyPeersError, outOfRange } from "../databases.ts";
 import { isInteger } from "../wire/integers.ts";
 import { usersOf } from "../acl/users.ts";
 import type { Call, Handler } from "./call.ts";
-import { checkLengths, storedConfig } from "./config.ts";
+import { checkShared, storedConfig } from "./config.ts";
 import { denyQueued } from "./denials.ts";
 import { isForServer } from "./hot_keys.ts";
 import { endTransaction } from "../session.ts";
@@ -38,7 +38,7 @@ export function queue({ request, transaction, client, node, table, out }: QueueC
     : undefined;
   const refusal = settings === undefined
     ? request.command.denyOom && node.ring.memoryRefusal
-    : checkLengths(settings, node);
+    : checkShared(settings, node);
   if (transaction.isRefused) {
     out.error(`ERR ${name.replace("|", " ").toUpperCase()}: not executed, because MULTI was refused`);
   } else if (name === "multi") out.error("ERR MULTI calls can not be nested");

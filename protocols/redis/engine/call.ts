@@ -23,6 +23,8 @@ export class Call {
   argCount = 0;
   /** Keyspace events, such as `h hset`, that a handler sets to override those of `Row.event`. */
   events: readonly string[] | undefined;
+  /** The hash fields of each event. Undefined unless subscribers can get them. */
+  fields: Map<string, Uint8Array[]> | undefined = undefined;
   /** True if the last XADD was a duplicate from an idempotent producer, and added nothing. */
   isDuplicate = false;
   /** Whether the write aborts the transactions that watch its key, if the engine's changes don't tell that. */
@@ -66,6 +68,13 @@ export class Call {
   /** Publishes a keyspace event of a command without `Row.event`. */
   notify(event: string, key: Uint8Array): void {
     this.onEvent?.(event[0]!, event.slice(2), this.dataset.number, key);
+  }
+
+  /** Names a field in the keyspace event `event`, such as `hdel`. The field must be an argument. */
+  noteField(event: string, field: Uint8Array): void {
+    if (this.fields === undefined) return;
+    if (!this.fields.has(event)) this.fields.set(event, []);
+    this.fields.get(event)!.push(field);
   }
 
   arg(index: number): Uint8Array {

@@ -476,10 +476,11 @@ export class RedisExecutor implements Executor {
       const isObserved = isOfClient && (this.onChange !== undefined || this.#engine.settings.notifiedEvents !== "");
       if (isObserved) {
         call.events = undefined;
+        call.fields = this.#events.namesFields() ? new Map() : undefined;
         this.#events.begin(request);
       }
       handler(call);
-      if (isObserved) this.#events.end(request, call.events);
+      if (isObserved) this.#events.end(request, call.events, call.fields);
       if ((this.onChange ?? observers ?? this.feeds) !== undefined && changesAll.has(request.command.name)) {
         this.changedAll();
       }
@@ -489,6 +490,7 @@ export class RedisExecutor implements Executor {
       out.length = start;
       call.out.error(error.message);
     }
+    call.fields = undefined;
     if (observers !== undefined) notify(observers, "wrote", request);
     if (isOfClient) this.witness?.wrote(request, call.isTouched);
     if (changeCount >= 0) watches.onCommand(request, changeCount, this.#protocol.findWrittenKeys, sizes);

@@ -5,6 +5,8 @@
  *     CONFIG SET notify-keyspace-events KEA
  *     SET a 1      the channel __keyspace@0__:a gets "set", and __keyevent@0__:set gets "a"
  *
+ * The classes S, T, I and V also name the fields of a hash, each as `length:field` (field_events.ts).
+ *
  * The events of a command are derived from its row (`Row.event`), and from what it did to its keys.
  */
 import { compareBytes, concatBytes, decode, encode } from "../../../core/lib/bytes.ts";
@@ -13,11 +15,17 @@ import type { Engine } from "../../../core/storage/embedded/engine.ts";
 import { ExpiryMode } from "../../../core/storage/embedded/expiry.ts";
 import { KeyType } from "../../../core/storage/embedded/schema.ts";
 import type { RedisCommand } from "../commands/command_table.ts";
+import type { Call } from "./call.ts";
 import { allClasses } from "./commands/config.ts";
+import { fieldMessages, fieldsOf } from "./field_events.ts";
 import { findWord } from "../wire/build_request.ts";
 
 /** Commands that store a result. An empty result deletes the key, and `del` is then the only event. */
 const storing = /store$|^(?:sort|bitop|georadius)/;
+
+/** The events of commands that replace a value. With the second kind, Redis deletes the old key, and adds a new one. */
+const overwriting = /^set$|store$/;
+const recreating = /^(?:rename_to|copy_to|restore)$/;
 
 export interface EventTarget {
   /** Adds the argument indexes of the keys that a request may change. */
@@ -27,13 +35,13 @@ export interface EventTarget {
   onChange(key: Uint8Array): void;
 }
 
-type Found = readonly [id: number, count: number, expiresAt: number];
+type Found = readonly [id: number, count: number, expiresAt: number, type: number];
 
 export class KeyspaceEvents {
   readonly #engine: Engine;
   readonly #target: EventTarget;
   readonly #keys = new KeyList();
-  /** For each written key: its id, or 0, its number of elements and its expiry before the command. */
+  /** For each written key: its id, or 0, its number of elements, its expiry and its type before the command. */
   readonly #before: Found[] = [];
   #changes = -1;
 
@@ -41,13 +49,17 @@ export class KeyspaceEvents {
     this.#engine = engine;
     this.#target = target;
     engine.expiry.onExpired = (database, key) => this.#publish("x", "expired", database, key);
-    engine.expiry.onFieldsExpired = (database, key, isEmpty) => {
+    engine.expiry.onFieldsExpired = (database, key, isEmpty, fields) => {
       engine.watches.onChange(database, key);
-      this.#publish("h", "hexpired", database, key);
+      this.#publish("h", "hexpired", database, key, fields);
       if (isEmpty) this.#publish("g", "del", database, key);
     };
+    engine.expiry.namesFields = this.namesFields;
     engine.eviction.onEvicted = (database, key) => this.#publish("e", "evicted", database, key);
   }
+
+  /** True if events name the fields of hashes. */
+  readonly namesFields = (): boolean => /[STIV]/.test(this.#engine.settings.notifiedEvents);
 
   /** To be called before each command. */
   begin(request: Request): void {
@@ -60,7 +72,7 @@ export class KeyspaceEvents {
   }
 
   /** To be called after each command. `events`, if set by the handler, overrides the command's default events. */
-  end(request: Request, events: readonly string[] | undefined): void {
+  end(request: Request, events: readonly string[] | undefined, fields: Call["fields"]): void {
     const changes = this.#changes;
     // A script ends after its commands.
     this.#changes = -1;
@@ -72,20 +84,32 @@ export class KeyspaceEvents {
     const { expiry } = this.#engine;
     // LMOVE from a list to itself.
     const isRotation = count === 2 && compareBytes(request.arg(args[0]!), request.arg(args[1]!)) === 0;
+    const isRename = names[0] === "rename_from";
+    if (isRename) this.#publish("n", "new", database, request.arg(args[1]!));
     for (let turn = 0; turn < count; turn++) {
       // Between lists, the element is added before it is removed.
       const i = kind === "l" && names.length === 2 ? 1 - turn : turn;
-      const [id, length, wasDueAt] = this.#before[i]!;
+      const [id, length, wasDueAt, oldType] = this.#before[i]!;
       // A key must not expire here: its removal would be logged before the write, and survive on the followers.
       const [newId, newLength] = expiry.ignoreDuring(() => this.#find(request, i));
       const { type, expiresAt } = this.#engine.dataset(database).keyspace;
       if (id === 0 && newId === 0) continue;
+      const ownNames = names[Math.min(i, names.length - 1)]!;
       // A multi-key command may leave some keys unchanged. That can't be detected for strings, which are replaced in
       // place.
-      if (count > 1 && !isRotation && id === newId && length === newLength && type !== KeyType.String) continue;
+      const seemsSame = id === newId && length === newLength && type !== KeyType.String;
+      if (count > 1 && !isRotation && seemsSame && !recreating.test(ownNames)) continue;
       const key = request.arg(args[i]!);
-      const publish = (kind: string, event: string) => this.#publish(kind, event, database, key);
-      if (id === 0) publish("n", "new");
+      const publish = (kind: string, event: string) =>
+        this.#publish(kind, event, database, key, fields && (fields.get(event) ?? fieldsOf(request, event)));
+      const isReplaced = id !== 0 && newId !== 0;
+      const isRecreated = isReplaced && recreating.test(ownNames);
+      const publishOverwrite = () => {
+        publish("o", "overwritten");
+        if (type !== oldType) publish("c", "type_changed");
+      };
+      if ((id === 0 || isRecreated) && !isRename) publish("n", "new");
+      if (isReplaced && overwriting.test(ownNames)) publishOverwrite();
       // The primary of another datacenter has found it expired first.
       if (name === "del" && expiry.mode === ExpiryMode.Ignore && expiry.hasPassed(wasDueAt)) {
         publish("x", "expired");
@@ -97,11 +121,12 @@ export class KeyspaceEvents {
         if (newId === 0 && !events.includes("g del")) publish("g", "del");
         continue;
       }
-      const event = nameOf(request, names[Math.min(i, names.length - 1)]!, args[count - 1]! + 1 + i);
+      const event = nameOf(request, ownNames, args[count - 1]! + 1 + i);
       if (newId === 0 && (event === "expire" || storing.test(name))) publish("g", "del");
       else if (name === "getex" && expiresAt === 0) publish("g", "persist");
       else {
         publish(kind!, event);
+        if (isRecreated) publishOverwrite();
         if (newId === 0 && kind !== "g") publish("g", "del");
         if (event === "set" && expiresAt !== 0 && findWord(request, "keepttl", 3) < 0) publish("g", "expire");
       }
@@ -117,21 +142,31 @@ export class KeyspaceEvents {
   #find(request: Request, index: number): Found {
     const { keyspace } = this.#engine.dataset(request.database);
     const id = keyspace.peek(request.arg(this.#keys.args[index]!));
-    return id === 0 ? [0, 0, 0] : [id, keyspace.count, keyspace.expiresAt];
+    return id === 0 ? [0, 0, 0, 0] : [id, keyspace.count, keyspace.expiresAt, keyspace.type];
   }
 
-  #publish(kind: string, event: string, database: number, key: Uint8Array): void {
+  #publish(kind: string, event: string, database: number, key: Uint8Array, fields?: readonly Uint8Array[]): void {
     this.#target.onChange(key);
-    this.notify(kind, event, database, key);
+    this.notify(kind, event, database, key, fields);
   }
   /** Notifies subscribers, but not the clients that cache the key. */
-  readonly notify = (kind: string, event: string, database: number, key: Uint8Array): void => {
+  readonly notify = (
+    kind: string,
+    event: string,
+    database: number,
+    key: Uint8Array,
+    fields?: readonly Uint8Array[],
+  ): void => {
     const { notifiedEvents } = this.#engine.settings;
     if (!notifiedEvents.includes(kind) && !(notifiedEvents.includes("A") && allClasses.includes(kind))) return;
     if (notifiedEvents.includes("K")) {
       this.#target.publish(concatBytes(encode(`__keyspace@${database}__:`), key), encode(event));
     }
     if (notifiedEvents.includes("E")) this.#target.publish(encode(`__keyevent@${database}__:${event}`), key);
+    if (fields === undefined || fields.length === 0) return;
+    for (const [channel, message] of fieldMessages(notifiedEvents, event, database, key, fields)) {
+      this.#target.publish(channel, message);
+    }
   };
 }
 

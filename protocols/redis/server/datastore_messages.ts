@@ -10,6 +10,7 @@ import type { CommandTable } from "../commands/command_table.ts";
 import { commandOf, resolvedRequest } from "../wire/build_request.ts";
 import { ReplyFormat } from "../wire/encode.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
+import { readFieldEvent } from "../engine/field_events.ts";
 import { TRY_CHANNEL } from "../try_codec.ts";
 import { MARK_CHANNEL } from "../message_codec.ts";
 
@@ -57,7 +58,7 @@ export function datastoreMessages(
       message.isWord(1, TRY_CHANNEL) ? TRY_MARKS.find((mark) => message.isWord(2, mark)) : undefined,
     eventOf(message) {
       const [, kind, database, key] = EVENT.exec(decodeLatin1(message.arg(1))) ?? [];
-      if (kind === undefined) return undefined;
+      if (kind === undefined) return readFieldEvent(message);
       return { database: Number(database), key: kind === "event" ? message.arg(2) : encodeLatin1(key!) };
     },
     read({ bytes, start, end }) {

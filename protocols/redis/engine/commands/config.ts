@@ -14,7 +14,7 @@ import { writeData } from "../reply_data.ts";
 import { parseMemory } from "../../../../core/lib/amounts.ts";
 
 /** Classes of events, in the order in which CONFIG GET shows them. `A` stands for the first eleven. */
-const classes = "g$lshzxetdanKEm";
+const classes = "g$lshzxetdanocKEmSTIV";
 export const allClasses = classes.slice(0, 11);
 
 /** Returns the event classes in the order of CONFIG GET; undefined if a class is unknown. */
@@ -48,8 +48,8 @@ export function get(call: Call): void {
   const { engine } = call;
   const { settings } = engine;
   const sync = syncNames[engine.file?.synchronous ?? "normal"];
-  // If `A` is set, Redis doesn't show `n`, although it applies.
-  const events = settings.notifiedEvents.replace("An", "A");
+  // If `A` is set, Redis doesn't show `n`, `o` and `c`, although they apply.
+  const events = settings.notifiedEvents.replace(/An?o?c?/, "A");
   const own = { ...settings.values, [EVENTS]: events, [POLICY]: settings.policy, [SYNC]: sync };
   const found = Object.entries({ ...fixedSettings(engine), ...own })
     .filter(([name]) => wanted === "*" || wanted === name);
@@ -89,7 +89,7 @@ export function set(call: Call): void {
       if (file !== undefined) changes.set(word, () => file.synchronous = syncLevels[value as keyof typeof syncLevels]);
     } else if (word === EVENTS) {
       const classes = parseClasses(text);
-      if (classes === undefined) throw refusal(call, i, "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.");
+      if (classes === undefined) throw refusal(call, i, "Invalid event class character. Use 'Ag$lshzxeKEtmdnocaSTIV'.");
       changes.set(word, () => settings.notifiedEvents = classes);
     } else if (!Object.hasOwn(fixed, word)) throw refusal(call, i, "the embedded engine doesn't have it");
     else if (fixed[word] !== text.toLowerCase()) throw refusal(call, i, `it is always "${fixed[word]}"`);

@@ -139,12 +139,12 @@ class HashChange {
     const { hashes } = this.#call.dataset;
     if (hashes.set(this.#id, field, value)) this.#count++;
     else if (!keepsExpiry) hashes.setExpiry(this.#id, field, 0);
-    this.#events.add("h hset");
+    this.#note("hset", field);
   }
   delete(field: Uint8Array): void {
     this.#call.dataset.hashes.delete(this.#id, field);
     this.#count--;
-    this.#events.add("h hdel");
+    this.#note("hdel", field);
   }
   /** A time in the past deletes the field. */
   expire(field: Uint8Array, expiresAt: number): number {
@@ -154,13 +154,18 @@ class HashChange {
       return Result.Deleted;
     }
     this.#call.dataset.hashes.setExpiry(this.#id, field, expiresAt);
-    this.#events.add("h hexpire");
+    this.#note("hexpire", field);
     return Result.Changed;
   }
   persist(field: Uint8Array): number {
     if (!this.#call.dataset.hashes.setExpiry(this.#id, field, 0)) return Result.NoExpiry;
-    this.#events.add("h hpersist");
+    this.#note("hpersist", field);
     return Result.Changed;
+  }
+
+  #note(event: string, field: Uint8Array): void {
+    this.#events.add(`h ${event}`);
+    this.#call.noteField(event, field);
   }
 
   end(): void {

@@ -100,7 +100,12 @@ export function hdel(call: Call): void {
   const id = findKey(call, 1, KeyType.Hash);
   if (id === 0) return call.out.integer(0);
   let removed = 0;
-  for (let i = 2; i < call.argCount; i++) if (hashes.delete(id, call.arg(i))) removed++;
+  for (let i = 2; i < call.argCount; i++) {
+    const field = call.arg(i);
+    if (!hashes.delete(id, field)) continue;
+    removed++;
+    call.noteField("hdel", field);
+  }
   if (removed > 0) keyspace.setCount(id, keyspace.count - removed);
   call.out.integer(removed);
 }

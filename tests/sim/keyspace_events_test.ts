@@ -1,0 +1,54 @@
+/** The keyspace notifications that Redis 7.0 doesn't send for writes, in a cluster. */
+import { assertEquals, assertMatch } from "@std/assert";
+import { racks, SimCluster } from "../support/sim_cluster.ts";
+
+/** Runs `act`, and returns the messages that a subscriber at each node gets, which must be the same. */
+async function eventsOf(cluster: SimCluster, classes: string, act: () => Promise<unknown>): Promise<string[]> {
+  await cluster.ready();
+  await cluster.clock.run(3000);
+  assertEquals(await cluster.call(0, "CONFIG", "SET", "notify-keyspace-events", classes), "OK");
+  const subscribers = await Promise.all(cluster.nodes.map((_, node) => cluster.connect(node)));
+  for (const subscriber of subscribers) await subscriber.call("PSUBSCRIBE", "__*");
+  await cluster.clock.run(500);
+  await act();
+  await cluster.clock.run(1500);
+  const [first, ...others] = subscribers.map(({ arrived }) =>
+    arrived.map(({ items }) => `${items![2]!.text} ${items![3]!.text}`).sort()
+  );
+  for (const other of others) assertEquals(other, first);
+  return first!;
+}
+
+for (const locations of [racks(1, 2), racks(3), racks(3, 2)]) {
+  Deno.test(`events that name fields reach each subscriber once, with ${locations.length} nodes`, async () => {
+    await using cluster = await SimCluster.start(locations, { delayMs: 1 });
+    const events = await eventsOf(cluster, "hSTIV", async () => {
+      await cluster.call(1, "HSETEX", "k", "PX", 100, "FIELDS", 1, "a", 1);
+    });
+    const expected = ["hset", "hexpire", "hexpired"].flatMap((event) => [
+      `__subkeyspace@0__:k ${event}|1:a`,
+      `__subkeyevent@0__:${event} 1:k|1:a`,
+      `__subkeyspaceitem@0__:k\na ${event}`,
+      `__subkeyspaceevent@0__:${event}|k 1:a`,
+    ]);
+    assertEquals(events, expected.sort());
+  });
+}
+
+Deno.test("the fields of a large hash that expires at once are all named", async () => {
+  await using cluster = await SimCluster.start(racks(3), { delayMs: 1 });
+  const fields = Array.from({ length: 3000 }, (_, i) => [`f${i}`, 1]).flat();
+  const events = await eventsOf(
+    cluster,
+    "hT",
+    () => cluster.call(1, "HSETEX", "k", "PX", 100, "FIELDS", 3000, ...fields),
+  );
+  assertEquals(events.filter((event) => event.includes("hexpired")).join().match(/:f/g)!.length, 3000);
+  assertEquals(await cluster.engines("DBSIZE"), ["0", "0", "0"]);
+});
+
+Deno.test("the classes of Redis 8 are refused during an upgrade", async () => {
+  await using cluster = await SimCluster.start(racks(3), { delayMs: 1, conf: { holdUpgrade: true } });
+  await cluster.ready();
+  assertMatch(await cluster.call(0, "CONFIG", "SET", "notify-keyspace-events", "Eo"), /cluster version 0.7/);
+});
