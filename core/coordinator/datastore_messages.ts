@@ -19,7 +19,7 @@ import type { TopologyNode } from "../ring/topology.ts";
 
 /** What the delivery needs of its node. */
 export interface MessageNode {
-  readonly parts: { readonly protocol: Pick<Protocol, "pubsub"> };
+  readonly parts: { readonly protocol: Pick<Protocol, "pubsub">; readonly dataStore?: { readonly keyCount?: unknown } };
   readonly options: { readonly databases: number };
   readonly pubsub: PubSub;
   readonly clock: Pick<Clock, "now">;
@@ -62,7 +62,10 @@ function deliverMessage(message: Request, node: MessageNode, isUnlogged = false)
     pubsub.hasKeyspaceEvents = true;
     if (cluster.logs.length > 0) {
       const { id } = topology.replicaSetOf(partitioner.tokenOf(event.key, 0, event.key.length, event.database));
-      if (!logs.status.leads(cluster.logs[id]!)) return;
+      // Followers serve reads too. Unlike the embedded engine, a server also reports the misses of replicated writes.
+      const isOwnRead = node.parts.dataStore?.keyCount !== undefined &&
+        protocol.pubsub!.datastoreMessages.isMiss(message);
+      if (!isOwnRead && !logs.status.leads(cluster.logs[id]!)) return;
       targets = topology.localRacks.flatMap(({ nodes }) => nodes);
     }
   }

@@ -208,6 +208,8 @@ export interface DatastoreMessages {
   tryMarkOf(message: Request): "begun" | "kept" | "undone" | undefined;
   /** The key that a message is about, and its database, if it is a keyspace event. */
   eventOf(message: Request): { readonly database: number; readonly key: Uint8Array } | undefined;
+  /** True for the keyspace event of a read that hasn't found its key. */
+  isMiss(event: Request): boolean;
   /**
    * Returns the request that publishes the same message, valid until the next call. Undefined if `push` isn't a
    * message.

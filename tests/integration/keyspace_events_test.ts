@@ -72,6 +72,18 @@ testWith([REFERENCE], "the embedded engine sends the keyspace notifications of R
   }
 });
 
+testWith([REFERENCE], "the embedded engine reports the misses that Redis reports", async () => {
+  await using server = await startRedis(REDIS_8_8);
+  await using node = await startEmbeddedNode();
+  const reads = parse(`
+    GET a | SET s 1 | GET s | MGET b b s | EXISTS c | TYPE d | TTL e | TOUCH f | HGET g x | LRANGE h 0 1 | SINTER i j
+    GETDEL k | GETEX l | GETSET m 1 | SET n 1 GET | SET o 1 XX | LPOP p | DEL q | COPY r t | PFCOUNT u | PFMERGE v w
+    SUNIONSTORE x y | BITOP NOT z aa | SORT bb | OBJECT ENCODING cc | MEMORY USAGE dd | XINFO STREAM ee | WATCH ff
+    EVAL return(redis.call("get",KEYS[1])) 2 gg hh
+  `);
+  assertEquals(await eventsOf(node.port, "KEAnm", reads), await eventsOf(server.port, "KEAnm", reads));
+});
+
 testWith(
   ["redis-server-8.8"],
   "the embedded engine sends the notifications of Redis 8 for later commands",

@@ -1,5 +1,6 @@
-/** The keyspace notifications that Redis 7.0 doesn't send for writes, in a cluster. */
+/** The keyspace notifications about hash fields and misses, in a cluster. */
 import { assertEquals, assertMatch } from "@std/assert";
+import { Consistency } from "../../core/pipeline/consistency.ts";
 import { racks, SimCluster } from "../support/sim_cluster.ts";
 
 /** Runs `act`, and returns the messages that a subscriber at each node gets, which must be the same. */
@@ -52,3 +53,26 @@ Deno.test("the classes of Redis 8 are refused during an upgrade", async () => {
   await cluster.ready();
   assertMatch(await cluster.call(0, "CONFIG", "SET", "notify-keyspace-events", "Eo"), /cluster version 0.7/);
 });
+
+for (const locations of [racks(1, 2), racks(3), racks(3, 2)]) {
+  for (const level of [Consistency.One, Consistency.Quorum]) {
+    Deno.test(`each miss of a client is reported once, with ${locations.length} nodes at level ${level}`, async () => {
+      const conf = { readConsistency: level, writeConsistency: level, hashTag: "{}" };
+      await using cluster = await SimCluster.start(locations, { delayMs: 1, conf });
+      const expected: string[] = [];
+      const events = await eventsOf(cluster, "Em", async () => {
+        for (const node of locations.keys()) {
+          const client = await cluster.connect(node);
+          const [a, b, c, d, e] = [..."abcde"].map((name) => `{${node}}${name}`) as [string, ...string[]];
+          await client.call("GET", a);
+          await client.pipeline([["WATCH", b!], ["MULTI"], ["HGET", c!, "f"], ["SADD", b!, 1], ["EXEC"]]);
+          await client.call("SUNIONSTORE", e!, b!, d!);
+          await client.call("SCARD", b!);
+          await client.call("MGET", `x${node}`, `y${node}`, `z${node}`);
+          expected.push(a, c!, d!, `x${node}`, `y${node}`, `z${node}`);
+        }
+      });
+      assertEquals(events, expected.map((key) => `__keyevent@0__:keymiss ${key}`).sort());
+    });
+  }
+}

@@ -73,6 +73,8 @@ export interface Executor {
    * the previous call, which hasn't run yet.
    */
   costOf?(request: Request, isNext?: boolean): number;
+  /** Executes a read of the node itself, even within another request. The reply has the first format. */
+  query?(request: Request, out: ByteWriter): void;
   /** See `ExpectingDatastore` in replication/control/replication_parts.ts. */
   expectArgument?(part: ArgumentPart): void;
   /** Set by the datastore: decides which keys a try may use. */

@@ -161,6 +161,7 @@ export class RedisExecutor implements Executor {
     this.#scriptCall = new Call(engine, createWriter(), dialects);
     this.#queryCall = new Call(engine, createWriter(), dialects);
     this.#events = new KeyspaceEvents(engine, {
+      findKeys: (request, keys) => protocol.findKeys(request, keys),
       findWrittenKeys: protocol.findWrittenKeys,
       publish: (channel, message) => this.#publish(protocol.buildMessage(channel, message), true),
       onChange: (key) => this.onChange?.(key),
@@ -371,7 +372,7 @@ export class RedisExecutor implements Executor {
       if (call === this.#call) this.#engine.guard?.step(part);
       const command = unwrapped(part, this.#protocol.table);
       const write = part.command.access === Access.Write || command !== part
-        ? recorder?.prepare(command, this.#query)
+        ? recorder?.prepare(command, this.query)
         : undefined;
       const { out } = call.out;
       const start = out.length;
@@ -379,7 +380,7 @@ export class RedisExecutor implements Executor {
       this.#execute(call, write ?? command);
       if (!attempt.isStopped) timer?.executed(command, 1000 * (this.#engine.clock.now() - startedAt));
       if (command === part) database = call.dataset.number;
-      if (write !== undefined) recorder!.ran(write, this.resultOf(write, this.#replyAt(out, start), call), this.#query);
+      if (write !== undefined) recorder!.ran(write, this.resultOf(write, this.#replyAt(out, start), call), this.query);
     }
   }
   /** The reply from which the effect of the last write is derived: 0 if XADD has found a duplicate. */
@@ -391,7 +392,8 @@ export class RedisExecutor implements Executor {
     const kind = this.#protocol.isError(bytes, start, length) ? ReplyKind.Error : ReplyKind.Value;
     return this.#reply.set(bytes, start, length, kind);
   }
-  readonly #query = (request: Request, out: ByteWriter): void => {
+  /** Runs a read of the node itself, which sends no `keymiss`. */
+  readonly query = (request: Request, out: ByteWriter): void => {
     const call = this.#queryCall;
     call.out.out = out;
     if (request.command.byPrimary !== "transaction") return this.#execute(call, request);
@@ -417,7 +419,7 @@ export class RedisExecutor implements Executor {
     this.onScriptCommand?.(request, this.#attempt.index);
     if (this.scriptHooks?.answers(request, out)) return;
     const isChange = command.access === Access.Write || command.publishesTo !== undefined;
-    const write = isChange ? this.recorder?.prepare(request, this.#query) : undefined;
+    const write = isChange ? this.recorder?.prepare(request, this.query) : undefined;
     if (write === undefined) {
       call.out = out;
       this.#execute(call, request);
@@ -426,7 +428,7 @@ export class RedisExecutor implements Executor {
     }
     const recorded = call.out = this.#recordedReply.begin(out);
     this.#execute(call, write);
-    this.recorder!.ran(write, this.resultOf(write, this.#replyAt(recorded.out, 0), call), this.#query);
+    this.recorder!.ran(write, this.resultOf(write, this.#replyAt(recorded.out, 0), call), this.query);
   }
 
   #executeForFeeds(call: Call, request: Request, feeds: WriteRecorder): void {
@@ -438,7 +440,7 @@ export class RedisExecutor implements Executor {
     this.#engine.expiry.stopDuring(() => {
       const write = feeds.prepare(request)!;
       this.#execute(call, write, true);
-      feeds.ran(write, this.resultOf(write, this.#replyAt(out, start), call), this.#query);
+      feeds.ran(write, this.resultOf(write, this.#replyAt(out, start), call), this.query);
     });
   }
 
@@ -477,6 +479,7 @@ export class RedisExecutor implements Executor {
       if (isObserved) {
         call.events = undefined;
         call.fields = this.#events.namesFields() ? new Map() : undefined;
+        if (call !== this.#queryCall) this.#events.reportMisses(request);
         this.#events.begin(request);
       }
       handler(call);

@@ -10,7 +10,7 @@
  * The events of a command are derived from its row (`Row.event`), and from what it did to its keys.
  */
 import { compareBytes, concatBytes, decode, encode } from "../../../core/lib/bytes.ts";
-import { KeyList, type Request } from "../../../core/pipeline/request.ts";
+import { Access, KeyList, type Request } from "../../../core/pipeline/request.ts";
 import type { Engine } from "../../../core/storage/embedded/engine.ts";
 import { ExpiryMode } from "../../../core/storage/embedded/expiry.ts";
 import { KeyType } from "../../../core/storage/embedded/schema.ts";
@@ -27,7 +27,13 @@ const storing = /store$|^(?:sort|bitop|georadius)/;
 const overwriting = /^set$|store$/;
 const recreating = /^(?:rename_to|copy_to|restore)$/;
 
+/** Writes that read all their keys first. Others read only the keys that they don't write. */
+const readingFirst: ReadonlySet<string> = new Set(["getdel", "getex", "getset", "pfcount", "pfmerge"]);
+/** Redis reports no miss for the first two. The nodes use the others themselves, to watch and to copy keys. */
+const silent = /^(?:object\||memory\||pexpiretime$|dump$)/;
+
 export interface EventTarget {
+  findKeys(request: Request, keys: KeyList): void;
   /** Adds the argument indexes of the keys that a request may change. */
   findWrittenKeys(request: Request, keys: KeyList): void;
   publish(channel: Uint8Array, message: Uint8Array): void;
@@ -60,6 +66,28 @@ export class KeyspaceEvents {
 
   /** True if events name the fields of hashes. */
   readonly namesFields = (): boolean => /[STIV]/.test(this.#engine.settings.notifiedEvents);
+
+  /** To be called before each command of a client. Sends `keymiss` for the keys that it is about to read in vain. */
+  reportMisses(request: Request): void {
+    const { settings, expiry, usage } = this.#engine;
+    const { command: { name, access, scripts }, database } = request;
+    // A follower that applies a write repeats the primary's reads.
+    if (!settings.notifiedEvents.includes("m") || expiry.mode === ExpiryMode.Ignore) return;
+    if (scripts !== undefined || silent.test(name)) return;
+    const [all, written] = [new KeyList(), new KeyList()];
+    this.#target.findKeys(request, all);
+    const readsAll = access === Access.Read || readingFirst.has(name) ||
+      (name === "set" && findWord(request, "get", 3) > 0);
+    if (!readsAll) this.#target.findWrittenKeys(request, written);
+    const skipped = new Set(written.args.subarray(0, written.count));
+    const { hits, misses } = usage;
+    for (const arg of all.args.subarray(0, all.count)) {
+      if (skipped.has(arg)) continue;
+      const key = request.arg(arg);
+      if (this.#engine.dataset(database).keyspace.peek(key) === 0) this.notify("m", "keymiss", database, key);
+    }
+    Object.assign(usage, { hits, misses });
+  }
 
   /** To be called before each command. */
   begin(request: Request): void {

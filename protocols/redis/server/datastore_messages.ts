@@ -61,6 +61,10 @@ export function datastoreMessages(
       if (kind === undefined) return readFieldEvent(message);
       return { database: Number(database), key: kind === "event" ? message.arg(2) : encodeLatin1(key!) };
     },
+    isMiss(event) {
+      const [, kind, , name] = EVENT.exec(decodeLatin1(event.arg(1))) ?? [];
+      return kind === "event" ? name === "keymiss" : kind === "space" && event.isWord(2, "keymiss");
+    },
     read({ bytes, start, end }) {
       const head = bytes[start + 1] === HEAD[1] ? HEAD : SHARD_HEAD;
       if (end - start < head.length || !equalBytes(bytes, start, start + head.length, head)) return undefined;

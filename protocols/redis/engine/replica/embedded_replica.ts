@@ -501,7 +501,7 @@ export class EmbeddedReplica extends EngineReplica {
   }
   #query(request: Request): Reply {
     const out = new ByteWriter();
-    this.#parts.executor.execute(request, 0, out);
+    this.#parts.executor.query!(request, out);
     return new Reply().set(out.bytes, 0, out.length, ReplyKind.Value);
   }
   #refusalOf(request: Request): string | undefined {
