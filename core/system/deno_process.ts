@@ -26,8 +26,10 @@ export function memoryLimit(): number {
 
 /** Like `memoryLimit`, but Infinity in a program that embeds a node without the permission to read it. */
 export function visibleMemoryLimit(): number {
-  const { state } = Deno.permissions.querySync({ name: "sys", kind: "systemMemoryInfo" });
-  return state === "granted" ? memoryLimit() : Infinity;
+  return maySeeMemory() ? memoryLimit() : Infinity;
+}
+function maySeeMemory(): boolean {
+  return Deno.permissions.querySync({ name: "sys", kind: "systemMemoryInfo" }).state === "granted";
 }
 
 export function denoProcess(): ProcessInfo {
@@ -41,6 +43,7 @@ export function denoProcess(): ProcessInfo {
     runtime: `deno ${Deno.version.deno}`,
     heapLimitBytes: getHeapStatistics().heap_size_limit,
     memoryLimitBytes: missedLimitBytes,
+    systemMemoryBytes: maySeeMemory() ? Deno.systemMemoryInfo().total : undefined,
     keepalive,
     memory() {
       const { rss, heapUsed, external } = Deno.memoryUsage();

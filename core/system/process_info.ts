@@ -14,6 +14,8 @@ export interface ProcessInfo {
   readonly heapLimitBytes: number;
   /** A memory limit of the container or service that the runtime has missed when it sized the heap. */
   readonly memoryLimitBytes?: number;
+  /** The memory of the machine; undefined without the permission to read it. */
+  readonly systemMemoryBytes?: number | undefined;
   /** The silence after which the kernel probes a TCP connection, and after which it drops one; if they are known. */
   readonly keepalive?: { readonly idleSeconds: number; readonly dropSeconds: number } | undefined;
   /** The memory that the process uses now. */

@@ -345,7 +345,11 @@ export class EmbeddedDataStore implements DataStore {
   resetStats(): void {
     const { usage, expiry, eviction, lazyRemoval } = this.#parts.engine;
     usage.hits = usage.misses = 0;
-    expiry.expired = eviction.evicted = lazyRemoval.freed = 0;
+    expiry.expired =
+      expiry.expiredFields =
+      eviction.evicted =
+      lazyRemoval.freed =
+        0;
   }
 
   openLink(): DedicatedLink {

@@ -17,6 +17,8 @@ export class Expiry {
   mode: ExpiryMode = ExpiryMode.Remove;
   /** Number of keys removed because they had expired. */
   expired = 0;
+  /** Number of hash fields removed because they had expired. */
+  expiredFields = 0;
   /** Expired keys are removed even if no command looks them up. */
   isSweeping = true;
   /** During CLIENT PAUSE the data stays as it is: there is no sweep, and reads only hide what has expired. */

@@ -206,6 +206,7 @@ export class Keyspace {
       while (removed < wanted) report(fields.removeExpired(id, now, FIELDS_AT_ONCE));
       this.setCount(id, count - removed);
     }
+    expiry.expiredFields += removed;
     expiry.onFieldsExpired?.(this.#database, key, expired === count, named ?? []);
     return removed;
   }

@@ -32,9 +32,12 @@ export class AclLog {
   entries: readonly LogEntry[] = [];
   /** `acllog-max-len`. */
   lengthMax = 128;
+  /** The number of events for each reason since CONFIG RESETSTAT. */
+  readonly counts = new Map<LogEntry["reason"], number>();
   #nextId = 0;
 
   note(entry: Omit<LogEntry, "count" | "firstAt" | "id">): void {
+    this.counts.set(entry.reason, (this.counts.get(entry.reason) ?? 0) + 1);
     const same = this.entries.slice(0, SAME_ENTRIES).find(({ reason, context, object, username, at }) =>
       reason === entry.reason && context === entry.context && object === entry.object && username === entry.username &&
       entry.at - at <= SAME_MS

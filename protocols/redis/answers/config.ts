@@ -362,6 +362,7 @@ function setOne(name: string, parameter: Parameter | undefined, node: NodeView, 
 
 function resetStats({ node, out }: Pick<Call, "node" | "out">): void {
   node.metrics.reset();
+  usersOf(node).log.counts.clear();
   out.status("OK");
 }
 

@@ -2,6 +2,7 @@
  * INFO: the sections that Redis clients and tools read. Statistics about the data come from the datastore, and the rest
  * from this node.
  */
+import { usersOf } from "../acl/users.ts";
 import { isClusterClient } from "./cluster.ts";
 import { modeOf, replicationInfo } from "./role.ts";
 import { decode } from "../../../core/lib/bytes.ts";
@@ -182,6 +183,7 @@ export function memory({ processInfo, metrics: { buffers, logBytes }, dataStore 
   const dataBytes = dataStore.cacheFigures?.().usedBytes;
   const { heapBytes, externalBytes, rssBytes, peakRssBytes } = processInfo.memory();
   const used = heapBytes + externalBytes;
+  const total = processInfo.systemMemoryBytes;
   return [
     ["used_memory", used],
     ["used_memory_human", humanBytes(used)],
@@ -190,6 +192,9 @@ export function memory({ processInfo, metrics: { buffers, logBytes }, dataStore 
     ["used_memory_peak", peakRssBytes],
     ["used_memory_peak_human", humanBytes(peakRssBytes)],
     ...dataBytes === undefined ? [] : [["used_memory_dataset", dataBytes] as const],
+    ...total === undefined
+      ? []
+      : [["total_system_memory", total], ["total_system_memory_human", humanBytes(total)]] as const,
     ["mem_replication_log", logBytes],
     ["mem_buffers", buffers.usedBytes + buffers.deferredReplyBytes + buffers.freeBytes],
     ["mem_heap", heapBytes],
@@ -219,9 +224,10 @@ function persistence({ startedAt }: NodeView): Entries {
 }
 
 function stats(
-  { metrics: { stats, measures, commandStats }, pubsub, dataStore, tracking: { counts } }: NodeView,
+  { metrics: { stats, measures, commandStats }, pubsub, dataStore, tracking: { counts }, auth }: NodeView,
 ): Entries {
   const { latest } = measures.history;
+  const denials = usersOf({ auth }).log.counts;
   const kilobytes = (perSecond: number | null | undefined) => ((perSecond ?? 0) / 1024).toFixed(2);
   return [
     ["total_connections_received", stats.client_accepted],
@@ -244,6 +250,10 @@ function stats(
     ["tracking_total_prefixes", counts.prefixes],
     ["client_output_buffer_limit_disconnections", stats.client_output_limit_closed],
     ["total_error_replies", [...commandStats.errors().values()].reduce((sum, count) => sum + count, 0)],
+    ["acl_access_denied_auth", denials.get("auth") ?? 0],
+    ["acl_access_denied_cmd", denials.get("command") ?? 0],
+    ["acl_access_denied_key", denials.get("key") ?? 0],
+    ["acl_access_denied_channel", denials.get("channel") ?? 0],
     ["latency_99th_usec", measures.clients.latencyUs.percentile(0.99)],
   ];
 }

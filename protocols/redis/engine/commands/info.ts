@@ -19,13 +19,17 @@ const sections: Readonly<Record<string, (engine: Engine, call: Call) => readonly
   ],
   Stats: ({ expiry, eviction, usage }) => [
     `expired_keys:${expiry.expired}`,
+    `expired_subkeys:${expiry.expiredFields}`,
     `evicted_keys:${eviction.evicted}`,
     `keyspace_hits:${usage.hits}`,
     `keyspace_misses:${usage.misses}`,
+    // The engine saves without forking.
+    "total_forks:0",
+    "latest_fork_usec:0",
     // MIGRATE is refused.
     "migrate_cached_sockets:0",
   ],
-  Persistence: ({ file, changeCount, savedAt }) => [
+  Persistence: ({ file, changeCount, savedAt, isFull }) => [
     // A data file already contains every acknowledged write.
     `rdb_changes_since_last_save:${file === undefined ? changeCount : 0}`,
     `rdb_bgsave_in_progress:${file?.syncs.isSaving ? 1 : 0}`,
@@ -33,6 +37,7 @@ const sections: Readonly<Record<string, (engine: Engine, call: Call) => readonly
     `rdb_last_bgsave_status:${file?.syncs.hasSaveFailed ? "err" : "ok"}`,
     `aof_enabled:${file === undefined ? 0 : 1}`,
     `aof_rewrite_in_progress:${file?.compactionPauseMs === undefined ? 0 : 1}`,
+    `aof_last_write_status:${file?.condition.problem === undefined && !isFull ? "ok" : "err"}`,
     ...file === undefined ? [] : [`aof_current_size:${file.segments.bytes}`],
   ],
   Keyspace: ({ datasets }) =>
