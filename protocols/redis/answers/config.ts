@@ -18,6 +18,7 @@ import type { CommandTable } from "../commands/command_table.ts";
 import { datastoreSettings, hiddenSettings, readSettings } from "../datastore_settings.ts";
 import { RespWriter } from "../wire/encode.ts";
 import type { Call, Handler } from "./call.ts";
+import { percentiles } from "./info.ts";
 import { globPattern } from "./commands.ts";
 import { SETTING_LENGTH_MAX, type SettingChange } from "../../../core/contracts/setting.ts";
 import { describeClient } from "../../../core/pipeline/flushes.ts";
@@ -143,8 +144,14 @@ const parameters: Readonly<Record<string, Parameter>> = {
   "cluster-enabled": {
     get: ({ clusterClients, options }) => clusterClients && !options.redisCluster?.hasStandalonePort ? "yes" : "no",
   },
+  "client-query-buffer-limit": { get: ({ options }) => String(options.maxRequestBytes) },
+  "enable-debug-command": { get: ({ options }) => options.allowsDebug ? "yes" : "no" },
+  "latency-tracking": fixed("yes"),
+  "latency-tracking-info-percentiles": fixed(percentiles.join(" ")),
   // Redis parameters for features that a node doesn't have.
   daemonize: fixed("no"),
+  "enable-module-command": fixed("no"),
+  "enable-protected-configs": fixed("no"),
   replicaof: fixed(""),
   slaveof: fixed(""),
   "maxmemory-clients": fixed("0"),

@@ -313,7 +313,7 @@ function errorStats({ metrics: { commandStats } }: NodeView): Entries {
 }
 
 /** Redis' default of latency-tracking-info-percentiles. */
-const percentiles = [50, 99, 99.9];
+export const percentiles = [50, 99, 99.9];
 
 function latencyStats({ metrics: { commandStats } }: NodeView): Entries {
   return commandStats.list().flatMap(({ name, latencyUs }) => {

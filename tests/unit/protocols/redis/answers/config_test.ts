@@ -122,3 +122,13 @@ Deno.test("CONFIG SET tcp-keepalive accepts only the kernel's value, and names t
   assertEquals(client.line("CONFIG SET tcp-keepalive 7200"), "+OK\r\n");
   assertMatch(client.line("CONFIG SET tcp-keepalive 60"), /^-ERR .* net.ipv4.tcp_keepalive_time/);
 });
+
+Deno.test("CONFIG GET has Redis' names for what the node does, and they can't be set", () => {
+  const client = new RedisAnswers();
+  assertEquals(client.line("CONFIG GET enable-debug-command"), bulks("enable-debug-command", "no"));
+  client.node.options.allowsDebug = true;
+  assertEquals(client.line("CONFIG GET enable-debug-command"), bulks("enable-debug-command", "yes"));
+  const limit = String(client.node.options.maxRequestBytes);
+  assertEquals(client.line("CONFIG GET client-query-*"), bulks("client-query-buffer-limit", limit));
+  assertMatch(client.line("CONFIG SET latency-tracking no"), /immutable/);
+});
