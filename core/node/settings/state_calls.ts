@@ -1,20 +1,39 @@
 /** The calls between nodes about the cluster's state, as JSON on the replication links. */
-import {
-  boolean,
-  type InferOutput,
-  literal,
-  number,
-  object,
-  optional,
-  record,
-  safeParse,
-  string,
-  variant,
-} from "valibot";
-import { definitionsSchema, type StateLinks, type StateNode } from "../../contracts/cluster_state.ts";
-import { credentialsSchema } from "../../contracts/credential.ts";
-import { settingsSchema } from "../../contracts/setting.ts";
+import { boolean, literal, number, object, optional, record, safeParse, string, variant } from "valibot";
+import { type Definition, definitionsSchema, type StateLinks, type StateNode } from "../../contracts/cluster_state.ts";
+import { type Credential, credentialsSchema } from "../../contracts/credential.ts";
+import { type Setting, settingsSchema } from "../../contracts/setting.ts";
 import type { Clock } from "../../system/clock.ts";
+
+/** Some or all of the state. Merging it is always safe. */
+export interface Changes {
+  readonly settings: readonly Setting[];
+  readonly credentials: readonly Credential[];
+  readonly users: string;
+  readonly definitions: readonly Definition[];
+}
+
+export type Call =
+  /** The answer has the callee's state if the digests still differ after it has merged `changes`. */
+  | { readonly type: "sync"; readonly digest: string; readonly changes?: Changes | undefined }
+  /** Answered when the earlier callers' turns have ended. */
+  | { readonly type: "queue"; readonly turn: string }
+  /** Answered like `sync`, with a promise to count no earlier ballot. */
+  | { readonly type: "prepare"; readonly turn: string; readonly ballot: number; readonly digest: string }
+  /** Ends a turn. Answered when the changes are stored and applied. */
+  | { readonly type: "commit"; readonly turn: string; readonly changes: Changes }
+  | { readonly type: "abort"; readonly turn: string }
+  /** The answer has the digests of what the callee and its datastore use. */
+  | { readonly type: "inspect" };
+
+export interface Answer {
+  /** The callee's vote. */
+  readonly agrees?: boolean | undefined;
+  /** The highest ballot that the callee knows. */
+  readonly highest?: number | undefined;
+  readonly changes?: Changes | undefined;
+  readonly found?: Readonly<Record<string, string>> | undefined;
+}
 
 const changes = object({
   settings: settingsSchema,
@@ -22,34 +41,20 @@ const changes = object({
   users: string(),
   definitions: definitionsSchema,
 });
-/** Some or all of the state. Merging it is always safe. */
-export type Changes = InferOutput<typeof changes>;
-
 const call = variant("type", [
-  /** The answer has the callee's state if the digests still differ after it has merged `changes`. */
   object({ type: literal("sync"), digest: string(), changes: optional(changes) }),
-  /** Answered when the earlier callers' turns have ended. */
   object({ type: literal("queue"), turn: string() }),
-  /** Answered like `sync`, with a promise to count no earlier ballot. */
   object({ type: literal("prepare"), turn: string(), ballot: number(), digest: string() }),
-  /** Ends a turn. Answered when the changes are stored and applied. */
   object({ type: literal("commit"), turn: string(), changes }),
   object({ type: literal("abort"), turn: string() }),
-  /** The answer has the digests of what the callee and its datastore use. */
   object({ type: literal("inspect") }),
 ]);
-export type Call = InferOutput<typeof call>;
-
 const answer = object({
-  /** For `prepare` and `commit`: the callee's vote. */
   agrees: optional(boolean()),
-  /** The highest ballot that the callee knows. */
   highest: optional(number()),
   changes: optional(changes),
   found: optional(record(string(), string())),
 });
-export type Answer = InferOutput<typeof answer>;
-
 const message = object({ id: number(), call: optional(call), answer: optional(answer) });
 
 /** How often a caller checks whether the nodes that haven't answered are still up. */
@@ -79,7 +84,11 @@ export class StateCalls {
    * Calls the nodes that are up. Resolves when each has answered or is down, or after `limitMs`, which can depend on the
    * answers so far.
    */
-  ask(nodes: readonly StateNode[], callOf: (node: StateNode) => Call, limitMs: (answers: Answers) => number) {
+  ask(
+    nodes: readonly StateNode[],
+    callOf: (node: StateNode) => Call,
+    limitMs: (answers: Answers) => number,
+  ): Promise<Answers> {
     const { links, clock } = this.#parts;
     const { promise, resolve } = Promise.withResolvers<Answers>();
     const [answers, startedAt, ids] = [new Map<string, Answer>(), clock.now(), [] as number[]];
