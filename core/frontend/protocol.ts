@@ -451,6 +451,7 @@ export interface Protocol extends ErrorCodec {
   /**
    * Sets a parameter of the protocol or the datastore on this node. Resolves with the reason if it is refused.
    * `isRestored`: the value was set earlier, so it must not lower a memory limit that has since been raised at a server.
+   * It is undefined for a value that the cluster doesn't have yet.
    */
   setParameter?(
     name: string,

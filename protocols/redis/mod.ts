@@ -31,7 +31,7 @@ import { datastoreMessages } from "./server/datastore_messages.ts";
 import { closeFormerUsers } from "./answers/acl.ts";
 import { askNoTouch } from "./answers/client.ts";
 import { askKeysInSlot, isClusterClient, slotCodec } from "./answers/cluster.ts";
-import { askSettings, restoreParameter, setParameter } from "./answers/config.ts";
+import { askSettings, restoreParameter, setParameter, whyTooNew } from "./answers/config.ts";
 import { askInfo } from "./answers/info.ts";
 import { handoverCodec, lostMessages } from "./answers/sentinel.ts";
 import { findWatched, readWatched } from "./watched.ts";
@@ -242,6 +242,8 @@ export class RedisProtocol implements Protocol {
     datastore: Pick<Replica, "send">,
     isRestored?: boolean,
   ): Promise<string | undefined> {
+    const problem = isRestored === undefined ? whyTooNew(name, value, node) : undefined;
+    if (problem !== undefined) return Promise.resolve(problem);
     return (isRestored ? restoreParameter : setParameter)(name, value, node, datastore, this.table);
   }
   ask(request: Request, client: ClientView, node: NodeView): Query | undefined {

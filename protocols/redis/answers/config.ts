@@ -243,15 +243,23 @@ function failure(name: string, problem: string): string {
 }
 
 /** Returns the error for a value that other nodes can't take, as one that doesn't fit into the reports between them. */
-export function checkShared(args: readonly string[], { settings, ring, dataStore }: NodeView): string | undefined {
-  const hasLaterEvents = pairsIn(args).some(([name, value = ""]) => name === EVENTS && /[ocSTIV]/.test(value));
-  if (hasLaterEvents && dataStore.keyCount !== undefined && ring.knowsLaterEvents === false) {
-    return failure(EVENTS, "the classes o, c, S, T, I and V need cluster version 0.7");
+export function checkShared(args: readonly string[], node: NodeView): string | undefined {
+  const { settings } = node;
+  for (const [name, value = ""] of pairsIn(args)) {
+    const problem = whyTooNew(name, value, node);
+    if (problem !== undefined) return failure(name, problem);
   }
   const lengthMax = (name: string) =>
     name !== "requirepass" ? SETTING_LENGTH_MAX : settings.sharesPassword ? CREDENTIAL_LENGTH_MAX : Infinity;
   const [name] = pairsIn(args).find(([name, value = ""]) => value.length > lengthMax(name)) ?? [];
   return name === undefined ? undefined : failure(name, `argument must have at most ${lengthMax(name)} characters`);
+}
+
+/** Why nodes of the cluster version can't take a value; undefined if they can. */
+export function whyTooNew(name: string, value: string, { ring, dataStore }: NodeView): string | undefined {
+  const isTooNew = name === EVENTS && /[ocSTIV]/.test(value) && dataStore.keyCount !== undefined &&
+    ring.knowsLaterEvents === false;
+  return isTooNew ? "the classes o, c, S, T, I and V need cluster version 0.7" : undefined;
 }
 
 /** See `Protocol.setParameter`. */

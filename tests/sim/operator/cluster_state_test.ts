@@ -161,6 +161,7 @@ testOn("users and libraries outlast all servers", { store: "redis" }, async (wor
 testOn("an upgrade adopts the libraries and users", { flags: { hold_upgrade: "true" } }, async (world, a, b, c) => {
   await call(a, load(1), load(7, "other", "f"), "ACL SETUSER ann on");
   assertEquals(a.volume!.nodeFile!.state, undefined);
+  assertMatch(await a.run("config set notify-keyspace-events=Ko", 30_000) ?? "", /400/);
   await a.adminClient().getText("/upgrade/finish");
   assert(
     await world.until(() => [a, b, c].every(({ volume }) => volume!.nodeFile!.state?.isComplete === true), 30_000),
