@@ -387,8 +387,8 @@ export interface PubSubCodec {
   writeMessage(request: Request, pattern: Uint8Array | undefined, replyFormat: number, out: ByteWriter): void;
   /** False if the script that this request runs is known to publish no message. */
   mayPublish(request: Request): boolean;
-  /** The messages that announce a failover from `lost` to `next`. `names` are those of the option sentinel_masters. */
-  lostMessages(lost: ClientAddress, next: ClientAddress, names: readonly string[]): readonly Request[];
+  /** The messages that announce a failover. `names`: the option sentinel_masters. `isLost`: `from` doesn't serve. */
+  switchMessages(from: ClientAddress, to: ClientAddress, names: readonly string[], isLost: boolean): readonly Request[];
   /** False if no keyspace event can match this channel or pattern. */
   mayMatchEvents(name: Uint8Array, kind: ChannelKind): boolean;
   readonly messages: MessageCodec;

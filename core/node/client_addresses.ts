@@ -1,6 +1,7 @@
 /**
  * Where clients can connect: to this node, and to the others, which report their addresses and whether they are ready
- * (peers.ts). When a node can't serve clients any more, this node's clients are notified (`PubSubCodec.lostMessages`).
+ * (peers.ts). This node's subscribers are notified when a node can't serve clients any more, and when another node
+ * becomes the preferred one (`PubSubCodec.switchMessages`).
  */
 import type { DataStore } from "../contracts/datastore.ts";
 import { Kinds, type NodeState } from "../contracts/node_state.ts";
@@ -40,6 +41,8 @@ export class ClientAddresses {
     string,
     { readonly address: ClientAddress; readonly at: number; readonly isWorker: boolean }
   >();
+  /** The node that subscribers take for the master, by the `host:port` of its peer port. */
+  #master: string | undefined;
   #wasReady = false;
 
   constructor(node: AddressedNode) {
@@ -125,7 +128,7 @@ export class ClientAddresses {
     const { topology: { localRacks, remoteRacks }, options, logs } = this.#node;
     for (const racks of [localRacks, ...remoteRacks]) {
       const ready = racks.flatMap(({ nodes }) => nodes).filter((node) => this.isReady(node));
-      const found = (options.sentinelSpread ? ready : inCommonOrder(ready, logs.status.solePrimary))
+      const found = (options.sentinelSpread ? ready : inCommonOrder(ready, logs.status.firstPrimary))
         .flatMap((node) => this.addressOf(node, end, kind) ?? []);
       // The workers of a machine have the same address.
       if (found.length > 0) return [...new Map(found.map((address) => [addressOf(address), address])).values()];
@@ -150,7 +153,7 @@ export class ClientAddresses {
   /** To be called a few times per second. */
   update(): void {
     this.reportChange();
-    const { topology: { localRacks, local }, parts: { protocol }, pubsub, clock, options } = this.#node;
+    const { topology: { localRacks, local }, parts: { protocol }, logs, clock, options } = this.#node;
     if (protocol.pubsub === undefined) return;
     const now = clock.now();
     const usesTls = options.listen?.kind !== "tcp";
@@ -164,15 +167,41 @@ export class ClientAddresses {
       this.#seen.delete(name);
       const isShared = [...this.#seen.values()].some((other) => addressOf(other.address) === addressOf(address));
       if (isShared && isWorker) continue;
-      // A message is the same for all subscribers, so it uses the address that suits the newest subscriber.
-      const subscriber = [...this.#node.clients.list()].findLast((client) => pubsub.isSubscriber(client));
-      const [next] = subscriber === undefined
-        ? this.#readyFor({ host: local.host, usesTls })
-        : this.find(subscriber.local);
-      if (next === undefined) continue;
-      for (const message of protocol.pubsub.lostMessages(address, next, options.sentinelMasters ?? [])) {
-        pubsub.deliver(message, true);
+      if (name === this.#master) {
+        const ready = localRacks.flatMap(({ nodes }) => nodes).filter((node) => this.isReady(node));
+        const [next] = inCommonOrder(ready, logs.status.firstPrimary);
+        this.#master = next && addressOf(next);
       }
+      this.#announce(address, this.#readyFor(this.#subscriberEnd)[0], true);
+    }
+    if (!options.sentinelSpread) this.#followPrimary();
+  }
+  /** Announces that the primary has moved away from a node that still serves, as after SENTINEL FAILOVER. */
+  #followPrimary(): void {
+    const { topology: { nodes }, logs: { status: { firstPrimary: primary } } } = this.#node;
+    if (primary === undefined || addressOf(primary) === this.#master || !this.isReady(primary)) return;
+    const former = nodes.find((node) => addressOf(node) === this.#master);
+    const isServing = former !== undefined && this.isReady(former);
+    // Within `LOST_MS`, the former master is either back, or announced as lost.
+    if (!isServing && this.#master !== undefined && this.#seen.has(this.#master)) return;
+    this.#master = addressOf(primary);
+    if (!isServing) return;
+    const end = this.#subscriberEnd;
+    const [from, to] = [this.addressOf(former, end), this.addressOf(primary, end)];
+    // The workers of a machine have the same address.
+    if (from !== undefined && to !== undefined && addressOf(from) !== addressOf(to)) this.#announce(from, to, false);
+  }
+  /** A message is the same for all subscribers, so it uses the addresses that suit the newest one. */
+  get #subscriberEnd(): ClientEnd {
+    const { clients, pubsub, topology: { local }, options } = this.#node;
+    const subscriber = [...clients.list()].findLast((client) => pubsub.isSubscriber(client));
+    return subscriber ? this.endOf(subscriber.local) : { host: local.host, usesTls: options.listen?.kind !== "tcp" };
+  }
+  #announce(from: ClientAddress, to: ClientAddress | undefined, isLost: boolean): void {
+    const { parts: { protocol }, pubsub, options: { sentinelMasters = [] } } = this.#node;
+    if (to === undefined) return;
+    for (const message of protocol.pubsub!.switchMessages(from, to, sentinelMasters, isLost)) {
+      pubsub.deliver(message, true);
     }
   }
 }

@@ -33,7 +33,7 @@ import { askNoTouch } from "./answers/client.ts";
 import { askKeysInSlot, isClusterClient, slotCodec } from "./answers/cluster.ts";
 import { askSettings, restoreParameter, setParameter, whyTooNew } from "./answers/config.ts";
 import { askInfo } from "./answers/info.ts";
-import { handoverCodec, lostMessages } from "./answers/sentinel.ts";
+import { handoverCodec, switchMessages } from "./answers/sentinel.ts";
 import { findWatched, readWatched } from "./watched.ts";
 import { readSync, readWait } from "./answers/waits.ts";
 import { askOthers } from "./answers/workers.ts";
@@ -185,7 +185,7 @@ export class RedisProtocol implements Protocol {
   readonly pubsub: PubSubCodec = {
     writeMessage,
     mayPublish: (request) => this.#mayPublish(request),
-    lostMessages: (lost, next, names) => lostMessages(lost, next, names, this.table),
+    switchMessages: (...args) => switchMessages(...args, this.table),
     mayMatchEvents,
     messages: messageCodec(this.createRequestParser({ maxRequestBytes: Infinity })),
     datastoreMessages: datastoreMessages(this.table, handshake),

@@ -1,6 +1,6 @@
 /** Which node SENTINEL names as the master. */
 import { assertEquals, assertMatch, assertNotEquals } from "@std/assert";
-import { racks, SimCluster } from "../support/sim_cluster.ts";
+import { racks, show, SimCluster } from "../support/sim_cluster.ts";
 import { nodeOf } from "../support/state_cluster.ts";
 
 const addressOf = (index: number) => `[10.0.0.${index + 1} 8102]`;
@@ -75,6 +75,47 @@ Deno.test("SENTINEL FAILOVER moves the primary of each shard", async () => {
   await cluster.clock.run(3000);
   assertEquals(leaders().map((index) => before.includes(index)), [false, false]);
 });
+
+for (const [shards, isHeld] of [[1, false], [2, false], [2, true]] as const) {
+  const name = `every node announces each new master once: ${3 * shards} nodes${isHeld ? ", during an upgrade" : ""}`;
+  Deno.test(name, async () => {
+    await using cluster = await SimCluster.start(racks(3, shards), { delayMs: 1, conf: { holdUpgrade: isHeld } });
+    await cluster.ready();
+    await cluster.clock.run(3000);
+    const subscribers = new Map<number, Awaited<ReturnType<SimCluster["connect"]>>>();
+    for (let node = 0; node < 3 * shards; node++) {
+      subscribers.set(node, await cluster.connect(node));
+      await subscribers.get(node)!.call("PSUBSCRIBE", "*");
+    }
+    const master = async () => {
+      const named = await namedBy(cluster, subscribers.keys());
+      assertEquals(named.length, 1);
+      return named[0]!.slice(1, -1);
+    };
+    const assertMessages = (...expected: string[]) => {
+      for (const { arrived } of subscribers.values()) {
+        assertEquals(arrived.splice(0).map(({ items }) => items!.slice(2).map(show).join(" ")), expected);
+      }
+    };
+    let former = await master();
+    for (const node of isHeld ? [] : [0, 2]) {
+      assertEquals(await cluster.call(node, "SENTINEL", "FAILOVER", "mymaster"), "OK");
+      const next = await master();
+      assertNotEquals(next, former);
+      await cluster.clock.run(10_000);
+      assertMessages(
+        `+switch-master mymaster ${former} ${next}`,
+        `+slave slave ${former.replace(" ", ":")} ${former} @ mymaster ${next}`,
+      );
+      former = next;
+    }
+    const lost = subscribers.keys().find((node) => addressOf(node) === `[${former}]`)!;
+    subscribers.delete(lost);
+    await cluster.crash(lost);
+    await cluster.clock.run(5000);
+    assertMessages(`+sdown master mymaster ${former}`, `+switch-master mymaster ${former} ${await master()}`);
+  });
+}
 
 Deno.test("SENTINEL FAILOVER is refused without a fit replica, and during an upgrade", async () => {
   await using cluster = await SimCluster.start(racks(3), { delayMs: 1 });

@@ -1,4 +1,5 @@
 /** Read-only queries about a node's replicas and its peers, for readiness checks, shutdown and the stats port. */
+import { Feature } from "../../contracts/cluster_version.ts";
 import type { Consistency } from "../../pipeline/consistency.ts";
 import { type DatacenterBacklog, type Settling, sumOfBacklogs } from "../../reports/datacenter_status.ts";
 import type { Contact, Fault } from "../../reports/health.ts";
@@ -137,10 +138,14 @@ export class ReplicationStatus {
     }
     return whyUnavailable(log, logs.node, isWrite, level, (peer) => this.#reports.lacksMajority(peer, id));
   }
-  /** The last known primary in this datacenter, if a single log covers all keys. */
-  get solePrimary(): TopologyNode | undefined {
-    const peer = this.#routing.ids.length === 1
-      ? this.#logs.running?.table.coordinatorOf(this.#routing.ids[0]!)?.known.peer
+  /**
+   * The last known primary of this datacenter's first replica set. With several sets, it is undefined before cluster
+   * version 0.7: earlier versions don't name it to Sentinel clients, and all nodes have to name the same master.
+   */
+  get firstPrimary(): TopologyNode | undefined {
+    const { ids } = this.#routing;
+    const peer = ids.length === 1 || (ids.length > 1 && this.#reconfigurator.version.allows(Feature.RequestedHandover))
+      ? this.#logs.running?.table.coordinatorOf(ids[0]!)?.known.peer
       : undefined;
     return peer === undefined
       ? undefined

@@ -129,17 +129,20 @@ export const handoverCodec: HandoverCodec = {
   },
 };
 
-/** The messages by which clients learn that a node is lost. They may connect to `next` instead. */
-export function lostMessages(
-  lost: ClientAddress,
-  next: ClientAddress,
+/** See `PubSubCodec.switchMessages`. node-redis misses +switch-master, and reacts to +sdown and +slave. */
+export function switchMessages(
+  from: ClientAddress,
+  to: ClientAddress,
   names: readonly string[],
+  isLost: boolean,
   table: CommandTable,
 ): Request[] {
   const build = (channel: string, text: string) => buildRequest(table.find("publish")!, "PUBLISH", channel, text);
-  return (names.length === 0 ? [DEFAULT_NAME] : names).flatMap((name) => [
-    // node-redis listens only for +sdown.
-    build("+sdown", `master ${name} ${lost.host} ${lost.port}`),
-    build("+switch-master", `${name} ${lost.host} ${lost.port} ${next.host} ${next.port}`),
-  ]);
+  const [former, next] = [from, to].map(({ host, port }) => `${host} ${port}`);
+  return (names.length === 0 ? [DEFAULT_NAME] : names).flatMap((name) => {
+    const switched = build("+switch-master", `${name} ${former} ${next}`);
+    return isLost
+      ? [build("+sdown", `master ${name} ${former}`), switched]
+      : [switched, build("+slave", `slave ${from.host}:${from.port} ${former} @ ${name} ${next}`)];
+  });
 }

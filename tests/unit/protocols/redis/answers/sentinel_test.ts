@@ -21,7 +21,7 @@ Deno.test("a lost node is announced as one that sentinels have replaced", () => 
   const protocol = new RedisProtocol();
   const [lost, next] = [{ host: "10.0.0.2", port: 1 }, { host: "10.0.0.1", port: 2 }];
   const textOf = (names: readonly string[]) =>
-    protocol.pubsub.lostMessages(lost, next, names).map((message) =>
+    protocol.pubsub.switchMessages(lost, next, names, true).map((message) =>
       [1, 2].map((arg) => new TextDecoder().decode(message.arg(arg))).join(" ")
     );
   assertEquals(textOf([]), ["+sdown master mymaster 10.0.0.2 1", "+switch-master mymaster 10.0.0.2 1 10.0.0.1 2"]);
