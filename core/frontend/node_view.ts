@@ -237,14 +237,26 @@ export interface RingStatusView {
   otherMachines?(): readonly Pick<Replica, "send">[];
 }
 
+/** Totals over a node's clients. */
+export interface ClientCensus {
+  /** The largest request buffer of a client, and the most reply bytes that one hasn't read. */
+  readonly inputBytesMax: number;
+  readonly outputBytesMax: number;
+  /** The memory for requests, transactions and replies: of ordinary clients, and of plain replicas. */
+  readonly normalBytes: number;
+  readonly replicaBytes: number;
+  /** The number of clients that watch keys. */
+  readonly watching: number;
+}
+
 /** A node's client connections and their limits. Changes apply to the next request or connection. */
 export interface ClientsView {
   /** Takes time for each client, so it isn't for commands that clients send when they connect. */
   list(): Iterable<ClientView>;
   readonly count: number;
   find(id: number): ClientView | undefined;
-  /** The most unread bytes that a client had at the last periodic check. */
-  readonly recentOutputBytesMax: number;
+  /** The result of the last periodic check, because libraries send INFO whenever they connect. */
+  readonly census: ClientCensus;
   /** Maximum number of clients; 0 for no limit. */
   max: number;
   /** Time after which an idle client is closed; 0 for never. */

@@ -156,6 +156,10 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
     const { start, end } = this.#parser.request;
     return end - start === this.#lastReadBytes && this.#in.start === this.#in.end && this.replies.count === 0;
   }
+  /** The size of the buffer for requests. */
+  get inputBytes(): number {
+    return this.#in.bytes.length;
+  }
   get outputBytes(): number {
     return this.#out.pendingBytes + this.earlyBytes;
   }
@@ -222,6 +226,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
         tick.begin();
         if (!isPeer) tick.budget.countRead();
         stats.bytes_in += count;
+        stats.socket_reads++;
         this.lastRequestAt = tick.now;
         if (needed >= LARGE_BYTES) this.#expectFrame(needed, count);
         const wasIdle = this.replies.count === 0;
@@ -354,6 +359,9 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
     else this.evict("there was no memory for a message that had to wait for replies");
   }
 
+  countEviction(): void {
+    this.#parts.stats.client_evicted++;
+  }
   evict(reason: string, severity: Severity = "warn"): void {
     logClosed(this, this.#parts.node, reason, severity);
     this.#hasFailed = true;
@@ -372,6 +380,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
   }
   onSent(count: number): void {
     this.#parts.stats.bytes_out += count;
+    this.#parts.stats.socket_writes++;
     this.#wake();
   }
   onDrained(): void {

@@ -17,6 +17,8 @@ export interface Evictable {
   readonly output: Pick<OutputMeter, "stuckMs">;
   /** Closes the connection and logs the reason. */
   evict(reason: string): void;
+  /** Called before `evict`, which has other callers too. */
+  countEviction?(): void;
 }
 
 /** Connections that are still reading may exceed the budget by this much in total. */
@@ -105,6 +107,7 @@ export class Eviction {
 
   #evict(connection: Evictable, reason: string): void {
     this.count++;
+    connection.countEviction?.();
     connection.evict(`${reason} while memory was short (buffer_budget)`);
   }
 }

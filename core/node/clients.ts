@@ -3,7 +3,7 @@ import type { ClientConnection } from "../net/client_connection.ts";
 import { sweepClient } from "../net/connection_sweep.ts";
 import type { ClientWatch, NodeOptions, NodeParts } from "./options.ts";
 import type { Ports } from "./ports.ts";
-import type { ClientsView, NodeView } from "../frontend/node_view.ts";
+import type { ClientCensus, ClientsView, NodeView } from "../frontend/node_view.ts";
 import type { OutputLimits } from "../pipeline/output_limits.ts";
 import { ClientUsage, type ClientUsageJson } from "../stats/client_usage.ts";
 
@@ -17,7 +17,7 @@ export class Clients implements ClientsView {
   max: number;
   idleMsMax: number;
   outputLimits: OutputLimits;
-  recentOutputBytesMax = 0;
+  census: ClientCensus = censusOf([]);
   readonly usage: ClientUsage;
   readonly #node: ClientsNode;
 
@@ -45,11 +45,9 @@ export class Clients implements ClientsView {
 
   /** Closes the clients that are idle or too slow. To be called a few times per second. */
   sweep(now: number): void {
-    this.recentOutputBytesMax = 0;
-    for (const client of this.list()) {
-      this.recentOutputBytesMax = Math.max(this.recentOutputBytesMax, client.outputBytes);
-      sweepClient(client, this.#node, now);
-    }
+    const clients = this.list();
+    this.census = censusOf(clients);
+    for (const client of clients) sweepClient(client, this.#node, now);
   }
 
   /** Configures the rate limit, the usage accounting and the audit log for client requests. */
@@ -66,4 +64,15 @@ export class Clients implements ClientsView {
     };
     gate.update();
   }
+}
+
+function censusOf(clients: readonly ClientConnection[]): ClientCensus {
+  const census = { inputBytesMax: 0, outputBytesMax: 0, normalBytes: 0, replicaBytes: 0, watching: 0 };
+  for (const { inputBytes, outputBytes, queuedBytes, session, watchedKeys } of clients) {
+    census.inputBytesMax = Math.max(census.inputBytesMax, inputBytes);
+    census.outputBytesMax = Math.max(census.outputBytesMax, outputBytes);
+    census[session.isReplica ? "replicaBytes" : "normalBytes"] += inputBytes + outputBytes + queuedBytes;
+    if (watchedKeys !== undefined) census.watching++;
+  }
+  return census;
 }

@@ -68,6 +68,9 @@ export class PubSub {
   get hasSubscribers(): boolean {
     return this.#clients.size > 0;
   }
+  get subscriberCount(): number {
+    return this.#clients.size;
+  }
   isSubscriber(client: Subscriber): boolean {
     return this.#clients.has(client);
   }

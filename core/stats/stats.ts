@@ -33,6 +33,15 @@ export class Stats {
   client_protocol_errors = 0;
   /** Clients closed because they did not read their replies or messages. */
   client_output_limit_closed = 0;
+  /** Clients closed because they held memory that others waited for. */
+  client_evicted = 0;
+  /** Reads from sockets, and writes to them. */
+  socket_reads = 0;
+  socket_writes = 0;
+  /** Plain replicas that got all keys, that resumed, and that asked to resume but got all keys. */
+  sync_full = 0;
+  sync_partial_ok = 0;
+  sync_partial_err = 0;
   /** Requests of any kind. */
   client_requests = 0;
   bytes_in = 0;

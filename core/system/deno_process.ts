@@ -60,6 +60,10 @@ export function denoProcess(): ProcessInfo {
       const { user, system } = readOr({ user: 0, system: 0 }, () => process.cpuUsage());
       return { userSeconds: user / 1e6, systemSeconds: system / 1e6 };
     },
+    threadCpu() {
+      const used = readOr(undefined, () => process.threadCpuUsage?.());
+      return used && { userSeconds: used.user / 1e6, systemSeconds: used.system / 1e6 };
+    },
   };
 }
 

@@ -26,7 +26,14 @@ export interface ProcessInfo {
     readonly externalBytes: number;
   };
   /** The CPU time that the process has used. */
-  cpu(): { readonly userSeconds: number; readonly systemSeconds: number };
+  cpu(): CpuTime;
+  /** The part of `cpu` that the thread of the event loop has used; undefined if the runtime doesn't tell. */
+  threadCpu?(): CpuTime | undefined;
+}
+
+export interface CpuTime {
+  readonly userSeconds: number;
+  readonly systemSeconds: number;
 }
 
 const HEAP_BYTES_MIN = 262 * 2 ** 20;

@@ -1,5 +1,5 @@
 /** Counters of INFO that exporters read. */
-import { assertEquals } from "@std/assert";
+import { assert, assertAlmostEquals, assertEquals } from "@std/assert";
 import { racks, SimCluster } from "../support/sim_cluster.ts";
 
 Deno.test("INFO counts expired fields and denials, until CONFIG RESETSTAT", async () => {
@@ -17,4 +17,71 @@ Deno.test("INFO counts expired fields and denials, until CONFIG RESETSTAT", asyn
   assertEquals(await counts(), [2, 1, 3, 4, 5]);
   await cluster.call(0, "CONFIG", "RESETSTAT");
   assertEquals(await counts(), [0, 0, 0, 0, 0]);
+});
+
+async function numbersOf(cluster: SimCluster, ...names: string[]): Promise<number[]> {
+  const info = await cluster.call(0, "INFO");
+  return names.map((name) => Number(new RegExp(`\\b${name}[:=](-?\\d+)`).exec(info.replaceAll("\\x0a", " "))?.[1]));
+}
+
+Deno.test("INFO counts subscribers and watchers", async () => {
+  await using cluster = await SimCluster.start(racks(1));
+  await cluster.ready();
+  const counts = () => numbersOf(cluster, "pubsub_clients", "watching_clients");
+  const [subscriber, watcher] = [await cluster.connect(0), await cluster.connect(0)];
+  await subscriber.call("SUBSCRIBE", "a");
+  await watcher.call("WATCH", "a", "b");
+  await cluster.clock.run(500);
+  assertEquals(await counts(), [1, 1]);
+  const [few] = await numbersOf(cluster, "mem_clients_normal");
+  for (let i = 0; i < 3; i++) await (await cluster.connect(0)).call("WATCH", "a");
+  subscriber.close();
+  await watcher.call("UNWATCH");
+  await cluster.clock.run(500);
+  assertEquals(await counts(), [0, 3]);
+  assert((await numbersOf(cluster, "mem_clients_normal"))[0]! > few!);
+});
+
+Deno.test("INFO has the peak of the data, the memory of scripts and the average time to live", async () => {
+  await using cluster = await SimCluster.start(racks(1));
+  await cluster.ready();
+  const client = await cluster.connect(0);
+  await client.call("SET", "large", "x".repeat(500_000));
+  await client.call("DEL", "large");
+  const [used, peak] = await numbersOf(cluster, "used_memory", "used_memory_peak");
+  assertAlmostEquals(peak! - used!, 500_000, 10_000);
+  await client.call("EVAL", "return 1", 0);
+  const [texts, lua] = await numbersOf(cluster, "used_memory_scripts_eval", "used_memory_lua");
+  assertEquals([texts, lua! > 0], ["return 1".length, true]);
+  await client.pipeline(Array.from({ length: 2000 }, (_, i) => ["SET", i, 1, "EX", 1000 + i * 7 % 2000]));
+  assertAlmostEquals((await numbersOf(cluster, "avg_ttl"))[0]!, 2_000_000, 100_000);
+});
+
+Deno.test("INFO counts saves, rewrites, replicas and socket calls, until CONFIG RESETSTAT", async () => {
+  await using cluster = await SimCluster.start(racks(1), { hasDisks: true });
+  await cluster.ready();
+  const counts = () => numbersOf(cluster, "rdb_saves", "aof_rewrites", "sync_full", "sync_partial_err");
+  const times = () =>
+    numbersOf(
+      cluster,
+      ...["last", "current"].flatMap((run) => [`rdb_${run}_bgsave_time_sec`, `aof_${run}_rewrite_time_sec`]),
+    );
+  const calls = () => numbersOf(cluster, "total_reads_processed", "total_writes_processed");
+  assertEquals(await times(), [-1, -1, -1, -1]);
+  for (let i = 0; i < 100; i++) await cluster.call(0, "SET", i, 1);
+  for (const command of ["BGSAVE", "BGREWRITEAOF", "BGSAVE"]) {
+    await cluster.call(0, command);
+    await cluster.clock.run(2000);
+  }
+  for (const id of ["?", "unknown"]) (await cluster.connect(0)).send([["PSYNC", id, -1]]);
+  await cluster.clock.run(100);
+  assertEquals([await counts(), await times()], [[2, 1, 2, 1], [0, 0, -1, -1]]);
+  assert((await calls()).every((count) => count > 100));
+  await cluster.call(0, "CONFIG", "RESETSTAT");
+  assertEquals(await counts(), [0, 0, 0, 0]);
+  assert((await calls()).every((count) => count < 100));
+  await cluster.stop(0);
+  await cluster.restart(0);
+  await cluster.ready();
+  assertEquals(await numbersOf(cluster, "rdb_last_load_keys_loaded"), [100]);
 });

@@ -362,6 +362,7 @@ Deno.test("a node leaves replies in the engine's sockets when its buffer budget 
   // Half of the budget, and one reply on each of up to three links.
   assert(peakBytes > 4 * LARGE && peakBytes < (4 + 2 * 3) * LARGE, `${peakBytes} bytes were used`);
   assert(backpressure.evictions > 0);
+  assertEquals(running.node.metrics.stats.client_evicted, backpressure.evictions);
   assert(logger.lines.some((text) => text.includes("while memory was short")));
   for (const { connection } of [client!, ...stuckClients]) connection.close();
   await running.stop();

@@ -74,7 +74,7 @@ export class TestNodeView implements NodeView {
     max: 0,
     idleMsMax: 0,
     outputLimits: defaultOutputLimits,
-    recentOutputBytesMax: 0,
+    census: { inputBytesMax: 0, outputBytesMax: 0, normalBytes: 0, replicaBytes: 0, watching: 0 },
     list: () => this.open,
     find: (id) => this.open.find((client) => client.id === id),
     get count() {

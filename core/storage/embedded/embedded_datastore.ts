@@ -343,13 +343,13 @@ export class EmbeddedDataStore implements DataStore {
   }
 
   resetStats(): void {
-    const { usage, expiry, eviction, lazyRemoval } = this.#parts.engine;
+    const { engine } = this.#parts;
+    const { usage, expiry, eviction, lazyRemoval, arena, file } = engine;
     usage.hits = usage.misses = 0;
-    expiry.expired =
-      expiry.expiredFields =
-      eviction.evicted =
-      lazyRemoval.freed =
-        0;
+    expiry.expired = expiry.expiredFields = 0;
+    eviction.evicted = engine.evictedScripts = 0;
+    lazyRemoval.freed = arena.relocations = 0;
+    if (file !== undefined) file.syncs.saves.count = file.compactions.count = 0;
   }
 
   openLink(): DedicatedLink {
@@ -420,6 +420,7 @@ export class EmbeddedDataStore implements DataStore {
       this.#reportFailure(1, error);
       return new Failure(FailureKind.Storage, "Storage", messageOf(error));
     }
+    if (isWrite) engine.notePeak();
     const end = out.length;
     out.length = start;
     if (this.#largeReads.mustWait(request, end - start)) return undefined;

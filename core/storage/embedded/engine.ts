@@ -92,6 +92,16 @@ export class Engine {
   followerRoom = Infinity;
   /** Number of scripts that EVALSHA finds. */
   cachedScripts = 0;
+  /** Number of scripts that were dropped to make room for others. */
+  evictedScripts = 0;
+  /** The memory of the scripts' texts, and of the interpreters for scripts and for functions. */
+  scriptBytes: () => { readonly texts: number; readonly scripts: number; readonly functions: number } = () => ({
+    texts: 0,
+    scripts: 0,
+    functions: 0,
+  });
+  /** The most memory that the data had after a tick, or after a write that needed no commit. */
+  peakBytes = 0;
   /** Number of databases that clients can select. It must not change once requests run. */
   databases: number;
   /** The databases by number; undefined for one that wasn't used yet. */
@@ -253,7 +263,12 @@ export class Engine {
   }
   /** Ends a tick: writes its changes to the file. If that throws, they stay buffered for the next commit. */
   commit(): void {
+    this.notePeak();
     this.file?.commit();
+  }
+  notePeak(): void {
+    const { usedBytes } = this.arena;
+    if (usedBytes > this.peakBytes) this.peakBytes = usedBytes;
   }
   /** Background work. To be called often, but not within a tick that has made changes. */
   maintain(): void {

@@ -37,7 +37,8 @@ const sections: readonly Section[] = [
   {
     name: "Stats",
     read: stats,
-    stored: /^expire|^evicted_keys|eviction_exceeded|^keyspace_|fork|active_defrag|^dump_payload|^migrate_cached/,
+    stored:
+      /^expire|^evicted_(keys|scripts)|eviction_exceeded|^keyspace_|fork|active_defrag|^dump_payload|^migrate_cached/,
   },
   { name: "Replication", read: (_, caller) => replicationInfo(caller) },
   { name: "CPU", read: cpu },
@@ -46,7 +47,7 @@ const sections: readonly Section[] = [
   { name: "Cluster", read: (_, caller) => [["cluster_enabled", isClusterClient(caller) ? 1 : 0]] },
   { name: "Keyspace", read: keyspace },
   { name: "Commandstats", isLong: true, read: commandStats },
-  { name: "Errorstats", isLong: true, read: errorStats },
+  { name: "Errorstats", read: errorStats },
   { name: "Latencystats", isLong: true, read: latencyStats },
 ];
 
@@ -158,14 +159,19 @@ function server(node: NodeView, caller: Caller): Entries {
     ["server_time_usec", Math.floor(clock.wall() * 1000)],
     ["uptime_in_seconds", uptimeSeconds],
     ["uptime_in_days", Math.floor(uptimeSeconds / 86400)],
+    ["io_threads_active", 0],
   ];
 }
 
 function clients(node: NodeView): Entries {
+  const { census } = node.clients;
   return [
     ["connected_clients", node.clients.count],
     ["maxclients", node.clients.max],
-    ["client_recent_max_output_buffer", node.clients.recentOutputBytesMax],
+    ["client_recent_max_input_buffer", census.inputBytesMax],
+    ["client_recent_max_output_buffer", census.outputBytesMax],
+    ["pubsub_clients", node.pubsub.subscriberCount],
+    ["watching_clients", census.watching],
     ["tracking_clients", node.tracking.counts.clients],
     ["blocked_clients", node.gate.waitingCount],
   ];
@@ -179,8 +185,10 @@ export function humanBytes(bytes: number): string {
 }
 
 /** The Memory section, which MEMORY STATS also uses. With the embedded engine, process memory includes the data. */
-export function memory({ processInfo, metrics: { buffers, logBytes }, dataStore }: NodeView): Entries {
-  const dataBytes = dataStore.cacheFigures?.().usedBytes;
+export function memory(
+  { processInfo, metrics: { buffers, logBytes }, dataStore, clients: { census } }: NodeView,
+): Entries {
+  const data = dataStore.cacheFigures?.();
   const { heapBytes, externalBytes, rssBytes, peakRssBytes } = processInfo.memory();
   const used = heapBytes + externalBytes;
   const total = processInfo.systemMemoryBytes;
@@ -191,42 +199,38 @@ export function memory({ processInfo, metrics: { buffers, logBytes }, dataStore 
     ["used_memory_rss_human", humanBytes(rssBytes)],
     ["used_memory_peak", peakRssBytes],
     ["used_memory_peak_human", humanBytes(peakRssBytes)],
-    ...dataBytes === undefined ? [] : [["used_memory_dataset", dataBytes] as const],
+    ...data === undefined ? [] : [["used_memory_dataset", data.usedBytes], ["maxmemory", data.limitBytes], [
+      "maxmemory_human",
+      humanBytes(data.limitBytes),
+    ]] as const,
     ...total === undefined
       ? []
       : [["total_system_memory", total], ["total_system_memory_human", humanBytes(total)]] as const,
     ["mem_replication_log", logBytes],
     ["mem_buffers", buffers.usedBytes + buffers.deferredReplyBytes + buffers.freeBytes],
     ["mem_heap", heapBytes],
+    ["mem_replication_backlog", logBytes],
+    ["mem_clients_normal", census.normalBytes],
+    ["mem_clients_slaves", census.replicaBytes],
     ["mem_fragmentation_ratio", (rssBytes / used).toFixed(2)],
+    ["mem_fragmentation_bytes", rssBytes - used],
     ["buffer_budget_used", buffers.usedBytes],
     ["buffer_budget", buffers.limitBytes],
     ["waiting_replies", buffers.deferredReplyBytes],
     ["waiting_replies_limit", buffers.deferredReplyBytesMax],
-    ["maxmemory", 0],
-    ["maxmemory_human", "0B"],
-    ["maxmemory_policy", "noeviction"],
   ];
 }
 
-function persistence({ startedAt }: NodeView): Entries {
-  return [
-    ["loading", 0],
-    ["async_loading", 0],
-    ["rdb_bgsave_in_progress", 0],
-    ["rdb_last_save_time", Math.floor(startedAt / 1000)],
-    ["rdb_last_bgsave_status", "ok"],
-    ["aof_enabled", 0],
-    ["aof_rewrite_in_progress", 0],
-    ["aof_last_bgrewrite_status", "ok"],
-    ["aof_last_write_status", "ok"],
-  ];
+/** Clients wait for `loading:0` when they connect. Only the datastore knows the other fields. */
+function persistence(): Entries {
+  return [["loading", 0], ["async_loading", 0]];
 }
 
 function stats(
   { metrics: { stats, measures, commandStats }, pubsub, dataStore, tracking: { counts }, auth }: NodeView,
 ): Entries {
   const { latest } = measures.history;
+  const data = dataStore.cacheFigures?.();
   const denials = usersOf({ auth }).log.counts;
   const kilobytes = (perSecond: number | null | undefined) => ((perSecond ?? 0) / 1024).toFixed(2);
   return [
@@ -238,8 +242,14 @@ function stats(
     ["instantaneous_input_kbps", kilobytes(latest?.received_bytes)],
     ["instantaneous_output_kbps", kilobytes(latest?.sent_bytes)],
     ["rejected_connections", stats.client_rejected],
-    ["expired_keys", dataStore.expiredKeys ?? 0],
-    ["evicted_keys", 0],
+    ["total_reads_processed", stats.socket_reads],
+    ["total_writes_processed", stats.socket_writes],
+    ["sync_full", stats.sync_full],
+    ["sync_partial_ok", stats.sync_partial_ok],
+    ["sync_partial_err", stats.sync_partial_err],
+    ...dataStore.expiredKeys === undefined ? [] : [["expired_keys", dataStore.expiredKeys] as const],
+    ...data === undefined ? [] : [["evicted_keys", data.evicted] as const],
+    ["evicted_clients", stats.client_evicted],
     ["client_read_requests", stats.client_read_requests],
     ["client_write_requests", stats.client_write_requests],
     ["pubsub_channels", pubsub.channels.all.size],
@@ -260,11 +270,16 @@ function stats(
 
 function cpu({ processInfo }: NodeView): Entries {
   const { systemSeconds, userSeconds } = processInfo.cpu();
+  const thread = processInfo.threadCpu?.();
   return [
     ["used_cpu_sys", systemSeconds.toFixed(6)],
     ["used_cpu_user", userSeconds.toFixed(6)],
     ["used_cpu_sys_children", "0.000000"],
     ["used_cpu_user_children", "0.000000"],
+    ...thread === undefined ? [] : [["used_cpu_sys_main_thread", thread.systemSeconds.toFixed(6)], [
+      "used_cpu_user_main_thread",
+      thread.userSeconds.toFixed(6),
+    ]] as const,
   ];
 }
 

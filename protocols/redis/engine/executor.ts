@@ -203,6 +203,7 @@ export class RedisExecutor implements Executor {
       execute: (request, out) => this.#executeOfScript(request, out),
     };
     const [scripts, functions] = [new EvalScripts(host, engine), new Functions(host, engine)];
+    engine.scriptBytes = () => ({ texts: scripts.textBytes, scripts: scripts.luaBytes, functions: functions.luaBytes });
     this.expectArgument = ({ command, length, start, end }) =>
       (command in functions.commands ? functions : scripts).lua.expectBytes(length, start, end);
     const others: Readonly<Record<string, Handler>> = {

@@ -21,7 +21,7 @@ const NO_RACK = "no rack of this datacenter is up with all keys and their change
 interface SyncCall {
   readonly args: readonly string[];
   readonly client: ClientView;
-  readonly node: Pick<NodeView, "rackData" | "logger">;
+  readonly node: Pick<NodeView, "rackData" | "logger"> & { readonly metrics: Pick<NodeView["metrics"], "stats"> };
   readonly table: CommandTable;
   readonly out: RespWriter;
 }
@@ -88,12 +88,15 @@ export class Feeds {
   /** SYNC, or PSYNC id offset. Returns the error if it is refused. */
   begin(call: SyncCall, reader: ReaderState): string | undefined {
     if (reader.frames !== undefined) return this.#beginFrames(call, reader);
-    const { args, client, node: { rackData, logger }, table, out } = call;
+    const { args, client, node: { rackData, logger, metrics: { stats } }, table, out } = call;
     const { logs, openSpool } = rackData!;
     const former = this.#feeds.get(args[1] ?? "");
     // A replica tries again after this error, and falls back to SYNC after others.
     if (former?.outage !== undefined) return `NOMASTERLINK ${former.outage}`;
-    if (former?.resume(client, reader, Number(args[2]) - 1)) return void out.status("CONTINUE");
+    if (former?.resume(client, reader, Number(args[2]) - 1)) {
+      stats.sync_partial_ok++;
+      return void out.status("CONTINUE");
+    }
     former?.end("it has asked for changes that are no longer kept");
     const rack = rackData!.choose(!reader.wantsOnlyKeys);
     if (rack === undefined) return `NOMASTERLINK ${NO_RACK}`;
@@ -117,6 +120,8 @@ export class Feeds {
       },
     });
     this.#feeds.set(id, feed);
+    stats.sync_full++;
+    if ((args[1] ?? "?") !== "?") stats.sync_partial_err++;
     logger.notice("replica {client} gets all keys from {rack}", {
       category: "clients",
       client: client.remote,

@@ -13,6 +13,7 @@
  */
 import { assert } from "../../../lib/assert.ts";
 import { LARGE_BYTES, Reservation, STEP_BYTES } from "../../../lib/large_buffers.ts";
+import { JobRuns } from "../../../stats/job_runs.ts";
 import { runSlice, SLICE_MS } from "../../../system/slices.ts";
 import type { Dataset } from "../dataset.ts";
 import { type LiveCopy, startLiveCopy } from "../large/live_copy.ts";
@@ -72,6 +73,8 @@ const PREFETCHED_KEYS_MIN = 8;
 type ColdKeys = Map<number, number[]>;
 
 export class Compaction {
+  /** A compaction fails if it gives up for lack of space. */
+  readonly runs: JobRuns = new JobRuns();
   readonly #engine: Contents;
   readonly #unitBytes: number;
   readonly #space: DiskSpace;
@@ -130,11 +133,13 @@ export class Compaction {
   run(ms = SLICE_MS): void {
     if (this.#condition.isBehind) return;
     this.#deleteDead();
-    if (this.#copying === undefined && (this.#hasDead || !this.#begin())) return;
-    this.#isIdle = this.#activity === this.#lastActivity;
-    runSlice(() => this.#step(), this.#engine.clock, ms);
-    this.#write();
-    this.#lastActivity = this.#activity;
+    if (this.#copying !== undefined || (!this.#hasDead && this.#begin())) {
+      this.#isIdle = this.#activity === this.#lastActivity;
+      runSlice(() => this.#step(), this.#engine.clock, ms);
+      this.#write();
+      this.#lastActivity = this.#activity;
+    }
+    if (this.#segments.firstNumber >= this.#end) this.runs.end(this.#engine.clock.now(), false);
   }
   /** Before the engine stops: replaces damaged segments if it can, because the next start would refuse them. */
   finishRepair(): void {
@@ -180,6 +185,7 @@ export class Compaction {
   }
   /** Aborts compaction until the given space is available, or more data has been deleted. */
   #giveUp(requiredBytes: number): void {
+    this.runs.end(this.#engine.clock.now(), true);
     this.#requiredBytes = requiredBytes;
     this.#large?.close();
     this.#copying = undefined;
@@ -226,6 +232,7 @@ export class Compaction {
     if (this.#segments.hasFreeSlot) this.#rotation.beginSegment();
     this.#writtenBytes = this.#segments.bytes - bytes;
     this.#end = this.#segments.lastNumber;
+    this.runs.begin(this.#engine.clock.now());
     this.#roundSize = Math.ceil((this.#end - this.#segments.firstNumber) * ROUND_PART);
   }
 

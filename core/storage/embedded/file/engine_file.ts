@@ -26,6 +26,7 @@ import type { NodeChanges } from "./node_changes.ts";
 import { Repair } from "./repair.ts";
 import { RequestedSyncs } from "./requested_syncs.ts";
 import { Histogram } from "../../../stats/histogram.ts";
+import type { JobRuns } from "../../../stats/job_runs.ts";
 
 const MB = 1 << 20;
 /** Time between two log lines about a long start. */
@@ -51,6 +52,8 @@ export class EngineFile {
   readonly logs: StoredLogs;
   readonly repair: Repair;
   readonly syncs: RequestedSyncs;
+  /** The number of keys that the file had at the start. */
+  loadedKeys = 0;
   readonly #data: DataFile;
   /** The durations of the fsyncs of segments. */
   readonly fsyncUs: Histogram = new Histogram();
@@ -171,7 +174,7 @@ export class EngineFile {
     // Copies that were interrupted start over.
     this.#engine.staging?.removal.clear();
     this.#changes.isRecording = true;
-    const { keyCount } = this.#engine;
+    const keyCount = this.loadedKeys = this.#engine.keyCount;
     if (loggedAt === startedAt) return;
     const seconds = ((clock.now() - startedAt) / 1000).toFixed(1);
     this.#logger.notice("loaded {count} keys from {file} in {seconds} s", {
@@ -255,6 +258,9 @@ export class EngineFile {
   /** While old segments are replaced: the time until `maintain` should continue, in ms. */
   get compactionPauseMs(): number | undefined {
     return this.#compaction.pauseMs;
+  }
+  get compactions(): JobRuns {
+    return this.#compaction.runs;
   }
   /** Starts a compaction of all segments, regardless of how much space it frees. */
   compact(): void {

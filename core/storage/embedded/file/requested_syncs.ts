@@ -1,6 +1,7 @@
 /**
  * The fsyncs that clients ask for. They run in the background, one at a time, and those that wait share the next one.
  */
+import { JobRuns } from "../../../stats/job_runs.ts";
 import type { Clock } from "../../../system/clock.ts";
 import type { BatchWriter } from "./batch_writer.ts";
 
@@ -9,14 +10,15 @@ type SyncedFile = Pick<BatchWriter, "hasChanges" | "syncWritten">;
 export class RequestedSyncs {
   /** When the last successful save ended, in Unix ms. */
   savedAt: number | undefined;
-  hasSaveFailed = false;
+  /** Saves that overlap count as one. */
+  readonly saves: JobRuns = new JobRuns();
   #saveCount = 0;
   readonly #file: SyncedFile;
-  readonly #clock: Pick<Clock, "wall">;
+  readonly #clock: Pick<Clock, "wall" | "now">;
   #next: PromiseWithResolvers<boolean> | undefined;
   #isRunning = false;
 
-  constructor(file: SyncedFile, clock: Pick<Clock, "wall">) {
+  constructor(file: SyncedFile, clock: Pick<Clock, "wall" | "now">) {
     this.#file = file;
     this.#clock = clock;
   }
@@ -31,9 +33,9 @@ export class RequestedSyncs {
     this.resume();
     if (!isSave) return await promise;
     this.#saveCount++;
+    this.saves.begin(this.#clock.now());
     const isSynced = await promise;
-    this.#saveCount--;
-    this.hasSaveFailed = !isSynced;
+    if (--this.#saveCount === 0) this.saves.end(this.#clock.now(), !isSynced);
     if (isSynced) this.savedAt = this.#clock.wall();
     return isSynced;
   }

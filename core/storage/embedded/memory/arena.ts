@@ -116,6 +116,8 @@ export class Arena {
 
   /** Memory that keys take outside of blocks. Its owners count it here. */
   outsideBytes = 0;
+  /** Number of blocks that `relocate` has moved. */
+  relocations = 0;
 
   /** Bytes of all blocks, with the part that rounding adds, and `outsideBytes`. */
   get usedBytes(): number {
@@ -300,6 +302,7 @@ export class Arena {
   /** Moves a block if its segment is being evacuated. Returns its handle. `block` may be 0. */
   relocate(block: number): number {
     if (!this.mustMove(block)) return block;
+    this.relocations++;
     const moved = this.duplicate(block);
     this.free(block);
     return moved;

@@ -9,6 +9,7 @@ import { KeyWord } from "./key_records.ts";
 const CHUNK_BITS = 12;
 const CHUNK_MASK = (1 << CHUNK_BITS) - 1;
 const ENTRY_BYTES = 12;
+const TTL_SAMPLES = 256;
 
 export class ExpiryQueue {
   /** Number of keys. Their indexes are 1 to `size`. */
@@ -30,6 +31,14 @@ export class ExpiryQueue {
   }
   keyAt(index: number): number {
     return this.#keys[index >>> CHUNK_BITS]![index & CHUNK_MASK]!;
+  }
+
+  /** The average time that the keys have left, in ms, from a sample across all levels of the heap. 0 without keys. */
+  averageTtl(now: number): number {
+    const count = Math.min(this.size, TTL_SAMPLES);
+    let sum = 0;
+    for (let i = 0; i < count; i++) sum += Math.max(0, this.timeAt(Math.ceil((i + 0.5) * this.size / count)) - now);
+    return count === 0 ? 0 : Math.round(sum / count);
   }
 
   /**

@@ -42,6 +42,12 @@ export class EvalScripts {
   get lua(): Lua {
     return this.#runner.sandbox.lua;
   }
+  get luaBytes(): number {
+    return this.#runner.usedBytes;
+  }
+  get textBytes(): number {
+    return this.#bytes;
+  }
 
   readonly commands: Readonly<Record<string, Handler>> = {
     eval: (call) => this.#eval(call, () => this.#load(call.arg(1)), false),
@@ -99,6 +105,7 @@ export class EvalScripts {
     for (const [old, { text, reference }] of this.#scripts) {
       if (this.#bytes <= BYTES_MAX || old === hash) break;
       this.#scripts.delete(old);
+      this.#engine.evictedScripts++;
       this.#bytes -= text.length;
       if (reference !== undefined) this.#runner.sandbox.lua.release(reference);
     }

@@ -59,6 +59,9 @@ export class Functions {
   get lua(): Lua {
     return this.#runner.sandbox.lua;
   }
+  get luaBytes(): number {
+    return this.#runner.usedBytes;
+  }
 
   readonly commands: Readonly<Record<string, Handler>> = {
     fcall: (call) => this.#call(call, false),

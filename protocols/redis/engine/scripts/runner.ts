@@ -109,6 +109,10 @@ export class ScriptRunner {
     assert(!this.#isRunning, "no command of a script resets the scripts");
     this.#sandbox = undefined;
   }
+  /** The memory of the interpreter; 0 until it is needed. */
+  get usedBytes(): number {
+    return this.#sandbox?.lua.usedBytes ?? 0;
+  }
 
   /** Compiles code. Throws a CommandError if it is invalid. Returns a reference to the function. */
   compile(code: Uint8Array, name: string, problem: string): number {

@@ -14,8 +14,8 @@ Deno.test("INFO shows the default sections, the requested ones, or all", () => {
     ...["Server", "Clients", "Memory", "Persistence", "Stats", "Replication", "CPU", "Modules", "Dynomite", "Cluster"],
   ];
   const all = [...usual, "Commandstats", "Errorstats", "Latencystats"];
-  assertEquals(sectionsOf(client.line("INFO")), usual);
-  assertEquals(sectionsOf(client.line("INFO default")), usual);
+  assertEquals(sectionsOf(client.line("INFO")), [...usual, "Errorstats"]);
+  assertEquals(sectionsOf(client.line("INFO default")), [...usual, "Errorstats"]);
   assertEquals(sectionsOf(client.line("INFO everything")), all);
   assertEquals(sectionsOf(client.line("INFO all")), all);
   assertEquals(sectionsOf(client.line("INFO COMMANDSTATS server")), ["Server", "Commandstats"]);
@@ -69,8 +69,8 @@ Deno.test("INFO asks the datastores for its section Keyspace", () => {
   assertEquals(client.askDatastore("INFO keyspace", bulk(lines)), bulk(lines));
   // The last database of a Redis server is reserved.
   assertEquals(client.askDatastore("INFO keyspace", bulk(`${lines}db15:keys=1,expires=0,avg_ttl=0\r\n`)), bulk(lines));
-  assertEquals(sectionsOf(client.askDatastore("INFO", bulk(lines))!).at(-1), "Keyspace");
-  assertEquals(sectionsOf(client.askDatastore("INFO", "-ERR down\r\n")!).at(-1), "Cluster");
+  assertEquals(sectionsOf(client.askDatastore("INFO", bulk(lines))!).at(-2), "Keyspace");
+  assertEquals(sectionsOf(client.askDatastore("INFO", "-ERR down\r\n")!).at(-2), "Cluster");
   assertEquals(client.askDatastore("INFO server", bulk(lines)), undefined);
   client.session.authenticated = false;
   assertEquals(client.askDatastore("INFO", bulk(lines)), undefined);
@@ -92,6 +92,11 @@ Deno.test("INFO shows what the datastore says of its data, and the rest of the n
     "total_commands_processed:9",
   ]);
   assertMatch(client.askDatastore("INFO memory", "-ERR down\r\n")!, /^used_memory:300\r$/m);
+});
+
+Deno.test("INFO makes up nothing about a datastore that doesn't answer", () => {
+  const info = new RedisAnswers().askDatastore("INFO", "-ERR down\r\n")!;
+  assertEquals(info.match(/^(maxmemory|aof_|rdb_|evicted_keys|expired_keys|loading).*/gm), ["loading:0"]);
 });
 
 Deno.test("INFO counts the keys of a single database, whatever its number in the datastore", () => {

@@ -19,8 +19,8 @@ Deno.test("WAIT checks its arguments and returns 0", () => {
 Deno.test("MEMORY STATS and DOCTOR show the node's memory", () => {
   const client = new RedisAnswers();
   assertEquals(
-    client.line("MEMORY STATS").slice(0, "*22\r\n$11\r\nused_memory\r\n:300\r\n".length),
-    "*22\r\n$11\r\nused_memory\r\n:300\r\n",
+    client.line("MEMORY STATS").slice(0, "*28\r\n$11\r\nused_memory\r\n:300\r\n".length),
+    "*28\r\n$11\r\nused_memory\r\n:300\r\n",
   );
   assertEquals(client.line("MEMORY DOCTOR"), bulk("Buffers use 7 of 100 bytes.\n"));
 });

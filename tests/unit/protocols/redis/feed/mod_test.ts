@@ -1,5 +1,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { ByteWriter, decode, decodeLatin1, encode } from "../../../../../core/lib/bytes.ts";
+import { Stats } from "../../../../../core/stats/stats.ts";
 import { SeededRandom } from "../../../../../core/system/random.ts";
 import { LATEST_VERSION, Type } from "../../../../../protocols/redis/engine/dump/payload.ts";
 import type { ReaderState } from "../../../../../protocols/redis/feed/feed.ts";
@@ -22,13 +23,17 @@ const QUERY = { action: "read", id: "x", part: 0, layout: "layout", isFirst: tru
 function setUp(isAlone = true) {
   const [clock, datastore, rackData] = [new SimClock(0), new FakeDatastore(), new FakeRackData()];
   const [feeds, logger] = [new Feeds(datastore, { clock, random: new SeededRandom(1) }), new RecordingLogger()];
+  const metrics = { stats: new Stats() };
   rackData.logs.isAlone = isAlone;
   const begin = (command = "PSYNC ? -1", changes: Partial<ReaderState> = {}) => {
     const file = { valkeyVersion: undefined, wantsOnlyKeys: false, acceptsMark: true };
     const reader = { ...file, port: 0, hasAcknowledged: false, offset: 0, heardAt: 0, ...changes };
     const [client, bytes] = [fakeClient(), new ByteWriter()];
     const out = new RespWriter(bytes, ReplyFormat.Resp2);
-    const error = feeds.begin({ args: command.split(" "), client, node: { rackData, logger }, table, out }, reader);
+    const error = feeds.begin(
+      { args: command.split(" "), client, node: { rackData, logger, metrics }, table, out },
+      reader,
+    );
     const reply = error ?? decode(bytes.take()).trim();
     return { client, reader, reply, id: reply.split(" ")[1] };
   };

@@ -132,6 +132,6 @@ Deno.test("INFO keyspace counts the keys of each database that has some", () => 
   fill(redis, 0);
   redis.database = 4;
   const lines =
-    "# Keyspace\r\ndb0:keys=5,expires=0,avg_ttl=0,subexpiry=0\r\ndb1:keys=5,expires=1,avg_ttl=0,subexpiry=0\r\n";
+    "# Keyspace\r\ndb0:keys=5,expires=0,avg_ttl=0,subexpiry=0\r\ndb1:keys=5,expires=1,avg_ttl=100000,subexpiry=0\r\n";
   assertEquals(redis.run("INFO keyspace"), lines);
 });
