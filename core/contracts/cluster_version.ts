@@ -72,6 +72,8 @@ export const Feature = {
   RequestedHandover: 7,
   /** The embedded engine's `notify-keyspace-events` has the classes of Redis 8.8 (protocols/redis/answers/config.ts). */
   LaterEvents: 7,
+  /** `latency-tracking-info-percentiles` is a setting of the cluster (protocols/redis/answers/config.ts). */
+  PercentilesSetting: 7,
 } as const satisfies Record<string, Version>;
 
 export interface VersionGate {

@@ -233,6 +233,8 @@ export interface RingStatusView {
   readonly enginesCheckUsers?: boolean;
   /** False while a node may lack the classes of keyspace events that `Feature.LaterEvents` adds. */
   readonly knowsLaterEvents?: boolean;
+  /** False while a node may lack `Feature.PercentilesSetting`. */
+  readonly sharesPercentiles?: boolean;
   /** The nodes on the datacenter's other machines that are up, and whose client ids are unique. */
   otherMachines?(): readonly Pick<Replica, "send">[];
 }
@@ -270,6 +272,7 @@ interface ConnectionsView {
   readonly ports: {
     /** The address that clients connect to, with the port that was actually bound. */
     readonly listenAddress: Address;
+    readonly addresses?: { readonly tls?: Address };
   };
   readonly clients: ClientsView;
   readonly gate: RequestGate;
@@ -292,6 +295,8 @@ export interface AuthView {
   password: string | undefined;
   /** Undefined for protocols without users. */
   readonly users: UserDirectory | undefined;
+  /** The ports that serve only local clients while no password is set. */
+  readonly protectedPorts?: string;
   /** True if no password is set, and this client isn't served without one (node/auth.ts). */
   deniesAnonymous?(client: Ends): boolean;
 }

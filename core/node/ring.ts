@@ -113,6 +113,9 @@ export class NodeRing implements RingStatusView {
   get knowsLaterEvents(): boolean {
     return this.#node.logs.version.allows(Feature.LaterEvents);
   }
+  get sharesPercentiles(): boolean {
+    return this.#node.logs.version.allows(Feature.PercentilesSetting);
+  }
   get hasLegacyPeers(): boolean {
     return this.#node.peers.list().some(({ legacy }) => legacy);
   }

@@ -354,8 +354,9 @@ function doubled(array: Int32Array): Int32Array {
   return larger;
 }
 
-const ARGS_MAX = 32;
-const ARG_BYTES_MAX = 128;
+/** The text of a request has at most this many arguments, and this many bytes of each. */
+export const ARGS_MAX = 32;
+export const ARG_BYTES_MAX = 128;
 /** Stands for a length above `ARG_BYTES_MAX`, which follows in four bytes. */
 const LONG = 255;
 export const TEXT_BYTES_MAX = ARGS_MAX * (1 + 4 + ARG_BYTES_MAX);

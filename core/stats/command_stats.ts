@@ -18,6 +18,8 @@ export interface CommandCalls {
 }
 
 export class CommandStats {
+  /** The percentiles of the latencies that are reported, from 0 to 100. */
+  percentiles: readonly number[] = [50, 99, 99.9];
   readonly #commands: readonly Command[];
   /** The latencies by command id. Created by the first `call`; commands of the same name share one. */
   readonly latencyUs: (Histogram | undefined)[];

@@ -1,5 +1,5 @@
-/** Counters of INFO that exporters read. */
-import { assert, assertAlmostEquals, assertEquals } from "@std/assert";
+/** The fields of INFO and the parameters of CONFIG that exporters read. */
+import { assert, assertAlmostEquals, assertEquals, assertMatch } from "@std/assert";
 import { racks, SimCluster } from "../support/sim_cluster.ts";
 
 Deno.test("INFO counts expired fields and denials, until CONFIG RESETSTAT", async () => {
@@ -84,4 +84,32 @@ Deno.test("INFO counts saves, rewrites, replicas and socket calls, until CONFIG 
   await cluster.restart(0);
   await cluster.ready();
   assertEquals(await numbersOf(cluster, "rdb_last_load_keys_loaded"), [100]);
+});
+
+Deno.test("the percentiles of INFO are a setting of the cluster, except during an upgrade", async () => {
+  const name = "latency-tracking-info-percentiles";
+  await using cluster = await SimCluster.start(racks(3));
+  await cluster.ready();
+  await cluster.clock.run(3000);
+  assertEquals(await cluster.call(0, "CONFIG", "SET", name, "25 75"), "OK");
+  assertEquals(await cluster.call(2, "CONFIG", "GET", name), `[${name} 25 75]`);
+  await using held = await SimCluster.start(racks(3), { conf: { holdUpgrade: true } });
+  await held.ready();
+  assertMatch(await held.call(0, "CONFIG", "SET", name, "25 75"), /needs cluster version 0.7/);
+});
+
+Deno.test("CONFIG GET shows limits that apply, and CONFIG SET refuses them", async () => {
+  await using cluster = await SimCluster.start(racks(1));
+  await cluster.ready();
+  const client = await cluster.connect(0);
+  const valueOf = async (name: string) => (await client.pipeline([["CONFIG", "GET", name]]))[0]!.items![1]!.text;
+  assertEquals([Number(await valueOf("maxmemory-clients"))], await numbersOf(cluster, "buffer_budget"));
+  await client.call("CONFIG", "SET", "slowlog-log-slower-than", 0);
+  await client.call("SADD", "x".repeat(200), ...Array(50).keys());
+  const args = (await client.pipeline([["SLOWLOG", "GET", 1]]))[0]!.items![0]!.items![3]!.items!;
+  assertEquals(await valueOf("slowlog-entry-max-argc"), String(args.length));
+  assertEquals(await valueOf("slowlog-entry-max-string-len"), String(args[1]!.text.indexOf("...")));
+  for (const name of ["io-threads", "tls-port", "protected-mode", "activedefrag", "active-defrag-ignore-bytes"]) {
+    assertMatch(await client.call("CONFIG", "SET", name, await valueOf(name)), /immutable/, name);
+  }
 });

@@ -20,7 +20,7 @@ import type { EngineSettings } from "./settings.ts";
 
 /** A pass begins when the free space exceeds both this fraction of the data and this size. */
 const FREE_PART = 1 / 16;
-const FREE_BYTES_MIN = 8 << 20;
+export const FREE_BYTES_MIN = 8 << 20;
 const SLICE_MS_MAX = 40;
 const STEP_KEYS = 16;
 const STEP_ELEMENTS = 256;

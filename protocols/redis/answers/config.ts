@@ -8,7 +8,7 @@ import { CREDENTIAL_LENGTH_MAX } from "../../../core/contracts/credential.ts";
 import type { NodeView } from "../../../core/frontend/node_view.ts";
 import { formatOutputLimits, parseOutputLimits } from "../../../core/pipeline/output_limits.ts";
 import type { Query } from "../../../core/contracts/query.ts";
-import type { Command, Request } from "../../../core/pipeline/request.ts";
+import { ARG_BYTES_MAX, ARGS_MAX, type Command, type Request } from "../../../core/pipeline/request.ts";
 import type { Replica } from "../../../core/contracts/replica.ts";
 import { ReplyKind } from "../../../core/pipeline/reply.ts";
 import { usersOf } from "../acl/users.ts";
@@ -18,7 +18,6 @@ import type { CommandTable } from "../commands/command_table.ts";
 import { datastoreSettings, hiddenSettings, readSettings } from "../datastore_settings.ts";
 import { RespWriter } from "../wire/encode.ts";
 import type { Call, Handler } from "./call.ts";
-import { percentiles } from "./info.ts";
 import { globPattern } from "./commands.ts";
 import { SETTING_LENGTH_MAX, type SettingChange } from "../../../core/contracts/setting.ts";
 import { describeClient } from "../../../core/pipeline/flushes.ts";
@@ -75,6 +74,23 @@ const tcpKeepalive: Parameter = {
   get: ({ processInfo }) => String(processInfo.keepalive?.idleSeconds ?? 7200),
   set: (node, text) =>
     text === tcpKeepalive.get(node) ? undefined : "keepalive is always on; set the sysctl net.ipv4.tcp_keepalive_time",
+};
+
+const PERCENTILES = "latency-tracking-info-percentiles";
+const percentiles: Parameter = {
+  get: ({ metrics: { commandStats } }) => commandStats.percentiles.join(" "),
+  set({ metrics: { commandStats } }, text) {
+    const words = text === "" ? [] : text.split(" ");
+    if (!words.every((word) => /^[-+]?(\d+\.?\d*|\.\d+)(e[-+]?\d+)?$/i.test(word))) {
+      return `Invalid ${PERCENTILES} parameters`;
+    }
+    const values = words.map(Number);
+    if (values.some((value) => value < 0 || value > 100)) {
+      return `${PERCENTILES} parameters should sit between [0.0,100.0]`;
+    }
+    commandStats.percentiles = values;
+    return undefined;
+  },
 };
 
 /** A parameter takes precedence over an option of the same name in `configuration`. */
@@ -147,14 +163,19 @@ const parameters: Readonly<Record<string, Parameter>> = {
   "client-query-buffer-limit": { get: ({ options }) => String(options.maxRequestBytes) },
   "enable-debug-command": { get: ({ options }) => options.allowsDebug ? "yes" : "no" },
   "latency-tracking": fixed("yes"),
-  "latency-tracking-info-percentiles": fixed(percentiles.join(" ")),
+  [PERCENTILES]: percentiles,
+  "slowlog-entry-max-argc": fixed(String(ARGS_MAX)),
+  "slowlog-entry-max-string-len": fixed(String(ARG_BYTES_MAX)),
+  "tls-port": { get: ({ ports: { addresses } }) => addresses?.tls?.kind === "tcp" ? String(addresses.tls.port) : "0" },
+  "protected-mode": { get: ({ auth: { protectedPorts = "none" } }) => protectedPorts === "none" ? "no" : "yes" },
+  "maxmemory-clients": { get: ({ metrics: { buffers } }) => String(buffers.limitBytes) },
+  "io-threads": fixed("1"),
   // Redis parameters for features that a node doesn't have.
   daemonize: fixed("no"),
   "enable-module-command": fixed("no"),
   "enable-protected-configs": fixed("no"),
   replicaof: fixed(""),
   slaveof: fixed(""),
-  "maxmemory-clients": fixed("0"),
 };
 
 /** The options that the cluster stores for Redis' parameters. */
@@ -257,6 +278,7 @@ export function checkShared(args: readonly string[], node: NodeView): string | u
 
 /** Why nodes of the cluster version can't take a value; undefined if they can. */
 export function whyTooNew(name: string, value: string, { ring, dataStore }: NodeView): string | undefined {
+  if (name === PERCENTILES && ring.sharesPercentiles === false) return "it needs cluster version 0.7";
   const isTooNew = name === EVENTS && /[ocSTIV]/.test(value) && dataStore.keyCount !== undefined &&
     ring.knowsLaterEvents === false;
   return isTooNew ? "the classes o, c, S, T, I and V need cluster version 0.7" : undefined;

@@ -327,13 +327,13 @@ function errorStats({ metrics: { commandStats } }: NodeView): Entries {
   return [...commandStats.errors()].map(([name, count]) => [`errorstat_${name}`, `count=${count}`]);
 }
 
-/** Redis' default of latency-tracking-info-percentiles. */
-export const percentiles = [50, 99, 99.9];
-
 function latencyStats({ metrics: { commandStats } }: NodeView): Entries {
   return commandStats.list().flatMap(({ name, latencyUs }) => {
     if (latencyUs === undefined) return [];
-    const values = percentiles.map((percent) => `p${percent}=${latencyUs.percentile(percent / 100).toFixed(3)}`);
+    // p0 is the lowest value.
+    const values = commandStats.percentiles.map((percent) =>
+      `p${percent}=${latencyUs.percentile(percent / 100 || Number.EPSILON).toFixed(3)}`
+    );
     return [[`latency_percentiles_usec_${name}`, values.join(",")]] as const;
   });
 }

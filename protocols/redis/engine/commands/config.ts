@@ -5,6 +5,7 @@
  */
 import { decode } from "../../../../core/lib/bytes.ts";
 import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
+import { FREE_BYTES_MIN } from "../../../../core/storage/embedded/defragmentation.ts";
 import type { Engine } from "../../../../core/storage/embedded/engine.ts";
 import type { EngineFile } from "../../../../core/storage/embedded/file/engine_file.ts";
 import { evictionPolicies } from "../../../../core/storage/embedded/settings.ts";
@@ -42,6 +43,12 @@ function fixedSettings({ file }: Engine): Readonly<Record<string, string>> {
   };
 }
 
+/** Settings that only describe the engine. CONFIG SET refuses any value. */
+const shownSettings: Readonly<Record<string, string>> = {
+  activedefrag: "yes",
+  "active-defrag-ignore-bytes": String(FREE_BYTES_MIN),
+};
+
 /** `CONFIG GET name`, or `CONFIG GET *`. The node selects what its client has asked for. */
 export function get(call: Call): void {
   const wanted = call.word(2);
@@ -51,7 +58,7 @@ export function get(call: Call): void {
   // If `A` is set, Redis doesn't show `n`, `o` and `c`, although they apply.
   const events = settings.notifiedEvents.replace(/An?o?c?/, "A");
   const own = { ...settings.values, [EVENTS]: events, [POLICY]: settings.policy, [SYNC]: sync };
-  const found = Object.entries({ ...fixedSettings(engine), ...own })
+  const found = Object.entries({ ...fixedSettings(engine), ...own, ...shownSettings })
     .filter(([name]) => wanted === "*" || wanted === name);
   const name = settings.find(wanted);
   if (name !== undefined && name !== wanted) found.push([wanted, settings.values[name]]);
@@ -91,7 +98,8 @@ export function set(call: Call): void {
       const classes = parseClasses(text);
       if (classes === undefined) throw refusal(call, i, "Invalid event class character. Use 'Ag$lshzxeKEtmdnocaSTIV'.");
       changes.set(word, () => settings.notifiedEvents = classes);
-    } else if (!Object.hasOwn(fixed, word)) throw refusal(call, i, "the embedded engine doesn't have it");
+    } else if (Object.hasOwn(shownSettings, word)) throw refusal(call, i, "can't set immutable config");
+    else if (!Object.hasOwn(fixed, word)) throw refusal(call, i, "the embedded engine doesn't have it");
     else if (fixed[word] !== text.toLowerCase()) throw refusal(call, i, `it is always "${fixed[word]}"`);
   }
   for (const change of changes.values()) change();

@@ -132,3 +132,15 @@ Deno.test("CONFIG GET has Redis' names for what the node does, and they can't be
   assertEquals(client.line("CONFIG GET client-query-*"), bulks("client-query-buffer-limit", limit));
   assertMatch(client.line("CONFIG SET latency-tracking no"), /immutable/);
 });
+
+Deno.test("CONFIG SET latency-tracking-info-percentiles changes INFO latencystats", () => {
+  const client = new RedisAnswers();
+  const name = "latency-tracking-info-percentiles";
+  const { id } = client.commands.find(({ name }) => name === "get")!;
+  for (const durationUs of [10, 20, 33]) client.node.metrics.commandStats.call(id, durationUs);
+  assertEquals(client.ask("CONFIG", "SET", name, "0.0 50.0 100.0"), "+OK\r\n");
+  assertMatch(client.line("INFO latencystats"), /_get:p0=10\.000,p50=20\.000,p100=33\.000\r/);
+  for (const value of ["10 x", "10  20", "0x10"]) assertMatch(client.ask("CONFIG", "SET", name, value), / - Invalid /);
+  for (const value of ["-1", "10 101"]) assertMatch(client.ask("CONFIG", "SET", name, value), /should sit between/);
+  assertEquals(client.line(`CONFIG GET ${name}`), bulks(name, "0 50 100"));
+});
