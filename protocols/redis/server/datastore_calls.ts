@@ -1,5 +1,6 @@
 /** The calls of a replica that its Redis server hasn't answered. Each is the sink of its replies. */
-import type { CommandKind } from "../../../core/effects/effect.ts";
+import type { CommandKind, Effect } from "../../../core/effects/effect.ts";
+import type { EffectList } from "../../../core/effects/effect_list.ts";
 import type { ApplyTask, ExecuteTask } from "../../../core/effects/replica_datastore.ts";
 import { type Failure, Reply, ReplyKind, type ReplySink } from "../../../core/pipeline/reply.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
@@ -18,6 +19,33 @@ export function sinkOf(onReply: (reply: Reply) => void, onFailure: (failure: Fai
 
 export function copyReply(reply: Reply): Reply {
   return new Reply().set(reply.copyBytes(), 0, reply.length, reply.kind);
+}
+
+/** Holds back the outcome of a write until the server has answered the query that directly follows it. */
+export abstract class HeldWrite implements ExecuteTask {
+  #state: "passing" | "waiting" | "failed" | { readonly reply: Reply | undefined; readonly effects: Effect[] } =
+    "passing";
+
+  constructor(readonly task: ExecuteTask) {}
+
+  /** Until this is called, the outcome is passed on at once. */
+  hold(): void {
+    this.#state = "waiting";
+  }
+  executed(reply: Reply | undefined, effects: EffectList): void {
+    if (this.#state === "passing") this.task.executed(reply, effects);
+    else this.#state = { reply: reply && copyReply(reply), effects: [...effects.decode()] };
+  }
+  failed(): void {
+    if (this.#state === "passing") this.task.failed();
+    else this.#state = "failed";
+  }
+  /** Completes the write. `answer` is undefined if the query has failed. */
+  finish(answer: Reply | undefined): void {
+    if (typeof this.#state === "string") return this.task.failed();
+    this.task.executed(this.#state.reply, this.effectsOf(this.#state.effects, answer));
+  }
+  protected abstract effectsOf(effects: Effect[], answer: Reply | undefined): EffectList;
 }
 
 /** What calls need of their replica. */

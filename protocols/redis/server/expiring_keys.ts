@@ -20,7 +20,7 @@ import type { RedisProtocol } from "../mod.ts";
 import { commandsOf, keysOf, textOf } from "../spanning/commands.ts";
 import { encodeCommands } from "../wire/build_request.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
-import { copyReply } from "./datastore_calls.ts";
+import { HeldWrite } from "./datastore_calls.ts";
 import { EndingHashes } from "./ending_hashes.ts";
 import { hashOfKey } from "./recent_overwrites.ts";
 
@@ -98,16 +98,14 @@ function slotOf(bytes: Uint8Array, start: number, end: number): number {
   return Math.imul(hashOfKey(0, bytes, start, end), 0x9e3779b1) >>> 32 - SLOT_BITS;
 }
 
-/** Holds back the outcome of a write until the server has answered the query that directly follows it. */
-export class LoggedWithValues implements ExecuteTask {
-  #state: "passing" | "waiting" | "failed" | { readonly reply: Reply | undefined; readonly effects: Effect[] } =
-    "passing";
+/** Adds the values of a write's keys to its effects. */
+export class LoggedWithValues extends HeldWrite {
+  /** `isShared`: the effects also go to other datacenters. */
+  constructor(readonly keys: readonly KeyName[], readonly isShared: boolean, task: ExecuteTask) {
+    super(task);
+  }
 
-  constructor(readonly keys: readonly KeyName[], readonly task: ExecuteTask) {}
-
-  /** Returns the query. Until this is called, the outcome is passed on at once. */
-  ask(): Uint8Array {
-    this.#state = "waiting";
+  get query(): Uint8Array {
     return encodeCommands([[
       "EVAL",
       QUERY,
@@ -115,20 +113,7 @@ export class LoggedWithValues implements ExecuteTask {
       ...this.keys.flatMap(({ database, key }) => [String(database), encodeLatin1(key)]),
     ]]);
   }
-  executed(reply: Reply | undefined, effects: EffectList): void {
-    if (this.#state === "passing") this.task.executed(reply, effects);
-    else this.#state = { reply: reply && copyReply(reply), effects: [...effects.decode()] };
-  }
-  failed(): void {
-    if (this.#state === "passing") this.task.failed();
-    else this.#state = "failed";
-  }
-  /**
-   * Completes the write, adding the values in `answer`, if any. `isShared`: the effects also go to other datacenters.
-   */
-  finish(answer: Reply | undefined, isShared: boolean): void {
-    if (typeof this.#state === "string") return this.task.failed();
-    const { reply, effects } = this.#state;
+  protected effectsOf(effects: Effect[], answer: Reply | undefined): EffectList {
     const changed = new Set(effects.flatMap(({ database, keys }) => keys.map((key) => textOf({ database, key }))));
     const cursor = answer && new ReplyCursor().begin(answer);
     for (const key of cursor?.isError === false ? this.keys : []) {
@@ -141,10 +126,10 @@ export class LoggedWithValues implements ExecuteTask {
           ...overwrite(key, "RESTORE", String(Math.max(0, time)), value, "REPLACE", "ABSTTL"),
           kind: EffectKind.Exact,
         });
-      } else if (time > 0 && !isShared) {
+      } else if (time > 0 && !this.isShared) {
         effects.push({ ...overwrite(key, "PEXPIREAT", String(time)), kind: EffectKind.Expiry });
       }
     }
-    this.task.executed(reply, EffectList.of(effects));
+    return EffectList.of(effects);
   }
 }

@@ -31,13 +31,14 @@ import {
   type LogPosition,
   type ReplicaDatastore,
   type StoredReplica,
+  type WatchFilter,
   type WrittenKey,
 } from "../../../core/effects/replica_datastore.ts";
 import { SequentialReplica } from "../../../core/effects/sequential_replica.ts";
 import { noSink, Reply, ReplyKind, type ReplySink } from "../../../core/pipeline/reply.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import { NO_TOUCH } from "../../../core/pipeline/session.ts";
-import { Applying, type CallOwner, Reading, sinkOf, UnbatchedWrite } from "./datastore_calls.ts";
+import { Applying, type CallOwner, type HeldWrite, Reading, sinkOf, UnbatchedWrite } from "./datastore_calls.ts";
 import type { Memory } from "../../../core/contracts/capacity.ts";
 import { sendBefore } from "./deadlines.ts";
 import { NEW_FIELDS_MAX } from "./ending_hashes.ts";
@@ -74,6 +75,7 @@ import type { CommandTable } from "../commands/command_table.ts";
 import { resolvedRequest } from "../wire/build_request.ts";
 import { integerOf } from "../wire/reply_cursor.ts";
 import { withoutDiscarded } from "../transaction_codec.ts";
+import { changesQuery, WatchedWrite, writesWatched } from "./watched_writes.ts";
 import { isOfConsumer } from "../effects/streams.ts";
 
 export interface RedisReplicaParts extends ScriptParts {
@@ -107,6 +109,7 @@ class ServerError extends Error {}
 
 export class RedisReplica extends SequentialReplica implements ReplicaDatastore, CallOwner, ScriptReplica, ReplySink {
   readonly deletesExpired = true;
+  watched: WatchFilter | undefined;
   readonly parts: RedisReplicaParts;
   readonly #range: KeyRange;
   readonly #parser: RequestParser;
@@ -176,17 +179,24 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
       return this.#answerInTurn(Reply.of(codec.transactions.changedReply(command.replyFormat)), task);
     }
     if (command.kind === CommandKind.Read) return this.#read(request, task, true, deadline);
-    if (keys === undefined) this.#write(command, request, task);
-    else this.#writeWithValues(command, request.copy(), new LoggedWithValues(keys, task));
+    if (keys !== undefined) {
+      const write = new LoggedWithValues(keys, this.parts.effects.logsAbsent, task);
+      this.#writeAndAsk(command, request.copy(), write, write.query);
+    } else if (this.watched?.isEmpty === false && writesWatched(request, this.watched)) {
+      const write = new WatchedWrite(request, task);
+      link.sendCommand(changesQuery, sinkOf((answer) => write.begin(answer), () => {}));
+      this.#writeAndAsk(command, request.copy(), write, changesQuery);
+    } else this.#write(command, request, task);
   }
-  #writeWithValues(command: ClientCommand, request: Request, task: LoggedWithValues): void {
-    const { link, journal, effects } = this.parts;
+  #writeAndAsk(command: ClientCommand, request: Request, task: HeldWrite, query: Uint8Array): void {
+    const { link, journal } = this.parts;
     this.#write(command, request, task);
     // A multi-step write either logs the values itself, or is executed again.
     if (this.isBlocked) return;
     journal.willChange(this.#range.replicaSet, request);
-    const finish = (answer?: Reply) => this.#done(() => task.finish(answer, effects.logsAbsent));
-    link.sendCommand(task.ask(), sinkOf(finish, () => finish()));
+    task.hold();
+    const finish = (answer?: Reply) => this.#done(() => task.finish(answer));
+    link.sendCommand(query, sinkOf(finish, () => finish()));
   }
   #write(command: ClientCommand, request: Request, task: ExecuteTask): void {
     const { journal, journal: { writeCount } } = this.parts;
