@@ -21,7 +21,8 @@ export function setItemForm(id: number, marks: number, fetches: number, records:
 
 /** Writes the full state of an item to `changes`. */
 export function recordItem(id: number, expiresAt: number, records: KeyRecords, changes: Changes): void {
-  if (!changes.count()) return;
+  // While the file is loading, nothing is recorded, but `item` must note that the item's segment is still needed.
+  if (!changes.hasFile) return void changes.count();
   const bytes = records.stringBytes(id);
   const start = records.stringStart(id);
   const value = bytes.subarray(start + HEAD_BYTES, start + records.sizeOf(id));

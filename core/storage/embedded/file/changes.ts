@@ -49,6 +49,9 @@ export class Changes {
     this.#keys = keys;
   }
 
+  get hasFile(): boolean {
+    return this.#buffer.hasFile;
+  }
   /**
    * Counts a change, and returns whether it must be recorded: not without a data file, nor while the file is loading.
    * Lets callers skip expensive encoding.
