@@ -141,3 +141,38 @@ Deno.test("Memcached: a replica that gets a copy of all keys carries out a pendi
   await cluster.clock.run(500);
   for (const node of [0, 1, 2]) assertEquals(itemsAt(cluster, node, ["a", "b"]).map(Boolean), [false, true]);
 });
+
+Deno.test("Memcached: a counter that two datacenters create at once has the increments of both", async () => {
+  await using cluster = await start([...racks(2), ...racks(2, 1, "dc2")]);
+  const count = (n: number) =>
+    `add a 0 600 1\r\n0\r\nms b 1 ME\r\n0\r\nma c N600\r\n${
+      "incr a 1\r\nincr b 1\r\nma c\r\nma d N0 J1\r\n".repeat(n)
+    }`;
+  const links = [[0, 2], [0, 3], [1, 2], [1, 3]] as const;
+  for (const [a, b] of links) cluster.cut(a, b);
+  await call(cluster, 0, count(5));
+  await cluster.clock.run(2_000);
+  await call(cluster, 2, count(3));
+  for (const [a, b] of links) cluster.heal(a, b);
+  await cluster.clock.run(3 * SETTLE_MS);
+  const [first, ...others] = [0, 1, 2, 3].map((node) =>
+    (itemsAt(cluster, node, [..."abcd"]) as unknown[][]).map(([value, , , expiresAt]) => [value, expiresAt])
+  );
+  assertEquals(first!.map(([value]) => value), ["8", "8", "8", "8"]);
+  for (const other of others) assertEquals(other, first);
+});
+
+Deno.test("Memcached: items that a node has loaded from its file survive compaction and another restart", async () => {
+  await using cluster = await SimCluster.start(racks(1), { hasDisks: true, conf: { dataStore: "memcached" } });
+  await call(cluster, 0, "set a 7 0 3\r\nold\r\n");
+  const before = itemsAt(cluster, 0, ["a"]);
+  for (let restart = 0; restart < 2; restart++) {
+    await cluster.stop(0);
+    await cluster.restart(0);
+    for (let i = 0; i < 30; i++) {
+      await call(cluster, 0, `set b 0 0 1000\r\n${"x".repeat(1000)}\r\n`);
+      await cluster.clock.run(200);
+    }
+  }
+  assertEquals(itemsAt(cluster, 0, ["a"]), before);
+});

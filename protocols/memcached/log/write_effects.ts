@@ -5,6 +5,7 @@
  *     write                      reply        effect
  *     add, replace, cas          STORED       set
  *     ms k 5 C17 ME c            HD           ms k 5
+ *     add of 0, 1 or nothing     STORED       add for other datacenters, and set for the replicas of this log
  *     incr, decr, append, touch  success      the same
  *     gat 60 a b                              touch a 60, touch b 60
  *     ma k N0 J5, mg k N30       created      ms
@@ -12,7 +13,7 @@
  *     any other                  a miss       md, for the replicas of this log only, and for the same reason
  */
 import { type Effect, EffectKind } from "../../../core/effects/effect.ts";
-import { decodeLatin1, encodeLatin1, LF, NO_BYTES } from "../../../core/lib/bytes.ts";
+import { decodeLatin1, encodeLatin1, LF, NO_BYTES, ZERO } from "../../../core/lib/bytes.ts";
 import { type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import { type MemcachedCommand, Syntax } from "../commands.ts";
@@ -31,6 +32,8 @@ export interface Outcome {
   readonly evictsSilently: boolean;
 }
 
+/** The values with which clients create a list for `append`, or a counter. */
+const STARTS = ["", "0", "1"];
 const MISSES = ["NOT_FOUND", "NF", "EN"];
 const REFUSALS = ["NOT_STORED", "NS", "EXISTS", "EX"];
 
@@ -85,7 +88,35 @@ export function effectsOf(write: Request, outcome: Outcome): Effect[] {
   if (isMiss) return evictsSilently ? [deletionOf(key, EffectKind.Exact)] : [];
   if (isOneOf(REFUSALS)) return [];
   const repeated = repeat(write, words, flags, mode, outcome.existed);
-  return repeated === undefined ? [] : [effectOf(repeated[0], key, outcome.cas, ...repeated[1])];
+  if (repeated === undefined) return [];
+  const [kind, parts] = repeated;
+  // After a silent eviction, another datacenter may still have the old counter, which must be replaced.
+  const start = kind === EffectKind.Overwrite && !evictsSilently ? startShared(name, flags, mode, parts) : undefined;
+  if (start === undefined) return [effectOf(kind, key, outcome.cas, ...parts)];
+  return [
+    effectOf(EffectKind.Other, key, outcome.cas, ...start),
+    effectOf(EffectKind.Exact, key, outcome.cas, ...parts),
+  ];
+}
+
+/**
+ * If a write has created a counter or a list, returns requests that create it only where it is missing. Another
+ * datacenter may have created it too, and a `set` would erase its changes. `line` and `data` store the item.
+ */
+function startShared(name: string, flags: readonly string[], mode: string, [line, data]: readonly Uint8Array[]) {
+  if (name !== "add" && name !== "ma" && (name !== "ms" || mode !== "E")) return undefined;
+  if (name !== "ma" && (data!.length > 1 || !STARTS.includes(decodeLatin1(data!)))) return undefined;
+  const [, key, ...rest] = decodeLatin1(line!).slice(0, -2).split(" ") as [string, string, ...string[]];
+  if (name === "add") return partsOf(["add", key, ...rest], data);
+  const delta = flags.find((flag) => flag[0] === "D")?.slice(1) ?? "1";
+  // An initial value that equals the delta stands for the first increment.
+  if (name === "ms" || !"I+".includes(mode) || decodeLatin1(data!) !== delta) {
+    return partsOf(["ms", key, ...rest, "ME"], data);
+  }
+  return [
+    ...partsOf(["ms", key, "1", ...rest.slice(1), "ME"], Uint8Array.of(ZERO)),
+    requestOf(["ma", key, `D${delta}`, ...rest.filter((flag) => flag === "b")]),
+  ];
 }
 
 /** Builds the unconditional request that replays a successful write. Undefined if the write changed nothing. */
