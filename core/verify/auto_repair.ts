@@ -11,6 +11,7 @@
  * Unlike repair.ts, it never logs a value as a new write, which would replace the writes that another datacenter has
  * made meanwhile: see `ConflictedKeys.repair`.
  */
+import type { KeyCodec } from "../contracts/copy_codec.ts";
 import type { KeyName } from "../effects/effect.ts";
 import { encodeLatin1 } from "../lib/bytes.ts";
 import type { NodeReport } from "../reports/node_report.ts";
@@ -106,14 +107,15 @@ export class AutoRepair implements RepairStatus {
     this.#dueAt = undefined;
     this.#hasEvent = false;
     this.#awaited = [];
-    if (logs.hasLogs) this.#begin();
+    const codec = this.#parts.keyCodec();
+    if (logs.hasLogs && typeof codec !== "string") this.#begin(codec);
     else this.requestId = 0;
   }
 
   /** Returns false if there is nothing to compare. */
   #schedule(reason: string): boolean {
-    const { protocol, clock, logger, cluster } = this.#parts;
-    if (protocol.copies === undefined || cluster().topology.nodes.length === 1) return false;
+    const { keyCodec, clock, logger, cluster } = this.#parts;
+    if (typeof keyCodec() === "string" || cluster().topology.nodes.length === 1) return false;
     if (!this.isPending) logger.notice("replicas may differ: {reason}; a repair is scheduled", { reason });
     this.#dueAt ??= clock.now() + PAUSE_MS;
     this.#awaited = [];
@@ -131,10 +133,11 @@ export class AutoRepair implements RepairStatus {
     return addressOf(this.#parts.cluster().topology.nodes[node]!);
   }
 
-  #begin(): void {
+  #begin(codec: KeyCodec): void {
     const { protocol, clock, databases, cluster, logs } = this.#parts;
     const view = cluster();
-    const copies = new ClusterCopies(protocol.copies!, protocol, clock, () => view);
+    const copies = new ClusterCopies(codec, protocol, clock, () => view);
+    const values = protocol.copies && new ClusterCopies(protocol.copies, protocol, clock, () => view);
     const epochs = () => logs.status.replicas.map(({ log }) => log.epoch.epoch).join();
     const before = epochs();
     const pass = this.#pass = new Verification({ repairs: true, keysPerSecond: KEYS_PER_SECOND }, {
@@ -144,7 +147,7 @@ export class AutoRepair implements RepairStatus {
       topology: () => cluster().topology,
       ownersOf: (name) => ownersIfOwn(replicaSetOf(name, this.#parts)),
       learnersOf: () => [],
-      repair: { isSafe: () => true, run: (name, found, pause) => this.#repair(name, found, copies, pause) },
+      repair: { isSafe: () => true, run: (name, found, pause) => this.#repair(name, found, values, pause) },
     });
     this.runs++;
     pass.finished.then(() => {
@@ -184,11 +187,11 @@ export class AutoRepair implements RepairStatus {
     });
   }
 
-  /** Returns why this node doesn't repair the key, or undefined. */
+  /** Returns why this node doesn't repair the key, or undefined. Without `copies`, only the log can copy values. */
   async #repair(
     name: KeyName,
     found: readonly Copy[],
-    copies: ClusterCopies,
+    copies: ClusterCopies | undefined,
     pause: Pause,
   ): Promise<string | undefined> {
     const { cluster, logs, reportOf } = this.#parts;
@@ -209,7 +212,10 @@ export class AutoRepair implements RepairStatus {
       const reason = await findReasonToSkip(name, own, found, local, copies);
       if (reason !== undefined) return reason;
       const near = found.filter(({ node }) => node === 0 || local.includes(node));
-      if (!targets.datacenters && hasAllKeys(replica) && await this.#parts.refetch.run(name, near, copies, pause)) {
+      if (
+        copies && !targets.datacenters && hasAllKeys(replica) &&
+        await this.#parts.refetch.run(name, near, copies, pause)
+      ) {
         return undefined;
       }
     } catch (error) {
@@ -240,12 +246,12 @@ async function findReasonToSkip(
   own: Copy,
   found: readonly Copy[],
   local: readonly number[],
-  copies: ClusterCopies,
+  copies: ClusterCopies | undefined,
 ): Promise<string | undefined> {
-  const { codec } = copies;
   const holders = found.filter(({ digest }) => digest !== undefined);
   const others = holders.filter((copy) => !areEqual(copy, own));
-  if (2 * others.length >= holders.length) {
+  if (copies !== undefined && 2 * others.length >= holders.length) {
+    const { codec } = copies;
     const types = await Promise.all(
       others.map(({ node }) => copies.run(node, database, codec.type(encodeLatin1(key)))),
     );
@@ -254,7 +260,7 @@ async function findReasonToSkip(
   const isLost = own.digest === undefined &&
     2 * others.filter(({ node }) => local.includes(node)).length >= local.length;
   if (!isLost) return undefined;
-  const memory = codec.readMemory(await copies.run(0, 0, codec.askMemory()));
+  const memory = copies?.codec.readMemory(await copies.run(0, 0, copies.codec.askMemory()));
   const evicts = memory !== undefined && memory.limitBytes > 0 && memory.makesRoom;
   return evicts ? undefined : "it is missing on its primary, but exists in other racks";
 }

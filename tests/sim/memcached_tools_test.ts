@@ -62,6 +62,14 @@ Deno.test("verify finds and repairs items that differ in value, flags, expiry or
   assertEquals(await verify(true), [302, 5, 5]);
   assertEquals(await verify(false), [301, 0, 0]);
   assertEquals(await call(`mg ${KEYS[0]} v f h\r\nmg extra\r\n`), ["VA 2 f7 h0", "ok", "EN"]);
+
+  // The automatic repair needs no operator.
+  damage(KEYS[3]!, (items) => items.overwrite(encodeLatin1("no")));
+  damage(KEYS[4]!, (items) => items.remove(items.id));
+  damage("extra", (items, key) => items.store(key, encodeLatin1("no"), 0, 0, 0));
+  nodes[4]!.autoRepair.request("a test");
+  await cluster.clock.until(() => nodes.every(({ autoRepair }) => !autoRepair.isPending), 200_000);
+  assertEquals(await verify(false), [301, 0, 0]);
 });
 
 Deno.test("the largest and the hottest items are found, and clients can't inspect", async () => {
