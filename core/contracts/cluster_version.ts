@@ -64,7 +64,7 @@ export const Feature = {
   AgreedState: 7,
   /** Replicas tell each other of reads, and eviction ranks are finer (replication/replica/eviction/read_sharing.ts). */
   SharedReads: 7,
-  /** Peers list and compare Memcached items (protocols/memcached/inspection.ts). */
+  /** Peers list and compare Memcached items (protocols/memcached/inspection.ts and listing.ts). */
   InspectedItems: 7,
   /** A transaction says of each watched key whether it existed (coordinator/log_watches.ts). */
   MissingWatches: 7,

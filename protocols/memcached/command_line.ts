@@ -9,7 +9,7 @@
  * `noreply` and the flag q aren't forwarded either: the server replies to every request, and this node drops the
  * unwanted replies.
  */
-import { CR, LF } from "../../core/lib/bytes.ts";
+import { CR, decodeLatin1, LF } from "../../core/lib/bytes.ts";
 import type { Request } from "../../core/pipeline/request.ts";
 import {
   findCommand,
@@ -99,6 +99,12 @@ export class CommandLine {
         return this.#checkMetaArithmetic(request);
       case Syntax.MetaDebug:
         return this.#checkMetaDebug(request);
+      case Syntax.Cursor:
+        return request.argCount === 2 && /^\d{1,16}$/.test(decodeLatin1(request.arg(1)))
+          ? undefined
+          : fixedReplies.badFormat;
+      case Syntax.EncodedKey:
+        return this.#checkEncodedKey(request);
       default:
         return undefined;
     }
@@ -194,6 +200,14 @@ export class CommandLine {
     if (!isBase64) return undefined;
     if (!this.#decodeKey(request)) return fixedReplies.badFormat;
     return this.#keyHasLineEnd() ? fixedReplies.unprintableKey : undefined;
+  }
+
+  #checkEncodedKey(request: Request): MemcachedCommand | undefined {
+    if (request.argCount !== 2 || !this.#decodeKey(request) || this.keyBytes > KEY_BYTES_MAX) {
+      return fixedReplies.badFormat;
+    }
+    request.keyArg = 1;
+    return undefined;
   }
 
   /** Reads the flags from argument `first` on, and decodes a base64 key. */

@@ -3,7 +3,7 @@
  * (https://github.com/memcached/memcached/blob/master/doc/protocol.txt). Fixed replies are rows too: an invalid request
  * gets the row of its error, and this node answers it.
  */
-import { Access, type Command, Merge, Routing } from "../../core/pipeline/request.ts";
+import { Access, type Command, Merge, Routing, Span } from "../../core/pipeline/request.ts";
 
 /** The syntax of a command line. */
 export const Syntax = {
@@ -37,6 +37,10 @@ export const Syntax = {
   MetaArithmetic: 13,
   /** `me <key> [b]` */
   MetaDebug: 14,
+  /** `dynomite.keys <cursor>` */
+  Cursor: 15,
+  /** `dynomite.item <key in base64>` */
+  EncodedKey: 16,
 } as const;
 export type Syntax = typeof Syntax[keyof typeof Syntax];
 
@@ -97,6 +101,8 @@ function row(
     denyOom: addsData.has(syntax),
     expiresFrom,
     isIntercepted: expiresFrom !== undefined,
+    cursorArg: undefined,
+    spans: undefined,
     fixedReply: undefined,
     refusal: undefined,
     ...more,
@@ -119,6 +125,14 @@ const mayReturnCas = { unordered: true } as const;
 
 /** The row of `delete`, which also replaces a write that is too large (request_parser.ts). */
 export const deleteCommand = row("delete", Syntax.Delete, Write, Owner);
+
+/** The commands of backups (listing.ts). */
+export const keysCommand = row("dynomite.keys", Syntax.Cursor, Read, AllNodes, {
+  merge: Merge.Cursor,
+  cursorArg: 1,
+  spans: Span.Keys,
+});
+export const itemCommand = row("dynomite.item", Syntax.EncodedKey, Read, Owner);
 
 const named: readonly MemcachedCommand[] = [
   row("get", Syntax.Retrieval, Read, Split, byKey),
@@ -143,6 +157,8 @@ const named: readonly MemcachedCommand[] = [
   row("md", Syntax.MetaDelete, Write, Owner),
   row("ma", Syntax.MetaArithmetic, Write, Owner, mayReturnCas),
   row("me", Syntax.MetaDebug, Read, Owner, nondeterministic),
+  keysCommand,
+  itemCommand,
   // A barrier for quiet commands. Replies have the order of the requests, so answering it here is enough.
   row("mn", Syntax.Any, None, Local, { fixedReply: "MN" }),
   row("flush_all", Syntax.FlushAll, Write, AllNodes, { merge: Merge.AllSucceeded }),

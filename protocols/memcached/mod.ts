@@ -16,6 +16,7 @@ import { DetectingConnection } from "./binary/connection.ts";
 import { commands, findCommand, Quiet } from "./commands.ts";
 import { MemcachedExpiry } from "./expiry.ts";
 import { itemCodec } from "./inspection.ts";
+import { scanCodec } from "./listing.ts";
 import { findKeys, mergeReplies, writePart } from "./multi_key.ts";
 import { errorText, readOutage } from "./failures.ts";
 import { isError, MemcachedReplyParser, startsWith } from "./reply_parser.ts";
@@ -42,6 +43,7 @@ export class MemcachedProtocol implements Protocol {
   readonly usualFormats = 1;
   readonly expiry = new MemcachedExpiry();
   readonly engineKeys = itemCodec;
+  readonly scan = scanCodec;
   readonly split = { writePart, mergesByKey: true, mergeReplies };
   readonly server = {
     handshake: () => undefined,

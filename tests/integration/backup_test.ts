@@ -161,12 +161,3 @@ Deno.test("backup and restore work where the only port wants a client certificat
   assertMatch(await folder.error(...restore), /--cert-file/);
   await folder.output(...restore, "--cert-file", tlsCertFile, "--key-file", tlsKeyFile);
 });
-
-Deno.test("a backup of a node for Memcached says that it can't be made", async () => {
-  await using folder = new Folder();
-  await using node = await startEmbeddedNode({ dataStore: "memcached" });
-  assertMatch(
-    await folder.error("backup", "b.rdb", ...statsOf(node)),
-    /for Memcached; this command works only with Redis/,
-  );
-});

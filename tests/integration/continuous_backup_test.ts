@@ -102,7 +102,7 @@ Deno.test("backup --follow refuses Memcached and leaderless clusters", async () 
   await using folder = new Folder();
   await using nodes = new AsyncDisposableStack();
   const memcached = nodes.use(await startEmbeddedNode({ dataStore: "memcached" }));
-  assertMatch(await folder.error(...FOLLOW, ...statsOf(memcached)), /works only with Redis/);
+  assertMatch(await folder.error(...FOLLOW, ...statsOf(memcached)), /continuous backups work only with Redis/);
   const [leaderless] = (await startEmbeddedCluster(2, { replication: "leaderless" })).map((node) => nodes.use(node));
   assertMatch(await folder.error(...FOLLOW, ...statsOf(leaderless!)), /leaderless|ordered/);
 });

@@ -8,9 +8,10 @@ import { integer } from "../../options/value_types.ts";
 import { writeBackup } from "../../../protocols/redis/transfer/backup.ts";
 import { localNodesOf } from "./cluster.ts";
 import { Unavailable } from "../../../protocols/redis/client/errors.ts";
-import { openSession, sessionFlags, type TransferSession } from "./session.ts";
+import { NOT_FOR_MEMCACHED, openSession, sessionFlags, type TransferSession } from "./session.ts";
 import { follow, type FollowFlags, followFlags } from "./follow.ts";
 import { findRemoteFile, readRecipients, targetFlags } from "./locations.ts";
+import { itemWriterOf } from "./memcached/backup.ts";
 import { onStopSignal } from "./signals.ts";
 import { temporaryFolder } from "../../../protocols/redis/transfer/files/local_files.ts";
 import type { S3File } from "../../../protocols/redis/transfer/stores/s3_file.ts";
@@ -97,7 +98,7 @@ export const backupCommand: Command<BackupFlags> = {
     const remote = await findRemoteFile(given);
     if (remote !== undefined || target === "-") await saveElsewhere(remote, given, admin);
     else {
-      using session = await openSession(given, admin);
+      using session = await openSession(given, admin, { allowsMemcached: true });
       session.progress.print(`saved ${amount(await save(target, given, admin, session), "key")} to ${target}`);
     }
     return 0;
@@ -117,7 +118,7 @@ async function saveElsewhere(
   // Wrong credentials should fail before the cluster is read.
   await remote?.stat();
   using _signals = onStopSignal();
-  using session = await openSession(given, admin);
+  using session = await openSession(given, admin, { allowsMemcached: true });
   const path = `${await temporaryFolder(given.stateDir ?? ".")}/backup.rdb`;
   const saved = `saved ${amount(await save(path, given, admin, session), "key")}`;
   if (remote === undefined) {
@@ -138,22 +139,27 @@ async function save(
   const { client, progress, retries } = session;
   const topology = await admin.getObject("/topology", topologyBody);
   const nodes = localNodesOf(topology);
+  const whileComplete = <T>(read: () => Promise<T>) =>
+    retries.run(async () => {
+      const ring = await completeRing(admin);
+      const result = await read();
+      if (await completeRing(admin) !== ring) throw new Unavailable("keys have moved to other nodes");
+      return result;
+    });
+  const [source, isMemcached] = [{ client, progress, whileComplete }, topology.protocol === "memcached"];
+  if (isMemcached) {
+    const rows = [...singleFlags, ...sessionFlags].filter(({ long }) => long === "for-valkey" || long === "level");
+    refuseFlags(given, rows, NOT_FOR_MEMCACHED);
+  }
   return await writeBackup(path, {
-    client,
-    progress,
+    ...source,
     recipients: await readRecipients(given),
     stateDir: given.stateDir ?? ".",
     keep: given.keep ?? 1,
     isForValkey: given.forValkey === true,
     scanReason: given.scan ? "--scan" : findScanReason(topology),
     isPartitioned: new Set(nodes.map(({ rack }) => rack)).size < nodes.length,
-    whileComplete: (read) =>
-      retries.run(async () => {
-        const ring = await completeRing(admin);
-        const result = await read();
-        if (await completeRing(admin) !== ring) throw new Unavailable("keys have moved to other nodes");
-        return result;
-      }),
+    writeKeys: isMemcached ? await itemWriterOf(topology, source) : undefined,
   });
 }
 

@@ -7,6 +7,7 @@ import { TransferError } from "../../../protocols/redis/client/errors.ts";
 import { Client, type Retries } from "../../../protocols/redis/client/client.ts";
 import { Connection } from "../../../protocols/redis/client/connection.ts";
 import { type Endpoint, nameOf } from "../../../protocols/redis/client/endpoint.ts";
+import { memcachedWire } from "./memcached/wire.ts";
 
 const tokenMapBody = array(
   looseObject({
@@ -24,6 +25,8 @@ export interface ClusterAccess extends Omit<Endpoint, "host" | "port"> {
   readonly addresses: readonly Pick<Endpoint, "host" | "port">[] | undefined;
   /** The consistency level of all requests. */
   readonly level: string;
+  /** The command also works with Memcached. */
+  readonly allowsMemcached?: boolean;
 }
 
 export interface Cluster {
@@ -61,14 +64,16 @@ async function findAddresses(admin: AdminClient, nodes: readonly LocalNode[], us
   });
 }
 
-/** Returns at least one address. Throws if the cluster isn't one for Redis. */
+/** Returns at least one address. Throws if the command doesn't support the cluster's protocol. */
 export async function findClientPorts(
   admin: AdminClient,
   topology: TopologyBody,
   access: ClusterAccess,
 ): Promise<readonly Pick<Endpoint, "host" | "port">[]> {
-  if (topology.protocol === "memcached") {
-    throw new TransferError(`${admin.name} is a node for Memcached; this command works only with Redis`);
+  if (topology.protocol === "memcached" && !access.allowsMemcached) {
+    throw new TransferError(
+      `${admin.name} is a node for Memcached; imports and continuous backups work only with Redis. Use single backups: dynomite backup FILE, and dynomite restore FILE`,
+    );
   }
   const addresses = access.addresses ?? await findAddresses(admin, localNodesOf(topology), access.usesTls);
   if (addresses.length === 0) {
@@ -82,8 +87,10 @@ export async function connectCluster(admin: AdminClient, access: ClusterAccess, 
   const topology = await admin.getObject("/topology", topologyBody);
   const [nodes, addresses] = [localNodesOf(topology), await findClientPorts(admin, topology, access)];
   const open = async (index: number) => {
-    const connection = await Connection.open({ ...access, ...addresses[index % addresses.length]! });
-    await connection.expect(["DYNO_CONFIG:CONN_CONSISTENCY", access.level]);
+    const wire = topology.protocol === "memcached" ? memcachedWire : undefined;
+    const connection = await Connection.open({ ...access, ...addresses[index % addresses.length]!, wire });
+    // A Memcached connection has no level of its own. Its first request shows whether it needs a password.
+    await connection.expect(wire ? ["stats", "dynomite"] : ["DYNO_CONFIG:CONN_CONSISTENCY", access.level]);
     return connection;
   };
   await open(0).then((connection) => connection.close(), (error) => {

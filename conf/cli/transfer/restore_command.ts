@@ -1,6 +1,7 @@
 /** `dynomite restore`, from a single backup or from the archive of a continuous one. */
 import { dirname } from "node:path";
 import { amount, duration } from "../../../core/lib/amounts.ts";
+import { type TopologyBody, topologyBody } from "../../../core/reports/admin_bodies.ts";
 import { TransferError } from "../../../protocols/redis/client/errors.ts";
 import type { Flush } from "../../../protocols/redis/transfer/archive/events.ts";
 import { findMoment, readCatalog, restoreTo } from "../../../protocols/redis/transfer/archive/restoration.ts";
@@ -13,7 +14,7 @@ import {
 } from "../../../protocols/redis/transfer/files/file_import.ts";
 import { restoreContent } from "../../../protocols/redis/transfer/files/file_restore.ts";
 import { temporaryFolder } from "../../../protocols/redis/transfer/files/local_files.ts";
-import { isRdbFile } from "../../../protocols/redis/transfer/files/rdb_reader.ts";
+import { isRdbFile, RdbFile } from "../../../protocols/redis/transfer/files/rdb_reader.ts";
 import { parseName } from "../../../protocols/redis/transfer/archive/encrypted_store.ts";
 import { timeOf } from "../../../protocols/redis/transfer/archive/format.ts";
 import type { Job } from "../../../protocols/redis/transfer/job.ts";
@@ -28,7 +29,9 @@ import { listArchive, printCheck } from "./archive_reports.ts";
 import { EXIT_CODES, fileSource, flagsWith, type ImportFlags, runImport, type Source } from "./import_command.ts";
 import { awaitLastFlush } from "./last_flush.ts";
 import { decrypted, findRemoteFile, type LocationFlags, openStore, sourceFlags } from "./locations.ts";
+import { restoreItems } from "./memcached/restore.ts";
 import { SetupPlan } from "./restore_setup.ts";
+import { NOT_FOR_MEMCACHED, openSession } from "./session.ts";
 import { onStopSignal } from "./signals.ts";
 import { isUrl } from "../../../protocols/redis/client/endpoint.ts";
 
@@ -116,7 +119,17 @@ export const restoreCommand: Command<RestoreFlags> = {
     const [mode, ...others] = modeFlags.filter((row) => fieldOf(row) in given);
     if (mode === undefined) {
       refuseFlags(given, archiveFlags, `isn't for a single backup; ${ARCHIVE_HINT}`);
-      return await restore(given, admin, await findBackup(given));
+      const { identity, fetch } = await findBackup(given);
+      const topology = await admin.getObject("/topology", topologyBody);
+      if (topology.protocol === "memcached") return await restoreMemcached(given, admin, topology, fetch);
+      return await restore(given, admin, {
+        identity,
+        async open(job) {
+          const content = await readContent([await fetch(job.progress)], job);
+          if (content.time !== undefined) job.progress.print(describeMoment(content.time));
+          return { content };
+        },
+      });
     }
     const isReport = given.list ?? given.check;
     const unused = isReport ? [exactFlag, ...outputFlags, ...setupFlags, ...importFlagsBut("retry")] : [jsonFlag];
@@ -151,14 +164,29 @@ function restore(given: Given, admin: AdminClient, { identity, open }: Backup): 
   }, "restored");
 }
 
-async function findBackup(given: Given): Promise<Backup> {
+/** Returns a single backup as a plain local file. */
+type Fetch = (progress: Job["progress"]) => Promise<SourceFile>;
+
+async function restoreMemcached(
+  given: Given,
+  admin: AdminClient,
+  topology: TopologyBody,
+  fetch: Fetch,
+): Promise<number> {
+  refuseFlags(given, [exactFlag], `${NOT_FOR_MEMCACHED}; send flush_all first`);
+  refuseFlags(given, importFlags.filter(({ long }) => long === "db" || long === "level"), NOT_FOR_MEMCACHED);
+  using _signals = onStopSignal();
+  using session = await openSession(given, admin, { allowsMemcached: true });
+  const { path, name } = await fetch(session.progress);
+  const file = await RdbFile.check(path, new Selection(given.match), name);
+  if (!file.isOfMemcached) throw new TransferError(`${name} is a backup of Redis, and this cluster is for Memcached`);
+  session.progress.print(describeMoment(1000 * Number(file.records.facts.get("ctime"))));
+  return await restoreItems(file, given, session, topology);
+}
+
+async function findBackup(given: Given): Promise<Pick<Backup, "identity"> & { readonly fetch: Fetch }> {
   const name = given.operands![0]!;
   const notRdb = new TransferError(`${name}: expected an RDB file; dynomite import reads other sources`);
-  const read = async (files: readonly SourceFile[], job: Job) => {
-    const content = await readContent(files, job);
-    if (content.time !== undefined) job.progress.print(describeMoment(content.time));
-    return { content };
-  };
   const remote = await findRemoteFile(given);
   if (remote === undefined) {
     const names = await new FolderStore(name).list().catch(() => []);
@@ -166,19 +194,19 @@ async function findBackup(given: Given): Promise<Backup> {
     const { files, identity } = await fileSource(given);
     const first = await decrypted(files[0]!, given);
     if ((first.name !== name && name !== "-") || !await isRdbFile(first.path)) throw notRdb;
-    return { identity, open: (job) => read([first], job) };
+    return { identity, fetch: () => Promise.resolve(first) };
   }
   const stat = await remote.stat();
   if (stat === undefined) throw new TransferError(`${name}: no such object; ${ARCHIVE_HINT}`);
   return {
     identity: [name, stat],
-    async open(job) {
+    async fetch(progress) {
       const path = `${await temporaryFolder(given.stateDir ?? ".")}/backup.rdb`;
-      await remote.download(path, job.progress);
+      await remote.download(path, progress);
       const [found] = await findFiles(path, given.stateDir ?? ".") as [SourceFile];
       const file = await decrypted({ ...found, name }, given);
       if (!await isRdbFile(file.path)) throw notRdb;
-      return await read([file], job);
+      return file;
     },
   };
 }

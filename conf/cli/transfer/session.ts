@@ -12,6 +12,7 @@ import { type Cluster, type ClusterAccess, connectCluster } from "./cluster.ts";
 import { Progress, type Rate } from "../shared/progress.ts";
 
 export const DEFAULT_RETRY_SECONDS = 300;
+export const NOT_FOR_MEMCACHED = "works only with Redis, and this cluster is for Memcached";
 const DEFAULT_LEVEL = "dc_quorum";
 
 export interface SessionFlags extends CommonArguments {
@@ -121,8 +122,12 @@ export async function readAccess(given: Partial<SessionFlags>): Promise<ClusterA
   return { addresses, level, usesTls, ca, identity, user, password };
 }
 
-export async function openSession(given: Partial<SessionFlags>, admin: AdminClient): Promise<TransferSession> {
-  const access = await readAccess(given);
+export async function openSession(
+  given: Partial<SessionFlags>,
+  admin: AdminClient,
+  { allowsMemcached = false } = {},
+): Promise<TransferSession> {
+  const access = { ...await readAccess(given), allowsMemcached };
   const progress = new Progress(given.maxRate);
   const retries = new Retries(1000 * (given.retrySeconds ?? DEFAULT_RETRY_SECONDS), progress.notice);
   const cluster = await connectCluster(admin, access, retries);

@@ -3,8 +3,9 @@ import type { ItemWriter } from "../../../core/pipeline/reply_writer.ts";
 import { Access, type Command, type Request } from "../../../core/pipeline/request.ts";
 import type { Executor } from "../../../core/storage/embedded/embedded_datastore.ts";
 import type { Engine } from "../../../core/storage/embedded/engine.ts";
-import { inspectCommand } from "../commands.ts";
+import { inspectCommand, itemCommand, keysCommand } from "../commands.ts";
 import { inspect } from "../inspection.ts";
+import { listKeys, readItem } from "../listing.ts";
 import { ItemCall, type ItemHandler } from "./call.ts";
 import { classicCommands } from "./classic_commands.ts";
 import { metaCommands } from "./meta_commands.ts";
@@ -47,6 +48,8 @@ export class MemcachedExecutor implements Executor {
     const handler = this.#handlers[request.command.id];
     if (handler === undefined) {
       if (request.command === inspectCommand) return inspect(request, this.#engine, out);
+      if (request.command === keysCommand) return listKeys(request, this.#engine, out);
+      if (request.command === itemCommand) return readItem(request, this.#engine, out);
       return this.#writer.line(`SERVER_ERROR the embedded engine does not support ${request.command.name}`);
     }
     const { eviction, items, usage } = this.#engine;

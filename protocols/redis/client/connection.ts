@@ -12,7 +12,7 @@ const CONNECT_MS_MAX = 10_000;
 const SILENCE_MS_MAX = 60_000;
 /** Errors of Redis and of nodes whose cause is usually temporary. */
 const TEMPORARY =
-  /^(LOADING|BUSY|TRYAGAIN|MASTERDOWN|NOMASTERLINK|CLUSTERDOWN|READONLY|NOREPLICAS|ERR (Dynomite|Peer|Storage):) /;
+  /^(LOADING|BUSY|TRYAGAIN|MASTERDOWN|NOMASTERLINK|CLUSTERDOWN|READONLY|NOREPLICAS|(ERR|SERVER_ERROR) (Dynomite|Peer|Storage):) /;
 
 export function isTemporary(reply: Reply | undefined): boolean {
   return reply instanceof ErrorReply && TEMPORARY.test(reply.text);
@@ -28,6 +28,19 @@ function connectSocket({ host: hostname, port, usesTls, ca, identity }: Endpoint
   });
 }
 
+/** The encoding of commands and replies. */
+export interface Wire {
+  encode(commands: readonly Command[]): Uint8Array;
+  /** `next` returns undefined until `input` has a whole reply, and throws `BadResp` for an invalid one. */
+  createParser(input: Input): { next(): Reply | undefined };
+  login(user: string | undefined, password: string): Command;
+}
+const respWire: Wire = {
+  encode: encodeCommands,
+  createParser: (input) => new RespParser(input),
+  login: (user, password) => ["AUTH", ...user === undefined ? [] : [user], password],
+};
+
 type Socket = Pick<Stream, "read" | "write" | "close">;
 
 /** A pipelined connection. Its methods throw `Unavailable` when the connection is lost. */
@@ -38,34 +51,39 @@ export class Connection implements Disposable {
   expectsEnd = false;
   silenceMsMax: number = SILENCE_MS_MAX;
   readonly #socket: Socket;
-  readonly #parser: RespParser;
+  readonly #wire: Wire;
+  readonly #parser: ReturnType<Wire["createParser"]>;
   #writing: Promise<unknown> = Promise.resolve();
   #reading: Promise<unknown> = Promise.resolve();
   /** Why the connection was closed. */
   #problem: string | undefined;
 
-  constructor(name: string, socket: Socket) {
+  constructor(name: string, socket: Socket, wire: Wire = respWire) {
     this.name = name;
     this.#socket = socket;
     this.input = new Input({ read: (buffer) => this.#read(buffer) });
-    this.#parser = new RespParser(this.input);
+    this.#wire = wire;
+    this.#parser = wire.createParser(this.input);
   }
 
   /** Connects and logs in. */
-  static async open(endpoint: Endpoint, silenceMsMax: number = SILENCE_MS_MAX): Promise<Connection> {
+  static async open(
+    endpoint: Endpoint & { readonly wire?: Wire | undefined },
+    silenceMsMax: number = SILENCE_MS_MAX,
+  ): Promise<Connection> {
     const name = nameOf(endpoint);
     const socket = await connectSocket(endpoint, Math.min(CONNECT_MS_MAX, silenceMsMax)).catch((error) => {
       const reason = error instanceof Deno.errors.ConnectionRefused ? "connection refused" : messageOf(error);
       throw new Unavailable(`can't reach ${name}: ${reason}`);
     });
-    const connection = new Connection(name, socket);
+    const connection = new Connection(name, socket, endpoint.wire);
     connection.silenceMsMax = silenceMsMax;
     await connection.logIn(endpoint.user, endpoint.password);
     return connection;
   }
-  /** Sends AUTH if there is a password. */
+  /** Logs in if there is a password. */
   async logIn(user: string | undefined, password: string | undefined): Promise<void> {
-    if (password !== undefined) await this.expect(["AUTH", ...user === undefined ? [] : [user], password]);
+    if (password !== undefined) await this.expect(this.#wire.login(user, password));
   }
 
   /** Returns the replies. Calls can overlap; they are answered in order. */
@@ -85,7 +103,7 @@ export class Connection implements Disposable {
 
   /** Sends commands without waiting. A write failure is reported by the next read. */
   send(commands: readonly Command[]): void {
-    const bytes = encodeCommands(commands);
+    const bytes = this.#wire.encode(commands);
     this.#writing = this.#writing.then(async () => {
       for (let sent = 0; sent < bytes.length;) sent += await this.#socket.write(bytes.subarray(sent));
     }).catch((error) => this.close(messageOf(error)));

@@ -20,10 +20,15 @@ export interface BackupParts extends SourceParts {
   /** Encrypts the file. Until then, its content is in a temporary folder in `stateDir`. */
   readonly recipients: Recipients | undefined;
   readonly stateDir: string;
+  /** Replaces the reading of a Redis cluster. */
+  readonly writeKeys?: WriteKeys | undefined;
 }
 
 /** The first attempt can fail because a node or its server restarts. */
 const SNAPSHOT_ATTEMPTS = 2;
+
+/** Writes all keys to `file`. It may create `folder` for temporary files. */
+export type WriteKeys = (file: Deno.FsFile, folder: string, parts: BackupParts) => Promise<RdbWriter>;
 
 /** Returns the number of keys. */
 export function writeBackup(path: string, parts: BackupParts): Promise<number> {
@@ -38,7 +43,7 @@ export function writeBackup(path: string, parts: BackupParts): Promise<number> {
 
 async function writePlain(file: Deno.FsFile, path: string, parts: BackupParts): Promise<number> {
   const folder = `${path}.partial-keys`;
-  const writer = await writeKeys(file, folder, parts)
+  const writer = await (parts.writeKeys ?? writeKeys)(file, folder, parts)
     .finally(() => Deno.remove(folder, { recursive: true }).catch(() => {}));
   await writer.finish();
   return writer.keys;

@@ -135,6 +135,9 @@ export async function readContent(files: readonly SourceFile[], job: Job): Promi
   progress.begin("reading");
   const first = files[0]!;
   const base = await isRdbFile(first.path) ? await RdbFile.check(first.path, selection, first.name) : undefined;
+  if (base?.isOfMemcached) {
+    throw new TransferError(`${first.name} is a backup of Memcached, and this cluster is for Redis`);
+  }
   const parts = files.map((file, i) => ({ ...file, start: i === 0 ? base?.end ?? 0 : 0 }))
     .filter(({ size, start }) => start < size);
   if (base !== undefined && parts.length === 0) {

@@ -38,6 +38,10 @@ export class RdbFile {
     return file;
   }
 
+  get isOfMemcached(): boolean {
+    return this.records.facts.get("protocol") === "memcached";
+  }
+
   /** Yields the selected keys, without the first `skipped` ones. */
   async *entries(skipped = 0, selection: Selection = this.#selection): AsyncGenerator<Entry[]> {
     for await (const entries of this.#read(selection)) {

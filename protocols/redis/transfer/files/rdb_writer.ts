@@ -21,6 +21,10 @@ export class RdbWriter {
     writeFact("ctime", String(Math.floor(time / 1000)), out);
   }
 
+  /** Says that the strings are Memcached items (`RdbFile.isOfMemcached`). */
+  markAsMemcached(): void {
+    writeFact("protocol", "memcached", this.#out);
+  }
   writeLibraries(codes: readonly Uint8Array[]): void {
     for (const code of codes) writeLibrary(code, this.#out);
   }
