@@ -34,7 +34,8 @@ export async function assertRestores(
   const results = (await new Torture(options, console.log).run())!;
   assert(hasPassed(results), [...describeResults(results), `logs and data: ${folder}`].join("\n"));
   assertEquals(results.faults.length, sequences.flat().length);
-  assert(results.acknowledged > 0 && results.linearizability.operations > 0 && results.pipelines!.requests > 0);
+  assert(results.acknowledged > 0 && results.linearizability.operations > 0);
+  assert(layout.memcached !== undefined || results.pipelines!.requests > 0);
   await Deno.remove(folder, { recursive: true });
   return results;
 }

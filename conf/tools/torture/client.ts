@@ -1,6 +1,6 @@
 /** The connections of the clients to the nodes, with one request at a time. */
 import { decodeLatin1 } from "../../../core/lib/bytes.ts";
-import { Connection } from "../../../protocols/redis/client/connection.ts";
+import { Connection, type Wire } from "../../../protocols/redis/client/connection.ts";
 import { Unavailable } from "../../../protocols/redis/client/errors.ts";
 import type { ErrorReply, Reply as RawReply } from "../../../protocols/redis/client/resp.ts";
 import type { Login } from "../../../protocols/redis/oracle/resp_client.ts";
@@ -19,8 +19,10 @@ export function textsOf(reply: Reply): readonly string[] {
 }
 
 /** Returns undefined if nothing listens on the port. */
-export function connect(port: number, login?: Login): Promise<Connection | undefined> {
-  return Connection.open({ host: "127.0.0.1", port, usesTls: login !== undefined, ...login }).catch(ignoreUnavailable);
+export function connect(port: number, login?: Login, wire?: Wire): Promise<Connection | undefined> {
+  return Connection.open({ host: "127.0.0.1", port, usesTls: login !== undefined, ...login, wire }).catch(
+    ignoreUnavailable,
+  );
 }
 
 /**

@@ -8,13 +8,16 @@ import { workerDataFile } from "../../../core/system/data_file_names.ts";
 import { ClusterError } from "../../cluster/plan.ts";
 import { NodeProcess, programCommand } from "../../cli/process/node_process.ts";
 import { AdminClient, AdminError } from "../../cli/shared/admin_client.ts";
+import type { Connection } from "../../../protocols/redis/client/connection.ts";
 import { caFileIn } from "./checklist.ts";
+import { connect } from "./client.ts";
+import { type Dialect, dialectOf } from "./dialect.ts";
 import type { Login } from "../../../protocols/redis/oracle/resp_client.ts";
 import { findLag, findRingChange } from "./health.ts";
 import type { Layout, Machine, NodeName } from "./layout.ts";
 import { Links } from "./links.ts";
 import { type PortBlock, reservePorts } from "./ports.ts";
-import { RedisServer } from "./redis_server.ts";
+import { ServerProcess } from "./server_process.ts";
 
 /** How long one step may take: a start, a stop, a command or a recovery. */
 const STEP_MS = 120_000;
@@ -28,8 +31,8 @@ export interface ClusterNode extends Machine, NodeName {
   readonly admin: AdminClient;
   /** The data file of each worker. */
   readonly dataFiles: readonly string[];
-  /** The node's Redis server. It survives a restart of the node, but not the loss of its disk. */
-  readonly server: RedisServer | undefined;
+  /** The node's server. It survives a restart of the node, but not the loss of its disk. */
+  readonly server: ServerProcess | undefined;
 }
 
 /** A method that waits throws a `ClusterError` if that takes too long, if a node ends, or after `stop`. */
@@ -41,9 +44,10 @@ export class Cluster {
   /** The nodes that clients use, up or down, the oldest first. */
   readonly members = new Set<ClusterNode>();
   /** If the nodes use Redis servers: an extra server that provides the expected replies. */
-  readonly oracle: RedisServer | undefined;
+  readonly oracle: ServerProcess | undefined;
   /** How clients connect; undefined for plain TCP without a password. */
   readonly login: Login | undefined;
+  readonly dialect: Dialect;
   readonly #layout: Layout;
   readonly #ports: PortBlock;
   /** The flags of each node that has data. */
@@ -58,13 +62,17 @@ export class Cluster {
   constructor(layout: Layout, folder: string, onEnd: (node: ClusterNode, reason: string) => void) {
     this.#layout = layout;
     this.#ports = reservePorts();
-    const { redisServer, checklist, host = "127.0.0.1", workers: length = 1 } = layout;
+    const { redisServer, memcached, checklist, host = "127.0.0.1", workers: length = 1 } = layout;
     const workers = Array.from({ length }, (_, i) => i + 1);
     const access = checklist && { token: checklist.adminToken, https: { ca: checklist.login.ca, anyHost: false } };
     this.login = checklist?.login;
+    this.dialect = dialectOf(layout);
+    const [protocol, program] = memcached ? ["memcached", memcached.server] as const : ["redis", redisServer] as const;
     const serverAt = (port: number, name: string) =>
-      redisServer === undefined ? undefined : new RedisServer(redisServer, port, folder, `${folder}/${name}.redis.log`);
-    this.oracle = serverAt(this.#ports.oracle, "oracle");
+      program === undefined
+        ? undefined
+        : new ServerProcess(protocol, program, port, folder, `${folder}/${name}.${protocol}.log`);
+    this.oracle = memcached ? undefined : serverAt(this.#ports.oracle, "oracle");
     this.nodes = layout.nodes.map((named, index) => {
       const ports = this.#ports.nodes[index]!;
       const disk = `${folder}/node${index + 1}`;
@@ -103,6 +111,11 @@ export class Cluster {
 
   membersOf(datacenter: string): readonly ClusterNode[] {
     return [...this.members].filter((node) => node.datacenter === datacenter);
+  }
+
+  /** Connects as a client. Returns undefined if the node doesn't accept it. */
+  connect({ ports }: ClusterNode): Promise<Connection | undefined> {
+    return connect(ports.clients, this.login, this.dialect.wire);
   }
 
   /** Returns when the first members serve clients and are connected to each other. */

@@ -24,6 +24,8 @@ export interface TortureFlags {
   readonly nodesPerRack: number;
   readonly workers: number;
   readonly redisServer: string;
+  readonly memcached: true;
+  readonly memcachedServer: string;
   readonly level: Consistency;
   readonly onlySick: true;
   readonly backup: true;
@@ -88,6 +90,13 @@ const flags: readonly FlagRow[] = [
     doc: "run each node with --host in front of its own server, such as redis-server or valkey-server " +
       "(default: the embedded engine)",
   },
+  { long: "memcached", wholeName: true, doc: "test a Memcached cluster with --host and the embedded engine" },
+  {
+    long: "memcached-server",
+    wholeName: true,
+    argument: { shown: "PROGRAM", type: text },
+    doc: "like --memcached, with each node in front of its own server, such as memcached",
+  },
   {
     short: "l",
     long: "level",
@@ -135,7 +144,7 @@ export const torture: LocalCommand<TortureFlags> = {
     "random pipelines must return the same replies as a single server. It also makes nodes deaf or slow, and " +
     "reports the availability at the healthy nodes during each fault. Exits with 0 " +
     "if the guarantees of the level have held, otherwise with 1.",
-  async run({ keep, backup, onlySick, redisServer, ...given }) {
+  async run({ keep, backup, onlySick, redisServer, memcachedServer, ...given }) {
     const { minutes, clients, nodesPerRack, workers, level } = { ...defaults, ...given };
     const { seconds = minutes * 60 } = given;
     const layoutName = await chooseLayout(given.layout);
@@ -145,10 +154,21 @@ export const torture: LocalCommand<TortureFlags> = {
     if (workers > 1 && (layoutName === "datacenters" || redisServer !== undefined)) {
       throw new FlagError("option --workers: needs --layout join or production, without --redis-server");
     }
+    const memcached = given.memcached || memcachedServer !== undefined ? { server: memcachedServer } : undefined;
+    if (memcached !== undefined) {
+      const conflict = Object.entries({
+        [`--layout ${layoutName}`]: layoutName !== "join",
+        "--redis-server": redisServer !== undefined,
+        "--backup, because Memcached has no continuous backup": backup,
+        "--workers": workers > 1 && memcachedServer !== undefined,
+      }).find(([, isGiven]) => isGiven);
+      const flag = memcachedServer === undefined ? "--memcached" : "--memcached-server";
+      if (conflict !== undefined) throw new FlagError(`option ${flag}: can't be combined with ${conflict[0]}`);
+    }
     if (backup && level === Consistency.One) {
       throw new FlagError("option --backup: needs a quorum level, because dc_one acknowledges uncommitted writes");
     }
-    const layout = await layouts[layoutName]({ level, nodesPerRack, workers, redisServer });
+    const layout = await layouts[layoutName]({ level, nodesPerRack, workers, redisServer, memcached });
     const seed = given.seed ?? crypto.getRandomValues(new Uint32Array(1))[0]!;
     const folder = await Deno.makeTempDir({ prefix: "dynomite_torture_" });
     const run = new Torture(
@@ -179,6 +199,8 @@ export const torture: LocalCommand<TortureFlags> = {
         `--level ${consistency.format(level)}${nodesPerRack > 1 ? ` --nodes-per-rack ${nodesPerRack}` : ""}` +
         (onlySick ? " --only-sick" : "") + (backup ? " --backup" : "") +
         (workers > 1 ? ` --workers ${workers}` : "") +
+        (given.memcached ? " --memcached" : "") +
+        (memcachedServer === undefined ? "" : ` --memcached-server ${memcachedServer}`) +
         (redisServer === undefined ? "" : ` --redis-server ${redisServer}`);
       if (hasFailed) console.log(`\nto repeat the faults: ${startCommand} torture ${options}`);
       return hasFailed ? 1 : 0;

@@ -10,9 +10,9 @@
  */
 import { assert } from "../../../core/lib/assert.ts";
 import type { Random } from "../../../core/system/random.ts";
-import { attempt, type HistoryKind, historyKinds, keysOf, type Send } from "./history_requests.ts";
+import { attempt, type HistoryKind, redisKinds, type Send } from "./history_requests.ts";
 import type { Outcome } from "./ledger.ts";
-import { findViolation, isLinearizable, type Operation, type Value } from "./linearizability.ts";
+import { changedKeys, findViolation, isLinearizable, type Operation, type Value } from "./linearizability.ts";
 
 /** Histories of each kind that the clients of a datacenter use at the same time. */
 const CURRENT_PER_KIND = 2;
@@ -76,7 +76,7 @@ class History {
       this.operations.push(operation);
       const value = { ...operation.reads, ...operation.writes }[this.keys[0]!];
       if (typeof value === "string" || value === null) this.expected = value;
-    } else if (Object.keys(operation.writes).length === 0) return;
+    } else if (changedKeys(operation).length === 0) return;
     else if (outcome === "refused") this.refused.push(operation);
     else {
       this.operations.push({ ...operation, endMs: Infinity });
@@ -101,6 +101,7 @@ interface Datacenter {
 
 export class Histories {
   readonly #now: () => number;
+  readonly #kinds: readonly HistoryKind[];
   readonly #datacenters = new Map<string, Datacenter>();
   readonly #counts = { histories: 0, operations: 0, violations: 0 };
   /** Histories with violations. They are minimised at the end, because that is slow enough to disturb the run. */
@@ -109,8 +110,9 @@ export class Histories {
   #lastValue = 0;
 
   /** `now` is a monotonic clock in ms, shared by all clients. */
-  constructor(now: () => number) {
+  constructor(now: () => number, kinds: readonly HistoryKind[] = redisKinds) {
     this.#now = now;
+    this.#kinds = kinds;
   }
 
   /**
@@ -124,7 +126,8 @@ export class Histories {
     if (history === undefined) return undefined;
     const isWrite = retired === undefined && !onlyReads && random.next() < WRITE_SHARE;
     const { kind, keys, expected } = history;
-    const context = { keys, value: `v${++this.#lastValue}`, expected, random };
+    const serial = ++this.#lastValue;
+    const context = { keys, value: `v${serial}`, serial, expected, random };
     history.inFlight++;
     const startMs = this.#now();
     const { outcome, ...step } = await attempt(kind, isWrite, context, send);
@@ -149,14 +152,14 @@ export class Histories {
   #datacenter(name: string): Datacenter {
     let datacenter = this.#datacenters.get(name);
     if (datacenter === undefined) {
-      const kinds = historyKinds.flatMap((kind) => Array.from({ length: CURRENT_PER_KIND }, () => kind));
+      const kinds = this.#kinds.flatMap((kind) => Array.from({ length: CURRENT_PER_KIND }, () => kind));
       datacenter = { current: kinds.map((kind) => this.#begin(kind, name)), retired: new Set() };
       this.#datacenters.set(name, datacenter);
     }
     return datacenter;
   }
   #begin(kind: HistoryKind, datacenter: string): History {
-    return new History(kind, keysOf(kind, `${datacenter}.${++this.#lastHistory}`));
+    return new History(kind, kind.keysOf(`${datacenter}.${++this.#lastHistory}`));
   }
   #choose(name: string, { current, retired }: Datacenter, random: Random): History | undefined {
     const index = random.below(current.length);

@@ -12,8 +12,14 @@ import { PRESENT, type ReadsAndWrites, type Value } from "./linearizability.ts";
 import { ErrorReply } from "../../../protocols/redis/client/resp.ts";
 import type { Reply } from "./client.ts";
 
-export const historyKinds = ["register", "lock", "transaction"] as const;
-export type HistoryKind = typeof historyKinds[number];
+export interface HistoryKind {
+  /** The keys of the history `name`. */
+  keysOf(name: string): readonly string[];
+  /** Reads all keys. */
+  readonly read: Request;
+  /** The requests that may write, which are chosen with equal probability. */
+  readonly writes: readonly Request[];
+}
 
 /** Sends a command, always over the same connection. Returns undefined if no reply arrives. */
 export type Send = (command: readonly string[]) => Promise<Reply | undefined>;
@@ -22,6 +28,8 @@ export interface RequestContext {
   readonly keys: readonly string[];
   /** A value that no other request writes. */
   readonly value: string;
+  /** A positive integer that no other request has. */
+  readonly serial: number;
   /** What the first key probably has now. */
   readonly expected: Value;
   readonly random: Random;
@@ -56,7 +64,7 @@ class Failure extends Error {
 }
 
 /** The commands of one request. Each waits for the reply to the last, so none runs outside of a refused `MULTI`. */
-class Exchange {
+export class Exchange {
   readonly lines: string[] = [];
   readonly #send: Send;
 
@@ -99,7 +107,7 @@ function valuesOf(keys: readonly string[], reply: Reply): ReadsAndWrites["reads"
 }
 
 /** Sends one request, and returns what it read and wrote. */
-type Request = (exchange: Exchange, context: RequestContext) => Promise<ReadsAndWrites>;
+export type Request = (exchange: Exchange, context: RequestContext) => Promise<ReadsAndWrites>;
 
 const get: Request = async (exchange, { keys }) => {
   const reply = keys.length === 1 ? [await exchange.call(["GET", ...keys])] : await exchange.call(["MGET", ...keys]);
@@ -177,16 +185,16 @@ function getOneSetTwo(form: "script" | "multi"): Request {
   };
 }
 
-const writeRequests: Readonly<Record<HistoryKind, readonly Request[]>> = {
-  register: [set, swap, compareAndSet, watchAndSet],
-  lock: [acquire, release],
-  transaction: [getOneSetTwo("multi"), getOneSetTwo("script"), watchAndSet, setAll, deleteAll, getInTransaction],
-};
-
-/** The keys of the history `name`. With two nodes per rack, those of most transactions have different owners. */
-export function keysOf(kind: HistoryKind, name: string): readonly string[] {
-  return kind === "transaction" ? ["a", "b", "c"].map((key) => `tx:${name}:${key}`) : [`${kind}:${name}`];
-}
+export const redisKinds: readonly HistoryKind[] = [
+  { keysOf: (name) => [`register:${name}`], read: get, writes: [set, swap, compareAndSet, watchAndSet] },
+  { keysOf: (name) => [`lock:${name}`], read: get, writes: [acquire, release] },
+  {
+    // With two nodes per rack, the keys of most transactions have different owners.
+    keysOf: (name) => ["a", "b", "c"].map((key) => `tx:${name}:${key}`),
+    read: get,
+    writes: [getOneSetTwo("multi"), getOneSetTwo("script"), watchAndSet, setAll, deleteAll, getInTransaction],
+  },
+];
 
 /** Reads all keys, or sends a random request that may write. */
 export async function attempt(
@@ -195,7 +203,7 @@ export async function attempt(
   context: RequestContext,
   send: Send,
 ): Promise<RecordedRequest> {
-  const requests = isWrite ? writeRequests[kind] : [get];
+  const requests = isWrite ? kind.writes : [kind.read];
   const exchange = new Exchange(send);
   try {
     const step = await requests[context.random.below(requests.length)]!(exchange, context);

@@ -43,12 +43,13 @@ export async function canJoin(): Promise<boolean> {
 }
 
 /** The flags of a node with `--host`, except those for clients and for joining. */
-export function commonFlags(node: Machine, { redisServer, workers = 1 }: LayoutOptions): string[] {
+export function commonFlags(node: Machine, { redisServer, memcached, workers = 1 }: LayoutOptions): string[] {
   const { ports, files } = node;
   return [
     ["--host", peerAddressOf(node), "--data", files.data],
     ["--stats-port", ports.stats, "--proxy-offset", ports.proxyOffset],
-    redisServer === undefined ? [] : ["--servers", `127.0.0.1:${ports.server}`],
+    (redisServer ?? memcached?.server) === undefined ? [] : ["--servers", `127.0.0.1:${ports.server}`],
+    memcached === undefined ? [] : ["--set", "data_store=memcached"],
     workers === 1 ? [] : ["--workers", workers],
   ].flat().map(String);
 }
@@ -58,14 +59,19 @@ export function levelFlags({ level }: LayoutOptions): string[] {
 }
 
 export function joinLayout(options: LayoutOptions): Layout {
-  const { nodesPerRack, redisServer, workers = 1 } = options;
+  const { nodesPerRack, redisServer, memcached, workers = 1 } = options;
+  const server = redisServer ?? memcached?.server;
   const indexes = Array.from({ length: NODES_MAX }, (_, index) => index);
   const count = RACKS * nodesPerRack;
   let secret: string | undefined;
   return {
-    summary: `${count} nodes${workers === 1 ? "" : ` of ${workers} workers`} with --host and --join` +
-      (redisServer === undefined ? "" : ` in front of ${redisServer}`),
+    summary:
+      `${count} ${memcached ? "Memcached " : ""}nodes${
+        workers === 1 ? "" : ` of ${workers} workers`
+      } with --host and --join` +
+      (server === undefined ? "" : ` in front of ${server}`),
     redisServer,
+    memcached,
     workers,
     nodes: indexes.map((index) => ({ name: `node${index + 1}`, datacenter: "dc1" })),
     startOrder: indexes.slice(0, count).map((index) => [index]),

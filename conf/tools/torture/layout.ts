@@ -11,6 +11,8 @@ export interface LayoutOptions {
   readonly nodesPerRack: number;
   /** The program of the Redis server behind each node. Default: the embedded engine. */
   readonly redisServer?: string | undefined;
+  /** The nodes speak Memcached's protocol; with `server`, each in front of its own process of that program. */
+  readonly memcached?: { readonly server?: string | undefined } | undefined;
   /** The number of workers of each node with `--host`: 1 or 2. Default: 1. */
   readonly workers?: number | undefined;
 }
@@ -31,7 +33,7 @@ export interface Machine {
   readonly files: { readonly conf: string; readonly log: string; readonly disk: string; readonly data: string };
 }
 
-export interface Layout extends Pick<LayoutOptions, "redisServer" | "workers"> {
+export interface Layout extends Pick<LayoutOptions, "redisServer" | "memcached" | "workers"> {
   /** The name by which the nodes reach each other. Default: 127.0.0.1. */
   readonly host?: string;
   /** The credentials, if the ports need any. */

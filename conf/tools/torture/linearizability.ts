@@ -17,11 +17,16 @@ export type Value = string | null;
 /** What a failed `SET NX` has read: the key exists, and the reply doesn't include its value. */
 export const PRESENT = Symbol("present");
 
+/** A value, or what is known of it. `otherThan` is what a failed `cas` has read: the key exists, with another value. */
+export type Read = Value | typeof PRESENT | { readonly otherThan: string };
+
 /** What an operation does in one step, by key. */
 export interface ReadsAndWrites {
   /** The values that the keys had just before. For an unknown outcome, the condition of the writes. */
-  readonly reads: Readonly<Record<string, Value | typeof PRESENT>>;
+  readonly reads: Readonly<Record<string, Read>>;
   readonly writes: Readonly<Record<string, Value>>;
+  /** A write whose result no reply shows, such as an `append`. It changes nothing if the key is missing. */
+  readonly update?: { readonly key: string; apply(old: string): string };
 }
 
 export interface Operation extends ReadsAndWrites {
@@ -35,7 +40,7 @@ export function isLinearizable(history: readonly Operation[]): boolean {
   // In this order, the first choice is nearly always right.
   const operations = history.filter((operation) => isAcknowledged(operation) || explainsRead(operation, history))
     .sort((a, b) => a.endMs === b.endMs ? 0 : a.endMs - b.endMs);
-  const keys = [...new Set(operations.flatMap(({ writes }) => Object.keys(writes)))];
+  const keys = [...new Set(operations.flatMap(changedKeys))];
   const isDone = operations.map(() => false);
   const failed = new Set<string>();
 
@@ -46,14 +51,18 @@ export function isLinearizable(history: readonly Operation[]): boolean {
     const state = JSON.stringify([done.toString(32), keys.map((key) => values[key] ?? null)]);
     if (failed.has(state)) return false;
     for (let i = first; i < operations.length; i++) {
-      const { startMs, reads, writes } = operations[i]!;
+      const { startMs, reads, writes, update } = operations[i]!;
       if (isDone[i] || startMs > operations[first]!.endMs) continue;
       if (!Object.entries(reads).every(([key, read]) => matches(read, values[key] ?? null))) continue;
       isDone[i] = true;
-      if (search(done | 1n << BigInt(i), { ...values, ...writes })) return true;
+      const next = { ...values, ...writes };
+      if (update !== undefined && typeof next[update.key] === "string") {
+        next[update.key] = update.apply(next[update.key]!);
+      }
+      if (search(done | 1n << BigInt(i), next)) return true;
       isDone[i] = false;
       // An operation that writes nothing harms no other one by being early, so no other choice can be better.
-      if (Object.keys(writes).length === 0) break;
+      if (changedKeys(operations[i]!).length === 0) break;
     }
     failed.add(state);
     return false;
@@ -95,24 +104,32 @@ function isAcknowledged({ endMs }: Operation): boolean {
   return endMs !== Infinity;
 }
 
-function matches(read: Value | typeof PRESENT, value: Value): boolean {
+export function changedKeys({ writes, update }: ReadsAndWrites): readonly string[] {
+  return [...Object.keys(writes), ...update === undefined ? [] : [update.key]];
+}
+
+function matches(read: Read, value: Value): boolean {
+  if (typeof read === "object" && read !== null) return value !== null && value !== read.otherThan;
   return read === PRESENT ? value !== null : read === value;
 }
 
 /**
- * True if another operation has read a value that `writer` wrote. A read that only shows whether the key exists can
- * have many sources: it needs just the writes that may have been the last ones before it.
+ * True if another operation has read a value that `writer` wrote. A read that doesn't show the value can have many
+ * sources, and so can an update: they need just the writes that may have been the last ones before them.
  */
 function explainsRead(writer: Operation, history: readonly Operation[]): boolean {
-  return Object.entries(writer.writes).some(([key, value]) =>
+  const mayPrecede = (reader: Operation, key: string) =>
+    writer.startMs <= reader.endMs &&
+    !history.some(({ writes, startMs, endMs }) => key in writes && startMs > writer.endMs && endMs < reader.startMs);
+  return changedKeys(writer).some((key) =>
     history.some((reader) => {
-      const read = reader.reads[key];
-      if (reader === writer || read === undefined) return false;
+      const [read, value] = [reader.reads[key], writer.writes[key]];
+      if (reader === writer) return false;
+      if (reader.update?.key === key && mayPrecede(reader, key)) return true;
+      if (read === undefined) return false;
+      if (value === undefined) return mayPrecede(reader, key);
       if (typeof read === "string") return read === value;
-      if (writer.startMs > reader.endMs || !(isAcknowledged(writer) || matches(read, value))) return false;
-      return !history.some(({ writes, startMs, endMs }) =>
-        key in writes && startMs > writer.endMs && endMs < reader.startMs
-      );
+      return (isAcknowledged(writer) || matches(read as Read, value)) && mayPrecede(reader, key);
     })
   );
 }

@@ -5,7 +5,6 @@ import { sleep } from "../../../core/system/clock.ts";
 import { addressOf } from "../../../core/system/transport.ts";
 import { AdminError } from "../../cli/shared/admin_client.ts";
 import { type Availability, availabilityOf, countChanges } from "./availability.ts";
-import { connect } from "./client.ts";
 import type { Cluster, ClusterNode } from "./cluster.ts";
 import { ownersOf } from "./health.ts";
 import { Probe } from "./probe.ts";
@@ -35,7 +34,7 @@ class Witness {
   constructor(readonly node: ClusterNode, cluster: Cluster, victims: readonly ClusterNode[]) {
     this.#cluster = cluster;
     this.#victims = victims;
-    this.probe = new Probe(() => connect(node.ports.clients, cluster.login));
+    this.probe = new Probe(() => cluster.connect(node), cluster.dialect);
     this.started = this.#poll().then(() => this.diagnoses.clear());
     this.#polled = this.started.then(async () => {
       for (await sleep(POLL_MS); !this.#isStopped; await sleep(POLL_MS)) await this.#poll();

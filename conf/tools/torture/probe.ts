@@ -2,6 +2,7 @@
 import type { Connection } from "../../../protocols/redis/client/connection.ts";
 import type { TimedRequest } from "./availability.ts";
 import { call } from "./client.ts";
+import type { Dialect } from "./dialect.ts";
 import { outcomeOf } from "./ledger.ts";
 import { REQUEST_MS_MAX } from "./waits.ts";
 
@@ -18,7 +19,7 @@ export class Probe {
   readonly #inFlight = new Set<Promise<unknown>>();
   readonly #timer = setInterval(() => this.#begin(), INTERVAL_MS);
 
-  constructor(connect: () => Promise<Connection | undefined>) {
+  constructor(connect: () => Promise<Connection | undefined>, readonly dialect: Pick<Dialect, "get" | "set">) {
     this.#connect = connect;
   }
 
@@ -34,7 +35,10 @@ export class Probe {
     const number = this.attempts.push(attempt);
     if (this.#inFlight.size >= IN_FLIGHT_MAX) return;
     const key = `probe:${(number >> 1) % KEYS}`;
-    const request = this.#send(number % 2 === 0 ? ["GET", key] : ["SET", key, String(number)], attempt)
+    const request = this.#send(
+      number % 2 === 0 ? this.dialect.get(key) : this.dialect.set(key, String(number)),
+      attempt,
+    )
       .finally(() => this.#inFlight.delete(request));
     this.#inFlight.add(request);
   }

@@ -27,7 +27,9 @@ export interface Results {
   readonly unknown: number;
   readonly refused: number;
   readonly reads: number;
-  readonly jobsTaken: number;
+  /** Undefined without queues. */
+  readonly jobsTaken: number | undefined;
+  readonly historyNames: string;
   readonly linearizability: HistoryResults;
   /** Undefined at `dc_one`. */
   readonly pipelines?: PipelineResults | undefined;
@@ -84,8 +86,10 @@ export function describeResults(results: Results): readonly string[] {
     ["", `${count(results.unknown)} without an answer: these may or may not have been executed`],
     ["", `${count(results.refused)} refused: ${count(sum("unexpected"))} executed anyway`],
     ["reads", `${count(results.reads)}: ${count(sum("stale"))} returned an old value`],
-    ["jobs", `${count(results.jobsTaken)} taken from queues: ${count(sum("repeated", true))} given twice`],
-    ["histories", describeHistories(linearizability)],
+    ...results.jobsTaken === undefined ? [] : [
+      ["jobs", `${count(results.jobsTaken)} taken from queues: ${count(sum("repeated", true))} given twice`] as const,
+    ],
+    ["histories", describeHistories(linearizability, results.historyNames)],
     ...pipelines === undefined ? [] : [["pipelines", describePipelines(pipelines)] as const],
     ...results.backups === undefined ? [] : describeBackups(results.backups),
     ["replicas", describeCopies(results)],
@@ -158,8 +162,8 @@ function describePipelines({ sessions, requests, violations }: PipelineResults):
   } unlike one server`;
 }
 
-function describeHistories({ histories, operations, violations }: HistoryResults): string {
-  const all = `${count(histories)} of registers, locks and transactions, with ${amount(operations, "operation")}`;
+function describeHistories({ histories, operations, violations }: HistoryResults, names: string): string {
+  const all = `${count(histories)} of ${names}, with ${amount(operations, "operation")}`;
   return `${all}: ${count(violations)} not linearizable`;
 }
 

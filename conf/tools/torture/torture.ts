@@ -11,7 +11,8 @@ import { AdminError } from "../../cli/shared/admin_client.ts";
 import { amount, count } from "../../cli/shared/format.ts";
 import { auditKey, type CopyFinding } from "./audit.ts";
 import { caFileIn } from "./checklist.ts";
-import { call, connect } from "./client.ts";
+import { call } from "./client.ts";
+import { type Dialect, dialectOf, type Keys } from "./dialect.ts";
 import type { Connection } from "../../../protocols/redis/client/connection.ts";
 import { Cluster, type ClusterNode } from "./cluster.ts";
 import { describeFault, labelFault } from "./describe_fault.ts";
@@ -29,7 +30,7 @@ import { injectFault } from "./inject_fault.ts";
 import type { Layout } from "./layout.ts";
 import type { Schedule, ScheduledFault } from "./schedule.ts";
 import { REQUEST_MS_MAX, Waits } from "./waits.ts";
-import { type ClientWorkload, Workload } from "./workload.ts";
+import type { Operations } from "./workload.ts";
 import { type BackupResults, Backups } from "./backups.ts";
 
 export interface TortureOptions {
@@ -82,7 +83,8 @@ export const startCommand = Deno.build.standalone ? "dynomite" : "npx -y deno ta
 export class Torture {
   readonly #options: TortureOptions;
   readonly #print: (line: string) => void;
-  readonly #workload: Workload;
+  readonly #dialect: Dialect;
+  readonly #workload: Keys;
   readonly #histories: Histories;
   readonly #waits = new Waits();
   readonly #observer = new Observer();
@@ -103,9 +105,10 @@ export class Torture {
   constructor(options: TortureOptions, print: (line: string) => void) {
     this.#options = options;
     this.#print = print;
+    const dialect = this.#dialect = dialectOf(options.layout);
     // After a split brain at dc_one, the parts of a value aren't merged by their timestamps.
-    this.#workload = new Workload(options.layout.distances !== undefined && options.level !== Consistency.One);
-    this.#histories = new Histories(() => this.#now());
+    this.#workload = dialect.createKeys(options.layout.distances !== undefined && options.level !== Consistency.One);
+    this.#histories = new Histories(() => this.#now(), dialect.historyKinds);
   }
 
   /**
@@ -124,7 +127,8 @@ export class Torture {
         await this.#backups.start();
       }
       // dc_one doesn't promise the replies of one server.
-      using pipelines = level === Consistency.One ? undefined : await Pipelines.start(cluster, new SeededRandom(seed));
+      const hasPipelines = level !== Consistency.One && layout.memcached === undefined;
+      using pipelines = hasPipelines ? await Pipelines.start(cluster, new SeededRandom(seed)) : undefined;
       const { ports, files } = cluster.nodes[0]!;
       const target = cluster.login
         ? `--data ${files.data} --ca-file ${caFileIn(files.disk)}`
@@ -291,7 +295,7 @@ export class Torture {
       const node = nodes[next % nodes.length]!;
       if (client === undefined || node !== connected) {
         client?.close();
-        client = await connect(node.ports.clients, cluster.login);
+        client = await cluster.connect(node);
         connected = node;
       }
       let outcome: Outcome | undefined;
@@ -319,7 +323,7 @@ export class Torture {
    */
   async #runReader(node: ClusterNode, random: SeededRandom): Promise<void> {
     while (this.#isWriting) {
-      const client = node.process.isRunning ? await connect(node.ports.clients, this.#cluster!.login) : undefined;
+      const client = node.process.isRunning ? await this.#cluster!.connect(node) : undefined;
       while (client !== undefined && this.#isWriting) {
         const outcome = await this.#addToHistory(client, node, random, true);
         if (outcome !== undefined && outcome !== "acknowledged") break;
@@ -356,7 +360,7 @@ export class Torture {
     const send = (command: readonly string[]) => call(client, command, onlyReads ? READER_MS_MAX : REQUEST_MS_MAX);
     return this.#histories.run({ datacenter: node.datacenter, node: node.name, onlyReads, random, send });
   }
-  async #request(client: Connection, workload: ClientWorkload): Promise<Outcome> {
+  async #request(client: Connection, workload: Operations): Promise<Outcome> {
     const { command, isWrite, settle } = workload.next();
     const reply = await call(client, command, REQUEST_MS_MAX);
     const outcome = outcomeOf(reply);
@@ -384,6 +388,7 @@ export class Torture {
       faults: this.#faults,
       ...this.#counts,
       jobsTaken: this.#workload.jobsTaken,
+      historyNames: this.#dialect.historyNames,
       linearizability: this.#histories.finish(),
       pipelines: pipelines?.results,
       backups,
@@ -423,6 +428,14 @@ export class Torture {
       if (!(error instanceof ClusterError)) throw error;
       this.#failures.push(error.message);
     }
+    // A node can't list the keys of a Memcached server.
+    if (this.#options.layout.memcached?.server !== undefined) {
+      const differs = async () => (await this.#readAll(cluster)).some(({ kind }) => kind === "different");
+      for (; await differs(); await this.#sleep(VERIFY_PAUSE_MS)) {
+        if (performance.now() - start > RECOVERY_MS_MAX) return { equalAfterMs: undefined, verification };
+      }
+      return { equalAfterMs: performance.now() - start, verification };
+    }
     let progress = { different: Infinity, elapsedMs: 0 };
     while (!this.#isStopped) {
       const elapsedMs = performance.now() - start;
@@ -447,9 +460,9 @@ export class Torture {
   /** Reads each key through each node. A node that is alone in its rack answers from its own replica. */
   async #readAll(cluster: Cluster): Promise<readonly CopyFinding[]> {
     const readers = await Promise.all([...cluster.members].map(async (node) => {
-      const client = await connect(node.ports.clients, cluster.login);
-      const reply = client && await call(client, ["DYNO_CONFIG:CONN_CONSISTENCY", "dc_one"], RECOVERY_MS_MAX);
-      return { name: node.name, client: reply === "OK" ? client : undefined };
+      const client = await cluster.connect(node);
+      const isLocal = client && await this.#dialect.readLocally(client, node.admin, RECOVERY_MS_MAX);
+      return { name: node.name, client: isLocal ? client : undefined };
     }));
     const findings: CopyFinding[] = [];
     for (const key of this.#workload.keys) {

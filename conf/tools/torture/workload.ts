@@ -36,6 +36,11 @@ export interface Operation {
   settle(outcome: Outcome, reply: Reply | undefined, now: number): void;
 }
 
+/** Chooses the commands of one client. */
+export interface Operations {
+  next(): Operation;
+}
+
 /** A key at the end of the run. */
 export interface WrittenKey {
   readonly key: string;

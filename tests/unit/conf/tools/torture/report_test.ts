@@ -14,6 +14,7 @@ function results(changes: Partial<Results> = {}): Results {
     refused: 0,
     reads: 700,
     jobsTaken: 80,
+    historyNames: "registers, locks and transactions",
     linearizability: { histories: 5, operations: 1_000, violations: 0, examples: [] },
     waits: new Waits(),
     observed: [],

@@ -1,21 +1,28 @@
-/** A Redis or Valkey server in a child process. It has its data only in memory. */
+/** A Redis, Valkey or Memcached server in a child process. It has its data only in memory. */
 import { decode } from "../../../core/lib/bytes.ts";
 import { sleep } from "../../../core/system/clock.ts";
 import { messageOf } from "../../../core/system/logger.ts";
 import { ClusterError } from "../../cluster/plan.ts";
 import { kill } from "../../setup/process/child.ts";
+import { memcachedWire } from "../../cli/transfer/memcached/wire.ts";
 import { call, connect } from "./client.ts";
 
 const START_MS_MAX = 30_000;
 const POLL_MS = 20;
 
-export class RedisServer {
+export class ServerProcess {
   #child: Deno.ChildProcess | undefined;
   /** Resolves with the output of the last process when it has ended. */
   #ended = Promise.resolve("");
 
-  /** `log` is the path of its log file, in `folder`. */
-  constructor(readonly program: string, readonly port: number, readonly folder: string, readonly log: string) {}
+  /** `log` is the path of the log file of a Redis server, in `folder`. */
+  constructor(
+    readonly protocol: "redis" | "memcached",
+    readonly program: string,
+    readonly port: number,
+    readonly folder: string,
+    readonly log: string,
+  ) {}
 
   /**
    * Starts the server unless it was started before, and returns when it answers.
@@ -39,7 +46,11 @@ export class RedisServer {
   }
 
   #spawn(): void {
-    const options = { bind: "127.0.0.1", port: String(this.port), save: "", dir: this.folder, logfile: this.log };
+    const port = String(this.port);
+    // Memcached refuses to run as root, and otherwise ignores `user`.
+    const options = this.protocol === "redis"
+      ? { bind: "127.0.0.1", port, save: "", dir: this.folder, logfile: this.log }
+      : { listen: "127.0.0.1", port, user: "nobody" };
     const args = Object.entries(options).flatMap(([name, value]) => [`--${name}`, value]);
     const child = this.#child = spawn(this.program, { args, stdin: "null", stderr: "piped" });
     // The server doesn't notice if this process is killed, so a shell waits for that.
@@ -57,10 +68,11 @@ export class RedisServer {
   }
 
   async #answers(): Promise<boolean> {
-    const client = await connect(this.port);
-    const reply = client && await call(client, ["PING"], START_MS_MAX);
+    const [wire, ping, pong] = this.protocol === "redis" ? [undefined, "PING", "PONG"] : [memcachedWire, "mn", "MN"];
+    const client = await connect(this.port, undefined, wire);
+    const reply = client && await call(client, [ping], START_MS_MAX);
     client?.close();
-    return reply === "PONG";
+    return reply === pong;
   }
 }
 
