@@ -2,7 +2,7 @@
 import { CertificateFolder, TestAuthority } from "../support/certificates.ts";
 import { RealCluster } from "../support/cluster/real_cluster.ts";
 import { freePort, until } from "../support/program.ts";
-import { startRedis } from "../support/real_servers.ts";
+import { pathOf, startMemcached, startRedis } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
 import {
   baselineLauncher,
@@ -25,6 +25,7 @@ export interface Deployment {
   readonly isWriteOnly?: boolean;
   /** True if it has all commands that BullMQ needs. */
   readonly runsJobs?: boolean;
+  readonly speaksMemcached?: boolean;
 }
 
 type Start = (folder: string, stack: AsyncDisposableStack) => Promise<Deployment>;
@@ -110,6 +111,17 @@ export function joined({ program, args, env = {} }: Launcher, ...more: string[])
   };
 }
 
+const joinedMemcached: Start = async (...args) => ({
+  ...await joined(ownLauncher, "--set data_store=memcached")(...args),
+  runsJobs: false,
+  speaksMemcached: true,
+});
+/** Memcached doesn't replicate, so this is one copy. */
+const memcachedServer: Start = async (_folder, stack) => {
+  const { port, pid } = stack.use(await startMemcached({ args: ["-m", "512"] }));
+  return { ports: [port], pids: [pid], speaksMemcached: true };
+};
+
 /** Three of floor_server.ts. */
 function floor(datastore: "embedded" | "Redis", ...options: string[]): Start {
   return async (_folder, stack) => {
@@ -160,5 +172,7 @@ export function deployments(baseline: string | undefined): Readonly<Record<strin
     "in front of Redis": racks(ownLauncher, "Redis"),
     ...before && { "baseline, in front of Redis": racks(before, "Redis") },
     ...originalLauncher && { [ORIGINAL]: racks(originalLauncher, "Redis") },
+    "Memcached cluster": joinedMemcached,
+    ...pathOf("memcached") !== undefined && { "Memcached, one copy": memcachedServer },
   };
 }

@@ -1,12 +1,13 @@
 /**
- * `deno task bench replicas`: clusters of three nodes, beside Redis with two replicas and C Dynomite. All run at the same
- * time, and each load is measured for one right after the other, in reversed order every second round.
+ * `deno task bench replicas`: clusters of three nodes, beside Redis with two replicas, C Dynomite and Memcached. All
+ * run at the same time, and each load is measured for one right after the other, in reversed order every second round.
  */
 import { runJobs } from "./bullmq_jobs.ts";
 import { ORIGINAL } from "./contenders.ts";
 import { type Deployment, deployments } from "./deployments.ts";
 import { median } from "./estimate.ts";
 import type { BenchFlags } from "./main.ts";
+import { fillItems, measureItems } from "./memcached_load.ts";
 import { cpuTimeUs } from "./process_usage.ts";
 import { measureLimiter, measureValues } from "./redis_benchmark.ts";
 import { setAndWait } from "./waiting_writers.ts";
@@ -119,7 +120,7 @@ async function compare(
 }
 
 async function measure(
-  { ports, pids, waits }: Deployment,
+  { ports, pids, waits, speaksMemcached }: Deployment,
   { command, bytes, depth, clients, isRestricted = false }: Case,
   requests: number,
   stop: AbortSignal,
@@ -127,13 +128,18 @@ async function measure(
   const values = { bytes, keys: Math.min(KEYS_MAX, DATA_BYTES_MAX / bytes) };
   const load = { name: command, clients: Math.round(clients / ports.length), depth };
   const share = Math.ceil(requests / ports.length);
+  if (speaksMemcached && command === "GET") await fillItems(ports[0]!, values, stop);
+  const run = speaksMemcached
+    ? measureItems(command === "SET" ? "set" : "get", values)
+    : command === "EVALSHA"
+    ? measureLimiter(isRestricted)
+    : measureValues(command === "SET" ? "SET" : "GET", values);
   const usedUs = () => pids.reduce((sum, pid) => sum + cpuTimeUs(pid), 0);
   const before = usedUs();
   if (command === "job") {
     const requestsPerSecond = await runJobs("mail", requests, { host: "127.0.0.1", port: ports[0]! });
     return { requestsPerSecond, p50Ms: NaN, p99Ms: NaN, cpuUs: (usedUs() - before) / requests };
   }
-  const run = command === "EVALSHA" ? measureLimiter(isRestricted) : measureValues(command, values);
   const parts = await Promise.all(
     ports.map((port) => waits ? setAndWait(port, load, share, values) : run({ port }, load, share, stop)),
   );
