@@ -24,10 +24,12 @@ export function answer(request: Request, node: NodeView, out: ByteWriter): After
   switch (command.name) {
     case "quit":
       return After.Close;
+    case "probe":
     case "version": {
       // mcrouter and others use it as a health check.
       const failure = healthFailure(request, node);
-      writeLine(out, failure === undefined ? `VERSION ${versionOf(node)}` : errorText(failure));
+      const healthy = command.name === "probe" ? "NOT_FOUND" : `VERSION ${versionOf(node)}`;
+      writeLine(out, failure === undefined ? healthy : errorText(failure));
       return After.Continue;
     }
     default:

@@ -15,9 +15,11 @@ import {
   findCommand,
   fixedReplies,
   httpRequest,
+  legacyProbe,
   type MemcachedCommand,
   metaGetOfReplica,
   metaGetWrite,
+  PROBED_KEY,
   Quiet,
   Syntax,
 } from "./commands.ts";
@@ -82,6 +84,7 @@ export class CommandLine {
       case Syntax.Delete:
         return checkDelete(request);
       case Syntax.Arithmetic:
+        if (request.argCount === 3 && request.isWord(1, PROBED_KEY) && request.isWord(2, "0")) return legacyProbe;
         return checkKeyAndNumber(request, isDelta, fixedReplies.badDelta);
       case Syntax.Touch:
         return checkKeyAndNumber(request, acceptTime, fixedReplies.badExptime);

@@ -178,6 +178,12 @@ export const metaGetOfReplica = row("mg", Syntax.MetaGet, Read, Owner, nondeterm
 export const metaGetWrite = row("mg", Syntax.MetaGet, Write, Owner, mayReturnCas);
 /** A browser was tricked into sending HTTP to this port: the connection is closed without a reply, as in memcached. */
 export const httpRequest = row("http", Syntax.Any, None, Local, { isPlaceholder: true });
+/**
+ * The `decr` of this key with which a node greets a peer that may be C Dynomite. It must not reach the engine: a
+ * starting node would take it for an unlogged write, and delete its stored replication logs.
+ */
+export const PROBED_KEY = "dynomite:alive?";
+export const legacyProbe = row("probe", Syntax.Any, None, Local, { isPlaceholder: true });
 /** Only peers can send these two (inspection.ts). */
 export const inspectCommand = row("dynomite.inspect", Syntax.Any, Read, AllNodes, { isPlaceholder: true });
 export const rewriteCommand = row("dynomite.rewrite", Syntax.Any, Write, AllNodes, { isPlaceholder: true });

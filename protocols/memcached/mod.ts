@@ -13,7 +13,7 @@ import type { Session } from "../../core/pipeline/session.ts";
 import type { Connection } from "../../core/system/transport.ts";
 import { answer, logIn } from "./answer.ts";
 import { DetectingConnection } from "./binary/connection.ts";
-import { commands, findCommand, Quiet } from "./commands.ts";
+import { commands, findCommand, PROBED_KEY, Quiet } from "./commands.ts";
 import { MemcachedExpiry } from "./expiry.ts";
 import { itemCodec } from "./inspection.ts";
 import { scanCodec } from "./listing.ts";
@@ -55,7 +55,7 @@ export class MemcachedProtocol implements Protocol {
   readonly peers = {
     probe: encode("version\r\n"),
     // C Dynomite doesn't support `version`. This request changes nothing, whether the key exists or not.
-    legacyProbe: encode("decr dynomite:alive? 0\r\n"),
+    legacyProbe: encode(`decr ${PROBED_KEY} 0\r\n`),
     // Only writes: a `get` from a peer can crash C Dynomite 0.6.21.
     isLegacy: ({ command }: Request): boolean => legacyWrites.has(command.name),
   };

@@ -176,3 +176,19 @@ Deno.test("Memcached: items that a node has loaded from its file survive compact
   }
   assertEquals(itemsAt(cluster, 0, ["a"]), before);
 });
+
+Deno.test("Memcached: a restart of all nodes keeps the writes that the first one to start has missed", async () => {
+  const levels = { readConsistency: Consistency.Quorum, writeConsistency: Consistency.Quorum };
+  const conf = { dataStore: "memcached", replication: "ordered", ...levels } as const;
+  await using cluster = await SimCluster.start(racks(3), { conf, delayMs: 1, hasDisks: true });
+  await cluster.ready();
+  await call(cluster, 0, "set a 0 0 3\r\nold\r\n");
+  await cluster.crash(0);
+  await cluster.clock.run(SETTLE_MS);
+  assertEquals(await call(cluster, 1, "set a 0 0 3\r\nnew\r\n"), ["STORED"]);
+  for (const node of [1, 2]) await cluster.stop(node);
+  for (const node of [0, 1, 2]) await cluster.restart(node);
+  await cluster.ready();
+  assertEquals(await call(cluster, 0, "get a\r\n"), ["VALUE a 0 3", "new", "END"]);
+  assertEquals(cluster.logger.lines.filter((line) => line.includes("bypasses the log")), []);
+});
