@@ -59,7 +59,9 @@ export class GroupedKeys {
     if (logs.routing.keyspace === "coming") {
       return `the nodes first move all keys to their owners, but ${logs.router.keyspaceBlockedReason}`;
     }
-    if (logs.routing.keyspace === "private") return "this cluster can't run transactions over several nodes";
+    if (logs.routing.keyspace === "private") {
+      return "keeping keys together speeds up Redis transactions over several nodes, which this cluster can't run";
+    }
     const others = this.statuses.filter((other) => other.name !== name);
     return others.length < GROUPS_MAX ? undefined : `at most ${GROUPS_MAX} prefixes and databases can be kept together`;
   }

@@ -90,6 +90,12 @@ testWith(programs, "bench replicas compares three racks with Redis and its repli
   assertEquals(jobs, ["Redis, 2 replicas", "in front of Redis"]);
 });
 
+testWith(["memcached"], "bench replicas compares a Memcached cluster with Memcached", async () => {
+  const { rows } = await bench("replicas", "--commands", "GET 4 KB", "--contenders", "Memcached");
+  const measured = rows.filter((row) => row[1] === "GET 4 KB" && Number(row[4]) > 0).map((row) => row[2]);
+  assertEquals(measured, ["Memcached cluster", "Memcached, one copy"]);
+});
+
 testWith(programs, "bench transfers prints an import and a backup of each size", async () => {
   const { rows } = await bench("transfers");
   assertEquals(rows.filter((row) => row[2] === "100").map((row) => row[1]), ["import", "backup", "import", "backup"]);

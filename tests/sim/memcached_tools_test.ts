@@ -91,3 +91,21 @@ Deno.test("findKeyCodec() says why items can't be listed", () => {
   const version = { allows: (feature: number) => feature <= PREVIOUS_VERSION };
   assertMatch(String(findKeyCodec(protocol, { keyCount: () => 0 }, version)), /cluster version 0\.7/);
 });
+
+Deno.test("dynomite.keys lists the items of all nodes, and both commands refuse bad arguments", async () => {
+  const { cluster, call } = await start();
+  await using _ = cluster;
+  const found = new Set<string>();
+  let cursor = "0";
+  do {
+    const [next, ...keys] = (await call(`dynomite.keys ${cursor}\r\n`))[1]!.split(" ");
+    for (const key of keys) found.add(atob(key));
+    cursor = next!;
+  } while (cursor !== "0");
+  assertEquals(found, new Set([...KEYS, BINARY_KEY]));
+  assertEquals(await call(`dynomite.item ${btoa(BINARY_KEY)}\r\n`), ["VA 2 0 0 1", "ok"]);
+  const wrong = ["keys", "keys -1", "keys 1 2", "item", "item YQ", `item ${btoa("k".repeat(251))}`, "item YQ== b"];
+  const replies = await call(wrong.map((words) => `dynomite.${words}\r\n`).join(""));
+  assertEquals(replies, wrong.map(() => "CLIENT_ERROR bad command line format"));
+  assertMatch((await call("dynomite.keys 9999999999999999\r\n"))[0]!, /^VA /);
+});
