@@ -274,7 +274,8 @@ export class EmbeddedReplica extends EngineReplica {
     prepare: (request, query) => {
       const { engine, effects } = this.#parts;
       if (effects.runsScript(request)) return undefined;
-      const now = this.#runningSince = engine.clock.wall();
+      // The clock stands still during the request. By a later time, `EXPIRE k 0` would leave the key alive.
+      const now = this.#runningSince = engine.expiry.wall();
       const write = effects.withAbsoluteTimes(request, now);
       this.#runningNeeds = effects.needsOf(write);
       const isFirst = this.#runningNeeds === Needs.State && effects.queriesFirst(write);

@@ -326,3 +326,20 @@ Deno.test("apply() accepts the effects of older primaries that clients can no lo
     assertNotEquals(replica.contents(), before, line);
   }
 });
+
+Deno.test("execute() counts the expiry times of a script from its start, although time passes", () => {
+  const clock = new (class extends SimClock {
+    override wall(): number {
+      this.spend(1);
+      return super.wall();
+    }
+  })();
+  using primary = new TestReplica(clock);
+  using follower = new TestReplica(clock);
+  const script = `redis.call('set', 'a', 1); redis.call('expire', 'a', 0); redis.call('rpush', 'a', 'x')
+    redis.call('set', 'b', 1, 'px', 60000); return redis.call('pttl', 'b')`;
+  const { reply, effects } = primary.execute(["EVAL", script, 2, "a", "b"], CommandKind.Write);
+  assertEquals(reply, ":60000\r\n");
+  follower.apply(effects);
+  assertEquals(follower.contents(), primary.contents());
+});
