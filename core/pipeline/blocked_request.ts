@@ -45,6 +45,11 @@ export interface BlockingCodec {
    * something that is always available.
    */
   timeoutMsOf(request: Request): number | undefined;
+  /**
+   * For a blocked request that time alone can serve: how often to run it again, in ms. Undefined if only a write can.
+   * `bytes[start, end)` is its frame.
+   */
+  pollMsOf(bytes: Uint8Array, start: number, end: number): number | undefined;
   /** The wait queue that the request joins at each of its keys. The requests of one queue ask for the same elements. */
   queueOf(request: Request): string;
   /** True if all requests of this queue get the same element, as readers of a stream do. */

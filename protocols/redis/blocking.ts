@@ -10,6 +10,7 @@ import { RespWriter } from "./wire/encode.ts";
 import { findKeys, isNil } from "./commands/multi_key.ts";
 import { elementsOf, ReplyCursor } from "./wire/reply_cursor.ts";
 import { errorName, isError } from "./wire/reply_parser.ts";
+import { RedisRequestParser } from "./wire/request_parser.ts";
 import { transactionOf } from "./transaction.ts";
 import { FIRST_COMMAND, readCommand } from "./transaction_codec.ts";
 
@@ -25,9 +26,16 @@ const COUNT = /^[1-9]\d{0,9}$/;
 /** The word for each value of `Unblock`. */
 const reasons = ["TIMEOUT", "ERROR", "DISCONNECTED"];
 const SIDES = ["left", "right", "min", "max"];
+const POLL_MS_MIN = 100;
+const POLL_MS_MAX = 1000;
 
 export function blockingCodec(table: CommandTable): BlockingCodec {
+  const parser = new RedisRequestParser(table, { maxRequestBytes: Infinity });
   return {
+    pollMsOf(bytes, start, end) {
+      parser.reset();
+      return start < end && parser.parse(bytes, start, end) === end ? pollMsOf(parser.request) : undefined;
+    },
     queueOf,
     sharesElements: (queue) => queue === STREAM,
     registersClient: ({ name }) => name === "xreadgroup" && table.dialect.tracksPolls,
@@ -69,6 +77,18 @@ export function timeoutMsOf(request: Request): number | undefined {
   const isValid = ms <= Number.MAX_SAFE_INTEGER &&
     (isMultiPop ? isValidMultiPop(request) : name !== "blmove" || (isSide(request, 3) && isSide(request, 4)));
   return isValid ? ms : undefined;
+}
+
+/** XREADGROUP with CLAIM also waits for pending entries to become idle. It polls ten times in that period. */
+function pollMsOf(request: Request): number | undefined {
+  if (request.command.name !== "xreadgroup") return undefined;
+  const streams = findWord(request, "streams");
+  let idleMs: number | undefined;
+  for (let arg = 1; arg < streams; arg++) {
+    if (request.isWord(arg, "group")) arg += 2;
+    else if (request.isWord(arg, "claim")) idleMs = Number(decode(request.arg(++arg)));
+  }
+  return idleMs === undefined ? undefined : Math.min(POLL_MS_MAX, Math.max(POLL_MS_MIN, idleMs / 10));
 }
 
 function isSide(request: Request, arg: number): boolean {

@@ -134,3 +134,29 @@ for (const { seed, replication, name } of simRuns(3)) {
     assert(lost <= ELEMENTS / 50, `${lost} of ${ELEMENTS} elements were lost`);
   });
 }
+
+for (const locations of [racks(1), racks(3), racks(3, 2)]) {
+  Deno.test(`XREADGROUP with CLAIM gets an entry that becomes idle, with ${locations.length} nodes`, async () => {
+    await using cluster = await SimCluster.start(locations, { delayMs: 1 });
+    await cluster.ready();
+    // With six nodes, they are in both shards.
+    const streams = ["jobs", ..."abcdef"];
+    for (const key of streams) await cluster.call(0, "XGROUP", "CREATE", key, "claim", "$", "MKSTREAM");
+    await cluster.call(0, "XADD", "jobs", "1-1", "job", "a");
+    await cluster.call(0, "XREADGROUP", "GROUP", "claim", "crashed", "STREAMS", "jobs", ">");
+    const served: string[] = [];
+    for (const name of ["first", "second"]) {
+      const client = await cluster.connect(locations.length - 1);
+      const read = ["XREADGROUP", "GROUP", "claim", name, "BLOCK", 0, "CLAIM", 3_000];
+      client.pipeline([[...read, "STREAMS", ...streams, ...streams.map(() => ">")]])
+        .then(([reply]) => served.push(`${name} ${reply!.items![0]!.items![1]!.items![0]!.items![0]!.text}`));
+      await cluster.clock.run(50);
+    }
+    await cluster.clock.run(2_500);
+    assertEquals(served, []);
+    await cluster.clock.run(1_100);
+    assertEquals(served.length, 1);
+    await cluster.clock.run(3_600);
+    assertEquals(served.sort(), ["first 1-1", "second 1-1"]);
+  });
+}

@@ -67,6 +67,7 @@ export class SpanningBlock implements BlockedRequest {
     const copy = await this.#withStart(received);
     if (copy instanceof Reply || copy instanceof Failure) return copy;
     const request = codec.commandOf(copy);
+    const pollMs = codec.pollMsOf(request.bytes, request.start, request.end);
     let name: string | undefined;
     do {
       const observer = await this.#withStart(codec.copy(protocol.spanning!.observerOf(request)));
@@ -77,7 +78,7 @@ export class SpanningBlock implements BlockedRequest {
       if (codec.readReply(request.command, outcome, this.hasWaited, reply)) return reply;
       if (reply.kind === ReplyKind.Error) await sleep(WRONG_TYPE_PAUSE_MS, clock);
       name = nameTransaction(this.#parts);
-      if (this.#reason === undefined) await this.#wait(codec.commandOf(observer), name);
+      if (this.#reason === undefined) await this.#wait(codec.commandOf(observer), name, pollMs);
     } while (this.#reason === undefined);
     return undefined;
   }
@@ -96,9 +97,10 @@ export class SpanningBlock implements BlockedRequest {
     return codec.setStart(copy, outcome, error) ?? error;
   }
   /**
-   * Waits until a key has elements. It also returns if a primary fails or the ring changes, which the next try handles.
+   * Waits until a key has elements, or for `pollMs`. It also returns if a primary fails or the ring changes, which the
+   * next try handles.
    */
-  async #wait(observer: Request, transaction: string): Promise<void> {
+  async #wait(observer: Request, transaction: string, pollMs: number | undefined): Promise<void> {
     const { router, protocol, clock } = this.#parts;
     const ranges = new Ranges(this.#parts);
     if (ranges.refusal !== undefined) return;
@@ -111,7 +113,9 @@ export class SpanningBlock implements BlockedRequest {
       return { range, id: router.submit(range, command, this.#level, sink) };
     });
     const stopAsking = clock.every(ASK_MS, () => router.noteSpanning());
+    const cancelPoll = pollMs === undefined ? undefined : clock.after(pollMs, resolve);
     await promise;
+    cancelPoll?.();
     stopAsking();
     this.#wake = undefined;
     for (const { range, id } of waits) if (id !== undefined) router.cancel(range, id);

@@ -119,6 +119,7 @@ export function createRunningLogs(
       isError: (bytes, start, end) => protocol.isError(bytes, start, end),
       lateForm: (effect) => protocol.lateEffects?.lateForm(effect) ?? effect,
       keysOf: (effect) => protocol.lateEffects?.keysOf(effect) ?? [],
+      pollMsOf: ({ bytes, start, end }) => protocol.blocking?.pollMsOf(bytes, start, end),
       parts: protocol.lateEffects?.parts,
       isFull: (error) => protocol.readOutage(error)?.kinds === Kinds.Writes,
     },

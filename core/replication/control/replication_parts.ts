@@ -95,7 +95,7 @@ export interface ReplicationParts extends
   readonly partitioner: Pick<Partitioner, "tokenOf" | "useGroups" | "hashName" | "hashTag" | "rules" | "automatic">;
   readonly messages?: MessageParts | undefined;
   readonly sampler?: KeySampler | undefined;
-  readonly protocol: Pick<Protocol, "isError" | "readOutage" | "lateEffects" | "spanning">;
+  readonly protocol: Pick<Protocol, "isError" | "readOutage" | "lateEffects" | "spanning" | "blocking">;
   /** Applies backpressure: the current client's next request should wait while `busy.throttles` returns true. */
   onBusy(busy: { throttles(): boolean }): void;
   /** The number of client writes since startup that didn't reach every replica. */

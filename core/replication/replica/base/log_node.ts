@@ -119,6 +119,8 @@ export interface LogProtocol {
   lateForm(effect: Effect): Effect;
   /** Returns the keys that an effect reads or changes. */
   keysOf(effect: Effect): readonly KeyName[];
+  /** See `BlockingCodec.pollMsOf`. */
+  pollMsOf?(command: ClientCommand): number | undefined;
   /** Undefined if the protocol's values have no parts. */
   readonly parts?: PartCodec | undefined;
   /** True if the error means that the datastore was full, and so didn't execute the write. */

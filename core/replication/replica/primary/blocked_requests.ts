@@ -1,6 +1,7 @@
 /**
  * Blocking requests, such as BLPOP, that are waiting at the primary. When a key changes, the requests blocked on it are
- * executed again, oldest first and one at a time, so that each element goes to exactly one client.
+ * executed again, oldest first and one at a time, so that each element goes to exactly one client. Requests that
+ * time alone can serve are also executed periodically.
  */
 import { compareBytes } from "../../../lib/bytes.ts";
 import { CommandKind, type Effect, EffectKind } from "../../../effects/effect.ts";
@@ -8,6 +9,7 @@ import type { RequestId } from "../../../effects/log_entry.ts";
 import { nameOf, textOf } from "../../log/entry_log.ts";
 import { changesAllKeys, namesOf } from "../../log/merge.ts";
 import type { Message } from "../../messages/messages.ts";
+import type { LogProtocol } from "../base/log_node.ts";
 
 type LogRequest = Message & { type: "request" };
 
@@ -30,6 +32,9 @@ export class BlockedRequests {
    * about to lock this key.
    */
   readonly #suspended = new Map<string, boolean>();
+  /** The period in ms of each request that is polled, by its id. */
+  readonly #polled = new Map<string, number>();
+  #polledAt = 0;
   /** The request that `next` returned last, while it is being executed. */
   #running: { readonly name: string; readonly blocked: BlockedRequest } | undefined;
 
@@ -42,9 +47,9 @@ export class BlockedRequests {
   }
   /**
    * Blocks a request. One that is already blocked keeps its position. Returns false if its coordinator already knows
-   * that it is blocked.
+   * that it is blocked. `protocol` says whether the request is polled.
    */
-  add(from: number, request: LogRequest): boolean {
+  add(from: number, request: LogRequest, protocol?: Pick<LogProtocol, "pollMsOf">): boolean {
     const id = textOf(request.id);
     if (this.#running?.blocked.request === request) {
       this.#gotNothing();
@@ -52,6 +57,8 @@ export class BlockedRequests {
     }
     const command = { ...request.command, kind: CommandKind.BlockAgain };
     this.#waiting.set(id, { from, request: { ...request, command } });
+    const pollMs = protocol?.pollMsOf?.(command);
+    if (pollMs !== undefined) this.#polled.set(id, pollMs);
     for (const { database, key } of request.command.awaited) {
       const name = nameOf(database, key);
       const ids = this.#byKey.get(name);
@@ -73,6 +80,7 @@ export class BlockedRequests {
     const blocked = this.#waiting.get(id);
     if (blocked === undefined) return undefined;
     this.#waiting.delete(id);
+    this.#polled.delete(id);
     for (const { database, key } of blocked.request.command.awaited) {
       const name = nameOf(database, key);
       const ids = this.#byKey.get(name);
@@ -100,6 +108,24 @@ export class BlockedRequests {
       const names = changesAllKeys(effect) ? this.#byKey.keys() : namesOf(effect);
       for (const name of names) if (this.#byKey.has(name)) this.#changed.set(name, []);
     }
+  }
+  /**
+   * Treats the keys of polled requests as changed if their period has ended, and returns true if there are any. Periods
+   * are aligned, so that the requests of a key share one round.
+   */
+  poll(now: number): boolean {
+    let isDue = false;
+    for (const [id, ms] of this.#polled) {
+      if (Math.floor(now / ms) === Math.floor(this.#polledAt / ms)) continue;
+      isDue = true;
+      for (const { database, key } of this.#waiting.get(id)!.request.command.awaited) {
+        const name = nameOf(database, key);
+        // A round that is under way must get to its end.
+        if (!this.#changed.has(name)) this.#changed.set(name, []);
+      }
+    }
+    this.#polledAt = now;
+    return isDue;
   }
   /**
    * Stops serving the key of the running request until `resume`. If `isLocked`, the request needs a locked key.

@@ -327,6 +327,7 @@ export class Primary {
     this.transactions.tick();
     this.transactions.watches.tick(now);
     this.#flow.report(this.transactions.waitingNodes);
+    if (this.blocked.poll(now)) this.#replica.scheduleFlush();
     if (this.blocked.isSuspended) {
       // A client that was woken may never come back to lock its key.
       this.blocked.resume();
@@ -644,7 +645,8 @@ export class Primary {
 
   // ---- Requests that wait for a key
   #block(from: number, request: LogRequest): void {
-    if (this.blocked.add(from, request)) this.#answer(from, request, { type: "waiting" });
+    const isNew = this.blocked.add(from, request, this.#replica.node.protocol);
+    if (isNew) this.#answer(from, request, { type: "waiting" });
   }
   #cancel(from: number, request: LogRequest): void {
     const wasWaiting = this.blocked.remove(request.id) !== undefined;
