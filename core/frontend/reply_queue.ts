@@ -117,6 +117,7 @@ export class ReplyQueue implements RetryingSink {
   #blocked: BlockedRequest | undefined;
   /** The number of `#blocked`. */
   #blockedNumber = 0;
+  #blockedRequest: Request | undefined;
 
   constructor(out: Output, owner: ReplyQueueOwner, parts: ReplyQueueParts) {
     this.out = out;
@@ -153,10 +154,14 @@ export class ReplyQueue implements RetryingSink {
   get hasWaited(): boolean {
     return this.isBlocked && this.#blocked!.hasWaited;
   }
+  get blockedRequest(): Request | undefined {
+    return this.isBlocked ? this.#blockedRequest : undefined;
+  }
   /** Sends the request that is being submitted, which may block indefinitely, to the primary of its keys. */
   block(request: Request, primary: Pick<Replica, "block">): void {
     const number = this.#blockedNumber = this.push(request.quiet);
     this.#parts.blocked?.add(this);
+    this.#blockedRequest = request.copy();
     this.#blocked = primary.block!(request, new BlockedReplySink(this, () => this.#onUnblocked(number)), number);
   }
   /** Unblocks the blocked request, if there is one. */

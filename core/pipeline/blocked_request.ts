@@ -32,6 +32,8 @@ export interface BlockedRequest {
 export interface Blockable {
   /** True while a request waits for an element. */
   readonly isBlocked: boolean;
+  /** A copy of that request. */
+  readonly blockedRequest?: Request | undefined;
   /** True if the blocked request has found no element, and has joined the wait queue. */
   readonly hasWaited?: boolean;
   /** Unblocks a request. A peer's connection can have several blocked requests; `id` selects one of them. */

@@ -34,6 +34,8 @@ const commands: readonly (readonly string[])[] = `
   ACL DRYRUN cy CONFIG NOSUCH | ACL DRYRUN cy COPY r1 w1 | ACL DRYRUN cy COPY w1 r1 | AUTH cy any | SORT r1 BY w* | SORT r1 GET w*
   SORT r1 BY nosort | SORT r1 GET # | SORT_RO r1 BY w* | SORT r1 STORE w2 | SORT r1 STORE r2 | SPUBLISH d 1 | SPUBLISH c 1
   BITFIELD w9 GET u8 0 | BITFIELD r9 GET u8 0 | BITFIELD r9 INCRBY u8 0 1 | MULTI | SORT r1 BY w* | PUBLISH c 1 | EXEC
+  AUTH default any | ACL SETUSER ey on >e +@all +get %R | ACL GETUSER ey | ACL SETUSER ey -@all -@admin | ACL GETUSER ey
+  HELLO 2 AUTH ey e AUTH ey wrong | ACL WHOAMI | HELLO 2 AUTH ey e NOSUCH | ACL WHOAMI | HELLO 2 AUTH ey no AUTH default x
   AUTH default any | ACL CAT nosuch | ACL LOG x | ACL LOG -1 | ACL LOG RESET
 `.trim().split(/ \| |\n/).map((line) => line.trim().split(" ").map((word) => word.replaceAll(",", " ")));
 
@@ -222,9 +224,8 @@ Deno.test("a node reads its users from the ACL file, and saves them there", asyn
     assertEquals((await client.call("AUTH", "bo", "secret")).text, "OK");
     await client.call("ACL", "SETUSER", "cy");
     assertEquals((await client.call("ACL", "LOAD")).text, "OK");
-    await assertRejects(() => client.call("PING"));
-    using other = await RespClient.connect(node.port);
-    assertEquals((await other.call("ACL", "USERS")).items!.length, 3);
+    assertEquals((await client.call("ACL", "WHOAMI")).text, "bo");
+    assertEquals((await client.call("ACL", "USERS")).items!.length, 3);
   }
   await Deno.writeTextFile(file, "user al +nosuch\n");
   await assertRejects(start, Error, "Unknown command or category name");

@@ -160,3 +160,21 @@ for (const locations of [racks(1), racks(3), racks(3, 2)]) {
     assertEquals(served.sort(), ["first 1-1", "second 1-1"]);
   });
 }
+
+Deno.test("a blocked client is disconnected if its user loses the key, and only then", async () => {
+  await using cluster = await SimCluster.start(racks(3), { delayMs: 1 });
+  await cluster.ready();
+  await cluster.clock.run(3000);
+  await cluster.call(0, "ACL", "SETUSER", "worker", "on", "nopass", "+@all", "~*");
+  const replies: string[] = [];
+  for (const key of ["kept", "lost"]) {
+    const client = await cluster.connect(1);
+    await client.call("AUTH", "worker", "any");
+    client.pipeline([["BLPOP", key, 0]]).then(([reply]) => reply && replies.push(show(reply)), () => {});
+  }
+  await cluster.clock.until(() => blockedCount(cluster, 1) === 2);
+  await cluster.call(0, "ACL", "SETUSER", "worker", "resetkeys", "~kept");
+  for (const key of ["lost", "kept"]) await cluster.call(0, "RPUSH", key, "job");
+  await cluster.clock.run(100);
+  assertEquals([replies, await cluster.call(0, "LRANGE", "lost", 0, -1)], [["[kept job]"], "[job]"]);
+});

@@ -9,8 +9,9 @@ import { problems } from "./problems.ts";
 const ALL = "@all";
 
 export class CommandRules {
-  /** `+@all` or `-@all`, followed by the exceptions. */
+  /** `+@all` or `-@all`, followed by the other rules. As in Redis, they stay even if they change nothing. */
   rules: readonly string[] = [`-${ALL}`];
+  allowsAll = false;
   readonly #table: CommandTable;
   /** 1 for each row that is allowed, by its id. */
   #allowed = new Uint8Array(0);
@@ -25,12 +26,8 @@ export class CommandRules {
 
   copy(): CommandRules {
     const copy = new CommandRules(this.#table);
-    copy.rules = this.rules;
+    copy.#set(this.rules);
     return copy;
-  }
-
-  get allowsAll(): boolean {
-    return this.rules.length === 1 && this.rules[0] === `+${ALL}`;
   }
 
   /**
@@ -60,13 +57,12 @@ export class CommandRules {
     return this.#add(sign, lower);
   }
   #add(sign: string, name: string): undefined {
-    // A rule with the same sign as a lone `+@all` or `-@all` changes nothing.
-    if (this.rules.length === 1 && this.rules[0]![0] === sign) return;
     const isReplaced = (other: string) => other === name || other.startsWith(`${name}|`);
     this.#set([...this.rules.filter((rule) => !isReplaced(rule.slice(1))), sign + name]);
   }
   #set(rules: readonly string[]): void {
     this.rules = rules;
+    this.allowsAll = rules.every((rule) => rule[0] === "+");
     this.#generation = -1;
   }
 

@@ -1,5 +1,6 @@
 /** The log of denied requests and failed logins (ACL LOG). */
 import { decode, encodeLatin1 } from "../../../core/lib/bytes.ts";
+import type { Clock } from "../../../core/system/clock.ts";
 
 export interface LogEntry {
   readonly reason: "auth" | "command" | "key" | "channel";
@@ -19,6 +20,8 @@ export interface LogEntry {
 /** An event is merged with an equal entry that is at most this old and among the newest ones. */
 const SAME_MS = 60_000;
 const SAME_ENTRIES = 10;
+/** Two readings of the clocks can differ by this much without an adjustment. */
+const JITTER_MS = 50;
 
 /** The line of a client of which only the user is known. Client libraries expect all fields of Redis 7.0. */
 export function unknownClient(username: string): string {
@@ -35,6 +38,8 @@ export class AclLog {
   /** The number of events for each reason since CONFIG RESETSTAT. */
   readonly counts = new Map<LogEntry["reason"], number>();
   #nextId = 0;
+  /** Wall time minus monotonic time, in ms. */
+  #offset = -Infinity;
 
   note(entry: Omit<LogEntry, "count" | "firstAt" | "id">): void {
     this.counts.set(entry.reason, (this.counts.get(entry.reason) ?? 0) + 1);
@@ -46,6 +51,12 @@ export class AclLog {
     const { id, firstAt } = same ?? { id: this.#nextId++, firstAt: entry.at };
     const entries = [{ ...entry, id, firstAt, count: (same?.count ?? 0) + 1 }, ...others];
     this.entries = same === undefined ? entries.slice(0, this.lengthMax) : entries;
+  }
+  /** Converts a monotonic time. The result stays the same until the wall clock is adjusted. */
+  wallOf(at: number, clock: Pick<Clock, "now" | "wall">): number {
+    const offset = clock.wall() - clock.now();
+    if (Math.abs(offset - this.#offset) > JITTER_MS) this.#offset = offset;
+    return Math.round(at + this.#offset);
   }
   clear(): void {
     this.entries = [];

@@ -85,10 +85,10 @@ export class Selector {
     if (sign === "&") return this.#addChannels(rule.slice(1));
     return problems.syntax;
   }
-  /** `~k*`, or `%R~k*`, `%W~k*` and `%RW~k*` for keys that can only be read, or only be written. */
+  /** `~k*`, or `%R~k*`, `%W~k*` and `%RW~k*` for keys that can only be read, or only be written. `%R` is `%R~`. */
   #addKeys(rule: string): string | undefined {
     if (this.hasAllKeys) return problems.afterAllKeys;
-    const [, letters, text] = /^(?:%(r|w|rw|wr))?~([^]*)$/i.exec(rule) ?? [];
+    const [, letters, text] = /^(?:%(r|w|rw|wr)(?:~|$)|~)([^]*)$/i.exec(rule) ?? [];
     if (text === undefined || SPACE.test(text)) return problems.syntax;
     const access = (/r/i.test(letters ?? "r") ? READ : 0) | (/w/i.test(letters ?? "w") ? WRITE : 0);
     const known = this.keys.find((pattern) => pattern.text === text);

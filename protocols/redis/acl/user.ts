@@ -165,12 +165,6 @@ export class User {
     if (refused === Refused.Command) return { reason: "command", object: request.command.name };
     return { reason: refused === Refused.Key ? "key" : "channel", object: decodeLatin1(request.arg(arg)) };
   }
-  /** The channel patterns that the user may use. */
-  get channels(): readonly string[] {
-    return this.selectors.flatMap(({ hasAllChannels, channels }) =>
-      hasAllChannels ? ["*"] : channels.map((one) => one.text)
-    );
-  }
   /** True if the user may subscribe to the channel or pattern. */
   maySubscribe(name: Uint8Array, isPattern: boolean): boolean {
     return this.selectors.some((selector) => selector.allowsChannel(name, isPattern));

@@ -86,15 +86,13 @@ export class Users implements UserDirectory {
       const problem = changed.apply(rule, mayLearn);
       if (problem !== undefined) return `Error in ACL SETUSER modifier '${rule.split("\0")[0]}': ${problem}`;
     }
-    // Clients that are logged in keep their user.
-    if (user === undefined) this.#users.set(name, changed);
-    else user.assign(changed);
+    this.#put(changed);
     return undefined;
   }
 
   /**
-   * Replaces all users by those of an ACL file. Returns the errors; if there are any, nothing changes. The clients of
-   * all users except the default one have to log in again.
+   * Replaces all users by those of an ACL file. Returns the errors; if there are any, nothing changes. Clients stay
+   * logged in if the file has their user.
    */
   load(file: Uint8Array, mayLearn = false): string[] {
     const loaded = new Map<string, User>();
@@ -110,12 +108,16 @@ export class Users implements UserDirectory {
       if (problem !== undefined) errors.push(`line ${i + 1}: ${problem}`);
     }
     if (errors.length > 0) return errors;
-    const user = this.default;
-    user.assign(loaded.get(DEFAULT) ?? this.#createDefault());
-    this.#users.clear();
-    for (const [name, other] of loaded) this.#users.set(name, other);
-    this.#users.set(DEFAULT, user);
+    if (!loaded.has(DEFAULT)) loaded.set(DEFAULT, this.#createDefault());
+    for (const name of this.#users.keys()) if (!loaded.has(name)) this.#users.delete(name);
+    for (const user of loaded.values()) this.#put(user);
     return [];
+  }
+  /** Changes a known user in place, because the sessions of its clients refer to it. */
+  #put(changed: User): void {
+    const user = this.#users.get(changed.name);
+    if (user === undefined) this.#users.set(changed.name, changed);
+    else user.assign(changed);
   }
   #loadLine([word, name, ...words]: string[], loaded: Map<string, User>, mayLearn: boolean): string | undefined {
     if (word !== "user" || name === undefined) return "expected user and a name";
@@ -146,9 +148,7 @@ export class Users implements UserDirectory {
     const loaded = new Map<string, User>();
     const problem = this.#loadLine(wordsOf(line), loaded, true);
     if (problem !== undefined) return problem;
-    const user = this.#users.get(name);
-    if (user === undefined) this.#users.set(name, loaded.get(name)!);
-    else user.assign(loaded.get(name)!);
+    this.#put(loaded.get(name)!);
     return undefined;
   }
   /** The content of an ACL file. */

@@ -6,7 +6,6 @@ import type { NodeView } from "../../../core/frontend/node_view.ts";
 import { After } from "../../../core/frontend/protocol.ts";
 import { ChannelKind, Request } from "../../../core/pipeline/request.ts";
 import type { Selector } from "../acl/selector.ts";
-import type { User } from "../acl/user.ts";
 import { DEFAULT, usersOf } from "../acl/users.ts";
 import type { RespWriter } from "../wire/encode.ts";
 import { isInteger } from "../wire/integers.ts";
@@ -56,13 +55,12 @@ function mayLearn({ node, table }: Call): boolean {
   return node.dataStore.keyCount === undefined && table.generation === 0;
 }
 
-function setUser(call: Call): void {
+function setUser(call: Call): After | void {
   const { request, node, out } = call;
   const [name, ...rules] = Array.from({ length: request.argCount - 2 }, (_, i) => decodeLatin1(request.arg(i + 2)));
   if (/[\0\t-\r ]/.test(name!)) return out.error("ERR Usernames can't contain spaces or null characters");
   if (name === "") return out.error("ERR Usernames can't be empty");
   const users = usersOf(node);
-  const channels = users.find(name!)?.channels;
   const problem = users.set(name!, rules, mayLearn(call));
   if (problem !== undefined) return out.errorParts("ERR ", encodeLatin1(problem));
   node.settings.users.changed([name!]);
@@ -72,49 +70,40 @@ function setUser(call: Call): void {
     describeClient(call.client.remote, call.client.session),
   );
   out.status("OK");
-  const user = users.find(name!)!;
-  if (channels?.some((channel) => !user.channels.includes(channel))) closeSubscribers(user, node);
+  return closeRefused(call);
 }
 
-/** Disconnects a user's clients whose subscriptions are no longer permitted. */
-function closeSubscribers(user: User, node: NodeView): void {
-  const { pubsub } = node;
-  const isRefused = (client: ClientView, kind: ChannelKind) =>
-    [...pubsub.subscriptionsOf(client, kind)].some(({ name }) =>
+/** True if the client's user was deleted, or no longer permits its subscriptions or the request that it waits in. */
+function isRefused(client: ClientView, node: NodeView): boolean {
+  const { user } = client.session as RedisSession;
+  if (usersOf(node).find(user.name) !== user) return true;
+  if (user.isUnrestricted) return false;
+  // The primary that will serve a blocked request doesn't know its user.
+  const { blockedRequest } = client.replies;
+  if (blockedRequest !== undefined && user.check(blockedRequest) !== undefined) return true;
+  return Object.values(ChannelKind).some((kind) =>
+    [...node.pubsub.subscriptionsOf(client, kind)].some(({ name }) =>
       !user.maySubscribe(name, kind === ChannelKind.Pattern)
-    );
-  for (const client of [...node.clients.list()]) {
-    if ((client.session as RedisSession).user !== user) continue;
-    if (Object.values(ChannelKind).some((kind) => isRefused(client, kind))) client.close();
-  }
+    )
+  );
 }
 
-/** Disconnects the clients of deleted users. The client that sent the request receives its reply first. */
-function closeDeleted({ client, node }: { readonly client?: ClientView; readonly node: NodeView }): After {
-  const users = usersOf(node);
-  const isDeleted = ({ session }: ClientView) => {
-    const { user } = session as RedisSession;
-    return users.find(user.name) !== user;
-  };
-  for (const other of [...node.clients.list()]) if (other !== client && isDeleted(other)) other.close();
-  return client !== undefined && isDeleted(client) ? After.Close : After.Continue;
+/** Disconnects the clients that a change of users has refused. The one that sent it receives its reply first. */
+function closeRefused({ client, node }: { readonly client?: ClientView; readonly node: NodeView }): After {
+  for (const other of [...node.clients.list()]) if (other !== client && isRefused(other, node)) other.close();
+  return client !== undefined && isRefused(client, node) ? After.Close : After.Continue;
 }
 
 /** Disconnects the clients that are no longer permitted after the users were replaced. */
 export function closeFormerUsers(node: NodeView): void {
-  for (const user of usersOf(node).all) closeSubscribers(user, node);
-  closeDeleted({ node });
+  closeRefused({ node });
 }
 
 /** Handles a message from another node about users (core/node/settings/users.ts). */
 export function receiveUsers(request: Request, client: ClientView, node: NodeView): void {
   if (decodeLatin1(request.arg(1)) === ChangeKind.SaveUsers) return node.settings.users.save();
-  const users = usersOf(node);
-  for (const name of new Set([DEFAULT, ...node.settings.users.receive(decodeLatin1(request.arg(2)))])) {
-    const user = users.find(name);
-    if (user !== undefined) closeSubscribers(user, node);
-  }
-  closeDeleted({ client, node });
+  node.settings.users.receive(decodeLatin1(request.arg(2)));
+  closeRefused({ client, node });
 }
 
 function deleteUsers(call: Call): After | void {
@@ -132,7 +121,7 @@ function deleteUsers(call: Call): After | void {
     );
   }
   out.integer(deleted.length);
-  return closeDeleted(call);
+  return closeRefused(call);
 }
 
 function writeSelector(selector: Selector, out: RespWriter): void {
@@ -187,8 +176,7 @@ function load(call: Call): After | void {
   node.settings.users.loaded();
   node.eventLog.record("settings", "loaded the ACL file", describeClient(call.client.remote, call.client.session));
   out.status("OK");
-  closeSubscribers(usersOf(node).default, node);
-  return closeDeleted(call);
+  return closeRefused(call);
 }
 function save({ node, out }: Call): void {
   const { aclFile } = node.options;
@@ -213,7 +201,7 @@ function log({ args, node, table, out }: Call): void {
   }
   if (args.length > 2 && !isInteger(args[2]!)) return out.error("ERR value is not an integer or out of range");
   const now = node.clock.now();
-  const wallOf = (at: number) => Math.round(node.clock.wall() - now + at);
+  const wallOf = (at: number) => log.wallOf(at, node.clock);
   const stampsOf = ({ id, firstAt, at }: LogEntry) =>
     table.dialect.hasAclDetails ? [id, wallOf(firstAt), wallOf(at)] : [];
   writeAclLog(log.entries.map((entry) => ({ ...entry, stamps: stampsOf(entry) })), now, args[2], out);

@@ -44,11 +44,12 @@ function hello(call: Call): void {
     next = 2;
   }
   let name: string | undefined;
+  let authArg = 0;
   while (next < args.length) {
     const option = args[next]!.toLowerCase();
     const valueCount = args.length - next - 1;
     if (option === "auth" && valueCount >= 2) {
-      if (!logIn(call, next + 1, next + 2)) return out.error(wrongPassword);
+      authArg = next;
       next += 3;
     } else if (option === "setname" && valueCount >= 1) {
       name = args[next + 1]!;
@@ -58,6 +59,7 @@ function hello(call: Call): void {
       return out.error(`ERR Syntax error in HELLO option '${args[next]}'`);
     }
   }
+  if (authArg > 0 && !logIn(call, authArg + 1, authArg + 2)) return out.error(wrongPassword);
   if (!session.authenticated) {
     if (call.node.auth.deniesAnonymous?.(client)) return out.error(`DENIED ${PROTECTED_MODE}`);
     return out.error(

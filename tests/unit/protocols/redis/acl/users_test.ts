@@ -42,3 +42,18 @@ Deno.test("Users.unknownNames names commands that the datastore may have", () =>
   assertEquals(users.load(file, true), []);
   assertEquals(users.unknownNames, ["hsetex", "@search"]);
 });
+
+Deno.test("Users.load() changes the users of connected clients in place, and deletes the others", () => {
+  const users = describe([]);
+  for (const name of ["al", "bo"]) users.set(name, ["on", "+@all"]);
+  const al = users.find("al");
+  assertEquals(users.load(encode("user al on +get\n")), []);
+  assertEquals([users.find("al") === al, users.find("bo")], [true, undefined]);
+  assertEquals(al!.selectors[0]!.commands.rules, ["-@all", "+get"]);
+});
+
+Deno.test("AclLog.wallOf() ignores the rounding of the wall clock, but follows an adjustment", () => {
+  const { log } = describe([]);
+  const read = (now: number, wall: number) => log.wallOf(10, { now: () => now, wall: () => wall });
+  assertEquals([read(20, 1020), read(30.9, 1030), read(40, 9040)], [1010, 1010, 9010]);
+});
