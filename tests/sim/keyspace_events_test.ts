@@ -69,6 +69,9 @@ for (const locations of [racks(1, 2), racks(3), racks(3, 2)]) {
           await client.call("SUNIONSTORE", e!, b!, d!);
           await client.call("SCARD", b!);
           await client.call("MGET", `x${node}`, `y${node}`, `z${node}`);
+          await client.pipeline([["DUMP", `d${node}`], ["PEXPIRETIME", `p${node}`], ["OBJECT", "ENCODING", a]]);
+          await client.call("EVAL", "return redis.call('dump', KEYS[1])", 1, `s${node}`);
+          expected.push(`d${node}`, `p${node}`, `s${node}`);
           expected.push(a, c!, d!, `x${node}`, `y${node}`, `z${node}`);
         }
       });
@@ -76,3 +79,17 @@ for (const locations of [racks(1, 2), racks(3), racks(3, 2)]) {
     });
   }
 }
+
+Deno.test("RESTORE reports one overwrite, and HSETEX reports fields that expire at once", async () => {
+  await using cluster = await SimCluster.start(racks(3), { delayMs: 1 });
+  const events = await eventsOf(cluster, "Eghoc", async () => {
+    await cluster.call(1, "SADD", "a", 1);
+    await cluster.call(1, "SET", "b", 1);
+    await cluster.call(1, "EVAL", "redis.call('restore', 'a', 0, redis.call('dump', 'b'), 'replace')", 2, "a", "b");
+    await cluster.call(1, "HSETEX", "h", "PXAT", 1, "FIELDS", 1, "f", 1);
+  });
+  assertEquals(
+    events.map((event) => event.split(":")[1]),
+    ["del h", "hdel h", "hset h", "overwritten a", "restore a", "type_changed a"],
+  );
+});

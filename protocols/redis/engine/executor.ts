@@ -134,6 +134,8 @@ export class RedisExecutor implements Executor {
   readonly #part: Request;
   /** The command whose handler is running. During a script, the command that the script is calling. */
   #running: Request | undefined;
+  /** The command of a transaction that is running. */
+  #runningPart: Request | undefined;
   readonly dialects: Dialects;
   /** `#time` is running. */
   #isTimed = false;
@@ -378,7 +380,9 @@ export class RedisExecutor implements Executor {
       const { out } = call.out;
       const start = out.length;
       const startedAt = timer === undefined ? 0 : this.#engine.clock.now();
+      this.#runningPart = command;
       this.#execute(call, write ?? command);
+      this.#runningPart = undefined;
       if (!attempt.isStopped) timer?.executed(command, 1000 * (this.#engine.clock.now() - startedAt));
       if (command === part) database = call.dataset.number;
       if (write !== undefined) recorder!.ran(write, this.resultOf(write, this.#replyAt(out, start), call), this.query);
@@ -480,7 +484,7 @@ export class RedisExecutor implements Executor {
       if (isObserved) {
         call.events = undefined;
         call.fields = this.#events.namesFields() ? new Map() : undefined;
-        if (call !== this.#queryCall) this.#events.reportMisses(request);
+        if (call !== this.#queryCall) this.#events.reportMisses(request, request === this.#runningPart);
         this.#events.begin(request);
       }
       handler(call);

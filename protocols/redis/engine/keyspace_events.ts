@@ -24,13 +24,15 @@ import { findWord } from "../wire/build_request.ts";
 const storing = /store$|^(?:sort|bitop|georadius)/;
 
 /** The events of commands that replace a value. With the second kind, Redis deletes the old key, and adds a new one. */
-const overwriting = /^set$|store$/;
+const overwriting = /^set$|(?<!^re)store$/;
 const recreating = /^(?:rename_to|copy_to|restore)$/;
 
 /** Writes that read all their keys first. Others read only the keys that they don't write. */
 const readingFirst: ReadonlySet<string> = new Set(["getdel", "getex", "getset", "pfcount", "pfmerge"]);
-/** Redis reports no miss for the first two. The nodes use the others themselves, to watch and to copy keys. */
-const silent = /^(?:object\||memory\||pexpiretime$|dump$)/;
+/** Redis reports no miss for these. */
+const silent = /^(?:object|memory)\|/;
+/** The nodes send transactions of these commands themselves, to watch and to copy keys. */
+const ownReads: ReadonlySet<string> = new Set(["pexpiretime", "dump"]);
 
 export interface EventTarget {
   findKeys(request: Request, keys: KeyList): void;
@@ -68,12 +70,12 @@ export class KeyspaceEvents {
   readonly namesFields = (): boolean => /[STIV]/.test(this.#engine.settings.notifiedEvents);
 
   /** To be called before each command of a client. Sends `keymiss` for the keys that it is about to read in vain. */
-  reportMisses(request: Request): void {
+  reportMisses(request: Request, isInTransaction: boolean): void {
     const { settings, expiry, usage } = this.#engine;
     const { command: { name, access, scripts }, database } = request;
     // A follower that applies a write repeats the primary's reads.
     if (!settings.notifiedEvents.includes("m") || expiry.mode === ExpiryMode.Ignore) return;
-    if (scripts !== undefined || silent.test(name)) return;
+    if (scripts !== undefined || silent.test(name) || (isInTransaction && ownReads.has(name))) return;
     const [all, written] = [new KeyList(), new KeyList()];
     this.#target.findKeys(request, all);
     const readsAll = access === Access.Read || readingFirst.has(name) ||
@@ -121,7 +123,8 @@ export class KeyspaceEvents {
       // A key must not expire here: its removal would be logged before the write, and survive on the followers.
       const [newId, newLength] = expiry.ignoreDuring(() => this.#find(request, i));
       const { type, expiresAt } = this.#engine.dataset(database).keyspace;
-      if (id === 0 && newId === 0) continue;
+      // HSETEX with a time in the past creates a hash and deletes it.
+      if (id === 0 && newId === 0 && !events?.includes("h hset")) continue;
       const ownNames = names[Math.min(i, names.length - 1)]!;
       // A multi-key command may leave some keys unchanged. That can't be detected for strings, which are replaced in
       // place.
