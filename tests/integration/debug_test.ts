@@ -65,7 +65,8 @@ Deno.test("LATENCY shows the commands that kept the embedded engine busy for lon
   assertEquals([event, Number(ms) >= 29], ["command", true]);
   const { items } = await node.call("LATENCY", "HISTORY", "command");
   assertEquals(items!.at(-1)!.items!.map(({ text }) => text), [second, ms]);
-  assertEquals((await node.call("LATENCY", "GRAPH", "command")).text.includes(`# ${ms} ms`), true);
+  const graph = (await node.call("LATENCY", "GRAPH", "command")).text;
+  assertEquals(new RegExp(`^command - high ${ms} ms, low \\d+ ms [^]*# ${ms} ms`).test(graph), true, graph);
   const reset = async (...events: string[]) => (await node.call("LATENCY", "RESET", ...events)).text;
   assertEquals([await reset("other"), await reset(), await latest()], ["0", "1", []]);
 });

@@ -42,3 +42,17 @@ Deno.test("with standalone_port, only the cluster port calls itself a cluster", 
   assertMatch(await ask(), /redis_mode:standalone.*cluster_enabled:0.*mode standalone.*(\|-ERR [\w ]+ disabled){2}$/s);
   assertMatch(await ask(CLUSTER_PORT), /redis_mode:cluster.*cluster_enabled:1.*mode cluster.* 18102 .*\|0$/s);
 });
+
+Deno.test("CLIENT INFO counts the watched keys, and CLIENT KILL refuses an age that all clients have", async () => {
+  await using cluster = await SimCluster.start(racks(3));
+  await cluster.ready();
+  const client = await cluster.connect(1);
+  await client.call("WATCH", "a", "b");
+  assertMatch((await client.pipeline([["CLIENT", "INFO"]]))[0]!.text, / watch=2 /);
+  await client.call("UNWATCH");
+  assertMatch((await client.pipeline([["CLIENT", "INFO"]]))[0]!.text, / watch=0 /);
+  for (const age of [0, -5]) {
+    assertEquals(await cluster.call(0, "CLIENT", "KILL", "MAXAGE", age), "-ERR maxage should be greater than 0");
+  }
+  assertMatch(await cluster.call(0, "CLIENT", "KILL", "MAXAGE", "1".repeat(20)), /not an integer or out of range/);
+});

@@ -138,7 +138,7 @@ export function isFullyDescribed({ metadata }: RedisCommand): boolean {
 }
 
 /** False if the command's key count is invalid, or exceeds its arguments. */
-function hasValidCount({ begin_search: begin, find_keys: find }: KeySpec, request: Request): boolean {
+export function hasValidCount({ begin_search: begin, find_keys: find }: KeySpec, request: Request): boolean {
   if (find.type !== "keynum" || begin.type !== "index") return true;
   const { keynumidx, firstkey, keystep } = find.spec;
   const { index } = begin.spec;

@@ -5,6 +5,7 @@ import { ChannelKind } from "../../../core/pipeline/request.ts";
 import { usersOf } from "../acl/users.ts";
 import { Problem } from "../problem.ts";
 import { isResp3 } from "../wire/encode.ts";
+import { isInteger } from "../wire/integers.ts";
 import { RedisSession } from "../session.ts";
 import type { Call } from "./call.ts";
 
@@ -31,6 +32,8 @@ export function describeClient(client: ClientView, { client: self, request, node
     (tracked === undefined ? "" : `t${tracked.isBroken ? "R" : ""}${tracked.options.prefixes ? "B" : ""}`);
   const seconds = (since: number) => Math.max(0, Math.floor((now - since) / 1000));
   const { usage } = client;
+  // Without a replication log, only the datastore counts them.
+  const watch = client.watchedKeys === undefined ? 0 : client.watchedKeys.keys?.length;
   const fields = {
     id: client.id,
     addr: client.remote,
@@ -45,6 +48,7 @@ export function describeClient(client: ClientView, { client: self, request, node
     psub: count(ChannelKind.Pattern),
     ssub: count(ChannelKind.Shard),
     multi: transaction?.commands.length ?? -1,
+    ...watch !== undefined && { watch },
     qbuf: client === self ? request.end - request.start : 0,
     "qbuf-free": 0,
     "argv-mem": 0,
@@ -133,7 +137,8 @@ function readCondition(word: string, value: string, node: NodeView): Condition |
   if (equalFields.has(word)) return ({ fields }) => String(fields[word]) === value;
   const minimum = minimumFields.get(word);
   if (minimum !== undefined) {
-    if (!/^\d+$/.test(value)) return new Problem(`ERR ${word} is not an integer or out of range`);
+    if (!isInteger(value)) return new Problem(`ERR ${word} is not an integer or out of range`);
+    if (Number(value) <= 0) return new Problem(`ERR ${word} should be greater than 0`);
     return ({ fields }) => Number(fields[minimum]) >= Number(value);
   }
   switch (word) {

@@ -1,4 +1,5 @@
 /** COMMAND: the command table. */
+import { hasValidCount } from "../acl/key_accesses.ts";
 import { lacksModuleOf } from "../commands/modules.ts";
 import { decode, encode } from "../../../core/lib/bytes.ts";
 import { Glob } from "../../../core/lib/glob.ts";
@@ -91,12 +92,17 @@ function nestedRequest(request: Request, table: CommandTable): Request {
 }
 
 /** The error for a nested request without keys, or undefined. */
-function keysProblem({ command }: Request, table: CommandTable): string | undefined {
+function keysProblem(request: Request, table: CommandTable): string | undefined {
+  const { command } = request;
   if (command === table.unknown || command === table.unknownSubcommand || command === table.http) {
     return "ERR Invalid command specified";
   }
   if (command === table.wrongArity) return "ERR Invalid number of arguments specified for command";
   const { key_specs: specs, keys } = (command as RedisCommand).metadata;
+  // A script may have no keys.
+  if (command.scripts !== "run" && specs?.some((spec) => !hasValidCount(spec, request))) {
+    return "ERR Invalid arguments specified for command";
+  }
   return keys.first === 0 && (specs ?? []).length === 0 ? "ERR The command has no key arguments" : undefined;
 }
 
@@ -110,10 +116,14 @@ function getKeys({ request, table, out }: Call): void {
   for (let i = 0; i < keys.count; i++) out.bulk(part.arg(keys.args[i]!));
 }
 
-/** How SET and BITFIELD use their key, which depends on their options. */
+/** How SET, DELEX and BITFIELD use their key, which depends on their options. */
 function flagsOf(request: Request): readonly string[] {
   const words = Array.from({ length: request.argCount }, (_, arg) => decode(request.arg(arg)).toLowerCase());
-  if (words[0] === "set") return words.includes("get", 3) ? ["RW", "access", "update"] : ["OW", "update"];
+  const compares = (first: number) => words.slice(first).some((word) => /^ifd?(eq|ne)$/.test(word));
+  if (words[0] === "delex") return [compares(2) ? "RW" : "RM", "delete"];
+  if (words[0] === "set") {
+    return words.includes("get", 3) ? ["RW", "access", "update"] : [compares(3) ? "RW" : "OW", "update"];
+  }
   return words.some((word, arg) => arg > 1 && /^(set|incrby)$/.test(word))
     ? ["RW", "access", "update"]
     : ["RO", "access"];

@@ -67,7 +67,9 @@ export const latencyHandlers: Readonly<Record<string, Handler>> = {
     const lines = history.map(({ second, ms }) =>
       `${String(now - second).padStart(6)} s ago ${"#".repeat(Math.ceil(BAR_MAX * ms / longest))} ${ms} ms\n`
     );
-    out.verbatim(lines.join(""));
+    const range = `high ${longest} ms, low ${Math.min(...history.map(({ ms }) => ms))} ms`;
+    const head = `${EVENT} - ${range} (all time high ${node.dataStore.latencySpikes!.longestMs} ms)\n`;
+    out.verbatim(head + lines.join(""));
   },
   "latency|reset": (call) => {
     const isReset = historyOf(call, EVENT).length > 0 && (call.args.length === 2 || call.args.includes(EVENT));

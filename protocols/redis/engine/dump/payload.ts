@@ -106,10 +106,11 @@ export function isKnownVersion(version: number): boolean {
   return version <= LATEST_VERSION || version === VALKEY_VERSION;
 }
 
-/** Returns false if the payload is damaged or comes from a later version of Redis. */
+/** Returns false if the payload is damaged or comes from a later version of Redis. A checksum of 0 means none. */
 export function hasValidFooter(payload: Uint8Array): boolean {
   const footer = payload.length - FOOTER_BYTES;
   if (footer < 0 || !isKnownVersion(versionOf(payload))) return false;
+  if (payload.subarray(footer + 2).every((byte) => byte === 0)) return true;
   return equalBytes(payload, footer + 2, payload.length, crc64(payload.subarray(0, footer + 2)));
 }
 

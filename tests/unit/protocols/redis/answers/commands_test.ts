@@ -56,6 +56,8 @@ Deno.test("COMMAND GETKEYS returns the keys of the nested request", () => {
       ["PING x", "The command has no key arguments"],
       ["GET a b", "Invalid number of arguments specified for command"],
       ["NOSUCH a", "Invalid command specified"],
+      ["ZUNION 3 a b", "Invalid arguments specified for command"],
+      ["ZUNIONSTORE d 0 a", "Invalid arguments specified for command"],
     ]
   ) assertEquals(client.line(`COMMAND GETKEYS ${line}`), `-ERR ${error}\r\n`);
 });
@@ -66,6 +68,8 @@ Deno.test("COMMAND GETKEYSANDFLAGS says how the options of SET and BITFIELD use 
     const [line, flags] of [
       ["SET k v EX 5", ["OW", "update"]],
       ["SET k get GET", ["RW", "access", "update"]],
+      ["SET k v IFNE old", ["RW", "update"]],
+      ["SET k ifeq", ["OW", "update"]],
       ["BITFIELD k GET u8 0", ["RO", "access"]],
       ["BITFIELD k GET u8 0 SET u8 0 1", ["RW", "access", "update"]],
       ["GET k", ["RO", "access"]],

@@ -98,3 +98,8 @@ Deno.test("readPayload() returns a value or throws BadPayload for damaged payloa
     }
   }
 });
+
+Deno.test("hasValidFooter() accepts a payload without a checksum, but not a wrong one", () => {
+  const withChecksum = (last: number) => Uint8Array.of(0, 1, 97, 10, 0, 0, 0, 0, 0, 0, 0, 0, last);
+  assertEquals([0, 1].map((last) => hasValidFooter(withChecksum(last))), [true, false]);
+});
