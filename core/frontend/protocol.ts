@@ -448,6 +448,8 @@ export interface Protocol extends ErrorCodec {
   answer(request: Request, client: ClientView, node: NodeView, out: ByteWriter): After;
   /** Returns the query that must run before the request can be answered; undefined if `answer` needs none. */
   ask?(request: Request, client: ClientView, node: NodeView): Query | undefined;
+  /** The other name of a parameter that has two. */
+  synonymOf?(name: string): string | undefined;
   /**
    * Sets a parameter of the protocol or the datastore on this node. Resolves with the reason if it is refused.
    * `isRestored`: the value was set earlier, so it must not lower a memory limit that has since been raised at a server.

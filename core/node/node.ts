@@ -209,6 +209,7 @@ export class Node implements NodeView {
       state: options.logs?.areOffered ? statePartsOf(this) : undefined,
       setParameter: (name, value, isRestored) =>
         protocol.setParameter?.(name, value, this, dataStore, isRestored) ?? Promise.resolve("unknown option"),
+      synonymOf: (name) => protocol.synonymOf?.(name),
       store: () => this.#storedMap.storeSettings(),
       tellPeers: () => void (this.ports.peers && sendReports(this)),
     });

@@ -24,6 +24,14 @@ const names = `
 
 export const datastoreSettings: ReadonlySet<string> = new Set(names.trim().split(/\s+/));
 
+/** Redis keeps the old names of the settings that it has renamed. Returns the other name of such a setting. */
+export function synonymOf(name: string): string | undefined {
+  if (name === "lua-time-limit") return "busy-reply-threshold";
+  if (name === "busy-reply-threshold") return "lua-time-limit";
+  const other = name.replace(/ziplist|listpack/, (word) => word === "ziplist" ? "listpack" : "ziplist");
+  return other !== name && datastoreSettings.has(other) ? other : undefined;
+}
+
 /** The settings that CONFIG GET shows only if they are named, as Redis does. */
 export const hiddenSettings: ReadonlySet<string> = new Set(["key-load-delay"]);
 

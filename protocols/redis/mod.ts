@@ -32,6 +32,7 @@ import { closeFormerUsers } from "./answers/acl.ts";
 import { askNoTouch } from "./answers/client.ts";
 import { askKeysInSlot, isClusterClient, slotCodec } from "./answers/cluster.ts";
 import { askSettings, restoreParameter, setParameter, whyTooNew } from "./answers/config.ts";
+import { synonymOf } from "./datastore_settings.ts";
 import { askInfo } from "./answers/info.ts";
 import { handoverCodec, switchMessages } from "./answers/sentinel.ts";
 import { findWatched, readWatched } from "./watched.ts";
@@ -235,6 +236,7 @@ export class RedisProtocol implements Protocol {
     if (request.command === this.table.ask) return answerQuery(request, this.effects.scripts, this.feeds, node, out);
     return answer(request, client, node, this.table, out);
   }
+  readonly synonymOf = synonymOf;
   setParameter(
     name: string,
     value: string,

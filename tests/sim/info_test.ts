@@ -113,3 +113,18 @@ Deno.test("CONFIG GET shows limits that apply, and CONFIG SET refuses them", asy
     assertMatch(await client.call("CONFIG", "SET", name, await valueOf(name)), /immutable/, name);
   }
 });
+
+Deno.test("busy-reply-threshold and lua-time-limit are one setting, also after a restart", async () => {
+  await using cluster = await SimCluster.start(racks(3));
+  await cluster.ready();
+  await cluster.clock.run(3000);
+  await cluster.call(0, "CONFIG", "SET", "lua-time-limit", 1000);
+  await cluster.call(1, "CONFIG", "SET", "busy-reply-threshold", 9000);
+  await cluster.stop(2);
+  await cluster.restart(2);
+  await cluster.clock.run(5000);
+  for (const node of [0, 1, 2]) {
+    const reply = await cluster.call(node, "CONFIG", "GET", "lua-time-limit", "busy-*");
+    assertEquals(reply, "[lua-time-limit 9000 busy-reply-threshold 9000]");
+  }
+});

@@ -57,6 +57,8 @@ export interface SettingsParts {
   readonly state?: Omit<StateParts, "settings" | "stored">;
   /** See `Protocol.setParameter`. */
   setParameter(name: string, value: string, isRestored?: boolean): Promise<string | undefined>;
+  /** See `Protocol.synonymOf`. */
+  synonymOf?(name: string): string | undefined;
   /** Called when the settings have to be stored in the cluster map. */
   store(): void;
   tellPeers(): void;
@@ -173,7 +175,7 @@ export class ClusterSettings implements SettingSharing {
   // ---- Commands
   set(changes: readonly SettingChange[], client: string): void {
     if (changes.length === 0) return;
-    for (const { name, value, isApplied } of changes) {
+    for (const { name, value, isApplied } of changes.flatMap((change) => this.#withSynonym(change))) {
       const agreed = this.#agreedTime;
       const stamp = nextStamp(this.#changes.get(name), agreed ?? Math.floor(this.#node.clock.wall()), value === null);
       this.#put({
@@ -189,6 +191,11 @@ export class ClusterSettings implements SettingSharing {
     );
     this.#node.eventLog.record("settings", texts.join(", "), client);
     this.#publish();
+  }
+  /** An older value under the parameter's other name would come back at a restart, so it changes too. */
+  #withSynonym(change: SettingChange): readonly SettingChange[] {
+    const name = this.#parts.synonymOf?.(change.name);
+    return name === undefined || this.valueOf(name) === undefined ? [change] : [change, { ...change, name }];
   }
   tryParameter(name: string, value: string): Promise<string | undefined> {
     return this.#parts.setParameter(name, value);

@@ -11,6 +11,7 @@ import type { EngineFile } from "../../../../core/storage/embedded/file/engine_f
 import { evictionPolicies } from "../../../../core/storage/embedded/settings.ts";
 import { parseInteger } from "../../../../core/storage/embedded/numbers.ts";
 import type { Call, Handler } from "../call.ts";
+import { synonymOf } from "../../datastore_settings.ts";
 import { writeData } from "../reply_data.ts";
 import { parseMemory } from "../../../../core/lib/amounts.ts";
 
@@ -59,9 +60,8 @@ export function get(call: Call): void {
   const events = settings.notifiedEvents.replace(/An?o?c?/, "A");
   const own = { ...settings.values, [EVENTS]: events, [POLICY]: settings.policy, [SYNC]: sync };
   const found = Object.entries({ ...fixedSettings(engine), ...own, ...shownSettings })
+    .flatMap(([name, value]) => [[name, value], [synonymOf(name) ?? name, value]] as const)
     .filter(([name]) => wanted === "*" || wanted === name);
-  const name = settings.find(wanted);
-  if (name !== undefined && name !== wanted) found.push([wanted, settings.values[name]]);
   writeData(call.out, Object.fromEntries(found.map(([name, value]) => [name, String(value)])));
 }
 
