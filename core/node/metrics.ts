@@ -49,6 +49,7 @@ export class NodeMetrics implements MetricsView {
     this.peerStats.clear();
     this.#node.coordinator.commandCounts.fill(0);
     this.commandStats.reset();
+    this.slowLog.resetTotals();
     this.measures.clear();
     this.#node.parts.dataStore.stats.clear();
     this.#node.parts.dataStore.resetStats?.();

@@ -70,7 +70,23 @@ interface LoggedCommands {
   readonly users?: { secretArgs(command: Command, args: readonly Uint8Array[]): readonly number[] };
 }
 
+/** The sums over entries, including those that were removed since. */
+export class SlowTotals {
+  count = 0;
+  sumUs = 0;
+  maxUs = 0;
+
+  add(durationUs: number): void {
+    this.count++;
+    this.sumUs += durationUs;
+    this.maxUs = Math.max(this.maxUs, durationUs);
+  }
+}
+
 export class SlowLog {
+  /** All entries since `resetTotals`, and those of each command by its name. */
+  totals: SlowTotals = new SlowTotals();
+  readonly totalsByCommand: Map<string, SlowTotals> = new Map();
   /** Duration from which `add` is to be called; Infinity while the log is off. */
   thresholdUs = Infinity;
   /** Bytes that clients use for the arguments of requests in flight, and their limit. */
@@ -134,6 +150,9 @@ export class SlowLog {
   }
   /** Adds an entry without a client, and returns its id. `args` are shortened, and have no secrets. */
   addExecution(durationUs: number, args: readonly Uint8Array[], time: number): number {
+    const [first, second] = args.slice(0, 2).map((arg) => decode(arg).toLowerCase());
+    const find = (wanted?: string) => this.#protocol.commands.find(({ name }) => name === wanted);
+    this.#count(find(`${first}|${second}`) ?? find(first), durationUs);
     return Object.assign(this.#append(durationUs, time), { args, client: "", clientName: "" }).id;
   }
   /** Does nothing if the entry has been removed. */
@@ -149,6 +168,7 @@ export class SlowLog {
       this.#timestamp = this.#clock.wall();
     }
     const entry = this.#append(durationUs, this.#timestamp);
+    this.#count(this.#protocol.commands[commandId], durationUs);
     entry.args = undefined;
     entry.commandId = commandId;
     entry.client = client;
@@ -159,6 +179,13 @@ export class SlowLog {
       if (end - start > entry.text.length) entry.text = new Uint8Array(end - start);
       copyBytes(bytes, start, end, entry.text, 0);
     }
+  }
+  #count(command: Command | undefined, durationUs: number): void {
+    this.totals.add(durationUs);
+    if (command === undefined) return;
+    let totals = this.totalsByCommand.get(command.name);
+    if (totals === undefined) this.totalsByCommand.set(command.name, totals = new SlowTotals());
+    totals.add(durationUs);
   }
   #append(durationUs: number, time: number): StoredEntry {
     const entries = this.#entries;
@@ -196,6 +223,11 @@ export class SlowLog {
   /** Removes all entries. Ids continue. */
   reset(): void {
     this.#entries.clear();
+  }
+
+  resetTotals(): void {
+    this.totals = new SlowTotals();
+    this.totalsByCommand.clear();
   }
 
   #updateThreshold(): void {

@@ -128,3 +128,19 @@ Deno.test("busy-reply-threshold and lua-time-limit are one setting, also after a
     assertEquals(reply, "[lua-time-limit 9000 busy-reply-threshold 9000]");
   }
 });
+
+Deno.test("INFO sums up the slow commands, which outlast SLOWLOG RESET but not CONFIG RESETSTAT", async () => {
+  await using cluster = await SimCluster.start(racks(1));
+  await cluster.ready();
+  await cluster.call(0, "CONFIG", "SET", "slowlog-log-slower-than", 0);
+  for (const key of "ab") await cluster.call(0, "GET", key);
+  await cluster.call(0, "CONFIG", "SET", "slowlog-log-slower-than", -1);
+  await cluster.call(0, "SLOWLOG", "RESET");
+  await cluster.call(0, "DEL", "a");
+  const info = await cluster.call(0, "INFO", "stats", "commandstats");
+  assertMatch(info, /^slowlog_commands_count:[34]\r$/m);
+  assertMatch(info, /^cmdstat_get:.*,slowlog_count=2,slowlog_time_ms_sum=[\d.]+,slowlog_time_ms_max=[\d.]+\r$/m);
+  assertMatch(info, /^cmdstat_del:.*failed_calls=0\r$/m);
+  await cluster.call(0, "CONFIG", "RESETSTAT");
+  assertMatch(await cluster.call(0, "INFO", "stats"), /^slowlog_commands_count:0\r$/m);
+});

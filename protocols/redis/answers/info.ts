@@ -2,6 +2,7 @@
  * INFO: the sections that Redis clients and tools read. Statistics about the data come from the datastore, and the rest
  * from this node.
  */
+import type { SlowTotals } from "../../../core/stats/slow_log.ts";
 import { usersOf } from "../acl/users.ts";
 import { isClusterClient } from "./cluster.ts";
 import { modeOf, replicationInfo } from "./role.ts";
@@ -227,7 +228,7 @@ function persistence(): Entries {
 }
 
 function stats(
-  { metrics: { stats, measures, commandStats }, pubsub, dataStore, tracking: { counts }, auth }: NodeView,
+  { metrics: { stats, measures, commandStats, slowLog }, pubsub, dataStore, tracking: { counts }, auth }: NodeView,
 ): Entries {
   const { latest } = measures.history;
   const data = dataStore.cacheFigures?.();
@@ -260,6 +261,7 @@ function stats(
     ["tracking_total_prefixes", counts.prefixes],
     ["client_output_buffer_limit_disconnections", stats.client_output_limit_closed],
     ["total_error_replies", [...commandStats.errors().values()].reduce((sum, count) => sum + count, 0)],
+    ...slowFields("slowlog_commands", slowLog.totals),
     ["acl_access_denied_auth", denials.get("auth") ?? 0],
     ["acl_access_denied_cmd", denials.get("command") ?? 0],
     ["acl_access_denied_key", denials.get("key") ?? 0],
@@ -314,13 +316,23 @@ function keyspace({ options: { databases } }: NodeView, _: Caller, reply: Reply 
 }
 
 /** Times cover the whole client request, not only the datastore's part. */
-function commandStats({ metrics: { commandStats } }: NodeView): Entries {
+function commandStats({ metrics: { commandStats, slowLog } }: NodeView): Entries {
   return commandStats.list(true).map(({ name, calls, rejected, failed, latencyUs }) => {
     const usec = Math.round(latencyUs?.sum ?? 0);
     const perCall = (calls === 0 ? 0 : usec / calls).toFixed(2);
     const counts = `rejected_calls=${rejected},failed_calls=${failed}`;
-    return [`cmdstat_${name}`, `calls=${calls},usec=${usec},usec_per_call=${perCall},${counts}`];
+    const slow = slowLog.totalsByCommand.get(name);
+    const more = slow === undefined ? "" : slowFields("slowlog", slow).map((field) => `,${field.join("=")}`).join("");
+    return [`cmdstat_${name}`, `calls=${calls},usec=${usec},usec_per_call=${perCall},${counts}${more}`];
   });
+}
+
+function slowFields(prefix: string, { count, sumUs, maxUs }: SlowTotals): (readonly [string, string | number])[] {
+  return [
+    [`${prefix}_count`, count],
+    [`${prefix}_time_ms_sum`, (sumUs / 1000).toFixed(2)],
+    [`${prefix}_time_ms_max`, (maxUs / 1000).toFixed(2)],
+  ];
 }
 
 function errorStats({ metrics: { commandStats } }: NodeView): Entries {

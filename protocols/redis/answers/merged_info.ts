@@ -14,7 +14,7 @@ const addedFields: Readonly<Record<string, RegExp>> = {
   Errorstats: /./,
 };
 /** The fields that report the maximum over the workers. */
-const highestFields = /^latency_|^client_recent_max|^master_repl_offset$/;
+const highestFields = /^latency_|^client_recent_max|^master_repl_offset$|_ms_max$/;
 
 const isNumber = (text: string) => /^-?\d+(\.\d+)?$/.test(text);
 
@@ -56,13 +56,16 @@ function combineOf(section: string, name: string): Combine | undefined {
 
 /** A value is a number, or has fields: `calls=2,usec=31`. The result has as many decimals as `a`. */
 function combineValues(a: string, b: string, combine: Combine): string {
-  const others = b.split(/[,=]/);
-  let index = 0;
-  return a.replace(/[^,=]+/g, (part) => {
-    const other = others[index++] ?? "";
-    if (!isNumber(part) || !isNumber(other)) return part;
-    return combine(Number(part), Number(other)).toFixed(part.split(".")[1]?.length ?? 0);
-  });
+  if (!a.includes("=")) {
+    return isNumber(a) && isNumber(b) ? combine(Number(a), Number(b)).toFixed(a.split(".")[1]?.length ?? 0) : a;
+  }
+  const fields = new Map<string, string>();
+  for (const field of `${a},${b}`.split(",")) {
+    const [name, value = ""] = field.split("=") as [string, string?];
+    const before = fields.get(name);
+    fields.set(name, before === undefined ? value : combineValues(before, value, combineOf("", name) ?? combine));
+  }
+  return [...fields].map((field) => field.join("=")).join();
 }
 
 /** Recomputes the fields that are derived from others. */

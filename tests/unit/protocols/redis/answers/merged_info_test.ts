@@ -19,3 +19,13 @@ Deno.test("mergeInfoTexts() adds counts, recomputes derived figures, and takes t
     ),
   );
 });
+
+Deno.test("mergeInfoTexts() takes the longest of the slow commands, which only some workers have", () => {
+  const info = (fields: string) => textOf(`# Commandstats | cmdstat_get:failed_calls=${fields}`);
+  assertEquals(
+    mergeInfoTexts(
+      ["1", "1,slowlog_count=1,slowlog_time_ms_max=9.50", "1,slowlog_count=2,slowlog_time_ms_max=3.00"].map(info),
+    ),
+    info("3,slowlog_count=3,slowlog_time_ms_max=9.50"),
+  );
+});
