@@ -1,5 +1,6 @@
 /** `dynomite backup` and `dynomite restore` for Memcached, with real processes. */
 import { assertEquals, assertMatch } from "@std/assert";
+import { generateX25519Identity, identityToRecipient } from "age-encryption";
 import { RealCluster } from "../support/cluster/real_cluster.ts";
 import { MemcachedClient } from "../support/memcached_client.ts";
 import { startEmbeddedNode } from "../support/test_node.ts";
@@ -52,6 +53,13 @@ Deno.test("a backup of a Memcached cluster restores values, flags and expiry tim
   assertEquals(kept.code, 1);
   assertMatch(kept.stdout, /restored 1 key\nkept 3,000 keys of the cluster\ncompared 3,001 keys: 2 differences/);
   assertMatch(await first!.succeed(`restore ${file} --data node.db --on-conflict replace --verify`), /no difference/);
+
+  const identity = await generateX25519Identity();
+  await Deno.writeTextFile(`${folder.path}/key`, identity);
+  await folder.output("backup", "b.age", `--recipient=${await identityToRecipient(identity)}`, ...statsOf(node));
+  await copy.call("flush_all\r\n");
+  await folder.output("restore", "b.age", "--identity=key", ...statsOf(node));
+  assertEquals(await copy.call(reads), await client.call(reads));
 
   await using redis = await startEmbeddedNode();
   assertMatch(await folder.error("restore", "b.rdb", ...statsOf(redis)), /is a backup of Memcached/);
