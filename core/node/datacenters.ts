@@ -68,7 +68,7 @@ export interface WatchingNode<N extends RingNode = RingNode> {
   readonly logger: Logger;
   readonly parts: { readonly remoteOutages?: RemoteOutages | undefined };
   readonly ring: {
-    readonly latest: { readonly nodes: readonly N[]; readonly local: N; homeOf(datacenter: string): string };
+    readonly latest: { readonly nodes: readonly N[]; readonly local: N; servedBy(datacenter: string): string };
   };
   readonly autoRepair: { readonly isPendingForConflicts: boolean };
   readonly peers: { find(address: string): WatchedPeer | undefined };
@@ -353,7 +353,7 @@ export class DatacenterWatches<N extends RingNode> {
     const { ring: { latest: ring }, logs: { status } } = this.#node;
     const { datacenter } = ring.local;
     // A datacenter without replicas of its own has no primaries.
-    if (ring.homeOf(name) !== name || ring.homeOf(datacenter) !== datacenter) return true;
+    if (ring.servedBy(name) !== name || ring.servedBy(datacenter) !== datacenter) return true;
     // Nodes before 0.7 don't report their streams.
     return [[datacenter, name], [name, datacenter]].every(([from, to]) =>
       this.#reportsOf(from!).some((report) => report !== undefined && report.settling === undefined) ||

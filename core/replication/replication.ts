@@ -399,7 +399,7 @@ export class Replication {
     this.#peers.compareClusters(map, reconfigurator.config);
     const isWanted = this.hasLogs || (this.ring.allowsLogs && this.#isOffered);
     this.#peers.update([reconfigurator.desired.listed, this.routing.topology], isWanted || this.#supportsRingChanges);
-    this.#logs.running?.usePeers(this.routing.homePeers);
+    this.#logs.running?.usePeers(this.routing.localPeers);
     reconfigurator.updateRings();
     this.routing.refresh();
     // A single rack prepares its datastore for logs only when it is about to need them.

@@ -86,7 +86,7 @@ export class Topology {
   readonly voters: readonly TopologyNode[];
   readonly #move: Move | undefined;
   /** The datacenters of the voters, sorted. */
-  readonly #homes: readonly string[];
+  readonly #serving: readonly string[];
 
   constructor(
     version: number,
@@ -100,7 +100,7 @@ export class Topology {
     this.#move = move;
     this.owners = nodes.filter(({ tokens }) => tokens.length > 0);
     this.voters = this.owners.filter(({ index }) => !move?.excluded.includes(index));
-    this.#homes = [...new Set(this.voters.map(({ datacenter }) => datacenter))].sort();
+    this.#serving = [...new Set(this.voters.map(({ datacenter }) => datacenter))].sort();
     this.local = nodes[0]!;
     this.datacenters = datacenters;
     const [here, ...others] = datacenters;
@@ -114,8 +114,8 @@ export class Topology {
    * Returns the datacenter whose replication logs the nodes of `datacenter` use: that datacenter itself, or the first
    * one while it has no replicas of its own.
    */
-  homeOf(datacenter: string): string {
-    return this.#homes.includes(datacenter) ? datacenter : this.#homes[0] ?? datacenter;
+  servedBy(datacenter: string): string {
+    return this.#serving.includes(datacenter) ? datacenter : this.#serving[0] ?? datacenter;
   }
   /** Returns the same ring with this version. */
   withVersion(version: number): Topology {

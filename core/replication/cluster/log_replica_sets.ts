@@ -94,7 +94,7 @@ export function logReplicaSetOf(
   config: LogConfig,
   onlyPreferred = false,
 ): LogReplicaSet {
-  const home = topology.homeOf(topology.local.datacenter);
+  const own = topology.servedBy(topology.local.datacenter);
   const [owners, learners] = nodesOf(replicaSet, topology);
   const id = logIdOf(replicaSet, topology, config);
   const hash = Math.floor(id / START_COUNT);
@@ -105,10 +105,10 @@ export function logReplicaSetOf(
     const ordered = [...replicas.slice(first), ...replicas.slice(0, first)];
     return { name, peers: (onlyPreferred ? ordered.slice(0, 1) : ordered).map(numberOf) };
   });
-  const datacenter = datacenters.findIndex(({ name }) => name === home);
+  const datacenter = datacenters.findIndex(({ name }) => name === own);
   const remote = datacenters.flatMap(({ peers }, index) => peers.map((peer) => ({ peer, datacenter: index })))
     .filter((replica) => replica.datacenter !== datacenter);
-  const here = learners.filter(({ datacenter }) => topology.homeOf(datacenter) === home).map(numberOf);
+  const here = learners.filter(({ datacenter }) => topology.servedBy(datacenter) === own).map(numberOf);
   const replicas = datacenters[datacenter]?.peers ?? [];
   return { id, replicas, datacenter, remote, ...here.length > 0 ? { learners: here } : {} };
 }

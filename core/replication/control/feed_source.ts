@@ -57,10 +57,10 @@ export class FeedSource {
   /** The other nodes of the datacenter that are up, beginning with the log's primary. */
   peersFor(query: LogQuery): readonly TopologyNode[] {
     const { routing: { topology }, logs, peers } = this.#parts;
-    const home = topology.homeOf(topology.local.datacenter);
+    const own = topology.servedBy(topology.local.datacenter);
     const primary = query.type === "entries" ? logs.running?.table.primaryOf(query.after.log) : undefined;
     const rankOf = (node: TopologyNode) => peers.numberOf(node) === primary ? 0 : 1;
-    return topology.nodes.filter((node) => node.index > 0 && topology.homeOf(node.datacenter) === home)
+    return topology.nodes.filter((node) => node.index > 0 && topology.servedBy(node.datacenter) === own)
       .filter((node) => !this.isDown(node)).sort((a, b) => rankOf(a) - rankOf(b));
   }
   isDown(node: TopologyNode): boolean {

@@ -274,9 +274,9 @@ export class LogManager {
     this.#ranges = { isWhole: isWhole && !isMerging, shares };
     if (this.running === undefined) {
       this.running = this.#createRunningLogs();
-      this.running.start(this.#self, this.#routing.homePeers, logs, keys);
+      this.running.start(this.#self, this.#routing.localPeers, logs, keys);
     } else {
-      this.running.usePeers(this.#routing.homePeers);
+      this.running.usePeers(this.#routing.localPeers);
       this.running.use(logs, keys);
     }
     for (const peer of this.#peers.refusing) this.running.input.closed(peer);

@@ -154,20 +154,20 @@ export class RequestRouter {
    */
   findNodeWithoutLocks(): TopologyNode | undefined {
     const { topology } = this.#routing;
-    const home = topology.homeOf(topology.local.datacenter);
+    const own = topology.servedBy(topology.local.datacenter);
     const canLock = (node: TopologyNode) =>
       node.index === 0
         ? this.#routing.canLock
         : this.#peers.canLock(this.#peers.numberOf(node)) ?? this.#reconfigurator.config.origin !== 0;
-    return topology.nodes.find((node) => topology.homeOf(node.datacenter) === home && !canLock(node));
+    return topology.nodes.find((node) => topology.servedBy(node.datacenter) === own && !canLock(node));
   }
   /** False if a peer of this datacenter has announced a lower `ProtocolLevel`. */
   allUnderstand(level: number): boolean {
-    return this.#routing.homePeers.every((peer) => (this.#peers.levelOf(peer) ?? level) >= level);
+    return this.#routing.localPeers.every((peer) => (this.#peers.levelOf(peer) ?? level) >= level);
   }
   /** True if every datastore of this datacenter undoes tries by itself. */
   allRollBack(): boolean {
-    return this.#parts.datastore?.hasRollback === true && this.#routing.homePeers.every(this.#peers.mayRollBack);
+    return this.#parts.datastore?.hasRollback === true && this.#routing.localPeers.every(this.#peers.mayRollBack);
   }
   /** True if another node of any datacenter is known to have the embedded engine. */
   hasEmbeddedPeer(): boolean {

@@ -99,10 +99,10 @@ export class RoutingState {
     return this.#reconfigurator.movesKeys;
   }
   /** The peers that use the same datacenter's logs as this node. */
-  get homePeers(): readonly number[] {
+  get localPeers(): readonly number[] {
     const { topology } = this;
-    const home = topology.homeOf(topology.local.datacenter);
-    return this.#peers.numbersIn((name) => topology.homeOf(name) === home);
+    const own = topology.servedBy(topology.local.datacenter);
+    return this.#peers.numbersIn((name) => topology.servedBy(name) === own);
   }
 
   // ---- Keys
@@ -144,8 +144,8 @@ export class RoutingState {
   #findReadsAtPrimaries(): RoutingState["readsAtPrimaries"] {
     const { topology } = this;
     if (!this.isSpanning && !this.#peers.all.some(({ isSpanning }) => isSpanning)) return undefined;
-    const home = topology.homeOf(topology.local.datacenter);
-    const announced = topology.nodes.filter((node) => node.index > 0 && topology.homeOf(node.datacenter) === home)
+    const own = topology.servedBy(topology.local.datacenter);
+    const announced = topology.nodes.filter((node) => node.index > 0 && topology.servedBy(node.datacenter) === own)
       .flatMap((node) => this.#peers.isUnreachable(node) ? [] : this.#peers.announcementOf(node) ?? []);
     if (!this.isSpanning) return announced.some(({ isSpanning }) => isSpanning) ? "here" : undefined;
     return announced.every(({ readsAtPrimaries }) => readsAtPrimaries) ? "everywhere" : "here";

@@ -56,7 +56,7 @@ export class ReplicatedCluster implements StreamCluster {
   update(streams: { routeTo(peer: number): MessageRoute; update(members: readonly number[]): void }): void {
     const { peers, parts, routing, reconfigurator: { version } } = this.#of;
     this.allHaveStreams = version.allows(Feature.MessageStreams) ||
-      routing.homePeers.every((peer) => (peers.programOf(peer) ?? Infinity) >= Feature.MessageStreams);
+      routing.localPeers.every((peer) => (peers.programOf(peer) ?? Infinity) >= Feature.MessageStreams);
     const members: number[] = [];
     for (const node of routing.topology.nodes) {
       const peer = peers.numberOf(node);

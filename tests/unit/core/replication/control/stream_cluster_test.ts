@@ -71,7 +71,7 @@ function create(changes: Partial<Facts> = {}) {
   const dependencies = {
     options: { sizes: { inFlight: 100 } },
     logs: { running: facts.hasLogs ? running : undefined },
-    routing: { topology, homePeers: [1, 2] },
+    routing: { topology, localPeers: [1, 2] },
     reconfigurator: {
       topology,
       config: facts.config,
