@@ -106,6 +106,7 @@ export interface StateChanges {
 export interface StateNode {
   /** The same on all nodes: `host:port`. */
   readonly name: string;
+  readonly datacenter: string;
   /** The number of its link; undefined for this node. */
   readonly peer: number | undefined;
   /** True for the members of this datacenter. */

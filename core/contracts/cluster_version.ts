@@ -74,6 +74,8 @@ export const Feature = {
   LaterEvents: 7,
   /** `latency-tracking-info-percentiles` is a setting of the cluster (protocols/redis/answers/config.ts). */
   PercentilesSetting: 7,
+  /** Keys can have a home, whose primaries take the requests of other datacenters (contracts/homes.ts). */
+  Homes: 7,
 } as const satisfies Record<string, Version>;
 
 export interface VersionGate {

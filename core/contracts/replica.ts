@@ -85,6 +85,8 @@ export interface DedicatedLink {
   readonly isForAnyKey?: boolean;
   /** With `isForAnyKey`: the watched keys. */
   readonly keys?: readonly KeyName[];
+  /** The other datacenter that the link leads to, because it is the home of the keys. */
+  readonly home?: string | undefined;
   /** Like `Replica.send`. Fails if the link was lost since it was opened, because the watched keys are lost with it. */
   send(request: Request, sink: ReplySink, target: number, flags?: number): void;
   /** With `isForAnyKey`: sends a transaction, and keeps the keys watched. False if `primary` doesn't have them all. */

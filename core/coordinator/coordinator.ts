@@ -42,6 +42,7 @@ import { mayStoreJob } from "./atomic/deferred_pushes.ts";
 import { BlockedClient, type BlockedClientParts } from "./blocked_client.ts";
 import { type ClusterView, isUnready } from "./cluster_view.ts";
 import { requestHandovers } from "./handover.ts";
+import type { HomeRoutes, Route } from "./home_routes.ts";
 import { waitForCopies } from "./copies_wait.ts";
 import type { StateChanges } from "../contracts/cluster_state.ts";
 import { StateRequests } from "./state_requests.ts";
@@ -103,6 +104,8 @@ export interface CoordinatorParts {
 export class Coordinator implements RequestSink {
   /** The cluster view with which new requests are planned. */
   cluster: ClusterView;
+  /** Undefined while no key has a home, and in the coordinators for other datacenters. */
+  homes: HomeRoutes | undefined = undefined;
   /** Requests by command id. */
   readonly commandCounts: Float64Array;
   readonly retries: ReadRetries;
@@ -110,6 +113,9 @@ export class Coordinator implements RequestSink {
   readonly earlyReplies: Pool<ReplyBuffer>;
   readonly #parts: CoordinatorParts;
   readonly #planner: Planner;
+  /** The coordinator for this node's own datacenter, and those for the others by their names. */
+  readonly #own: Coordinator;
+  readonly #remote = new Map<string, Coordinator>();
   readonly #handlers: Pool<ResponseHandler>;
   readonly #merged: Pool<MergedReply>;
   readonly #logs: SpanParts | undefined;
@@ -133,13 +139,14 @@ export class Coordinator implements RequestSink {
   #wall = 0;
   #wallReadAt = NaN;
 
-  constructor(cluster: ClusterView, planner: Planner, parts: CoordinatorParts) {
+  constructor(cluster: ClusterView, planner: Planner, parts: CoordinatorParts, own?: Coordinator) {
     this.cluster = cluster;
+    this.#own = own ?? this;
     this.#planner = planner;
     this.#parts = parts;
     const { protocol, stats, memory, times, onMissedWrite } = parts;
-    this.commandCounts = new Float64Array(protocol.commands.length);
-    const retries = this.retries = new ReadRetries(protocol, stats, times);
+    this.commandCounts = own?.commandCounts ?? new Float64Array(protocol.commands.length);
+    const retries = this.retries = own?.retries ?? new ReadRetries(protocol, stats, times);
     this.#handlers = new Pool(() => new ResponseHandler(handlerParts), POOL_MAX);
     const handlerParts: ResponseHandlerParts = { protocol, stats, memory, onMissedWrite, pool: this.#handlers };
     this.#merged = new Pool(() => new MergedReply(mergedParts), POOL_MAX);
@@ -204,7 +211,28 @@ export class Coordinator implements RequestSink {
     return { created: sum(({ created }) => created), idle: sum(({ idleCount }) => idleCount) };
   }
 
+  /** Plans all later requests with this view. */
+  useCluster(cluster: ClusterView): void {
+    for (const coordinator of [this, ...this.#remote.values()]) coordinator.cluster = cluster;
+  }
+  #at(route: Route): Coordinator {
+    if (route === undefined) return this;
+    let coordinator = this.#remote.get(route);
+    if (coordinator === undefined) {
+      const logs = { ...this.#parts.logs!, router: this.#parts.logs!.router.to!(route) };
+      this.#remote.set(
+        route,
+        coordinator = new Coordinator(this.cluster, this.#planner, { ...this.#parts, logs }, this),
+      );
+    }
+    return coordinator;
+  }
+
   mustWait(request: Request, client: Client): boolean {
+    const { order } = client.replies;
+    // These queues send all their requests to one datacenter.
+    const isQueued = this.homes !== undefined && (order.tries ?? order.pushes) !== undefined;
+    if (isQueued && this.homes!.routeOf(request, client) !== order.route) return true;
     return this.#order.mustWait(request, client, this.cluster);
   }
   awaitsPeers(request: Request, client: Client): boolean {
@@ -226,6 +254,10 @@ export class Coordinator implements RequestSink {
   }
 
   submit(received: Request, client: Client): void {
+    const route = this.homes?.take(received, client);
+    if (route !== undefined) {
+      return route instanceof Failure ? this.fail(received, client, route) : this.#at(route).submit(received, client);
+    }
     this.commandCounts[received.command.id]!++;
     const { tracing } = this.#parts;
     const request = received.command.scripts === undefined ? received : this.#withScript(received, client);
@@ -235,7 +267,7 @@ export class Coordinator implements RequestSink {
     const { replies } = client;
     replies.order.isExclusive = request.command.spans === Span.Nodes && cluster.topology.nodes.length > 1;
     if (cluster.logs.length > 0 || request.command.access === Access.Write) {
-      this.#order.begin(request, replies, cluster);
+      this.#order.begin(request, replies, cluster, this.#own !== this);
     }
     if (replies.order.tries !== undefined) {
       return replies.order.tries.add(request, replies, replies.push(request.quiet));
@@ -470,11 +502,13 @@ export class Coordinator implements RequestSink {
     const isOwnClient = request.scope === Scope.Ring;
     client.replies.block(request, isOwnClient ? new BlockedClient(this.#blockedParts, client, primary) : primary);
   }
-  /** Plans a blocked request again after a ring change. */
-  readonly #findPrimary = (request: Request, { session }: Client): Replica | Failure => {
+  /** Plans a blocked request again after a change of the ring, or of a home. */
+  readonly #findPrimary = (request: Request, client: Client): Replica | Failure => {
+    const route = this.#own.homes?.routeOf(request, client);
+    if (route instanceof Failure) return route;
     const plan = new Plan();
-    this.#planner.plan(request, session, this.cluster, plan);
-    return plan.action === Action.Refuse ? plan.failure : this.#primaryOf(plan);
+    this.#planner.plan(request, client.session, this.cluster, plan);
+    return plan.action === Action.Refuse ? plan.failure : this.#own.#at(route).#primaryOf(plan);
   };
 
   /** Sends a WATCH, a transaction or a request for several logs. The first two use the link for watched keys. */

@@ -15,17 +15,19 @@ import { type Failure, Reply, type ReplySink } from "../pipeline/reply.ts";
 import type { Request } from "../pipeline/request.ts";
 import { commandOf } from "../replication/messages/batched_request.ts";
 import { LogReply } from "../replication/requests/pending_request.ts";
-import type { LogParts } from "./log_router.ts";
+import { type LogParts, nameAtHome } from "./log_router.ts";
 import { keysOf, LogWatches } from "./log_watches.ts";
 import type { SpanParts } from "./spanning/ranges.ts";
 
 /** A replica that forwards non-blocking reads and writes to the primary of a replication log. */
 export class LogReceiver<Parts extends LogParts = LogParts> implements Replica {
-  readonly name = "the primary of the key";
   readonly up = true;
 
   constructor(readonly parts: Parts, readonly log: number, readonly level: Consistency) {}
 
+  get name(): string {
+    return nameAtHome("the primary of the key", this.parts.router);
+  }
   send(request: Request, sink: ReplySink, target: number): void {
     this.parts.router.send(this.log, request, this.level, sink, target);
   }

@@ -19,6 +19,10 @@ export interface LogParts {
 }
 
 export interface LogRouter {
+  /** The datacenter whose primaries get the requests, if it isn't this node's. */
+  readonly home?: string | undefined;
+  /** Returns a router with that `home`. */
+  to?(home: string): LogRouter;
   /**
    * Runs the command on the replica set whose log has this id. Calls `sink` exactly once, with a failure if there is no
    * such log. Returns the id of the command, for `cancel`.
@@ -86,4 +90,9 @@ export interface LogRouter {
   readonly blockedReason: string | undefined;
   /** Why `ClusterView.keyspace` isn't "whole" yet. */
   readonly keyspaceBlockedReason: string;
+}
+
+/** The name of a `Replica` that sends to a router. A blocked request moves when the name of its primary changes. */
+export function nameAtHome(name: string, { home }: LogRouter): string {
+  return home === undefined ? name : `${name} in ${home}`;
 }

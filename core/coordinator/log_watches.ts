@@ -40,6 +40,9 @@ export class LogWatches implements DedicatedLink {
     this.#level = level;
   }
 
+  get home(): string | undefined {
+    return this.#parts.router.home;
+  }
   send(request: Request, sink: ReplySink, target: number): void {
     const { protocol } = this.#parts;
     const keys = keysOf(request, (keys) => protocol.findKeys(request, keys));

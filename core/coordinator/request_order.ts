@@ -139,11 +139,11 @@ export class RequestOrder {
     return keys.count > 0 && keys.complete ? keys : undefined;
   }
 
-  /** To be called before a request is added to the replies. */
-  begin(request: Request, { order }: ReplyQueue, cluster: ClusterView): void {
+  /** To be called before a request is added to the replies. `isRemote`: its keys have another home. */
+  begin(request: Request, { order }: ReplyQueue, cluster: ClusterView, isRemote = false): void {
     const isWrite = request.command.access === Access.Write;
     if (cluster.logs.length > 0) {
-      request.followsWrite = order.hasWrite || cluster.readsAtPrimaries !== undefined;
+      request.followsWrite = order.hasWrite || (cluster.readsAtPrimaries !== undefined && !isRemote);
       request.isRecorded = order.records(isWrite);
     }
     if (!isWrite) return;

@@ -46,6 +46,8 @@ export const CommandKind = {
   Step: 8,
   /** The primary hands its role to another replica (`Feature.RequestedHandover`). The reply is empty if none is fit. */
   HandOver: 9,
+  /** Replies with a `FenceReport`, for a move of a home (`Feature.Homes`). */
+  Fence: 10,
 } as const;
 export type CommandKind = typeof CommandKind[keyof typeof CommandKind];
 

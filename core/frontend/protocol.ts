@@ -440,6 +440,8 @@ export interface Protocol extends ErrorCodec {
    * false if the request also reads keys that aren't its arguments.
    */
   findKeys(request: Request, keys: KeyList): void;
+  /** Slower than `findKeys`: the commands of a transaction, or the request itself, and the keys with their databases. */
+  extentOf?(request: Request): { readonly commands: readonly Request[]; readonly keys: readonly KeyName[] };
   /**
    * Answers a request on this node: Routing.Local and Refused, invalid requests, and all requests while
    * `Session.localOnly` is true. Writes one reply in the reply format of the client's session, or none if the client

@@ -3,6 +3,7 @@
  *
  *     CLIENT PAUSE      they wait
  *     a ring change     those for the ranges that change wait
+ *     a move of a home  those for its keys wait
  *     MONITOR           other clients get a copy of them
  *     CLIENT TRACKING   the keys that they read are remembered (pubsub/tracking.ts)
  *
@@ -31,6 +32,8 @@ export interface GateCodec {
 /** The limit of a line for the monitors of other nodes. */
 const FORWARDED_BYTES_MAX = 64 * 1024;
 
+type Holds = (request: Request, client: ClientView) => boolean;
+
 interface Pause {
   readonly writesOnly: boolean;
   /** Monotonic ms. */
@@ -58,7 +61,8 @@ export class RequestGate {
   /** Clients that are delayed after a failed login or above their rate limit, and what cancels the timer of each. */
   readonly #delayed = new Map<ClientView, () => void>();
   #pause: Pause | undefined;
-  #holds: ((request: Request, client: ClientView) => boolean) | undefined;
+  #holds: Holds | undefined;
+  #holdsMoving: Holds | undefined;
   /** Clients whose next request waits, and what wakes them. */
   readonly #waiting = new Map<ClientView, () => void>();
   readonly #line = new ByteWriter();
@@ -88,11 +92,11 @@ export class RequestGate {
     if (this.#tracking.isActive) this.#tracking.see(request, client);
     return true;
   }
-  /** True if the request has to wait for the end of a pause or a ring change. */
+  /** True if the request has to wait for the end of a pause, a ring change or a move. */
   isHolding(request: Request, client: ClientView): boolean {
     const pause = this.#pause;
     if (pause !== undefined && this.#codec?.waitsForPause(request, client.session, pause.writesOnly)) return true;
-    return this.#holds?.(request, client) === true;
+    return this.#holds?.(request, client) === true || this.#holdsMoving?.(request, client) === true;
   }
 
   /** Shows a request to the monitors. Without `client`, it is a command of a script. */
@@ -140,8 +144,13 @@ export class RequestGate {
     this.#wakeAll();
   }
   /** Holds the requests for which `holds` returns true, until the next call. */
-  hold(holds: ((request: Request, client: ClientView) => boolean) | undefined): void {
+  hold(holds: Holds | undefined): void {
     this.#holds = holds;
+    this.#wakeAll();
+  }
+  /** Like `hold`, and independent of it, for keys whose home is changing. */
+  holdMoving(holds: Holds | undefined): void {
+    this.#holdsMoving = holds;
     this.#wakeAll();
   }
   #wakeAll(): void {
@@ -198,6 +207,7 @@ export class RequestGate {
   /** Recomputes `isActive`. Call it when a client starts or stops using one of the gate's features. */
   update(): void {
     this.isActive = this.#pause !== undefined || this.#monitors.size > 0 || this.#delayed.size > 0 ||
-      this.#tracking.isActive || (this.#holds ?? this.onMonitored ?? this.limiter ?? this.onAdmitted) !== undefined;
+      this.#tracking.isActive ||
+      (this.#holds ?? this.#holdsMoving ?? this.onMonitored ?? this.limiter ?? this.onAdmitted) !== undefined;
   }
 }

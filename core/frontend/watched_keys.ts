@@ -43,6 +43,10 @@ export class WatchedKeys implements ReplySink {
   /** The client's replies. */
   #sink: ReplySink | undefined;
 
+  /** The other datacenter in which the keys are watched, because it is their home. */
+  get route(): string | undefined {
+    return this.#link?.home;
+  }
   /** Undefined if only a datastore knows the keys. */
   get keys(): DedicatedLink["keys"] {
     return this.#link?.keys;

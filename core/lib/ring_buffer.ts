@@ -79,6 +79,10 @@ export class RingBuffer {
   get nextNumber(): number {
     return (this.head + this.count) & NUMBER_MASK;
   }
+  /** The number of the newest entry. */
+  get lastNumber(): number {
+    return (this.head + this.count - 1) & NUMBER_MASK;
+  }
   /** True if the entry with this number is still in the queue. */
   has(number: number): boolean {
     return ((number - this.head) & NUMBER_MASK) < this.count;

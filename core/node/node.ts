@@ -38,6 +38,8 @@ import { heapBudgetOf, type ProcessInfo } from "../system/process_info.ts";
 import { KeyChanges } from "../pubsub/key_changes.ts";
 import { PubSub, subscriptionsBudget } from "../pubsub/pubsub.ts";
 import { Tracking } from "../pubsub/tracking.ts";
+import { HomeMoves } from "./homes/home_moves.ts";
+import { Homes } from "./homes/homes.ts";
 import { HealthWatch } from "./health_watch.ts";
 import { Reachability } from "./reachability.ts";
 import { awaitOtherReplica, flushWrites, whyNotReady, whyNotSafeToStop } from "./readiness.ts";
@@ -130,6 +132,8 @@ export class Node implements NodeView {
   readonly datacenterView: DatacenterView;
   readonly groupedKeys: GroupedKeys;
   readonly autoGrouping: AutoGrouping;
+  readonly homes: Homes;
+  readonly homeMoves: HomeMoves = new HomeMoves(this);
   readonly peers: Peers;
   readonly workers: Workers | undefined;
   readonly pubsub: PubSub;
@@ -222,6 +226,7 @@ export class Node implements NodeView {
       : undefined;
     const planner = new Planner(protocol, this.partitioner, this.levels, options.strictOrder, atomicSupport);
     planner.version = this.logs.version;
+    this.homes = new Homes(this, planner);
     if (dataStore.cursors !== undefined) dataStore.cursors.hasEmbeddedPeer = () => this.logs.router.hasEmbeddedPeer();
     this.coordinator = new Coordinator(cluster, planner, {
       protocol,
@@ -314,7 +319,7 @@ export class Node implements NodeView {
       this.ports.unbind();
       throw error;
     }
-    this.settings.state?.restoreUsers();
+    this.settings.state?.restore();
     await this.#storedMap.open();
     await this.#abortIfRefused();
     this.localStore.enter(this.options.startState ?? "NORMAL");
@@ -373,6 +378,7 @@ export class Node implements NodeView {
     for (const cancel of this.#timers) cancel();
     this.stallGuard?.close();
     this.ringChanges.stop();
+    this.homeMoves.close();
     this.settings.state?.close();
     this.datacenterView.close();
     await this.logs.close();
@@ -417,6 +423,8 @@ export class Node implements NodeView {
     this.groupedKeys.update(now);
     this.autoGrouping.update(now);
     this.datacenters.update();
+    this.homes.update(now);
+    this.homeMoves.update(now);
     this.autoRepair.update();
     for (const peer of this.ports.inboundPeers()) sweepPeer(peer, now);
     this.clients.sweep(now);

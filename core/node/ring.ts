@@ -23,7 +23,7 @@ interface RoutingNode {
   readonly options: NodeOptions;
   readonly parts: NodeParts;
   readonly levels: Levels;
-  readonly coordinator: Pick<Coordinator, "cluster">;
+  readonly coordinator: Pick<Coordinator, "cluster" | "useCluster">;
   readonly logs: Replication;
   readonly peers: Peers;
   readonly workers: Workers | undefined;
@@ -68,17 +68,22 @@ export class NodeRing implements RingStatusView {
     const { topology } = routing;
     const replicas = peers.replicasOf(topology);
     const hadLogs = coordinator.cluster.logs.length > 0;
-    coordinator.cluster = createClusterView(topology, replicas, protocol, backpressure.deferredReplies, routing);
+    coordinator.useCluster(createClusterView(topology, replicas, protocol, backpressure.deferredReplies, routing));
     if (hadLogs !== routing.ids.length > 0) {
       for (const { watchedKeys } of clients.list()) watchedKeys?.expire(protocol.transactions!.changedReply);
     }
-    const blocked = clients.list().filter(({ replies }) => replies.isBlocked);
-    // The clients that have waited longest stay first in line at the new primary.
-    blocked.sort((a, b) => a.lastRequestAt - b.lastRequestAt);
-    for (const { replies } of blocked) replies.unblock(Unblock.Moved);
+    this.moveBlocked();
     const present = [...topology.nodes, ...this.latest.nodes, ...this.#contacts];
     peers.retire(present, clock.now() + options.patienceMs);
     this.#onReroute();
+  }
+
+  /** Sends each blocked request to the primary that its keys have now, if that is another. */
+  moveBlocked(): void {
+    const blocked = this.#node.clients.list().filter(({ replies }) => replies.isBlocked);
+    // The clients that have waited longest stay first in line at the new primary.
+    blocked.sort((a, b) => a.lastRequestAt - b.lastRequestAt);
+    for (const { replies } of blocked) replies.unblock(Unblock.Moved);
   }
 
   /** Recomputes what this node can't serve. The periodic sweep also does this a few times per second. */

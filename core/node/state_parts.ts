@@ -9,6 +9,7 @@ import { withFields } from "../system/logger.ts";
 import { randomId } from "../system/random.ts";
 import { addressOf } from "../system/transport.ts";
 import type { NodeParts } from "./options.ts";
+import type { StateParts } from "./settings/cluster_state.ts";
 import type { SettingsParts } from "./settings/cluster_settings.ts";
 
 interface StateOwner extends NodeView {
@@ -17,6 +18,8 @@ interface StateOwner extends NodeView {
   readonly logs: Replication;
   readonly map: ClusterMapManager;
   readonly partitioner: Partitioner;
+  readonly homes: { use: StateParts["useHomes"] };
+  readonly homeMoves: { answer: StateParts["answerHome"] };
   readonly ring: NodeView["ring"] & { readonly latest: Topology };
 }
 
@@ -29,6 +32,7 @@ export function statePartsOf(node: StateOwner): SettingsParts["state"] {
     const known = new Map([...latest.nodes, ...ring.nodes].map((other) => [addressOf(other), other]));
     return [...known].map(([name, other]) => ({
       name,
+      datacenter: other.datacenter,
       isVoter: other.datacenter === ring.local.datacenter && ring.owners.includes(other),
       ...other.index === 0 ? { peer: undefined, isUp: true } : logs.linkTo(other),
     }));
@@ -50,6 +54,8 @@ export function statePartsOf(node: StateOwner): SettingsParts["state"] {
       const tag = node.partitioner.tagOf(encodeLatin1(key), 0);
       return tag && decodeLatin1(tag);
     },
+    useHomes: (definitions, text) => node.homes.use(definitions, text),
+    answerHome: (call) => node.homeMoves.answer(call),
     createKeeper: (host) => protocol.keepDefinitions?.(host),
   };
 }

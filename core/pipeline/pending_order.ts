@@ -57,6 +57,9 @@ export class PendingOrder {
     | undefined;
   /** No pending request has been sent: they wait for a change of the cluster, which mustn't wait for them. */
   awaitsCluster = false;
+  /** The other datacenter to which the last request for keys went, and the last write (coordinator/home_routes.ts). */
+  route: string | undefined = undefined;
+  writeRoute: string | undefined = undefined;
   /** More input follows the request that is being submitted. */
   isFollowed = false;
   /** The number of writes in the current pipeline that had to wait for a read, and whether any write ever had to. */
@@ -96,6 +99,11 @@ export class PendingOrder {
   markWrites(): () => boolean {
     const write = this.#write;
     return () => write === NONE || !this.#ring.has(write) || this.awaitsCluster;
+  }
+  /** Like `markWrites`, for all requests. */
+  markAll(): () => boolean {
+    const last = this.#ring.count === 0 ? NONE : this.#ring.lastNumber;
+    return () => !this.#isPending(last);
   }
   /** True if a read is pending that later writes could overtake. */
   get hasRead(): boolean {

@@ -22,6 +22,8 @@ import type { Topology, TopologyNode } from "../ring/topology.ts";
 import { sleep } from "../system/clock.ts";
 import { locationOf } from "./cluster/locations.ts";
 import { LogPeers } from "./membership/log_peers.ts";
+import { Consistency } from "../pipeline/consistency.ts";
+import type { HomeHost } from "./replica/base/home_host.ts";
 import { ResyncThrottle } from "./replica/base/resync_throttle.ts";
 import { Formation } from "./control/formation.ts";
 import { KeyCleanup } from "./control/key_cleanup.ts";
@@ -189,7 +191,8 @@ export class Replication {
         resyncThrottle: this.resyncThrottle,
         isInService: () => this.#isInService,
         isDatastoreStarted: () => this.#isDatastoreStarted,
-        submit: (log, command, level, sink) => this.router.submit(log, command, level, sink),
+        submit: (log, command, level, sink, home) =>
+          (home === undefined ? this.router : this.router.to(home)).submit(log, command, level, sink),
         allUnderstand: (level) => this.router.allUnderstand(level),
         announce: () => this.#announce(),
         sourceOf: (replica) => this.streams?.sourceOf(replica),
@@ -244,6 +247,27 @@ export class Replication {
   }
   sendState(peer: number, text: string): void {
     this.#links.sendState(peer, text);
+  }
+  /**
+   * Makes the primaries follow new rules for homes; `homes` is undefined if none is left. `text` tells a peer the rules,
+   * and precedes all later messages of this node.
+   */
+  useHomes(homes: HomeHost | undefined, text: string): void {
+    this.routing.mayHaveHomes = true;
+    this.#links.setPreamble(text);
+    this.#logs.homes = homes;
+    this.#logs.useHomes();
+  }
+  /** "absent": the datacenter has no replicas. "down": this node reaches none of them. */
+  stateOf(datacenter: string): "up" | "down" | "absent" {
+    const { running } = this.#logs;
+    let state: "down" | "absent" = "absent";
+    for (const id of this.routing.ids) {
+      const coordinator = running?.table.coordinatorOf(id, datacenter);
+      if (coordinator?.seemsUnavailable(Consistency.One) === false) return "up";
+      if (coordinator !== undefined) state = "down";
+    }
+    return state;
   }
 
   /**
@@ -400,6 +424,7 @@ export class Replication {
     const isWanted = this.hasLogs || (this.ring.allowsLogs && this.#isOffered);
     this.#peers.update([reconfigurator.desired.listed, this.routing.topology], isWanted || this.#supportsRingChanges);
     this.#logs.running?.usePeers(this.routing.localPeers);
+    this.#logs.useHomes();
     reconfigurator.updateRings();
     this.routing.refresh();
     // A single rack prepares its datastore for logs only when it is about to need them.

@@ -27,7 +27,7 @@ export interface DatacenterInsight {
 }
 
 /** The types of event that one node records for all. */
-export type RecordedType = "primary" | "stall" | "flush" | "settings" | "backup";
+export type RecordedType = "primary" | "stall" | "flush" | "settings" | "backup" | "home";
 
 /** @internal */
 export interface EventRecorder {

@@ -59,6 +59,8 @@ import {
 import { errorText, readOutage, RETRY_CODE } from "./failures.ts";
 import { errorName, isError, RedisReplyParser } from "./wire/reply_parser.ts";
 import { RedisRequestParser } from "./wire/request_parser.ts";
+import { commandsOf, keysOf } from "./spanning/commands.ts";
+import type { KeyName } from "../../core/effects/effect.ts";
 import { scanCodec } from "./scan.ts";
 import { handshake, serverCodec } from "./server_codec.ts";
 import type { Feeds } from "./feed/mod.ts";
@@ -287,6 +289,10 @@ export class RedisProtocol implements Protocol {
   findKeys(request: Request, keys: KeyList): void {
     if (request.command === this.table.transaction) this.#transactionKeys.find(request, keys);
     else findKeys(request, keys);
+  }
+  extentOf(request: Request): { readonly commands: readonly Request[]; readonly keys: readonly KeyName[] } {
+    const commands = commandsOf(request, this.table);
+    return { commands, keys: commands.flatMap(keysOf) };
   }
   equalUnordered(command: Command, a: Reply, b: Reply): boolean {
     return a.length === b.length && equalUnordered(a, b, command.name === "hgetall");

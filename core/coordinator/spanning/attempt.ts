@@ -362,7 +362,7 @@ async function all(steps: readonly Promise<void>[]): Promise<void> {
 
 /** Converts a step's failure into the transaction's: the step may have been executed, but the transaction wasn't. */
 function notDone({ kind, source, text, action }: Failure): Failure {
-  const reason = text.replace(/; (it|a write) may have been done$/, "");
+  const reason = text.replace(/; (it|a write) may have been done(?=$|\. )/, "");
   return new Failure(kind, source, `Transaction discarded: ${reason}`, action, true);
 }
 

@@ -28,6 +28,7 @@ const ASK_MS = 60_000;
 export class SpanningBlock implements BlockedRequest {
   isWaiting = true;
   hasWaited = false;
+  copy: Request | undefined;
   readonly #parts: SpanParts;
   readonly #level: Consistency;
   #reason: Unblock | undefined;
@@ -45,7 +46,7 @@ export class SpanningBlock implements BlockedRequest {
     const timeoutMs = blocking!.timeoutMsOf(request);
     if (timeoutMs === undefined) this.#reason = Unblock.Timeout;
     const cancel = timeoutMs ? clock.after(timeoutMs, () => this.unblock(Unblock.Timeout)) : undefined;
-    const copy = blocking!.copy(request);
+    const copy = this.copy = blocking!.copy(request);
     const outcome = await this.#pop(copy) ?? this.#unblockedReply(copy.replyFormat);
     this.isWaiting = false;
     cancel?.();
@@ -66,7 +67,7 @@ export class SpanningBlock implements BlockedRequest {
     const codec = protocol.blocking!;
     const copy = await this.#withStart(received);
     if (copy instanceof Reply || copy instanceof Failure) return copy;
-    const request = codec.commandOf(copy);
+    const request = codec.commandOf(this.copy = copy);
     const pollMs = codec.pollMsOf(request.bytes, request.start, request.end);
     let name: string | undefined;
     do {

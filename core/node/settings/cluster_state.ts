@@ -12,6 +12,7 @@
  */
 import { createHash } from "node:crypto";
 import type {
+  Definition,
   DefinitionHost,
   DefinitionKeeper,
   StateChange,
@@ -23,6 +24,7 @@ import type {
 } from "../../contracts/cluster_state.ts";
 import { Feature } from "../../contracts/cluster_version.ts";
 import type { Credential } from "../../contracts/credential.ts";
+import { HOME } from "../../contracts/homes.ts";
 import type { Setting } from "../../contracts/setting.ts";
 import { nextStamp } from "../../contracts/precedence.ts";
 import type { Replica } from "../../contracts/replica.ts";
@@ -33,7 +35,15 @@ import type { Session } from "../../pipeline/session.ts";
 import type { Clock } from "../../system/clock.ts";
 import type { Logger } from "../../system/logger.ts";
 import { DEFINITION_BYTES_MAX, Definitions } from "./definitions.ts";
-import { type Answer, type Call, type Changes, StateCalls } from "./state_calls.ts";
+import {
+  type Answer,
+  type Answers,
+  type Call,
+  type Changes,
+  type HomeCall,
+  noticeOf,
+  StateCalls,
+} from "./state_calls.ts";
 import { Turns } from "./turns.ts";
 import type { SharedUsers } from "./users.ts";
 
@@ -78,6 +88,9 @@ export interface StateParts {
   onUsersChanged(): void;
   tagOf: DefinitionHost["tagOf"];
   createKeeper(host: DefinitionHost): DefinitionKeeper | undefined;
+  /** Called with all rules for homes as soon as one has changed. `text` must reach each peer before any other message. */
+  useHomes(definitions: readonly Definition[], text: string): void;
+  answerHome(call: HomeCall): Promise<Answer>;
 }
 
 export class ClusterState implements StateChanges {
@@ -145,10 +158,41 @@ export class ClusterState implements StateChanges {
     return this.isActive ? { users, definitions, isComplete, applied: Object.fromEntries(this.#applied) } : undefined;
   }
 
-  /** To be called at the start, when the configured users are loaded. */
-  restoreUsers(): void {
+  /** To be called at the start, when the configured users are loaded, and before any peer is connected. */
+  restore(): void {
     const { settings, stored } = this.#parts;
     if (stored !== undefined) settings.users.receive(stored.users, "the node file");
+    this.#useHomes();
+  }
+
+  // ---- Homes
+  /**
+   * Changes the rule of a home. That takes no turn, because it needs the majorities of all datacenters, which its fence
+   * asks (node/homes/home_moves.ts). Returns false if this node has a later change.
+   */
+  putHome(definition: Definition): boolean {
+    return this.#mergeDefinitions([definition]);
+  }
+  get nodes(): readonly StateNode[] {
+    return this.#parts.links.nodes();
+  }
+  ask(nodes: readonly StateNode[], call: Call, limitMs: number): Promise<Answers> {
+    return this.#calls.ask(nodes, () => call, () => limitMs);
+  }
+  /** A home is stored before this node says anything else, so that no restart makes it serve the keys again. */
+  #mergeDefinitions(definitions: readonly Definition[]): boolean {
+    const hasNewHome = this.#definitions.merge(definitions.filter(({ kind }) => kind === HOME));
+    if (!this.#definitions.merge(definitions) && !hasNewHome) return false;
+    this.onChanged();
+    if (hasNewHome) {
+      this.store();
+      this.#useHomes();
+    }
+    return true;
+  }
+  #useHomes(): void {
+    const definitions = this.#definitions.all.filter(({ kind }) => kind === HOME);
+    if (definitions.length > 0) this.#parts.useHomes(definitions, noticeOf({ type: "homes", definitions }));
   }
 
   // ---- Changes
@@ -202,7 +246,7 @@ export class ClusterState implements StateChanges {
     settings.merge(changes);
     settings.users.receive(changes.users);
     if (settings.users.digest !== digest) onUsersChanged();
-    if (this.#definitions.merge(changes.definitions)) this.onChanged();
+    this.#mergeDefinitions(changes.definitions);
   }
   store(): boolean {
     return this.#parts.settings.write();
@@ -225,6 +269,8 @@ export class ClusterState implements StateChanges {
   }
   async #answer(call: Call, peer: number | undefined): Promise<Answer> {
     if (call.type === "inspect") return { found: await this.#inspect() };
+    if (call.type === "homes") return (this.#mergeDefinitions(call.definitions), {});
+    if (call.type === "home" || call.type === "drain") return await this.#parts.answerHome(call);
     if (call.type !== "sync") return await this.#turns.answer(call, peer);
     if (call.changes !== undefined) this.merge(call.changes);
     const isEqual = call.digest === this.digest;

@@ -1,7 +1,21 @@
 /** The calls between nodes about the cluster's state, as JSON on the replication links. */
-import { boolean, literal, number, object, optional, record, safeParse, string, variant } from "valibot";
+import {
+  array,
+  boolean,
+  literal,
+  nullable,
+  number,
+  object,
+  optional,
+  record,
+  safeParse,
+  string,
+  union,
+  variant,
+} from "valibot";
 import { type Definition, definitionsSchema, type StateLinks, type StateNode } from "../../contracts/cluster_state.ts";
 import { type Credential, credentialsSchema } from "../../contracts/credential.ts";
+import type { HomeOutcome } from "../../contracts/homes.ts";
 import { type Setting, settingsSchema } from "../../contracts/setting.ts";
 import type { Clock } from "../../system/clock.ts";
 
@@ -24,7 +38,22 @@ export type Call =
   | { readonly type: "commit"; readonly turn: string; readonly changes: Changes }
   | { readonly type: "abort"; readonly turn: string }
   /** The answer has the digests of what the callee and its datastore use. */
-  | { readonly type: "inspect" };
+  | { readonly type: "inspect" }
+  /** Rules for homes, which the callee merges and stores before it reads on. */
+  | { readonly type: "homes"; readonly definitions: readonly Definition[] }
+  | HomeCall;
+
+/** The steps of a change of homes (node/homes/home_moves.ts). `name` is that of the rule. */
+export type HomeCall =
+  /** The callee runs the whole change. */
+  | {
+    readonly type: "home";
+    readonly name: string;
+    readonly home: string | null;
+    readonly isForced: boolean;
+    readonly client: string;
+  }
+  | { readonly type: "drain"; readonly name: string; readonly at: number };
 
 export interface Answer {
   /** The callee's vote. */
@@ -33,6 +62,7 @@ export interface Answer {
   readonly highest?: number | undefined;
   readonly changes?: Changes | undefined;
   readonly found?: Readonly<Record<string, string>> | undefined;
+  readonly home?: HomeOutcome | undefined;
 }
 
 const changes = object({
@@ -48,14 +78,29 @@ const call = variant("type", [
   object({ type: literal("commit"), turn: string(), changes }),
   object({ type: literal("abort"), turn: string() }),
   object({ type: literal("inspect") }),
+  object({ type: literal("homes"), definitions: definitionsSchema }),
+  object({ type: literal("home"), name: string(), home: nullable(string()), isForced: boolean(), client: string() }),
+  object({ type: literal("drain"), name: string(), at: number() }),
 ]);
 const answer = object({
   agrees: optional(boolean()),
   highest: optional(number()),
   changes: optional(changes),
   found: optional(record(string(), string())),
+  home: optional(union([
+    object({ failure: string() }),
+    object({ former: optional(nullable(string())), skipped: array(string()) }),
+  ])),
 });
 const message = object({ id: number(), call: optional(call), answer: optional(answer) });
+
+/** The id of a call that wants no answer. */
+const UNANSWERED = 0;
+
+/** Encodes a call that wants no answer. */
+export function noticeOf(call: Call): string {
+  return JSON.stringify({ id: UNANSWERED, call });
+}
 
 /** How often a caller checks whether the nodes that haven't answered are still up. */
 const CHECK_MS = 50;
@@ -128,7 +173,8 @@ export class StateCalls {
     if (!parsed.success || this.#isClosed) return;
     const { id, call, answer } = parsed.output;
     if (call !== undefined) {
-      const send = (answer: Answer) => this.#parts.links.send(peer, JSON.stringify({ id, answer }));
+      const send = (answer: Answer) =>
+        id !== UNANSWERED && this.#parts.links.send(peer, JSON.stringify({ id, answer }));
       return void Promise.resolve(this.#parts.answer(call, peer)).then(send);
     }
     if (this.#pending.get(id)?.peer === peer) this.#pending.get(id)!.end(answer);

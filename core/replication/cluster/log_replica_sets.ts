@@ -110,7 +110,8 @@ export function logReplicaSetOf(
     .filter((replica) => replica.datacenter !== datacenter);
   const here = learners.filter(({ datacenter }) => topology.servedBy(datacenter) === own).map(numberOf);
   const replicas = datacenters[datacenter]?.peers ?? [];
-  return { id, replicas, datacenter, remote, ...here.length > 0 ? { learners: here } : {} };
+  const names = datacenters.map(({ name }) => name);
+  return { id, replicas, datacenter, remote, names, ...here.length > 0 ? { learners: here } : {} };
 }
 
 /** The fraction of this node's token space that each of its ranges covers, by `ReplicaSet.id`. */

@@ -19,6 +19,8 @@ export interface LogReplicaSet {
   readonly datacenter: number;
   /** The replicas in the other datacenters. */
   readonly remote: readonly RemoteReplica[];
+  /** The names of the datacenters, by their numbers. Only homes need them. */
+  readonly names?: readonly string[];
 }
 /** The peers that have a replica in this datacenter: those with a vote, then the learners. */
 export function membersOf({ replicas, learners }: LogReplicaSet): readonly number[] {

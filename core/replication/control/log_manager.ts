@@ -17,6 +17,7 @@ import { mergeKeys } from "./key_merge.ts";
 import type { LogPeers } from "../membership/log_peers.ts";
 import { logReplicaSetOf, ownShares, startOf } from "../cluster/log_replica_sets.ts";
 import { MovedRequests } from "./moved_requests.ts";
+import type { HomeHost } from "../replica/base/home_host.ts";
 import type { ResyncThrottle } from "../replica/base/resync_throttle.ts";
 import { createRunningLogs, type LogsOwner } from "./create_logs.ts";
 import { type InitialKeys, type LogReplicaSet, membersOf } from "../cluster/log_types.ts";
@@ -48,7 +49,13 @@ export interface LogManagerOwner extends Pick<LogsOwner, "sourceOf" | "logsEvent
   /** Sends this node's status to its peers, if it has changed. */
   announce(): void;
   update(): void;
-  submit(log: number, command: ClientCommand, level: Consistency, sink: LogRequestSink): RequestId | undefined;
+  submit(
+    log: number,
+    command: ClientCommand,
+    level: Consistency,
+    sink: LogRequestSink,
+    home?: string,
+  ): RequestId | undefined;
   allUnderstand(level: number): boolean;
 }
 
@@ -67,6 +74,8 @@ export class LogManager {
   /** Undefined while the configuration has no logs. */
   running: RunningLogs | undefined;
   ended: EndedLogs | undefined;
+  /** Undefined while no key has a home. */
+  homes: HomeHost | undefined;
   /** Blocked requests whose logs were replaced. */
   readonly moved: MovedRequests;
   readonly #options: ReplicationOptions;
@@ -103,7 +112,7 @@ export class LogManager {
       (command) =>
         (parts.protocol.spanning?.locks.keysOf(command) ?? command.awaited)
           .map(routing.logOfName),
-      (log, { command, level, sink }) => owner.submit(log, command, level, sink),
+      (log, { command, level, sink, home }) => owner.submit(log, command, level, sink, home),
     );
   }
 
@@ -137,6 +146,12 @@ export class LogManager {
     this.#isCandidate = this.#reconfigurator.isCandidate;
     this.running?.wake();
     this.#parts.onChange();
+  }
+  /** To be called when `homes` or the peers have changed. */
+  useHomes(): void {
+    if (this.running === undefined) return;
+    this.running.node.homes = this.homes;
+    this.running.useGuests(this.#routing.guests);
   }
   close(): void {
     this.#isClosed = true;
@@ -279,6 +294,7 @@ export class LogManager {
       this.running.usePeers(this.#routing.localPeers);
       this.running.use(logs, keys);
     }
+    this.useHomes();
     for (const peer of this.#peers.refusing) this.running.input.closed(peer);
     this.#peers.askForStatuses(new Set(logs.map(membersOf).filter((peers) => !peers.includes(this.#self)).flat()));
     if (isMerging) this.#merge(new Map(logs.map(({ id, replicas }) => [id, replicas[0]!])));

@@ -3,8 +3,8 @@
  * hot path. It implements the coordinator's `LogRouter` interface.
  */
 import { Feature } from "../../contracts/cluster_version.ts";
-import type { Consistency } from "../../pipeline/consistency.ts";
-import { type ClientCommand, NO_CLIENT } from "../../effects/effect.ts";
+import { Consistency } from "../../pipeline/consistency.ts";
+import { type ClientCommand, CommandKind, NO_CLIENT } from "../../effects/effect.ts";
 import type { RequestId } from "../../effects/log_entry.ts";
 import { Failure, type ReplySink } from "../../pipeline/reply.ts";
 import type { Request } from "../../pipeline/request.ts";
@@ -35,6 +35,9 @@ interface Dependencies {
 }
 
 export class RequestRouter {
+  /** The datacenter whose primaries get the requests, if it isn't this node's. */
+  readonly home: string | undefined;
+  readonly #dependencies: Dependencies;
   readonly #options: ReplicationOptions;
   readonly #parts: ReplicationParts;
   readonly #links: LogLinks;
@@ -46,10 +49,9 @@ export class RequestRouter {
   readonly #updateSoon: () => void;
   readonly #command = new BorrowedCommand();
 
-  constructor(
-    { options, parts, links, peers, reconfigurator, routing, ring, logs }: Dependencies,
-    updateSoon: () => void,
-  ) {
+  constructor(dependencies: Dependencies, updateSoon: () => void, home?: string) {
+    const { options, parts, links, peers, reconfigurator, routing, ring, logs } = this.#dependencies = dependencies;
+    this.home = home;
     this.#options = options;
     this.#parts = parts;
     this.#links = links;
@@ -61,11 +63,16 @@ export class RequestRouter {
     this.#updateSoon = updateSoon;
   }
 
+  /** Returns a router for the keys whose home is another datacenter. Their `dc_one` reads stay in this one. */
+  to(home: string): RequestRouter {
+    return new RequestRouter(this.#dependencies, this.#updateSoon, home);
+  }
+
   /** Sends a non-blocking request to the primary of the log `id`, in a batch. The request is borrowed. */
   send(id: number, request: Request, level: Consistency, sink: ReplySink, target: number): void {
     const logs = this.#logsFor(id);
     if (logs instanceof Failure) sink.onFailure(target, logs);
-    else logs.submitBatched(id, this.#command.borrow(request), level, sink, target);
+    else logs.submitBatched(id, this.#command.borrow(request), level, sink, target, this.home);
   }
   /** Like `send`, for a read whose keys must not have changed since the last position that this node has heard of. */
   sendValidated(
@@ -78,19 +85,34 @@ export class RequestRouter {
   ): void {
     const logs = this.#logsFor(id);
     if (logs instanceof Failure) return sink.onFailure(target, logs);
-    const since = logs.table.coordinatorOf(id)!.lastWrite ?? { epoch: 0, position: 0 };
-    logs.submitBatched(id, this.#command.borrow(request, { since, hashes }), level, sink, target);
+    const since = logs.table.coordinatorOf(id, this.home)!.lastWrite ?? { epoch: 0, position: 0 };
+    logs.submitBatched(id, this.#command.borrow(request, { since, hashes }), level, sink, target, this.home);
   }
   /** Runs a command in the log `id`, and calls `sink` exactly once. Returns the request id for `cancel`. */
   submit(id: number, command: ClientCommand, level: Consistency, sink: LogRequestSink): RequestId | undefined {
     const logs = this.#logsFor(id);
     if (logs instanceof Failure) return void sink.failed(logs);
-    return logs.submit(id, command.client === undefined ? { ...command, client: NO_CLIENT } : command, level, sink);
+    const { home } = this;
+    const { kind, client = NO_CLIENT } = command;
+    if (home !== undefined && kind === CommandKind.Read && level === Consistency.One && client !== NO_CLIENT) {
+      return void this.#readLocally(logs, id, command, sink);
+    }
+    return logs.submit(id, command.client === undefined ? { ...command, client } : command, level, sink, home);
+  }
+  /** Only if this node's last write takes long to arrive from the home, the read goes there. */
+  #readLocally(logs: RunningLogs, id: number, command: ClientCommand, sink: LogRequestSink): void {
+    const { lastWrite } = logs.table.coordinatorOf(id, this.home)!;
+    if (lastWrite === undefined) return void logs.submit(id, command, Consistency.One, sink);
+    logs.wake();
+    logs.table.coordinatorOf(id)!.readAfterRemote(command, lastWrite, {
+      replied: (reply) => sink.replied(reply, undefined),
+      failed: () => void this.submit(id, { ...command, client: NO_CLIENT }, Consistency.One, sink),
+    });
   }
   /** Fails if the log has ended since the request was planned, or is frozen for a ring change. */
   #logsFor(id: number): RunningLogs | Failure {
     const runningLogs = this.#logs.running;
-    const coordinator = runningLogs?.table.coordinatorOf(id);
+    const coordinator = runningLogs?.table.coordinatorOf(id, this.home);
     if (runningLogs === undefined || coordinator === undefined) return noLog;
     if (coordinator.isFrozen) return frozen;
     this.#links.scheduleFlush();
@@ -120,15 +142,16 @@ export class RequestRouter {
   }
   /** True if the local datastore can answer `dc_one` reads for this log. */
   readsHere(id: number): boolean {
-    return this.#logs.running?.table.coordinatorOf(id)?.readsHere === true;
+    const table = this.#logs.running?.table;
+    return table?.coordinatorOf(id)?.hasHere(table.coordinatorOf(id, this.home)?.lastWrite) === true;
   }
   /** True if this node has no replica of the log, and can reach its primary without waiting. */
   readsAtPrimary(id: number): boolean {
-    return this.#logs.running?.table.coordinatorOf(id)?.readsAtPrimary === true;
+    return this.home === undefined && this.#logs.running?.table.coordinatorOf(id)?.readsAtPrimary === true;
   }
   /** True if the log has too few replicas for this level, as far as this node knows. */
   seemsUnavailable(id: number, level: Consistency): boolean {
-    return this.#logs.running?.table.coordinatorOf(id)?.seemsUnavailable(level) === true;
+    return this.#logs.running?.table.coordinatorOf(id, this.home)?.seemsUnavailable(level) === true;
   }
   /** Calls `done` when `nodes` have all writes that were acknowledged before this call. */
   awaitLatestWrites(nodes: readonly number[], level: Consistency, done: (failure: Failure | undefined) => void): void {
@@ -154,7 +177,7 @@ export class RequestRouter {
    */
   findNodeWithoutLocks(): TopologyNode | undefined {
     const { topology } = this.#routing;
-    const own = topology.servedBy(topology.local.datacenter);
+    const own = this.home ?? this.#routing.datacenter;
     const canLock = (node: TopologyNode) =>
       node.index === 0
         ? this.#routing.canLock
@@ -167,7 +190,10 @@ export class RequestRouter {
   }
   /** True if every datastore of this datacenter undoes tries by itself. */
   allRollBack(): boolean {
-    return this.#parts.datastore?.hasRollback === true && this.#routing.localPeers.every(this.#peers.mayRollBack);
+    const peers = this.home === undefined
+      ? this.#routing.localPeers
+      : this.#peers.numbersIn((name) => name === this.home);
+    return this.#parts.datastore?.hasRollback === true && peers.every(this.#peers.mayRollBack);
   }
   /** True if another node of any datacenter is known to have the embedded engine. */
   hasEmbeddedPeer(): boolean {

@@ -68,6 +68,8 @@ export class RoutingState {
    * differently, the scan would never end. Once a group has moved, this node always uses the new encoding.
    */
   cursorsOmitGroups = false;
+  /** True once a home has been asked for. The datacenters then take each other's requests. */
+  mayHaveHomes = false;
   /** While the cluster is forming: why quorum writes fail, and why keys have no primary (formation.ts). */
   whyOneCopy: string | undefined;
   whyNoRing: string | undefined;
@@ -98,11 +100,19 @@ export class RoutingState {
   get handsOver(): boolean {
     return this.#reconfigurator.movesKeys;
   }
+  /** The datacenter whose logs this node uses. */
+  get datacenter(): string {
+    return this.topology.servedBy(this.topology.local.datacenter);
+  }
   /** The peers that use the same datacenter's logs as this node. */
   get localPeers(): readonly number[] {
-    const { topology } = this;
-    const own = topology.servedBy(topology.local.datacenter);
-    return this.#peers.numbersIn((name) => topology.servedBy(name) === own);
+    const { topology, datacenter } = this;
+    return this.#peers.numbersIn((name) => topology.servedBy(name) === datacenter);
+  }
+  /** The other peers, once keys can have homes. */
+  get guests(): readonly number[] {
+    const { topology, datacenter } = this;
+    return this.mayHaveHomes ? this.#peers.numbersIn((name) => topology.servedBy(name) !== datacenter) : [];
   }
 
   // ---- Keys
@@ -144,8 +154,9 @@ export class RoutingState {
   #findReadsAtPrimaries(): RoutingState["readsAtPrimaries"] {
     const { topology } = this;
     if (!this.isSpanning && !this.#peers.all.some(({ isSpanning }) => isSpanning)) return undefined;
-    const own = topology.servedBy(topology.local.datacenter);
-    const announced = topology.nodes.filter((node) => node.index > 0 && topology.servedBy(node.datacenter) === own)
+    const { datacenter, mayHaveHomes } = this;
+    const announced = topology.nodes
+      .filter((node) => node.index > 0 && (mayHaveHomes || topology.servedBy(node.datacenter) === datacenter))
       .flatMap((node) => this.#peers.isUnreachable(node) ? [] : this.#peers.announcementOf(node) ?? []);
     if (!this.isSpanning) return announced.some(({ isSpanning }) => isSpanning) ? "here" : undefined;
     return announced.every(({ readsAtPrimaries }) => readsAtPrimaries) ? "everywhere" : "here";

@@ -162,6 +162,8 @@ class PeerState {
   heardAt = -Infinity;
   /** The `Causes.version` that the current connection has carried. */
   causesVersion = 0;
+  /** The `LogLinks.setPreamble` that the current connection has carried. */
+  preamble: string | undefined;
   /** The last announcement that was sent after the handshake of the current connection. */
   announced: Announcement | undefined;
 
@@ -190,6 +192,7 @@ export class LogLinks implements RunningLogsLinks, Flushable {
   /** True while changes can't be written to disk. The node then only forwards its clients' requests. */
   isUnwritten = false;
   #prepared: Flushable[] = [];
+  #preamble: string | undefined;
 
   constructor(parts: LogLinksParts) {
     this.#parts = parts;
@@ -281,7 +284,15 @@ export class LogLinks implements RunningLogsLinks, Flushable {
     }
     this.scheduleFlush();
     if (peer.causesVersion !== this.causes.version) this.#writeCauses(peer, link);
+    if (peer.preamble !== this.#preamble) {
+      writeNodeMessage({ type: "state", text: peer.preamble = this.#preamble! }, link.payload);
+    }
     return link;
+  }
+  /** Sends a message of the cluster's state to all peers, ahead of anything else, also on each later connection. */
+  setPreamble(text: string): void {
+    this.#preamble = text;
+    for (const peer of this.#peers) this.#use(peer);
   }
   /** Other datacenters order their messages themselves. */
   #writeCauses(peer: PeerState, link: PeerLink): void {
@@ -385,6 +396,7 @@ export class LogLinks implements RunningLogsLinks, Flushable {
   opened(peer: number): void {
     this.#peers[peer]!.announced = undefined;
     this.#peers[peer]!.causesVersion = 0;
+    this.#peers[peer]!.preamble = undefined;
     this.staged.opened(peer);
     this.stepped.opened(peer);
     this.#peers[peer]!.observer.opened(false);

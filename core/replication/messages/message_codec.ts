@@ -81,6 +81,7 @@ const outcome = union<Outcome>({
   refused: {},
   locked: {},
   queued: {},
+  notAtHome: {},
 });
 
 /** `Progress` on the wire: the followers' resync rates come last, after the fields that older versions know. */

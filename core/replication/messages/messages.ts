@@ -578,4 +578,6 @@ export type Outcome =
   /** Not executed: a cross-shard transaction has held a lock on one of the keys for too long. */
   | { readonly type: "locked" }
   /** A `detailed` request is waiting for a locked key. Requests of other clients needn't wait for its final outcome. */
-  | { readonly type: "queued" };
+  | { readonly type: "queued" }
+  /** Not executed: one of the keys has another home, or is moving. The rule has reached the coordinator by now. */
+  | { readonly type: "notAtHome" };

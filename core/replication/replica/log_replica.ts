@@ -174,7 +174,8 @@ export class LogReplica implements SharedReplica {
     } else this.follower.flush();
   }
   primaryChanged(): void {
-    this.#statusIsDueTo = [...this.node.peers, ...this.replicaSet.remote.map(({ peer }) => peer)];
+    const remote = new Set([...this.replicaSet.remote.map(({ peer }) => peer), ...this.node.guests]);
+    this.#statusIsDueTo = [...this.node.peers, ...remote];
     this.datacenters.primaryChanged();
     this.scheduleFlush();
   }

@@ -59,6 +59,7 @@ export interface TakenRequest {
 /** The part of `LogCoordinator` that the queue needs. */
 interface BatchOwner {
   readonly replica: LogReplica | undefined;
+  readonly batchedOrigin: number;
   readonly batchedTarget: number | undefined;
   readonly awaitsElection: boolean;
   readonly isBusy: boolean;
@@ -144,13 +145,13 @@ export class BatchedRequests implements Flushable {
     this.#clients[index] = command.client ?? 0;
     this.#sentAt[index] = node.now;
     this.#ends[index] = end;
-    const { replica, returned } = this.#coordinator;
+    const { replica, returned, batchedOrigin } = this.#coordinator;
     const runsHere = this.#unsentCount === 0 && replica?.isPrimary === true &&
-      !returned.isUnknownTo(node.self, node.batchedOrigin, this.#first);
+      !returned.isUnknownTo(node.self, batchedOrigin, this.#first);
     if (runsHere && this.#mayFollow(node.self)) {
       this.#peers[index] = node.self;
       this.#sentCount++;
-      return this.#coordinator.onRequest(node.self, this.#request.set(node.batchedOrigin, number, command, level));
+      return this.#coordinator.onRequest(node.self, this.#request.set(batchedOrigin, number, command, level));
     }
     this.#peers[index] = UNSENT;
     if (this.#unsentCount++ === 0) this.#unsentStart = start;
@@ -183,8 +184,9 @@ export class BatchedRequests implements Flushable {
     const unsentCount = this.#unsentCount;
     if (unsentCount === 0) return;
     const ring = this.#ring;
-    const { self, batchedOrigin, sizes } = this.#node;
+    const { self, sizes } = this.#node;
     const coordinator = this.#coordinator;
+    const { batchedOrigin } = coordinator;
     const target = coordinator.batchedTarget;
     if (target === undefined && coordinator.awaitsElection) return coordinator.replica!.election.start();
     if (!this.#mayFollow(target ?? UNSENT)) {
@@ -293,7 +295,7 @@ export class BatchedRequests implements Flushable {
     const { out } = this.#bytes;
     const input = new BinaryReader(out.bytes, this.#bytes.indexOf(start), out.length);
     return this.#request.read(
-      this.#node.batchedOrigin,
+      this.#coordinator.batchedOrigin,
       number,
       input,
       this.#clients[this.#ring.indexAt(offset)] || undefined,

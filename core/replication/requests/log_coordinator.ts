@@ -36,12 +36,27 @@ import { BatchedRequests, REQUEST_OVERHEAD_BYTES, type TakenRequest } from "./ba
 import { ReplicaStatuses } from "./replica_statuses.ts";
 import { ReturnedRequests } from "./returned_requests.ts";
 import { Relay, relayTimeout } from "./relay.ts";
-import { cutOff, failureOf, forgotten, locked, noLog, type Refusal, stopped } from "./request_failures.ts";
+import {
+  atHome,
+  cutOff,
+  failureOf,
+  forgotten,
+  locked,
+  noLog,
+  notAtHome,
+  type Refusal,
+  stopped,
+} from "./request_failures.ts";
 
 type Replies = Message & { type: "replies" };
 
 /** Delay before a refused request is resent, in ms. */
 const RETRY_DELAY = 3;
+const repliesWithEnd: ReadonlySet<CommandKind> = new Set([
+  CommandKind.Watch,
+  CommandKind.CountCopies,
+  CommandKind.Lock,
+]);
 const RETRY: Outcome = { type: "retry" };
 /**
  * Maximum attempts for a read that is pinned to one replica. In each attempt, the replica waits for the entry that the
@@ -50,6 +65,10 @@ const RETRY: Outcome = { type: "retry" };
 const READ_ATTEMPTS = 5;
 
 export class LogCoordinator {
+  /** The datacenter of the replicas, if it isn't this node's. They then run the requests for keys with that home. */
+  readonly home: string | undefined;
+  /** `LogNode.batchedOrigin`, or another one for each home: the entries of all datacenters meet in one log. */
+  readonly batchedOrigin: number;
   readonly known: KnownPrimary;
   /** Undefined on a node without a replica of the replica set. */
   replica: LogReplica | undefined;
@@ -102,7 +121,9 @@ export class LogCoordinator {
   #repliedAt = -Infinity;
   #lastPrimary: number | undefined;
 
-  constructor(node: LogNode, replicaSet: LogReplicaSet) {
+  constructor(node: LogNode, replicaSet: LogReplicaSet, home?: string) {
+    this.home = home;
+    this.batchedOrigin = node.batchedOrigin + (home === undefined ? 0 : 2 * (1 + replicaSet.datacenter));
     this.#node = node;
     this.#replicaSet = replicaSet;
     this.known = new KnownPrimary(node);
@@ -115,7 +136,11 @@ export class LogCoordinator {
 
   /** True if this node's replica has every write that the node has acknowledged to clients. */
   get readsHere(): boolean {
-    return this.replica !== undefined && !this.#node.isDatastoreDown && this.replica.reads.canRead(this.lastWrite);
+    return this.hasHere(this.lastWrite);
+  }
+  /** True if this node's replica can be read, and has the entry. */
+  hasHere(entry: EntryId | undefined): boolean {
+    return this.replica !== undefined && !this.#node.isDatastoreDown && this.replica.reads.canRead(entry);
   }
   /**
    * True if `dc_one` reads can be batched to the primary: this node has no replica, the primary is up, and no retry is
@@ -175,6 +200,15 @@ export class LogCoordinator {
       });
     } else this.#accept(pending);
     return id;
+  }
+  /** Submits a `dc_one` read that must see an entry of another datacenter. It fails if that doesn't arrive soon. */
+  readAfterRemote(command: ClientCommand, after: EntryId, sink: LogRequestSink): void {
+    const [node, { replicas }] = [this.#node, this.#replicaSet];
+    const reader = [node.self, ...replicas].find((peer) => replicas.includes(peer) && !node.isDown(peer));
+    if (reader === undefined) return sink.failed(cutOff);
+    const pending = new PendingRequest(node.nextRequestId(), command, Consistency.One, sink, true, node, reader);
+    pending.after = after;
+    this.#accept(pending);
   }
   /**
    * Cancels a blocked command. Its sink then receives an empty reply, or the real reply if the command was served
@@ -320,8 +354,8 @@ export class LogCoordinator {
     const target = pending.reader ?? this.#replicaSet.replicas.find((replica) => !node.isDown(replica));
     if (target === undefined) return;
     pending.target = target;
-    const { id, attempt, command } = pending;
-    const message = { type: "read", id, attempt, after: this.lastWrite, command } as const;
+    const { id, attempt, command, after = this.lastWrite } = pending;
+    const message = { type: "read", id, attempt, after, command } as const;
     if (target === node.self) this.onRead(target, message);
     else node.send(target, this.#replicaSet, message);
   }
@@ -471,13 +505,13 @@ export class LogCoordinator {
    */
   #reportBacklog(): void {
     if (this.replica?.isPrimary !== true) return;
-    const { now, peers, timings } = this.#node;
+    const { now, peers, guests, timings } = this.#node;
     const { backlogMs, silence, isDown } = this.replica.datastore;
     if (isDown || Math.min(backlogMs, now - this.#backlogReportedAt) < this.#retryAfter / 4) return;
     if (silence > timings.requestTimeout - this.#retryAfter) return;
     this.#backlogReportedAt = now;
     this.onBusy();
-    for (const peer of peers) this.send(peer, { type: "busy" });
+    for (const peer of [...peers, ...guests]) this.send(peer, { type: "busy" });
   }
   #isOverdue({ isBlocked, sentAt, relayedAt, extraMs }: PendingRequest): boolean {
     if (!isBlocked) return this.#silenceSince(sentAt) > this.#retryAfter + extraMs;
@@ -527,7 +561,8 @@ export class LogCoordinator {
   ): void {
     this.#remove(key, pending);
     const { command, level, sink } = pending;
-    sink.failed(failureOf(command, level, this.#replicaSet, this.known.peer, this.#node, refusal));
+    const failure = failureOf(command, level, this.#replicaSet, this.known.peer, this.#node, refusal);
+    sink.failed(this.home === undefined ? failure : atHome(failure, this.home, refusal));
   }
 
   /** Removes and returns the blocking requests of this node's clients, so that they can move to another log. */
@@ -537,7 +572,7 @@ export class LogCoordinator {
       const { id, command, level, sink } = pending;
       if (!isBlocking(command.kind)) continue;
       this.#remove(key, pending);
-      taken.push({ id, command: { ...command, kind: CommandKind.Block }, level, sink });
+      taken.push({ id, command: { ...command, kind: CommandKind.Block }, level, sink, home: this.home });
     }
     return taken;
   }
@@ -602,11 +637,17 @@ export class LogCoordinator {
   /** Sends replies to batched requests. */
   answerBatched(to: number, replies: Replies): void {
     if (to === this.#node.self) this.onReplies(to, replies);
-    else this.send(to, replies);
+    else if (replies.entry === undefined || !this.#node.guests.includes(to)) this.send(to, replies);
+    else this.send(to, { ...replies, entry: this.#lastOwnUpTo(replies.entry) });
+  }
+  /** Another datacenter knows only this epoch's own entries by their positions here, and not the merged ones. */
+  #lastOwnUpTo({ epoch, position }: EntryId): EntryId | undefined {
+    const last = this.replica!.log.version.ids.find((id) => id.epoch === epoch);
+    return last && { epoch, position: Math.min(position, last.position) };
   }
   onReplies(from: number, replies: Replies): void {
     // Ignore replies to a previous process at this address.
-    if (replies.origin !== this.#node.batchedOrigin) return;
+    if (replies.origin !== this.batchedOrigin) return;
     if (this.vote.completes(replies.missingVote)) return this.#useReplies(from, replies);
     const kept = { ...replies, replies: copyRange(replies.replies) };
     this.vote.wait(replies.missingVote, () => this.#useReplies(from, kept), () => this.#retryAll(from, kept));
@@ -620,7 +661,7 @@ export class LogCoordinator {
   onAppendOwn(from: number, message: Message & { type: "appendOwn" }): void {
     const { origin, epoch } = message;
     const find = (number: number) =>
-      origin !== this.#node.batchedOrigin
+      origin !== this.batchedOrigin
         ? undefined
         : this.batched.commandOf(number, from) ?? this.#pending.get(this.#keyOf({ origin, number }))?.command;
     const append = withOwn(message, find);
@@ -628,7 +669,7 @@ export class LogCoordinator {
     else this.replica?.follower.onAppend(from, append);
   }
   onReadOwn(from: number, { id, end, at }: Message & { type: "readOwn" }): void {
-    if (id.origin !== this.#node.batchedOrigin) return;
+    if (id.origin !== this.batchedOrigin) return;
     const { replica, batched } = this;
     const command = batched.commandOf(id.number, from);
     const isEqual = command !== undefined && this.vote.completes(end) && replica!.log.end === end.position;
@@ -649,8 +690,8 @@ export class LogCoordinator {
   onReply(from: number, message: Message & { type: "reply" }): void {
     const { id, attempt, outcome, primary } = message;
     const { known } = this;
-    const { self, origin, batchedOrigin, isDatastoreDown } = this.#node;
-    if (id.origin !== origin && id.origin !== batchedOrigin) return this.#relayed.onReply(from, message);
+    const { self, origin, isDatastoreDown } = this.#node;
+    if (id.origin !== origin && id.origin !== this.batchedOrigin) return this.#relayed.onReply(from, message);
     const named = primary === undefined ? undefined : this.#replicaSet.replicas[primary];
     // Ignore a delayed reply that names this node as the primary after it has stepped down. The node would otherwise
     // believe that there is a live primary, and refuse every election.
@@ -697,21 +738,23 @@ export class LogCoordinator {
       if (pending.isOrdered) this.#queued.add(pending);
       this.batched.resume();
       this.#sendDeferred();
-    } else if (outcome.type === "unknown" || outcome.type === "locked") {
+    } else if (outcome.type === "unknown" || outcome.type === "locked" || outcome.type === "notAtHome") {
       this.#remove(key, pending);
-      pending.sink.failed(outcome.type === "unknown" ? forgotten : locked(pending.isRetry));
+      const explain = outcome.type === "locked" ? locked : notAtHome;
+      pending.sink.failed(outcome.type === "unknown" ? forgotten : explain(pending.isRetry));
     } else if (outcome.type === "unavailable") {
       const unable = outcome.unable.map((replica) => this.#replicaSet.replicas[replica]!);
       this.#fail(key, pending, { unable, mayHaveRun: pending.isRetry });
     } else this.#retryLater(key, pending, outcome.type === "retry");
   }
   #takeBatched({ origin, number }: RequestId, from: number): PendingRequest | undefined {
-    const request = origin === this.#node.batchedOrigin ? this.batched.take(number, from) : undefined;
+    const request = origin === this.batchedOrigin ? this.batched.take(number, from) : undefined;
     return request && this.#adopt(request);
   }
   #finish(key: number | string, pending: PendingRequest, { reply, entry }: Outcome & { type: "done" }): void {
     this.#remove(key, pending);
-    this.#noteWrite(entry);
+    // The end of the home's log may be an entry that this datacenter knows by another id.
+    if (this.home === undefined || !repliesWithEnd.has(pending.command.kind)) this.#noteWrite(entry);
     pending.sink.replied(reply, entry);
   }
   /** Makes `dc_one` reads see the write whose message a subscriber has received. */

@@ -26,6 +26,8 @@ export interface WaitingCommand {
   readonly command: ClientCommand;
   readonly level: Consistency;
   readonly sink: LogRequestSink;
+  /** See `LogCoordinator.home`. */
+  readonly home?: string | undefined;
 }
 
 export class PendingRequest {
@@ -59,6 +61,8 @@ export class PendingRequest {
   relayedAt = -Infinity;
   /** The bytes that this request contributes to `LogNode.requestBytes`. */
   bytes = 0;
+  /** The entry that a local read must see, in place of the node's last write. */
+  after: EntryId | undefined = undefined;
 
   constructor(
     readonly id: RequestId,

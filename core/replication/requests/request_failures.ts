@@ -42,6 +42,13 @@ export function locked(wasSent: boolean): Failure {
     ? new Failure(FailureKind.Timeout, "Dynomite", text + UNKNOWN)
     : new Failure(FailureKind.State, "Dynomite", `${text}; the request was not executed`, LOCKED_ACTION);
 }
+/** The error for a request that its node sent before it knew of a change of homes. `wasSent` is as for `locked`. */
+export function notAtHome(wasSent: boolean): Failure {
+  const text = "The home of a key changed while the request was on its way";
+  return wasSent
+    ? new Failure(FailureKind.Timeout, "Dynomite", text + UNKNOWN)
+    : new Failure(FailureKind.State, "Dynomite", `${text}; the request was not executed`);
+}
 /** The `Failure.action` of a request that wasn't executed because of a lock. */
 export const LOCKED_ACTION = "has locked a key";
 
@@ -82,6 +89,23 @@ export function failureOf(
     ? `${what} timed out: its key had no primary in time`
     : `${what} timed out: ${describeReplica(node.describe(primary))}, the primary of its key, did not answer`;
   return new Failure(FailureKind.Timeout, "Dynomite", text + ending, undefined, !mayHaveRun);
+}
+
+/** Adds to the failure of a request for another datacenter what an operator can do. */
+export function atHome(
+  { kind, source, text, action, canRetry }: Failure,
+  home: string,
+  { mayHaveRun }: Refusal,
+): Failure {
+  const outcome = text.endsWith(UNKNOWN) || mayHaveRun ? "" : "; the request was not executed";
+  const remedy = `If ${home} is lost, move its keys with dynomite home --force`;
+  return new Failure(
+    kind,
+    source,
+    `In datacenter ${home}, the home of the key: ${text}${outcome}. ${remedy}`,
+    action,
+    canRetry,
+  );
 }
 
 const UNKNOWN = "; it may have been done";

@@ -19,7 +19,7 @@ export class EndingLogs {
 
   /** True if no request is in flight, apart from blocked requests and those in the logs `kept`. */
   isIdle(kept: readonly number[]): boolean {
-    return this.#others(kept).every(({ isIdle }) => isIdle);
+    return this.#table.withRemote().every(({ replicaSet, isIdle }) => isIdle || kept.includes(replicaSet.id));
   }
   /** The last entries of the local logs that a ring change ends; undefined until their replicas are in sync. */
   findEnds(kept: readonly number[], ending: Ending): readonly LogEnd[] | undefined {
@@ -32,7 +32,7 @@ export class EndingLogs {
   }
   /** Freezes exactly these logs: they drop messages and ignore the timer. After unfreezing a log, reset all links. */
   freeze(ids: readonly number[]): void {
-    for (const coordinator of this.#table.coordinators()) {
+    for (const coordinator of this.#table.withRemote()) {
       coordinator.isFrozen = ids.includes(coordinator.replicaSet.id);
       const log = coordinator.replica?.log;
       // The log position that is stored in a Redis server (its journal) lags behind the log in memory. Store it now,

@@ -114,7 +114,7 @@ export class Heartbeats {
       this.#loop.wake();
       // The pause doesn't count toward the timeouts of this node's own requests and locks.
       if (this.#node.now - now > this.#node.timings.heartbeatInterval) {
-        for (const coordinator of this.#table.coordinators()) coordinator.onBusy();
+        for (const coordinator of this.#table.withRemote()) coordinator.onBusy();
         for (const { primary } of this.#table.replicas) primary.transactions.prolong();
       }
       this.#tellPause(--this.#pauseCount === 0 ? 0 : ms);

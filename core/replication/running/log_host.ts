@@ -8,6 +8,7 @@ import type { Replica } from "../../contracts/replica.ts";
 import type { RunningLogsLinks } from "../messages/links.ts";
 import type { KeyNames } from "../log/key_names.ts";
 import { ClockOffsets } from "../health/clock_offsets.ts";
+import type { HomeHost } from "../replica/base/home_host.ts";
 import { ResyncThrottle } from "../replica/base/resync_throttle.ts";
 import {
   createCounters,
@@ -52,7 +53,9 @@ export class LogHost implements LogNode {
   requestBytes = 0;
   self = -1;
   peers: readonly number[] = [];
-  /** Nodes of other datacenters that have replicas of the same replica sets. */
+  guests: readonly number[] = [];
+  homes: HomeHost | undefined = undefined;
+  /** The guests, and the nodes of other datacenters that have replicas of the same replica sets. */
   remotePeers: readonly number[] = [];
   now: number;
   isDatastoreDown = false;

@@ -6,12 +6,16 @@ import { MemoryKeeper } from "../replica/eviction/memory_keeper.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
 import type { WaitingCommand } from "../requests/pending_request.ts";
 
+const NONE: readonly LogCoordinator[] = [];
+
 export class LogTable {
   /** The replicas of this node. */
   replicas: readonly LogReplica[] = [];
   /** Undefined if the datastore doesn't report its memory. */
   readonly keeper: MemoryKeeper | undefined;
   readonly #replicaSets = new IdMap<LogCoordinator>();
+  /** For each log, the coordinators that send to other datacenters. Empty until keys can have homes. */
+  readonly #remote = new IdMap<readonly LogCoordinator[]>();
 
   constructor(memory: DatastoreMemory | undefined) {
     this.keeper = memory && new MemoryKeeper(memory);
@@ -20,17 +24,21 @@ export class LogTable {
   add(coordinator: LogCoordinator): void {
     this.#replicaSets.set(coordinator.replicaSet.id, coordinator);
   }
+  addRemote(id: number, coordinators: readonly LogCoordinator[]): void {
+    this.#remote.set(id, coordinators);
+  }
   addReplica(replica: LogReplica): void {
     this.#setReplicas([...this.replicas, replica]);
   }
   /** Ends all logs except `ids`. Returns the requests that were blocked in the ended logs. */
   keep(ids: ReadonlySet<number>): WaitingCommand[] {
-    const ending = [...this.#replicaSets.values()].filter(({ replicaSet }) => !ids.has(replicaSet.id));
+    const ending = [...this.withRemote()].filter(({ replicaSet }) => !ids.has(replicaSet.id));
     const waiting = ending.flatMap((coordinator) => coordinator.takeWaiting());
     for (const coordinator of ending) {
       coordinator.stop();
       coordinator.replica?.end();
       this.#replicaSets.delete(coordinator.replicaSet.id);
+      this.#remote.delete(coordinator.replicaSet.id);
     }
     this.#setReplicas(this.replicas.filter(({ replicaSet }) => ids.has(replicaSet.id)));
     return waiting;
@@ -43,9 +51,23 @@ export class LogTable {
   coordinators(): MapIterator<LogCoordinator> {
     return this.#replicaSets.values();
   }
-  /** The object that routes a replica set's requests to its primary; undefined if the set has no log. */
-  coordinatorOf(replicaSet: number): LogCoordinator | undefined {
-    return this.#replicaSets.get(replicaSet);
+  /** The coordinators for this datacenter and for the others. */
+  withRemote(): IteratorObject<LogCoordinator> {
+    if (this.#remote.size === 0) return this.coordinators();
+    return [...this.coordinators(), ...[...this.#remote.values()].flat()].values();
+  }
+  /**
+   * The object that routes a replica set's requests to its primary, in this datacenter or in the one named `home`.
+   * Undefined if the set has no log there.
+   */
+  coordinatorOf(replicaSet: number, home?: string): LogCoordinator | undefined {
+    if (home === undefined) return this.#replicaSets.get(replicaSet);
+    const remote = this.remoteOf(replicaSet);
+    for (let i = 0; i < remote.length; i++) if (remote[i]!.home === home) return remote[i];
+    return undefined;
+  }
+  remoteOf(replicaSet: number): readonly LogCoordinator[] {
+    return this.#remote.get(replicaSet) ?? NONE;
   }
   /** The peer that is the primary of a replica set; undefined if it is unknown or down. */
   primaryOf(replicaSet: number): number | undefined {

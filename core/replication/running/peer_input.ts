@@ -11,6 +11,11 @@ interface Loop {
   wake(): void;
 }
 
+/** What a node of another datacenter may ask of the local logs, for keys that are at home here. */
+const REQUESTS: ReadonlySet<Message["type"]> = new Set(
+  ["request", "retry", "recorded", "detailed", "requests"] as const,
+);
+
 export class PeerInput {
   readonly #node: LogHost;
   readonly #table: LogTable;
@@ -50,11 +55,17 @@ export class PeerInput {
     this.#node.pace.forget(peer);
     if (this.#node.peers.includes(peer)) {
       for (const coordinator of this.#table.coordinators()) coordinator.opened(peer);
-    } else for (const { datacenters } of this.#table.replicas) datacenters.opened(peer);
+      return;
+    }
+    for (const { datacenters } of this.#table.replicas) datacenters.opened(peer);
+    if (!this.#node.guests.includes(peer)) return;
+    for (const { primary } of this.#table.replicas) primary.lost(peer);
+    for (const coordinator of this.#table.withRemote()) if (coordinator.home !== undefined) coordinator.opened(peer);
+    this.begun(peer);
   }
   /** Resends the primaries' statuses to a peer that has just started its logs, and dropped the earlier ones. */
   begun(peer: number): void {
-    if (this.#loop.isStopped || !this.#node.peers.includes(peer)) return;
+    if (this.#loop.isStopped || !(this.#node.peers.includes(peer) || this.#node.guests.includes(peer))) return;
     for (const replica of this.#table.replicas) if (replica.isPrimary) replica.sendStatus(peer);
   }
   /** Marks a peer as down because it refuses connections. Everything that it sent has been received. */
@@ -68,7 +79,7 @@ export class PeerInput {
   }
   #lost(peer: number): void {
     for (const replica of this.#table.replicas) replica.lost(peer);
-    for (const coordinator of this.#table.coordinators()) coordinator.resend((node) => node === peer);
+    for (const coordinator of this.#table.withRemote()) coordinator.resend((node) => node === peer);
   }
   #heard(peer: number): void {
     this.#loop.wake();
@@ -93,7 +104,7 @@ export class PeerInput {
     const wasDown = this.#node.isDown(peer);
     this.#node.health.onHeartbeat(peer, heartbeat);
     if (!wasDown && heartbeat.isDatastoreDown) this.#lost(peer);
-    for (const { statuses, isFrozen } of this.#table.coordinators()) if (!isFrozen) statuses.consider(peer);
+    for (const { statuses, isFrozen } of this.#table.withRemote()) if (!isFrozen) statuses.consider(peer);
   }
   onPause(peer: number, ms: number): void {
     if (this.#loop.isStopped) return;
@@ -107,7 +118,10 @@ export class PeerInput {
     const coordinator = this.#table.coordinatorOf(replicaSet);
     if (coordinator === undefined || coordinator.isFrozen) return;
     if (message.type === "reads") return coordinator.replica?.memory?.reads.receive(peer, message);
-    if (!this.#node.peers.includes(peer)) return this.#remote.receive(peer, replicaSet, message);
+    const isLocal = this.#node.peers.includes(peer);
+    if (!isLocal && !(REQUESTS.has(message.type) && this.#node.guests.includes(peer))) {
+      return this.#receiveRemote(peer, replicaSet, message);
+    }
     switch (message.type) {
       case "request":
         return coordinator.onRequest(peer, message);
@@ -143,5 +157,14 @@ export class PeerInput {
       default:
         coordinator.replica?.receive(peer, message);
     }
+  }
+  /** Handles another datacenter's message, other than a request. */
+  #receiveRemote(peer: number, replicaSet: number, message: Message): void {
+    const coordinator = this.#table.remoteOf(replicaSet).find(({ replicaSet }) => replicaSet.replicas.includes(peer));
+    if (message.type === "reply") return coordinator?.onReply(peer, message);
+    if (message.type === "replies") return coordinator?.onReplies(peer, message);
+    if (message.type === "busy") return coordinator?.onBusy();
+    if (message.type === "status") coordinator?.statuses.receive(peer, message);
+    this.#remote.receive(peer, replicaSet, message);
   }
 }

@@ -37,6 +37,7 @@ export class RunningLogs implements Flushable {
 
   readonly #options: RunningLogsOptions;
   readonly #memory: LogMemory;
+  #replicaSets: readonly LogReplicaSet[] = [];
   #datastoreRestarts: number;
   /** The cancel functions of the pending `after` tasks. */
   readonly #delayed = new Set<() => void>();
@@ -83,14 +84,9 @@ export class RunningLogs implements Flushable {
   use(replicaSets: readonly LogReplicaSet[], keys: ReadonlyMap<number, InitialKeys | undefined>): void {
     const { node, table, node: { self } } = this;
     this.wake();
-    const own = replicaSets.filter(({ replicas }) => replicas.includes(self));
-    node.remotePeers = [...new Set(own.flatMap(({ remote }) => remote.map(({ peer }) => peer)))];
-    for (const peer of node.remotePeers) node.health.contacts.add(peer, node.now);
-    const members = replicaSets.map(membersOf).filter((members) => members.includes(self));
+    this.#replicaSets = replicaSets;
     node.health.useMembers(replicaSets.flatMap(membersOf));
-    node.pace.neighbors = new Set([...members.flat(), ...node.remotePeers]);
-    node.pace.remote = new Set(node.remotePeers);
-    for (const peer of node.pace.neighbors) node.pace.watch(peer, node.now);
+    this.#findNeighbors();
     for (const replicaSet of replicaSets) {
       if (table.coordinatorOf(replicaSet.id) !== undefined) continue;
       const coordinator = new LogCoordinator(node, replicaSet);
@@ -117,6 +113,42 @@ export class RunningLogs implements Flushable {
       if (initial.type === "shared" && replicaSet.replicas[0] === self) this.#after(0, () => replica.election.start());
     }
     this.backlogs?.keepOnly(table.replicas.map(({ replicaSet }) => replicaSet.id));
+    this.#addRemote();
+  }
+  #findNeighbors(): void {
+    const { node, node: { self } } = this;
+    const own = this.#replicaSets.filter(({ replicas }) => replicas.includes(self));
+    node.remotePeers = [...new Set([...own.flatMap(({ remote }) => remote.map(({ peer }) => peer)), ...node.guests])];
+    for (const peer of node.remotePeers) node.health.contacts.add(peer, node.now);
+    const members = this.#replicaSets.map(membersOf).filter((members) => members.includes(self));
+    node.pace.neighbors = new Set([...members.flat(), ...node.remotePeers]);
+    node.pace.remote = new Set(node.remotePeers);
+    for (const peer of node.pace.neighbors) node.pace.watch(peer, node.now);
+  }
+  /** Exchanges requests with these nodes of other datacenters, for the keys that have a home. */
+  useGuests(guests: readonly number[]): void {
+    const { node, node: { guests: known } } = this;
+    if (guests.join() === known.join()) return;
+    this.wake();
+    node.guests = guests;
+    // They have had no reason to send heartbeats so far.
+    for (const peer of guests) if (!node.remotePeers.includes(peer)) node.health.contacts.heard(peer, node.now);
+    this.#findNeighbors();
+    this.#addRemote();
+    for (const peer of guests) if (!known.includes(peer)) this.input.begun(peer);
+  }
+  #addRemote(): void {
+    const { node, table } = this;
+    for (const { id, remote, names } of node.guests.length === 0 ? [] : this.#replicaSets) {
+      if (table.remoteOf(id).length > 0) continue;
+      const coordinators = [...Map.groupBy(remote, ({ datacenter }) => datacenter)].map(([datacenter, replicas]) => {
+        const replicaSet = { id, datacenter, replicas: replicas.map(({ peer }) => peer), remote: [] };
+        const coordinator = new LogCoordinator(node, replicaSet, names![datacenter]);
+        coordinator.isFrozen = table.coordinatorOf(id)!.isFrozen;
+        return coordinator;
+      });
+      table.addRemote(id, coordinators);
+    }
   }
   /** To be called when other nodes have joined the datacenter, or left it. */
   usePeers(peers: readonly number[]): void {
@@ -127,7 +159,7 @@ export class RunningLogs implements Flushable {
   stop(): void {
     this.isStopped = true;
     this.#stopTimer?.();
-    for (const coordinator of this.table.coordinators()) coordinator.stop();
+    for (const coordinator of this.table.withRemote()) coordinator.stop();
     for (const cancel of this.#delayed) cancel();
     for (const { log, primary } of this.table.replicas) {
       primary.followers.closeResyncs();
@@ -135,26 +167,40 @@ export class RunningLogs implements Flushable {
     }
   }
 
-  /** Runs a client's command on the replica set of its keys. Returns its id, for `cancel`. */
-  submit(replicaSet: number, command: ClientCommand, level: Consistency, sink: LogRequestSink): RequestId {
+  /** Runs a client's command on the replica set of its keys, here or at their `home`. Returns its id, for `cancel`. */
+  submit(
+    replicaSet: number,
+    command: ClientCommand,
+    level: Consistency,
+    sink: LogRequestSink,
+    home?: string,
+  ): RequestId {
     this.wake();
-    const coordinator = this.table.coordinatorOf(replicaSet);
+    const coordinator = this.table.coordinatorOf(replicaSet, home);
     assert(coordinator !== undefined, "a request goes to a replica set that has a log");
     return coordinator.submit(command, level, sink);
   }
   /** Runs a borrowed command at the primary, in a batch. `sink` receives the outcome together with `target`. */
-  submitBatched(replicaSet: number, command: ClientCommand, level: Consistency, sink: ReplySink, target: number): void {
+  submitBatched(
+    replicaSet: number,
+    command: ClientCommand,
+    level: Consistency,
+    sink: ReplySink,
+    target: number,
+    home?: string,
+  ): void {
     if (!this.#isAwake) {
       if (this.#scheduled.length === 0) this.#options.tick.schedule(this);
       this.#isAwake = true;
       this.wake();
     }
-    this.table.coordinatorOf(replicaSet)!.batched.add(command, level, sink, target);
+    this.table.coordinatorOf(replicaSet, home)!.batched.add(command, level, sink, target);
   }
   /** Unblocks a blocked command (`CommandKind.Block`). Its sink still receives a reply. */
   cancel(replicaSet: number, id: RequestId): void {
     this.wake();
     this.table.coordinatorOf(replicaSet)?.cancel(id);
+    for (const coordinator of this.table.remoteOf(replicaSet)) coordinator.cancel(id);
   }
 
   // ---- Time
@@ -204,9 +250,9 @@ export class RunningLogs implements Flushable {
     const { timings, transfers } = this.node;
     if (this.table.datastoreSilence > Math.max(timings.primaryTimeout / 2, patience)) this.#setDatastoreDown(true);
     this.heartbeats.tick(lateMs);
-    transfers.tick(this.node.peers, this.node.now, timings.heartbeatInterval);
+    transfers.tick([...this.node.peers, ...this.node.guests], this.node.now, timings.heartbeatInterval);
     const isDown = (peer: number) => this.node.isDown(peer);
-    for (const coordinator of this.table.coordinators()) if (!coordinator.isFrozen) coordinator.resend(isDown);
+    for (const coordinator of this.table.withRemote()) if (!coordinator.isFrozen) coordinator.resend(isDown);
     for (const replica of this.table.replicas) if (!replica.coordinator.isFrozen) replica.tick();
     if (this.node.datastoreMemory?.relieve()) this.#options.tick.schedule(this);
     this.table.keeper?.tick();

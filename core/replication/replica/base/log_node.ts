@@ -5,6 +5,7 @@
  */
 import type { Flushable } from "../../../system/clock.ts";
 import type { ClockOffsets } from "../../health/clock_offsets.ts";
+import type { HomeHost } from "./home_host.ts";
 import type { ResyncThrottle } from "./resync_throttle.ts";
 import type { Consistency } from "../../../pipeline/consistency.ts";
 import type { ClientCommand, Effect, EntryId, KeyName, LogWatch } from "../../../effects/effect.ts";
@@ -133,6 +134,10 @@ export interface LogNode {
   readonly self: number;
   /** All other nodes that use the logs of this datacenter. */
   readonly peers: readonly number[];
+  /** The nodes of other datacenters that may send requests, because keys can have homes. */
+  readonly guests: readonly number[];
+  /** Undefined while no key has a home. */
+  readonly homes: HomeHost | undefined;
   readonly timings: LogTimings;
   readonly sizes: LogSizes;
   readonly random: Random;

@@ -149,6 +149,9 @@ export class ConflictedKeys {
   get unsettledCount(): number {
     return this.#unsettled.size + this.#received.keys().filter((name) => !this.#unsettled.has(name)).toArray().length;
   }
+  hasUnsettled(isWanted: (name: string) => boolean): boolean {
+    return this.#unsettled.keys().some(isWanted) || this.#received.keys().some(isWanted);
+  }
   /** How long the oldest of them has been unsettled. */
   get oldestMs(): number {
     const { now } = this.#replica.node;

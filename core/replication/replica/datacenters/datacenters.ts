@@ -181,6 +181,11 @@ export class Datacenters {
   get unsettledKeys(): number {
     return this.conflicts.unsettledCount + this.#emptied.size;
   }
+  /** True if the settling of a conflict may still change one of these keys (`database:key`). */
+  mayChange(isWanted: (name: string) => boolean): boolean {
+    if (this.#replica.replicaSet.remote.length === 0) return false;
+    return this.conflicts.isSearching || this.conflicts.hasUnsettled(isWanted) || this.#emptied.has(isWanted);
+  }
   /** Called when followers have acknowledged entries, which may now be sent to other datacenters. */
   onAck(): void {
     if (this.#replica.replicaSet.remote.length > 0) this.#replica.scheduleFlush();
@@ -404,6 +409,7 @@ export class Datacenters {
       primary.append(entry);
     }
     if (!isPrimary) log.update({ lateEntries: log.lateEntries + entries.length });
+    node.homes?.onMerged(entries, ({ id }) => this.#replica.replicaSet.names![datacenterOf(id.epoch)]!);
     this.#ackIsDue = true;
   }
   #onCopied(from: number, message: Copied): void {

@@ -39,6 +39,10 @@ export class EmptiedKeys {
   get size(): number {
     return this.#suspects.size + this.#readCount;
   }
+  /** True if one of these keys hasn't been checked yet. */
+  has(isWanted: (name: string) => boolean): boolean {
+    return this.#suspects.keys().some(isWanted);
+  }
   add(name: string, type: string, time: Time): void {
     const known = this.#suspects.get(name);
     if (known === undefined && this.size >= KEYS_MAX) this.#replica.datacenters.conflicts.add(name, time.timestamp);

@@ -24,6 +24,7 @@ import { addPlaceholders, restartLog, timeOfPlaceholders } from "../../log/lost_
 import { Execution } from "./execution.ts";
 import { betterConnected, isTrusted, mayRelieve } from "../base/succession.ts";
 import { FlowControl } from "./flow_control.ts";
+import { type FencedReplica, isAtHome, reportFence } from "./home_fence.ts";
 import { Followers } from "./followers.ts";
 import type { SharedReplica } from "../base/shared.ts";
 import type { LogRequest, Message, Outcome } from "../../messages/messages.ts";
@@ -43,7 +44,7 @@ interface PrimaryReplica extends SharedReplica {
   readonly isDamaged: boolean;
   /** True if the log reaches back far enough to deduplicate a request first sent at `wall` (`HybridClock.wall`). */
   remembersSince(wall: number): boolean;
-  readonly datacenters: ReplyingReplica["datacenters"] & {
+  readonly datacenters: ReplyingReplica["datacenters"] & FencedReplica["datacenters"] & {
     readonly streams: { readonly haveMajorities: boolean };
     readonly barriers: { wait(done: (hasPassed: boolean) => void): void; giveUp(ms: number): void };
     settle(names: readonly string[]): void;
@@ -56,6 +57,7 @@ const ABANDONED_MAX = 16 * 1024;
 const OPEN_WATCH_MS = 60_000;
 const RETRY: Outcome = { type: "retry" };
 const REFUSED: Outcome = { type: "refused" };
+const NOT_AT_HOME: Outcome = { type: "notAtHome" };
 const noReply = new Reply();
 const noEffects = new EffectList();
 const changesNothing: ReadonlySet<CommandKind> = new Set([
@@ -63,6 +65,7 @@ const changesNothing: ReadonlySet<CommandKind> = new Set([
   CommandKind.Watch,
   CommandKind.CountCopies,
   CommandKind.HandOver,
+  CommandKind.Fence,
   CommandKind.Lock,
 ]);
 /** Maximum size of the pool of `Execution` objects. */
@@ -254,6 +257,11 @@ export class Primary {
   }
   #run(from: number, request: LogRequest): void {
     if (!this.#replica.isPrimary) return this.#refuse(from, request);
+    const { homes } = this.#replica.node;
+    if (homes !== undefined && request.command.step === undefined && !isAtHome(request, homes)) {
+      // The coordinator has begun to cancel a blocked request, to send it to the new home.
+      return this.failed(from, request, this.blocked.has(request.id) ? RETRY : NOT_AT_HOME);
+    }
     const call = this.#executions.shift() ?? new Execution(this);
     call.begin(from, request, this.#replica.node.locks?.sampler);
     const { command } = request;
@@ -363,7 +371,7 @@ export class Primary {
    * whether the request was already executed, and whether watched keys have changed.
    */
   #lookUp(from: number, request: LogRequest): void {
-    const { log, isPrimary, node: { counters } } = this.#replica;
+    const { log, isPrimary, node: { counters, homes } } = this.#replica;
     if (!isPrimary || this.#mustRefuse(request)) return this.#refuse(from, request);
     const { id, isRetry, level, command: { kind, watched, isRecorded } } = request;
     if (isRetry) counters.requestsRetried++;
@@ -382,8 +390,12 @@ export class Primary {
     if (kind === CommandKind.Watch) return this.#watch(from, request);
     if (kind === CommandKind.CountCopies) return this.#countCopies(from, request);
     if (kind === CommandKind.HandOver) return this.#chooseSuccessor(from, request);
+    if (kind === CommandKind.Fence) return this.#fence(from, request);
     if (kind === CommandKind.Cancel) return this.#cancel(from, request);
-    if (kind === CommandKind.Lock || kind === CommandKind.Step) return this.transactions.step(from, request);
+    if (kind === CommandKind.Lock || kind === CommandKind.Step) {
+      if (homes === undefined || isAtHome(request, homes)) return this.transactions.step(from, request);
+      return this.failed(from, request, NOT_AT_HOME);
+    }
     if (isBlocking(kind) && this.blocked.has(id)) return this.#block(from, request);
     const isChanged = watched !== undefined && this.transactions.hasWatchedChanged(request.command);
     if (isChanged) return this.#log(from, request, Reply.of(watched.changedReply), noEffects, false);
@@ -423,6 +435,11 @@ export class Primary {
       if (hasPassed) this.replies.add(Consistency.Quorum, from, request, log.end, noReply, true);
       else this.#refuse(from, request);
     });
+  }
+  #fence(from: number, request: LogRequest): void {
+    const report = reportFence(this.#replica, this.transactions.lockedNames);
+    this.#retried(request.id);
+    this.replies.add(request.level, from, request, this.#replica.log.end, Reply.of(report), false);
   }
   /** The election begins at the next heartbeat, after the reply has been sent. */
   #chooseSuccessor(from: number, request: LogRequest): void {

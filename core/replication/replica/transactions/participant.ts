@@ -84,6 +84,12 @@ const STUCK_TIMEOUTS = 4;
 const RECOVERY_TIMEOUTS = 0.25;
 /** How long keys stay reserved for a woken client, which may never come back, in units of `primaryTimeout`. */
 const RESERVED_TIMEOUTS = 0.05;
+const WITHOUT_KEYS: ReadonlySet<CommandKind> = new Set([
+  CommandKind.Cancel,
+  CommandKind.CountCopies,
+  CommandKind.HandOver,
+  CommandKind.Fence,
+]);
 const REFUSED: Outcome = { type: "refused" };
 const UNKNOWN: Outcome = { type: "unknown" };
 const LOCKED: Outcome = { type: "locked" };
@@ -126,6 +132,9 @@ export class Participant {
   /** The parts that still hold locks although they should have ended. */
   get oldParts(): Part[] {
     return [...this.#parts.values()].filter((part) => part.names.size > 0 && this.#isOlder(part, STEP_TIMEOUTS));
+  }
+  get lockedNames(): Iterable<string> {
+    return this.#parts.values().flatMap(({ names }) => names);
   }
   /** True if no transaction depends on this log. */
   get isIdle(): boolean {
@@ -266,7 +275,7 @@ export class Participant {
   }
   #namesOf(command: ClientCommand): Names {
     const { kind, step, awaited, watched } = command;
-    if (kind === CommandKind.Cancel || kind === CommandKind.CountCopies || kind === CommandKind.HandOver) return [];
+    if (WITHOUT_KEYS.has(kind)) return [];
     if (kind === CommandKind.Watch || step?.kind === StepKind.Wake) return namesOf(awaited);
     const keys = step?.keys ?? this.#host.codec.keysOf(command);
     return keys && namesOf(step === undefined && watched !== undefined ? [...keys, ...watched.keys] : keys);

@@ -1,0 +1,130 @@
+/**
+ * The rules that give keys a *home*: the one datacenter whose primaries run their requests (docs/internals/homes.md).
+ * They are definitions in the cluster's state.
+ */
+import { array, boolean, nullable, parse, string, tuple } from "valibot";
+import { decode, encodeLatin1 } from "../lib/bytes.ts";
+import type { Definition } from "./cluster_state.ts";
+
+/** The `Definition.kind` of a rule. */
+export const HOME = "home";
+
+/** The keys of a rule. A prefix has a character for each byte, and applies in all databases. */
+export type HomeKeys =
+  | { readonly type: "prefix"; readonly prefix: string }
+  | { readonly type: "database"; readonly database: number }
+  | { readonly type: "all" };
+
+export interface HomeRule {
+  readonly keys: HomeKeys;
+  /** The datacenter. Null once the rule is removed, and while it is being removed. */
+  readonly home: string | null;
+  /** True until `home` has the writes of all datacenters. Meanwhile, none runs requests for the keys. */
+  readonly isMoving: boolean;
+  /** The datacenters that a forced change has left out, because they were unreachable. */
+  readonly skipped: readonly string[];
+  /** The time of the change, in Unix ms. It stays the same when the move ends. */
+  readonly at: number;
+}
+
+/** What an operator asks for. A `home` of null removes the rule. */
+export interface HomeChange extends Pick<HomeRule, "keys" | "home"> {
+  /** True if the change may leave out the datacenters that are unreachable. */
+  readonly isForced: boolean;
+}
+/** `former` is the rule's last home: null without one, and undefined if it was moving. */
+export type HomeOutcome =
+  | { readonly former?: string | null | undefined; readonly skipped: readonly string[] }
+  | { readonly failure: string };
+
+/** The `Definition.name` of the rule for these keys. */
+export function ruleNameOf(keys: HomeKeys): string {
+  return keys.type === "all" ? "all" : keys.type === "database" ? `db ${keys.database}` : `prefix ${keys.prefix}`;
+}
+export function keysOfRule(name: string): HomeKeys {
+  if (name.startsWith("prefix ")) return { type: "prefix", prefix: name.slice("prefix ".length) };
+  return name === "all" ? { type: "all" } : { type: "database", database: Number(name.slice("db ".length)) };
+}
+
+const valueSchema = tuple([nullable(string()), array(string()), boolean()]);
+
+/**
+ * Of two changes with the same time, the greater text wins (precedence.ts). The flag is last, so the end of a move
+ * follows its own beginning, and overtakes no other change.
+ */
+export function definitionOf({ keys, home, isMoving, skipped, at }: HomeRule): Definition {
+  return { kind: HOME, name: ruleNameOf(keys), value: JSON.stringify([home, skipped, !isMoving]), at, since: 0 };
+}
+export function ruleOf({ name, value, at }: Definition): HomeRule {
+  const [home, skipped, hasArrived] = parse(valueSchema, JSON.parse(value!));
+  return { keys: keysOfRule(name), home, isMoving: !hasArrived, skipped, at };
+}
+
+/** `the keys that begin with "bull:"`, `database 1` or `all keys`. */
+export function describeKeys(keys: HomeKeys): string {
+  if (keys.type === "prefix") return `the keys that begin with ${JSON.stringify(decode(encodeLatin1(keys.prefix)))}`;
+  return keys.type === "all" ? "all keys" : `database ${keys.database}`;
+}
+/** The command that gives the keys a home, for a shell. */
+export function homeCommand(keys: HomeKeys, datacenter: string): string {
+  const word = (text: string) => /^[\w:./@][\w:./@-]*$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+  const prefix = keys.type === "prefix" && word(decode(encodeLatin1(keys.prefix)));
+  return `dynomite home ${prefix || (keys.type === "database" ? `--db ${keys.database}` : "--all")} ${
+    word(datacenter)
+  }`;
+}
+
+interface PrefixRule {
+  readonly prefix: Uint8Array;
+  readonly rule: HomeRule;
+}
+
+/** Finds the rule of a key: that of its longest prefix, of its database, or of all keys. */
+export class HomeTable {
+  /** Without the rules that have been removed. */
+  readonly rules: readonly HomeRule[];
+  /** By their first byte, longest first. */
+  readonly #prefixes = new Array<readonly PrefixRule[] | undefined>(256).fill(undefined);
+  readonly #databases = new Map<number, HomeRule>();
+  readonly #all: HomeRule | undefined;
+
+  constructor(rules: readonly HomeRule[]) {
+    this.rules = rules.filter(({ home, isMoving }) => home !== null || isMoving);
+    this.#all = this.rules.find(({ keys }) => keys.type === "all");
+    const prefixes: PrefixRule[] = [];
+    for (const rule of this.rules) {
+      if (rule.keys.type === "database") this.#databases.set(rule.keys.database, rule);
+      else if (rule.keys.type === "prefix") prefixes.push({ prefix: encodeLatin1(rule.keys.prefix), rule });
+    }
+    prefixes.sort((a, b) => b.prefix.length - a.prefix.length);
+    for (const [first, some] of Map.groupBy(prefixes, ({ prefix }) => prefix[0]!)) this.#prefixes[first] = some;
+  }
+
+  get hasDatabaseRule(): boolean {
+    return this.#databases.size > 0;
+  }
+  /** The rule of the key `bytes[start, end)`. This is on the hot path. */
+  ofKey(bytes: Uint8Array, start: number, end: number, database: number): HomeRule | undefined {
+    const candidates = start < end ? this.#prefixes[bytes[start]!] : undefined;
+    for (let i = 0; candidates !== undefined && i < candidates.length; i++) {
+      const { prefix, rule } = candidates[i]!;
+      let length = 1;
+      while (length < prefix.length && start + length < end && bytes[start + length] === prefix[length]) length++;
+      if (length === prefix.length) return rule;
+    }
+    return this.ofDatabase(database);
+  }
+  ofName({ key, database }: { readonly key: string; readonly database: number }): HomeRule | undefined {
+    return this.ofKey(encodeLatin1(key), 0, key.length, database);
+  }
+  /** The rule of the database's keys that have none of the prefixes. */
+  ofDatabase(database: number): HomeRule | undefined {
+    return (this.#databases.size > 0 ? this.#databases.get(database) : undefined) ?? this.#all;
+  }
+  /** The rules that can apply to a key of these databases, or of any. */
+  within(databases: readonly number[] | "all"): readonly HomeRule[] {
+    if (databases === "all") return this.rules;
+    const own = databases.flatMap((database) => this.ofDatabase(database) ?? []);
+    return [...this.rules.filter(({ keys }) => keys.type === "prefix"), ...own];
+  }
+}

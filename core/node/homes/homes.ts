@@ -1,0 +1,157 @@
+/** Makes this node's clients and primaries follow the rules for homes (docs/internals/homes.md). */
+import type { Definition } from "../../contracts/cluster_state.ts";
+import { describeKeys, type HomeRule, HomeTable, keysOfRule, ruleNameOf, ruleOf } from "../../contracts/homes.ts";
+import type { Coordinator } from "../../coordinator/coordinator.ts";
+import { HomeRoutes } from "../../coordinator/home_routes.ts";
+import type { Planner } from "../../coordinator/planner.ts";
+import type { Protocol } from "../../frontend/protocol.ts";
+import type { RequestGate } from "../../frontend/request_gate.ts";
+import type { Client } from "../../frontend/request_sink.ts";
+import { amount } from "../../lib/amounts.ts";
+import { HomeChecks } from "../../replication/control/home_checks.ts";
+import type { Replication } from "../../replication/replication.ts";
+import type { EventRecorder } from "../../reports/insight.ts";
+import { type Clock, sleep } from "../../system/clock.ts";
+
+/** Requests wait this long for moving keys, and then fail. A move that doesn't begin by then holds them no longer. */
+export const HOLD_MS = 5_000;
+/** The longest wait for the requests that are in flight when a move begins. Later ones are refused by their primary. */
+export const DRAIN_MS = 2_500;
+const DRAIN_CHECK_MS = 2;
+/** Late writes are reported once none has come for this long. */
+const LATE_MS = 1_000;
+
+export interface HomesNode {
+  readonly clock: Clock;
+  readonly parts: { readonly protocol: Protocol };
+  readonly logs: Pick<Replication, "routing" | "useHomes" | "stateOf">;
+  readonly coordinator: Pick<Coordinator, "homes">;
+  readonly gate: Pick<RequestGate, "holdMoving">;
+  readonly ring: { moveBlocked(): void };
+  readonly clients: { list(): readonly Pick<Client, "replies" | "watchedKeys">[] };
+  readonly eventLog: EventRecorder;
+  readonly homeMoves: { awaitedBy(rule: HomeRule): readonly string[] };
+}
+
+export class Homes {
+  readonly #node: HomesNode;
+  readonly #planner: Pick<Planner, "levelOf">;
+  /** By name, with the removed ones. */
+  #rules: ReadonlyMap<string, HomeRule> = new Map();
+  /** By name: the times of the moves that have been announced, but haven't begun. Only clients follow them. */
+  readonly #announced = new Map<string, number>();
+  /** By name: since when clients wait for the keys. */
+  readonly #heldSince = new Map<string, number>();
+  /** What this node's clients follow. */
+  table: HomeTable = new HomeTable([]);
+  readonly #lateWrites = new Map<string, { count: number; at: number }>();
+
+  constructor(node: HomesNode, planner: Pick<Planner, "levelOf">) {
+    this.#node = node;
+    this.#planner = planner;
+  }
+
+  /** The stored rules that apply to any key. */
+  get rules(): readonly HomeRule[] {
+    return [...this.#rules.values()].filter(({ home, isMoving }) => home !== null || isMoving);
+  }
+  /** The last change of the rule with this name, even if that has removed it. */
+  ruleNamed(name: string): HomeRule | undefined {
+    return this.#rules.get(name);
+  }
+  get nameCount(): number {
+    return this.#rules.size;
+  }
+
+  /** To be called when the stored rules have changed, before any other message is handled. `text` tells them to peers. */
+  use(definitions: readonly Definition[], text: string): void {
+    const { logs, parts: { protocol } } = this.#node;
+    this.#rules = new Map(definitions.map((definition) => [definition.name, ruleOf(definition)]));
+    const table = new HomeTable(this.rules);
+    const parts = { protocol, datacenter: () => logs.routing.datacenter, onLateWrite: this.#onLateWrite };
+    logs.useHomes(table.rules.length === 0 ? undefined : new HomeChecks(table, parts), text);
+    this.#route();
+  }
+
+  /**
+   * Holds new requests for the keys of a move with this time, and resolves when the earlier ones have their replies. So
+   * no primary has to refuse a request, and pipelines keep their order.
+   */
+  async drain(name: string, at: number): Promise<void> {
+    const { clock, clients } = this.#node;
+    this.#announced.set(name, Math.max(at, this.#announced.get(name) ?? 0));
+    this.#route();
+    let busy = clients.list().filter(({ replies }) => !replies.isBlocked)
+      .map(({ replies }) => ({ replies, isDone: replies.order.markAll() }));
+    for (const deadline = clock.now() + DRAIN_MS; clock.now() < deadline; await sleep(DRAIN_CHECK_MS, clock)) {
+      busy = busy.filter(({ replies, isDone }) => !isDone() && !replies.closed);
+      if (busy.length === 0) return;
+    }
+  }
+
+  /** To be called a few times per second. */
+  update(now: number): void {
+    const overdue = [...this.#heldSince].filter(([, since]) => since > -Infinity && now - since >= HOLD_MS);
+    for (const [name] of overdue) {
+      this.#heldSince.set(name, -Infinity);
+      this.#announced.delete(name);
+    }
+    if (overdue.length > 0) this.#route();
+    for (const [text, { count, at }] of this.#lateWrites) {
+      if (now - at < LATE_MS) continue;
+      this.#lateWrites.delete(text);
+      this.#node.eventLog.record("home", `merged ${amount(count, "write")} ${text}`);
+    }
+  }
+  readonly #onLateWrite = ({ keys }: HomeRule, datacenter: string): void => {
+    const text = `to ${describeKeys(keys)} that ${datacenter} had accepted before it learned of their forced move`;
+    this.#lateWrites.set(text, { count: 1 + (this.#lateWrites.get(text)?.count ?? 0), at: this.#node.clock.now() });
+  };
+
+  #route(): void {
+    const { logs, coordinator, gate, ring, homeMoves, parts: { protocol } } = this.#node;
+    const rules = new Map(this.#rules);
+    for (const [name, at] of this.#announced) {
+      if (at <= (rules.get(name)?.at ?? 0)) this.#announced.delete(name);
+      else rules.set(name, { keys: keysOfRule(name), home: null, isMoving: true, skipped: [], at });
+    }
+    const former = this.table;
+    const table = this.table = new HomeTable([...rules.values()]);
+    const routes = coordinator.homes = table.rules.length === 0 ? undefined : new HomeRoutes(table, {
+      protocol,
+      datacenter: () => logs.routing.datacenter,
+      stateOf: (datacenter) => logs.stateOf(datacenter),
+      levelOf: (request, session) => this.#planner.levelOf(request, session),
+      awaitedBy: (rule) => homeMoves.awaitedBy(rule),
+    });
+    this.#abortWatches(former);
+    const held = this.#findHeld();
+    ring.moveBlocked();
+    gate.holdMoving(
+      held.size === 0 ? undefined : (request, client) => held.has(routes!.movingRuleOf(request, client as Client)),
+    );
+  }
+  /** A watch is a position in the log of one datacenter. */
+  #abortWatches(former: HomeTable): void {
+    const { clients, parts: { protocol } } = this.#node;
+    for (const { watchedKeys } of clients.list()) {
+      const hasMoved = watchedKeys?.keys?.some((key) => this.table.ofName(key)?.at !== former.ofName(key)?.at);
+      if (hasMoved) watchedKeys!.expire(protocol.transactions!.changedReply);
+    }
+  }
+  /** The moving rules for which requests still wait. */
+  #findHeld(): ReadonlySet<HomeRule | undefined> {
+    const moving = new Map(
+      this.table.rules.filter(({ isMoving }) => isMoving).map((rule) => [ruleNameOf(rule.keys), rule]),
+    );
+    for (const name of this.#heldSince.keys()) if (!moving.has(name)) this.#heldSince.delete(name);
+    for (const name of moving.keys()) {
+      const since = this.#heldSince.get(name);
+      // A move that replaces a stuck one holds requests again.
+      if (since === undefined || (since === -Infinity && this.#announced.has(name))) {
+        this.#heldSince.set(name, this.#node.clock.now());
+      }
+    }
+    return new Set([...moving].flatMap(([name, rule]) => this.#heldSince.get(name) === -Infinity ? [] : [rule]));
+  }
+}

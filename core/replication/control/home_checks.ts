@@ -1,0 +1,72 @@
+/** Decides which requests the primaries of this node may run, by the rules for homes. */
+import type { HomeRule, HomeTable } from "../../contracts/homes.ts";
+import type { ClientCommand, KeyName } from "../../effects/effect.ts";
+import type { Entry } from "../../effects/log_entry.ts";
+import { ANY_KEY } from "../../effects/replica_datastore.ts";
+import { HomeFinder, type RequestHome, TwoHomes } from "../../frontend/home_finder.ts";
+import type { Protocol, RequestParser } from "../../frontend/protocol.ts";
+import type { Request } from "../../pipeline/request.ts";
+import type { HomeHost } from "../replica/base/home_host.ts";
+
+export type HomeProtocol = Pick<Protocol, "findKeys" | "extentOf" | "createRequestParser">;
+
+export interface HomeCheckParts {
+  readonly protocol: HomeProtocol;
+  /** The datacenter whose logs this node uses. */
+  datacenter(): string;
+  /** Called for each write that a datacenter had accepted for keys whose home was moved without it. */
+  onLateWrite(rule: HomeRule, datacenter: string): void;
+}
+
+export class HomeChecks implements HomeHost {
+  readonly #table: HomeTable;
+  readonly #parts: HomeCheckParts;
+  readonly #finder: HomeFinder;
+  readonly #parser: RequestParser;
+
+  constructor(table: HomeTable, parts: HomeCheckParts) {
+    this.#table = table;
+    this.#parts = parts;
+    this.#finder = new HomeFinder(parts.protocol);
+    this.#parser = parts.protocol.createRequestParser({ maxRequestBytes: Infinity });
+  }
+
+  serves(command: ClientCommand): boolean {
+    if (command.watched?.keys.some((key) => !this.servesKey(key))) return false;
+    const request = command.request ?? this.#parse(command);
+    return request === undefined || this.#isHere(this.#finder.find(request, this.#table));
+  }
+  /** Undefined for an empty command, and for those of the node itself that only its datastore understands. */
+  #parse({ bytes, start, end, database }: ClientCommand): Request | undefined {
+    const parser = this.#parser;
+    parser.reset();
+    if (start === end || parser.parse(bytes, start, end) < 0) return undefined;
+    parser.request.database = database;
+    return parser.request;
+  }
+  servesKey(key: KeyName): boolean {
+    return key.database === ANY_KEY.database || this.#isHere(this.#table.ofName(key));
+  }
+  #isHere(home: RequestHome): boolean {
+    return home === undefined ||
+      (!(home instanceof TwoHomes) && !home.isMoving && home.home === this.#parts.datacenter());
+  }
+  isMoving(key: KeyName): boolean {
+    const rules = key.database === ANY_KEY.database ? this.#table.rules : [this.#table.ofName(key)];
+    return rules.some((rule) => rule?.isMoving);
+  }
+
+  onMerged(entries: readonly Entry[], datacenterOf: (entry: Entry) => string): void {
+    const isForcedHere = (rule: HomeRule | undefined) =>
+      rule !== undefined && rule.skipped.length > 0 && rule.home === this.#parts.datacenter();
+    if (!this.#table.rules.some(isForcedHere)) return;
+    for (const entry of entries.filter(({ request }) => request !== undefined)) {
+      const from = datacenterOf(entry);
+      const rule = entry.effects.flatMap(({ keys, database }) =>
+        keys.map((key) => this.#table.ofName({ key, database }))
+      )
+        .find((rule) => isForcedHere(rule) && rule!.skipped.includes(from));
+      if (rule !== undefined) this.#parts.onLateWrite(rule, from);
+    }
+  }
+}

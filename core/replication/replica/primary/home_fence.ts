@@ -1,0 +1,61 @@
+/**
+ * A primary's part in homes (docs/internals/homes.md): which requests it may run, and its answer to a *fence*. With
+ * that, a move finds out whether this datacenter is done with the moving keys. The rule has arrived ahead of the fence,
+ * so the primary accepts no more requests for them. The answer needs a majority, whose replicas have then stored the
+ * rule, so no later primary does either.
+ */
+import { BinaryReader, flag, list, struct } from "../../../lib/binary_codec.ts";
+import { ByteWriter } from "../../../lib/bytes.ts";
+import { CommandKind, type EntryId, StepKind } from "../../../effects/effect.ts";
+import { Consistency } from "../../../pipeline/consistency.ts";
+import { entryId } from "../../../effects/log_codec.ts";
+import { datacenterOf } from "../../cluster/epochs.ts";
+import { toKeyName } from "../../log/entry_log.ts";
+import type { LogRequest } from "../../messages/messages.ts";
+import type { HomeHost } from "../base/home_host.ts";
+import type { SharedReplica } from "../base/shared.ts";
+
+/** False if the request must not run in this datacenter. */
+export function isAtHome({ level, command }: LogRequest, homes: HomeHost): boolean {
+  const { kind, step } = command;
+  if (step === undefined) return (kind === CommandKind.Read && level === Consistency.One) || homes.serves(command);
+  // A transaction that has its locks may finish, because the fence waits for it. A lock on all keys names none.
+  return step.keys.every((key) => homes.servesKey(key)) && (step.kind !== StepKind.Prepare || homes.serves(command));
+}
+
+export interface FenceReport {
+  /** The last entry of each epoch that the log has: those of its own datacenter, and the others. */
+  readonly own: readonly EntryId[];
+  readonly merged: readonly EntryId[];
+  /** True while a transaction, or the settling of a conflict, can still change a moving key. */
+  readonly hasLocks: boolean;
+  readonly hasConflicts: boolean;
+}
+const reportCodec = struct<FenceReport>({
+  own: list(entryId),
+  merged: list(entryId),
+  hasLocks: flag,
+  hasConflicts: flag,
+});
+
+export interface FencedReplica extends Pick<SharedReplica, "node" | "log" | "replicaSet"> {
+  readonly datacenters: { mayChange(isWanted: (name: string) => boolean): boolean };
+}
+
+/** The datastore must have answered all earlier commands. `locked` are the names of the locked keys. */
+export function reportFence(
+  { node, log, replicaSet, datacenters }: FencedReplica,
+  locked: Iterable<string>,
+): Uint8Array {
+  const isMoving = (name: string) => node.homes?.isMoving(toKeyName(name)) === true;
+  const isOwn = ({ epoch }: EntryId) => datacenterOf(epoch) === replicaSet.datacenter;
+  const { ids } = log.version;
+  const [hasLocks, hasConflicts] = [Iterator.from(locked).some(isMoving), datacenters.mayChange(isMoving)];
+  const out = new ByteWriter();
+  reportCodec.write({ own: ids.filter(isOwn), merged: ids.filter((id) => !isOwn(id)), hasLocks, hasConflicts }, out);
+  return out.bytes.subarray(0, out.length);
+}
+
+export function readFence(reply: Uint8Array): FenceReport {
+  return reportCodec.read(new BinaryReader(reply));
+}

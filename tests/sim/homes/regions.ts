@@ -1,0 +1,103 @@
+/** Clusters with `--host` in several distant datacenters, for the scenarios of homes. */
+import { assert } from "@std/assert";
+import type { Settings } from "../../../conf/options/settings.ts";
+import { type HomeOutcome, keysOfRule } from "../../../core/contracts/homes.ts";
+import type { Machine } from "../operator/machine.ts";
+import { captureConsole } from "../operator/simulate.ts";
+import { type Layout, World } from "../operator/world.ts";
+
+/** Between datacenters. */
+export const ROUND_TRIP_MS = 60;
+
+export interface RegionOptions {
+  /** The number of nodes in each datacenter. */
+  readonly nodes?: Readonly<Record<string, number>>;
+  readonly store?: Layout["store"];
+  readonly flags?: Settings;
+}
+
+export class Regions extends World {
+  readonly #flags: Settings;
+
+  constructor({ store = "file", flags = {} }: RegionOptions, seed = 1) {
+    super({ copies: 3, nodes: 3, store, commands: "same" }, seed, undefined, 0.25);
+    this.#flags = flags;
+    const datacenterOf = (host: string) => this.find(host)?.flags.datacenter;
+    this.network.delayBetween = (from, to) => {
+      const [a, b] = [datacenterOf(from), datacenterOf(to)];
+      return a === undefined || b === undefined || a === b ? undefined : ROUND_TRIP_MS / 2;
+    };
+  }
+
+  in(datacenter: string): Machine[] {
+    return this.machines.filter(({ flags }) => flags.datacenter === datacenter);
+  }
+  async add(datacenter: string): Promise<Machine> {
+    const [first, machine] = [this.machines[0], this.addMachine()];
+    machine.flags = { secret: this.secret, datacenter, ...first && { join: first.host }, ...this.#flags };
+    await this.start(machine);
+    this.cluster ??= machine.node!.map.cluster;
+    assert(await this.until(() => this.owners.includes(machine), 120_000));
+    return machine;
+  }
+  async start(machine: Machine): Promise<void> {
+    machine.start();
+    const isReady = () => machine.node !== undefined && machine.node.insight.whyNotReady() === undefined;
+    assert(await this.until(isReady, 120_000), machine.process!.error);
+  }
+  /** Resolves when no ring change is left to do. */
+  async settle(): Promise<void> {
+    const isSettled = ({ node }: Machine) =>
+      node!.topology.owners.length === this.machines.length && node!.logs.status.hasAllKeys &&
+      node!.topology.replicaSets.replicaSets.every(({ learners = [] }) => learners.length === 0);
+    assert(await this.until(() => this.machines.every(isSettled), 300_000));
+    await this.sleep(2000);
+  }
+  /** Cuts this datacenter off from the others. Without one, heals all links. */
+  cut(datacenter?: string): void {
+    this.isolate(datacenter === undefined ? [] : this.in(datacenter));
+  }
+
+  /** `rule` is a name such as `prefix bull:`, `db 1` or `all`. */
+  home(machine: Machine, rule: string, home: string | null, isForced = false): Promise<HomeOutcome> {
+    return machine.node!.homeMoves.change({ keys: keysOfRule(rule), home, isForced }, "a test");
+  }
+  async mustHome(...args: Parameters<Regions["home"]>): Promise<void> {
+    const outcome = await this.home(...args);
+    assert(!("failure" in outcome), JSON.stringify(outcome));
+  }
+  /** Returns the result of `task`, and its duration in round trips. */
+  async timed<T>(task: () => Promise<T>): Promise<[T, number]> {
+    const since = this.clock.now();
+    return [await task(), (this.clock.now() - since) / ROUND_TRIP_MS];
+  }
+}
+
+export function testInRegions(name: string, options: RegionOptions, test: (world: Regions) => Promise<void>): void {
+  Deno.test(name, async () => {
+    const world = new Regions(options);
+    using _output = captureConsole(() => {});
+    const run = async () => {
+      for (const [datacenter, count] of Object.entries(options.nodes ?? { eu: 3, us: 3 })) {
+        for (let i = 0; i < count; i++) await world.add(datacenter);
+      }
+      await world.settle();
+      await test(world);
+    };
+    await world.check(run(), 3_600_000);
+  });
+}
+
+/** Sends a pipeline on a new connection, and returns the replies as text. Words are separated by spaces. */
+export async function callAll(machine: Machine, ...commands: (string | readonly string[])[]): Promise<string[]> {
+  using client = await machine.connect();
+  const replies = await client!.pipeline(commands.map((one) => typeof one === "string" ? one.split(" ") : [...one]));
+  return commands.map((_, i) => i < replies.length ? textOf(replies[i]) : "no reply");
+}
+/** Returns the last reply of `callAll`. */
+export async function call(...args: Parameters<typeof callAll>): Promise<string> {
+  return (await callAll(...args)).at(-1)!;
+}
+export function textOf(reply: unknown): string {
+  return typeof reply === "string" ? reply : JSON.stringify(reply ?? null);
+}
