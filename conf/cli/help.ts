@@ -16,6 +16,7 @@ export function describeBriefly(): string {
     "describe",
     "ring",
     "keep-together",
+    "home",
     "healthcheck",
     "certificate",
     "torture",

@@ -17,6 +17,7 @@ import { removeCommand, replaceCommand } from "./ring/node_commands.ts";
 import { certificate } from "./certificate.ts";
 import { config } from "./config.ts";
 import { finishUpgrade } from "./finish_upgrade.ts";
+import { home } from "./home.ts";
 import { rotate } from "./rotate.ts";
 import { top } from "./status/top/mod.ts";
 import { verify } from "./status/verify.ts";
@@ -39,6 +40,7 @@ export const implementations: Readonly<Record<Exclude<CommandName, "torture">, C
   restore: restoreCommand,
   ring,
   "keep-together": keepTogether,
+  home,
   healthcheck,
 };
 

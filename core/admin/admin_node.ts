@@ -8,7 +8,7 @@ import type { Notice } from "../reports/admin_bodies.ts";
 import type { ClientAddress } from "../pipeline/slots.ts";
 import type { UpgradeStatus, Version } from "../contracts/cluster_version.ts";
 import type { DataStore } from "../contracts/datastore.ts";
-import type { DatacenterFigures, DatacenterStatus, Settling } from "../reports/datacenter_status.ts";
+import type { DatacenterFigures, DatacenterLink, DatacenterStatus, Settling } from "../reports/datacenter_status.ts";
 import type { GossipPort } from "../contracts/gossip_port.ts";
 import type { NodeState } from "../contracts/node_state.ts";
 import type { NodeReport } from "../reports/node_report.ts";
@@ -23,6 +23,7 @@ import type { Capacity, Memory } from "../contracts/capacity.ts";
 import type { AutomaticBody, ClusterEvent, GroupStatus } from "../reports/admin_bodies.ts";
 import type { AutomaticGroup } from "../contracts/automatic_groups.ts";
 import type { Advice, KeyGroups } from "../contracts/key_groups.ts";
+import type { HomeChange, HomeOutcome, HomeRule } from "../contracts/homes.ts";
 import type { Stats } from "../stats/stats.ts";
 import type { QueueGauges, UpstreamStats } from "../stats/upstream_stats.ts";
 import type { RepairStatus, VerifyOptions, VerifyReport } from "../reports/verify_report.ts";
@@ -213,6 +214,12 @@ export interface AdminNode extends NodeView {
     change(name: GroupStatus["name"], isTogether: boolean): string | undefined;
   };
   readonly autoGrouping: { readonly status: AutomaticBody };
+  readonly homes: { readonly rules: readonly HomeRule[] };
+  readonly homeMoves: {
+    change(change: HomeChange, client: string): Promise<HomeOutcome>;
+    /** The datacenters that a move is waiting for, as far as this node knows. */
+    awaitedBy(rule: HomeRule): readonly string[];
+  };
   readonly insight: {
     /** Returns how a read or write of this key would currently be routed. */
     planKey(key: Uint8Array, access: Access, database: number): KeyPlan;
@@ -232,6 +239,8 @@ export interface AdminNode extends NodeView {
     isCutOff(address: string): boolean;
     /** The link to this datacenter is down, or has only just come back. */
     isLinkDown(datacenter: string): boolean;
+    /** This node's links that have, or had, an outage. */
+    readonly links: readonly DatacenterLink[];
     readonly figures: readonly DatacenterFigures[];
     /** The conflicts at this node's primaries. */
     readonly settling: Settling | undefined;

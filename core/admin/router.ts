@@ -51,6 +51,8 @@ export interface Route {
   readonly changes?: true;
   /** A successful request is recorded as a change of settings in the events. */
   readonly isSetting?: true;
+  /** The handler waits for other nodes, and answers within this time. */
+  readonly answerMs?: number;
   /** One sentence, for the table in docs/reference/http.md. */
   readonly doc: string;
   readonly handle: (call: AdminCall) => Response | Promise<Response>;

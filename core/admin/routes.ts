@@ -4,6 +4,7 @@ import { describeCluster, dynoTokenMap, ringOf, showSeeds } from "./cluster.ts";
 import { showHotKeys, showSlowLog, showStatus, topologyOf } from "./insight.ts";
 import { metricsResponse } from "./metrics.ts";
 import { changeGroup, showGroups } from "./key_groups.ts";
+import { CHANGE_MS, changeHome, showHomes } from "./homes.ts";
 import { showOwners } from "./owner.ts";
 import { controlPeer, describePeers } from "./peers.ts";
 import { badValue, json, OK, okUnless, text } from "./responses.ts";
@@ -172,6 +173,19 @@ export const routes: readonly Route[] = [
     isSetting: true,
     doc: "Starts moving the keys of `?prefix=TEXT` or `?db=NUMBER` to one owner, or spreading them again.",
     handle: changeGroup,
+  },
+  {
+    path: "/homes",
+    doc: "The rules that give keys a home; see `dynomite home`.",
+    handle: showHomes,
+  },
+  {
+    path: "/homes/<set|remove>",
+    changes: true,
+    answerMs: CHANGE_MS,
+    doc: "Gives the keys of `?prefix=TEXT`, `?db=NUMBER` or `?all` the home `&datacenter=NAME`, or removes their " +
+      "rule, and waits for the move. `&force` leaves out unreachable datacenters.",
+    handle: changeHome,
   },
   {
     path: "/owner",

@@ -54,7 +54,7 @@ export interface WorkersPortParts {
 const ANSWER_MS = 5_000;
 /** Changes that one worker carries out for the machine. */
 const forOneWorker =
-  /^\/(verify|bigkeys|keep_together|reload|setloglevel|loglevel|rotate|config|upgrade|ring\/(remove|replace))/;
+  /^\/(verify|bigkeys|keep_together|homes|reload|setloglevel|loglevel|rotate|config|upgrade|ring\/(remove|replace))/;
 
 const checks = ["/readyz", "/safe_to_stop"];
 
@@ -110,7 +110,7 @@ export class WorkersPort {
     const isChange = found?.route.changes === true && !forOneWorker.test(path);
     const isForAll = isChange || path in jsonMerges || path === "/metrics" || checks.includes(path);
     const asked = isForAll ? running() : running().slice(0, 1);
-    const answers = await this.#ask(asked, request);
+    const answers = await this.#ask(asked, request, found?.route.answerMs);
     const [first] = answers;
     if (first === undefined) return text("no worker responds: the node is starting, stopping or busy\n", 503);
     if (isChange && answers.some(({ status }) => status === 200)) this.#remember(found!, request, asked);
@@ -139,9 +139,9 @@ export class WorkersPort {
   }
 
   /** Returns the answers that arrive in time. */
-  async #ask(workers: readonly AskedWorker[], request: PlainRequest): Promise<Answer[]> {
+  async #ask(workers: readonly AskedWorker[], request: PlainRequest, answerMs = 0): Promise<Answer[]> {
     const late = Promise.withResolvers<undefined>();
-    const cancel = this.#parts.clock.after(ANSWER_MS, () => late.resolve(undefined));
+    const cancel = this.#parts.clock.after(answerMs + ANSWER_MS, () => late.resolve(undefined));
     const answers = await Promise.all(
       workers.map(({ number, respond }) =>
         Promise.race([respond(request).then((response) => ({ ...response, number }), () => undefined), late.promise])

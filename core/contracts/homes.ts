@@ -60,18 +60,30 @@ export function ruleOf({ name, value, at }: Definition): HomeRule {
   return { keys: keysOfRule(name), home, isMoving: !hasArrived, skipped, at };
 }
 
+/** A prefix as operators read and type it: in UTF-8. */
+export function textOfPrefix(prefix: string): string {
+  return decode(encodeLatin1(prefix));
+}
+/** The start of a text up to the first character that an operator can't paste. Invalid UTF-8 decodes to U+FFFD. */
+export function printableStartOf(text: string): string {
+  return text.split(/[\p{Cc}\p{Cf}\u2028\u2029\ufffd]/u, 1)[0]!;
+}
 /** `the keys that begin with "bull:"`, `database 1` or `all keys`. */
 export function describeKeys(keys: HomeKeys): string {
-  if (keys.type === "prefix") return `the keys that begin with ${JSON.stringify(decode(encodeLatin1(keys.prefix)))}`;
+  if (keys.type === "prefix") return `the keys that begin with ${JSON.stringify(textOfPrefix(keys.prefix))}`;
   return keys.type === "all" ? "all keys" : `database ${keys.database}`;
 }
-/** The command that gives the keys a home, for a shell. */
-export function homeCommand(keys: HomeKeys, datacenter: string): string {
-  const word = (text: string) => /^[\w:./@][\w:./@-]*$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
-  const prefix = keys.type === "prefix" && word(decode(encodeLatin1(keys.prefix)));
-  return `dynomite home ${prefix || (keys.type === "database" ? `--db ${keys.database}` : "--all")} ${
-    word(datacenter)
-  }`;
+/** The command that gives the keys a home, for a shell. With null, it removes their rule. */
+export function homeCommand(keys: HomeKeys, datacenter: string | null): string {
+  return `dynomite home ${argumentOf(keys)} ${datacenter === null ? "--undo" : shellWord(datacenter)}`;
+}
+function argumentOf(keys: HomeKeys): string {
+  if (keys.type !== "prefix") return keys.type === "all" ? "--all" : `--db ${keys.database}`;
+  // As an operand, it would be taken for a flag, or for a pattern.
+  return (/^-|\*$/.test(keys.prefix) ? "--prefix=" : "") + shellWord(textOfPrefix(keys.prefix));
+}
+function shellWord(text: string): string {
+  return /^[\w:./@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
 
 interface PrefixRule {

@@ -104,7 +104,7 @@ export class HomeRoutes {
   #moving(rule: HomeRule): Failure {
     const awaited = this.#parts.awaitedBy(rule);
     const remedy = awaited.length === 0 ? "" : `. The move waits for ${awaited.join(" and ")}; to finish it without: ` +
-      (rule.home === null ? "dynomite home --undo --force" : `${homeCommand(rule.keys, rule.home)} --force`);
+      `${homeCommand(rule.keys, rule.home)} --force`;
     const text = `The home of ${describeKeys(rule.keys)} is changing; the request was not executed${remedy}`;
     return new Failure(FailureKind.State, "Dynomite", text);
   }

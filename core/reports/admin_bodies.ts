@@ -207,6 +207,33 @@ export const groupsBody = looseObject({
   obstacle: nullable(string()),
 });
 
+/** The body of `/homes`. A rule with neither `prefix` nor `db` is for all keys. */
+export const homesBody = looseObject({
+  rules: array(looseObject({
+    prefix: optional(string()),
+    db: optional(number()),
+    /** Null while the rule is being removed. */
+    home: nullable(string()),
+    moving: boolean(),
+    /** The datacenters that a forced change has left out. */
+    skipped: array(string()),
+    /** The time of the change, in Unix ms. */
+    time: number(),
+    text: string(),
+  })),
+});
+/** The body of `/homes/<set|remove>`. */
+export const homeChangeBody = looseObject({
+  home: nullable(string()),
+  /** Null if the keys had no rule, or were moving. */
+  former: nullable(string()),
+  /** The datacenters that were left out, and those of them whose last writes may be missing. */
+  skipped: array(string()),
+  missing: array(looseObject({ datacenter: string(), last_contact_ms: nullable(number()) })),
+  /** What has happened, for an operator. */
+  lines: array(string()),
+});
+
 /** The body of `/ring`. */
 export const ringBody = looseObject({
   /** The `host:port` of the node that responded. */
@@ -315,6 +342,8 @@ export type Notice = {
   successor?: string | undefined;
 };
 export type GroupsBody = InferOutput<typeof groupsBody>;
+export type HomesBody = InferOutput<typeof homesBody>;
+export type HomeChangeBody = InferOutput<typeof homeChangeBody>;
 export type GroupStatus = { name: string | number; state: "gathering" | "together" | "spreading" };
 export type CapacityBody = InferOutput<typeof capacityBody>;
 export type ClusterEvent = { time: number; type: string; node: string; text: string };

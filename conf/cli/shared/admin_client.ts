@@ -19,7 +19,8 @@ export class AdminError extends Error {
 
 /** A response with another status than 200. */
 export class StatusError extends AdminError {
-  constructor(readonly status: number, message: string) {
+  /** `reason` is the first line of the body. */
+  constructor(readonly status: number, message: string, readonly reason = message) {
     super(message);
   }
 }
@@ -96,7 +97,8 @@ export class AdminClient {
         `${what} requires the admin_token of the node: set DYNOMITE_ADMIN_TOKEN, or use -c or --token`,
       );
     }
-    throw new StatusError(status, `${what} failed with status ${status}: ${body.trim().split("\n")[0] ?? ""}`);
+    const reason = body.trim().split("\n")[0] ?? "";
+    throw new StatusError(status, `${what} failed with status ${status}: ${reason}`, reason);
   }
 
   /** The JSON body of a response with status 200. Throws an AdminError for any other, and if `schema` doesn't match. */

@@ -64,13 +64,13 @@ export const commonFlags: readonly FlagRow[] = [
     long: "timeout",
     field: "timeoutMs",
     argument: { shown: "MS", type: integer(1, 3_600_000) },
-    doc: `milliseconds to wait for a response (default: ${DEFAULT_TIMEOUT_MS}; longer for config and rotate)`,
+    doc: `milliseconds to wait for a response (default: ${DEFAULT_TIMEOUT_MS}; longer for config, rotate and home)`,
   },
 ];
 
 type Described =
   & Pick<Command | LocalCommand, "isLocal" | "flags" | "details">
-  & Pick<Command, "operands" | "subcommands" | "insteadOfOperands">;
+  & Pick<Command, "operands" | "subcommands" | "insteadOfOperands" | "operandsWith">;
 
 function flagsOf({ flags, isLocal }: Described): readonly FlagRow[] {
   return [...flags, ...isLocal ? [helpFlag] : commonFlags];
@@ -87,7 +87,9 @@ export function readCommand(args: readonly string[], command: Described): Common
   const operands: string[] = [];
   const { values } = readArguments(flagsOf(command), args, (argument) => void operands.push(argument));
   const subcommand = Object.entries(command.subcommands ?? {}).find(([name]) => name === operands[0])?.flat();
-  const names = command.insteadOfOperands?.some((flag) => flag in values) ? [] : subcommand ?? command.operands ?? [];
+  const names = command.insteadOfOperands?.some((flag) => flag in values)
+    ? []
+    : subcommand ?? command.operandsWith?.(values) ?? command.operands ?? [];
   const unpaired = names.find((name, i) => name.includes("=") && operands[i]?.includes("=") === false);
   if (unpaired !== undefined) throw new FlagError(`expected ${unpaired}`);
   for (const argument of operands.splice(names.length)) {

@@ -74,6 +74,11 @@ export const commands = [
     doc: "give the keys of a prefix or a database one owner, which makes their transactions and scripts faster",
   },
   {
+    name: "home",
+    usage: "PREFIX|--db=N|--all DATACENTER|--undo [host:port] [--force]",
+    doc: "run all requests for some keys in one datacenter, which makes their locks and queues exact everywhere",
+  },
+  {
     name: "healthcheck",
     usage: "[host:port] [--live | --safe-to-stop] [--wait=seconds]",
     doc: "exit with 0 if the node is ready for clients, otherwise with 1 and the reason",
@@ -101,6 +106,8 @@ export interface Command<Flags = unknown> {
   readonly subcommands?: Readonly<Record<string, readonly string[]>>;
   /** Flags that take the place of the operands. */
   readonly insteadOfOperands?: readonly string[];
+  /** Replaces `operands` if they depend on the flags in another way. */
+  operandsWith?(given: Partial<Flags>): readonly string[];
   readonly flags: readonly FlagRow[];
   /** Shown by `--help` below the command's `doc`. */
   readonly details?: string;

@@ -1,5 +1,6 @@
 /** One machine, which runs a node with `--host` and the commands of an operator. Secrets are compared, without TLS. */
 import { config } from "../../../conf/cli/config.ts";
+import { home } from "../../../conf/cli/home.ts";
 import { joinedRoutes } from "../../../conf/setup/start_node.ts";
 import { removeCommand, replaceCommand } from "../../../conf/cli/ring/node_commands.ts";
 import { ring } from "../../../conf/cli/ring/command.ts";
@@ -33,7 +34,13 @@ import type { Volume, World } from "./world.ts";
 const CALL_MS = 3;
 const CALL_TIMEOUT_MS = 2_000;
 
-const commands: Readonly<Record<string, Command>> = { remove: removeCommand, replace: replaceCommand, ring, config };
+const commands: Readonly<Record<string, Command>> = {
+  remove: removeCommand,
+  replace: replaceCommand,
+  ring,
+  config,
+  home,
+};
 
 interface State {
   readonly volume: Volume;
@@ -181,7 +188,8 @@ export class Machine extends SimMachine<State> {
         headers: new Headers(headers),
         callerAddress: "127.0.0.1",
       };
-      const response = await Promise.race([respond(request), sleep(CALL_TIMEOUT_MS, clock)]);
+      const timeoutMs = path.startsWith("/homes/") ? home.timeoutMs! : CALL_TIMEOUT_MS;
+      const response = await Promise.race([respond(request), sleep(timeoutMs, clock)]);
       if (response === undefined) throw new AdminError(`${this} doesn't answer`);
       return { status: response.status, body: await response.text() };
     };

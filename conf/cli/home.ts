@@ -1,0 +1,91 @@
+/** `dynomite home`: gives keys a home datacenter, moves or removes it, or lists the rules. */
+import type { GenericSchema, InferOutput } from "valibot";
+import { CHANGE_MS } from "../../core/admin/homes.ts";
+import { homeChangeBody, homesBody } from "../../core/reports/admin_bodies.ts";
+import { integer } from "../options/value_types.ts";
+import { type AdminClient, AdminError, StatusError } from "./shared/admin_client.ts";
+import type { Command } from "./shared/command.ts";
+import { FlagError, type FlagRow, refuseFlags, textArgument } from "./shared/getopt.ts";
+import { printable } from "./shared/text_table.ts";
+
+interface Flags {
+  operands: string[];
+  prefix: string;
+  db: number;
+  all: true;
+  undo: true;
+  force: true;
+  list: true;
+  json: true;
+}
+
+const changeFlags: readonly FlagRow[] = [
+  { long: "prefix", argument: textArgument("a prefix"), doc: "instead of PREFIX, if it begins with - or ends with *" },
+  {
+    long: "db",
+    argument: { shown: "N", type: integer(0, 1023) },
+    doc: "the keys of a database, instead of a prefix",
+  },
+  { long: "all", doc: "all keys that have no other rule" },
+  { long: "undo", doc: "remove the rule" },
+  { long: "force", doc: "leave out unreachable datacenters, and the writes that they haven't sent yet" },
+];
+
+export const home: Command<Flags> = {
+  operandsWith: (given) =>
+    given.list ? [] : [...keyFlagsIn(given) > 0 ? [] : ["PREFIX"], ...given.undo ? [] : ["DATACENTER"]],
+  flags: [
+    ...changeFlags,
+    { long: "list", doc: "print the rules, and change none" },
+    { long: "json", doc: "print the result as JSON" },
+  ],
+  details: "The longest prefix wins, then the database, then --all. Clients can use the cluster meanwhile. If the " +
+    "command is interrupted, the move continues.",
+  timeoutMs: CHANGE_MS + 7_000,
+  async run(given, client) {
+    const print = (body: unknown, lines: readonly string[]) =>
+      console.log(given.json ? JSON.stringify(body) : lines.map(printable).join("\n"));
+    if (given.list) {
+      refuseFlags(given, changeFlags, "can't be used with --list");
+      const body = await ask(client, "/homes", homesBody);
+      print(body, body.rules.length === 0 ? ["no keys have a home"] : body.rules.map(({ text }) => text));
+    } else {
+      const body = await ask(client, `/homes/${given.undo ? "remove" : "set"}?${queryOf(given)}`, homeChangeBody);
+      print(body, body.lines);
+    }
+    return 0;
+  },
+};
+
+function keyFlagsIn({ prefix, db, all }: Partial<Flags>): number {
+  return [prefix, db, all].filter((flag) => flag !== undefined).length;
+}
+
+function queryOf(given: Partial<Flags>): URLSearchParams {
+  const { operands = [], db, all, undo, force, prefix = operands[0]! } = given;
+  if (keyFlagsIn(given) > 1) throw new FlagError("expected only one of --prefix, --db and --all");
+  if (keyFlagsIn(given) === 0 && prefix.endsWith("*")) {
+    const instead = /^\*+$/.test(prefix) ? "use --all" : "leave out the *";
+    throw new FlagError(
+      `${JSON.stringify(prefix)}: expected a prefix, not a pattern; ${instead}, or use --prefix if the keys contain it`,
+    );
+  }
+  return new URLSearchParams({
+    ...all ? { all: "" } : db === undefined ? { prefix } : { db: String(db) },
+    ...!undo && { datacenter: operands.at(-1)! },
+    ...force && { force: "true" },
+  });
+}
+
+/** A refusal is shown in the node's own words. */
+async function ask<S extends GenericSchema>(client: AdminClient, path: string, schema: S): Promise<InferOutput<S>> {
+  try {
+    return await client.getObject(path, schema);
+  } catch (error) {
+    if (!(error instanceof StatusError)) throw error;
+    if (error.status === 404) {
+      throw new AdminError(`${client.name} runs a release without homes; expected 0.7 or later`);
+    }
+    throw [400, 409].includes(error.status) ? new AdminError(printable(error.reason)) : error;
+  }
+}
