@@ -17,8 +17,8 @@ export interface Failure {
 export interface UnitResult {
   readonly passed: readonly string[];
   readonly failed: readonly Failure[];
-  /** Tests and groups of tests that the runner leaves out for a server that it hasn't started, or by their tags. */
-  readonly ignored: number;
+  /** The tests that the runner was told to skip by name. */
+  readonly skipped: readonly string[];
 }
 
 /** Stands for the tests behind an error that has ended a group of them. */
@@ -29,7 +29,7 @@ const statusLine = /^\[(ok|err|skip|ignore|exception|TIMEOUT|ready|\d+\/\d+ done
 export function readOutput(text: string): UnitResult {
   const passed: string[] = [];
   const failed: { name: string; details: string }[] = [];
-  let ignored = 0;
+  const skipped: string[] = [];
   let isDone = false;
   /** The failure that the next lines belong to. */
   let failure: { name: string; details: string } | undefined;
@@ -43,7 +43,7 @@ export function readOutput(text: string): UnitResult {
     }
     failure = undefined;
     if (status === "ok") passed.push(rest.replace(/ \(\d+ ms\)$/, ""));
-    else if (status === "ignore") ignored++;
+    else if (status === "skip") skipped.push(rest);
     else if (status.endsWith("done")) isDone = true;
     else if (status === "err" || status === "exception" || status === "TIMEOUT") {
       const [, name] = /^(.*) in tests\/\S+\.tcl$/.exec(rest) ?? [];
@@ -55,5 +55,5 @@ export function readOutput(text: string): UnitResult {
     failed.push({ name: OUTSIDE, details: `the runner ended early:\n${text.slice(-2000)}` });
   }
   for (const one of failed) one.details = one.details.trimEnd();
-  return { passed, failed, ignored };
+  return { passed, failed, skipped };
 }

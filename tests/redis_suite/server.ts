@@ -1,14 +1,11 @@
 /**
  * Takes the place of `src/redis-server` for the units that start their own servers: starts a node with the settings of a
- * redis.conf, as far as these units need them. DYNOMITE_SUITE_ENGINE is `redis` or `embedded`.
+ * redis.conf, as far as these units need them.
  */
 import { isAbsolute, join } from "node:path";
 import type { Conf } from "../../conf/options/schema.ts";
-import { startRedis } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
-import { startEmbeddedNode, startEngineNode } from "../support/test_node.ts";
-
-const DATABASES = 16;
+import { startEmbeddedNode } from "../support/test_node.ts";
 
 /** The directives of the file and of options such as `--user foo`, in order. */
 function readDirectives([file, ...rest]: readonly string[]): [name: string, value: string][] {
@@ -36,19 +33,13 @@ if (users.length > 0) {
 }
 const conf: Partial<Conf> = {
   listen: { kind: "tcp", host: "127.0.0.1", port: Number(settings.get("port") ?? 0) },
-  databases: DATABASES,
   enableDebugCommand: true,
   ...(aclPath === undefined ? {} : { aclFile: aclPath }),
 };
-const isEmbedded = Deno.env.get("DYNOMITE_SUITE_ENGINE") === "embedded";
-const engine = isEmbedded
-  ? undefined
-  : await startRedis({ args: ["--databases", String(DATABASES + 1), "--enable-debug-command", "yes"] });
 let node;
 try {
-  node = engine === undefined ? await startEmbeddedNode(conf) : await startEngineNode(engine, conf);
+  node = await startEmbeddedNode(conf);
 } catch (error) {
-  await engine?.stop();
   console.error((error as Error).message);
   Deno.exit(1);
 }
@@ -60,8 +51,7 @@ if (channels !== undefined) {
 const { running } = node;
 Deno.addSignalListener("SIGTERM", async () => {
   await running.stop();
-  await engine?.stop("SIGKILL");
   Deno.exit();
 });
-// The runner waits for both.
-console.log(`Dynomite PID: ${Deno.pid}\nReady to accept connections`);
+// The runner waits for these lines.
+console.log(`Dynomite PID: ${Deno.pid}\nServer initialized\nReady to accept connections`);

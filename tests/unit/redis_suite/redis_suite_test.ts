@@ -1,8 +1,10 @@
 import { assertEquals } from "@std/assert";
+import page from "../../../docs/reference/redis.md" with { type: "text" };
 import readme from "../../redis_suite/README.md" with { type: "text" };
-import { expectedFailures, listedTests } from "../../redis_suite/expected_failures.ts";
+import { compare, listedTests } from "../../redis_suite/comparison.ts";
+import { expectedFailures } from "../../redis_suite/expected_failures.ts";
 import { OUTSIDE, readOutput } from "../../redis_suite/read_output.ts";
-import { describeAll } from "../../redis_suite/write_readme.ts";
+import { withCounts, withFailures } from "../../redis_suite/write_readme.ts";
 
 const head = "Starting test server at port 21079\n[ready]: 4818\nTesting unit/x\n";
 
@@ -23,7 +25,7 @@ second line
   assertEquals(readOutput(output), {
     passed: ["GET (with [brackets])", "DEL"],
     failed: [{ name: "SET", details: "Expected 'a' to be equal to 'b'\nsecond line" }],
-    ignored: 1,
+    skipped: ["listed"],
   });
 });
 
@@ -34,14 +36,21 @@ Deno.test("readOutput() reports a unit that has ended early", () => {
   assertEquals(failed.map(({ name }) => name), [OUTSIDE]);
 });
 
-Deno.test("expected failures are listed once, and in their README.md (run `deno task docs` to update it)", () => {
-  const units = new Set(expectedFailures.flatMap(({ tests }) => Object.keys(tests)));
-  for (const unit of units) {
-    for (const setups of [["server"], ["embedded", "replicas"]]) {
-      const list = expectedFailures.filter((group) => group.with === undefined || setups.includes(group.with));
-      const names = listedTests(unit, list).map(({ name }) => name);
-      assertEquals(names.length, new Set(names).size, unit);
-    }
+Deno.test("compare() counts skipped tests as failed, and finds what differs from the list", () => {
+  const failed = ["known", "new"].map((name) => ({ name, details: "" }));
+  const listed = ["known", "hangs", "fixed", "renamed"].map((name) => ({ name, neverRun: name === "hangs" }));
+  assertEquals(compare({ passed: ["fine", "fixed"], failed, skipped: ["hangs"] }, listed), {
+    counts: { passed: 2, tests: 5 },
+    failed: [{ name: "new", details: "" }],
+    fixed: ["fixed", "renamed"],
+  });
+});
+
+Deno.test("expected failures are listed once, and the documents are current (run `deno task docs`)", () => {
+  for (const unit of new Set(expectedFailures.flatMap(({ tests }) => Object.keys(tests)))) {
+    const names = listedTests(unit, expectedFailures).map(({ name }) => name);
+    assertEquals(names.length, new Set(names).size, unit);
   }
-  assertEquals(readme, describeAll(readme));
+  assertEquals(readme, withFailures(readme));
+  assertEquals(page, withCounts(page));
 });
