@@ -4,6 +4,7 @@
  */
 import type { ClientCommand, KeyName } from "../effects/effect.ts";
 import type { LockCodec } from "../effects/locks.ts";
+import type { AwayKeys } from "../effects/replica_datastore.ts";
 import type { Failure, Reply } from "../pipeline/reply.ts";
 import type { Request } from "../pipeline/request.ts";
 import type { Session } from "../pipeline/session.ts";
@@ -54,6 +55,8 @@ export interface SplitProgram {
 export const SPANNED_KEYS_MAX = 100_000;
 
 export interface SpanContext {
+  /** The keys that the datacenter of the ranges may not use. */
+  readonly away?: AwayKeys | undefined;
   readonly ranges: readonly number[];
   readonly rangeOf: (key: KeyName) => number;
   /** Like `rangeOf`, for the key `bytes[start, end)`. */
@@ -107,6 +110,10 @@ export interface ScriptContext {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly tags: KeyTags;
+  /** The keys at which a guard has to stop because of their homes. */
+  away?(): AwayKeys | undefined;
+  /** True if every node has all keys, so that a guard checks only their homes. */
+  hasOneRange?(): boolean;
   /** False while scripts get private copies of the keys of other nodes (`ClusterView.keyspace`). */
   hasOneKeyspace(): boolean;
   /** True if scripts fail instead of using private copies, while `hasOneKeyspace` is false. */

@@ -162,6 +162,8 @@ export class Coordinator implements RequestSink {
       clock,
       logger,
       tags: parts.logs.partitioner,
+      away: () => this.#own.homes?.awayFrom(parts.logs!.router.home),
+      hasOneRange: () => !this.cluster.partitioned,
       hasOneKeyspace: () => this.cluster.keyspace !== "private",
       refusesPrivateCopies: () =>
         parts.privateCopies === "refused" || (parts.privateCopies !== "allowed" && parts.node.ring.hasLegacyPeers),
@@ -236,7 +238,8 @@ export class Coordinator implements RequestSink {
     return this.#order.mustWait(request, client, this.cluster);
   }
   awaitsPeers(request: Request, client: Client): boolean {
-    if (request.command.scripts !== undefined && this.#queries?.awaitsScripts(request, client, this.cluster)) {
+    const needsScripts = request.command.scripts !== undefined && this.#knowsScripts(request);
+    if (needsScripts && this.#queries?.awaitsScripts(request, client, this.cluster, this.homes !== undefined)) {
       return true;
     }
     return this.#unlogged.awaitsEarlier(request, client, this.cluster);
@@ -254,6 +257,8 @@ export class Coordinator implements RequestSink {
   }
 
   submit(received: Request, client: Client): void {
+    const routes = this.homes?.splitRoutesOf(received, client);
+    if (routes !== undefined) return this.#splitByHome(received, client, routes);
     const route = this.homes?.take(received, client);
     if (route !== undefined) {
       return route instanceof Failure ? this.fail(received, client, route) : this.#at(route).submit(received, client);
@@ -338,8 +343,13 @@ export class Coordinator implements RequestSink {
     if (watcher !== undefined) replies.watch(watcher);
     const request = users?.forUser(received, session, this.#parts.node) ?? received;
     if (spanning === undefined || request.scope !== Scope.Ring || this.#scriptContext === undefined) return request;
-    if (this.cluster.partitioned) return spanning.forAnyOwner(request, session, this.#scriptContext);
+    if (this.#knowsScripts(request)) return spanning.forAnyOwner(request, session, this.#scriptContext);
     return this.cluster.logs.length > 0 ? spanning.forAnyPrimary(request, session) : request;
+  }
+
+  /** True if this node needs the text of the request's scripts, to tell which keys they use. */
+  #knowsScripts(request: Request): boolean {
+    return this.cluster.partitioned || this.#planner.needsGuard?.(request) === true;
   }
 
   /** Lets the local datastore execute a brief request. Returns false if it can't. */
@@ -644,7 +654,32 @@ export class Coordinator implements RequestSink {
   }
 
   /** Sends each group of keys to its own replicas. */
-  #split(request: Request, { replies, session, stats }: Client, cluster: ClusterView, plan: Plan): void {
+  /** Sends a part to each replica set in each datacenter. `routes` has an element for each key. */
+  #splitByHome(request: Request, client: Client, routes: readonly (Route | Failure)[]): void {
+    const failure = routes.find((route) => route instanceof Failure);
+    if (failure !== undefined) return this.fail(request, client, failure);
+    const [{ cluster }, plan] = [this, this.#plan];
+    const { keys, replicaSets } = plan;
+    this.commandCounts[request.command.id]!++;
+    this.#order.begin(request, client.replies, cluster);
+    keys.clear();
+    this.#parts.protocol.findKeys(request, keys);
+    if (plan.partOf.length < keys.count) plan.partOf = new Int32Array(keys.args.length);
+    replicaSets.length = 0;
+    const senders: Coordinator[] = [];
+    for (let i = 0; i < keys.count; i++) {
+      const [owner, sender] = [
+        this.#planner.replicaSetOf(request, keys.args[i]!, cluster),
+        this.#at(routes[i] as Route),
+      ];
+      const part = replicaSets.findIndex((other, part) => other === owner && senders[part] === sender);
+      plan.partOf[i] = part < 0 ? replicaSets.push(owner) - 1 : part;
+      senders[plan.partOf[i]!] = sender;
+    }
+    this.#split(request, client, cluster, plan, senders);
+  }
+  #split(request: Request, client: Client, cluster: ClusterView, plan: Plan, senders?: readonly Coordinator[]): void {
+    const { replies, session, stats } = client;
     const { protocol } = this.#parts;
     const { keys, partOf, replicaSets } = plan;
     countParts(request, replicaSets.length, stats);
@@ -661,7 +696,7 @@ export class Coordinator implements RequestSink {
       part.copyOrigin(request);
       this.#planner.planPart(part, replicaSets[i]!, session, cluster, partPlan);
       if (partPlan.action === Action.Refuse) merged.onFailure(i, partPlan.failure);
-      else this.#send(part, partPlan, merged, i);
+      else (senders?.[i] ?? this).#send(part, partPlan, merged, i);
     }
     if (mayStoreJob(request)) { for (const { id } of replicaSets) replies.order.addStore(number, id); }
     this.#order.sent(request, partPlan, replies, number);

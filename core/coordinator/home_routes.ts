@@ -3,7 +3,9 @@
  * like this node's own, but sends to the primaries there. So transactions, scripts and blocking commands need no special
  * treatment.
  */
+import { awayKeysBy } from "../contracts/away_keys.ts";
 import { describeKeys, homeCommand, type HomeRule, type HomeTable } from "../contracts/homes.ts";
+import type { AwayKeys } from "../effects/replica_datastore.ts";
 import { HomeFinder, joinHomes, type RequestHome, TwoHomes } from "../frontend/home_finder.ts";
 import type { Protocol } from "../frontend/protocol.ts";
 import type { Client } from "../frontend/request_sink.ts";
@@ -36,9 +38,11 @@ export class HomeRoutes {
   readonly #table: HomeTable;
   readonly #parts: HomeRouteParts;
   readonly #finder: HomeFinder;
+  readonly #awayFrom: ReturnType<typeof awayKeysBy>;
 
   constructor(table: HomeTable, parts: HomeRouteParts) {
     this.#table = table;
+    this.#awayFrom = awayKeysBy(table);
     this.#parts = parts;
     this.#finder = new HomeFinder(parts.protocol);
   }
@@ -58,7 +62,26 @@ export class HomeRoutes {
   }
   /** Where the request has to run, or why it can't. */
   routeOf(request: Request, client: Pick<Client, "session" | "watchedKeys" | "replies">): Route | Failure {
-    const found = this.#find(request, client);
+    return this.#routeTo(this.#find(request, client), request, client);
+  }
+  /**
+   * The route of each key of Memcached's `get`, if they differ. It isn't atomic anyway, and client libraries put
+   * unrelated keys into one.
+   */
+  splitRoutesOf(request: Request, client: Client): readonly (Route | Failure)[] | undefined {
+    const { command, argCount, keyArg, bytes, scope } = request;
+    const isSplit = command.routing === Routing.Split && this.#parts.protocol.transactions === undefined;
+    if (!isSplit || argCount - keyArg < 2 || scope !== Scope.Ring) return undefined;
+    const routeAt = (arg: number) =>
+      this.#routeTo(this.#table.ofKey(bytes, request.argStart(arg), request.argEnd(arg), 0), request, client);
+    const routes = Array.from({ length: argCount - keyArg }, (_, i) => routeAt(keyArg + i));
+    return routes.every((route) => route === routes[0]) ? undefined : routes;
+  }
+  #routeTo(
+    found: RequestHome,
+    request: Request,
+    client: Pick<Client, "session" | "watchedKeys" | "replies">,
+  ): Route | Failure {
     if (found instanceof TwoHomes) return twoHomes(found);
     const isLocalRead = found !== undefined && this.#isLocalRead(request, client);
     if (found?.isMoving) return isLocalRead ? undefined : this.#moving(found);
@@ -70,6 +93,15 @@ export class HomeRoutes {
     const state = route === undefined ? "up" : this.#parts.stateOf(route);
     if (state === "up") return route;
     return isLocalRead ? undefined : this.#unreachable(found!, state);
+  }
+  /** The route of the keys that a request names, whatever its client and the state of their home. */
+  routeOfKeys(request: Request): Route {
+    const found = this.#finder.find(request, this.#table);
+    const home = found instanceof TwoHomes || found?.isMoving ? undefined : found?.home ?? undefined;
+    return home === this.#parts.datacenter() ? undefined : home;
+  }
+  awayFrom(route: Route): AwayKeys | undefined {
+    return this.#awayFrom(route ?? this.#parts.datacenter());
   }
   /** The rule for which the request has to wait, because it is moving. */
   movingRuleOf(request: Request, client: Client): HomeRule | undefined {

@@ -1,7 +1,8 @@
 /** The contract between the coordinator and replica sets that have a log (core/replication/control/request_router.ts). */
 import type { Consistency } from "../pipeline/consistency.ts";
-import type { ClientCommand } from "../effects/effect.ts";
+import type { ClientCommand, KeyName } from "../effects/effect.ts";
 import type { RequestId } from "../effects/log_entry.ts";
+import type { AwayKeys } from "../effects/replica_datastore.ts";
 import type { Protocol } from "../frontend/protocol.ts";
 import type { LogRequestSink } from "../replication/requests/pending_request.ts";
 import type { Failure, ReplySink } from "../pipeline/reply.ts";
@@ -21,6 +22,10 @@ export interface LogParts {
 export interface LogRouter {
   /** The datacenter whose primaries get the requests, if it isn't this node's. */
   readonly home?: string | undefined;
+  /** The keys that those primaries may not use. */
+  readonly away?: AwayKeys | undefined;
+  /** The key's home; undefined if it has none, or is moving. */
+  homeOf?(key: KeyName): string | undefined;
   /** Returns a router with that `home`. */
   to?(home: string): LogRouter;
   /**

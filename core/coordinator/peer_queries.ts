@@ -27,8 +27,13 @@ export class PeerQueries {
    * Fetches scripts that the request needs, and this node doesn't know, from its peers. Returns true if the request
    * must wait.
    */
-  awaitsScripts(request: Request, client: Client, { partitioned, keyspace, topology, replicas }: ClusterView): boolean {
-    if (!partitioned || keyspace === "private" || !client.session.authenticated || this.#asked.delete(client)) {
+  awaitsScripts(
+    request: Request,
+    client: Client,
+    { keyspace, topology, replicas }: ClusterView,
+    asksAll: boolean,
+  ): boolean {
+    if (keyspace === "private" || !client.session.authenticated || this.#asked.delete(client)) {
       return false;
     }
     const queries = this.#codec.askForScripts(request);
@@ -38,7 +43,12 @@ export class PeerQueries {
     this.#asked.add(client);
     const barrier = replies.pushBarrier();
     const near = topology.localRacks.flatMap(({ nodes }) => nodes).map(({ index }) => replicas[index]!);
-    Promise.all(queries.map((query) => this.#ask(query, near, query.request)))
+    const ask = (nodes: readonly Replica[], some: readonly PeerQuery[]) =>
+      Promise.all(some.map((query) => this.#ask(query, nodes, query.request)));
+    // With homes, a script's EVAL may have run in any datacenter.
+    const kept = asksAll ? request.copy() : undefined;
+    ask(near, queries)
+      .then(() => kept && ask(replicas.filter((replica) => !near.includes(replica)), this.#codec.askForScripts(kept)))
       .then(() => replies.onReply(barrier, NO_REPLY));
     return true;
   }

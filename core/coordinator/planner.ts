@@ -122,6 +122,11 @@ export type AtomicSupport = (cluster: ClusterView) => "nothing" | "locks" | "val
 export class Planner {
   /** The option `strict_order`. */
   readonly isStrict: boolean;
+  /**
+   * Defined while keys have homes. True if the request may reach a server, which knows nothing of homes, in a datacenter
+   * that may not use all keys. It then needs a guard or copies even in a single range.
+   */
+  needsGuard: ((request: Request) => boolean) | undefined;
   /** Decides the form of SCAN's cursors. */
   version: VersionGate | undefined;
   readonly #protocol: Protocol;
@@ -330,7 +335,8 @@ export class Planner {
   }
   /** True if the request may use undeclared keys on other nodes, and the cluster supports that. */
   runsAtCoordinator(request: Request, { partitioned, keyspace }: ClusterView): boolean {
-    return partitioned && keyspace !== "private" && request.scope === Scope.Ring &&
+    return (partitioned || this.needsGuard?.(request) === true) && keyspace !== "private" &&
+      request.scope === Scope.Ring &&
       this.#protocol.spanning?.runsAtCoordinator(request, this.#partitioner) === true;
   }
 

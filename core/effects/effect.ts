@@ -48,6 +48,8 @@ export const CommandKind = {
   HandOver: 9,
   /** Replies with a `FenceReport`, for a move of a home (`Feature.Homes`). */
   Fence: 10,
+  /** Deletes the `awaited` key, which a follower's server has evicted, but not at its home (`Feature.Homes`). */
+  Discard: 11,
 } as const;
 export type CommandKind = typeof CommandKind[keyof typeof CommandKind];
 
@@ -83,6 +85,8 @@ export interface ClientCommand {
    * nodes.
    */
   readonly addsNoData?: boolean | undefined;
+  /** A `dc_one` read, which may use the keys of any home. This flag isn't sent to other nodes. */
+  readonly readsCopies?: boolean | undefined;
   /**
    * `bytes[start, end)` is one frame of the clients' protocol, as request parsers read it. A whole transaction is one
    * frame, too.
@@ -188,6 +192,7 @@ export function copyCommand(command: ClientCommand): ClientCommand {
     deadline,
     exceedsLimit,
     addsNoData: command.addsNoData,
+    readsCopies: command.readsCopies,
     sender: command.sender,
   };
 }

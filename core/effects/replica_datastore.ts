@@ -11,7 +11,7 @@ import type { EntryRange } from "./entry_codec.ts";
 import type { EpochStart, LogBase } from "./log_entry.ts";
 import type { MapStore } from "./map_store.ts";
 import type { DatastoreMemory, RangeMemory } from "./replica_memory.ts";
-import type { Reply } from "../pipeline/reply.ts";
+import type { Failure, Reply } from "../pipeline/reply.ts";
 import type { Request } from "../pipeline/request.ts";
 
 export interface ExecuteTask {
@@ -181,6 +181,18 @@ export interface DatastoreContent {
   readonly hasLog: boolean;
 }
 
+/** The keys whose home is another datacenter, or is changing (docs/internals/homes.md). */
+export interface AwayKeys {
+  readonly hasDatabaseRule: boolean;
+  has(key: Uint8Array, database: number): boolean;
+  /** The error for a request that uses the key without naming it; undefined if it may. */
+  refusalOf(key: Uint8Array, database: number): Failure | undefined;
+  /** The same for a script that empties or swaps databases. */
+  refusalWithin(databases: readonly number[] | "all"): Failure | undefined;
+  /** All rules of a database as prefixes, longest first. The last one is empty. */
+  prefixesIn(database: number): readonly { readonly prefix: Uint8Array; readonly isAway: boolean }[];
+}
+
 /** The keys that belong to a replica set. */
 export interface KeyRange {
   /** The 48-bit id of the replica set. */
@@ -195,6 +207,10 @@ export interface KeyRange {
   readonly allowsParts?: () => boolean;
   /** True if other datacenters have these keys, and no replica is known to be too old for `asExpired`. */
   readonly marksExpired?: boolean;
+  /** The keys that this node may not use, expire or evict, in any range. Undefined if there are none. */
+  readonly away?: AwayKeys | undefined;
+  /** True if the key's home is this datacenter, so that the others wait for its deletion when it expires. */
+  readonly isHomeOf?: (key: KeyName) => boolean;
   /** True if a keyspace event, which is borrowed, belongs in the entry of its write. */
   readonly logsEvent?: (event: Request) => boolean;
   /** Called for each keyspace event of an applied effect. True on a follower, whose primary has sent the real ones. */

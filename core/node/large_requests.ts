@@ -10,7 +10,7 @@ import type { Partitioner } from "../ring/partitioner.ts";
 const PLAIN_ARGS = 3;
 
 export interface LargeRequestsNode {
-  readonly coordinator: Pick<Coordinator, "cluster">;
+  readonly coordinator: Pick<Coordinator, "cluster" | "homes">;
   readonly partitioner: Pick<Partitioner, "tokenOf">;
   readonly logs: Pick<Replication, "stage">;
 }
@@ -20,13 +20,16 @@ export function prepareLarge(node: LargeRequestsNode, request: Request, session:
   const { topology, logs } = node.coordinator.cluster;
   const { bytes, keyArg, database } = request;
   const token = node.partitioner.tokenOf(bytes, request.argStart(keyArg), request.argEnd(keyArg), database);
-  const { id, local, learners = [] } = topology.replicaSetOf(token);
-  const replicas = [...local, ...learners].map((index) => topology.nodes[index]!);
+  const { id, local, remote, learners = [] } = topology.replicaSetOf(token);
+  const home = node.coordinator.homes?.routeOfKeys(request);
+  const replicas = home === undefined
+    ? [...local, ...learners].map((index) => topology.nodes[index]!)
+    : remote.flat().map((index) => topology.nodes[index]!).filter(({ datacenter }) => datacenter === home);
   // A transaction queues its commands. Its writes, those of a script, and those with options are rewritten.
   const isWrapped = session.localOnly || request.command.scripts !== undefined;
   const extra = { coordinator: isWrapped ? 1 : 0, primary: isWrapped ? 2 : request.argCount > PLAIN_ARGS ? 1 : 0 };
   const script = request.command.scripts === "run" ? request.command.name : undefined;
-  const stage = (value: Uint8Array) => node.logs.stage(value, logs[id], replicas, extra, script);
+  const stage = (value: Uint8Array) => node.logs.stage(value, logs[id], replicas, extra, script, home);
   const staged = Promise.all(valuesOf(request).map(stage));
   return staged.then((releases) => () => releases.forEach((release) => release()));
 }

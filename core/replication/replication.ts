@@ -272,7 +272,8 @@ export class Replication {
 
   /**
    * Gets `replicas` ready for a client's large value, as `StagedValues.stage` does. `log` is their log, if they have
-   * one. `extra` counts the copies that the request needs beyond those of a plain SET.
+   * one. `extra` counts the copies that the request needs beyond those of a plain SET. `home` is their datacenter, if
+   * it isn't this node's.
    */
   stage(
     bytes: Uint8Array,
@@ -280,10 +281,11 @@ export class Replication {
     replicas: readonly TopologyNode[],
     extra: { readonly coordinator: number; readonly primary: number },
     script?: string,
+    home?: string,
   ): Promise<() => void> {
     const { running } = this.#logs;
     const hasReplica = replicas.some(({ index }) => index === 0);
-    const primary = log === undefined ? undefined : running?.table.coordinatorOf(log)?.known.peer;
+    const primary = log === undefined ? undefined : running?.table.coordinatorOf(log, home)?.known.peer;
     const isSent = log !== undefined && this.version.allows(Feature.StagedValues);
     const peers = isSent ? replicas.filter(({ index }) => index !== 0).map(this.#peers.numberOf) : [];
     // A call to a server keeps its entry until the answer.

@@ -205,7 +205,7 @@ export class AutoRepair implements RepairStatus {
     const mayStandIn = remote.flat().every((node) => reportOf(this.#addressOf(node))?.repair !== undefined);
     const targets = {
       followers: others.some(({ node }) => local.includes(node)),
-      datacenters: others.some(({ node }) => !local.includes(node)) && conflicts.decides(mayStandIn),
+      datacenters: others.some(({ node }) => !local.includes(node)) && conflicts.decides(name, mayStandIn),
     };
     if (!targets.followers && !targets.datacenters) return NOT_PRIMARY;
     try {

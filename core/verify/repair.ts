@@ -1,7 +1,8 @@
 /**
  * Makes the replicas of a key equal.
  *
- * With `replication: ordered`, the value of the primary wins. It logs that value again, so all replicas receive it in
+ * With `replication: ordered`, the value of the primary wins, at the key's home if it has one.
+ * It logs that value again, so all replicas receive it in
  * log order, and no client's write is lost. Followers fetch a large value instead (refetch.ts).
  *
  * Without a log, the value that most replicas have is written to the others. If several are
@@ -80,7 +81,10 @@ export class Repair {
   }
   async #logAgain({ database, key }: KeyName, log: number): Promise<void> {
     const request = this.#copies.codec.logAgain(encodeLatin1(key));
-    await this.#copies.ask(new LogReceiver(this.#logs, log, Consistency.Quorum), 0, database, request);
+    const { router } = this.#logs;
+    const home = router.away?.has(encodeLatin1(key), database) ? router.homeOf!({ database, key }) : undefined;
+    const logs = home === undefined ? this.#logs : { ...this.#logs, router: router.to!(home) };
+    await this.#copies.ask(new LogReceiver(logs, log, Consistency.Quorum), 0, database, request);
   }
 }
 

@@ -27,7 +27,7 @@ function guarded(script: string, args: Args = [], flags: string = GuardFlag.Fina
     ...args.map((arg) => arg instanceof Uint8Array ? arg : String(arg)),
   );
   const guard = guardOf([protocol.effects.scripts.learn(request, 1)], protocol.table);
-  return ["EVAL", guard, ...guardArguments([request], () => 1, [], flags, placement)];
+  return ["EVAL", guard, ...guardArguments([request], () => 1, [], flags, { tags: placement })];
 }
 const STATE: readonly Args[] = [
   ["DEBUG", "DIGEST"],

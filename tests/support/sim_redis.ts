@@ -83,7 +83,9 @@ export class SimRedis {
     const random = new SeededRandom(1);
     this.#engine = new Engine({ path: ":memory:", clock, random, synchronous: "off", databases });
     this.#engine.expiry.onRemoved = (database, key) => {
-      for (const connection of this.#connections) if (connection.getsEvents) connection.writeExpired(database, key);
+      for (const connection of this.#connections) {
+        if (connection.getsEvents) connection.writeRemoved(database, key, "expired");
+      }
     };
     this.#executor = new RedisExecutor(
       this.#engine,
@@ -116,6 +118,15 @@ export class SimRedis {
     this.#connections.clear();
   }
 
+  /** Evicts a key of database 0, as a full server does. */
+  evict(key: string): void {
+    this.#engine.dataset(0).keyspace.delete(encode(key));
+    for (const connection of this.#connections) {
+      if (!connection.getsEvents) continue;
+      connection.writeRemoved(0, encode(key), "evicted");
+      connection.flush().catch(() => {});
+    }
+  }
   /** Closes the connections that get keyspace events. */
   dropSubscribers(): void {
     for (const { connection, getsEvents } of this.#connections) if (getsEvents) connection.close();
@@ -280,10 +291,10 @@ class ServedConnection {
     writer.push(3);
     for (const word of [encode("smessage"), message.arg(1), message.arg(2)]) writer.bulk(word);
   }
-  writeExpired(database: number, key: Uint8Array): void {
+  writeRemoved(database: number, key: Uint8Array, event: "expired" | "evicted"): void {
     const writer = new RespWriter(this.out, ReplyFormat.Resp3);
     writer.push(4);
-    for (const text of ["pmessage", "__keyevent@*__:expired", `__keyevent@${database}__:expired`]) {
+    for (const text of ["pmessage", `__keyevent@*__:${event}`, `__keyevent@${database}__:${event}`]) {
       writer.bulkText(text);
     }
     writer.bulk(key);

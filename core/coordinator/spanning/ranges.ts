@@ -61,6 +61,9 @@ export class Ranges implements SpanContext {
   get ranges(): readonly number[] {
     return this.#cluster.logs;
   }
+  get away(): SpanContext["away"] {
+    return this.#parts.router.away;
+  }
   get hasOneKeyspace(): boolean {
     return this.#cluster.keyspace === "whole";
   }

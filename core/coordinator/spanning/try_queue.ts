@@ -120,6 +120,10 @@ export class TryQueue {
     const { span } = this.#parts;
     return span.cluster().topology.replicaSetOf(span.partitioner.tokenOf(key, 0, key.length, database));
   }
+  /** True if a try at `owner` may use the key. */
+  #isAt(owner: ReplicaSet | undefined, key: Uint8Array, request: Request): boolean {
+    return this.#ownerOfKey(key, request) === owner && !this.#parts.scripts.away?.()?.has(key, request.database);
+  }
   /** Where the request is tried; undefined if it names keys of several owners. */
   #ownerOf({ request, hint, metKeys }: Entry): ReplicaSet | undefined {
     const { keys, planner, span } = this.#parts;
@@ -164,7 +168,7 @@ export class TryQueue {
     const keys = hasRollback || cluster.keyspace !== "whole"
       ? []
       : [...shared.flatMap(({ metKeys }) => metKeys), ...first.hint!.keys]
-        .filter((key) => this.#ownerOfKey(key, first.request) === owner);
+        .filter((key) => this.#isAt(owner, key, first.request));
     const built = codec.build(shared.map(({ request }) => request), { hasRollback, keys, scripts });
     planner.planPart(first.request, owner, this.#client.session, cluster, plan);
     if (built === undefined || (plan.action !== Action.Log && plan.action !== Action.One)) return false;
@@ -203,7 +207,7 @@ export class TryQueue {
   #undone(entry: Entry, key: Uint8Array | undefined): void {
     this.#parts.span.stats.undone_scripts++;
     const triesAgain = key !== undefined && entry.metKeys.push(key) <= MET_KEYS_MAX &&
-      this.#ownerOfKey(key, entry.request) === this.#ownerOf(entry);
+      this.#isAt(this.#ownerOf(entry), key, entry.request);
     // Without a log, a try ends the WATCH, so the transaction has to start the logs for the client's next one.
     if (triesAgain && this.#watchedKeys === undefined) return;
     entry.state = "undone";

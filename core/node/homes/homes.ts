@@ -24,7 +24,7 @@ const LATE_MS = 1_000;
 export interface HomesNode {
   readonly clock: Clock;
   readonly parts: { readonly protocol: Protocol };
-  readonly logs: Pick<Replication, "routing" | "useHomes" | "stateOf">;
+  readonly logs: Pick<Replication, "routing" | "router" | "useHomes" | "stateOf">;
   readonly coordinator: Pick<Coordinator, "homes">;
   readonly gate: Pick<RequestGate, "holdMoving">;
   readonly ring: { moveBlocked(): void };
@@ -35,7 +35,7 @@ export interface HomesNode {
 
 export class Homes {
   readonly #node: HomesNode;
-  readonly #planner: Pick<Planner, "levelOf">;
+  readonly #planner: Pick<Planner, "levelOf" | "needsGuard">;
   /** By name, with the removed ones. */
   #rules: ReadonlyMap<string, HomeRule> = new Map();
   /** By name: the times of the moves that have been announced, but haven't begun. Only clients follow them. */
@@ -46,7 +46,7 @@ export class Homes {
   table: HomeTable = new HomeTable([]);
   readonly #lateWrites = new Map<string, { count: number; at: number }>();
 
-  constructor(node: HomesNode, planner: Pick<Planner, "levelOf">) {
+  constructor(node: HomesNode, planner: Pick<Planner, "levelOf" | "needsGuard">) {
     this.#node = node;
     this.#planner = planner;
   }
@@ -124,6 +124,8 @@ export class Homes {
       levelOf: (request, session) => this.#planner.levelOf(request, session),
       awaitedBy: (rule) => homeMoves.awaitedBy(rule),
     });
+    this.#planner.needsGuard = routes &&
+      ((request) => !logs.router.allAreEmbedded() && routes.awayFrom(routes.routeOfKeys(request)) !== undefined);
     this.#abortWatches(former);
     const held = this.#findHeld();
     ring.moveBlocked();

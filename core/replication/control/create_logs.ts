@@ -14,6 +14,7 @@ import type { LogLinks } from "../messages/log_links.ts";
 import type { ReplicationOptions, ReplicationParts } from "./replication_parts.ts";
 import { reportClock, reportDiscarded } from "../running/reports/log_reports.ts";
 import { ProtocolLevel } from "../cluster/protocol_level.ts";
+import type { HomeHost } from "../replica/base/home_host.ts";
 import { RunningLogs } from "../running/running_logs.ts";
 import type { RunningLogsOptions } from "../running/options.ts";
 
@@ -23,6 +24,7 @@ export interface LogsOwner extends Pick<RunningLogsOptions, "sourceOf" | "allows
   readonly peers: LogPeers;
   readonly resyncThrottle: ResyncThrottle;
   isInService(): boolean;
+  homes(): HomeHost | undefined;
   /** True if a single log covers all keys of the datastore. */
   isWhole(): boolean;
   shareOf(log: number): number | undefined;
@@ -77,6 +79,13 @@ export function createRunningLogs(
         get marksExpired() {
           const understands = (peer: number) => (peers.levelOf(peer) ?? Infinity) >= ProtocolLevel.Detailed;
           return remote.length > 0 && remote.every(({ peer }) => understands(peer)) && replicas.every(understands);
+        },
+        get away() {
+          return owner.homes()?.awayFrom();
+        },
+        isHomeOf(key) {
+          const homes = owner.homes();
+          return homes?.homeOf(key) !== undefined && homes.servesKey(key);
         },
         owns: (key, database) => owns(id, key, database),
         contains: (key, database) => logOf(key, database) === id,

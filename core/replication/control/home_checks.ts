@@ -1,11 +1,12 @@
 /** Decides which requests the primaries of this node may run, by the rules for homes. */
+import { awayKeysBy } from "../../contracts/away_keys.ts";
 import type { HomeRule, HomeTable } from "../../contracts/homes.ts";
 import type { ClientCommand, KeyName } from "../../effects/effect.ts";
 import type { Entry } from "../../effects/log_entry.ts";
-import { ANY_KEY } from "../../effects/replica_datastore.ts";
+import { ANY_KEY, type AwayKeys } from "../../effects/replica_datastore.ts";
 import { HomeFinder, type RequestHome, TwoHomes } from "../../frontend/home_finder.ts";
 import type { Protocol, RequestParser } from "../../frontend/protocol.ts";
-import type { Request } from "../../pipeline/request.ts";
+import { type Request, Routing } from "../../pipeline/request.ts";
 import type { HomeHost } from "../replica/base/home_host.ts";
 
 export type HomeProtocol = Pick<Protocol, "findKeys" | "extentOf" | "createRequestParser">;
@@ -23,9 +24,11 @@ export class HomeChecks implements HomeHost {
   readonly #parts: HomeCheckParts;
   readonly #finder: HomeFinder;
   readonly #parser: RequestParser;
+  readonly #awayFrom: ReturnType<typeof awayKeysBy>;
 
   constructor(table: HomeTable, parts: HomeCheckParts) {
     this.#table = table;
+    this.#awayFrom = awayKeysBy(table);
     this.#parts = parts;
     this.#finder = new HomeFinder(parts.protocol);
     this.#parser = parts.protocol.createRequestParser({ maxRequestBytes: Infinity });
@@ -54,6 +57,23 @@ export class HomeChecks implements HomeHost {
   isMoving(key: KeyName): boolean {
     const rules = key.database === ANY_KEY.database ? this.#table.rules : [this.#table.ofName(key)];
     return rules.some((rule) => rule?.isMoving);
+  }
+
+  awayFrom(datacenter = this.#parts.datacenter()): AwayKeys | undefined {
+    return this.#awayFrom(datacenter);
+  }
+  homeOf(key: KeyName): string | undefined {
+    const rule = this.#table.ofName(key);
+    return rule === undefined || rule.isMoving ? undefined : rule.home!;
+  }
+  masterOf(key: KeyName): "here" | "away" | undefined {
+    const rule = this.#table.ofName(key);
+    if (rule === undefined || rule.isMoving || rule.skipped.length > 0) return undefined;
+    return this.#isHere(rule) ? "here" : "away";
+  }
+  mayUseOthers(command: ClientCommand): boolean {
+    const request = command.request ?? this.#parse(command);
+    return request?.command.routing === Routing.SameOwner;
   }
 
   onMerged(entries: readonly Entry[], datacenterOf: (entry: Entry) => string): void {

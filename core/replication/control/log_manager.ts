@@ -317,6 +317,7 @@ export class LogManager {
       logsEvent: this.#owner.logsEvent,
       allows: (feature) => this.#reconfigurator.version.allows(feature),
       isInService: () => this.#owner.isInService() && !this.#isCandidate,
+      homes: () => this.homes,
       isWhole: () => this.#ranges.isWhole && !this.#reconfigurator.hasOrphanedKeys,
       shareOf: (id) => this.#ranges.shares.get(id),
       logOf: (key, database) => this.#routing.ids[this.#routing.replicaSetOf(key, database).id]!,

@@ -2,8 +2,9 @@
  * Active expiry and eviction: finds the keys that a datastore must remove or has removed, so that their deletion is
  * replicated.
  */
-import { type ClientCommand, CommandKind, type KeyName } from "../../effects/effect.ts";
+import { type ClientCommand, CommandKind, emptyCommand, type KeyName } from "../../effects/effect.ts";
 import type { LogDatastore } from "../../effects/replica_datastore.ts";
+import type { HomeHost } from "../replica/base/home_host.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
 
 /** Maximum number of expired keys that are removed per call. */
@@ -16,6 +17,7 @@ const EXPIRED_KEYS = 250;
 export function findRemovals(
   datastore: LogDatastore,
   replicaOf: (key: KeyName) => Pick<LogReplica, "isPrimary" | "log" | "replicaSet"> | undefined,
+  homes?: Pick<HomeHost, "servesKey">,
 ): { readonly commands: readonly [KeyName, ClientCommand][]; readonly hasMore: boolean } {
   const commands: [KeyName, ClientCommand][] = [];
   // Expired keys that no command has accessed.
@@ -30,7 +32,12 @@ export function findRemovals(
   }
   // Keys that the primary itself has evicted are logged with its next command.
   for (const key of datastore.takeEvicted?.() ?? []) {
-    if (!replicaOf(key)?.isPrimary) commands.push([key, datastore.deleteCommand!(key)]);
+    if (replicaOf(key)?.isPrimary) continue;
+    const isAway = homes?.servesKey(key) === false;
+    commands.push([
+      key,
+      isAway ? { ...emptyCommand(CommandKind.Discard), awaited: [key] } : datastore.deleteCommand!(key),
+    ]);
   }
   return { commands, hasMore: expired.length >= EXPIRED_KEYS };
 }

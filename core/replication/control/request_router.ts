@@ -4,8 +4,9 @@
  */
 import { Feature } from "../../contracts/cluster_version.ts";
 import { Consistency } from "../../pipeline/consistency.ts";
-import { type ClientCommand, CommandKind, NO_CLIENT } from "../../effects/effect.ts";
+import { type ClientCommand, CommandKind, type KeyName, NO_CLIENT } from "../../effects/effect.ts";
 import type { RequestId } from "../../effects/log_entry.ts";
+import type { AwayKeys } from "../../effects/replica_datastore.ts";
 import { Failure, type ReplySink } from "../../pipeline/reply.ts";
 import type { Request } from "../../pipeline/request.ts";
 import type { TopologyNode } from "../../ring/topology.ts";
@@ -66,6 +67,13 @@ export class RequestRouter {
   /** Returns a router for the keys whose home is another datacenter. Their `dc_one` reads stay in this one. */
   to(home: string): RequestRouter {
     return new RequestRouter(this.#dependencies, this.#updateSoon, home);
+  }
+
+  get away(): AwayKeys | undefined {
+    return this.#logs.homes?.awayFrom(this.home);
+  }
+  homeOf(key: KeyName): string | undefined {
+    return this.#logs.homes?.homeOf(key);
   }
 
   /** Sends a non-blocking request to the primary of the log `id`, in a batch. The request is borrowed. */

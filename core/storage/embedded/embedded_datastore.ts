@@ -31,7 +31,7 @@ import { outOfMemory } from "./command_error.ts";
 import type { Engine } from "./engine.ts";
 import { ExpiryMode } from "./expiry.ts";
 import { LargeReads } from "./large_reads.ts";
-import type { LogDatastore } from "../../effects/replica_datastore.ts";
+import type { AwayKeys, LogDatastore } from "../../effects/replica_datastore.ts";
 import { ReplyBatch, ReplyTooLarge } from "./reply_batch.ts";
 import { SLOW_COST, SlowReads } from "./slow_reads.ts";
 import { CHECK_UNITS, type TimeBudget } from "../../system/time_budget.ts";
@@ -79,6 +79,8 @@ export interface Executor {
   expectArgument?(part: ArgumentPart): void;
   /** Set by the datastore: decides which keys a try may use. */
   ownsKey?: ((key: Uint8Array, database: number) => boolean) | undefined;
+  /** Set while a primary runs a request, which then can't use these keys without naming them. */
+  away?: AwayKeys | undefined;
   /** Adds the keys of the requests in `bytes[start, end)`, which aren't parsed yet. It may miss some, or add others. */
   findUpcomingKeys?(bytes: Uint8Array, start: number, end: number, keys: UpcomingKeys): void;
   /** Called while the disk is full or fails. Returns true if the request may add data and must not be executed. */

@@ -174,7 +174,7 @@ export class Eviction {
     if (evictableCount > 0 && this.#measuredAt !== seconds) {
       let [bytes, count] = [0, 0];
       this.search(SAMPLED_KEYS, (dataset, id) => {
-        bytes += memoryOf(dataset, id);
+        if (!dataset.keyspace.isAway(id)) bytes += memoryOf(dataset, id);
         count++;
         return true;
       });
@@ -252,7 +252,7 @@ export class Eviction {
         // It may have been removed or used since.
         const id = next.dataset.keyspace.peek(next.key);
         if (id === 0 || (this.#isVolatile && next.dataset.keyspace.expiresAt === 0)) continue;
-        if (this.rankOf(next.dataset, id) > next.rank) continue;
+        if (this.rankOf(next.dataset, id) > next.rank || next.dataset.keyspace.isAway(id)) continue;
         this.evict(next.dataset, id, this.scope, next.key);
         return true;
       }
@@ -303,6 +303,7 @@ export class Eviction {
   #sample(dataset: Dataset): void {
     const { keyspace, listing } = dataset;
     listing.sample(this.#parts.settings.values["maxmemory-samples"], this.#isVolatile, (id) => {
+      if (keyspace.isAway(id)) return;
       const rank = this.rankOf(dataset, id);
       const candidates = this.#candidates;
       if (candidates.length === CANDIDATES_MAX) {

@@ -7,6 +7,7 @@
  *     Hide      lookups don't find it, but it stays
  *     Ignore    it hasn't expired yet: a follower applies what the primary did before the deletion
  */
+import type { KeyRange } from "../../effects/replica_datastore.ts";
 import type { Clock } from "../../system/clock.ts";
 
 export const ExpiryMode = { Remove: 0, Hide: 1, Ignore: 2 } as const;
@@ -41,6 +42,8 @@ export class Expiry {
   onDropped: ((database: number, key: Uint8Array, fields?: readonly Uint8Array[]) => void) | undefined;
   /** The only fields of a hash that the running write can see; undefined if it may see all of them. */
   visibleFields: () => readonly Uint8Array[] | undefined = () => undefined;
+  /** Set while the engine has replicas. Only the home of a key expires and evicts it. */
+  homes: Pick<KeyRange, "away"> | undefined;
   readonly #clock: Clock;
   /** The time at which the clock is frozen; undefined while it runs. */
   #stoppedAt: number | undefined;

@@ -172,9 +172,10 @@ export class Keyspace {
     if (this.index.fields.nextExpiry(id) >= now) return id;
     const expired = this.index.fields.countExpired(id, now);
     const left = this.count - expired;
-    const removed = this.#hidesExpired ? 0 : this.#removeFields(id, now, expired);
+    const hides = this.#hidesExpired(id);
+    const removed = hides ? 0 : this.#removeFields(id, now, expired);
     if (left === 0) return this.clearResult();
-    if (removed === expired || !(usage.isReading || this.#hidesExpired)) return id;
+    if (removed === expired || !(usage.isReading || hides)) return id;
     this.index.fields.hide(id, now);
     this.count = left;
     return id;
@@ -211,14 +212,18 @@ export class Keyspace {
     return removed;
   }
 
-  get #hidesExpired(): boolean {
+  #hidesExpired(id: number): boolean {
     const { expiry, usage } = this.#parts;
-    return expiry.mode === ExpiryMode.Hide || (expiry.isPaused && usage.isReading);
+    return expiry.mode === ExpiryMode.Hide || (usage.isReading && (expiry.isPaused || this.isAway(id)));
+  }
+  /** True if the key's home is another datacenter, or is changing. */
+  isAway(id: number): boolean {
+    return this.#parts.expiry.homes?.away?.has(this.records.nameOf(id), this.#database) === true;
   }
 
   /** A lookup has found that the key has expired. `key`: its name. */
   #expire(id: number, key: Uint8Array): void {
-    if (this.#hidesExpired) return;
+    if (this.#hidesExpired(id)) return;
     const { onRemoved, onExpired, onDropped } = this.#parts.expiry;
     this.remove(id);
     this.#parts.expiry.expired++;

@@ -30,6 +30,8 @@ export class Call {
   /** Whether the write aborts the transactions that watch its key, if the engine's changes don't tell that. */
   isTouched: boolean | undefined = undefined;
   onEvent: ((kind: string, event: string, database: number, key: Uint8Array) => void) | undefined;
+  /** To be called with the keys that patterns name. Throws a CommandError if one has another home. */
+  checkKeys: ((keys: Iterable<Uint8Array>, database: number) => void) | undefined;
   #request!: Request;
   readonly #words = new WordCache();
   #bitBlocks: BitBlocks | undefined;

@@ -1,5 +1,6 @@
 import { MODULE_ADVICE, OF_MODULES } from "../commands/modules.ts";
 import { LOCKS_DATABASE } from "../../../core/effects/locks.ts";
+import type { AwayKeys } from "../../../core/effects/replica_datastore.ts";
 import { assert } from "../../../core/lib/assert.ts";
 import { ByteWriter, encode } from "../../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
@@ -40,7 +41,7 @@ import type { ScriptHost } from "./scripts/redis_library.ts";
 import { ReplyFormat, RespWriter } from "../wire/encode.ts";
 import { ScriptAttempt } from "./scripts/attempt.ts";
 import { countRequests, FLAGS_ARG, isTry, TryFlag, undoneError } from "../try_codec.ts";
-import { readOutage } from "../failures.ts";
+import { errorText, readOutage } from "../failures.ts";
 import { type Dialect, dialectOf } from "../dialect.ts";
 import { Dialects } from "./dialects.ts";
 import type { EngineHost } from "../../../core/contracts/engine_host.ts";
@@ -106,6 +107,7 @@ export class RedisExecutor implements Executor {
   /** Called for each denied command that hasn't ended its script. */
   onCaughtDenial: ((denial: ScriptDenial) => void) | undefined;
   ownsKey: Executor["ownsKey"];
+  away: AwayKeys | undefined;
   scriptHooks: ScriptHooks | undefined;
   readonly expectArgument: (part: ArgumentPart) => void;
   recorder: WriteRecorder | undefined;
@@ -144,6 +146,7 @@ export class RedisExecutor implements Executor {
   readonly #attempt = new ScriptAttempt();
   /** Set by `executeWithin`. */
   #limitMs = Infinity;
+  #checksHomes = false;
 
   /**
    * Adds the engine's commands that are newer than Redis 7.0 to the table of `protocol`. `logger` receives the output
@@ -169,6 +172,13 @@ export class RedisExecutor implements Executor {
       onChange: (key) => this.onChange?.(key),
     });
     this.#call.onEvent = this.#scriptCall.onEvent = this.#events.notify;
+    this.#call.checkKeys = this.#scriptCall.checkKeys = (keys, database) => {
+      const { away } = this;
+      const refusal = away && Iterator.from(keys).map((key) => away.refusalOf(key, database)).find(Boolean);
+      if (refusal === undefined) return;
+      if (this.#attempt.state === "running") this.#attempt.refuse(refusal, this.#running!.command.name);
+      throw new CommandError(errorText(refusal));
+    };
     engine.expiry.visibleFields = () => {
       const request = this.#running;
       if (request === undefined || !seesNamedFields.has(request.command.name)) return undefined;
@@ -247,7 +257,8 @@ export class RedisExecutor implements Executor {
       const isTransaction = request.command.byPrimary === "transaction";
       return writer.error(isTransaction ? `EXECABORT Transaction discarded because of: ${outOfMemory}` : outOfMemory);
     }
-    if (!isMissing && (this.#limitMs !== Infinity || isTry(request))) return this.#executeAttempt(request, watch);
+    const mayStop = this.#limitMs !== Infinity || this.#checksHomes;
+    if (!isMissing && (mayStop || isTry(request))) return this.#executeAttempt(request, watch);
     if (!isMissing && request.command.byPrimary === undefined) return this.#execute(this.#call, request);
     if (isMissing) writer.error(noSuchDatabase);
     else if (request.command.byPrimary === "transaction") this.#executeAll(request, watch);
@@ -264,11 +275,13 @@ export class RedisExecutor implements Executor {
     const [{ ownsKey }, start] = [this, out.length];
     this.ownsKey = owns;
     this.#limitMs = limitMs;
+    this.#checksHomes = this.away !== undefined;
     try {
       this.execute(request, request.replyFormat, out);
     } finally {
       this.ownsKey = ownsKey;
       this.#limitMs = Infinity;
+      this.#checksHomes = false;
     }
     return out.length > start;
   }
@@ -282,8 +295,12 @@ export class RedisExecutor implements Executor {
       if (request.command.byPrimary === undefined) this.#execute(this.#call, request);
       else this.#executeAll(request, watch);
       if (attempt.isStopped) {
-        assert(undo.rollBack(savepoint), "a request is stopped only while it can be undone");
+        const isUndone = undo.rollBack(savepoint);
+        assert(isUndone || attempt.state === "away", "a request that runs again has been undone");
         out.length = start;
+        if (attempt.state === "away") {
+          this.#call.out.error(errorText(attempt.refusal!) + (isUndone ? "" : "; its writes could not be undone"));
+        }
         if (attempt.state === "foreign") this.#call.out.error(undoneError(attempt.index, attempt.cause));
       } else if (attempt.flags?.includes(TryFlag.Single) && this.#engine.changeCount === changeCount) {
         this.#unwrapRefusal(out, start);
@@ -417,7 +434,8 @@ export class RedisExecutor implements Executor {
     const call = this.#scriptCall;
     const { undo } = this.#engine;
     if (this.#attempt.flags !== undefined) this.#attempt.check(request, this.ownsKey!, undo.isFull);
-    else if (undo.isFull) undo.keepAll();
+    if (this.#checksHomes && !this.#attempt.isStopped) this.#attempt.checkHomes(request, this.away!);
+    if (this.#attempt.flags === undefined && undo.isFull && !this.#attempt.isStopped) undo.keepAll();
     const canPostpone = this.#limitMs !== Infinity && this.#attempt.state === "running" && undo.isActive;
     if (canPostpone && request.mayBeSlow && this.costOf(request) > SLOW_COST) this.#attempt.state = "slow";
     if (this.#attempt.isStopped) return out.nil();

@@ -138,6 +138,8 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
       countKeys: (keys, counted) => this.#copies.countKeys(keys, counted),
       copyValues: (keys, copied) => this.#copies.copyKeys(keys, { copied, failed: () => copied(undefined) }),
       deletionOf,
+      homeOf: (name) =>
+        range.away?.has(encodeLatin1(name.key), name.database) ? "away" : range.isHomeOf?.(name) ? "here" : undefined,
       expiryOf: (effect) => codec.expiryOf(effect),
       keysOf: (effect) => parts.protocol.lateEffects!.keysOf(effect),
       mayFail: (effect) => codec.mayFail(effect),

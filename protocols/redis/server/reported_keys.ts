@@ -12,7 +12,7 @@
  * the key may have diverged from the log (deleted_keys.ts).
  */
 import { type ByteRange, decodeLatin1 } from "../../../core/lib/bytes.ts";
-import { type Effect, EffectKind, type KeyName } from "../../../core/effects/effect.ts";
+import { asExpired, type Effect, EffectKind, type KeyName } from "../../../core/effects/effect.ts";
 import { EffectList } from "../../../core/effects/effect_list.ts";
 import type { ExpiringKey } from "../../../core/effects/locks.ts";
 import type { Reply } from "../../../core/pipeline/reply.ts";
@@ -30,6 +30,8 @@ export interface ReportedKeysParts {
   /** Like `countKeys`, but asks for effects that give each of the keys the value that it has, or delete it. */
   copyValues(keys: readonly KeyName[], copied: (values: readonly Effect[] | undefined) => void): void;
   deletionOf(key: KeyName): Effect;
+  /** The key's home; undefined if it has none. A moving key is away. */
+  homeOf?(key: KeyName): "here" | "away" | undefined;
   /** When a key expires after an effect that overwrites it: Unix ms, Infinity for never, 0 if unknown. */
   expiryOf(effect: ByteRange): number;
   /** All keys that an effect reads or changes. */
@@ -126,7 +128,7 @@ export class ReportedKeys {
     this.#addDerived();
     if (this.#isPrimary && count > 0) return this.#copy();
     for (const key of this.#asked.values()) {
-      if (this.#isPrimary) this.#log(key, this.#parts.deletionOf(key));
+      if (this.#isPrimary) this.#log(key, this.#parts.deletionOf(key), true);
       else this.#compare(key, count > 0);
     }
     this.#answered();
@@ -182,12 +184,16 @@ export class ReportedKeys {
     this.#deleted.clear();
     this.#ask();
   }
-  #log(key: DeletedKey, effect: Effect): void {
+  #log(key: DeletedKey, effect: Effect, isMissing = false): void {
     const name = nameOf(key);
     // A newer write to the key is already logged, so its state must be queried again.
     if (this.#changed.has(name)) return this.#add(key);
     // In other datacenters the key expires, too. If it was written there since, that write takes precedence.
-    const own = key.isEvicted ? effect : { ...effect, kind: EffectKind.Exact };
+    let own: Effect = { ...effect, kind: EffectKind.Exact };
+    const home = this.#parts.homeOf?.(key);
+    if (key.isEvicted && home !== "away") own = effect;
+    // The embedded engine keeps its copy until the home's deletion arrives.
+    else if (isMissing && home === "here") own = asExpired(effect);
     this.#unlogged.set(name, { key, effect: own });
   }
   get hasUnlogged(): boolean {

@@ -2,13 +2,14 @@
  * A try in a datastore that has no rollback. The *guard* is a script that contains the client's scripts. It checks the
  * keys of each of their commands, saves what a write replaces, and puts that back if a key may be elsewhere.
  *
- *     EVAL guard KEYS... flags database braces [each list of `Neighbors`] (script [keys] [arguments])...
+ *     EVAL guard KEYS... flags database braces [each list of `Neighbors`] [homes] (script [keys] [arguments])...
  *
  * A list begins with its length. Scripts are numbered from 1; 0 stands for the command in the arguments. The guard
- * hashes no key: it accepts those in KEYS, and those that a prefix or a tag gives the same owner.
+ * hashes no key: it accepts those in KEYS, and those that a prefix or a tag gives the same owner. The first of
+ * `homes` that a key begins with, after its sign, refuses the key if that sign is a minus.
  */
-import type { KeyTags } from "../../../core/contracts/spanning.ts";
-import { decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
+import type { Neighbors, ScriptContext } from "../../../core/contracts/spanning.ts";
+import { concatBytes, decodeLatin1, encodeLatin1, NO_BYTES } from "../../../core/lib/bytes.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import type { Script } from "../effects/scripts.ts";
@@ -19,6 +20,7 @@ import { keyArgsOf, type Word, wordsOf } from "./commands.ts";
 import { GuardFlag, RUNTIME } from "./key_guard_runtime.ts";
 
 const FIRST_KEY = 3;
+const ALL_KEYS: Neighbors = { excluded: [], prefixes: [NO_BYTES], tags: [], excludedStems: [], stems: [] };
 
 /** The writes that have a rule for large keys: the command that measures the key, and the size up to which it is small. */
 const COUNTERS = [
@@ -74,18 +76,23 @@ export function guardArguments(
   numberOf: (command: Request) => number,
   others: readonly Uint8Array[],
   flags: string,
-  placement: KeyTags,
+  context: Pick<ScriptContext, "tags" | "away" | "hasOneRange">,
 ): Word[] {
   const { database } = commands[0]!;
+  const [placement, away] = [context.tags, context.away?.()];
+  const homes = (away?.prefixesIn(database) ?? [])
+    .map(({ prefix, isAway }) => concatBytes(encodeLatin1(isAway ? "-" : "+"), prefix));
   const list = (words: readonly Word[]) => [String(words.length), ...words];
   const keys = commands.flatMap((command) => keyArgsOf(command).args.map((arg) => command.arg(arg)));
-  const { excluded, prefixes, tags, excludedStems, stems } = placement.neighborsOf(keys.concat(others), database);
+  const { excluded, prefixes, tags, excludedStems, stems } = context.hasOneRange?.()
+    ? ALL_KEYS
+    : placement.neighborsOf(keys.concat(others), database);
   return [
     ...list(keys.length > 0 ? keys : others.slice(0, 1)),
-    flags + (placement.hasDatabaseRule ? GuardFlag.OneDatabase : ""),
+    flags + (placement.hasDatabaseRule || away?.hasDatabaseRule ? GuardFlag.OneDatabase : ""),
     String(database),
     placement.hashTag ?? "",
-    ...[excluded, prefixes, tags, excludedStems, stems].flatMap(list),
+    ...[excluded, prefixes, tags, excludedStems, stems, homes].flatMap(list),
     ...commands.flatMap((command) => {
       const number = numberOf(command);
       const end = number === 0 ? 0 : FIRST_KEY + numberAt(command, FIRST_KEY - 1);

@@ -30,12 +30,15 @@ local function list()
   cursor=cursor+#all+1
   return all
 end
-local excluded,prefixes,tags,excludedStems,stems=list(),list(),list(),list(),list()
+local excluded,prefixes,tags,excludedStems,stems,homes=list(),list(),list(),list(),list(),list()
 local own,resp,stopped,incomplete={},2
 for _,key in ipairs(KEYS) do own[key]=true end
 local function stop(cause) stopped=stopped or cause error({err='ERR the script is being undone'}) end
 local function begins(key,all) for _,prefix in ipairs(all) do if sub(key,1,#prefix)==prefix then return true end end end
 local function isOwn(key)
+  for _,rule in ipairs(homes) do
+    if sub(key,1,#rule-1)==sub(rule,2) then if sub(rule,1,1)=='-' then return false end break end
+  end
   if begins(key,excluded) then return false elseif begins(key,prefixes) then return true end
   local open=braces~='' and find(key,sub(braces,1,1),1,true)
   local close=open and find(key,sub(braces,2,2),open+1,true)

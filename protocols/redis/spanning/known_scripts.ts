@@ -180,7 +180,7 @@ export class KnownScripts {
     const numberOf = (command: Request) => 1 + scripts.indexOf(calls.get(command)!);
     return this.#inPlaceOf(first, [
       ...isByHash ? [`evalsha${suffix}`, guard.hash] : [`eval${suffix}`, guard.text],
-      ...guardArguments(commands, numberOf, others, flags, context.tags),
+      ...guardArguments(commands, numberOf, others, flags, context),
     ]);
   }
   #guardOf(scripts: readonly Script[]): Script {

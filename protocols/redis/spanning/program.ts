@@ -57,7 +57,7 @@ export interface ProgramParts {
   readonly limitMs: number;
   onCaughtDenial(denial: ScriptDenial): void;
   /** Returns undefined if the run has taken longer than `ms`. */
-  runOnCopies(work: ScratchWork, ms: number): ScratchResult | Problem | undefined;
+  runOnCopies(work: ScratchWork, ms: number): ScratchResult | Problem | Failure | undefined;
 }
 
 interface ProgramCall extends RuleCall {
@@ -199,6 +199,7 @@ function onCopies(
       take();
       work ??= {
         keys: fetched,
+        away: context.away,
         libraries: libraries && new ReplyCursor().begin(libraries()).value,
         changesLibraries,
         commands,
@@ -217,6 +218,7 @@ function onCopies(
     if (ran === undefined) return undefined;
     if (fetched.missingCount > 0) return { ...round(new Batch(ReplyFormat.Resp2)), asked: fetched.countReceivers() };
     if (ran instanceof Problem) return refusal(ran.text);
+    if (ran instanceof Failure) return ran;
     if (called !== undefined) scripts.learnLibraries(called.command, work.libraries!);
     ran.denials?.forEach(onCaughtDenial);
     if (ran.hasFlushed) context.onFlush();

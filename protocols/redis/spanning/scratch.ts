@@ -3,7 +3,8 @@
  * The result is their replies, and writes that do the same to the real keys.
  */
 import { ByteWriter, equalBytes, NO_BYTES } from "../../../core/lib/bytes.ts";
-import { type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
+import { type Failure, type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
+import type { AwayKeys } from "../../../core/effects/replica_datastore.ts";
 import type { ValueWriter } from "../../../core/pipeline/reply_writer.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import { NO_TOUCH } from "../../../core/pipeline/session.ts";
@@ -29,6 +30,7 @@ export interface ScratchCommand {
 }
 export interface ScratchWork {
   readonly keys: FetchedKeys;
+  readonly away?: AwayKeys | undefined;
   /** The payload of FUNCTION DUMP, if a command uses the libraries. */
   readonly libraries: Uint8Array | undefined;
   readonly changesLibraries: boolean;
@@ -88,7 +90,7 @@ export class Scratch {
   }
 
   /** Runs the commands. Returns a problem if they can't run on scratch copies, and undefined after `limitMs`. */
-  run(work: ScratchWork, limitMs: number, allowsDenied: boolean): ScratchResult | Problem | undefined {
+  run(work: ScratchWork, limitMs: number, allowsDenied: boolean): ScratchResult | Problem | Failure | undefined {
     const { engine, executor } = this.#parts;
     if (!this.#loadLibraries(work.libraries)) return new Problem("this node can't load the libraries of its server");
     this.#random = new SeededRandom(work.seed);
@@ -101,7 +103,7 @@ export class Scratch {
     try {
       if (work.changesLibraries) this.#libraries = NO_BYTES;
       const result = this.#run(work, engine.clock.now() + limitMs);
-      if (!work.changesLibraries || result === undefined || result instanceof Problem) return result;
+      if (!work.changesLibraries || result === undefined || !("writes" in result)) return result;
       const dump = this.#execute(resolvedRequest(this.#parts.table, ["FUNCTION", "DUMP"]));
       return { ...result, libraryChanges: libraryChanges(work.libraries!, new ReplyCursor().begin(dump).value) };
     } catch (error) {
@@ -124,11 +126,11 @@ export class Scratch {
     return kind !== ReplyKind.Error;
   }
   #run(
-    { keys, commands, replyFormat, countsReceivers }: ScratchWork,
+    { keys, away, commands, replyFormat, countsReceivers }: ScratchWork,
     deadline: number,
-  ): ScratchResult | Problem | undefined {
+  ): ScratchResult | Problem | Failure | undefined {
     const { executor, table } = this.#parts;
-    const run = executor.recorder = new ScratchRun(this.#parts, keys);
+    const run = executor.recorder = new ScratchRun(this.#parts, keys, away);
     const messages: Uint8Array[][] = [];
     executor.onMessage = (message) => void messages.push([0, 1, 2].map((arg) => message.arg(arg).slice()));
     const denials: ScriptDenial[] = [];
@@ -155,7 +157,7 @@ export class Scratch {
         : this.#execute(request);
     });
     if (isLate) return undefined;
-    if (run.refusal !== undefined) return new Problem(run.refusal);
+    if (run.refusal !== undefined) return typeof run.refusal === "string" ? new Problem(run.refusal) : run.refusal;
     return { replies, writes: run.writes, messages, denials, hasFlushed: run.hasFlushed };
   }
   #execute(request: Request): Reply {

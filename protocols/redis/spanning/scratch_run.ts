@@ -7,8 +7,9 @@ import { type Effect, EffectKind, type KeyName } from "../../../core/effects/eff
 import { SPANNED_KEYS_MAX } from "../../../core/contracts/spanning.ts";
 import { EffectList } from "../../../core/effects/effect_list.ts";
 import { ByteWriter, decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
-import { Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
-import { Access, type Request, Routing } from "../../../core/pipeline/request.ts";
+import type { AwayKeys } from "../../../core/effects/replica_datastore.ts";
+import { type Failure, Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
+import { Access, KeyList, type Request, Routing } from "../../../core/pipeline/request.ts";
 import type { WriteRecorder } from "../../../core/storage/embedded/embedded_datastore.ts";
 import type { Engine } from "../../../core/storage/embedded/engine.ts";
 import type { Random } from "../../../core/system/random.ts";
@@ -21,6 +22,7 @@ import { databasesRefusal } from "../effects/replica_requests.ts";
 import { KeyPattern } from "../engine/commands/sort.ts";
 import type { RedisExecutor } from "../engine/executor.ts";
 import { copyOf } from "../engine/replica/key_copies.ts";
+import { findHomeRefusal } from "../engine/scripts/attempt.ts";
 import { integerAt } from "../transaction_codec.ts";
 import { encodeCommands, resolvedRequest } from "../wire/build_request.ts";
 import { isResp3, ReplyFormat, RespWriter } from "../wire/encode.ts";
@@ -67,12 +69,14 @@ const [MISSING, UNREADABLE] = [Symbol("missing"), Symbol("unreadable")];
 
 export class ScratchRun implements AllKeys, WriteRecorder {
   /** Why the request can't run on copies. */
-  refusal: string | undefined;
+  refusal: string | Failure | undefined;
   hasFlushed = false;
   readonly databases: number;
   readonly random: Random;
   readonly #parts: RunParts;
   readonly #fetched: FetchedKeys;
+  readonly #away: AwayKeys | undefined;
+  readonly #keyList = new KeyList();
   /** The writes that make the same changes to the real keys. */
   readonly #writes: ScratchWrite[] = [];
   /** By `textOf`. A `listed` key is only known to exist; the engine has the state of the others. */
@@ -94,7 +98,8 @@ export class ScratchRun implements AllKeys, WriteRecorder {
   readonly #effects = new EffectList();
   #needs: Needs = Needs.Nothing;
 
-  constructor(parts: RunParts, fetched: FetchedKeys) {
+  constructor(parts: RunParts, fetched: FetchedKeys, away?: AwayKeys) {
+    this.#away = away;
     this.#parts = parts;
     this.#fetched = fetched;
     this.databases = parts.engine.databases;
@@ -113,6 +118,8 @@ export class ScratchRun implements AllKeys, WriteRecorder {
     if (this.#parts.datastore.find(name) === undefined) {
       return replyOf("-ERR Unknown Redis command called from script\r\n");
     }
+    const refusal = this.#away && findHomeRefusal(command, this.#away, this.#keyList);
+    if (refusal !== undefined) return this.#refuse(refusal);
     const keys = keysOf(command).filter(({ database }) => database < this.databases);
     const isOfDatastore = name === "info" || (OF_DATASTORE.test(name) && keys.length === 1);
     if (isOfDatastore && !isResp3(replyFormat) && !keys.some(this.#isWritten)) {
@@ -153,7 +160,7 @@ export class ScratchRun implements AllKeys, WriteRecorder {
     const turn = command.command.name.includes("rand") ? ++this.#randomReads : 0;
     return this.#fetched.read(name, wordsOf(command).map((word) => word.slice()), turn);
   }
-  #refuse(reason: string): Reply {
+  #refuse(reason: string | Failure): Reply {
     this.refusal ??= reason;
     return ENDED;
   }
@@ -231,6 +238,8 @@ export class ScratchRun implements AllKeys, WriteRecorder {
       .flatMap((pattern) =>
         elements.map((element) => ({ database, key: decodeLatin1(pattern.keyFor(encodeLatin1(element))) }))
       );
+    for (const { key } of names) this.refusal ??= this.#away?.refusalOf(encodeLatin1(key), database);
+    if (this.hasEnded) return;
     for (const name of names) this.#load(name, "sort pattern");
     this.#wantWhole(names.filter((name) => this.#isPartial(name)));
   }

@@ -121,14 +121,14 @@ export class Tries implements TryCodec {
    * True for a script or function that runs at its owner without a guard: its whole database is there, or it is a
    * function with a tag that calls a module, which can't run on copies.
    */
-  #stays(command: Request, { scripts: { tags } }: TryContext): boolean {
+  #stays(command: Request, { scripts: { tags, away } }: TryContext): boolean {
     const { commands, namesAll, countsReceivers } = this.#scripts.factsOf(command);
     const tag = findTag(command, tags);
     const leaves = commands.some(({ routing, namesDatabases, publishesTo }) =>
       routing === Routing.AllNodes || namesDatabases || (publishesTo !== undefined && countsReceivers)
     );
     if (tag === undefined || leaves) return false;
-    return (tag.length === 0 && namesAll) ||
+    return (tag.length === 0 && namesAll && away?.() === undefined) ||
       (command.command.name.startsWith("fcall") && commands.some(({ isLearned, row }) => isLearned && !row.run));
   }
 }

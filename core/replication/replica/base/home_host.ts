@@ -1,8 +1,20 @@
 /** What the logs of a node know of the homes of keys (docs/internals/homes.md). */
 import type { ClientCommand, KeyName } from "../../../effects/effect.ts";
 import type { Entry } from "../../../effects/log_entry.ts";
+import type { AwayKeys } from "../../../effects/replica_datastore.ts";
 
 export interface HomeHost {
+  /** What a datacenter may not use; by default, this node's. */
+  awayFrom(datacenter?: string): AwayKeys | undefined;
+  /** The key's home; undefined if it has none, or is moving. */
+  homeOf(key: KeyName): string | undefined;
+  /**
+   * Where the value is that wins every conflict. Undefined if the usual rules apply: the key has no home, is moving, or
+   * may have late writes from a forced move.
+   */
+  masterOf(key: KeyName): "here" | "away" | undefined;
+  /** False if the command, which is borrowed, uses only the keys that it names. */
+  mayUseOthers(command: ClientCommand): boolean;
   /** False if the command, which is borrowed, names a key that this datacenter may not use now. */
   serves(command: ClientCommand): boolean;
   /** False if the key has another home, or is moving. */

@@ -13,6 +13,8 @@
  * A key has *expired early* if it expired here before a change from another datacenter arrived, which may have renewed
  * it. Its value then has the lowest rank.
  *
+ * A key with a home always has the highest rank there, and other datacenters only ask for its value.
+ *
  * Below `Feature.RankedValues`, the first datacenter by name settles all keys. A key that expired early is first
  * requested from the datacenter that changed it.
  */
@@ -187,6 +189,8 @@ export class ConflictedKeys {
   /** Lowers the key's rank to `rank`, and makes it due within `ms`. Returns undefined if it isn't tracked. */
   #open(name: string, rank: number, ms: number): Unsettled | undefined {
     const { node } = this.#replica;
+    const master = this.#masterOf(name);
+    if (master !== undefined) rank = master === "here" ? Rank.Trusted : Math.min(rank, Rank.Unknown);
     let key = this.#unsettled.get(name);
     if (key === undefined) {
       if (!isClientKey(name)) return undefined;
@@ -196,6 +200,9 @@ export class ConflictedKeys {
     key.rank = Math.min(key.rank, rank);
     key.dueAt = Math.min(key.dueAt, Math.max(node.now + ms, this.#notBefore.get(name) ?? 0));
     return key;
+  }
+  #masterOf(name: string): "here" | "away" | undefined {
+    return this.#replica.node.homes?.masterOf(toKeyName(name));
   }
   /** Forgets the key's conflict, because it has the value of another datacenter. A request for it stays due. */
   #close(name: string): void {
@@ -248,11 +255,13 @@ export class ConflictedKeys {
 
   // ---- Repair
   /**
-   * True if this datacenter's values win in a repair: it is the first, or `mayStandIn` is set and all datacenters
-   * before it are down.
+   * True if this datacenter's value wins in a repair: it is the key's home. Without a home: it is the first, or
+   * `mayStandIn` is set and all datacenters before it are down.
    */
-  decides(mayStandIn: boolean): boolean {
-    const { replicaSet: { remote, datacenter: own }, node } = this.#replica;
+  decides(key: KeyName, mayStandIn: boolean): boolean {
+    const { replicaSet: { remote, datacenter: own }, node, node: { homes } } = this.#replica;
+    if (homes?.servesKey(key) === false) return false;
+    if (homes?.homeOf(key) !== undefined) return true;
     return this.#isFirst ||
       (mayStandIn && remote.every(({ datacenter, peer }) => datacenter > own || node.isDown(peer)));
   }
@@ -310,6 +319,7 @@ export class ConflictedKeys {
   }
   /** Sends the key's value if it is better than `bid`, and otherwise asks for a better one. */
   #answer(name: string, bid: Bid): void {
+    if (this.#masterOf(name) === "away") return;
     const asking = this.#requested.has(name) ? this.#unsettled.get(name) : undefined;
     // This datacenter's request is already on its way, so the other one knows.
     if (asking !== undefined && !beats(this.#bidOf(name), bid)) return void (asking.isOutbid = true);
@@ -322,6 +332,10 @@ export class ConflictedKeys {
   }
   /** True if the snapshot should replace this datacenter's value. Otherwise its sender gets that value. */
   #accepts(name: string, snapshot: Snapshot): boolean {
+    if (this.#masterOf(name) === "here") {
+      this.#open(name, Rank.Trusted, PAUSE);
+      return false;
+    }
     const last = this.#last.get(name);
     // Both senders make the same comparison, so the loser needs no answer.
     if (snapshot.isRanked && last !== undefined && !snapshot.version.has(last.id)) return beats(snapshot, last);

@@ -18,6 +18,8 @@
  * In the last three cases, and if this log has lost entries in a restart, the datacenter that is more certain to have
  * changed the key wins (claims.ts).
  *
+ * The home of a key keeps its value, unless it has lost data.
+ *
  * Other changes can't be merged with a value in timestamp order. A key that has such changes is treated as a conflict,
  * and settled afterwards (conflicted_keys.ts).
  *
@@ -49,6 +51,7 @@ import { VersionVector } from "../../log/version_vector.ts";
 interface ReceivingReplica extends SharedReplica {
   readonly primary: Pick<Primary, "append">;
   readonly datacenters: {
+    readonly isFilled: boolean;
     readonly conflicts: {
       copyEnded(): void;
       settle(name: string): void;
@@ -212,8 +215,11 @@ export class CopiedKeys {
     const kept: KeyName[] = [];
     const hasDropped = this.#hasDropped(version);
     const isFirst = replicaSet.datacenter < datacenter;
+    const hasAllOwn = datacenters.isFilled && version.ids.every((id) => !this.#isOwn(id) || log.has(id));
     for (const [i, copy] of message.copies.entries()) {
       const name = namesOf(copy)[0]!;
+      const master = node.homes?.masterOf(toKeyName(name));
+      if (master === "here" && hasAllOwn) continue;
       const [local, time] = [missing.times.of(name), message.times?.[i]];
       let winner = time === undefined ? Winner.Unknown : laterOverwrite(local, time, log, version);
       const isChanged = hasDropped && missing.times.hasLostChange(name);
@@ -232,7 +238,7 @@ export class CopiedKeys {
         losesChanges = isChangedTwice;
         keeps = isChanged && (!isChangedTwice || local.changedAt > time!.changedAt);
       } else {
-        if (isChangedTwice && !givesWay) {
+        if (isChangedTwice && !givesWay && master !== "away") {
           kept.push(toKeyName(name));
           this.#kept.add(name);
         }
@@ -241,7 +247,7 @@ export class CopiedKeys {
         keeps = lead === 0 ? !givesWay && keepsValue(isChanged, isChangedThere, isFirst) : lead > 0;
         losesChanges = givesWay && !keeps;
       }
-      if (keeps && losesChanges) datacenters.conflicts.settle(name);
+      if (keeps && (losesChanges || master === "away")) datacenters.conflicts.settle(name);
       if (keeps) continue;
       const shared = version.has(local) || isFlushed ? local.timestamp : 0;
       const changes = missing.changesOf(

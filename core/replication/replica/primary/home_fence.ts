@@ -6,7 +6,7 @@
  */
 import { BinaryReader, flag, list, struct } from "../../../lib/binary_codec.ts";
 import { ByteWriter } from "../../../lib/bytes.ts";
-import { CommandKind, type EntryId, StepKind } from "../../../effects/effect.ts";
+import { type ClientCommand, CommandKind, copyCommand, type EntryId, StepKind } from "../../../effects/effect.ts";
 import { Consistency } from "../../../pipeline/consistency.ts";
 import { entryId } from "../../../effects/log_codec.ts";
 import { datacenterOf } from "../../cluster/epochs.ts";
@@ -21,6 +21,12 @@ export function isAtHome({ level, command }: LogRequest, homes: HomeHost): boole
   if (step === undefined) return (kind === CommandKind.Read && level === Consistency.One) || homes.serves(command);
   // A transaction that has its locks may finish, because the fence waits for it. A lock on all keys names none.
   return step.keys.every((key) => homes.servesKey(key)) && (step.kind !== StepKind.Prepare || homes.serves(command));
+}
+
+/** The command for the datastore, which checks the keys that it doesn't name. */
+export function commandAtHome({ level, command }: LogRequest, homes: HomeHost): ClientCommand {
+  const isLocalRead = command.kind === CommandKind.Read && level === Consistency.One && command.step === undefined;
+  return isLocalRead && homes.mayUseOthers(command) ? { ...copyCommand(command), readsCopies: true } : command;
 }
 
 export interface FenceReport {

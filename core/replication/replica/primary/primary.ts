@@ -17,14 +17,14 @@ import { EntryFlags } from "../../../effects/entry_codec.ts";
 import type { Entry, RequestId } from "../../../effects/log_entry.ts";
 import { Reply, ReplyKind } from "../../../pipeline/reply.ts";
 import { BlockedRequests } from "./blocked_requests.ts";
-import { Copying } from "../base/datastore_link.ts";
+import { Applying, Copying } from "../base/datastore_link.ts";
 import { nameOf, textOf } from "../../log/entry_log.ts";
 import { TIMESTAMPS_PER_MS, wallTimeOf } from "../../log/hybrid_clock.ts";
 import { addPlaceholders, restartLog, timeOfPlaceholders } from "../../log/lost_entries.ts";
 import { Execution } from "./execution.ts";
 import { betterConnected, isTrusted, mayRelieve } from "../base/succession.ts";
 import { FlowControl } from "./flow_control.ts";
-import { type FencedReplica, isAtHome, reportFence } from "./home_fence.ts";
+import { commandAtHome, type FencedReplica, isAtHome, reportFence } from "./home_fence.ts";
 import { Followers } from "./followers.ts";
 import type { SharedReplica } from "../base/shared.ts";
 import type { LogRequest, Message, Outcome } from "../../messages/messages.ts";
@@ -264,7 +264,7 @@ export class Primary {
     }
     const call = this.#executions.shift() ?? new Execution(this);
     call.begin(from, request, this.#replica.node.locks?.sampler);
-    const { command } = request;
+    const command = homes === undefined ? request.command : commandAtHome(request, homes);
     this.#replica.datastore.followerRoom = this.#roomFor(request);
     this.#replica.datastore.execute(command.step === undefined ? command : this.transactions.commandFor(command), call);
     if (!call.isAnswered) call.keepRequest();
@@ -391,6 +391,7 @@ export class Primary {
     if (kind === CommandKind.CountCopies) return this.#countCopies(from, request);
     if (kind === CommandKind.HandOver) return this.#chooseSuccessor(from, request);
     if (kind === CommandKind.Fence) return this.#fence(from, request);
+    if (kind === CommandKind.Discard) return this.#discard(from, request);
     if (kind === CommandKind.Cancel) return this.#cancel(from, request);
     if (kind === CommandKind.Lock || kind === CommandKind.Step) {
       if (homes === undefined || isAtHome(request, homes)) return this.transactions.step(from, request);
@@ -440,6 +441,18 @@ export class Primary {
     const report = reportFence(this.#replica, this.transactions.lockedNames);
     this.#retried(request.id);
     this.replies.add(request.level, from, request, this.#replica.log.end, Reply.of(report), false);
+  }
+  #discard(from: number, request: LogRequest): void {
+    const { datastore, node: { keys, homes } } = this.#replica;
+    const key = request.command.awaited[0]!;
+    const kind = homes?.servesKey(key) === false ? EffectKind.Exact : EffectKind.Overwrite;
+    const deletion = EffectList.of([{ ...keys.deletionOf!(key), kind }]);
+    const applied = (isRefused: boolean) => {
+      if (!isRefused) this.logEvictions(deletion);
+      this.#retried(request.id);
+      this.replies.add(Consistency.One, from, request, this.#replica.log.end, noReply, true);
+    };
+    datastore.apply(deletion, new Applying(applied));
   }
   /** The election begins at the next heartbeat, after the reply has been sent. */
   #chooseSuccessor(from: number, request: LogRequest): void {

@@ -89,6 +89,7 @@ const WITHOUT_KEYS: ReadonlySet<CommandKind> = new Set([
   CommandKind.CountCopies,
   CommandKind.HandOver,
   CommandKind.Fence,
+  CommandKind.Discard,
 ]);
 const REFUSED: Outcome = { type: "refused" };
 const UNKNOWN: Outcome = { type: "unknown" };

@@ -8,12 +8,17 @@ import type { KeyIndex } from "./key_index.ts";
 /** Keys that one step of the sweep checks. */
 const SWEPT_KEYS = 32;
 
+/** The keys that one search for expired keys looks at. */
+const SEARCHED_MAX = 8192;
+
 export class BulkRemoval {
   readonly #keyspace: Keyspace;
   readonly #index: KeyIndex;
   readonly #records: KeyRecords;
   readonly #parts: KeyspaceParts;
   readonly #database: number;
+  /** Where `#searchExpired` continues. */
+  readonly #expiredCursor = { key: 0, hash: 0 };
 
   constructor(database: number, keyspace: Keyspace, parts: KeyspaceParts) {
     this.#keyspace = keyspace;
@@ -44,11 +49,31 @@ export class BulkRemoval {
   }
 
   // ---- Expired keys
-  /** Up to `limit` expired keys, and as many hashes with expired fields. */
+  /** Up to `limit` expired keys, and as many hashes with expired fields. Those of other homes are left out. */
   expiredKeys(limit: number): Uint8Array[] {
     const now = this.#parts.expiry.wall();
     const keys = this.#index.queue.before(now, limit).map((id) => this.#records.nameOf(id));
-    return [...keys, ...this.#index.hashesExpiringBefore(now, limit)];
+    const first = [...keys, ...this.#index.hashesExpiringBefore(now, limit)];
+    const away = this.#parts.expiry.homes?.away;
+    if (away === undefined) return first;
+    const isOwn = (key: Uint8Array) => !away.has(key, this.#database);
+    return first.length < limit || first.every(isOwn) ? first.filter(isOwn) : this.#searchExpired(now, limit, isOwn);
+  }
+  /** While a home is cut off, its expired keys stay at the front. So each call continues a pass over all keys. */
+  #searchExpired(now: number, limit: number, isOwn: (key: Uint8Array) => boolean): Uint8Array[] {
+    const [{ queue }, cursor] = [this.#index, this.#expiredCursor];
+    const keys: Uint8Array[] = [];
+    for (let left = Math.min(SEARCHED_MAX, queue.size); left > 0 && keys.length < limit; left--) {
+      cursor.key = cursor.key % queue.size + 1;
+      const key = queue.timeAt(cursor.key) < now ? this.#records.nameOf(queue.keyAt(cursor.key)) : undefined;
+      if (key !== undefined && isOwn(key)) keys.push(key);
+    }
+    const hashes = this.#index.hashesExpiringBefore(now, SEARCHED_MAX, cursor.hash);
+    const own = hashes.filter(isOwn);
+    // The keys that are returned will be removed, so the later ones move forward.
+    if (own.length <= limit) cursor.hash = hashes.length < SEARCHED_MAX ? 0 : cursor.hash + hashes.length - own.length;
+    else cursor.hash += hashes.indexOf(own[limit]!) - limit + 1;
+    return [...keys, ...own.slice(0, limit)];
   }
   /**
    * Removes up to `limit` expired keys, the next ones first, and expired fields of as many hashes. Returns the

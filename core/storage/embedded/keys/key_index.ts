@@ -75,8 +75,8 @@ export class KeyIndex {
     return this.#timedNames.size(this.#expiringHashes);
   }
   /** The names of up to `limit` hashes with a field that expires before `now`. */
-  hashesExpiringBefore(now: number, limit: number): Uint8Array[] {
-    return this.#timedNames.before(this.#expiringHashes, now, limit);
+  hashesExpiringBefore(now: number, limit: number, skipped = 0): Uint8Array[] {
+    return this.#timedNames.before(this.#expiringHashes, now, limit, skipped);
   }
 
   // ---- One key

@@ -28,11 +28,11 @@ export class TimedNames {
     return set === 0 ? 0 : this.#sets.rankOfScore(set, time, false);
   }
   /** Copies of up to `limit` names that expire before `time`, the next ones first. */
-  before(set: number, time: number, limit: number): Uint8Array[] {
-    const length = Math.min(limit, this.countBefore(set, time));
+  before(set: number, time: number, limit: number, skipped = 0): Uint8Array[] {
+    const length = Math.min(limit, this.countBefore(set, time) - skipped);
     if (length <= 0) return [];
     const sets = this.#sets;
-    sets.read(set, 0);
+    sets.read(set, skipped);
     return Array.from({ length }, () => sets.name(set, sets.next()).view().slice());
   }
 

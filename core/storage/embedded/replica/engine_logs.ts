@@ -80,6 +80,7 @@ export abstract class EngineLogs implements EmbeddedReplicas {
     this.hasReplicas = true;
     if (engine.file !== undefined) this.storedLogs = [...new Set([...this.storedLogs, range.replicaSet])];
     engine.expiry.mode = ExpiryMode.Hide;
+    engine.expiry.homes = range;
     return this.createReplica(range);
   }
   protected abstract createReplica(range: KeyRange): ReplicaDatastore;
@@ -122,6 +123,7 @@ export abstract class EngineLogs implements EmbeddedReplicas {
     this.hasReplicas = false;
     this.memory.setPeerLimit(Infinity);
     expiry.mode = ExpiryMode.Remove;
+    expiry.homes = undefined;
   }
 
   findExpired(limit: number): readonly KeyName[] {

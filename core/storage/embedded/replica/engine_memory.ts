@@ -138,6 +138,6 @@ export class EngineRangeMemory implements RangeMemory, EvictionScope {
     return Math.min(Math.floor(scale * this.#engine.eviction.rankOf(dataset, id)), Number.MAX_SAFE_INTEGER);
   }
   #owns({ keyspace, number }: Dataset, id: number): boolean {
-    return this.#range.owns(keyspace.records.nameOf(id), number);
+    return this.#range.owns(keyspace.records.nameOf(id), number) && !keyspace.isAway(id);
   }
 }

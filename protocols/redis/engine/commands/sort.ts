@@ -134,8 +134,17 @@ function run(call: Call, allowStore: boolean): void {
     readElements(dataset, id, options.descending ? count - end : from, length, elements);
     page = Array.from({ length }, (_, i) => options.descending ? length - 1 - i : i);
   }
+  call.checkKeys?.(keysOfPatterns(elements, options), dataset.number);
   if (options.storeArg !== 0) store(call, elements, page, options);
   else write(call, elements, page, options);
+}
+
+function* keysOfPatterns(elements: ByteList, { by, get }: SortOptions): Iterable<Uint8Array> {
+  for (const pattern of [by, ...get]) {
+    for (let i = 0; pattern?.hasStar && i < elements.length; i++) {
+      yield pattern.keyFor(elements.bytes.subarray(elements.startOf(i), elements.startOf(i + 1)));
+    }
+  }
 }
 
 /** Reads a range of the list or sorted set that was found last, or a whole set. */

@@ -189,6 +189,7 @@ export class EmbeddedReplica extends EngineReplica {
     expiry.onRemoved = this.#onExpired;
     expiry.onFieldsRemoved = this.#onFieldsExpired;
     eviction.scope = this.memory;
+    if (!command.readsCopies) this.#parts.executor.away = this.#range.away;
     this.#parts.executor.logsMessage = command.kind === CommandKind.Read ? this.#logsEvent : this.#logsMessage;
     // The first run of a postponed script may have evicted keys.
     if (!this.#isAnnounced) this.#effects.clear();
@@ -207,7 +208,7 @@ export class EmbeddedReplica extends EngineReplica {
       expiry.mode = ExpiryMode.Hide;
       expiry.stopAt(undefined);
       expiry.onRemoved = expiry.onFieldsRemoved = undefined;
-      eviction.scope = undefined;
+      eviction.scope = this.#parts.executor.away = undefined;
       eviction.isExempt = false;
       engine.followerRoom = Infinity;
       this.#parts.executor.witness = this.#witness = undefined;
@@ -473,7 +474,9 @@ export class EmbeddedReplica extends EngineReplica {
     this.#takeReply(request);
   }
   #read(request: Request): void {
-    if (request.command.scripts === "run") this.#runScripts(request);
+    const { executor, effects } = this.#parts;
+    const isChecked = executor.away !== undefined && effects.runsScript(request);
+    if (request.command.scripts === "run" || isChecked) this.#runScripts(request);
     else this.#run(request);
   }
   /** Scripts that take long without an announced pause are undone, and postponed. */

@@ -2,9 +2,13 @@
  * Decides when a request with scripts has to be ended and undone as a whole:
  *
  *     a try (try_codec.ts)          meets a key of another owner, or a command for all keys
+ *     any request                   meets a key of another home (docs/internals/homes.md)
  *     a request with a short limit  takes longer, so that peers have to be told before it runs again
  */
 import { decodeLatin1 } from "../../../../core/lib/bytes.ts";
+import type { AwayKeys } from "../../../../core/effects/replica_datastore.ts";
+import { isFlush, swappedBy } from "../../../../core/pipeline/flushes.ts";
+import type { Failure } from "../../../../core/pipeline/reply.ts";
 import { KeyList, type Request, Routing } from "../../../../core/pipeline/request.ts";
 import { findKeys } from "../../commands/multi_key.ts";
 import { otherDatabaseOf } from "../../databases.ts";
@@ -25,8 +29,9 @@ export function pauseMsOf(engine: Engine | undefined): number {
 type Owns = (key: Uint8Array, database: number) => boolean;
 
 export class ScriptAttempt {
-  /** `foreign`: a try has met `cause`. `slow`: the short limit has passed. */
-  state: "idle" | "running" | "foreign" | "slow" = "idle";
+  /** `foreign`: a try has met `cause`. `slow`: the short limit has passed. `away`: see `refusal`. */
+  state: "idle" | "running" | "foreign" | "slow" | "away" = "idle";
+  refusal: Failure | undefined;
   /** A key, or the name of a command. */
   cause: Uint8Array | string = "";
   /** The index of the running command, in a transaction. */
@@ -49,7 +54,19 @@ export class ScriptAttempt {
     this.deadline = Infinity;
   }
   get isStopped(): boolean {
-    return this.state === "foreign" || this.state === "slow";
+    return this.state === "foreign" || this.state === "slow" || this.state === "away";
+  }
+
+  /** Checks the homes of the keys of a script's command. */
+  checkHomes(request: Request, away: AwayKeys): void {
+    const refusal = findHomeRefusal(request, away, this.#keys);
+    if (refusal !== undefined) this.refuse(refusal, request.command.name);
+  }
+  /** Other requests may share a try, so only the run on copies that follows it gives the error. */
+  refuse(refusal: Failure, command: string): void {
+    this.state = this.flags === undefined ? "away" : "foreign";
+    this.cause = command.toUpperCase();
+    this.refusal = refusal;
   }
 
   /** Checks a command of a script in a try. `isLast`: its changes couldn't be undone. */
@@ -74,4 +91,25 @@ export class ScriptAttempt {
     }
     return undefined;
   }
+}
+
+/** The error for a script's command that names a key of another home, or empties its database. `keys` is scratch space. */
+export function findHomeRefusal(request: Request, away: AwayKeys, keys: KeyList): Failure | undefined {
+  const { database, command, command: { name, routing, namesDatabases, publishesTo } } = request;
+  if (publishesTo !== undefined) return undefined;
+  if (isFlush(command)) {
+    const swapped = swappedBy(request);
+    if (name === "swapdb" && swapped.length === 0) return undefined;
+    return away.refusalWithin(name === "flushdb" ? [database] : name === "swapdb" ? swapped : "all");
+  }
+  keys.clear();
+  if (routing === Routing.Owner) keys.add(request.keyArg);
+  else findKeys(request, keys);
+  const other = namesDatabases ? otherDatabaseOf(request) : undefined;
+  for (let i = 0; i < keys.count; i++) {
+    const key = request.arg(keys.args[i]!);
+    const refusal = away.refusalOf(key, database) ?? (other === undefined ? undefined : away.refusalOf(key, other));
+    if (refusal !== undefined) return refusal;
+  }
+  return undefined;
 }

@@ -395,7 +395,7 @@ for (const [name, datacenter, mayStandIn, down, decides] of deciders) {
   Deno.test(`ConflictedKeys.decides() is ${decides} for ${name}`, () => {
     const { replica, conflicts } = setUp(datacenter, 3);
     for (const peer of down) replica.node.down.add(peer);
-    assertEquals(conflicts.decides(mayStandIn), decides);
+    assertEquals(conflicts.decides({ database: 0, key: "k" }, mayStandIn), decides);
   });
 }
 

@@ -8,7 +8,7 @@ import { A, B, effectOf, idsOf, TestReplica, textsOf } from "./test_replica.ts";
 type Copied = Message & { type: "copied" };
 
 /** Datacenter A or B, which receives the key `k` from the other one. */
-function setUp(datacenter = A) {
+function setUp(datacenter = A, isFilled = true) {
   const replica = new TestReplica(datacenter, 3);
   const { log } = replica;
   const calls: string[] = [];
@@ -19,7 +19,7 @@ function setUp(datacenter = A) {
     settle: (name: string) => void calls.push(`settle ${name}`),
     copied: (name: string, from: number) => void calls.push(`copied ${name} from ${from}`),
   };
-  const copied = new CopiedKeys(replica.with(() => ({ conflicts })));
+  const copied = new CopiedKeys(replica.with(() => ({ conflicts, isFilled })));
   /** Returns what was applied, what was logged as effects and as operations, and the calls that were made. */
   function take(changes: Partial<Copied> = {}, from = datacenter === A ? 10 : 0) {
     const { end } = log;
@@ -77,6 +77,22 @@ for (const [datacenter, here, there, winner] of winners) {
     assertEquals([applied, logged], [winner === "received" ? "VALUE k" : "", LOGGED[winner]]);
   });
 }
+
+Deno.test("CopiedKeys.take() keeps the value of a key's home, unless that has lost data", () => {
+  const cases = [[true, "", ""], [false, "", "VALUE k"], [true, "A1:5", "VALUE k"]] as const;
+  for (const [isFilled, version, applied] of cases) {
+    const { replica, take } = setUp(A, isFilled);
+    Object.assign(replica.node, { homes: { masterOf: () => "here" } });
+    assertEquals(take({ version: version === "" ? [] : idsOf(version) }).applied, applied);
+  }
+});
+
+Deno.test("CopiedKeys.take() outside a key's home asks for its value, and never logs its own", () => {
+  const { replica, take, dropWrite } = setUp(B);
+  Object.assign(replica.node, { homes: { masterOf: () => "away" } });
+  dropWrite("SET k");
+  assertEquals(take(), { applied: "", logged: [], calls: ["settle 0:k", "done"] });
+});
 
 /** The time of a value that is based on the sender's first entry. All arguments are in ms. */
 function timeOf(ms: number, { bound = 0, changed = ms } = {}) {

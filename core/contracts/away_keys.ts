@@ -1,0 +1,67 @@
+/** The keys that one datacenter may not use, expire or evict, by the rules for homes (docs/internals/homes.md). */
+import { LOCKS_DATABASE } from "../effects/locks.ts";
+import type { AwayKeys } from "../effects/replica_datastore.ts";
+import { decode, encodeLatin1 } from "../lib/bytes.ts";
+import { Failure, FailureKind } from "../pipeline/reply.ts";
+import { describeKeys, type HomeRule, type HomeTable } from "./homes.ts";
+
+/** An error names at most this much of a key. */
+const NAMED_BYTES_MAX = 256;
+
+/** Returns a function that gives a datacenter's `AwayKeys`, or undefined if it is the only home. */
+export function awayKeysBy(table: HomeTable): (datacenter: string) => AwayKeys | undefined {
+  const known = new Map<string, AwayKeys | undefined>();
+  return (datacenter) => {
+    if (!known.has(datacenter)) {
+      const away = new AwayKeysOf(table, datacenter);
+      known.set(datacenter, away.isEmpty ? undefined : away);
+    }
+    return known.get(datacenter);
+  };
+}
+
+class AwayKeysOf implements AwayKeys {
+  readonly #table: HomeTable;
+  readonly #datacenter: string;
+
+  constructor(table: HomeTable, datacenter: string) {
+    this.#table = table;
+    this.#datacenter = datacenter;
+  }
+
+  readonly #isAway = (rule: HomeRule | undefined): rule is HomeRule =>
+    rule !== undefined && (rule.isMoving || rule.home !== this.#datacenter);
+
+  get isEmpty(): boolean {
+    return !this.#table.rules.some(this.#isAway);
+  }
+  has(key: Uint8Array, database: number): boolean {
+    return database !== LOCKS_DATABASE && this.#isAway(this.#table.ofKey(key, 0, key.length, database));
+  }
+  refusalOf(key: Uint8Array, database: number): Failure | undefined {
+    if (!this.has(key, database)) return undefined;
+    const name = JSON.stringify(decode(key.subarray(0, NAMED_BYTES_MAX)));
+    return this.#refusal(`uses the undeclared key ${name}`, this.#table.ofKey(key, 0, key.length, database)!);
+  }
+  refusalWithin(databases: readonly number[] | "all"): Failure | undefined {
+    const rule = this.#table.within(databases).find(this.#isAway);
+    return rule && this.#refusal(`would change ${describeKeys(rule.keys)}`, rule);
+  }
+  #refusal(use: string, { home, isMoving }: HomeRule): Failure {
+    if (isMoving) return new Failure(FailureKind.State, "Dynomite", `The request ${use}, whose home is changing`);
+    const text = `The request runs in ${this.#datacenter}, but ${use}, whose home is ${home}; ` +
+      "declare a key of that home, and use no keys of other homes";
+    return new Failure(FailureKind.Keys, "Dynomite", text);
+  }
+
+  get hasDatabaseRule(): boolean {
+    return this.#table.hasDatabaseRule;
+  }
+  prefixesIn(database: number): ReturnType<AwayKeys["prefixesIn"]> {
+    const prefixes = this.#table.rules.flatMap((rule) =>
+      rule.keys.type === "prefix" ? { prefix: encodeLatin1(rule.keys.prefix), isAway: this.#isAway(rule) } : []
+    );
+    const rest = { prefix: new Uint8Array(), isAway: this.#isAway(this.#table.ofDatabase(database)) };
+    return [...prefixes.sort((a, b) => b.prefix.length - a.prefix.length), rest];
+  }
+}
