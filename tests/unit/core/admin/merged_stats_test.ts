@@ -44,3 +44,11 @@ Deno.test("MergedMetrics keeps counters from falling while a worker is silent, a
   metrics.onRestart(2);
   assertEquals(merge(answer(1, 11), answer(2, 1)), [32, 12, 0, 1]);
 });
+
+Deno.test("MergedMetrics doesn't add the gauges that each worker has for the whole cluster", () => {
+  const names = ["dynomite_home_rules", "dynomite_datacenter_behind", "dynomite_datacenter_backlog_bytes"];
+  const out = new MetricsText();
+  for (const name of names) out.family(name, "gauge", "The same at each worker.").add(1);
+  const families = parseMetrics(new MergedMetrics(2).merge([1, 2].map((number) => ({ number, body: out.toString() }))));
+  assertEquals(names.map((name) => valueOf(families, name)), [1, 1, 1]);
+});
