@@ -248,6 +248,10 @@ export interface AdminNode extends NodeView {
   /** Describes the problem if peers can't connect to this node. */
   readonly reachability: { readonly problem: string | undefined };
   readonly logs: {
+    /** `datacenter` is the one whose logs this node uses. */
+    readonly routing: { readonly datacenter: string };
+    /** "absent": the datacenter has no replicas. "down": this node reaches none of them. */
+    stateOf(datacenter: string): "up" | "down" | "absent";
     readonly version: {
       readonly current: Version;
       readonly status: UpgradeStatus;

@@ -29,7 +29,7 @@ const gauges: readonly Gauge[] = [
   ["unsettled_keys", "Keys that may differ from a datacenter because of conflicts.", ({ settling }) => settling?.keys],
 ];
 
-export function writeDatacenters({ topology, datacenters }: AdminNode, out: MetricsText): void {
+export function writeDatacenters({ topology, datacenters, homes: { rules } }: AdminNode, out: MetricsText): void {
   const { statuses, figures, settling } = datacenters;
   const others = topology.datacenters.filter(({ name }) => name !== topology.local.datacenter).map(({ name }) => ({
     name,
@@ -49,4 +49,7 @@ export function writeDatacenters({ topology, datacenters }: AdminNode, out: Metr
     "Conflicts between datacenters at this node's primaries.",
   )
     .add(settling?.conflicts ?? 0);
+  out.family("dynomite_home_rules", "gauge", "Rules that give keys a home.").add(rules.length);
+  out.family("dynomite_home_rules_moving", "gauge", "Rules whose home is changing, so that their keys aren't served.")
+    .add(rules.filter(({ isMoving }) => isMoving).length);
 }

@@ -4,19 +4,23 @@ import type { TopologyBody } from "../reports/admin_bodies.ts";
 import type { Extent } from "../reports/insight.ts";
 import { slowEntryJson } from "../stats/slow_log.ts";
 import { describeTopology, ringOf } from "./cluster.ts";
+import { noticesOfHomes } from "./home_notices.ts";
 import { json } from "./responses.ts";
 import { findCapacity } from "./ring.ts";
 import type { AdminCall } from "./router.ts";
 import { judge } from "./verdict.ts";
 
 export function topologyOf({ node, joined }: AdminCall): TopologyBody {
+  const homes = new Set(node.homes.rules.flatMap(({ home }) => home ?? []));
+  const notices = joined && [...joined.notices(), ...noticesOfHomes(node)];
   return {
     protocol: node.parts.protocol.name,
     copies: joined?.copies,
     cluster_version: formatVersion(node.logs.version.current),
     backup_age_ms: node.settings.backup.ageMs ?? null,
     backup_fault_ages_ms: node.settings.backup.faultAgesMs,
-    ...describeTopology(ringOf(node, joined?.notices()), node.options.hash, node.options.hashTag),
+    ...homes.size > 0 && { homes: [...homes].sort() },
+    ...describeTopology(ringOf(node, notices), node.options.hash, node.options.hashTag),
   };
 }
 

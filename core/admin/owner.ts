@@ -3,9 +3,11 @@ import type { OwnerBody } from "../reports/admin_bodies.ts";
 import { Consistency, consistencyNames } from "../pipeline/consistency.ts";
 import { Access } from "../pipeline/request.ts";
 import { describeAutomatic } from "../contracts/automatic_groups.ts";
+import { describeKeys, type HomeRule, HomeTable } from "../contracts/homes.ts";
 import { owningTokenOf } from "../contracts/key_groups.ts";
 import type { AdminNode, RingNode } from "./admin_node.ts";
 import type { RingView } from "./cluster.ts";
+import { findProblem } from "./home_notices.ts";
 import { badValue, json, parseInteger, text } from "./responses.ts";
 
 const DATABASE_MAX = 1023;
@@ -14,6 +16,17 @@ const DATABASE_MAX = 1023;
 export interface KeyRules extends Pick<AdminNode, "levels" | "partitioner"> {
   readonly options: Pick<AdminNode["options"], "hash">;
   readonly insight: Pick<AdminNode["insight"], "planKey">;
+  /** The key's rule, and why its requests fail. Undefined if it has no home. */
+  homeOf?(key: Uint8Array, database: number): { rule: HomeRule; problem: string | undefined } | undefined;
+}
+
+export function keyRulesOf(node: AdminNode): KeyRules {
+  const { levels, partitioner, options, insight, homes } = node;
+  const homeOf: KeyRules["homeOf"] = (key, database) => {
+    const rule = new HomeTable(homes.rules).ofKey(key, 0, key.length, database);
+    return rule && { rule, problem: findProblem(rule, node)?.reason };
+  };
+  return { levels, partitioner, options, insight, homeOf };
 }
 
 /** `encoding=base64` is for binary keys. */
@@ -52,8 +65,17 @@ export function describeOwners(key: Uint8Array, { topology, stateOf, logs }: Rin
     const tokens = [...ringOf.get(node)!.tokens];
     return tokens.find((own) => own >= token) ?? tokens[0]!;
   };
-  const reads = rules.insight.planKey(key, Access.Read, database);
-  const writes = rules.insight.planKey(key, Access.Write, database);
+  const { rule, problem } = rules.homeOf?.(key, database) ?? {};
+  const planOf = (access: Access) => {
+    const { nodes, needed, failure } = rules.insight.planKey(key, access, database);
+    const isAtHome = rule !== undefined && (access === Access.Write || rules.levels.read !== Consistency.One);
+    const there = nearest.filter((index) => topology.nodes[index]!.datacenter === rule?.home);
+    if (!isAtHome || nodes.some((index) => there.includes(index))) {
+      return { nodes, needed, problem: (isAtHome ? problem : undefined) ?? failure?.toString() };
+    }
+    return { nodes: there, needed, problem };
+  };
+  const [reads, writes] = [planOf(Access.Read), planOf(Access.Write)];
   const tag = rules.partitioner.tagOf(key, database);
   const group = rules.partitioner.automaticGroupOf(key, database);
   const part = tag === undefined ? "" : tag.length > 0 ? "'s hash tag" : "'s database";
@@ -79,14 +101,15 @@ export function describeOwners(key: Uint8Array, { topology, stateOf, logs }: Rin
         read_order: position < 0 ? null : position + 1,
       };
     }),
+    ...rule?.home && { home: rule.home },
     reads: reads.nodes.map((index) => topology.nodes[index]!.name),
-    read_problem: reads.failure?.toString() ?? null,
-    write_problem: writes.failure?.toString() ?? null,
-    why: explain(origin, primaries !== undefined, reads.needed, rules),
+    read_problem: reads.problem ?? null,
+    write_problem: writes.problem ?? null,
+    why: explain(origin, primaries !== undefined, reads.needed, rules, rule),
   };
 }
 
-function explain(origin: string, hasPrimary: boolean, needed: number, { levels }: KeyRules): string {
+function explain(origin: string, hasPrimary: boolean, needed: number, { levels }: KeyRules, rule?: HomeRule): string {
   const reads = levels.read === Consistency.One
     ? `go to the ${
       hasPrimary ? "first owner listed in reads" : "nearest owner"
@@ -94,7 +117,8 @@ function explain(origin: string, hasPrimary: boolean, needed: number, { levels }
     : hasPrimary
     ? "go to the primary, too"
     : `go to all owners listed in reads, and need ${needed} replies`;
-  const writes = hasPrimary ? "the primary of the datacenter, which sends them to the other owners" : "every owner";
+  const datacenter = rule?.home ? `${rule.home} (the home of ${describeKeys(rule.keys)})` : "the datacenter";
+  const writes = hasPrimary ? `the primary of ${datacenter}, which sends them to the other owners` : "every owner";
   return `${origin}. In each rack, the owner is ` +
     "the node with the first token at or after it, or the lowest token if there is none. " +
     `Writes go to ${writes}. Reads at ${consistencyNames[levels.read]} ${reads}.`;

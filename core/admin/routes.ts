@@ -5,7 +5,7 @@ import { showHotKeys, showSlowLog, showStatus, topologyOf } from "./insight.ts";
 import { metricsResponse } from "./metrics.ts";
 import { changeGroup, showGroups } from "./key_groups.ts";
 import { CHANGE_MS, changeHome, showHomes } from "./homes.ts";
-import { showOwners } from "./owner.ts";
+import { keyRulesOf, showOwners } from "./owner.ts";
 import { controlPeer, describePeers } from "./peers.ts";
 import { badValue, json, OK, okUnless, text } from "./responses.ts";
 import { showCapacity, showRing } from "./ring.ts";
@@ -191,7 +191,7 @@ export const routes: readonly Route[] = [
     path: "/owner",
     doc: "`/owner?key=K` shows the nodes that hold a key, the order in which reads use them, and why reads or " +
       "writes currently fail. Add `&encoding=base64` for binary keys, and `&db=N` for another database.",
-    handle: ({ node, query }) => showOwners(query, ringOf(node), node),
+    handle: ({ node, query }) => showOwners(query, ringOf(node), keyRulesOf(node)),
   },
   {
     path: "/peers",

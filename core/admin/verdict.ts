@@ -55,7 +55,8 @@ export function examine(topology: TopologyBody, capacity: CapacityBody | Error):
   const add = (text: string, remedy?: string, level: Finding["level"] = "degraded") =>
     findings.push({ level, text, ...remedy && { remedy } });
   for (const { about, problem, text, remedy } of notices) {
-    add(text, remedy, problem || !["keys", "members", "settings"].includes(about) ? "degraded" : "healthy");
+    const isAdvice = !problem && ["keys", "members", "settings"].includes(about);
+    add(text, remedy, about === "homes" ? "failing" : isAdvice ? "healthy" : "degraded");
   }
   for (const { datacenter, name: rack, nodes, workers } of racks) {
     const isLinkDown = topology.other_datacenters?.some(({ name, link_down }) => name === datacenter && link_down);

@@ -6,6 +6,7 @@
  * more bytes, and continues where it stopped. It checks a length against its limit before it uses it, and skips over
  * payload bytes without scanning them.
  */
+import type { ExclusiveUseCodec } from "../contracts/exclusive_uses.ts";
 import type { DefinitionHost, DefinitionKeeper } from "../contracts/cluster_state.ts";
 import type { RequestTrace } from "../contracts/tracer.ts";
 import type { BlockingCodec } from "../pipeline/blocked_request.ts";
@@ -442,6 +443,8 @@ export interface Protocol extends ErrorCodec {
   findKeys(request: Request, keys: KeyList): void;
   /** Slower than `findKeys`: the commands of a transaction, or the request itself, and the keys with their databases. */
   extentOf?(request: Request): { readonly commands: readonly Request[]; readonly keys: readonly KeyName[] };
+  /** Without it, `status` doesn't say which keys need a home. */
+  readonly exclusiveUses?: ExclusiveUseCodec;
   /**
    * Answers a request on this node: Routing.Local and Refused, invalid requests, and all requests while
    * `Session.localOnly` is true. Writes one reply in the reply format of the client's session, or none if the client

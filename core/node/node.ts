@@ -38,6 +38,7 @@ import { heapBudgetOf, type ProcessInfo } from "../system/process_info.ts";
 import { KeyChanges } from "../pubsub/key_changes.ts";
 import { PubSub, subscriptionsBudget } from "../pubsub/pubsub.ts";
 import { Tracking } from "../pubsub/tracking.ts";
+import { Contention } from "./homes/contention.ts";
 import { HomeMoves } from "./homes/home_moves.ts";
 import { Homes } from "./homes/homes.ts";
 import { HealthWatch } from "./health_watch.ts";
@@ -134,6 +135,7 @@ export class Node implements NodeView {
   readonly autoGrouping: AutoGrouping;
   readonly homes: Homes;
   readonly homeMoves: HomeMoves = new HomeMoves(this);
+  readonly contention: Contention;
   readonly peers: Peers;
   readonly workers: Workers | undefined;
   readonly pubsub: PubSub;
@@ -217,6 +219,7 @@ export class Node implements NodeView {
       store: () => this.#storedMap.storeSettings(),
       tellPeers: () => void (this.ports.peers && sendReports(this)),
     });
+    this.contention = new Contention(this, protocol);
     this.logs = createReplication(options, parts, this, messagePartsOf(this));
     this.pubsub.intake = intakeOf(this.logs, this);
     const cluster = createClusterView(options.topology, this.peers.replicasOf(options.topology), protocol, memory);
@@ -425,6 +428,7 @@ export class Node implements NodeView {
     this.datacenters.update();
     this.homes.update(now);
     this.homeMoves.update(now);
+    this.contention.update(now);
     this.autoRepair.update();
     for (const peer of this.ports.inboundPeers()) sweepPeer(peer, now);
     this.clients.sweep(now);

@@ -38,6 +38,7 @@ export interface PeersNode extends Pick<NodeView, "clock" | "logger" | "metrics"
   readonly timeouts: { readonly multiplier: number };
   readonly autoGrouping: Pick<AutoGrouping, "report" | "receive" | "advice">;
   readonly logs: Pick<Replication, "hasLogs" | "routing" | "ring" | "members" | "status" | "update">;
+  readonly contention: Pick<NodeReport, "contested">;
   readonly map: ClusterMapManager;
   readonly ports: { readonly serving: boolean };
   readonly datacenterView: DatacenterView;
@@ -111,6 +112,7 @@ export function createOwnReport(node: PeersNode, isFirst = false): NodeReport {
     handsOver: node.logs.routing.handsOver,
     advice: node.autoGrouping.advice.length > 0 ? node.autoGrouping.advice : undefined,
     grouping: node.autoGrouping.report,
+    contested: node.contention.contested,
     hasInsight: true,
     readsChanges: true,
     isFirst,

@@ -1,4 +1,5 @@
 /** Creates a node's `Replication` (replication/replication.ts), and connects it to the node's other parts. */
+import type { UseWatcher } from "../replication/replica/base/home_host.ts";
 import type { KeyName } from "../effects/effect.ts";
 import { encodeLatin1 } from "../lib/bytes.ts";
 import { memoized } from "../lib/memoized.ts";
@@ -48,6 +49,7 @@ export interface ReplicationOwner {
   readonly partitioner: Partitioner;
   readonly map: ClusterMapManager;
   readonly autoGrouping: { readonly sampler: KeySampler | undefined };
+  readonly contention: UseWatcher;
   readonly gate: RequestGate;
   readonly ring: { reroute(): void };
   readonly ports: { inboundPeers(): readonly unknown[] };
@@ -122,6 +124,7 @@ export function createReplication(
     onAskedToLeave: () => void owner.states.set("LEAVING"),
     partitioner,
     sampler: owner.autoGrouping.sampler,
+    uses: owner.contention,
     onBusy: (busy) => void (backpressure.busyLink = busy),
     holdRequests: (hold) => owner.gate.hold(hold && holdsRequest(hold, parts.protocol, partitioner)),
     isContacted: () => owner.ports.inboundPeers().length > 0,

@@ -113,6 +113,8 @@ export const topologyBody = looseObject({
   backup_age_ms: optional(nullable(number())),
   /** The time since its latest gap, and since damage was last found. Absent before 0.7.0. */
   backup_fault_ages_ms: optional(object({ gap: optional(number()), damage: optional(number()) })),
+  /** The datacenters that are the home of any keys. Absent if there are none. */
+  homes: optional(array(string())),
   /** The client protocol. */
   protocol: optional(string()),
   notices: optional(array(notice), []),
@@ -268,6 +270,8 @@ export const ownerBody = looseObject({
   hashed: nullable(string()),
   token: string(),
   owners: array(owner),
+  /** The datacenter that runs the key's requests. Absent if it has no home. */
+  home: optional(string()),
   /** Names of the nodes that reads use, in order. */
   reads: array(string()),
   /** Why reads or writes fail; null if they work. */

@@ -23,6 +23,7 @@ import {
 } from "valibot";
 import type { Capacity } from "../contracts/capacity.ts";
 import { type Credential, credentialsSchema } from "../contracts/credential.ts";
+import { type ContestedKeys, exclusiveKinds } from "../contracts/exclusive_uses.ts";
 import type { DatacenterLink, Settling, Unsent } from "./datacenter_status.ts";
 import { type GroupingReport, groupingReportSchema } from "./grouping_report.ts";
 import { decode, encode } from "../lib/bytes.ts";
@@ -82,6 +83,8 @@ export interface NodeReport {
   readonly advice?: readonly { readonly name: string | number; readonly rate: number }[] | undefined;
   /** Undefined without the option auto_keep_together. */
   readonly grouping?: GroupingReport | undefined;
+  /** The keys that may need a home (node/homes/contention.ts); undefined if there are none. */
+  readonly contested?: readonly ContestedKeys[] | undefined;
   /**
    * A new number asks the other replicas for a repair (verify/auto_repair.ts). 0 requests none. Undefined if the node
    * doesn't repair automatically.
@@ -199,6 +202,15 @@ const report = object({
   handsOver: orUndefined(boolean()),
   advice: orUndefined(array(object({ name: union([string(), number()]), rate: number() }))),
   grouping: orUndefined(groupingReportSchema),
+  contested: orUndefined(array(
+    object({
+      kind: picklist(exclusiveKinds),
+      database: number(),
+      key: string(),
+      digests: array(string()),
+      uses: number(),
+    }),
+  )),
   hasInsight: orUndefined(boolean()),
   readsChanges: orUndefined(boolean()),
   isFirst: fallback(boolean(), false),

@@ -14,6 +14,7 @@ import type { Connection } from "../../core/system/transport.ts";
 import { answer, logIn } from "./answer.ts";
 import { DetectingConnection } from "./binary/connection.ts";
 import { commands, findCommand, PROBED_KEY, Quiet } from "./commands.ts";
+import { exclusiveUses } from "./exclusive_uses.ts";
 import { MemcachedExpiry } from "./expiry.ts";
 import { itemCodec } from "./inspection.ts";
 import { scanCodec } from "./listing.ts";
@@ -86,6 +87,7 @@ export class MemcachedProtocol implements Protocol {
     return client.session.authenticated ? answer(request, node, out) : logIn(request, client, node, out);
   }
   readonly findKeys = findKeys;
+  readonly exclusiveUses = exclusiveUses;
   describeAdmin({ command: { name } }: Request): string | undefined {
     return name === "flush_all" || name === "verbosity" ? name : undefined;
   }

@@ -44,6 +44,7 @@ import { isLegacy, legacyForm } from "./commands/legacy_commands.ts";
 import { CommandTable, type RedisCommand } from "./commands/command_table.ts";
 import { answerRefetch, copyCodec } from "./copies.ts";
 import { RedisExpiry } from "./effects/expiry.ts";
+import { ExclusiveUses } from "./effects/exclusive_uses.ts";
 import { LateEffects } from "./effects/late.ts";
 import { ReplyFormat, RespWriter } from "./wire/encode.ts";
 import { slowLogCodec } from "./slow_log_codec.ts";
@@ -195,6 +196,10 @@ export class RedisProtocol implements Protocol {
     datastoreChanges: datastoreChanges(this.table, handshake),
     tracking: trackingCodec(this.table, this.effects.scripts),
   };
+  readonly exclusiveUses: ExclusiveUses = new ExclusiveUses(
+    this.createRequestParser({ maxRequestBytes: Infinity }),
+    (request) => commandsOf(request, this.table),
+  );
   readonly describeAdmin = (request: Request): string | undefined => describeAdmin(request, secretArgs);
   readonly slowLog: SlowLogCodec = slowLogCodec(this.table, secretArgs);
   readonly isError = isError;

@@ -7,6 +7,7 @@ import { FlagError, textArgument } from "../shared/getopt.ts";
 import { WORKERS_MAX } from "../../../core/ring/worker_tokens.ts";
 import { integer, tcpAddress } from "../../options/value_types.ts";
 import { applyPlan, applyRemoval, say } from "./apply.ts";
+import { checkHomes } from "./last_of_home.ts";
 import { type Change, hasWorkers, losesKeys, planChange } from "./plan.ts";
 import { describePlan, findShortages } from "./plan_text.ts";
 import { describeRemoval, planRemoval } from "./removal.ts";
@@ -79,7 +80,7 @@ export const ring: Command<RingFlags> = {
     };
     if (change.type === "removeAll") {
       const removal = planRemoval(topology, change.datacenter);
-      say(describeRemoval(removal, ring));
+      say([...describeRemoval(removal, ring), ...checkHomes(topology, removal.nodes)]);
       if (!given.apply) return 0;
       checkFlags(removal.nodes, removal.losses.length > 0);
       console.log("\nApplying.");
@@ -91,7 +92,7 @@ export const ring: Command<RingFlags> = {
     if (change.type === "workers" && plan.steps.length === 0) {
       throw new AdminError(`--workers: expected a different number than ${change.node} has, got ${change.workers}`);
     }
-    say(describePlan(plan, ring));
+    say([...describePlan(plan, ring), ...checkHomes(topology, change.type === "remove" ? [change.leaving] : [])]);
     if (!given.apply || plan.steps.length === 0) return 0;
     checkFlags("leaving" in change ? [change.leaving] : [], losesKeys(plan));
     const [shortage] = findShortages(plan, ring);

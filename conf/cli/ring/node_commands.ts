@@ -14,6 +14,7 @@ import { type AdminClient, AdminError } from "../shared/admin_client.ts";
 import type { Command } from "../shared/command.ts";
 import { findActivity, isCandidate, nodesOf, remove, replacePath, say, showWhile, waitFor } from "./apply.ts";
 import { prepareStop, thisPod } from "./kubernetes.ts";
+import { checkHomes } from "./last_of_home.ts";
 import { losesKeys, planChange, type Rack, racksOf, tokensOf } from "./plan.ts";
 import { describeMoves, findShortages } from "./plan_text.ts";
 
@@ -56,9 +57,10 @@ async function removeNode(given: Partial<RemoveFlags>, client: AdminClient): Pro
     return;
   }
   const { node, rack } = findNode(topology, name);
+  const warnings = checkHomes(topology, [node]);
   // Several pods can leave at once.
   const plan = given.ifScaledDown ? undefined : planChange(topology, { type: "remove", leaving: node });
-  if (plan !== undefined) say(describeMoves(plan, plan.steps[0]!, ring));
+  if (plan !== undefined) say([...describeMoves(plan, plan.steps[0]!, ring), ...warnings]);
   if (rack.nodes.length === 1 && !given.fewerCopies) {
     const text = `${node} is the last node of ${rack.datacenter}/${rack.name}, which has a replica of every key`;
     throw new AdminError(`${text}; remove a node of a larger rack, use dynomite replace, or add --fewer-copies`);

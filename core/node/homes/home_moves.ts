@@ -116,7 +116,9 @@ export class HomeMoves {
     const last = homes.ruleNamed(ruleNameOf(keys));
     if (state === undefined) return "homes need a cluster whose nodes were started with --host";
     if (!state.isActive || !logs.version.allows(Feature.Homes)) return "homes need the cluster version 0.7";
-    if (logs.routing.ids.length === 0) return "homes need a cluster with several replicas of each key";
+    // A cluster that has shrunk to one replica has no logs, and nothing to fence. Its rules may name a former datacenter.
+    const isLeftOver = logs.routing.isAgreed && this.#datacenters.length === 1 && (last?.home || last?.isMoving);
+    if (logs.routing.ids.length === 0 && !isLeftOver) return "homes need a cluster with several replicas of each key";
     if (keys.type === "prefix" && (keys.prefix === "" || keys.prefix.length > PREFIX_BYTES_MAX)) {
       return `expected a prefix of 1 to ${PREFIX_BYTES_MAX} bytes, got ${keys.prefix.length}`;
     }

@@ -115,6 +115,7 @@ export function createRunningLogs(
       deletionOf: datastore?.deletionOf,
     },
     locks: protocol.spanning && { ...owner.locks, codec: protocol.spanning.locks, sampler: parts.sampler },
+    uses: parts.uses,
     describe: peers.describe,
     ownRack: () => peers.ownRack,
     idOf: (peer) => links.idOf(peer),

@@ -1,4 +1,5 @@
 /** The options and dependencies of `Replication`. */
+import type { UseWatcher } from "../replica/base/home_host.ts";
 import type { ArgumentPart } from "../../lib/large_buffers.ts";
 import type { Clock, Tick } from "../../system/clock.ts";
 import type { BacklogOptions } from "../log/backlog_folder.ts";
@@ -95,6 +96,7 @@ export interface ReplicationParts extends
   readonly partitioner: Pick<Partitioner, "tokenOf" | "useGroups" | "hashName" | "hashTag" | "rules" | "automatic">;
   readonly messages?: MessageParts | undefined;
   readonly sampler?: KeySampler | undefined;
+  readonly uses?: UseWatcher | undefined;
   readonly protocol: Pick<Protocol, "isError" | "readOutage" | "lateEffects" | "spanning" | "blocking">;
   /** Applies backpressure: the current client's next request should wait while `busy.throttles` returns true. */
   onBusy(busy: { throttles(): boolean }): void;

@@ -8,7 +8,7 @@ import type { Replica } from "../../contracts/replica.ts";
 import type { RunningLogsLinks } from "../messages/links.ts";
 import type { KeyNames } from "../log/key_names.ts";
 import { ClockOffsets } from "../health/clock_offsets.ts";
-import type { HomeHost } from "../replica/base/home_host.ts";
+import type { HomeHost, UseWatcher } from "../replica/base/home_host.ts";
 import { ResyncThrottle } from "../replica/base/resync_throttle.ts";
 import {
   createCounters,
@@ -36,6 +36,7 @@ export class LogHost implements LogNode {
   readonly resyncThrottle: ResyncThrottle;
   readonly keys: KeyNames;
   readonly locks: LockHost | undefined;
+  readonly uses: UseWatcher | undefined;
   readonly protocol: LogProtocol;
   readonly links: RunningLogsLinks;
   readonly transfers: Transfers;
@@ -72,6 +73,7 @@ export class LogHost implements LogNode {
     this.sizes = checkSizes(sizes);
     this.keys = options.keys;
     this.locks = options.locks;
+    this.uses = options.uses;
     this.protocol = options.protocol;
     this.links = options.links;
     this.after = after;

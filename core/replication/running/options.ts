@@ -1,4 +1,5 @@
 /** What the replication logs of a node are given. The simulator has its own implementation of each part. */
+import type { UseWatcher } from "../replica/base/home_host.ts";
 import type { Clock, Tick } from "../../system/clock.ts";
 import type { EntryId } from "../../effects/effect.ts";
 import type { LogArchive } from "../../system/log_archive.ts";
@@ -34,6 +35,7 @@ export interface RunningLogsOptions {
   readonly resyncThrottle?: ResyncThrottle;
   readonly keys: KeyNames;
   readonly locks?: LockHost | undefined;
+  readonly uses?: UseWatcher | undefined;
   readonly protocol: LogProtocol;
   /** Names a peer in errors. */
   describe?(peer: number): Pick<Replica, "name" | "rack">;

@@ -60,3 +60,50 @@ testInRegions("a forced move with the former home misses nothing", {
   await world.sleep(10_000);
   assertMatch(await paste(us, "dynomite home q us --force"), /without ap\nthe former home eu took part, so no write/);
 });
+
+testInRegions("status shows the rules, and the way out if a home is unreachable or gone", small, async (world) => {
+  const [eu, us] = [world.in("eu")[0]!, world.in("us")[0]!];
+  const ask = (path: string) => us.adminClient().getText(path);
+  const failing = async () => (await us.status()).filter(({ level }) => level === "failing");
+  for (const keys of ["a:", "b:"]) await paste(us, `dynomite home ${keys} eu`);
+  const text = 'eu is the home of the keys that begin with "a:", the keys that begin with "b:"';
+  assertEquals((await us.status())[0], { level: "healthy", text });
+  assertMatch(await ask("/metrics"), /\ndynomite_home_rules 2\n[^]*\ndynomite_home_rules_moving 0\n/);
+  assertMatch(await ask("/events"), /made eu the home of the keys that begin with/);
+  const [homed, other] = [JSON.parse(await ask("/owner?key=a:1")), JSON.parse(await ask("/owner?key=c:1"))];
+  assertEquals([homed.home, homed.reads, other.home, other.reads], ["eu", [eu.host], undefined, [us.host]]);
+  for (const line of [`remove ${eu.host} --fewer-copies`, "ring plan remove --datacenter eu --apply"]) {
+    assertMatch(await paste(us, `dynomite ${line}`), /^error: eu is the home of keys/);
+  }
+
+  eu.kill();
+  await world.sleep(10_000);
+  const [a, b] = await failing();
+  assertEquals(a!.text, 'requests fail: eu, the home of the keys that begin with "a:", is unreachable');
+  assertMatch(JSON.parse(await ask("/owner?key=a:1")).write_problem, /^eu, .* is unreachable$/);
+  await paste(us, a!.remedy!);
+  assertEquals([await call(us, "INCR a:1"), await failing()], ["1", [b]]);
+
+  assertMatch(await paste(us, "dynomite ring plan remove --datacenter eu --apply --lose-keys"), /eu is the home of/);
+  const [gone] = await failing();
+  assertMatch(gone!.text, /"b:", isn't in the cluster$/);
+  assertMatch(await paste(us, gone!.remedy!), /^moved the home/);
+  assertEquals([await call(us, "INCR b:1"), await failing()], ["1", []]);
+});
+
+for (const change of ["q us", "q --undo"]) {
+  testInRegions(`a stuck move is a finding with a command that ends it (${change})`, small, async (world) => {
+    const us = world.in("us")[0]!;
+    await paste(us, "dynomite home q eu");
+    const moved = paste(us, `dynomite home ${change}`);
+    while (!us.node!.homes.rules[0]!.isMoving) await world.sleep(1);
+    world.cut("eu");
+    assertMatch(await moved, /^error: the keys are closed, and the move still waits for eu/);
+    const { level, text, remedy } = (await us.status())[0]!;
+    assertMatch(`${level} ${text}`, /^failing requests fail: for \d+ s, the home of .*; the move waits for eu$/);
+    assertStringIncludes(await call(us, "INCR q"), `dynomite home ${change} --force`);
+    assertStringIncludes(await us.adminClient().getText("/metrics"), "\ndynomite_home_rules_moving 1\n");
+    assertMatch(await paste(us, remedy!), /may be missing/);
+    assertEquals(await call(us, "INCR q"), "1");
+  });
+}

@@ -1,5 +1,6 @@
 /** What the logs of a node know of the homes of keys (docs/internals/homes.md). */
 import type { ClientCommand, KeyName } from "../../../effects/effect.ts";
+import type { EffectList } from "../../../effects/effect_list.ts";
 import type { Entry } from "../../../effects/log_entry.ts";
 import type { AwayKeys } from "../../../effects/replica_datastore.ts";
 
@@ -23,4 +24,14 @@ export interface HomeHost {
   isMoving(key: KeyName): boolean;
   /** Called with the entries of another datacenter that a primary has merged. */
   onMerged(entries: readonly Entry[], datacenterOf: (entry: Entry) => string): void;
+}
+
+/** Notices the keys that need a home (node/homes/contention.ts). */
+export interface UseWatcher {
+  /** A primary decrements this for each command that isn't a read, and calls `begin` unless the result is negative. */
+  samplesLeft: number;
+  /** The command is borrowed, and about to be executed. The result takes its effects, which are borrowed, too. */
+  begin(command: ClientCommand): ((effects: EffectList) => void) | undefined;
+  /** Called with the entries of another datacenter that a primary has merged. */
+  onMerged(entries: readonly Entry[]): void;
 }

@@ -5,7 +5,7 @@
  */
 import type { Flushable } from "../../../system/clock.ts";
 import type { ClockOffsets } from "../../health/clock_offsets.ts";
-import type { HomeHost } from "./home_host.ts";
+import type { HomeHost, UseWatcher } from "./home_host.ts";
 import type { ResyncThrottle } from "./resync_throttle.ts";
 import type { Consistency } from "../../../pipeline/consistency.ts";
 import type { ClientCommand, Effect, EntryId, KeyName, LogWatch } from "../../../effects/effect.ts";
@@ -138,6 +138,7 @@ export interface LogNode {
   readonly guests: readonly number[];
   /** Undefined while no key has a home. */
   readonly homes: HomeHost | undefined;
+  readonly uses?: UseWatcher | undefined;
   readonly timings: LogTimings;
   readonly sizes: LogSizes;
   readonly random: Random;

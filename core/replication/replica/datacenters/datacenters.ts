@@ -409,6 +409,7 @@ export class Datacenters {
       primary.append(entry);
     }
     if (!isPrimary) log.update({ lateEntries: log.lateEntries + entries.length });
+    node.uses?.onMerged(entries);
     node.homes?.onMerged(entries, ({ id }) => this.#replica.replicaSet.names![datacenterOf(id.epoch)]!);
     this.#ackIsDue = true;
   }

@@ -2,9 +2,11 @@
  * Connects the datastore's answer to the client request that caused it. A Redis server answers asynchronously, so the
  * primary has to remember which request each command belongs to, and which node is waiting for the reply.
  */
+import { CommandKind } from "../../../effects/effect.ts";
 import type { EffectList } from "../../../effects/effect_list.ts";
 import type { Reply } from "../../../pipeline/reply.ts";
 import { DatastoreCall } from "../base/datastore_link.ts";
+import type { UseWatcher } from "../base/home_host.ts";
 import type { KeySampler, RunningSample } from "../base/log_node.ts";
 import type { LogRequest } from "../../messages/messages.ts";
 import { BatchedRequest } from "../../messages/batched_request.ts";
@@ -27,6 +29,7 @@ export class Execution extends DatastoreCall {
   /** True if the datastore answers asynchronously, so the call has to outlive the borrowed request. */
   #isKept = false;
   #sample: RunningSample | undefined;
+  #onEffects: ReturnType<UseWatcher["begin"]>;
 
   constructor(primary: ExecutionOwner) {
     super();
@@ -37,6 +40,13 @@ export class Execution extends DatastoreCall {
     this.#from = from;
     this.#request = request;
     this.isAnswered = this.isLate = this.#isKept = false;
+    this.#onEffects = undefined;
+  }
+  /** To be called after `begin`, if the log has other datacenters. */
+  watch(uses: UseWatcher | undefined): void {
+    const { command } = this.#request;
+    if (uses === undefined || command.kind === CommandKind.Read || --uses.samplesLeft < 0) return;
+    this.#onEffects = uses.begin(command);
   }
   keepRequest(): void {
     this.#isKept = true;
@@ -45,6 +55,7 @@ export class Execution extends DatastoreCall {
   }
   override executed(reply: Reply | undefined, effects: EffectList): void {
     this.#sample?.executed(effects);
+    this.#onEffects?.(effects);
     this.#primary.executed(this.#from, this.#request, reply, effects, this.isLate);
     this.#end();
   }

@@ -264,6 +264,7 @@ export class Primary {
     }
     const call = this.#executions.shift() ?? new Execution(this);
     call.begin(from, request, this.#replica.node.locks?.sampler);
+    if (this.#replica.replicaSet.remote.length > 0) call.watch(this.#replica.node.uses);
     const command = homes === undefined ? request.command : commandAtHome(request, homes);
     this.#replica.datastore.followerRoom = this.#roomFor(request);
     this.#replica.datastore.execute(command.step === undefined ? command : this.transactions.commandFor(command), call);
