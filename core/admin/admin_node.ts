@@ -225,8 +225,8 @@ export interface AdminNode extends NodeView {
     planKey(key: Uint8Array, access: Access, database: number): KeyPlan;
     /** Returns the kinds of client request that currently fail. */
     findClientProblems(): readonly ClientProblem[];
-    /** Returns why the node isn't ready; undefined if it is (node/readiness.ts). */
-    whyNotReady(): string | undefined;
+    /** Returns why load balancers should bypass the node; undefined if they shouldn't (node/service_level.ts). */
+    whyBypassed(): string | undefined;
     whyNotSafeToStop(): string | undefined;
     /** The latest report of a peer or of this node, by the `host:port` of its peer port. */
     reportOf(address: string): NodeReport | undefined;

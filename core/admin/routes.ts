@@ -72,9 +72,10 @@ export const routes: readonly Route[] = [
   {
     path: "/readyz",
     access: "anyone",
-    doc: "Readiness: `OK` if the node's replicas are complete and it serves all keys; otherwise 503 and the " +
-      "reason.",
-    handle: ({ node }) => okUnless(node.insight.whyNotReady(), 503),
+    doc:
+      "Readiness: `OK` if the node's replicas are complete and it serves all keys, or with `--host` as much as any " +
+      "other node; otherwise 503 and the reason.",
+    handle: ({ node }) => okUnless(node.insight.whyBypassed(), 503),
   },
   {
     path: "/safe_to_stop",

@@ -43,6 +43,7 @@ import { HomeMoves } from "./homes/home_moves.ts";
 import { Homes } from "./homes/homes.ts";
 import { HealthWatch } from "./health_watch.ts";
 import { Reachability } from "./reachability.ts";
+import { ServiceLevel } from "./service_level.ts";
 import { awaitOtherReplica, flushWrites, whyNotReady, whyNotSafeToStop } from "./readiness.ts";
 import { RequestGate } from "../frontend/request_gate.ts";
 import type { ClusterMapManager } from "../replication/membership/cluster_map_manager.ts";
@@ -119,6 +120,7 @@ export class Node implements NodeView {
     planKey: (key: Uint8Array, access: Access, database = 0): KeyPlan => planKey(key, access, this, database),
     findClientProblems: (): readonly ClientProblem[] => findClientProblems(this),
     whyNotReady: (): string | undefined => whyNotReady(this),
+    whyBypassed: (): string | undefined => this.serviceLevel.whyBypassed(),
     whyNotSafeToStop: (): string | undefined => whyNotSafeToStop(this),
     countClientWork: (): number => countClientWork(this),
     reportOf: (address: string): NodeReport | undefined =>
@@ -145,6 +147,7 @@ export class Node implements NodeView {
   readonly levels: Levels;
   readonly settings: ClusterSettings;
   readonly clientAddresses: ClientAddresses = new ClientAddresses(this);
+  readonly serviceLevel: ServiceLevel = new ServiceLevel(this);
   readonly clusterClients: ClusterClients | undefined;
   readonly missedWrites: MissedWrites;
   readonly map: ClusterMapManager;
@@ -421,6 +424,7 @@ export class Node implements NodeView {
     this.clusterClients?.update();
     const now = this.clock.now();
     this.#healthWatch.update(now);
+    this.serviceLevel.update(now);
     this.stallGuard?.update(now);
     this.peers.sweep(now);
     this.groupedKeys.update(now);

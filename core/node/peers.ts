@@ -52,6 +52,7 @@ export interface PeersNode extends Pick<NodeView, "clock" | "logger" | "metrics"
   readonly settings: ClusterSettings;
   readonly datacenters: DatacenterWatches<TopologyNode>;
   readonly clientAddresses: { readonly reported: ReportedClientPorts };
+  readonly serviceLevel: { readonly reported: number | undefined };
 }
 
 /** The interval at which `awaitPeers` checks whether the peers have connected. */
@@ -129,6 +130,7 @@ export function createOwnReport(node: PeersNode, isFirst = false): NodeReport {
     capacity: node.ports.serving ? node.parts.readCapacity?.() : undefined,
     oldLocks: node.logs.status.oldLocks,
     clients: clientAddresses.reported,
+    serviceLevel: node.serviceLevel.reported,
   };
 }
 /** A digest of a secret. It is deliberately too short to identify a password, because links may be unencrypted. */

@@ -1,7 +1,7 @@
 /**
  * Two checks for operators and orchestrators: whether this node is ready, and whether it is safe to stop. A rolling
  * restart that waits for either check never stops the last complete replica of a key. `awaitOtherReplica` handles a
- * shutdown that happens regardless.
+ * shutdown that happens regardless. service_level.ts excuses the problems that all nodes have.
  */
 import { Consistency, majority } from "../pipeline/consistency.ts";
 import type { DataStore } from "../contracts/datastore.ts";

@@ -96,6 +96,8 @@ export interface NodeReport {
   readonly oldLocks?: OldLocks | undefined;
   /** The node's client addresses. A null host means the host of its peer port. */
   readonly clients?: ReportedClientPorts | undefined;
+  /** How much the node serves (node/service_level.ts). Undefined without `host`, and before 0.7. */
+  readonly serviceLevel?: number | undefined;
 }
 
 export interface Rejection {
@@ -239,6 +241,7 @@ const report = object({
   capacity: orUndefined(capacity),
   oldLocks: orUndefined(object({ count: number(), ms: number(), keys: array(string()) })),
   clients: orUndefined(clientPorts),
+  serviceLevel: orUndefined(number()),
 });
 
 /** The options by which a node maps keys to tokens, for `NodeReport.hashing`. */
