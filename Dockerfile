@@ -1,5 +1,5 @@
 # syntax=docker/dockerfile:1
-# A distroless image: no shell, no tool but cat and stat, not root.
+# A distroless image: no shell, no tool but cat, stat and prlimit, not root.
 #
 #     docker build --build-arg DYNOMITE_COMMIT=$(git rev-parse HEAD) --tag dynomite .
 #
@@ -22,11 +22,14 @@ LABEL org.opencontainers.image.title="dynomite" \
   org.opencontainers.image.licenses="Apache-2.0"
 COPY --from=build /out/dynomite /usr/local/bin/dynomite
 COPY --from=build --chown=65532:65532 /out/data /var/lib/dynomite
-# With these, the node finds its memory limit, and tells a crash from a power failure. stat needs the two libraries.
+# With these and their libraries, the node finds its memory limit, tells a crash from a power failure, and raises its
+# limit of open files.
 COPY --from=debian:13-slim /usr/bin/cat /usr/bin/cat
 COPY --from=debian:13-slim /usr/bin/stat /usr/bin/stat
+COPY --from=debian:13-slim /usr/bin/prlimit /usr/bin/prlimit
 COPY --from=debian:13-slim /usr/lib/*-linux-gnu/libselinux.so.1 /usr/lib/libselinux.so.1
 COPY --from=debian:13-slim /usr/lib/*-linux-gnu/libpcre2-8.so.0.* /usr/lib/libpcre2-8.so.0
+COPY --from=debian:13-slim /usr/lib/*-linux-gnu/libsmartcols.so.1.* /usr/lib/libsmartcols.so.1
 COPY conf/deploy/container.yml /etc/dynomite/dynomite.yml
 # Limits the heap to half of the container's memory, and buffers to half of the heap.
 ENV DENO_USE_CGROUPS=1

@@ -30,7 +30,7 @@ import { programCommit } from "./conf/cli/process/commit.ts";
 import { reportReady, startDaemon } from "./conf/setup/process/daemon.ts";
 import { choosePorts } from "./conf/cli/process/free_ports.ts";
 import { readPageCaches } from "./core/system/deno_page_cache.ts";
-import { readKernelSettings } from "./core/system/deno_process.ts";
+import { raiseDescriptorLimit, readKernelSettings } from "./core/system/deno_process.ts";
 import { releaseMemoryWhenIdle } from "./conf/setup/process/memory_release.ts";
 import { PidFile } from "./conf/setup/process/pid_file.ts";
 import { findShortcomings, readPlatform } from "./conf/setup/process/platform.ts";
@@ -112,6 +112,7 @@ export async function main(args: readonly string[]): Promise<number> {
     return 0;
   }
   if (flags.generateCluster !== undefined) return await generateCluster(flags, flags.generateCluster);
+  raiseDescriptorLimit();
   readKernelSettings();
   const named = await readConf(flags);
   if (named === undefined) return 1;

@@ -31,12 +31,16 @@ export function variableOf(key: string): string {
   return PREFIX + key.toUpperCase();
 }
 
-/** An empty variable counts as unset. */
+/** Undefined if the variable is empty, or without the permission to read it. */
+export function readVariable(variable: string): string | undefined {
+  return Deno.permissions.querySync({ name: "env", variable }).state === "granted" && Deno.env.get(variable) ||
+    undefined;
+}
+
+/** The options that the environment sets. */
 export function readVariables(): Settings {
   const keys = [...optionRows.map(([, { key }]) => key), ...secretKeys.map((key) => `${key}_file`), "data"];
-  const read = (variable: string) =>
-    Deno.permissions.querySync({ name: "env", variable }).state === "granted" && Deno.env.get(variable);
-  return Object.fromEntries(keys.map((key) => [key, read(variableOf(key))]).filter(([, value]) => value));
+  return Object.fromEntries(keys.map((key) => [key, readVariable(variableOf(key))]).filter(([, value]) => value));
 }
 
 /** An option that has a list takes one as in a file: `[a, b]`. Returns undefined if that is invalid. */

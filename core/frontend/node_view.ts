@@ -261,6 +261,8 @@ export interface ClientsView {
   readonly census: ClientCensus;
   /** Maximum number of clients; 0 for no limit. */
   max: number;
+  /** `max`, or less if the limit of open files leaves no room for that many. */
+  readonly capacity: number;
   /** Time after which an idle client is closed; 0 for never. */
   idleMsMax: number;
   outputLimits: OutputLimits;

@@ -6,6 +6,7 @@ import type { Ports } from "./ports.ts";
 import type { ClientCensus, ClientsView, NodeView } from "../frontend/node_view.ts";
 import type { OutputLimits } from "../pipeline/output_limits.ts";
 import { ClientUsage, type ClientUsageJson } from "../stats/client_usage.ts";
+import { clientsWithin } from "../system/descriptor_reserve.ts";
 
 interface ClientsNode extends NodeView {
   readonly options: NodeOptions;
@@ -35,6 +36,10 @@ export class Clients implements ClientsView {
   }
   get count(): number {
     return this.#node.ports.clients?.openCount ?? 0;
+  }
+  get capacity(): number {
+    const { parts, workers } = this.#node;
+    return Math.min(this.max, clientsWithin(parts.processInfo.descriptorLimit, workers?.count));
   }
   find(id: number): ClientConnection | undefined {
     return this.#node.ports.clients?.find(id);

@@ -2,12 +2,16 @@
 import process from "node:process";
 import { getHeapStatistics } from "node:v8";
 import { findMemoryLimit } from "./cgroups.ts";
-import { readSystemFiles } from "./deno_tools.ts";
+import { readSystemFiles, runSystemTool } from "./deno_tools.ts";
 import type { ProcessInfo } from "./process_info.ts";
 
 /** A limit of the whole process that the runtime misses. Infinity for none, and before `readKernelSettings`. */
 let missedLimitBytes = Infinity;
 let keepalive: ProcessInfo["keepalive"];
+let descriptorLimit: number | undefined;
+
+/** The kernel's default for the most that a process may ask for (`fs.nr_open`). */
+const DESCRIPTORS_MAX = 2 ** 20;
 
 /** To be called before the process gives up the permission to run programs. Finds nothing without it. */
 export function readKernelSettings(): void {
@@ -16,6 +20,22 @@ export function readKernelSettings(): void {
   const paths = ["time", "intvl", "probes"].map((name) => `/proc/sys/net/ipv4/tcp_keepalive_${name}`);
   const [idle, interval, probes] = readSystemFiles(paths).split("\n").map(Number);
   if (probes) keepalive = { idleSeconds: idle!, dropSeconds: idle! + probes * interval! };
+  descriptorLimit = readDescriptorLimits()?.soft;
+}
+
+/**
+ * Raises the soft limit of open files, often 1,024, to the hard limit. `deno run` does that itself, but the runtime of
+ * an executable doesn't. To be called before `readKernelSettings`. Child processes inherit the limit.
+ */
+export function raiseDescriptorLimit(): void {
+  const { soft = 0, hard = 0 } = Deno.build.standalone && readDescriptorLimits() || {};
+  const wanted = Math.min(hard, DESCRIPTORS_MAX);
+  if (soft < wanted) runSystemTool("prlimit", [`--pid=${Deno.pid}`, `--nofile=${wanted}:`]);
+}
+function readDescriptorLimits(): { readonly soft: number; readonly hard: number } | undefined {
+  // The tool that reads the file has the limits of this process.
+  const found = /^Max open files +(\d+) +(\d+)/m.exec(readSystemFiles(["/proc/self/limits"]));
+  return found ? { soft: Number(found[1]), hard: Number(found[2]) } : undefined;
 }
 
 /** The memory limit of the container or service, in bytes. Infinity or a huge number for none. */
@@ -45,6 +65,7 @@ export function denoProcess(): ProcessInfo {
     memoryLimitBytes: missedLimitBytes,
     systemMemoryBytes: maySeeMemory() ? Deno.systemMemoryInfo().total : undefined,
     keepalive,
+    descriptorLimit,
     memory() {
       const { rss, heapUsed, external } = Deno.memoryUsage();
       const peakKb = typeof process.resourceUsage === "function" ? readOr(0, () => process.resourceUsage().maxRSS) : 0;

@@ -1,8 +1,8 @@
 /**
- * Deno reads /proc and /sys only with `--allow-all`, so Linux's own tools do it, which needs `--allow-run`. The
- * Dockerfile copies each of them into the image, which has no shell.
+ * Deno reads /proc and /sys only with `--allow-all`, and can't change a limit, so Linux's own tools do it, which needs
+ * `--allow-run`. The Dockerfile copies each of them into the image, which has no shell.
  */
-export const SYSTEM_TOOLS = ["cat", "stat"] as const;
+export const SYSTEM_TOOLS = ["cat", "stat", "prlimit"] as const;
 
 /** Returns the tool's stdout, even if it fails for some arguments. Empty without Linux, the tool or the permission. */
 export function runSystemTool(name: typeof SYSTEM_TOOLS[number], args: readonly string[]): string {

@@ -1,8 +1,8 @@
 /**
  * Keeps file descriptors free for what a node can't do without: links to its datastore and its peers, and files.
  *
- * Redis reads the limit of the process and accepts that many clients less 32. A Deno program can't read it without all
- * permissions, and the limit can change. So the node holds 32 descriptors that it doesn't use:
+ * Redis reads the limit of the process and accepts that many clients less 32. A node can't always read the limit, and
+ * its own needs grow with the cluster. So it holds 32 descriptors that it doesn't use:
  *
  *     held  -- no other descriptor is free -->  released  -- more than 32 are free -->  held
  *
@@ -21,6 +21,14 @@ const RETRY_MS = 10;
 const AMPLE = 2 * RESERVED;
 /** Unused connections that each port keeps in a shortage: new ones need a moment for their first request. */
 const UNUSED_MAX = 8;
+
+/** The runtime, the ports, the files and the links of a node in a small cluster use up to this many. */
+const OWN = 64;
+
+/** How many clients fit into `processes` with this limit each. An estimate: the reserve decides about each client. */
+export function clientsWithin(descriptorLimit = Infinity, processes = 1): number {
+  return Math.max(1, descriptorLimit - RESERVED - OWN) * processes;
+}
 
 /** A port whose connections can be closed. */
 export interface InboundPort {

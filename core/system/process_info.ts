@@ -18,6 +18,8 @@ export interface ProcessInfo {
   readonly systemMemoryBytes?: number | undefined;
   /** The silence after which the kernel probes a TCP connection, and after which it drops one; if they are known. */
   readonly keepalive?: { readonly idleSeconds: number; readonly dropSeconds: number } | undefined;
+  /** How many files and sockets the process may have open, if that is known. */
+  readonly descriptorLimit?: number | undefined;
   /** The memory that the process uses now. */
   memory(): {
     readonly rssBytes: number;

@@ -146,7 +146,7 @@ function generalStats(node: NodeView): StatEntry[] {
     ["pointer_size", 64],
     ["rusage_user", userSeconds.toFixed(6)],
     ["rusage_system", systemSeconds.toFixed(6)],
-    ["max_connections", node.clients.max],
+    ["max_connections", node.clients.capacity],
     ["curr_connections", stats.client_connections],
     ["total_connections", stats.client_accepted],
     ["rejected_connections", stats.client_rejected],

@@ -34,8 +34,8 @@ async function startWithLimit(limitBytes: number): Promise<Running> {
     `dyn_o_mite:\n  listen: 127.0.0.1:${port}\n  stats_listen: 127.0.0.1:${freePort()}\n` +
       "  servers: [embedded:node.db]\n",
   );
-  // As in the Dockerfile and the systemd unit.
-  const env = { PATH: Deno.env.get("PATH")!, DENO_USE_CGROUPS: "1" };
+  // The executable needs no variables.
+  const env = { PATH: Deno.env.get("PATH")! };
   const program = await Program.start(["-c", "node.yml"], folder, cgroup.prefix, { program: [binary!], env });
   return {
     port,

@@ -13,7 +13,7 @@ interface LimitedNode extends AsyncDisposable {
 }
 
 /** Starts the program with at most `limit` file descriptors. */
-async function startLimited(limit: number, server: string): Promise<LimitedNode> {
+async function startLimited(limit: number, server: string, softLimit = limit): Promise<LimitedNode> {
   const folder = await Deno.makeTempDir({ prefix: "dynomite_descriptors_" });
   const ports = { clients: freePort(), peers: freePort(), stats: freePort() };
   const conf = {
@@ -23,7 +23,7 @@ async function startLimited(limit: number, server: string): Promise<LimitedNode>
     servers: [server],
   };
   await Deno.writeTextFile(`${folder}/node.yml`, JSON.stringify({ dyn_o_mite: conf }));
-  const limited = ["sh", "-c", `ulimit -n ${limit}; exec "$@"`, "sh"];
+  const limited = ["sh", "-c", `ulimit -n ${limit}; ulimit -Sn ${softLimit}; exec "$@"`, "sh"];
   const program = await Program.start(["-c", `${folder}/node.yml`, "-o", `${folder}/node.log`], folder, limited);
   return {
     ports,
@@ -103,3 +103,26 @@ testWith(
     assertMatch(lines[0]!, /refusing new clients: the process has fewer than 32 free file descriptors/);
   },
 );
+
+/** Fails unless the node serves this many clients at once. Returns its `maxclients`. */
+async function serve(node: LimitedNode, count: number): Promise<string> {
+  using stack = new DisposableStack();
+  const clients: RespClient[] = [];
+  for (let i = 0; i < count; i++) {
+    clients.push(stack.use(await RespClient.connect(node.ports.clients)));
+    assertEquals((await clients[i]!.call("PING")).text, "PONG", `client ${i}`);
+  }
+  const maxclients = /^maxclients:(\d+)/m.exec((await clients[0]!.call("INFO", "clients")).text)![1]!;
+  assertMatch(JSON.stringify(await clients[0]!.call("CONFIG", "GET", "maxclients")), new RegExp(`"${maxclients}"`));
+  return maxclients;
+}
+
+Deno.test({
+  name: "a node raises its soft limit of open files to the hard limit, and reports how many clients fit",
+  ignore: Deno.build.os !== "linux",
+  async fn() {
+    await using node = await startLimited(400, "embedded", 128);
+    assertEquals(await serve(node, 304), "304");
+    assertMatch(await node.log(), /the limit of 400 open files leaves room for about 304 clients/);
+  },
+});

@@ -72,6 +72,9 @@ export class TestNodeView implements NodeView {
   readonly open: ClientView[] = [];
   readonly clients: NodeView["clients"] = {
     max: 0,
+    get capacity() {
+      return this.max;
+    },
     idleMsMax: 0,
     outputLimits: defaultOutputLimits,
     census: { inputBytesMax: 0, outputBytesMax: 0, normalBytes: 0, replicaBytes: 0, watching: 0 },

@@ -12,6 +12,7 @@
  * time, and a broken pipe would end the process. (node:child_process could redirect it to a log file, but changes the
  * arguments of a compiled program.)
  */
+import { TRIM_VARIABLE } from "./memory_release.ts";
 import { unstableFlags } from "./start_task.ts";
 
 /** A byte that no text contains. */
@@ -60,7 +61,7 @@ export async function runtimeArguments(variables: readonly string[], flags: read
     ...(["hostname", "networkInterfaces", "statfs", "systemMemoryInfo"] as const).map((kind) =>
       [`--allow-sys=${kind}`, { name: "sys", kind }] as const
     ),
-    ...variables.map((variable) => [`--allow-env=${variable}`, { name: "env", variable }] as const),
+    ...[...variables, TRIM_VARIABLE].map((variable) => [`--allow-env=${variable}`, { name: "env", variable }] as const),
   ];
   const states = await Promise.all(permissions.map(([, permission]) => Deno.permissions.query(permission)));
   const granted = permissions.filter((_, index) => states[index]!.state === "granted").map(([flag]) => flag);

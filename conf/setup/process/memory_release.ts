@@ -9,6 +9,7 @@
  */
 import { denoProcess, memoryLimit } from "../../../core/system/deno_process.ts";
 import type { ProcessInfo } from "../../../core/system/process_info.ts";
+import { readVariable } from "../../options/settings.ts";
 import type { AddSignalListener } from "./signals.ts";
 
 const MB = 2 ** 20;
@@ -29,6 +30,8 @@ const [PRESSURE_PART, PRESSURE_GROWTH_PART] = [3 / 4, 1 / 4];
 const PRESSURE_GROWTH_BYTES_MIN = 48 * MB;
 /** Earlier versions may ask for the permission to run programs when a process signals itself. */
 const SELF_SIGNAL_DENO = "2.9.6";
+/** Any value lets the runtime trim. An executable has a default for it, so 0 stands for unset. */
+export const TRIM_VARIABLE = "DENO_USR2_MEMORY_TRIM";
 
 export interface ReleasingProcess extends Pick<ProcessInfo, "memory" | "cpu"> {
   /** A number that changes whenever the node works for a client, its own or a peer's. */
@@ -109,7 +112,7 @@ export function releaseMemoryWhenIdle(
 ): AddSignalListener {
   const { memory, cpu } = denoProcess();
   const sortable = (version: string) => version.replace(/\d+/g, (digits) => digits.padStart(4, "0"));
-  const canTrim = Deno.build.os === "linux" &&
+  const canTrim = Deno.build.os === "linux" && readVariable(TRIM_VARIABLE) !== "0" &&
     sortable(Deno.version.deno) >= sortable(SELF_SIGNAL_DENO);
   let ballast: ArrayBuffer | undefined;
   const limitBytes = memoryLimit();

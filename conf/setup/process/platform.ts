@@ -4,6 +4,7 @@ import { PINNED_DENO } from "../../../core/net/tls_records.ts";
 import { pageCacheId } from "../../../core/system/deno_page_cache.ts";
 import { denoProcess } from "../../../core/system/deno_process.ts";
 import { readSystemFiles } from "../../../core/system/deno_tools.ts";
+import { clientsWithin } from "../../../core/system/descriptor_reserve.ts";
 import { isLocal, isLoopback } from "../../../core/system/transport.ts";
 import { type Conf, options } from "../../options/schema.ts";
 
@@ -16,6 +17,8 @@ export interface Platform {
   readonly lacksSystemFiles: boolean;
   /** After how long the kernel drops a vanished client, if that is known. */
   readonly dropSeconds: number | undefined;
+  /** How many files the process may have open, if that is known. */
+  readonly descriptorLimit: number | undefined;
   /** The IP addresses of the machine. */
   readonly addresses: readonly string[];
   /** True if a crash can be told from a power failure for the files in this folder. */
@@ -28,6 +31,7 @@ export function readPlatform(): Platform {
     denoVersion: Deno.version.deno,
     lacksSystemFiles: Deno.build.os === "linux" && readSystemFiles(["/proc/self/stat"]) === "",
     dropSeconds: denoProcess().keepalive?.dropSeconds,
+    descriptorLimit: denoProcess().descriptorLimit,
     addresses: readAddresses(),
     detectsCrash: (folder) => pageCacheId(folder) !== undefined,
   };
@@ -53,6 +57,13 @@ export function findShortcomings(conf: Conf, platform: Platform): string[] {
   if (platform.lacksSystemFiles) {
     lines.push(
       "can't read /proc with /usr/bin/cat, so a memory limit may go unnoticed; install cat, or allow running it",
+    );
+  }
+  const clients = clientsWithin(platform.descriptorLimit, conf.workers);
+  if (clients < conf.clientConnections) {
+    lines.push(
+      `the limit of ${platform.descriptorLimit} open files leaves room for about ${clients} clients, but ` +
+        `client_connections is ${conf.clientConnections}; raise the limit (ulimit -n)`,
     );
   }
   const hasPeers = conf.enableGossip || conf.dynSeeds.length > 0 || conf.dynSeedProvider !== "simple_provider";

@@ -22,6 +22,12 @@ export function fileNameFor(target: Target, version: string): string {
   return `dynomite-${version}-${target.name}${target.suffix}`;
 }
 
+/**
+ * Defaults for the runtime's variables, as an env file: limits follow the container's memory, and an idle node returns
+ * memory. The runtime reads DENO_TOKIO_MAX_IO_EVENTS_PER_TICK before it loads the file, so that one can't be embedded.
+ */
+export const EMBEDDED_VARIABLES = "DENO_USE_CGROUPS=1\nDENO_USR2_MEMORY_TRIM=1\n";
+
 export interface Compilation {
   /** The executable to write. */
   readonly output: string;
@@ -29,6 +35,8 @@ export interface Compilation {
   readonly triple: string | undefined;
   /** Files to embed beside the modules. */
   readonly include: readonly string[];
+  /** A file with `EMBEDDED_VARIABLES`. */
+  readonly envFile: string;
   readonly main: string;
 }
 
@@ -36,13 +44,14 @@ export interface Compilation {
  * The arguments of `deno`. The code cache stays off: the executable would keep it under a predictable name in the
  * system's folder for temporary files, where another user could replace it.
  */
-export function compileArguments({ output, triple, include, main }: Compilation): string[] {
+export function compileArguments({ output, triple, include, envFile, main }: Compilation): string[] {
   return [
     ...["compile", "--quiet", "--no-config", "--no-check", "--no-code-cache", "--no-prompt"],
     ...unstableFlags,
     ...startFlags,
     ...(triple === undefined ? [] : ["--target", triple]),
     ...include.flatMap((path) => ["--include", path]),
+    `--env-file=${envFile}`,
     ...["--output", output, main],
   ];
 }

@@ -18,7 +18,7 @@ import { bomName, describeBom } from "./bom.ts";
 import { bundle } from "./bundle.ts";
 import { inTemporaryFolder, root as rootUrl } from "./checkout.ts";
 import { checksumsName, writeChecksums } from "./checksums.ts";
-import { compileArguments, fileNameFor, targets } from "./compile_command.ts";
+import { compileArguments, EMBEDDED_VARIABLES, fileNameFor, targets } from "./compile_command.ts";
 import { buildPackage } from "./package.ts";
 
 const root = fileURLToPath(rootUrl);
@@ -45,8 +45,9 @@ async function isModified(): Promise<boolean> {
 /** Compiles one executable from the folder `bundled`. The compiler prints its errors itself. */
 async function compile(bundled: string, output: string, triple: string | undefined): Promise<void> {
   await Deno.mkdir(dirname(output), { recursive: true });
-  const compilation = { output, triple, include: [join(bundled, COMMIT_FILE)], main: join(bundled, "main.js") };
-  const args = compileArguments(compilation);
+  const [include, envFile, main] = [[join(bundled, COMMIT_FILE)], join(bundled, "env"), join(bundled, "main.js")];
+  await Deno.writeTextFile(envFile, EMBEDDED_VARIABLES);
+  const args = compileArguments({ output, triple, include, envFile, main });
   const { success } = await new Deno.Command(Deno.execPath(), { args, stdout: "inherit", stderr: "inherit" }).output();
   if (!success) throw new Error(`failed to compile ${output}`);
   console.log(`${output}  ${Math.round((await Deno.stat(output)).size / 1e6)} MB`);

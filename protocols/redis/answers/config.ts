@@ -95,7 +95,7 @@ const percentiles: Parameter = {
 
 /** A parameter takes precedence over an option of the same name in `configuration`. */
 const parameters: Readonly<Record<string, Parameter>> = {
-  maxclients: maxClients,
+  maxclients: { ...maxClients, get: (node) => String(node.clients.capacity) },
   client_connections: maxClients,
   timeout: clientIdleSeconds,
   client_idle_timeout: clientIdleMs,
@@ -370,7 +370,9 @@ function apply(pairs: readonly string[], node: NodeView): (() => void) | Problem
   for (let i = 0; i < pairs.length; i += 2) {
     const name = pairs[i]!.toLowerCase();
     const parameter = known.get(name);
-    const before = parameter?.get(node);
+    // Under Redis' name, a value may be rounded or capped.
+    const exact = known.get(optionNames.get(name) ?? name);
+    const before = exact?.get(node);
     const problem = names.has(name) ? "duplicate parameter" : setOne(name, parameter, node, pairs[i + 1]!);
     if (problem !== undefined) {
       restore();
@@ -381,7 +383,7 @@ function apply(pairs: readonly string[], node: NodeView): (() => void) | Problem
       );
     }
     names.add(name);
-    undo.unshift(() => void parameter!.set?.(node, before!));
+    undo.unshift(() => void exact!.set?.(node, before!));
   }
   return restore;
 }

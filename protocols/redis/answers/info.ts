@@ -168,7 +168,7 @@ function clients(node: NodeView): Entries {
   const { census } = node.clients;
   return [
     ["connected_clients", node.clients.count],
-    ["maxclients", node.clients.max],
+    ["maxclients", node.clients.capacity],
     ["client_recent_max_input_buffer", census.inputBytesMax],
     ["client_recent_max_output_buffer", census.outputBytesMax],
     ["pubsub_clients", node.pubsub.subscriberCount],

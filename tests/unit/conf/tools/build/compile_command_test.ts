@@ -2,7 +2,13 @@ import { assert, assertEquals } from "@std/assert";
 import { compileArguments, fileNameFor, targets } from "../../../../../conf/tools/build/compile_command.ts";
 import denoJson from "../../../../../deno.json" with { type: "json" };
 
-const compilation = { output: "dist/dynomite", triple: undefined, include: ["commit.txt"], main: "main.ts" };
+const compilation = {
+  output: "dist/dynomite",
+  triple: undefined,
+  include: ["commit.txt"],
+  envFile: "env",
+  main: "main.ts",
+};
 
 Deno.test("compileArguments() has the flags of deno task start, no other permission, and no prompt", () => {
   const args = compileArguments(compilation);
@@ -23,6 +29,7 @@ Deno.test("compileArguments() names target, files and output", () => {
   assertEquals(args.slice(args.indexOf("--target")), [
     ...["--target", "x86_64-apple-darwin"],
     ...["--include", "commit.txt"],
+    "--env-file=env",
     ...["--output", "dist/dynomite", "main.ts"],
   ]);
 });

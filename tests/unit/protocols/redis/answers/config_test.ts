@@ -73,6 +73,8 @@ Deno.test("CONFIG SET changes the node", () => {
   assertEquals([node.clients.idleMsMax, client.line("CONFIG GET timeout")], [300_000, bulks("timeout", "300")]);
   assertEquals(client.line("CONFIG SET client_idle_timeout 1500"), "+OK\r\n");
   assertEquals([node.clients.idleMsMax, client.line("CONFIG GET timeout")], [1500, bulks("timeout", "2")]);
+  client.line("CONFIG SET timeout 9 maxclients x");
+  assertEquals(node.clients.idleMsMax, 1500);
   client.ask("CONFIG", "SET", "requirepass", "");
   assertEquals(node.auth.password, undefined);
 });
