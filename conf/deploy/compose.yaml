@@ -1,6 +1,6 @@
-# Three nodes, each with a replica of every key. Put the three secrets into a file .env next to this one, or export them:
+# Three nodes, each with a replica of every key. Put SECRET, PASSWORD and TOKEN into a file .env next to this one, as
+# docs/operate/install.md shows, or export them. Then:
 #
-#     export SECRET=$(openssl rand -hex 20) PASSWORD=$(openssl rand -hex 20) TOKEN=$(openssl rand -hex 20)
 #     docker compose --project-name dynomite -f conf/deploy/compose.yaml up --build --detach --wait
 x-node: &node
   image: dynomite:local

@@ -2,6 +2,7 @@
 import { parse } from "@std/yaml";
 import backupText from "../../../conf/deploy/backup-cronjob.yaml" with { type: "text" };
 import archiveText from "../../../conf/deploy/continuous-backup.yaml" with { type: "text" };
+import restoreText from "../../../conf/deploy/restore-job.yaml" with { type: "text" };
 import accountText from "../../../conf/deploy/kubernetes/account.yaml" with { type: "text" };
 import disruptionText from "../../../conf/deploy/kubernetes/disruption.yaml" with { type: "text" };
 import networkText from "../../../conf/deploy/kubernetes/network.yaml" with { type: "text" };
@@ -23,6 +24,7 @@ export const manifests: readonly Manifest[] = [
   nodesText,
   servicesText,
   backupText,
+  restoreText,
   archiveText,
 ]
   .flatMap((text) => text.split(/^---$/m).map((document) => parse(document) as Manifest));

@@ -3,6 +3,7 @@ import { assertEquals, assertThrows } from "@std/assert";
 import { Deployment } from "kubernetes-models/apps/v1/Deployment";
 import { StatefulSet } from "kubernetes-models/apps/v1/StatefulSet";
 import { CronJob } from "kubernetes-models/batch/v1/CronJob";
+import { Job } from "kubernetes-models/batch/v1/Job";
 import { NetworkPolicy } from "kubernetes-models/networking.k8s.io/v1/NetworkPolicy";
 import { PodDisruptionBudget } from "kubernetes-models/policy/v1/PodDisruptionBudget";
 import { Role } from "kubernetes-models/rbac.authorization.k8s.io/v1/Role";
@@ -21,6 +22,7 @@ const kinds = {
   ServiceAccount,
   CronJob,
   Deployment,
+  Job,
   NetworkPolicy,
   PersistentVolumeClaim,
   PodDisruptionBudget,
@@ -64,6 +66,11 @@ Deno.test("the services select the pods and their ports, and the image has this 
       assertEquals(container.ports!.find(({ name }) => name === targetPort)?.containerPort, port);
     }
   }
+});
+
+Deno.test("all manifests name the same image, in a registry that can't exist", () => {
+  const images = new Set(JSON.stringify(manifests).match(/(?<="image":")[^"]+/g));
+  assertEquals([...images], [`registry.invalid/dynomite:${denoJson.version}`]);
 });
 
 Deno.test("the network policy opens the ports of all workers", () => {
