@@ -31,6 +31,8 @@ COPY --from=debian:13-slim /usr/lib/*-linux-gnu/libselinux.so.1 /usr/lib/libseli
 COPY --from=debian:13-slim /usr/lib/*-linux-gnu/libpcre2-8.so.0.* /usr/lib/libpcre2-8.so.0
 COPY --from=debian:13-slim /usr/lib/*-linux-gnu/libsmartcols.so.1.* /usr/lib/libsmartcols.so.1
 COPY conf/deploy/container.yml /etc/dynomite/dynomite.yml
+# Flags and variables add to this file. The health check and other commands read it, too.
+ENV DYNOMITE_CONF_FILE=/etc/dynomite/dynomite.yml
 # Limits the heap to half of the container's memory, and buffers to half of the heap.
 ENV DENO_USE_CGROUPS=1
 # Keeps latency even with more than 128 busy clients (see docs/operate/sizing.md).
@@ -44,6 +46,5 @@ VOLUME /var/lib/dynomite
 EXPOSE 8102 8101 22222 18102
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=10s --timeout=5s --start-period=30s --retries=3 \
-  CMD ["/usr/local/bin/dynomite", "healthcheck", "-c", "/etc/dynomite/dynomite.yml"]
+  CMD ["/usr/local/bin/dynomite", "healthcheck"]
 ENTRYPOINT ["/usr/local/bin/dynomite"]
-CMD ["-c", "/etc/dynomite/dynomite.yml"]

@@ -176,7 +176,8 @@ async function readConf(flags: Flags): Promise<NamedConf | undefined> {
       console.error(jsonLine("error", `failed to start: ${error.message}`));
     } else {
       console.error(error.message);
-      printError(describeCheck(error.source, "invalid"));
+      const isInFile = error.problems.some(({ source = error.source }) => source === error.source);
+      printError(describeCheck(isInFile ? error.source : COMMAND_LINE, "invalid"));
     }
     return undefined;
   }

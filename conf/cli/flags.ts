@@ -161,7 +161,7 @@ const classicRows: readonly NodeFlagRow[] = [
     long: "conf-file",
     option: "conf_file",
     argument: fileName,
-    doc: "configuration file (default: conf/dynomite.yml if it exists, else the built-in configuration)",
+    doc: "configuration file (default: DYNOMITE_CONF_FILE, else conf/dynomite.yml if it exists, else the built-in one)",
     brief: "configuration file",
   },
   { short: "p", long: "pid-file", argument: fileName, doc: "pid file (default: none)" },

@@ -14,12 +14,15 @@ import { type Entries, parseAmended, parseConf, type ParsedConf } from "./parse.
 import { type Conf, findOption, type Values } from "./schema.ts";
 import {
   defaultsWithHost,
+  fileVariable,
   flagOnlyKeys,
   memoryDefaults,
   readSetting,
+  readVariable,
   readVariables,
   secretKeys,
   type Settings,
+  unprotectedPorts,
   variableOf,
   withinMemory,
 } from "./settings.ts";
@@ -63,8 +66,9 @@ export interface ProgramConf extends ParsedConf {
 }
 
 /**
- * Loads the program's configuration from the file given with `-c`. Without `-c` and `host`, it uses `conf/dynomite.yml`
- * in the working directory, or else the built-in configuration. `known` is used instead of reading the node file.
+ * Loads the program's configuration from the file that `-c` or else `fileVariable` names. Without those and `host`, it
+ * uses `conf/dynomite.yml` in the working directory, or else the built-in configuration. `known` is used instead of
+ * reading the node file.
  */
 export async function loadProgramConf(flags: Settings, known?: NodeFile): Promise<ProgramConf> {
   const variables = readVariables();
@@ -82,10 +86,15 @@ export async function loadProgramConf(flags: Settings, known?: NodeFile): Promis
     const stored = recall();
     remembered = { ...stored, flags: merge(stored.flags, flags) };
     const nodeFile = () => data === undefined ? "the cluster" : nodeFileOf(data);
+    const fromFile = new Map(entries);
     override(entries, remembered.flags, nodeFile);
     override(entries, variables, variableOf);
     override(entries, merge({}, flags), () => COMMAND_LINE);
     warnings = readSecrets(entries, source);
+    // The image's file opens its ports, which `--host` allows only if they are protected. The others get its defaults.
+    if (remembered.flags.host !== undefined && (path ?? remembered.flags.conf_file) === undefined) {
+      for (const key of unprotectedPorts(textOf)) if (entries.get(key) === fromFile.get(key)) entries.delete(key);
+    }
     // An explicit `auto` must not override the number of the cluster.
     if (textOf("databases")?.toLowerCase() === "auto") entries.delete("databases");
     chosen = new Set(entries.keys());
@@ -170,6 +179,7 @@ export async function asksForJsonLog(flags: Settings): Promise<boolean> {
 }
 
 async function findText(path: string | undefined, hasHost: boolean): Promise<[text: string, source: string]> {
+  path ??= readVariable(fileVariable);
   if (path === undefined && hasHost) return ["dyn_o_mite: {}", COMMAND_LINE];
   path ??= await Deno.stat(DEFAULT_PATH).then((info) => info.isFile ? DEFAULT_PATH : undefined, () => undefined);
   return path === undefined ? [builtInText, BUILT_IN_NAME] : [await readConfFile(path), path];
@@ -210,7 +220,7 @@ function readSecrets(entries: Entries, confSource: string): string[] {
   const warnings: string[] = [];
   for (const secret of secretKeys) {
     const key = `${secret}_file`;
-    const { value, source = confSource } = entries.get(key) ?? {};
+    const { value, source } = entries.get(key) ?? {};
     if (!entries.delete(key)) continue;
     try {
       if (entries.has(secret)) throw new Error(`${secret} is set, too; expected only one of them`);
@@ -218,7 +228,12 @@ function readSecrets(entries: Entries, confSource: string): string[] {
       if (warning !== undefined) warnings.push(`${value}: ${warning}`);
       entries.set(secret, { value: text, source: String(value) });
     } catch (error) {
-      throw new ConfError(source, [{ line: 0, key, text: `${value}: ${messageOf(error)}` }]);
+      throw new ConfError(confSource, [{
+        line: 0,
+        key,
+        text: `${value}: ${messageOf(error)}`,
+        ...source && { source },
+      }]);
     }
   }
   return warnings;

@@ -16,6 +16,8 @@ export const secretKeys: readonly string[] = optionRows.filter(([, { secret }]) 
 /** A shorter prefix would clash with the variables of applications, and those that Kubernetes sets for a service. */
 const PREFIX = "DYNOMITE_CONF_";
 export const confVariables = `${PREFIX}*`;
+/** Names the configuration file for a command line without `-c`. The image sets it. */
+export const fileVariable = `${PREFIX}FILE`;
 
 /** What a busy node needs besides its keys. */
 const PROCESS_BYTES = 600 * 2 ** 20;
@@ -71,6 +73,14 @@ export function withinMemory(inherited: Settings, limitBytes: number): Settings 
   return limitBytes > 2 ** 40 || bytes <= limitBytes * 3 / 4 ? inherited : others;
 }
 
+/** The options of those ports that no password or token protects. */
+export function unprotectedPorts(textOf: (key: string) => string | undefined): string[] {
+  return [
+    ...(textOf("requirepass") ?? textOf("aclfile")) === undefined ? ["listen"] : [],
+    ...textOf("admin_token") === undefined ? ["stats_listen"] : [],
+  ];
+}
+
 /** The defaults of a node with `host`. A port is open to other machines only if something protects it. */
 export function defaultsWithHost(textOf: (key: string) => string | undefined): Settings {
   const parsed = peerAddress.parse(textOf("host")!);
@@ -82,9 +92,9 @@ export function defaultsWithHost(textOf: (key: string) => string | undefined): S
     addressOf({ host: isLocal(own) ? own.host : isOpen || isInsecure ? anywhere : "127.0.0.1", port });
   const isRedis = options.dataStore.type.parse(textOf("data_store") ?? "redis") === "redis";
   return {
-    listen: at(8102, (textOf("requirepass") ?? textOf("aclfile")) !== undefined),
+    listen: at(8102, !unprotectedPorts(textOf).includes("listen")),
     dyn_listen: at(own.port, true),
-    stats_listen: at(22222, textOf("admin_token") !== undefined),
+    stats_listen: at(22222, !unprotectedPorts(textOf).includes("stats_listen")),
     servers: "embedded",
     read_consistency: "dc_quorum",
     write_consistency: "dc_quorum",

@@ -25,7 +25,7 @@ Deno.test({
     const [port, statsPort] = [freePort(), freePort()];
     // The default ports may be in use on this machine.
     await root.write(
-      plan.command.at(-1)!,
+      plan.env.DYNOMITE_CONF_FILE!,
       containerText.replace(":8102", `:${port}`).replace(":22222", `:${statsPort}`),
     );
     const launch = { program: root.command, env: { ...plan.env, PATH: "/usr/bin:/bin:/usr/sbin:/sbin" } };
@@ -44,8 +44,10 @@ Deno.test({
     }
     // Some container engines and jails have no devices.
     await Deno.remove(root.at("/dev"), { recursive: true });
-    await using _again = await Program.start(plan.command, "/", [], launch);
+    // A flag adds to the image's configuration.
+    await using _again = await Program.start(["--password", "x"], "/", [], launch);
     using client = await RespClient.connect(port);
+    assertEquals((await client.call("AUTH", "x")).text, "OK");
     assertEquals((await client.call("GET", "city")).text, "Lisbon");
   },
 });

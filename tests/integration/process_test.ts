@@ -372,3 +372,29 @@ Deno.test("--port and --data override the port for clients and the datastore", a
     await client.call("SET", "k", "there");
   }
 });
+
+Deno.test("flags add to the file of DYNOMITE_CONF_FILE, and -c replaces it", async () => {
+  await using space = await createWorkspace();
+  const ports = `  listen: 0.0.0.0:${space.port}\n  stats_listen: 0.0.0.0:${freePort()}\n`;
+  await space.write("image.yml", `dyn_o_mite:\n${ports}  servers: [embedded:node.db]\n`);
+  const env = { ...Deno.env.toObject(), DYNOMITE_CONF_FILE: "image.yml" };
+  const check = async (line: string, more = {}) =>
+    (await runProgram(["-t", ...line.split(" ")], space.folder, { env: { ...env, ...more } })).stderr;
+  assertMatch(await check("--password x --token y"), /^dynomite: configuration file 'image.yml' syntax is valid\n$/);
+  assertMatch(await check("-c node.yml"), /'node.yml' syntax is valid/);
+  // With --host, unprotected ports of that file fall back to loopback. Those that the operator chose are refused.
+  assertMatch(await check("--host a.example"), /^dynomite: configuration file 'image.yml' syntax is valid\n$/);
+  const refused = /listen: 0.0.0.0:\d+ is open to other machines/;
+  assertMatch(await check("--host a.example -c image.yml"), refused);
+  assertMatch(await check("--host a.example --set listen=0.0.0.0:1"), refused);
+  assertMatch(await check("--token y", { DYNOMITE_CONF_HOST: "a.example" }), refused);
+});
+
+Deno.test("an invalid flag value or secret file isn't blamed on the configuration file", async () => {
+  await using space = await createWorkspace();
+  await space.write("empty.txt", "");
+  for (const flag of ["--password-file=empty.txt", "--password-file=missing.txt", "--set=timeout=soon"]) {
+    const { code, stderr } = await runProgram([flag], space.folder);
+    assertEquals([code, stderr.split("\n").at(-2)], [1, "dynomite: the options are invalid"], stderr);
+  }
+});

@@ -55,7 +55,7 @@ testWith([NAMESPACES], `${IN_IMAGE}: the nodes of compose.yaml start at once, an
     assertEquals((await client.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")).items![1]!.text, "8102");
     assertStringIncludes((await clusterClient.call("CLUSTER", "NODES")).text, ` ${nodes[1]!.host}:18102`);
     assertEquals((await client.call("CONFIG", "GET", "tcp-keepalive")).items![1]!.text, "300");
-    await nodes[2]!.succeed(`backup all.rdb ${containers.line()}`);
+    await nodes[2]!.succeed("backup all.rdb");
     nodes.forEach(checkLog);
     if (containers.root === undefined) return;
     const process = `/proc/${nodes[0]!.pid}`;

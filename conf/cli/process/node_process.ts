@@ -2,6 +2,7 @@
  * A node in a child process, for the demo cluster and `torture`. It can be killed, frozen and started again. Its stdin
  * is a pipe, so it stops when this process ends, even by `kill -9`.
  */
+import { fileVariable } from "../../options/settings.ts";
 import { kill, readLines } from "../../setup/process/child.ts";
 import { startEnvironment, startFlags, unstableFlags } from "../../setup/process/start_task.ts";
 
@@ -13,7 +14,8 @@ export function programCommand(args: readonly string[], options: Deno.CommandOpt
   const runtime = Deno.build.standalone ? [] : ["run", "--no-prompt", ...unstableFlags, ...startFlags, program];
   return new Deno.Command(Deno.execPath(), {
     args: [...runtime, ...args],
-    env: startEnvironment,
+    // The image names the file of its own node.
+    env: { ...startEnvironment, [fileVariable]: "" },
     // A process group of its own: Ctrl-C in the terminal reaches only the parent, which then ends its children.
     detached: true,
     ...options,

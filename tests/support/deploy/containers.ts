@@ -3,6 +3,7 @@ import { assertEquals } from "@std/assert";
 import type { Machine } from "../cluster/machine.ts";
 import { dataPath, distrolessProblem, DistrolessRoot, imagePlan, NONROOT } from "../distroless_root.ts";
 
+const CONF_FILE = new URL("../../../conf/deploy/container.yml", import.meta.url).pathname;
 const problem = distrolessProblem();
 /** For the name of a test. Without the rights for the image, the program runs directly on the machines. */
 export const IN_IMAGE = problem === undefined ? "in the image" : `without the image, which ${problem}`;
@@ -19,8 +20,7 @@ export class Containers implements AsyncDisposable {
   /** A command of the image, as a line for `Machine`. By default, the one that starts the node. */
   line(command: readonly string[] = [...imagePlan.entrypoint, ...imagePlan.command]): string {
     assertEquals(command[0], imagePlan.entrypoint[0]);
-    const conf = new URL("../../../conf/deploy/container.yml", import.meta.url).pathname;
-    return command.slice(1).map((word) => this.root === undefined && word.endsWith(".yml") ? conf : word).join(" ");
+    return command.slice(1).join(" ");
   }
 
   /** From now on, `dynomite` runs in the image on this machine, whose disk is the volume. */
@@ -33,7 +33,7 @@ export class Containers implements AsyncDisposable {
       `echo ${value} >/proc/sys/${name.replaceAll(".", "/")}`
     );
     await machine.shell(lines.join("\n"));
-    if (this.root === undefined) return Object.assign(machine, { env });
+    if (this.root === undefined) return Object.assign(machine, { env: { DYNOMITE_CONF_FILE: CONF_FILE, ...env } });
     await Deno.chown(machine.disk, NONROOT, NONROOT);
     const volumes = { [dataPath]: machine.disk, "/etc/hosts": "/etc/hosts", "/var/run": "/run" };
     return Object.assign(machine, { program: this.root.commandWith(volumes, { ...imagePlan.env, ...env }) });

@@ -40,7 +40,7 @@ Deno.test("the files match the schema of the Compose specification, and build th
 });
 
 Deno.test("what services name is there: networks, volumes, other services, files, the image's own paths", () => {
-  const { command } = readDockerfile(dockerfile);
+  const { env } = readDockerfile(dockerfile);
   for (const [name, service] of Object.entries(compose.services)) {
     for (const network of service.networks) assert(Object.hasOwn(compose.networks, network), network);
     for (const other of Object.keys(service.depends_on ?? {})) assert(Object.hasOwn(compose.services, other), other);
@@ -51,7 +51,7 @@ Deno.test("what services name is there: networks, volumes, other services, files
         continue;
       }
       assertEquals(source, `./compose/${name}.yml`);
-      assertEquals(target, command.at(-1));
+      assertEquals(target, env.DYNOMITE_CONF_FILE);
       assert(Object.hasOwn(nodeFiles, name));
     }
     assert(/:[\w.-]+$/.test(service.image) && !service.image.endsWith(":latest"), service.image);

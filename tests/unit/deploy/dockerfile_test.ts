@@ -5,6 +5,7 @@ import ci from "../../../.ci/run" with { type: "text" };
 import containerText from "../../../conf/deploy/container.yml" with { type: "text" };
 import { options } from "../../../conf/options/schema.ts";
 import { parseConf } from "../../../conf/options/parse.ts";
+import { fileVariable } from "../../../conf/options/settings.ts";
 import { SYSTEM_TOOLS } from "../../../core/system/deno_tools.ts";
 import dockerfile from "../../../Dockerfile" with { type: "text" };
 import { readDockerfile } from "../../support/deploy/dockerfile.ts";
@@ -30,7 +31,8 @@ Deno.test("the image contains the program and the configuration that it starts",
   assertEquals(plan.healthcheck[0], plan.entrypoint[0]);
   const file = plan.copies.find(({ to }) => to.endsWith(".yml"))!;
   assertEquals(file.from, "conf/deploy/container.yml");
-  for (const command of [plan.command, plan.healthcheck]) assertEquals(command.slice(-2), ["-c", file.to]);
+  // The arguments of `docker run` would replace a command.
+  assertEquals([plan.command, plan.env[fileVariable]], [[], file.to]);
   assertStringIncludes(dockerfile, "deno task compile /out/dynomite");
 });
 
@@ -47,6 +49,7 @@ Deno.test("the configuration of the image is valid, and uses its ports and volum
 
 Deno.test("the image isn't run as root, and adapts to the memory of the container", () => {
   assertEquals(plan.user, "65532:65532");
-  assertEquals(plan.env, { DENO_USE_CGROUPS: "1", ...startEnvironment });
+  const { [fileVariable]: _, ...ofRuntime } = plan.env;
+  assertEquals(ofRuntime, { DENO_USE_CGROUPS: "1", ...startEnvironment });
   assertEquals(plan.stopSignal, "SIGTERM");
 });
