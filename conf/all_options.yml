@@ -218,11 +218,11 @@ dyn_o_mite:
   # ---- Consistency ----
 
   # What a read returns. dc_one: the value of a single replica. dc_quorum: the latest value; a
-  # majority of the racks in the local datacenter must be up. dc_safe_quorum: the same as dc_quorum,
-  # except with leaderless replication (docs/concepts/leaderless.md). dc_each_safe_quorum: also sees
-  # the latest writes of all other datacenters, and needs a majority in each. Raise it to read the
-  # latest writes; lower it to reduce latency and to keep reading while racks are down. With host, the
-  # default is dc_quorum.
+  # majority of the racks in the local datacenter must be up. dc_safe_quorum: like dc_quorum, but
+  # never uses the read_lease; with leaderless replication, see docs/concepts/leaderless.md.
+  # dc_each_safe_quorum: also sees the latest writes of all other datacenters, and needs a majority in
+  # each. Raise it to read the latest writes; lower it to reduce latency and to keep reading while
+  # racks are down. With host, the default is dc_quorum.
   #read_consistency: dc_one
 
   # How many replicas must have a write before it is acknowledged. dc_one: one. dc_quorum and
@@ -231,6 +231,12 @@ dyn_o_mite:
   # acknowledged writes survive the loss of nodes; lower it to reduce latency and to keep writing
   # while racks are down. With host, the default is dc_quorum.
   #write_consistency: dc_one
+
+  # With host, a primary answers reads at dc_quorum without asking its followers, while they have
+  # promised to elect no other. That assumes that no node's clock runs a quarter slower than another's
+  # (docs/concepts/guarantees.md). Writes and dc_safe_quorum never depend on it. It is true in
+  # clusters that were founded with version 0.7 or later.
+  #read_lease: false
 
   # How writes reach the replicas. ordered: a primary executes the writes and sends them to its
   # followers through a replication log, so the replicas agree. It needs the embedded engine, Redis

@@ -17,7 +17,9 @@ export function checkJoining(
   if (!("host" in values)) return;
   if (host === undefined) {
     if (isSet("join")) problem("join", "requires host (--host), the name under which other nodes reach this one");
-    for (const field of ["copies", "spare", "replaceAfterMs", "newCluster", "watchdogTimeoutMs"] as const) {
+    for (
+      const field of ["copies", "spare", "replaceAfterMs", "newCluster", "watchdogTimeoutMs", "readLease"] as const
+    ) {
       noEffect(field, "host isn't set");
     }
     return;

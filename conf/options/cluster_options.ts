@@ -12,6 +12,7 @@ import { AUTO, Problem } from "./value_types.ts";
 export const settableFields = [
   "readConsistency",
   "writeConsistency",
+  "readLease",
   "dataStoreSync",
   "maxMemoryBytes",
   "maxMemoryPolicy",

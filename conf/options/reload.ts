@@ -16,6 +16,7 @@ const hasWorkers = ({ workers, dynSeeds }: Conf) => workers > 1 || dynSeeds.some
 const conditions = {
   readConsistency: always,
   writeConsistency: always,
+  readLease: always,
   timeoutMs: (current, next) => current.timeoutMs > 0 && next.timeoutMs > 0,
   clientConnections: always,
   clientIdleTimeoutMs: always,

@@ -108,6 +108,7 @@ export const options = {
   ...group("Consistency", {
     readConsistency: scalar("read_consistency", consistency, { default: "dc_one" }),
     writeConsistency: scalar("write_consistency", consistency, { default: "dc_one" }),
+    readLease: scalar("read_lease", boolean, { default: "false", isLater: true }),
     replication: scalar("replication", oneOf(["leaderless", "ordered"]), { default: "ordered" }),
     readRepairsEnabled: scalar("read_repairs_enabled", boolean, { default: "false" }),
   }),

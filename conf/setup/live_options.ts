@@ -96,6 +96,8 @@ export class LiveOptions implements OptionControl {
         return node.levels.read = conf.readConsistency;
       case "writeConsistency":
         return node.levels.write = conf.writeConsistency;
+      case "readLease":
+        return node.logs.usesLeases = conf.readLease && conf.host !== undefined;
       case "timeoutMs":
         return node.timeouts.scale = conf.timeoutMs / this.#firstTimeoutMs;
       case "clientConnections":

@@ -76,6 +76,8 @@ export const Feature = {
   PercentilesSetting: 7,
   /** Keys can have a home, whose primaries take the requests of other datacenters (contracts/homes.ts). */
   Homes: 7,
+  /** Followers grant read leases, and candidates wait for them (replication/replica/primary/read_lease.ts). */
+  ReadLease: 7,
 } as const satisfies Record<string, Version>;
 
 export interface VersionGate {

@@ -93,6 +93,8 @@ export interface NodeOptions extends FixedOptions {
     readonly copyRate?: number;
     /** `backlog_memory`; 0 for the default. */
     readonly backlogMemoryBytes?: number;
+    /** The option `read_lease`. */
+    readonly usesLeases?: boolean;
     /** The option `hold_upgrade`. */
     readonly holdsUpgrade?: boolean;
   };

@@ -99,7 +99,11 @@ export function createReplication(
     founders: options.data?.joined?.founders ?? [],
     holdsUpgrade: options.logs?.holdsUpgrade === true,
   };
-  return new Replication({ offersLog, ...ring, copyRate: options.logs?.copyRate, timings, sizes, requestBytesMax }, {
+  // Only a node with `host` can have granted a lease, and it has opened its peer port by now.
+  const startedAt = parts.settingsFile === undefined ? -Infinity : parts.clock.now();
+  const leases = { startedAt, areUsed: options.logs?.usesLeases === true };
+  const copyRate = options.logs?.copyRate;
+  return new Replication({ offersLog, ...ring, copyRate, timings, leases, sizes, requestBytesMax }, {
     ...parts,
     logger,
     datastore,

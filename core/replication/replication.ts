@@ -228,6 +228,13 @@ export class Replication {
       this.#logs.running === undefined ? run() : this.#logs.running.heartbeats.pause(ms, run);
   }
 
+  /** The option `read_lease`. */
+  get usesLeases(): boolean {
+    return this.#options.leases.areUsed;
+  }
+  set usesLeases(areUsed: boolean) {
+    this.#options.leases.areUsed = areUsed;
+  }
   get version(): ClusterVersion {
     return this.#reconfigurator.version;
   }

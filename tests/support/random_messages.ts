@@ -368,6 +368,7 @@ export class RandomMessages {
         isConsistent: this.optional(() => this.flag()),
         lacksKeys: this.optional(() => this.flag()),
         isCutOff: this.optional(() => this.flag()),
+        leaseMs: this.optional(() => this.integer()),
       },
     }),
     refused: () => ({
@@ -473,6 +474,8 @@ export class RandomMessages {
       isCommitted: this.flag(),
     }),
     barrier: () => ({ type: "barrier", epoch: this.integer(), number: this.integer() }),
+    lease: () => ({ type: "lease", epoch: this.integer(), number: this.integer(), ms: this.integer() }),
+    leased: () => ({ type: "leased", epoch: this.integer(), number: this.integer(), ms: this.integer() }),
     barrierEnd: () => ({
       type: "barrierEnd",
       epoch: this.integer(),

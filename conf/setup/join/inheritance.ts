@@ -47,9 +47,9 @@ export function inheritChanges({ settings = "[]", credentials = "[]" }: Settings
 
 /** The defaults that only new clusters get. The founder stores them as if it had inherited them, and passes them on. */
 export function foundingOptions({ conf, chosen }: Pick<ProgramConf, "conf" | "chosen">): Settings {
-  const { key } = options.maxMemoryPolicy;
   const isCache = conf.dataStore === "memcached" && conf.server.kind === "embedded";
-  return isCache && !chosen.has(key) ? { [key]: "allkeys-lru" } : {};
+  const defaults = { [options.readLease.key]: "true", ...isCache && { [options.maxMemoryPolicy.key]: "allkeys-lru" } };
+  return Object.fromEntries(Object.entries(defaults).filter(([key]) => !chosen.has(key)));
 }
 
 /** Omits what a node inherits again when it is admitted. */

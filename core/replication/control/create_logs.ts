@@ -34,7 +34,7 @@ export interface LogsOwner extends Pick<RunningLogsOptions, "sourceOf" | "allows
 }
 
 export function createRunningLogs(
-  { timings, sizes }: ReplicationOptions,
+  { timings, sizes, leases }: ReplicationOptions,
   parts: ReplicationParts,
   owner: LogsOwner,
 ): RunningLogs {
@@ -97,6 +97,7 @@ export function createRunningLogs(
         },
       }),
     timings,
+    leases,
     sizes,
     resyncThrottle,
     archive: parts.archive,

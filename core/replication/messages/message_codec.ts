@@ -205,6 +205,7 @@ const message: UnionCodec<WrittenMessage> = union<WrittenMessage>({
       isConsistent: added(flag),
       lacksKeys: added(flag),
       isCutOff: added(flag),
+      leaseMs: added(integer),
     }),
   },
   refused: { epoch: integer, promised: integer, primary: optional(integer) },
@@ -306,6 +307,8 @@ const message: UnionCodec<WrittenMessage> = union<WrittenMessage>({
   barrierEnd: { epoch: integer, number: integer, version: list(entryId) },
   shared: { epoch: integer, position: integer },
   reads: { keys: byteString },
+  lease: { epoch: integer, number: integer, ms: integer },
+  leased: { epoch: integer, number: integer, ms: integer },
 });
 
 /** Appends a message to the payload in `out`. */

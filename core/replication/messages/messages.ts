@@ -46,6 +46,8 @@ export interface LogSummary {
   readonly lacksKeys?: boolean | undefined;
   /** True if the replica has no good links to a majority. Undefined means false. */
   readonly isCutOff?: boolean | undefined;
+  /** How long a primary may still have a read lease from this replica, in ms. Undefined means 0. */
+  readonly leaseMs?: number | undefined;
 }
 
 /**
@@ -349,6 +351,10 @@ export type Message =
     /** True if the follower's log reaches back far enough to deduplicate retries. */
     readonly remembersRequests: boolean;
   }
+  /** Asks a follower to help elect no other primary for `ms` (replica/primary/read_lease.ts). 0 releases it. */
+  | { readonly type: "lease"; readonly epoch: number; readonly number: number; readonly ms: number }
+  /** The follower's promise, which may be shorter. */
+  | { readonly type: "leased"; readonly epoch: number; readonly number: number; readonly ms: number }
   // ---- Eviction (memory/)
   /** From a replica that exceeds its memory limit: the entries that follow `after` should evict `bytes` of keys. */
   | {

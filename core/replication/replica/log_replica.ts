@@ -30,6 +30,7 @@ import { GuardedLink } from "./base/guarded_link.ts";
 import { DiskRoom } from "./primary/disk_room.ts";
 import { Follower } from "./follower/follower.ts";
 import type { KnownPrimary } from "./base/known_primary.ts";
+import { LeasePromise } from "./base/lease_promise.ts";
 import { LocalReads } from "./base/local_reads.ts";
 import type { BacklogFiles } from "../log/backlog_files.ts";
 import type { LogMemory } from "../log/log_memory.ts";
@@ -64,6 +65,7 @@ export class LogReplica implements SharedReplica {
   readonly follower: Follower = new Follower(this);
   readonly election: Election = new Election(this);
   readonly catchUp: CatchUp = new CatchUp(this);
+  readonly leasePromise: LeasePromise = new LeasePromise(this);
   readonly reads: LocalReads = new LocalReads(this);
   readonly datacenters: Datacenters;
 
@@ -318,6 +320,10 @@ export class LogReplica implements SharedReplica {
         return this.follower.onShared(from, message);
       case "ack":
         return this.primary.onAck(from, message);
+      case "lease":
+        return this.leasePromise.onLease(from, message);
+      case "leased":
+        return this.primary.replies.lease.onLeased(from, message);
       case "prepare":
         return this.election.onPrepare(from, message);
       case "promise":

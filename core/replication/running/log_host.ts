@@ -28,6 +28,8 @@ import type { LogTable } from "./log_table.ts";
 import type { RunningLogsOptions } from "./options.ts";
 
 export class LogHost implements LogNode {
+  readonly clock: LogNode["clock"];
+  readonly startedAt: number;
   readonly timings: LogTimings;
   readonly sizes: LogSizes;
   readonly random: Random;
@@ -69,6 +71,8 @@ export class LogHost implements LogNode {
   constructor(options: RunningLogsOptions, table: LogTable, { after, schedule }: Pick<LogNode, "after" | "schedule">) {
     const { clock, random, timings, sizes, datastore } = options;
     this.#options = options;
+    this.clock = clock;
+    this.startedAt = options.leases?.startedAt ?? -Infinity;
     this.timings = timings;
     this.sizes = checkSizes(sizes);
     this.keys = options.keys;
@@ -99,6 +103,9 @@ export class LogHost implements LogNode {
     this.batchedOrigin = this.origin + 1;
   }
 
+  get usesLeases(): boolean {
+    return this.#options.leases?.areUsed === true;
+  }
   nextRequestId(): RequestId {
     return { origin: this.origin, number: this.#requestCount++ };
   }

@@ -27,6 +27,8 @@ export interface RunningLogsOptions {
   /** Called once for each replica. */
   sourceOf?(replica: LogReplica): ReplicaMessages | undefined;
   readonly timings: LogTimings;
+  /** See `LogNode`. By default, no node asks for a lease. */
+  readonly leases?: { readonly startedAt: number; readonly areUsed: boolean };
   readonly sizes: LogSizes;
   /** Retains dropped entries for other datacenters. Without it, a lagging datacenter needs a resync. */
   readonly archive?: LogArchive | undefined;

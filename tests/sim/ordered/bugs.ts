@@ -64,6 +64,8 @@ const restarts: Partial<Settings> = {
   isStorm: false,
 };
 
+const leases: Partial<Settings> = { ...quorumStorm, datacenters: 1, isStorm: false, hasReadLeases: true };
+
 const keepsLeading: Edit = ["replica/follower/election.ts", "if (!isPrimary) return;", "return;"];
 const beginsAtOnce: Edit = [
   "replica/primary/primary.ts",
@@ -216,6 +218,38 @@ export const bugs: readonly LogBug[] = [
     check: "stale-read",
     edits: [["replica/primary/primary_replies.ts", "level === Consistency.One", "$& || !isLogged"]],
     settings: quorumStorm,
+  },
+  {
+    name: "lease-too-long",
+    description: "a read lease is as long as its promise, though clocks drift",
+    script: "lease-holder-seems-dead",
+    check: "stale-read",
+    edits: [["replica/primary/read_lease.ts", "LEASE_SHARE = 3 / 4", "LEASE_SHARE = 1"]],
+    settings: leases,
+  },
+  {
+    name: "ignore-promise",
+    description: "a candidate doesn't wait for the read leases that its voters have granted",
+    script: "lease-holder-seems-dead",
+    check: "stale-read",
+    edits: [["replica/follower/election.ts", "if (this.#awaitsLease(ballot)) return;", ""]],
+    settings: leases,
+  },
+  {
+    name: "forget-promise",
+    description: "a follower forgets in a restart that it has granted a read lease",
+    script: "lease-granter-restarts",
+    check: "stale-read",
+    edits: [["replica/base/lease_promise.ts", "startedAt + promiseMsMax(timings)", "-Infinity"]],
+    settings: leases,
+  },
+  {
+    name: "lease-outlasts-suspend",
+    description: "a read lease only follows the monotonic clock",
+    script: "lease-holder-is-suspended",
+    check: "stale-read",
+    edits: [["replica/primary/read_lease.ts", " && clock.wall() < this.#end.wall", ""]],
+    settings: leases,
   },
   {
     name: "reply-before-append",

@@ -15,6 +15,7 @@ import type { LogReplicaSet } from "../../../core/replication/cluster/log_types.
 import { DatastoreProcess, type LogStorage } from "./datastore.ts";
 import { Network } from "./network.ts";
 import { type Packet, SimNode } from "./node.ts";
+import { DRIFT_MAX } from "./node_clock.ts";
 import type { Settings } from "./settings.ts";
 
 const SMALL_SIZES = { portion: 1000, inFlight: 4000 };
@@ -30,10 +31,12 @@ export class Cluster {
   /** For each datacenter, its logs of all replica sets. */
   readonly replicaSets: readonly (readonly LogReplicaSet[])[];
   readonly nodes = new Map<number, SimNode>();
+  readonly #seed: number;
   readonly #datastores = new Map<number, DatastoreProcess>();
 
   constructor(seed: number, settings: Settings) {
     this.settings = settings;
+    this.#seed = seed;
     const { datacenters, isStorm } = settings;
     const delay = (random: Random, from: number, to: number) => {
       const distance = this.datacenterOf(from) === this.datacenterOf(to) ? 0.1 : 10;
@@ -101,11 +104,18 @@ export class Cluster {
     const logStorage: LogStorage = storage === "file" ? "log" : hasJournal ? "journal" : "none";
     const { hasExpiry, hasArchive } = settings;
     const options = { network, id, nodes, replicaSets, datastore, logStorage, sizes, hasArchive, tickMs, hasExpiry };
+    const { isUpgrading = false, hasReadLeases = false } = settings;
+    const clock = { rate: hasReadLeases ? 1 + this.#driftOf(id) : 1, wallDrifts: settings.datacenters === 1 };
     network.start(id, () => {
-      const node = new SimNode({ ...options, isUpgrading: settings.isUpgrading === true });
+      const node = new SimNode({ ...options, isUpgrading, hasReadLeases, clock });
       this.nodes.set(id, node);
       return node;
     });
+  }
+  /** Mostly the extremes. In scripts, only the first node is slow. */
+  #driftOf(id: number): number {
+    if (this.settings.hasFixedDelays) return id === 0 ? -DRIFT_MAX : DRIFT_MAX;
+    return [-DRIFT_MAX, DRIFT_MAX, -DRIFT_MAX, DRIFT_MAX, 0][(this.#seed * 7 + id * (1 + this.#seed % 4)) % 5]!;
   }
   /** The datastore looks for expired keys from time to time. Clocks differ by up to 20 ms. */
   #expireKeys(id: number, datastore: DatastoreProcess): void {
@@ -124,6 +134,17 @@ export class Cluster {
   crash(id: number, isPowerCut: boolean): void {
     this.#datastores.get(id)!.disconnect();
     this.network.crash(id, isPowerCut);
+  }
+  /** Freezes a node, with its monotonic clock. Returns the function that lets both go on. */
+  suspend(id: number): () => void {
+    const { network } = this;
+    const [{ clock }, since] = [this.nodes.get(id)!, network.now];
+    network.freeze(id);
+    return () => {
+      if (this.nodes.get(id)!.clock !== clock || !network.isFrozen(id)) return;
+      clock.resume(network.now - since);
+      network.thaw(id);
+    };
   }
   /** Runs something as an event of the node. */
   event(id: number, run: () => void): void {

@@ -6,6 +6,7 @@ import type { DatastoreState } from "./datastore.ts";
 // ms since the start
 const FIRST_FAULT = 300;
 const LAST_FAULT = 5000;
+const PAUSES_PER_STEP = 1 / 5000;
 /** A client's command can wait this long for another one, ms. */
 export const LONGEST_COMMAND = 600;
 
@@ -65,9 +66,10 @@ export class Faults {
   }
 
   start(): void {
-    const { network, settings: { faults } } = this.#cluster;
+    const { network, settings: { faults, hasReadLeases } } = this.#cluster;
     if (faults === "none") return;
     network.after(FIRST_FAULT, () => faults === "one-pair" ? this.#cutOnePair() : this.#inject());
+    if (hasReadLeases && faults === "all") network.after(FIRST_FAULT, () => this.#endangerLeases());
   }
   repair(): void {
     const { network, ids } = this.#cluster;
@@ -172,6 +174,34 @@ export class Faults {
     if (this.#isLastCurrent(id)) return;
     network.freeze(id);
     network.after(random.next() * (random.next() < 0.3 ? 1500 : 200), () => network.thaw(id));
+  }
+
+  // ---- Read leases
+  /** Any step of a node may come late, and a primary that works may be replaced at once. */
+  #endangerLeases(): void {
+    const { network, random } = this.#cluster;
+    network.beforeStep = (id) => {
+      if (network.now > LAST_FAULT || network.isFrozen(id) || random.next() > PAUSES_PER_STEP) return;
+      if (random.next() < 0.5) this.#freeze(id);
+      else network.after(random.next() * 600, this.#cluster.suspend(id));
+    };
+    this.#rejectPrimary();
+  }
+  #rejectPrimary(): void {
+    const { network, random, nodes, replicaSets } = this.#cluster;
+    if (network.now > LAST_FAULT) return;
+    network.after(200 + random.next() * 600, () => this.#rejectPrimary());
+    const { id, replicas } = replicaSets[0]![random.below(2)]!;
+    const primary = replicas.find((node) => network.isUp(node) && nodes.get(node)!.replicaOf(id).isPrimary);
+    if (primary === undefined) return;
+    const healAfter = random.next() * 300;
+    for (const other of this.#cluster.nodesIn(0).filter((other) => other !== primary)) {
+      network.reject(primary, other);
+      network.after(healAfter, () => {
+        network.heal(primary, other);
+        network.heal(other, primary);
+      });
+    }
   }
 
   // ---- Links

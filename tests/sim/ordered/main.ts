@@ -4,13 +4,14 @@ import { bugs } from "./bugs.ts";
 import { findAtRandom, findByScript } from "./find_bug.ts";
 import { runScript } from "./script.ts";
 import { type ScriptName, scripts } from "./scripts/mod.ts";
-import { describe, settingsOf } from "./settings.ts";
+import { describe, type Settings, settingsOf } from "./settings.ts";
 import { type Result, simulate } from "./simulate.ts";
 import { traceRun } from "./trace.ts";
 import { describeViolation } from "./violations.ts";
 
 const HELP = `
   --datacenters    only seeds with two or three datacenters
+  --leases         only seeds with read leases and drifting clocks
   --bug NAME       break one rule, and run its script, or with --seeds random runs; "all" for each rule
   --list-bugs      print the names of the bugs
   --script NAME    print the messages of a script
@@ -24,7 +25,7 @@ const TRACE_LINES = 12;
 
 export const ordered = commandLineOf({
   help: HELP,
-  flags: ["datacenters", "list-bugs"],
+  flags: ["datacenters", "leases", "list-bugs"],
   options: ["script", "bug", "trace", "after", "before", "replica-set", "types"],
   seedCount: 300,
   async main(args, seeds) {
@@ -42,17 +43,21 @@ export const ordered = commandLineOf({
       console.log(`${describe(settings)}\n${violations.map(describeViolation).join("\n") || "no check failed"}`);
     } else if (args.bug !== undefined) await findBugs(args.bug, from, args.seeds === undefined ? undefined : count);
     else if (args.script !== undefined) traceScript(args.script, from);
-    else await runAtRandom(seeds, args.datacenters ? 2 : 1);
+    else {
+      const isChosen = ({ datacenters, hasReadLeases = false }: Settings) =>
+        (!args.datacenters || datacenters > 1) && (!args.leases || hasReadLeases);
+      await runAtRandom(seeds, (seed) => isChosen(settingsOf(seed)));
+    }
   },
 });
 
-async function runAtRandom({ from, count }: Seeds, datacentersMin: number): Promise<void> {
-  // Seeds with too few datacenters don't count.
+async function runAtRandom({ from, count }: Seeds, isChosen: (seed: number) => boolean): Promise<void> {
+  // The other seeds don't count.
   let end = from;
-  for (let found = 0; found < count; end++) if (settingsOf(end).datacenters >= datacentersMin) found++;
+  for (let found = 0; found < count; end++) if (isChosen(end)) found++;
   let [slowestMs, equalAfterMs] = [0, 0];
   await runSeeds({ from, count: end - from }, (seed, record) => {
-    if (settingsOf(seed).datacenters < datacentersMin) return;
+    if (!isChosen(seed)) return;
     const result = simulate(seed);
     const { answered, unanswered, violations, settings } = result;
     record({ "requests answered": answered, "not answered": unanswered }, violations);

@@ -45,6 +45,8 @@ export class Network<M> {
   readonly random: Random;
   /** Told about messages and faults, for `--trace`. */
   onEvent: ((text: string, message?: M) => void) | undefined;
+  /** Called before each timer and message of a process, which it may freeze. */
+  beforeStep: ((node: number) => void) | undefined;
   readonly #processes = new Map<number, Process<M>>();
   /** How often each process was started: its events from before a restart don't run. */
   readonly #generations = new Map<number, number>();
@@ -71,6 +73,7 @@ export class Network<M> {
     const step = () => {
       if (node === undefined) return run();
       if (this.#generations.get(node) !== generation || !this.#processes.has(node)) return;
+      this.beforeStep?.(node);
       const deferred = this.#frozen.get(node);
       if (deferred === undefined) run();
       else deferred.push(step);
@@ -127,6 +130,18 @@ export class Network<M> {
   cut(from: number, to: number): void {
     this.onEvent?.(`link ${from} > ${to} is cut`);
     this.#link(from, to).isCut = true;
+  }
+  /** Cuts both directions like a firewall that rejects connections: to `to`, the process `from` seems to have died. */
+  reject(from: number, to: number): void {
+    for (const [a, b] of [[from, to], [to, from]] as const) {
+      this.cut(a, b);
+      const link = this.#link(a, b);
+      link.generation++;
+      link.isBroken = true;
+    }
+    const link = this.#link(from, to);
+    const { generation } = link;
+    this.after(0.1, () => void (link.generation === generation && this.#processes.get(to)?.closed(from)), to);
   }
   heal(from: number, to: number): void {
     const link = this.#link(from, to);

@@ -16,6 +16,7 @@ import { MemoryArchive } from "../../support/memory_archive.ts";
 import { type Command, keysOfEffect, lateForm, readReply, type Reply, toClientCommand } from "./data.ts";
 import { type DatastoreProcess, isFull, type LogStorage, SimDatastore } from "./datastore.ts";
 import type { Network, Process } from "./network.ts";
+import { type ClockOptions, NodeClock } from "./node_clock.ts";
 
 export type Packet = { readonly replicaSet: number; readonly message: Message } | Heartbeat | {
   readonly type: "pause";
@@ -62,6 +63,8 @@ export interface NodeOptions {
   /** The datastore deletes expired keys by itself. */
   readonly hasExpiry: boolean;
   readonly isUpgrading: boolean;
+  readonly hasReadLeases: boolean;
+  readonly clock: ClockOptions;
 }
 
 /** Longest time that a report of an expired key takes. */
@@ -71,22 +74,17 @@ const LOG_EXPIRED_MS = 50;
 
 export class SimNode implements Process<Packet> {
   readonly runningLogs: RunningLogs;
+  readonly clock: NodeClock;
   readonly #options: NodeOptions;
   readonly #datastores = new Map<number, SimDatastore>();
 
   constructor(options: NodeOptions) {
     this.#options = options;
     const { network, id, nodes, replicaSets, datastore, logStorage, sizes, hasArchive, tickMs, hasExpiry } = options;
-    const after = (ms: number, run: () => void) => {
-      let isCancelled = false;
-      network.after(ms, () => void (isCancelled || run()), id);
-      return () => void (isCancelled = true);
-    };
-    // Clocks differ by up to 20 ms.
-    const skew = (id * 7) % 20;
+    const { after } = this.clock = new NodeClock(network, id, options.clock);
     const tick = { schedule: (item: Flushable) => void after(tickMs, () => item.flush()) };
     this.runningLogs = new RunningLogs({
-      clock: { now: () => network.now, wall: () => Date.UTC(2026, 0, 1) + network.now + skew, after },
+      clock: this.clock,
       tick,
       // The exception reaches the simulator, which reports it as a crash.
       halt() {},
@@ -110,6 +108,7 @@ export class SimNode implements Process<Packet> {
       },
       allows: () => !options.isUpgrading,
       timings: TIMINGS,
+      leases: { startedAt: options.hasReadLeases ? this.clock.now() : -Infinity, areUsed: options.hasReadLeases },
       sizes,
       archive: hasArchive ? new MemoryArchive() : undefined,
       keys: {

@@ -115,6 +115,10 @@ export class ScriptedCluster {
     this.#changeLinks("cut", nodes, others);
     this.#changeLinks("cut", others, nodes);
   }
+  /** Like `cut`, but the others conclude at once that these nodes have died. */
+  reject(nodes: string, others: string): void {
+    this.#changeLinks("reject", nodes, others);
+  }
   heal(nodes: string, others: string): void {
     this.#changeLinks("heal", nodes, others);
     this.#changeLinks("heal", others, nodes);
@@ -129,7 +133,7 @@ export class ScriptedCluster {
   releaseOne(from: string, to: string): void {
     this.cluster.network.releaseOne(this.idOf(from), this.idOf(to));
   }
-  #changeLinks(action: "cut" | "heal" | "hold" | "release", from: string, to: string): void {
+  #changeLinks(action: "cut" | "reject" | "heal" | "hold" | "release", from: string, to: string): void {
     for (const a of from) for (const b of to) this.cluster.network[action](this.idOf(a), this.idOf(b));
   }
 
@@ -149,6 +153,12 @@ export class ScriptedCluster {
   }
   thaw(node: string): void {
     this.cluster.network.thaw(this.idOf(node));
+  }
+  /** The node and its monotonic clock stand still during `meanwhile`. */
+  suspend(node: string, meanwhile: () => void): void {
+    const resume = this.cluster.suspend(this.idOf(node));
+    meanwhile();
+    resume();
   }
   /** The logs drop all their entries, as they do when other logs of the node need the memory. */
   dropEntries(nodes: string): void {

@@ -54,6 +54,8 @@ export interface Settings {
   readonly hasMovingPrimaries?: boolean;
   /** The cluster version is below that of the nodes, so the first datacenter settles all conflicts. */
   readonly isUpgrading?: boolean;
+  /** Primaries answer reads under a lease. Clients read often, clocks drift, and nodes pause at any step. */
+  readonly hasReadLeases?: boolean;
   /** All messages on a link take the same time. */
   readonly hasFixedDelays?: boolean;
 }
@@ -110,6 +112,7 @@ export function settingsOf(seed: number): Settings {
     hasSlowCommands: storage === "datastore" && seed % 5 < 2,
     hasLongTicks: seed % 7 === 0,
     hasMovingPrimaries: seed % 11 < 3,
+    hasReadLeases: level === Consistency.Quorum && seed % 17 < 6,
   };
   if (seed % 4 !== 1) return settings;
   const own = settings.faults === "one-pair" ? "processes" : settings.faults;
@@ -124,7 +127,8 @@ export function settingsOf(seed: number): Settings {
   const hasShortLogs = settings.hasShortLogs && several.faults === "datacenters";
   const hasResets = seed % 51 < 18;
   const hasArchive = hasShortLogs && (seed % 8 === 1 || (several.datacenters === 3 && !hasResets));
-  return { ...several, hasShortLogs, hasArchive, hasResets, isUpgrading: seed % 13 < 3 };
+  const hasReadLeases = several.level === Consistency.Quorum && seed % 17 < 6;
+  return { ...several, hasShortLogs, hasArchive, hasResets, hasReadLeases, isUpgrading: seed % 13 < 3 };
 }
 
 export function describe(settings: Settings): string {
@@ -148,6 +152,7 @@ export function describe(settings: Settings): string {
     settings.hasSlowCommands && "slow commands",
     settings.hasLongTicks && "long ticks",
     settings.hasMovingPrimaries === true && "moving primaries",
+    settings.hasReadLeases === true && "read leases",
   ];
   return details.filter((detail) => detail !== false).join(", ");
 }

@@ -3,6 +3,7 @@ import { VersionVector } from "../../../core/replication/log/version_vector.ts";
 import { checkLog, findDifference } from "./checks.ts";
 import { Cluster } from "./cluster.ts";
 import { Faults } from "./faults.ts";
+import { startReaders } from "./readers.ts";
 import { startResets } from "./resets.ts";
 import { type Settings, settingsOf } from "./settings.ts";
 import { type Figures, SharedWork } from "./clients.ts";
@@ -76,6 +77,7 @@ export function simulate(seed: number, options: RunOptions = {}): Result {
     for (const id of ids) cluster.start(id);
     for (const workload of [...workloads, ...leases, ...streams]) workload.start();
     if (settings.hasResets) { for (const id of REPLICA_SETS) startResets(cluster, id); }
+    if (settings.hasReadLeases) { for (const id of REPLICA_SETS) startReaders(cluster, id, reportIn(id)); }
     faults.start();
     network.clock.advanceTo(LAST_REQUEST + 1000);
     faults.repair();

@@ -3,7 +3,7 @@
  * share its clock, peer links, limits and counters. `LogNode` is the interface to these, and running/log_host.ts
  * implements it.
  */
-import type { Flushable } from "../../../system/clock.ts";
+import type { Clock, Flushable } from "../../../system/clock.ts";
 import type { ClockOffsets } from "../../health/clock_offsets.ts";
 import type { HomeHost, UseWatcher } from "./home_host.ts";
 import type { ResyncThrottle } from "./resync_throttle.ts";
@@ -160,6 +160,12 @@ export interface LogNode {
   onMayDiffer(reason: string, cause?: "conflicts"): void;
   /** Monotonic ms at the beginning of the current event. */
   readonly now: number;
+  /** For a time that must be later than everything that has happened so far. */
+  readonly clock: Pick<Clock, "now" | "wall">;
+  /** Monotonic ms by which any earlier process of this node had ended. */
+  readonly startedAt: number;
+  /** The option `read_lease`. */
+  readonly usesLeases: boolean;
   /** Returns the time that `task` has kept the node busy, in ms. */
   measure(task: () => void): number;
   /** Runs one slice of long work (core/system/slices.ts). Returns false if none is left. */

@@ -15,6 +15,7 @@ import type { LogSummary, Message } from "../../messages/messages.ts";
 
 interface ElectingReplica extends SharedReplica {
   readonly primary: Pick<Primary, "begin" | "stepDown" | "flush" | "replies" | "followers">;
+  readonly leasePromise: { readonly leftMs: number };
   readonly catchUp: { onRefused(from: number, epoch: number): void };
 }
 
@@ -22,6 +23,9 @@ interface Ballot {
   readonly epoch: number;
   readonly promises: Map<number, LogSummary>;
   readonly refusals: Map<number, Refusal>;
+  /** When the last read lease ends that one of the voters has granted. */
+  leasedUntil: number;
+  isWaiting: boolean;
 }
 interface Refusal {
   readonly promised: number;
@@ -106,12 +110,16 @@ export class Election {
     if (this.#ballot !== undefined || node.now < this.#notBefore || node.isDatastoreDown || this.#awaitsWinner) return;
     if (!this.#preVote.allows(this.summary().fullEpoch)) return;
     // The followers must receive this primary's latest entries before they promise another epoch.
-    if (replica.isPrimary) replica.primary.flush(true);
+    if (replica.isPrimary) {
+      replica.primary.flush(true);
+      replica.primary.replies.lease.release();
+    }
     const number = replicaSet.datacenter * RACKS_MAX + replicaSet.replicas.indexOf(node.self);
     const epoch = nextEpoch(log.promised, node.timestamps.wall, number);
     replica.promise(epoch);
     const summary = this.summary();
-    const ballot: Ballot = { epoch, promises: new Map([[node.self, summary]]), refusals: new Map() };
+    const [promises, leasedUntil] = [new Map([[node.self, summary]]), node.now + summary.leaseMs!];
+    const ballot: Ballot = { epoch, promises, refusals: new Map(), leasedUntil, isWaiting: false };
     this.#ballot = ballot;
     const { fullEpoch } = summary;
     for (const peer of peers) replica.send(peer, { type: "prepare", epoch, fullEpoch, comparesAllLogs: true });
@@ -203,6 +211,7 @@ export class Election {
       isConsistent: offersLog && log.isConsistent,
       lacksKeys: log.isCopying || (log.end === 0 && datastore.keyCount === 0),
       isCutOff: !primary.followers.isMajorityUp || this.#replica.node.health.hasBadNetwork,
+      leaseMs: this.#replica.leasePromise.leftMs,
     };
   }
 
@@ -231,7 +240,8 @@ export class Election {
     }
     replica.promise(epoch, epoch);
     if (from === primary) this.#noteHandover(epoch);
-    this.#notBefore = Math.max(this.#notBefore, node.now + this.#extraMs);
+    // The candidate may wait for this replica's promise to end.
+    this.#notBefore = Math.max(this.#notBefore, node.now + this.#extraMs + replica.leasePromise.leftMs);
     this.#handOver();
     replica.send(from, { type: "promise", epoch, summary: this.summary() });
   }
@@ -251,6 +261,7 @@ export class Election {
     if (epoch === PRE_VOTE_EPOCH) return this.#onPreVote(from, undefined);
     if (this.#ballot?.epoch !== epoch) return;
     this.#ballot.promises.set(from, summary);
+    this.#ballot.leasedUntil = Math.max(this.#ballot.leasedUntil, this.#replica.node.now + (summary.leaseMs ?? 0));
     this.finishEarly();
   }
   onRefused(from: number, { epoch, promised, primary }: Message & { type: "refused" }): void {
@@ -311,9 +322,29 @@ export class Election {
     if (peers.every((peer) => hasAnswered(ballot, peer) || isSkipped(peer))) this.#finish(ballot);
   }
 
-  #finish({ epoch, promises, refusals }: Ballot): void {
+  /**
+   * True if a primary may still answer reads under a lease from one of the voters. One that has voted itself has given
+   * its lease up, and a degraded epoch acknowledges no write that such reads would have to see.
+   */
+  #awaitsLease(ballot: Ballot): boolean {
+    const { node, majority, replicaSet: { replicas } } = this.#replica;
+    const { promises, refusals, leasedUntil } = ballot;
+    const hasPrimary = refusals.values().some(({ primary }) => primary !== undefined && primary !== node.self);
+    if (node.now >= leasedUntil || promises.size === replicas.length || promises.size < majority || hasPrimary) {
+      return false;
+    }
+    const resume = () => {
+      ballot.isWaiting = false;
+      if (this.#ballot === ballot) this.#finish(ballot);
+    };
+    if (!ballot.isWaiting) node.after(Math.ceil(leasedUntil - node.now), resume);
+    return ballot.isWaiting = true;
+  }
+  #finish(ballot: Ballot): void {
+    if (this.#awaitsLease(ballot)) return;
     const replica = this.#replica;
     const { node, log, peers, replicaSet } = replica;
+    const { epoch, promises, refusals } = ballot;
     this.#ballot = undefined;
     this.#postpone();
     for (const [peer, { promised, primary }] of refusals) {

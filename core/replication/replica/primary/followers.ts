@@ -52,6 +52,8 @@ export class Followers {
   #roundIsDue = false;
   /** The end of the log at the last round. */
   #roundEnd = 0;
+  /** When a round last carried new entries. */
+  #wroteAt = -Infinity;
   /** True if the followers must acknowledge the next round immediately. */
   #areAcksDue = false;
   /** True if the next round must not skip a follower. */
@@ -211,6 +213,10 @@ export class Followers {
   get #isCrowded(): boolean {
     return this.#replica.node.now - this.#crowdedAt < SKIP_MS;
   }
+  /** True while several requests wait for rounds that carry writes. Answering some reads sooner would shrink the batches. */
+  get isBatchingWrites(): boolean {
+    return this.#isCrowded && this.#replica.node.now - this.#wroteAt < SKIP_MS;
+  }
   sendRound(maySkip = false): void {
     const replica = this.#replica;
     const { log } = replica;
@@ -221,6 +227,7 @@ export class Followers {
     this.hasUnsent = this.isAnyBehind = this.isBehind = false;
     log.neededAfter = Infinity;
     replica.round++;
+    if (this.#roundEnd !== log.end) this.#wroteAt = replica.node.now;
     this.#roundEnd = log.end;
     if (isAwaited) this.#awaitedRound = replica.round;
     // Followers that have the same entries get the same message.

@@ -204,6 +204,7 @@ export class Primary {
     const replica = this.#replica;
     // The requests of this tick were executed as the primary, so their entries and replies are still sent.
     this.flush(true);
+    this.replies.lease.release();
     replica.role.becomeAlone();
     this.#roundToConfirm = 0;
     this.#unmetSince.fill(Infinity);
@@ -736,6 +737,7 @@ export class Primary {
   flush(isForAll = false): void {
     if (!this.#replica.datastore.isDeferring) this.#serveBlocked();
     this.transactions.flush();
+    this.replies.sendLeased();
     this.followers.flush(this.replies.waitingCount, isForAll || this.replies.hasAtOnce);
     // After a pause of the process, earlier replies wait too, because a new primary may not have their entries.
     if (this.#roundToConfirm === 0 && !this.followers.hasUnsent) this.replies.sendAtOnce();

@@ -1,7 +1,7 @@
 /**
  * A primary's pending replies, grouped by coordinator. Replies at `dc_one` wait for the end of the tick, so that an
  * entry is sent to the followers before its client receives the reply. Replies at the quorum levels wait for a
- * majority.
+ * majority, except for reads under a lease.
  */
 import { Feature } from "../../../contracts/cluster_version.ts";
 import { assert } from "../../../lib/assert.ts";
@@ -11,6 +11,7 @@ import type { Followers } from "./followers.ts";
 import type { SharedReplica } from "../base/shared.ts";
 import { CommandKind, type EntryId } from "../../../effects/effect.ts";
 import type { LogRequest, Outcome } from "../../messages/messages.ts";
+import { ReadLease } from "./read_lease.ts";
 import { TickReplies } from "./tick_replies.ts";
 import { WaitingReplies } from "./waiting_replies.ts";
 
@@ -25,17 +26,22 @@ export class PrimaryReplies {
   acknowledged = 0;
   /** True if replies at `dc_one` are queued. */
   hasAtOnce = false;
+  readonly lease: ReadLease;
   readonly #replica: ReplyingReplica;
   readonly #followers: Followers;
   /** Replies at `dc_one`. */
   readonly #atOnce = new Map<number, TickReplies>();
   readonly #pending = new Map<number, WaitingReplies>();
+  /** Reads that leave at the end of the tick if the lease still holds. Otherwise they wait like `#pending`. */
+  readonly #leased = new Map<number, WaitingReplies>();
+  #hasLeased = false;
   /** Replies at `dc_each_safe_quorum` wait for a majority in every datacenter. */
   readonly #everywhere = new Map<number, WaitingReplies>();
 
   constructor(replica: ReplyingReplica, followers: Followers) {
     this.#replica = replica;
     this.#followers = followers;
+    this.lease = new ReadLease(replica, followers);
   }
 
   /**
@@ -58,14 +64,37 @@ export class PrimaryReplies {
       if (replies === undefined) this.#atOnce.set(from, replies = new TickReplies());
       return replies.add(request, reply, isLogged ? position : undefined);
     }
+    const round = this.#replica.round + 1;
+    if (request.command.kind === CommandKind.Read && !isLogged && this.#mayUseLease(level, position)) {
+      this.#hasLeased = true;
+      return repliesTo(from, this.#leased).push(request, position, round, reply, false);
+    }
     // Reads also wait for a round of acknowledgements, because a deposed primary would return stale values.
     this.#followers.requestRoundFor(from);
-    const round = this.#replica.round + 1;
     const isEverywhere = level === Consistency.EachSafeQuorum && replicaSet.remote.length > 0;
     // Another datacenter needn't have what a read returns, because its own reads ask this one.
     if (isEverywhere && !(request.command.kind === CommandKind.Read && this.hasBarrier(level))) {
       repliesTo(from, this.#everywhere).push(request, position, round, reply, isLogged, log.version.ids);
     } else repliesTo(from, this.#pending).push(request, position, round, reply, isLogged);
+  }
+  /** A read that has seen an uncommitted write waits for a round anyway. */
+  #mayUseLease(level: Consistency, position: number): boolean {
+    const followers = this.#followers;
+    return level === Consistency.Quorum && this.#replica.node.usesLeases && !followers.isBatchingWrites &&
+      position < this.withheldFrom && followers.hasMajority(position, -1) && this.lease.want();
+  }
+  /** To be called at the end of each tick, before its round. Without a lease, the reads wait for that round after all. */
+  sendLeased(): void {
+    if (!this.#hasLeased) return;
+    this.#hasLeased = false;
+    for (const [from, waiting] of this.#leased) {
+      const { count } = waiting;
+      if (count === 0) continue;
+      // Each check must follow its reads, and a reply can make a client of this node submit more.
+      if (!this.lease.isValid()) return this.#followers.requestRound();
+      this.acknowledge(waiting.positionAt(count - 1));
+      this.#send(from, waiting, count, undefined);
+    }
   }
   /** True if reads at this level first wait for the writes of other datacenters (datacenters/read_barriers.ts). */
   hasBarrier(level: Consistency): boolean {
@@ -82,11 +111,11 @@ export class PrimaryReplies {
   /** Bytes of the replies that wait for their majority, or for the end of the tick. */
   bytesTo(node: number): number {
     return (this.#atOnce.get(node)?.byteCount ?? 0) + (this.#pending.get(node)?.byteCount ?? 0) +
-      (this.#everywhere.get(node)?.byteCount ?? 0);
+      (this.#leased.get(node)?.byteCount ?? 0) + (this.#everywhere.get(node)?.byteCount ?? 0);
   }
   /** The coordinators that have pending replies. */
   get waitingNodes(): readonly number[] {
-    return [...this.#atOnce, ...this.#pending, ...this.#everywhere]
+    return [...this.#atOnce, ...this.#pending, ...this.#leased, ...this.#everywhere]
       .filter(([, { byteCount }]) => byteCount > 0).map(([node]) => node);
   }
 
@@ -97,6 +126,7 @@ export class PrimaryReplies {
       // A follower that is the coordinator adds its own vote when the reply arrives.
       this.#sendReady(from, waiting, this.#followers.canVote(from) ? from : self);
     }
+    for (const [from, waiting] of this.#leased) this.#sendReady(from, waiting, self);
     for (const [from, waiting] of this.#everywhere) this.#sendReady(from, waiting, self);
   }
   #sendReady(from: number, waiting: WaitingReplies, voter: number): void {
@@ -167,7 +197,7 @@ export class PrimaryReplies {
   }
   /** Discards all pending replies, and tells the coordinators to retry the requests. */
   retryAll(): void {
-    for (const [from, waiting] of [...this.#atOnce, ...this.#pending, ...this.#everywhere]) {
+    for (const [from, waiting] of [...this.#atOnce, ...this.#pending, ...this.#leased, ...this.#everywhere]) {
       for (const { id, attempt } of waiting.takeAll()) this.#replica.coordinator.answer(from, id, attempt, RETRY);
     }
   }

@@ -5,11 +5,13 @@ import { droppedEntries } from "./dropped_entries.ts";
 import { datacenters } from "./datacenters.ts";
 import { datastores } from "./datastores.ts";
 import { elections } from "./elections.ts";
+import { readLeases } from "./read_leases.ts";
 import { requests } from "./requests.ts";
 
 export const scripts = {
   ...requests,
   ...elections,
+  ...readLeases,
   ...catchUp,
   ...datastores,
   ...datacenters,

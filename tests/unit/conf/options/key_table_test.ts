@@ -267,6 +267,7 @@ const ours: readonly Row[] = [
   },
   { key: "script_private_copies", valid: [own("true"), own("false")], invalid: ["maybe"] },
   { key: "auto_keep_together", valid: [own("true"), own("false")], invalid: ["maybe"] },
+  { key: "read_lease", valid: [own("true"), own("false")], invalid: ["maybe"] },
   { key: "atomic_commands", valid: [own("true"), own("false")], invalid: ["maybe"] },
   { key: "strict_order", valid: [own("true"), own("false")], invalid: ["maybe"] },
   { key: "sentinel_port_offset", valid: [own("0"), own("20000")], invalid: ["-1", "65535"] },

@@ -1,8 +1,8 @@
-/** The eviction policy of a Memcached cluster that doesn't set one. */
+/** The defaults that only new clusters get: eviction for Memcached, and the read lease. */
 import { assert, assertEquals } from "@std/assert";
-import type { Machine } from "../operator/machine.ts";
-import { World } from "../operator/world.ts";
-import { engineOf } from "./cluster.ts";
+import type { Machine } from "./operator/machine.ts";
+import { World } from "./operator/world.ts";
+import { engineOf } from "./eviction/cluster.ts";
 
 const policiesOf = ({ machines }: World) => machines.map((machine) => engineOf(machine).settings.policy);
 
@@ -42,3 +42,24 @@ Deno.test("a new Memcached cluster evicts, and an existing one keeps noeviction"
 
 Deno.test("a new Redis cluster doesn't evict", () =>
   withCluster({}, (world) => assertEquals(policiesOf(world), Array(3).fill("noeviction"))));
+
+Deno.test("a new cluster uses read leases, and an existing one only once the option is set", () =>
+  withCluster({}, async (world) => {
+    const uses = () => world.machines.map(({ node }) => node!.logs.usesLeases);
+    const restart = async (flags: Machine["flags"]) => {
+      for (const machine of world.machines) await machine.stop();
+      await startAll(world, flags);
+    };
+    assertEquals(uses(), [true, true, true]);
+    await restart({});
+    assertEquals(uses(), [true, true, true]);
+
+    for (const { volume } of world.machines) {
+      const { read_lease: _, ...inherited } = volume.nodeFile!.inherited;
+      volume.nodeFile = { ...volume.nodeFile!, inherited };
+    }
+    await restart({});
+    assertEquals(uses(), [false, false, false]);
+    await restart({ read_lease: "true" });
+    assertEquals(uses(), [true, true, true]);
+  }));
