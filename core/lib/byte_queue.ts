@@ -20,9 +20,15 @@
  */
 import { assert } from "./assert.ts";
 import { ByteWriter } from "./bytes.ts";
+import { LARGE_BYTES } from "./large_buffers.ts";
 
 /** The queue is compacted only when more removed bytes than this precede its head. */
 const GAP_MIN = 16 * 1024;
+
+/** How many removed bytes make it worth moving `length` bytes. More would save copies, but cost memory. */
+function gapBefore(length: number): number {
+  return length + Math.min(3 * length, 2 * LARGE_BYTES);
+}
 
 export class ByteQueue {
   /** New bytes are written here. */
@@ -60,7 +66,7 @@ export class ByteQueue {
     if (head === out.length) {
       out.recycle();
       out.reset();
-    } else if (head > GAP_MIN && 2 * head > out.length) {
+    } else if (head > GAP_MIN && head > gapBefore(out.length - head)) {
       out.bytes.copyWithin(0, head, out.length);
       out.length -= head;
     } else return;

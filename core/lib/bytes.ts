@@ -28,6 +28,7 @@ const CHARACTERS_MAX = 4096;
 /** In Deno, even the smallest array is allocated outside the heap, which takes ten times as long as a view. */
 const FIRST_BYTES = 64;
 const RETAINED_BYTES_MAX = 64 * 1024;
+const RETAKEN_BYTES_MAX = 4 * LARGE_BYTES;
 const INT_MAX = 2 ** 31 - 1;
 const BILLION = 1e9;
 export const NO_BYTES: Uint8Array<ArrayBuffer> = new Uint8Array(0);
@@ -263,6 +264,8 @@ export class ByteWriter {
   length = 0;
   /** The memory that `reset` has given up. Under a steady load, it is needed again before it is collected. */
   #released: WeakRef<Uint8Array<ArrayBuffer>> | undefined;
+  /** The size of the memory that `recycle` has given up, if many values rather than one may have filled it. */
+  #recycledBytes = 0;
 
   constructor(capacity = 0) {
     this.bytes = capacity === 0 ? NO_BYTES : allocate(capacity);
@@ -286,6 +289,7 @@ export class ByteWriter {
     this.length = 0;
     if (this.bytes.length < LARGE_BYTES) return;
     recycleLarge(this.bytes);
+    this.#recycledBytes = this.bytes.length <= RETAKEN_BYTES_MAX ? this.bytes.length : 0;
     this.bytes = NO_BYTES;
   }
 
@@ -300,9 +304,16 @@ export class ByteWriter {
     const isReused = released !== undefined && released.length >= size;
     // `recycle` may give it away.
     if (isReused) this.#released = undefined;
-    const grown = isReused ? released : (needed < LARGE_BYTES ? undefined : takeLarge(needed)) ?? allocate(size);
+    const grown = isReused ? released : this.#takeLarge(needed) ?? allocate(size);
     copyBytes(this.bytes, 0, this.length, grown, 0);
     this.bytes = grown;
+  }
+  #takeLarge(needed: number): Uint8Array<ArrayBuffer> | undefined {
+    if (needed >= LARGE_BYTES) return takeLarge(needed);
+    // Under a steady load, the buffer would grow to its last size again, by copying into new memory.
+    return needed > RETAINED_BYTES_MAX / 4 && this.#recycledBytes > 0
+      ? takeLarge(this.#recycledBytes, false)
+      : undefined;
   }
 
   byte(value: number): void {

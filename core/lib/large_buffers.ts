@@ -46,8 +46,8 @@ const stock: Stocked[] = [];
 const shared = new WeakMap<Uint8Array, { count: number }>();
 
 /** Returns a mapped buffer of at least `size` bytes with arbitrary content, if the stock has one. */
-export function takeLarge(size: number): Memory | undefined {
-  return take(size, true);
+export function takeLarge(size: number, mayBeReserved = true): Memory | undefined {
+  return take(size, mayBeReserved);
 }
 /**
  * Returns a buffer of at least `size` bytes with arbitrary content. One that is filled in steps can be mapped meanwhile,

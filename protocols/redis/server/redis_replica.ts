@@ -616,6 +616,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     let replyCount;
     let work: keyof ServerWork | undefined = effects.byteCount > LARGE_BYTES ? "slowCalls" : undefined;
     try {
+      link.out.reserve(effects.byteCount);
       replyCount = codec.writeEffects(effects, link.out);
       for (effects.rewind(); work !== "slowCalls" && effects.next();) {
         if (!isBriefEffect(effects)) work = codec.workOf(parseLogged(this.#parser, effects, 0)) ?? work;

@@ -93,7 +93,7 @@ export class ChangeBuffer {
   /** False for an engine in memory, and while a file is read. */
   isRecording = false;
   /** The encoded batch, which begins with room for its header. */
-  out = new ByteWriter(INITIAL_BYTES);
+  readonly out = new ByteWriter(INITIAL_BYTES);
   /** The slot of the segment that receives the changes, from 1 to 255 (segment_chain.ts). */
   segment = 1;
   /** The values of this batch that replication log entries can refer to. */
@@ -132,7 +132,7 @@ export class ChangeBuffer {
   clear(): void {
     if (this.out.bytes.length > RETAINED_BYTES_MAX) {
       this.out.recycle();
-      this.out = new ByteWriter(INITIAL_BYTES);
+      this.out.reserve(INITIAL_BYTES);
     }
     this.out.length = BATCH_HEAD_BYTES;
     this.values.clear();

@@ -34,3 +34,25 @@ Deno.test("ByteQueue gives up large memory when it is empty, and takes it back f
   queue.out.copy(new Uint8Array(100_000));
   assertEquals([queue.out.bytes === bytes, queue.length, bytes[0]], [true, 100_005, "s".charCodeAt(0)]);
 });
+
+Deno.test("ByteQueue takes back the megabytes that many values have filled, instead of growing again", () => {
+  const queue = new ByteQueue();
+  const value = new Uint8Array(100_000);
+  for (let i = 0; i < 50; i++) queue.out.copy(value);
+  const { bytes } = queue.out;
+  queue.removeTo(queue.end);
+  queue.out.copy(value);
+  assertEquals(queue.out.bytes === bytes, true);
+});
+
+Deno.test("ByteQueue moves at most a quarter of the bytes that pass through it", () => {
+  const queue = new ByteQueue();
+  const value = new Uint8Array(100_000);
+  let movedBytes = 0;
+  for (let i = 0; i < 1000; i++) {
+    queue.out.copy(value);
+    if (i >= 10) queue.removeTo(queue.start + value.length);
+    if (i >= 10 && queue.indexOf(queue.start) === 0) movedBytes += queue.length;
+  }
+  assertEquals(movedBytes > 0 && movedBytes <= 1000 * value.length / 4, true, `${movedBytes} bytes`);
+});
