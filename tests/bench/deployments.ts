@@ -17,6 +17,8 @@ import {
 export interface Deployment {
   /** Where clients connect. With several, each gets an equal share. */
   readonly ports: readonly number[];
+  /** The client ports of all nodes, if each of them accepts writes. */
+  readonly allPorts?: readonly number[];
   readonly statsPort?: number;
   /** All its servers. */
   readonly pids: readonly number[];
@@ -25,6 +27,8 @@ export interface Deployment {
   readonly isWriteOnly?: boolean;
   /** True if it has all commands that BullMQ needs. */
   readonly runsJobs?: boolean;
+  /** True if it only does the work of a server, and its replies may be wrong. */
+  readonly isModel?: boolean;
   readonly speaksMemcached?: boolean;
 }
 
@@ -88,7 +92,8 @@ ${seeds.map((seed) => `  - ${seed}\n`).join("")}  data_store: 0
       return node.port;
     }));
     await untilReplicated(ports);
-    return { ports: isSpread ? ports : ports.slice(0, 1), pids, runsJobs: !isSpread && launcher !== originalLauncher };
+    const runsJobs = !isSpread && launcher !== originalLauncher;
+    return { ports: isSpread ? ports : ports.slice(0, 1), allPorts: ports, pids, runsJobs };
   };
 }
 
@@ -104,6 +109,7 @@ export function joined({ program, args, env = {} }: Launcher, ...more: string[])
     await nodes[0]!.reports("healthy: dc1 has 3 nodes and 3 copies of each key");
     return {
       ports: [nodes[0]!.port],
+      allPorts: nodes.map(({ port }) => port),
       statsPort: nodes[0]!.statsPort,
       pids: nodes.map(({ pid }) => pid!),
       runsJobs: true,
@@ -133,7 +139,7 @@ function floor(datastore: "embedded" | "Redis", ...options: string[]): Start {
       return process.port;
     };
     const port = await start(`--follower=${await start("--silent")}`, `--follower=${await start("--silent")}`);
-    return { ports: [port], pids, isWriteOnly: datastore === "Redis" };
+    return { ports: [port], pids, isWriteOnly: datastore === "Redis", isModel: true };
   };
 }
 

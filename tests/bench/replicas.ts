@@ -8,6 +8,7 @@ import { type Deployment, deployments } from "./deployments.ts";
 import { median } from "./estimate.ts";
 import type { BenchFlags } from "./main.ts";
 import { fillItems, measureItems } from "./memcached_load.ts";
+import { prepareMixed } from "./mixed_load.ts";
 import { cpuTimeUs } from "./process_usage.ts";
 import { measureLimiter, measureValues } from "./redis_benchmark.ts";
 import { setAndWait } from "./waiting_writers.ts";
@@ -16,7 +17,9 @@ const CLIENTS = 50;
 
 interface Case {
   readonly title: string;
-  readonly command: "SET" | "GET" | "job" | "EVALSHA";
+  readonly command: "SET" | "GET" | "mixed" | "job" | "EVALSHA";
+  /** Clients connect to all nodes that accept writes, as through a load balancer. */
+  readonly isSpread?: boolean;
   readonly isRestricted?: boolean;
   readonly bytes: number;
   readonly depth: number;
@@ -30,6 +33,8 @@ const CASES: readonly Case[] = ([
   { title: "GET 100 B, 16 deep", command: "GET", depth: 16 },
   { title: "GET 100 B", command: "GET" },
   { title: "GET 100 B, one client", command: "GET", clients: 1 },
+  { title: "10% writes", command: "mixed" },
+  { title: "10% writes, at all nodes", command: "mixed", isSpread: true },
   { title: "BullMQ jobs", command: "job", clients: 1 },
   { title: "EVALSHA, 16 deep", command: "EVALSHA", depth: 16 },
   { title: "EVALSHA, 16 deep, restricted user", command: "EVALSHA", depth: 16, isRestricted: true },
@@ -53,6 +58,10 @@ interface Sample {
   readonly p99Ms: number;
   readonly cpuUs: number;
 }
+interface Medians extends Sample {
+  readonly cpuUsMin: number;
+  readonly cpuUsMax: number;
+}
 
 export async function benchReplicas(flags: BenchFlags, stop: AbortSignal): Promise<string> {
   const isSelected = (names: readonly string[], name: string) =>
@@ -67,15 +76,12 @@ export async function benchReplicas(flags: BenchFlags, stop: AbortSignal): Promi
   for (const [name, deployment] of flags.quick ? [] : running) {
     if (name !== ORIGINAL) await measure(deployment, CASES[0]!, WARM_UP_REQUESTS, stop);
   }
-  const results = new Map<string, ReadonlyMap<string, Sample>>();
+  const results = new Map<string, ReadonlyMap<string, Medians>>();
   for (const load of CASES) {
-    const { title, command, clients } = load;
+    const { title, clients } = load;
     if (!isSelected(flags.commands, title)) continue;
     if (flags.loads.length > 0 && !flags.loads.includes(`${clients}x${load.depth}`)) continue;
-    const measured = [...running].filter(([, { ports, isWriteOnly, runsJobs }]) =>
-      ports.length <= clients && (!isWriteOnly || command === "SET") &&
-      (runsJobs || command === "SET" || command === "GET")
-    );
+    const measured = [...running].filter(([, deployment]) => canRun(deployment, load));
     try {
       results.set(title, await compare(measured, load, flags, stop));
     } catch (error) {
@@ -87,13 +93,19 @@ export async function benchReplicas(flags: BenchFlags, stop: AbortSignal): Promi
   return reportOf(results, flags.rounds);
 }
 
+function canRun(deployment: Deployment, { command, clients }: Case): boolean {
+  const { ports, isWriteOnly, runsJobs = false, speaksMemcached, isModel } = deployment;
+  if (ports.length > clients || (isWriteOnly && command !== "SET")) return false;
+  return command === "mixed" ? !speaksMemcached && !isModel : runsJobs || command === "SET" || command === "GET";
+}
+
 /** Returns the medians by name. */
 async function compare(
   running: readonly (readonly [name: string, Deployment])[],
   load: Case,
   { quick, rounds, scale }: BenchFlags,
   stop: AbortSignal,
-): Promise<ReadonlyMap<string, Sample>> {
+): Promise<ReadonlyMap<string, Medians>> {
   const entries = running.map(([name, deployment]) => ({
     name,
     deployment,
@@ -115,13 +127,15 @@ async function compare(
       p50Ms: of("p50Ms"),
       p99Ms: of("p99Ms"),
       cpuUs: of("cpuUs"),
+      cpuUsMin: Math.min(...samples.map(({ cpuUs }) => cpuUs)),
+      cpuUsMax: Math.max(...samples.map(({ cpuUs }) => cpuUs)),
     }];
   }));
 }
 
 async function measure(
-  { ports, pids, waits, speaksMemcached }: Deployment,
-  { command, bytes, depth, clients, isRestricted = false }: Case,
+  { ports, allPorts = ports, pids, waits, speaksMemcached }: Deployment,
+  { command, bytes, depth, clients, isSpread, isRestricted = false }: Case,
   requests: number,
   stop: AbortSignal,
 ): Promise<Sample> {
@@ -134,8 +148,10 @@ async function measure(
     : command === "EVALSHA"
     ? measureLimiter(isRestricted)
     : measureValues(command === "SET" ? "SET" : "GET", values);
+  const runMixed = command === "mixed" ? await prepareMixed(isSpread ? allPorts : ports, stop) : undefined;
   const usedUs = () => pids.reduce((sum, pid) => sum + cpuTimeUs(pid), 0);
   const before = usedUs();
+  if (runMixed !== undefined) return { ...await runMixed(clients, requests), cpuUs: (usedUs() - before) / requests };
   if (command === "job") {
     const requestsPerSecond = await runJobs("mail", requests, { host: "127.0.0.1", port: ports[0]! });
     return { requestsPerSecond, p50Ms: NaN, p99Ms: NaN, cpuUs: (usedUs() - before) / requests };
@@ -151,21 +167,22 @@ async function measure(
   };
 }
 
-function reportOf(results: ReadonlyMap<string, ReadonlyMap<string, Sample>>, rounds: number): string {
+function reportOf(results: ReadonlyMap<string, ReadonlyMap<string, Medians>>, rounds: number): string {
   const rows = [...results].flatMap(([title, samples]) => {
     const most = Math.max(...samples.values().map(({ cpuUs }) => cpuUs));
-    return [...samples].map(([name, { requestsPerSecond, p50Ms, p99Ms, cpuUs }]) => {
+    return [...samples].map(([name, { requestsPerSecond, p50Ms, p99Ms, cpuUs, cpuUsMin, cpuUsMax }]) => {
       const bar = "█".repeat(Math.round(BAR_WIDTH * cpuUs / most) || 0);
       const rate = Math.round(requestsPerSecond).toLocaleString("en");
       const latencies = [p50Ms, p99Ms].map((ms) => Number.isNaN(ms) ? "" : ms.toFixed(2)).join(" | ");
-      return `| ${title} | ${name} | ${rate} | ${latencies} | ${cpuUs.toFixed(1)} | ${bar} |`;
+      const range = `${cpuUsMin.toFixed(1)} to ${cpuUsMax.toFixed(1)}`;
+      return `| ${title} | ${name} | ${rate} | ${latencies} | ${cpuUs.toFixed(1)} | ${range} | ${bar} |`;
     });
   });
   return `Medians of ${rounds} rounds, with ${CLIENTS} clients unless noted.
 "CPU us" is that of all servers together, and the bars show it.
 
-| load | three copies | requests/s | p50 ms | p99 ms | CPU us | |
-| --- | --- | ---: | ---: | ---: | ---: | --- |
+| load | three copies | requests/s | p50 ms | p99 ms | CPU us | range | |
+| --- | --- | ---: | ---: | ---: | ---: | ---: | --- |
 ${rows.join("\n")}
 `;
 }

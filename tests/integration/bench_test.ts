@@ -90,6 +90,12 @@ testWith(programs, "bench replicas compares three racks with Redis and its repli
   assertEquals(jobs, ["Redis, 2 replicas", "in front of Redis"]);
 });
 
+testWith(programs, "bench replicas spreads a mixed load over all nodes", async () => {
+  const { rows } = await bench("replicas", "--commands", "at all nodes", "--contenders", "host,AOF");
+  const measured = rows.filter((row) => row[1] === "10% writes, at all nodes" && Number(row[4]) > 0);
+  assertEquals(measured.map((row) => row[2]), ["with --host", "Redis, AOF"]);
+});
+
 testWith(["memcached"], "bench replicas compares a Memcached cluster with Memcached", async () => {
   const { rows } = await bench("replicas", "--commands", "GET 4 KB", "--contenders", "Memcached");
   const measured = rows.filter((row) => row[1] === "GET 4 KB" && Number(row[4]) > 0).map((row) => row[2]);

@@ -13,7 +13,8 @@ const HOT_KEYS = CACHED_KEYS / 2;
 /** Returns the next key. `progress` goes from 0 to 1. */
 export type Load = (progress: number) => string;
 
-function zipf(random: SeededRandom): () => number {
+/** Returns a function that draws the rank of a key. */
+export function zipf(random: SeededRandom): () => number {
   let sum = 0;
   const sums = Float64Array.from({ length: ZIPF_KEYS }, (_, i) => sum += (i + 1) ** -ZIPF_EXPONENT);
   return () => {
