@@ -15,6 +15,7 @@ import { type Failure, Reply, type ReplySink } from "../pipeline/reply.ts";
 import type { Request } from "../pipeline/request.ts";
 import { commandOf } from "../replication/messages/batched_request.ts";
 import { LogReply } from "../replication/requests/pending_request.ts";
+import { followingHome } from "./following_home.ts";
 import { type LogParts, nameAtHome } from "./log_router.ts";
 import { keysOf, LogWatches } from "./log_watches.ts";
 import type { SpanParts } from "./spanning/ranges.ts";
@@ -124,8 +125,10 @@ class Blocked implements BlockedRequest, ReplySink {
     if (this.#isLate && protocol.blocking!.hasTimedOut(reply)) return this.#answerUnblocked();
     this.#finish();
     const isUsed = this.#reason !== Unblock.Disconnected && this.#sink.onReply(this.#target, reply);
-    if (!isUsed) putBack(protocol.blocking!, this.copy, reply, this.#primary, logger);
-    return isUsed;
+    if (isUsed) return true;
+    const { parts, log } = this.#primary;
+    putBack(protocol.blocking!, this.copy, reply, followingHome(this.#primary, parts, () => log), logger);
+    return false;
   }
   onFailure(_: number, failure: Failure): void {
     this.#finish();

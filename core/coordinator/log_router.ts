@@ -24,8 +24,8 @@ export interface LogRouter {
   readonly home?: string | undefined;
   /** The keys that those primaries may not use. */
   readonly away?: AwayKeys | undefined;
-  /** The key's home; undefined if it has none, or is moving. */
-  homeOf?(key: KeyName): string | undefined;
+  /** Returns the router for the key's home; for this datacenter if it has none, or is moving. */
+  toHomeOf?(key: KeyName): LogRouter;
   /** Returns a router with that `home`. */
   to?(home: string): LogRouter;
   /**

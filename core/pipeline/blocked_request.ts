@@ -91,7 +91,7 @@ export interface BlockingCodec {
 }
 
 /** Receives the request that puts an element back. */
-interface Primary {
+export interface Primary {
   send(request: Request, sink: ReplySink, target: number): void;
 }
 

@@ -82,8 +82,7 @@ export class Repair {
   async #logAgain({ database, key }: KeyName, log: number): Promise<void> {
     const request = this.#copies.codec.logAgain(encodeLatin1(key));
     const { router } = this.#logs;
-    const home = router.away?.has(encodeLatin1(key), database) ? router.homeOf!({ database, key }) : undefined;
-    const logs = home === undefined ? this.#logs : { ...this.#logs, router: router.to!(home) };
+    const logs = { ...this.#logs, router: router.toHomeOf?.({ database, key }) ?? router };
     await this.#copies.ask(new LogReceiver(logs, log, Consistency.Quorum), 0, database, request);
   }
 }

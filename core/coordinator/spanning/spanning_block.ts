@@ -15,6 +15,7 @@ import { Failure, Reply, ReplyKind, type ReplySink } from "../../pipeline/reply.
 import type { Request } from "../../pipeline/request.ts";
 import { sleep } from "../../system/clock.ts";
 import { isUnready } from "../cluster_view.ts";
+import { followingHome } from "../following_home.ts";
 import { nameTransaction } from "./attempt.ts";
 import { Ranges, type SpanParts } from "./ranges.ts";
 import { pass, runSpanning } from "./spanning_request.ts";
@@ -54,7 +55,8 @@ export class SpanningBlock implements BlockedRequest {
     if (isUsed || outcome instanceof Failure) return;
     const send = (undo: Request, sink: ReplySink, target: number) =>
       void this.#run(undo).then((outcome) => pass(outcome, sink, target));
-    putBack(blocking!, copy, outcome, { send }, logger);
+    const primary = followingHome({ send }, this.#parts, (key) => new Ranges(this.#parts).rangeOf(key));
+    putBack(blocking!, copy, outcome, primary, logger);
   }
   unblock(reason: Unblock): void {
     if (reason !== Unblock.Moved) this.#reason ??= reason;

@@ -72,8 +72,10 @@ export class RequestRouter {
   get away(): AwayKeys | undefined {
     return this.#logs.homes?.awayFrom(this.home);
   }
-  homeOf(key: KeyName): string | undefined {
-    return this.#logs.homes?.homeOf(key);
+  toHomeOf(key: KeyName): RequestRouter {
+    const { homes } = this.#logs;
+    const home = homes?.servesKey(key) === false ? homes.homeOf(key) : undefined;
+    return home === this.home ? this : new RequestRouter(this.#dependencies, this.#updateSoon, home);
   }
 
   /** Sends a non-blocking request to the primary of the log `id`, in a batch. The request is borrowed. */

@@ -47,8 +47,10 @@ export function notAtHome(wasSent: boolean): Failure {
   const text = "The home of a key changed while the request was on its way";
   return wasSent
     ? new Failure(FailureKind.Timeout, "Dynomite", text + UNKNOWN)
-    : new Failure(FailureKind.State, "Dynomite", `${text}; the request was not executed`);
+    : new Failure(FailureKind.State, "Dynomite", `${text}; the request was not executed`, AWAY_ACTION);
 }
+/** The `Failure.action` of a request that wasn't executed because its key has another home. */
+export const AWAY_ACTION = "isn't the home of a key";
 /** The `Failure.action` of a request that wasn't executed because of a lock. */
 export const LOCKED_ACTION = "has locked a key";
 

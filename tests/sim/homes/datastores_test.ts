@@ -154,3 +154,21 @@ testInRegions("what a server evicts outside the home stays there", { store: "red
     if (!isHome) await assertOn(world, world.in("eu"), "GET lock:a", "1");
   }
 });
+
+testInRegions("an element that is put back follows its home", {}, async (world) => {
+  const [eu, us] = [world.in("eu")[0]!, world.in("us")[0]!];
+  await world.mustHome(eu, "prefix q", "eu");
+  const client = (await us.connect())!;
+  const popped = client.call("BLPOP", "q", "0");
+  await world.sleep(500);
+  // The popped element is still on its way when the old home closes the keys.
+  world.partition((a, b) => [a, b].includes(us) && world.in("eu").some((machine) => [a, b].includes(machine)));
+  await call(eu, "RPUSH q job");
+  client.close();
+  const moved = world.mustHome(world.in("us")[1]!, "prefix q", "us");
+  await world.sleep(300);
+  world.cut();
+  await moved;
+  assertEquals(await popped, undefined);
+  await assertOn(world, world.machines, "LRANGE q 0 -1", '["job"]');
+});
