@@ -22,6 +22,7 @@ async function checkDemo([start, ...examples]: readonly Example[]): Promise<void
     [
       [shown[i]!.port, node.port],
       [shown[i]!.port + 1, node.port + 1],
+      [shown[i]!.port + 4, node.port + 4],
       [shown[i]!.pid, node.pid],
     ] as const
   ));

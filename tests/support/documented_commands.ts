@@ -62,7 +62,7 @@ async function runExample({ command, output: shown }: Example, folder: string): 
       // Formats replies as it does in a terminal.
       return await output("redis-cli", ["--no-raw", ...args]);
     case "curl":
-      return (await (await fetch(args.at(-1)!)).text()).trimEnd();
+      return (await (await fetch(args.at(-1)!, { method: args[0] === "-X" ? args[1] : "GET" })).text()).trimEnd();
     case "printf": {
       const [, text, host, port] = /^printf '(.*)' \| nc (\S+) (\d+)$/.exec(command) ?? [];
       return await netcat(text!.replaceAll("\\r\\n", "\r\n"), host!, Number(port));

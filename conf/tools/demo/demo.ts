@@ -1,15 +1,18 @@
 /** A cluster on this machine, to try out and to break: one process per node. */
 import type { DatacenterLayout } from "../../cluster/layout.ts";
-import { ClusterError } from "../../cluster/plan.ts";
-import { writeCluster, type WrittenNode } from "../../cluster/write.ts";
+import { fileNameOf } from "../../cluster/files.ts";
+import { ClusterError, planCluster, type PlannedNode } from "../../cluster/plan.ts";
+import type { WrittenNode } from "../../cluster/write.ts";
 import { NodeProcess } from "../../cli/process/node_process.ts";
 import { AdminClient } from "../../cli/shared/admin_client.ts";
 import { EventLog, type LoggedNode } from "./event_log.ts";
 import { nameOf } from "./names.ts";
-import { demoRequest, findPort, isFree, portsOf } from "./ports.ts";
+import { DemoNetwork } from "./network.ts";
+import { demoRequest, findPort, isFree, portsOf, proxyOffsetOf } from "./ports.ts";
 import { sleep } from "../../../core/system/clock.ts";
 
-const START_MS = 60_000;
+const START_MS = 120_000;
+const COPIES_MAX = 7;
 const POLL_MS = 50;
 const START_LINES_MAX = 50;
 /** A node that takes longer to answer its last requests is killed. */
@@ -26,8 +29,9 @@ export class Demo {
   /** In the order of the layout. */
   readonly nodes: DemoNode[] = [];
   readonly #print: (line: string) => void;
-  /** Temporary; holds the configuration files. */
+  /** Temporary; holds the configuration and data files. */
   #folder: string | undefined;
+  #network: DemoNetwork | undefined;
   /** Undefined until all nodes are ready. */
   #log: EventLog | undefined;
   #stopping: Promise<void> | undefined;
@@ -46,16 +50,22 @@ export class Demo {
     if (port === undefined) throw new ClusterError(`no free ports found from ${wantedPort}; choose another --port`);
     if (port !== wantedPort) this.#print(`ports from ${wantedPort} are in use; using ports from ${port}`);
     this.#folder = await Deno.makeTempDir({ prefix: "dynomite_cluster_" });
-    const plans = await writeCluster(demoRequest(datacenters, port), this.#folder);
     if (this.#stopping !== undefined) return;
+    const [plans, secret] = [planCluster(demoRequest(datacenters, port)), crypto.randomUUID()];
     this.#print(`starting ${plans.length} nodes`);
-    for (const plan of plans) this.nodes.push(this.#startNode(plan, nameOf(plan, plans)));
+    if (datacenters.length > 1) this.#network = new DemoNetwork(plans);
+    for (const plan of plans) {
+      const path = `${this.#folder}/${fileNameOf(plan)}`;
+      Deno.writeTextFileSync(path, describeNode(plan, plans, path.replace(/yml$/, "db"), secret), { mode: 0o600 });
+      const proxies = this.#network === undefined ? [] : ["--proxy-offset", String(proxyOffsetOf(plan, plans))];
+      this.nodes.push(this.#startNode({ ...plan, path }, nameOf(plan, plans), ["-c", path, ...proxies]));
+    }
     await this.#ready();
     // Print nothing during shutdown, when every node logs that the others are down.
     this.#log = new EventLog(this.nodes, (line) => this.#stopping === undefined && this.#print(line));
   }
 
-  #startNode(plan: WrittenNode, name: string): DemoNode {
+  #startNode(plan: WrittenNode, name: string, args: readonly string[]): DemoNode {
     const process = new NodeProcess({
       onLog: (line) => {
         if (this.#log !== undefined) this.#log.add(node, line);
@@ -65,10 +75,10 @@ export class Demo {
         node.hasEnded = true;
         if (this.#log === undefined || this.#stopping !== undefined) return;
         this.#print(`${name} (pid ${node.pid}) ended: ${reason}`);
-        this.#print(`  start it again in another terminal: npx -y deno task start -c ${plan.path}`);
+        this.#print(`  start it again in another terminal: npx -y deno task start ${args.join(" ")}`);
       },
     });
-    process.start(["-c", plan.path]);
+    process.start(args);
     const node: DemoNode = { plan, name, process, startLog: [], pid: process.pid, hasEnded: false };
     return node;
   }
@@ -100,11 +110,34 @@ export class Demo {
   }
   async #stop(): Promise<void> {
     await Promise.all(this.nodes.map((node) => node.process.terminate(STOP_MS)));
+    await this.#network?.close();
     if (this.#folder !== undefined) await Deno.remove(this.#folder, { recursive: true });
   }
 }
 
-/** True if the node is ready and connected to `peers` other nodes. Until then, writes would miss replicas. */
+/** The configuration file of a node. The first node of each rack in the first datacenter founds the cluster. */
+function describeNode(node: PlannedNode, nodes: readonly PlannedNode[], data: string, secret: string): string {
+  const addressOf = (other: PlannedNode) => `127.0.0.1:${portsOf(other).peers}`;
+  const founders = nodes.filter(({ datacenter, number }) => datacenter === nodes[0]!.datacenter && number === 1);
+  const { clients, stats } = portsOf(node);
+  const options = {
+    host: addressOf(node),
+    join: founders.map(addressOf),
+    secret,
+    datacenter: node.datacenter,
+    rack: node.rack,
+    copies: Math.min(founders.length, COPIES_MAX),
+    listen: `127.0.0.1:${clients}`,
+    stats_listen: `127.0.0.1:${stats}`,
+    servers: [`embedded:${data}`],
+    redis_cluster: false,
+  };
+  return `dyn_o_mite:\n${
+    Object.entries(options).map(([key, value]) => `  ${key}: ${JSON.stringify(value)}\n`).join("")
+  }`;
+}
+
+/** True if the node is ready and connected to `peers` other nodes. */
 async function isConnected(plan: WrittenNode, peers: number): Promise<boolean> {
   const client = new AdminClient({ kind: "tcp", host: "127.0.0.1", port: portsOf(plan).stats }, { timeoutMs: 2_000 });
   try {

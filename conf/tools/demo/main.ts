@@ -8,7 +8,7 @@ import { formatTable } from "../../cli/shared/text_table.ts";
 import { FlagError, type FlagRow, numberArgument, readArguments } from "../../cli/shared/getopt.ts";
 import { integer, Problem } from "../../options/value_types.ts";
 import { Demo, type DemoNode } from "./demo.ts";
-import { portsOf } from "./ports.ts";
+import { controlPortOf, portsOf } from "./ports.ts";
 
 export interface DemoArguments {
   readonly help: boolean;
@@ -23,7 +23,7 @@ const defaults = { layout: "dc1:3x1,dc2:3x1", port: 8102 };
 
 const usage = `Usage: npx -y deno task cluster [layout] [--port N]
 
-Starts a cluster on this machine, with one process per node and all data in memory. Ctrl-C stops it.
+Starts a cluster on this machine, with one process per node. Ctrl-C stops it, and deletes its data.
 
   layout       datacenter:RACKSxNODES, separated by commas, at most ${MAX_NODES} nodes (default: ${defaults.layout})
   --port=N     client port of the first node (default: ${defaults.port}); the next nodes follow in steps of 10`;
@@ -80,12 +80,16 @@ async function main(args: readonly string[]): Promise<number> {
     await demo.start(parsed.datacenters, parsed.port);
     if (!interrupted) {
       const { stats } = portsOf(demo.nodes[0]!.plan);
+      const control = `http://127.0.0.1:${controlPortOf(demo.nodes.map(({ plan }) => plan))}`;
       console.log([
         "",
         ...describeNodes(demo.nodes),
         "",
         "The cluster is ready. A write to any node reaches all racks.",
         `To watch it, run in another terminal: npx -y deno task start top 127.0.0.1:${stats}`,
+        ...parsed.datacenters.length === 1 ? [] : [
+          `To cut off ${parsed.datacenters[0]!.name}: curl -X POST ${control}/cut, and later ${control}/heal`,
+        ],
         "To stop it, press Ctrl-C.",
       ].join("\n"));
     }

@@ -19,9 +19,9 @@ Deno.test("demoRequest() gives the nodes ports in steps of ten", () => {
 Deno.test("findPort() moves on by a hundred until all ports are free, and gives up after some attempts", () => {
   const asked: number[] = [];
   assertEquals(findPort(datacenters, 8102, (port) => (asked.push(port), true)), 8102);
-  assertEquals(asked.length, 18);
+  assertEquals(asked.length, 31);
   assertEquals(findPort(datacenters, 8102, (port) => port !== 8152), 8202);
-  assertEquals(findPort(datacenters, 8102, (port) => port > 8353), 8402);
+  assertEquals(findPort(datacenters, 8102, (port) => port > 8355), 8402);
   assertEquals(findPort(datacenters, 8102, () => false), undefined);
   assertEquals(findPort(datacenters, 65500, () => true), undefined);
 });
