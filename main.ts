@@ -44,6 +44,7 @@ import { evenTokens } from "./core/ring/even_tokens.ts";
 import { seedVariables } from "./gossip/seeds/mod.ts";
 import { openDataFiles } from "./conf/setup/workers/data_files.ts";
 import { type Conf, type RunningNode, startNode, version } from "./mod.ts";
+import { StartingPort } from "./conf/setup/stats_port.ts";
 import { WatchdogThread } from "./conf/setup/process/watchdog.ts";
 
 /** A node, or the supervisor of several workers. */
@@ -199,6 +200,7 @@ async function runNode(flags: Flags, { conf, notices, warnings, source, readAgai
   const printsJson = logsToStderr(flags) && conf.logFormat === "json";
   let pidFile: PidFile | undefined;
   let node: Running | undefined;
+  const starting = conf.host && new StartingPort(log);
   addEventListener("unload", () => pidFile?.remove());
   addEventListener("unload", () => log.queue.flushAtExit());
   exitOnUnhandledErrors(log);
@@ -208,7 +210,11 @@ async function runNode(flags: Flags, { conf, notices, warnings, source, readAgai
   };
   refuseDebugger();
   handleSignals(releaseMemoryWhenIdle(addSystemListener, () => node?.node?.insight.countClientWork() ?? 0), log, {
-    stop: (code) => node === undefined ? Deno.exit(code) : void node.stop(),
+    stop: (code) => {
+      if (node !== undefined) return void node.stop();
+      if (starting?.isWaiting) log.notice("stopped: this node was waiting to join");
+      Deno.exit(starting?.isWaiting ? 0 : code);
+    },
     reload: () => void reload().catch(() => {}),
     exit: (code) => Deno.exit(code),
   });
@@ -230,7 +236,7 @@ async function runNode(flags: Flags, { conf, notices, warnings, source, readAgai
     if (conf.host !== undefined) void inputEnd?.then(() => node ?? Deno.exit(0));
     await log.queue.flush();
     log.queue.isStarting = true;
-    node = await start(flags, conf, log, reload, watchdog);
+    node = await start(flags, conf, log, reload, watchdog, starting);
     log.queue.isStarting = false;
     void inputEnd?.then(() => node!.stop());
     for (const line of findShortcomings(node.joined?.conf ?? conf, platform)) log.warn(line);
@@ -291,11 +297,12 @@ async function start(
   log: Log,
   reload: () => Promise<string>,
   watchdog: WatchdogThread | undefined,
+  starting: StartingPort | undefined,
 ): Promise<Running> {
   if (conf.workers > 1) {
     const { Supervisor } = await import("./conf/setup/workers/supervisor.ts");
     const supervisor = new Supervisor(conf, log, reload);
-    await supervisor.start(flags.options, flags.proxyOffset);
+    await supervisor.start(flags.options, flags.proxyOffset, starting);
     return supervisor;
   }
   (await openDataFiles(conf, log)).close();
@@ -303,7 +310,7 @@ async function start(
   if (watchdog !== undefined) {
     const { JoinedNode } = await import("./conf/setup/join/joined_node.ts");
     const { thisMachine } = await import("./conf/setup/join/machine.ts");
-    return await JoinedNode.start(flags.options, overrides, thisMachine(flags.proxyOffset, watchdog));
+    return await JoinedNode.start(flags.options, overrides, thisMachine(flags.proxyOffset, watchdog, starting));
   }
   const running = await startNode(conf, overrides);
   return { ...running, keyCount: running.node.dataStore.keyCount?.() };

@@ -28,6 +28,9 @@ export const rotate: Command<CommonArguments & { force: true }> = {
     const name = names.get(what);
     if (name === undefined) throw new FlagError("expected password, token or secret as the first argument");
     const conf = await findConf(given);
+    if (conf?.host !== undefined && conf.secret === undefined) {
+      throw new FlagError("expected the cluster's secret in DYNOMITE_CONF_SECRET, because the node hasn't stored it");
+    }
     if (conf?.host === undefined || conf.secret === undefined) {
       throw new FlagError("expected the --data of a node with --host, or DYNOMITE_CONF_HOST and DYNOMITE_CONF_SECRET");
     }

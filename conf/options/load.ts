@@ -26,7 +26,7 @@ import {
   variableOf,
   withinMemory,
 } from "./settings.ts";
-import { readTextFile, readTextFileSync } from "./text_file.ts";
+import { exists, readTextFile, readTextFileSync } from "./text_file.ts";
 import { canSharePorts, dataStoreAddress, Problem, workerCount } from "./value_types.ts";
 import { isSettable } from "./cluster_options.ts";
 
@@ -63,6 +63,8 @@ export interface ProgramConf extends ParsedConf {
   /** For a node with `host`: its node file, merged with these flags. `nodeFile` is the path, if it has a data file. */
   readonly remembered: NodeFile;
   readonly nodeFile: string | undefined;
+  /** The options that variables have set, without secrets. */
+  readonly variables: Settings;
 }
 
 /**
@@ -148,7 +150,32 @@ export async function loadProgramConf(flags: Settings, known?: NodeFile): Promis
   const parsed = parseAmended(text, source, amend, (values) => withPorts(values, remembered.flags));
   const conf = { ...parsed.conf, server: withRealPath(parsed.conf.server), sources };
   const notices = [...parsed.notices, ...describeRemembered(remembered, given, sources)];
-  return { ...parsed, conf, notices, source, warnings, chosen, remembered, nodeFile: data && nodeFileOf(data) };
+  const used = Object.entries(variables).filter(([key]) =>
+    sources[optionOf(key)] === "variable" && !secretKeys.includes(key)
+  );
+  const recalled = { remembered, nodeFile: data && nodeFileOf(data), variables: Object.fromEntries(used) };
+  return { ...parsed, conf, notices, source, warnings, chosen, ...recalled };
+}
+
+/**
+ * The node file of `data`, for a command: what the node got from variables counts as remembered flags. Undefined if the
+ * file doesn't exist.
+ */
+export function recallForCommand(data: string): NodeFile | undefined {
+  const file = readNodeFile(nodeFileOf(data));
+  if (file === undefined) return undefined;
+  // The node may be of another release, and have secret files that only it can see.
+  const variables = Object.entries(file.variables ?? {}).filter(([key, text]) =>
+    findOption(optionOf(key)) !== undefined && (!key.endsWith("_file") || exists(text))
+  );
+  // Releases before 0.7 store no variables.
+  const [host] = file.addresses;
+  // A command joins nothing, and may lack the secret that `join` requires.
+  const { join: _join, spare: _spare, ...flags } = merge(
+    { ...host && { host }, ...file.flags },
+    Object.fromEntries(variables),
+  );
+  return { ...file, flags };
 }
 
 /** Log lines that name the values which are in force although the start command doesn't have them. */

@@ -21,6 +21,8 @@ const schema = object({
   format: literal(1),
   /** The flags of earlier starts. */
   flags: optionsSchema,
+  /** The variables of the last start, without secrets. Only commands use them, to find the node from another shell. */
+  variables: optional(optionsSchema),
   /** The options inherited from the cluster; on the first node, the secret that it generated. */
   inherited: optionsSchema,
   /** The cluster's settings, and the changes of its credentials. */

@@ -35,10 +35,12 @@ export async function startNode(conf: Conf | JoinOptions, overrides: Overrides =
   const { JoinedNode } = await import("./join/joined_node.ts");
   const { thisMachine } = await import("./join/machine.ts");
   const { WatchdogThread } = await import("./process/watchdog.ts");
+  const { StartingPort } = await import("./stats_port.ts");
   const flags = { ...options, host, secret, join: join.join(), ...data !== undefined && { data } };
   const { logger = silentLogger } = overrides;
   const watchdog = new WatchdogThread({ logger });
-  const starting = JoinedNode.start(flags, { ...overrides, logger }, thisMachine(undefined, watchdog));
+  const progress = overrides.servesStats === false ? undefined : new StartingPort(logger);
+  const starting = JoinedNode.start(flags, { ...overrides, logger }, thisMachine(undefined, watchdog, progress));
   starting.then((node) => node.finished).then(watchdog.close, watchdog.close);
   return await starting;
 }

@@ -81,6 +81,8 @@ export interface Overrides {
     onDataAccepted(node: Node): void;
     /** The node is about to stop, because its data file is damaged. */
     onDamage(): void;
+    /** The node is about to bind its stats port. */
+    freeStatsPort?(): Promise<void> | undefined;
     /** The network for the links to its peers. */
     links(logger: Logger): Transport;
     readonly watchdog?: Watchdog | undefined;

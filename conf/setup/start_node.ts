@@ -228,7 +228,7 @@ export async function startNode(configured: Conf, overrides: Overrides = {}): Pr
   try {
     loadUsers(node, conf.aclFile);
     await node.start({
-      onListening: () => admin?.start(),
+      onListening: () => admin && Promise.resolve(joined?.freeStatsPort?.()).then(() => admin.start()),
       async findNodes() {
         if (joined?.needsEmptyDatastore) await refuseKeys(node);
         if (node.map.refusal !== undefined) throw new Error(node.map.refusal);

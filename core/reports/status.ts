@@ -19,6 +19,9 @@ export interface StatusBody {
   readonly findings: readonly Finding[];
 }
 
+/** The stats port of a node that doesn't run yet sends this header with status 503 (admin/starting.ts). */
+export const STARTING_HEADER = "dynomite-starting";
+
 type Replicas = NonNullable<RingNode["replicas"]>;
 
 /** Lag below this isn't shown: under load, some entries are always in flight. */

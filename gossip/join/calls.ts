@@ -107,7 +107,7 @@ export const answerSchema = object({
   /** The answer to a `claim` whose place is in the roster. If it has a `rejection`, the caller must not start. */
   verdict: optional(object({ rejection: optional(rejectionSchema) })),
   place: optional(grantSchema),
-  /** Why the caller's request can't be granted yet. */
+  /** Why the caller's request can't be granted yet. To `hello`: the failed calls of a node without a place. */
   obstacle: optional(string()),
   /** The answer to `stall`: the address of the request's client, if this node knows it. */
   client: optional(string()),
@@ -129,7 +129,7 @@ export class CallError extends Error {
 
 /** Why a join or a replacement can't proceed yet. The caller may retry. */
 export class JoinBlocked {
-  constructor(readonly reason: string) {}
+  constructor(readonly reason: string, readonly remedy?: string) {}
 }
 
 /** The transport of the join protocol. Neither method rejects. */

@@ -48,6 +48,8 @@ export interface JoinerOptions {
   readonly assigned?: Arrival | undefined;
   /** Called with the current members while this node waits for a place. */
   onMembers(members: readonly Member[]): void;
+  /** Called after each attempt that has failed. */
+  onBlocked?(blocked: JoinBlocked): void;
 }
 
 export interface Arrival {
@@ -77,6 +79,8 @@ const SEARCH_MS = 2_500;
 const EARLIER_MS = 30_000;
 const CALLERS_MAX = 8;
 const LOOKING = new JoinBlocked("checking that no cluster expects a member at this address");
+const REACH_ALL = "A new cluster needs every node in --join. Start them with the same secret, and check that they " +
+  "can reach each other's peer ports.";
 
 export class Joiner {
   readonly #parts: JoinParts;
@@ -90,6 +94,8 @@ export class Joiner {
   #missedBy: string | undefined;
   #members: readonly Member[];
   #founders: string[] | undefined;
+  /** Why some nodes didn't answer the last greeting. */
+  #failedCalls: string | undefined;
   #place: Place | undefined;
   /** Why this node is still waiting to join. */
   #reason = "";
@@ -110,6 +116,7 @@ export class Joiner {
     return this.#place ? { ...self, datacenter: this.#place.datacenter, clusterId: this.#remembered.cluster } : {
       ...self,
       founders: this.#founders,
+      obstacle: type === "hello" ? this.#failedCalls : undefined,
       isListed: this.#isListed || undefined,
       isSpare: this.#isSpare || undefined,
       acceptsDatabase15,
@@ -142,6 +149,7 @@ export class Joiner {
         this.#place = outcome.place;
         return outcome;
       }
+      this.#options.onBlocked?.(outcome);
       const { reason } = outcome;
       if (reason !== this.#reason) logger.notice("waiting to join: {reason}", { reason: this.#reason = reason });
     }
@@ -179,6 +187,7 @@ export class Joiner {
     const { self, clock } = this.#parts;
     const { answers, named, errors } = await this.#greetAll();
     this.#founders = undefined;
+    const failedCalls = this.#failedCalls = errors.map(({ message }) => message).join("; ") || undefined;
     const member = answers.find(isRunning);
     for (const { address, isListed, cluster } of answers) {
       if (isListed && !this.#isListed) this.#earlier.set(address, clock.now() + EARLIER_MS);
@@ -195,10 +204,9 @@ export class Joiner {
         ? new JoinBlocked(`${first} is joining first`)
         : await this.#ask(member);
     }
-    if (errors.length > 0) {
-      const reason = errors.map(({ message }) => message).join("; ");
-      if (answers.length === 0 && errors.every(({ hasOtherSecret }) => hasOtherSecret)) throw new Error(reason);
-      return new JoinBlocked(reason);
+    if (failedCalls !== undefined) {
+      if (answers.length === 0 && errors.every(({ hasOtherSecret }) => hasOtherSecret)) throw new Error(failedCalls);
+      return new JoinBlocked(failedCalls, REACH_ALL);
     }
     const starting = answers.find(({ datacenter }) => datacenter !== undefined);
     if (starting !== undefined) return new JoinBlocked(`${starting.address} is starting`);
@@ -210,11 +218,7 @@ export class Joiner {
     if (this.#missedBy !== undefined) throw new Error(describeMissed(this.#missedBy));
     if (!mayFound) return LOOKING;
     const founders = this.#founders = [...new Set([self, ...answers].map(({ address }) => address))].sort();
-    if (!isFounder(self.address, founders, answers)) {
-      return new JoinBlocked(
-        `none of ${founders.join(", ")} has a cluster yet; to create one, they must all list each other`,
-      );
-    }
+    if (!isFounder(self.address, founders, answers)) return whyNotFounded(founders, answers);
     const { datacenter = "dc1", rack = "rack1", copies } = this.#options.request;
     const hasDatabase15 = [this.#options.request, ...answers].every((node) => node.acceptsDatabase15);
     const joining = founders.filter((founder) =>
@@ -320,6 +324,21 @@ export class Joiner {
 
 function isRunning({ cluster }: Answer): boolean {
   return cluster !== undefined;
+}
+
+/** For a node that has reached all of `founders`, but doesn't found the cluster now. */
+function whyNotFounded(founders: readonly string[], answers: readonly Answer[]): JoinBlocked {
+  const blocked = answers.find(({ obstacle }) => obstacle !== undefined);
+  if (blocked !== undefined) return new JoinBlocked(`${blocked.address} reports: ${blocked.obstacle}`, REACH_ALL);
+  const other = answers.find((answer) => answer.founders !== undefined && answer.founders.join() !== founders.join());
+  if (other !== undefined) {
+    const lists = `${other.address} has found ${other.founders!.join(", ")}, and this node ${founders.join(", ")}`;
+    return new JoinBlocked(`${lists}; to create a cluster, they must all list each other`);
+  }
+  const slow = answers.find((answer) => answer.founders === undefined);
+  return new JoinBlocked(
+    slow === undefined ? `${founders[0]} is founding the cluster` : `${slow.address} is still looking for a cluster`,
+  );
 }
 
 function arrivalAt(place: Place, ring: readonly Member[]): Omit<Arrival, "how" | "cluster"> {

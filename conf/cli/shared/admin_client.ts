@@ -1,11 +1,17 @@
 /**
  * An HTTP client for the stats port of a node. Uses node:http because `fetch` sends requests to the proxy in
  * HTTP_PROXY, even those to loopback addresses.
+ *
+ * A name can stand for several nodes, of which some hang or are starting. The client probes all its addresses at once,
+ * and stays with one node until a request gets no response. It never repeats a request, which may be a change.
  */
 import { type IncomingMessage, request } from "node:http";
 import { request as secureRequest } from "node:https";
+import { isIP } from "node:net";
 import { type GenericSchema, type InferOutput, safeParse } from "valibot";
 import { ByteWriter, decode } from "../../../core/lib/bytes.ts";
+import { DenoTransport } from "../../../core/net/deno_transport.ts";
+import { STARTING_HEADER } from "../../../core/reports/status.ts";
 import { type Clock, SystemClock } from "../../../core/system/clock.ts";
 import { messageOf } from "../../../core/system/logger.ts";
 import { type Address, formatAddress, isRefusal } from "../../../core/system/transport.ts";
@@ -25,13 +31,21 @@ export class StatusError extends AdminError {
   }
 }
 
+/** The node doesn't run yet. Its `/status` says why. */
+export class StartingError extends AdminError {}
+
 export interface AdminResponse {
   readonly status: number;
   readonly body: string;
+  /** The node doesn't run yet, and answers only `/status` and the health checks. */
+  readonly isStarting?: boolean;
 }
 
 /** Enough for a cluster of thousands of nodes with many tokens. */
 const MAX_BODY_BYTES = 64 * 1024 * 1024;
+
+/** How long the addresses of a name have to answer a probe, unless the timeout is shorter. */
+const PROBE_MS = 2_000;
 
 /** How to check the certificate of a node whose stats port uses HTTPS (`stats_tls`). */
 export interface HttpsOptions {
@@ -47,6 +61,8 @@ export interface AdminClientOptions {
   readonly timeoutMs: number;
   /** Undefined for plain HTTP. */
   readonly https?: HttpsOptions | undefined;
+  /** Returns the IP addresses of a name. By default it asks the system. */
+  readonly lookUp?: (host: string) => Promise<readonly string[]>;
 }
 
 export class AdminClient {
@@ -56,6 +72,8 @@ export class AdminClient {
   /** The clock by which commands poll the node. */
   readonly clock: Pick<Clock, "now" | "after"> = new SystemClock();
   readonly #options: AdminClientOptions;
+  /** The address of the name that requests go to. Clients for the same node share it. */
+  #chosen: { host?: Promise<string> | undefined } = {};
 
   constructor(address: TcpAddress, options: AdminClientOptions) {
     this.address = address;
@@ -71,25 +89,57 @@ export class AdminClient {
 
   /** A client for the same node that also sends these headers. */
   withHeaders(headers: Readonly<Record<string, string>>): AdminClient {
-    return new AdminClient(this.address, { ...this.#options, headers });
+    const client = new AdminClient(this.address, { ...this.#options, headers });
+    client.#chosen = this.#chosen;
+    return client;
   }
 
   /** Returns a response with any status. Throws an AdminError if there is none. */
   async get(path: string): Promise<AdminResponse> {
-    const { timeoutMs } = this.#options;
-    const signal = AbortSignal.timeout(timeoutMs);
+    const { timeoutMs, token, headers } = this.#options;
     try {
-      return await this.#request(path, signal);
+      const host = await (this.#chosen.host ??= this.#choose());
+      const authorization = token !== undefined && { authorization: `Bearer ${token}` };
+      const response = await this.#request(host, path, { ...headers, ...authorization }, timeoutMs);
+      if (response.isStarting) this.#chosen.host = undefined;
+      return response;
     } catch (error) {
-      if (signal.aborted) throw new AdminError(`can't reach ${this.name}: no response within ${timeoutMs} ms`);
-      throw new AdminError(`can't reach ${this.name}: ${isRefusal(error) ? "connection refused" : messageOf(error)}`);
+      this.#chosen.host = undefined;
+      throw new AdminError(`can't reach ${this.name}: ${messageOf(error)}`);
+    }
+  }
+
+  /** The address of the first node that is ready, or else of one that runs, or else of one that is starting. */
+  async #choose(): Promise<string> {
+    const { timeoutMs, lookUp = (name: string) => new DenoTransport().lookUp(name) } = this.#options;
+    const name = this.address.host;
+    if (isIP(name)) return name;
+    const late = Promise.withResolvers<never>();
+    const cancel = this.clock.after(timeoutMs, () => late.reject(new Error(`no address within ${timeoutMs} ms`)));
+    const hosts = [...new Set(await Promise.race([lookUp(name), late.promise]).finally(cancel))];
+    if (hosts.length < 2) return name;
+    const done = new AbortController();
+    const probes = hosts.map((host) => this.#request(host, "/readyz", {}, Math.min(timeoutMs, PROBE_MS), done.signal));
+    const first = (isGood: (response: AdminResponse) => boolean) =>
+      Promise.any(probes.map(async (probe, i) => isGood(await probe) ? hosts[i]! : Promise.reject()));
+    try {
+      return await first(({ status }) => status === 200).catch(() => first(({ isStarting }) => !isStarting))
+        .catch(() => first(() => true));
+    } catch (error) {
+      const reasons = (error as AggregateError).errors.map(messageOf);
+      throw new Error(
+        new Set(reasons).size === 1 ? reasons[0] : hosts.map((host, i) => `${host}: ${reasons[i]}`).join("; "),
+      );
+    } finally {
+      done.abort();
     }
   }
 
   /** The body of a response with status 200. Throws an AdminError for any other. */
   async getText(path: string): Promise<string> {
-    const { status, body } = await this.get(path);
+    const { status, body, isStarting } = await this.get(path);
     if (status === 200) return body;
+    if (isStarting) throw new StartingError(`${this.name}: ${body.trim()}`);
     const what = `${this.name}${withoutQuery(path)}`;
     if (status === 401) {
       throw new StatusError(
@@ -116,14 +166,24 @@ export class AdminClient {
     throw new AdminError(`${what}: unexpected response: ${result.issues[0].message}`);
   }
 
-  #request(path: string, signal: AbortSignal): Promise<AdminResponse> {
-    const { host, port } = this.address;
-    const { token, https } = this.#options;
-    const headers = { ...this.#options.headers, ...token !== undefined && { authorization: `Bearer ${token}` } };
-    return new Promise((resolve, reject) => {
-      const options = { host, port, path, headers, agent: false, signal } as const;
+  /** `host` is the name of this client, or one of its addresses. The error says why there is no response. */
+  #request(
+    host: string,
+    path: string,
+    headers: Readonly<Record<string, string>>,
+    timeoutMs: number,
+    cancelled?: AbortSignal,
+  ): Promise<AdminResponse> {
+    const [{ host: name, port }, { https }] = [this.address, this.#options];
+    const late = AbortSignal.timeout(timeoutMs);
+    const signal = cancelled === undefined ? late : AbortSignal.any([late, cancelled]);
+    return new Promise<AdminResponse>((resolve, reject) => {
+      // The node checks the name in Host, and its certificate is for that name.
+      const named = host === name ? { headers } : { headers: { ...headers, host: this.name }, servername: name };
+      const options = { host, port, path, agent: false, signal, ...named } as const;
       const onResponse = (response: IncomingMessage) => {
-        readBody(response).then((body) => resolve({ status: response.statusCode ?? 0, body }), reject);
+        const [status, isStarting] = [response.statusCode ?? 0, STARTING_HEADER in response.headers];
+        readBody(response).then((body) => resolve({ status, body, ...isStarting && { isStarting } }), reject);
       };
       const { ca, anyHost } = https ?? {};
       const sent = https === undefined
@@ -131,6 +191,9 @@ export class AdminClient {
         : secureRequest({ ...options, ca, ...(anyHost ? { checkServerIdentity: () => undefined } : {}) }, onResponse);
       sent.on("error", reject);
       sent.end();
+    }).catch((error) => {
+      if (late.aborted) throw new Error(`no response within ${timeoutMs} ms`);
+      throw isRefusal(error) ? new Error("connection refused") : error;
     });
   }
 }

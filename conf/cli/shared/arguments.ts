@@ -1,6 +1,6 @@
 /** The arguments that all commands share: the node to query, by address or by its configuration file, and its token. */
 import { describeFlagRows, FlagError, type FlagRow, formatHelp, readArguments, textArgument } from "./getopt.ts";
-import { loadProgramConf } from "../../options/load.ts";
+import { loadProgramConf, recallForCommand } from "../../options/load.ts";
 import { nodeFileOf } from "../../options/node_file.ts";
 import type { Conf } from "../../options/schema.ts";
 import type { CredentialName } from "../../../core/contracts/credential.ts";
@@ -143,7 +143,7 @@ export async function findConf({ address, confFile, data }: Partial<CommonArgume
     insecure: "true",
     ...confFile && { conf_file: confFile },
     ...data && { data },
-  });
+  }, data === undefined ? undefined : recallForCommand(data));
   if (conf.host !== undefined) {
     const current = (name: CredentialName, configured: string | undefined) =>
       (remembered.credentials?.changes.find((change) => change.name === name)?.value ?? configured) || undefined;
@@ -155,7 +155,10 @@ export async function findConf({ address, confFile, data }: Partial<CommonArgume
     };
   }
   if (data === undefined) return conf;
-  throw new FlagError(`--data: expected the file of a node with --host, but ${nodeFileOf(data)} doesn't exist`);
+  throw new FlagError(
+    `--data: expected the file of a node with --host, but ${nodeFileOf(data)} doesn't exist. ` +
+      "If the node is still waiting to join, omit --data",
+  );
 }
 
 async function readCaFile(path: string): Promise<string> {

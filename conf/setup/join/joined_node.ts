@@ -136,7 +136,9 @@ export class JoinedNode implements RunningNode {
     this.#machine = machine;
     this.#loaded = loaded;
     this.#random = overrides.random ?? systemRandom();
-    this.#file = { ...usableFile(loaded.remembered, loaded.conf), flags: lastingFlags(loaded.remembered.flags) };
+    const { remembered, conf, variables } = loaded;
+    const given = { flags: lastingFlags(remembered.flags), variables: lastingFlags(variables) };
+    this.#file = { ...usableFile(remembered, conf), ...given };
   }
 
   get node(): RunningNode["node"] {
@@ -290,7 +292,11 @@ export class JoinedNode implements RunningNode {
     for (let isDamaged = false; this.#state.name !== "stopped";) {
       const hasLostData = this.#corrected !== undefined && this.#corrected.place === undefined;
       [this.#file, this.#corrected] = [this.#corrected ?? this.#file, undefined];
+      const { progress } = this.#machine;
+      await progress?.open(this.#confOf(this.#loaded));
+      await using _statsPort = progress && { [Symbol.asyncDispose]: () => progress.close() };
       await this.#arrive(secret);
+      progress?.onWaiting(undefined);
       // The cluster is about to revoke the old member id, so the node must not claim it again after a crash.
       if (hasLostData) this.#tryToWrite(this.#file);
       try {
@@ -321,6 +327,7 @@ export class JoinedNode implements RunningNode {
       isCancelled: () => this.#state.name === "stopped",
       ignoresSearches: conf.newCluster === true || number > 1,
       assigned: assignment && assignedArrival(assignment, number),
+      onBlocked: (blocked) => this.#machine.progress?.onWaiting(blocked),
       onMembers: (members) =>
         void (conf.spare && !remembered.place && this.#tryToWrite({ ...this.#file, members: [...members] })),
     }, this.#parts);
@@ -417,6 +424,7 @@ export class JoinedNode implements RunningNode {
             this.#assignmentOf(node, conf, { ...this.#file, members: [...members] }),
           ),
         onDamage: () => void (this.#state.name !== "stopped" && (this.#state = { name: "damaged" })),
+        freeStatsPort: () => this.#machine.progress?.close(),
         links: this.#parts.links,
         watchdog: this.#machine.watchdog,
         replace: this.replace,

@@ -10,6 +10,7 @@ import type { Member } from "../../../gossip/join/calls.ts";
 import { readNodeFile, writeNodeFile } from "../../options/node_file.ts";
 import type { Conf } from "../../options/schema.ts";
 import type { Overrides } from "../running_node.ts";
+import type { StartProgress } from "../stats_port.ts";
 import { assignedFile, type Assignment, forWorker } from "./own_workers.ts";
 import { type CallHandler, openPeerPort, type PeerPort } from "./peer_port.ts";
 import type { Watchdog } from "../../../core/contracts/request_guard.ts";
@@ -35,6 +36,7 @@ export interface Machine {
   /** Set in the process of a worker. */
   readonly worker?: WorkerHost;
   readonly watchdog?: Watchdog | undefined;
+  readonly progress?: StartProgress | undefined;
   createSecret(): string;
   /** True if other machines may reach this name only with IPv6. */
   needsIpv6(host: string): Promise<boolean>;
@@ -42,13 +44,18 @@ export interface Machine {
 }
 
 /** The real machine. `proxyOffset` is added to peer ports when connecting, for the proxies of `dynomite torture`. */
-export function thisMachine(proxyOffset: number | undefined, watchdog: WatchdogThread): Machine {
+export function thisMachine(
+  proxyOffset: number | undefined,
+  watchdog: WatchdogThread,
+  progress: StartProgress | undefined,
+): Machine {
   const sockets = new NameCache(new DenoTransport(), new SystemClock());
   return {
     loadConf: loadProgramConf,
     writeNodeFile,
     readNodeFile,
     watchdog,
+    progress,
     createSecret: () => randomBytes(20).toString("hex"),
     async needsIpv6(host) {
       const addresses = (await sockets.lookUp(host)).filter((address) => !isLoopback(address));

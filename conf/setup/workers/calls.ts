@@ -4,6 +4,7 @@ import type { Conf } from "../../options/schema.ts";
 import type { Settings } from "../../options/settings.ts";
 import type { Assignment } from "../join/own_workers.ts";
 import type { JoinFacts } from "../running_node.ts";
+import type { Waiting } from "../../../core/admin/starting.ts";
 import type { AcceptedChange, PlainRequest, PlainResponse } from "../../../core/admin/workers_port.ts";
 import type { LogFields, Severity } from "../../../core/system/logger.ts";
 
@@ -60,6 +61,9 @@ export interface WorkerCalls {
 export interface SupervisorCalls {
   log(line: { readonly severity: Severity; readonly message: string; readonly fields: LogFields | undefined }): void;
   setLogLevel(level: number): void;
+  /** With `host`: the first worker begins to look for its cluster. */
+  onJoining(conf: Conf): Promise<void>;
+  onWaiting(waiting: Waiting): void;
   /** With `host`: the first worker has a place and the cluster's options. Rejects if it must not start. */
   onPlaced(placed: { readonly conf: Conf; readonly isNew: boolean }): Promise<void>;
   /** With `host`: a worker has stopped for good, for example because it was replaced. */

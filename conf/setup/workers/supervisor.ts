@@ -20,15 +20,13 @@ import { peerPortOf } from "../../../core/ring/worker_tokens.ts";
 import { planReload, type Reloaded } from "../../options/reload.ts";
 import type { Conf } from "../../options/schema.ts";
 import { areWorkersAlone } from "../../options/worker_conf.ts";
-import { protocols } from "../../../protocols/mod.ts";
-import { AdminServer } from "../../../core/admin/admin_server.ts";
 import type { Reload } from "../../../core/admin/router.ts";
 import { type AskedWorker, WorkersPort } from "../../../core/admin/workers_port.ts";
 import { DenoTransport } from "../../../core/net/deno_transport.ts";
-import { type NodeNetworks, openNetworks } from "../networks.ts";
+import type { NodeNetworks } from "../networks.ts";
+import { openStatsPort, type StartProgress } from "../stats_port.ts";
 import { sleep, SystemClock } from "../../../core/system/clock.ts";
 import { denoProcess } from "../../../core/system/deno_process.ts";
-import { DescriptorReserve } from "../../../core/system/descriptor_reserve.ts";
 import { type Logger, type LogLevelControl, messageOf } from "../../../core/system/logger.ts";
 import { type Address, addressOf, bind, formatAddress } from "../../../core/system/transport.ts";
 import type { SupervisorCalls } from "./calls.ts";
@@ -57,6 +55,7 @@ export class Supervisor {
   #conf: Conf;
   #flags: Settings = {};
   #proxyOffset: number | undefined;
+  #progress: StartProgress | undefined;
   #listening: Promise<void> | undefined;
   #refusal: string | undefined;
   readonly #log: SupervisorLog;
@@ -119,9 +118,12 @@ export class Supervisor {
 
   /**
    * Returns when all workers accept clients. Throws, with nothing left running, if one of them can't start. `flags` and
-   * `proxyOffset` are those of the program, which workers with `host` need.
+   * `proxyOffset` are those of the program, which workers with `host` need. `progress` has the stats port while they
+   * wait for their cluster.
    */
-  async start(flags: Settings = {}, proxyOffset?: number): Promise<void> {
+  async start(flags: Settings = {}, proxyOffset?: number, progress?: StartProgress): Promise<void> {
+    this.#progress = progress;
+    this.#cleanups.push(() => progress?.close());
     this.#proxyOffset = proxyOffset;
     this.#flags = flags;
     const hasHost = this.#conf.host !== undefined;
@@ -199,26 +201,15 @@ export class Supervisor {
   /** Opens the stats port. Checks that the client ports are free, or the workers would share them with another node. */
   async #listen(): Promise<void> {
     const conf = this.#conf;
-    const [transport, clock, logger] = [new DenoTransport(), this.#clock, this.#log];
+    const transport = new DenoTransport();
     for (const [option, address] of [["listen", conf.listen], ["listen_tls", conf.listenTls]] as const) {
       if (address !== undefined) (await bind(transport, option, address, conf.backlog)).close();
     }
     for (const address of otherPeerPorts(conf)) (await bind(transport, "workers", address)).close();
-    if (conf.statsListen?.kind !== "tcp") return;
-    const withoutPeers = {
-      ...conf,
-      secret: undefined,
-      listenTls: undefined,
-      tlsCaFile: undefined,
-      secureServerOption: "none",
-    } as const;
-    const { protocol } = protocols[conf.dataStore]!();
-    this.#networks = await openNetworks(withoutPeers, { transport, protocol, logger, locate: () => undefined });
-    const descriptors = new DescriptorReserve(transport, clock, logger);
-    const parts = { transport: this.#networks.stats, clock, logger, descriptors };
-    const admin = new AdminServer(conf.statsListen, this.#port.respond, parts);
-    this.#cleanups.push(() => descriptors.close(), () => admin.close());
-    await admin.start();
+    await this.#progress?.close();
+    const port = await openStatsPort(conf, this.#port.respond, this.#log);
+    this.#networks = port?.networks;
+    if (port !== undefined) this.#cleanups.push(port.close);
   }
 
   #spawn(number: number): WorkerProcess {
@@ -278,7 +269,12 @@ export class Supervisor {
       log: ({ severity, message, fields }) =>
         this.#log[severity](`worker {worker}: ${message}`, { ...fields, worker: worker.number }),
       setLogLevel: (level) => void (this.#log.level = level),
+      onJoining: async (conf) => {
+        if (this.#listening === undefined) await this.#progress?.open(conf);
+      },
+      onWaiting: (waiting) => this.#progress?.onWaiting(waiting),
       onPlaced: async ({ conf, isNew }) => {
+        this.#progress?.onWaiting(undefined);
         if (this.#state === "starting") {
           // The password and the token of the cluster decide where the ports listen.
           this.#conf = conf;

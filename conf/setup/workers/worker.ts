@@ -10,6 +10,7 @@ import type { JoinedNode } from "../join/joined_node.ts";
 import type { Assignment } from "../join/own_workers.ts";
 import type { Overrides, RunningNode } from "../running_node.ts";
 import type { NodeDescription } from "../../../core/ring/topology.ts";
+import type { StartProgress } from "../stats_port.ts";
 import { joinedRoutes, startNode } from "../start_node.ts";
 import { type Responder, responderOf } from "../../../core/admin/admin_server.ts";
 import { respondPlainly } from "../../../core/admin/workers_port.ts";
@@ -123,7 +124,13 @@ export class Worker implements WorkerCalls {
   ): Promise<JoinedNode> {
     const { JoinedNode } = await import("../join/joined_node.ts");
     const { machineOfWorker, thisMachine } = await import("../join/machine.ts");
-    const machine = machineOfWorker(thisMachine(proxyOffset, watchdog), {
+    const progress: StartProgress = {
+      open: (conf) => this.#supervisor.call("onJoining", conf),
+      onWaiting: (waiting) => waiting && this.#supervisor.tell("onWaiting", waiting),
+      // The supervisor does that in `onPlaced`.
+      close: () => Promise.resolve(),
+    };
+    const machine = machineOfWorker(thisMachine(proxyOffset, watchdog, start.number === 1 ? progress : undefined), {
       number: start.number,
       assignment,
       // A restarted worker must fit the others, even if the number of cores or the configuration has changed.

@@ -130,3 +130,36 @@ Deno.test("an earlier version gets no place in a cluster with workers", async ()
   members[1] = { ...members[1]!, worker: 1, machinePort: 1 };
   assertStringIncludes(await ask(), "the cluster has machines with workers");
 });
+
+/** Why each node has waited, in the first 10 seconds. `cut` is a caller and the node that it can't reach. */
+async function reasonsOf(lists: Readonly<Record<string, string>>, cut = ""): Promise<Record<string, string[]>> {
+  const clock = new SimClock();
+  const [joiners, reasons] = [new Map<string, Joiner>(), {} as Record<string, string[]>];
+  for (const [host, list] of Object.entries(lists)) {
+    const call: CallNetwork["call"] = (address, call) =>
+      Promise.resolve(
+        host + address[0] === cut ? new CallError(`can't reach ${address}`) : joiners.get(address)!.answer(call),
+      );
+    const [self, listed] = [{ id: host, address: `${host}:1` }, [...list].map((host) => `${host}:1`)];
+    const onBlocked = ({ reason }: { reason: string }) => void (reasons[host] ??= []).push(reason);
+    const options = { request: {}, ignoresSearches: false, onMembers() {}, onBlocked };
+    const resolve = (host: string) => Promise.resolve([host]);
+    joiners.set(self.address, new Joiner(emptyNodeFile, options, { self, listed, call, resolve, clock, logger }));
+  }
+  for (const joiner of joiners.values()) void joiner.arrive();
+  while (clock.now() < 10_000) {
+    clock.advance(50);
+    for (let i = 0; i < 20; i++) await undefined;
+  }
+  return reasons;
+}
+
+Deno.test("a waiting node blames the lists only if they differ", async () => {
+  const healthy = Object.values(await reasonsOf({ a: "abc", b: "abc", c: "abc" })).flat();
+  assertEquals(healthy.filter((reason) => reason.includes("list each other")), []);
+  assertEquals((await reasonsOf({ a: "abc", b: "abc", c: "abc" }, "cb")).a!.at(-1), "c:1 reports: can't reach b:1");
+  assertEquals(
+    (await reasonsOf({ a: "abc", b: "abc", c: "bc" })).a!.at(-1),
+    "c:1 has found b:1, c:1, and this node a:1, b:1, c:1; to create a cluster, they must all list each other",
+  );
+});
