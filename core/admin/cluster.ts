@@ -153,7 +153,7 @@ export function describeCluster({ topology, stateOf }: RingView): unknown {
 
 /**
  * `/topology`: all tokens, the percentage of its rack's keys that each node owns, and what operators should know. With
- * replication logs, also the primary of each replica set, and how far the others are behind; otherwise these are null.
+ * replication logs, also the primary of each shard, and how far the others are behind; otherwise these are null.
  */
 export function describeTopology(view: RingView, hash: string, hashTag: string | undefined): TopologyBody {
   const { topology, logs } = view;
@@ -282,8 +282,8 @@ export interface DynoEntry {
  * node that owns it in that rack. The owners stay the same, because no rack has a token between two neighbours of that
  * list.
  *
- * `addressOf` returns where clients connect to a node. For a node that hasn't reported it, such as one of C Dynomite, the
- * ports of this node are given. Nodes that are down stay in the map, which would be rejected without them.
+ * `addressOf` returns where clients connect to a node. For a node that hasn't reported it, such as one of C Dynomite,
+ * the ports of this node are given. Nodes that are down stay in the map, which would be rejected without them.
  */
 export function dynoTokenMap(
   topology: Topology,

@@ -1,4 +1,4 @@
-/** The replicas of ordered replication, as operators see them: by node, and by replica set. */
+/** The replicas of ordered replication, as operators see them: by node, and by shard. */
 import type { NodeReplicas } from "../reports/admin_bodies.ts";
 import type { LogReport, ReplicaLag, ReplicaSetReport } from "../frontend/node_view.ts";
 

@@ -55,9 +55,9 @@ function queueWait(hop: string, target: string, of: HistogramOf): StatField[] {
 
 /** The fields about the replication logs. All are 0 with `replication: leaderless`. */
 const logFields: readonly StatField[] = [
-  logs.gauge("replicaSetsLed", "# replica sets of which this node is the primary", "placements_led"),
-  logs.gauge("replicaSetsDegraded", "# replica sets that this node leads without a majority", "placements_degraded"),
-  logs.counter("epochs", "# times that this node became the primary of a replica set", "epochs"),
+  logs.gauge("replicaSetsLed", "# shards of which this node is the primary", "placements_led"),
+  logs.gauge("replicaSetsDegraded", "# shards that this node leads without a majority", "placements_degraded"),
+  logs.counter("epochs", "# times that this node became the primary of a shard", "epochs"),
   logs.counter("degradedEpochs", "# times that this node became a primary without a majority", "degraded_epochs"),
   logs.gauge("entryBytes", "bytes of replication log entries in memory", "log_bytes"),
   logs.gauge("keyNames", "# names of keys whose entries were dropped from the replication logs", "log_key_names"),

@@ -35,7 +35,7 @@ export const automaticGroupsSchema: GenericSchema<AutomaticGroups> = array(
   }),
 );
 
-/** The groups that a cluster with a single range forms when it splits that range. The highest version wins. */
+/** The groups that a cluster with a single shard forms when it splits that shard. The highest version wins. */
 export interface LearnedGroups {
   readonly version: number;
   readonly groups: AutomaticGroups;

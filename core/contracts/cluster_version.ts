@@ -37,8 +37,8 @@ export const Feature = {
   CarriedWatches: 6,
   /** A regrouping keeps the logs whose keys stay the same (replication/cluster/log_replica_sets.ts). */
   PartialRegrouping: 6,
-  /** Messages travel in numbered streams (replication/pubsub). Until then, each peer's release decides. */
-  MessageStreams: 6,
+  /** Messages are numbered and resent (replication/pubsub). Until then, each peer's release decides. */
+  NumberedMessages: 6,
   /** Effects use commands of Redis 8.8 in place of whole values (protocols/redis/effects/later_streams.ts). */
   LaterEffects: 6,
   /** Feeds read the logs, in which a finished transaction differs from an aborted one (replication/feed). */
@@ -70,7 +70,9 @@ export const Feature = {
   MissingWatches: 7,
   /** A client asks a primary to hand over (coordinator/handover.ts). */
   RequestedHandover: 7,
-  /** The embedded engine's `notify-keyspace-events` has the classes of Redis 8.8 (protocols/redis/answers/config.ts). */
+  /**
+   * The embedded engine's `notify-keyspace-events` has the classes of Redis 8.8 (protocols/redis/answers/config.ts).
+   */
   LaterEvents: 7,
   /** `latency-tracking-info-percentiles` is a setting of the cluster (protocols/redis/answers/config.ts). */
   PercentilesSetting: 7,

@@ -7,7 +7,7 @@
  * tokens determines the owners, and the other the learners.
  *
  * Automatic groups (automatic_groups.ts) apply to the remaining keys. Several of them can change in one move, and their
- * keys can have any destination. So that move extends the ring by one *turn* for each replica set: a key is routed by
+ * keys can have any destination. So that move extends the ring by one *turn* for each shard: a key is routed by
  * its current token plus `MOVING` times the turn of its destination.
  */
 import { type AutomaticGroups, automaticText, NO_GROUPS } from "./automatic_groups.ts";

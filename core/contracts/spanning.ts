@@ -1,5 +1,5 @@
 /**
- * What a protocol knows about cross-shard requests (docs/internals/transactions.md). It decides what each range runs;
+ * What a protocol knows about cross-shard requests (docs/internals/transactions.md). It decides what each shard runs;
  * coordinator/spanning/ makes that atomic.
  */
 import type { ClientCommand, KeyName } from "../effects/effect.ts";
@@ -12,7 +12,7 @@ import type { Clock } from "../system/clock.ts";
 import type { Logger } from "../system/logger.ts";
 import type { Random } from "../system/random.ts";
 
-/** One transaction, or its reply, for each range that has something to do. The keys are replication log ids. */
+/** One transaction, or its reply, for each shard that has something to do. The keys are replication log ids. */
 export type ByRange<T> = ReadonlyMap<number, T>;
 
 /** The logic of a cross-shard request. A program has no side effects, so it can be dropped at any point. */
@@ -21,9 +21,9 @@ export interface Program {
   readonly mayTakeLong?: boolean;
   /** True if no key's outcome depends on another key. The keys may then expire meanwhile, and needn't be together. */
   readonly isBlind?: boolean;
-  /** The keys to lock. `ANY_KEY` stands for all keys of all ranges. */
+  /** The keys to lock. `ANY_KEY` stands for all keys of all shards. */
   readonly keys: readonly KeyName[];
-  /** The reads that each range runs once it has locked its keys. */
+  /** The reads that each shard runs once it has locked its keys. */
   readonly reads: ByRange<ClientCommand>;
   /** Settles when the peers have answered the program's queries, or its pause has ended. */
   readonly asked?: Promise<unknown>;
@@ -32,18 +32,18 @@ export interface Program {
 }
 
 export interface Decision {
-  /** The commands to run, which use only locked keys. Those of `CommandKind.Write` run in all ranges or in none. */
+  /** The commands to run, which use only locked keys. Those of `CommandKind.Write` run in all shards or in none. */
   readonly commands: ByRange<ClientCommand>;
   reply(replies: ByRange<Uint8Array>): Reply;
-  /** True if `reply` doesn't need the reply of a range that has run its commands on its own. */
+  /** True if `reply` doesn't need the reply of a shard that has run its commands on its own. */
   readonly needsNoReplies?: boolean;
   /** The messages to publish once the commands have run. */
   readonly messages: readonly Request[];
-  /** Returns the commands with the messages added to those of this range. */
+  /** Returns the commands with the messages added to those of this shard. */
   withMessages?(range: number): ByRange<ClientCommand>;
 }
 
-/** Requests with `Routing.Split`, divided among their ranges. */
+/** Requests with `Routing.Split`, divided among their shards. */
 export interface SplitProgram {
   readonly keys: readonly KeyName[];
   readonly commands: ByRange<ClientCommand>;
@@ -55,7 +55,7 @@ export interface SplitProgram {
 export const SPANNED_KEYS_MAX = 100_000;
 
 export interface SpanContext {
-  /** The keys that the datacenter of the ranges may not use. */
+  /** The keys that the datacenter of the shards may not use. */
   readonly away?: AwayKeys | undefined;
   readonly ranges: readonly number[];
   readonly rangeOf: (key: KeyName) => number;
@@ -165,7 +165,7 @@ export interface SpanningCodec {
    * Rewrites a client's request with `Command.scripts` so that it runs at any owner, whichever has cached the script.
    */
   forAnyOwner(request: Request, session: Session, context: ScriptContext): Request;
-  /** The part of `forAnyOwner` that a cluster with a single range needs. */
+  /** The part of `forAnyOwner` that a cluster with a single shard needs. */
   forAnyPrimary(request: Request, session: Session): Request;
   /**
    * For a client's request with `Command.scripts`: asks for the scripts that it names, and that this node doesn't know.
@@ -194,7 +194,7 @@ export interface SpanningCodec {
   replyTo(request: Request, outcome: Reply): Reply;
   /** A request that waits for the same elements as this blocking one, and takes none from a stream. */
   observerOf(request: Request): Request;
-  /** For each range, the read that shows whether an observer's keys have elements. `awaited` has these keys. */
+  /** For each shard, the read that shows whether an observer's keys have elements. `awaited` has these keys. */
   wakeReads(observer: Request, context: SpanContext): ByRange<ClientCommand>;
 }
 

@@ -1,5 +1,5 @@
 /**
- * The single source of truth for whether requests can be served. It feeds `/readyz`, `/metrics` and `/topology`, and
+ * The single source of truth for whether requests can be served. It supplies `/readyz`, `/metrics` and `/topology`, and
  * through them `dynomite status`, `top` and the dashboard. Requests need enough replicas that are up, and with logs a
  * primary that has enough votes.
  */

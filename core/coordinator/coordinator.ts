@@ -90,7 +90,7 @@ export interface CoordinatorParts {
   readonly tracing: RequestTracing;
   /** The time limits for reads that are retried on other replicas. */
   readonly times?: RetryTimes;
-  /** What the coordinator needs for replica sets with a replication log. */
+  /** What the coordinator needs for shards with a replication log. */
   readonly logs?: Pick<SpanParts, "router" | "random" | "partitioner" | "limitMs" | "stepBytesMax" | "advice">;
   readonly sampler?: PipelineSampler | undefined;
   readonly privateCopies?: PrivateCopies | undefined;
@@ -527,7 +527,7 @@ export class Coordinator implements RequestSink {
     const { watchedKeys } = client;
     const spans = plan.action === Action.Span || (plan.keys.count > 0 && watchedKeys?.reaches(primary) === false);
     const runsAtCoordinator = plan.action === Action.Span && plan.runsAtCoordinator;
-    // The watched keys can be in different ranges than the transaction's keys.
+    // The watched keys can be in different shards than the transaction's keys.
     const maySpan = plan.action === Action.Span ||
       (watchedKeys !== undefined && request.command.byPrimary === "transaction" && this.cluster.logs.length > 0);
     const mustWait = ((spans || maySpan) && client.replies.hasEarlier) ||
@@ -654,7 +654,7 @@ export class Coordinator implements RequestSink {
   }
 
   /** Sends each group of keys to its own replicas. */
-  /** Sends a part to each replica set in each datacenter. `routes` has an element for each key. */
+  /** Sends a part to each shard in each datacenter. `routes` has an element for each key. */
   #splitByHome(request: Request, client: Client, routes: readonly (Route | Failure)[]): void {
     const failure = routes.find((route) => route instanceof Failure);
     if (failure !== undefined) return this.fail(request, client, failure);

@@ -1,5 +1,5 @@
 /**
- * Decides if this node's datastore may answer a read at `dc_one` of a replica set with a log. It may if it has every
+ * Decides if this node's datastore may answer a read at `dc_one` of a shard with a log. It may if it has every
  * write that the node has acknowledged to clients. If it fails or is slow, the primary answers.
  */
 import { Consistency } from "../pipeline/consistency.ts";

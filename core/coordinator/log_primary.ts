@@ -1,5 +1,5 @@
 /**
- * The primary of a replica set with a log, for requests that only a primary can run (`Command.byPrimary`). This node
+ * The primary of a shard with a log, for requests that only a primary can run (`Command.byPrimary`). This node
  * needn't know which replica it is: the `LogRouter` finds it, even when it changes.
  *
  *     WATCH      see log_watches.ts

@@ -1,4 +1,4 @@
-/** The contract between the coordinator and replica sets that have a log (core/replication/control/request_router.ts). */
+/** The contract between the coordinator and shards that have a log (core/replication/control/request_router.ts). */
 import type { Consistency } from "../pipeline/consistency.ts";
 import type { ClientCommand, KeyName } from "../effects/effect.ts";
 import type { RequestId } from "../effects/log_entry.ts";
@@ -29,7 +29,7 @@ export interface LogRouter {
   /** Returns a router with that `home`. */
   to?(home: string): LogRouter;
   /**
-   * Runs the command on the replica set whose log has this id. Calls `sink` exactly once, with a failure if there is no
+   * Runs the command on the shard whose log has this id. Calls `sink` exactly once, with a failure if there is no
    * such log. Returns the id of the command, for `cancel`.
    */
   submit(log: number, command: ClientCommand, level: Consistency, sink: LogRequestSink): RequestId | undefined;
@@ -51,7 +51,7 @@ export interface LogRouter {
     target: number,
   ): void;
   /**
-   * True if this node's datastore has every write of the replica set that the node has acknowledged to clients. So it
+   * True if this node's datastore has every write of the shard that the node has acknowledged to clients. So it
    * can answer reads at `dc_one`.
    */
   readsHere(log: number): boolean;
@@ -89,7 +89,9 @@ export interface LogRouter {
   readonly namesMissingWatches?: boolean;
   /** True while clients are paused for a change of the replication logs. */
   readonly hasPausedClients: boolean;
-  /** True if a ring change pauses this log, but not all logs. It doesn't wait for requests that have yet to reach it. */
+  /**
+   * True if a ring change pauses this log, but not all logs. It doesn't wait for requests that have yet to reach it.
+   */
   isPausedAlone(log: number): boolean;
   /** Why the next change of the cluster configuration is blocked. */
   readonly blockedReason: string | undefined;

@@ -1,5 +1,5 @@
 /**
- * What a client watches in replica sets with a log.
+ * What a client watches in shards with a log.
  *
  *     WATCH      each primary answers with the end of its log, from which its keys are watched
  *     EXEC       runs, unless an entry since its WATCH has changed a key, or one has expired

@@ -7,13 +7,13 @@
  *     WATCH, a transaction, BLPOP                                   ->  One      the primary of all keys
  *     one key, or several keys with the same owners                 ->  One      the nearest replica (a read at DC_ONE)
  *                                                                   ->  Several  the replicas of the key, with a quorum
- *     a key whose replica set has a log                             ->  Log      the log, which knows its primary
- *     several keys (MGET)                                           ->  Split    a part for each replica set
+ *     a key whose shard has a log                             ->  Log      the log, which knows its primary
+ *     several keys (MGET)                                           ->  Split    a part for each shard
  *       with `atomic_commands`, at a quorum level                   ->  Validate the same, repeated if a key changes
  *                                                                   ->  Lock     a shared transaction (MSET, DEL)
  *     no key (FLUSHALL, DBSIZE)                                     ->  as for one key, with racks as the replicas
  *     no key, and one server's success counts (SCRIPT KILL)         ->  EachRack every rack, with or without a vote
- *     no key, a read of replica sets with logs (DBSIZE)             ->  Latest   a rack that has the latest writes
+ *     no key, a read of shards with logs (DBSIZE)             ->  Latest   a rack that has the latest writes
  *     SCAN                                                          ->  Scan     the node that the cursor names
  *     PUBLISH                                                       ->  Notify   this node, and others with subscribers
  *     keys with different owners, or unnamed keys                   ->  Span     a transaction over their logs
@@ -88,7 +88,7 @@ export class Plan {
   readonly several: ReplicaPlan = new ReplicaPlan();
   /** Several: the client gets its reply when all racks of this datacenter have replied. */
   awaitsLocal = false;
-  /** Split: the keys, the part that each belongs to, and the replica set of each part. */
+  /** Split: the keys, the part that each belongs to, and the shard of each part. */
   readonly keys: KeyList = new KeyList();
   partOf: Int32Array<ArrayBuffer> = new Int32Array(16);
   readonly replicaSets: ReplicaSet[] = [];
@@ -99,7 +99,7 @@ export class Plan {
   readers: readonly Reader[] = [];
   /** For Span: true if the request may use keys that it doesn't name. A script is first tried at one owner. */
   runsAtCoordinator = false;
-  /** For a request with one replica set: its id. */
+  /** For a request with one shard: its id. */
   owner = 0;
   /** For Log: the id of the replication log. */
   log = 0;
@@ -123,8 +123,8 @@ export class Planner {
   /** The option `strict_order`. */
   readonly isStrict: boolean;
   /**
-   * Defined while keys have homes. True if the request may reach a server, which knows nothing of homes, in a datacenter
-   * that may not use all keys. It then needs a guard or copies even in a single range.
+   * Defined while keys have homes. True if the request may reach a server, which knows nothing of homes, in a
+   * datacenter that may not use all keys. It then needs a guard or copies even in a single shard.
    */
   needsGuard: ((request: Request) => boolean) | undefined;
   /** Decides the form of SCAN's cursors. */
@@ -246,7 +246,7 @@ export class Planner {
     plan.flags = failsIfDeferred ? SendFlags.FailIfDeferred : SendFlags.None;
   }
 
-  /** Chooses among the replicas of one replica set. Its numbers are indexes of `replicas`. */
+  /** Chooses among the replicas of one shard. Its numbers are indexes of `replicas`. */
   #planReplicas(
     request: Request,
     replicaSet: ReplicaSet,
@@ -276,7 +276,7 @@ export class Planner {
       if (nearest.length === 0) return plan.refuse(noOwner);
       if (local.length === 0 && level !== Consistency.One) return plan.refuse(noQuorum);
       plan.action = Action.Several;
-      // This is where the write path of a replica set is chosen.
+      // This is where the write path of a shard is chosen.
       if (isWrite) planWrite(replicaSet, replicas, level, reach, plan.several);
       else planQuorumRead(replicaSet, level, plan.several);
       plan.flags = flagsFor(request, replicas, plan.several);
@@ -342,7 +342,7 @@ export class Planner {
 
   /**
    * Plans a request without keys, such as a transaction that only reads the time. One that flushes the database gets
-   * here only if there is a single replica set.
+   * here only if there is a single shard.
    */
   #planWithoutKeys(request: Request, session: Session, cluster: ClusterView, plan: Plan): void {
     const usesData = request.command.access === Access.Write || (plan.keys.hasScript && !cluster.partitioned);
@@ -403,7 +403,7 @@ export class Planner {
       plan.action = Action.EachLog;
       return;
     }
-    // With one replica set, each replica has all keys. Otherwise one rack answers.
+    // With one shard, each replica has all keys. Otherwise one rack answers.
     if (cluster.logs.length > 0 && request.command.spans === Span.Keys) {
       if (readsRack(request.command, cluster)) return this.#planLatest(cluster, plan);
       return this.#planLog(request, cluster.logs[0]!, session, cluster, plan);

@@ -122,7 +122,7 @@ export class RequestOrder {
     }
     return false;
   }
-  /** Undefined unless all keys have the same replica set. */
+  /** Undefined unless all keys have the same shard. */
   #ownerOf(request: Request, cluster: ClusterView): ReplicaSet | undefined {
     const ownerOf = (arg: number) => this.#planner.replicaSetOf(request, arg, cluster);
     if (request.command.routing === Routing.Owner) return ownerOf(request.keyArg);

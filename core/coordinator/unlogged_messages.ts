@@ -1,6 +1,6 @@
 /**
  * Keeps a publisher's order in a single rack without replication logs. The owner of a script's keys sends its messages,
- * and nothing names them as causes. So the client's next message waits until all nodes have sent what they have.
+ * and nothing names them as dependencies. So the client's next message waits until all nodes have sent what they have.
  */
 import type { Protocol } from "../frontend/protocol.ts";
 import { Reply } from "../pipeline/reply.ts";

@@ -99,8 +99,8 @@ export interface ClientCommand {
   readonly replyFormat: number;
   /**
    * For `Block`: the keys that it waits for. For `Watch`: the watched keys, if `bytes` is a read whose reply tells
-   * which of them exist. For a transaction: the watched keys that didn't exist; before `Feature.MissingWatches`, only if
-   * none did. Otherwise empty.
+   * which of them exist. For a transaction: the watched keys that didn't exist; before `Feature.MissingWatches`, only
+   * if none did. Otherwise empty.
    */
   readonly awaited: readonly KeyName[];
   /** A transaction isn't run if one of these keys has changed. */
@@ -110,7 +110,9 @@ export interface ClientCommand {
   readonly condition?: ReadCondition | undefined;
 }
 
-/** The primary answers a read only if its keys haven't changed after `since` (replica/transactions/read_validation.ts). */
+/**
+ * The primary answers a read only if its keys haven't changed after `since` (replica/transactions/read_validation.ts).
+ */
 export interface ReadCondition {
   readonly since: EntryId;
   readonly hashes: readonly number[];
@@ -129,7 +131,7 @@ export function clientOf({ affinity }: Pick<Request, "affinity">): number {
 export const StepKind = {
   /** Waits until its keys are free, and locks them. Then runs a read. The entry of the reply is the ticket. */
   Lock: 0,
-  /** Stores the commands and the locks in a record. `ranges` names the deciding range. */
+  /** Stores the commands and the locks in a record. `ranges` names the deciding shard. */
   Prepare: 1,
   /**
    * Executes the commands and unlocks the keys. This is the commit point for the other `ranges`, which are prepared.
@@ -158,7 +160,7 @@ export interface Step {
   readonly keys: readonly KeyName[];
   /** The ticket from the `Lock` step, which proves that its locks have been held without interruption. */
   readonly ticket: EntryId | undefined;
-  /** The other ranges that the step refers to, each identified by one of its tokens. */
+  /** The other shards that the step refers to, each identified by one of its tokens. */
   readonly ranges: readonly number[];
 }
 
@@ -205,7 +207,10 @@ export interface WatchedKeys {
   readonly since: EntryId;
   /** The reply if a key has changed: null. */
   readonly changedReply: Uint8Array;
-  /** Replaces `since` if the keys were watched at several positions, or in a log that has ended (`Feature.CarriedWatches`). */
+  /**
+   * Replaces `since` if the keys were watched at several positions, or in a log that has ended
+   * (`Feature.CarriedWatches`).
+   */
   readonly byLog?: readonly LogWatch[];
 }
 /** The keys that were watched in the log with the id `log`. */
@@ -255,9 +260,9 @@ export interface Effect {
   readonly keys: readonly string[];
   /**
    * The elements of an `Add`, a `Remove` or a snapshot, in latin-1. For `Commutative`, the name of its sum, unless that
-   * is empty (but see `continuesKey`). An `Other` names a sum if it adds to one whose order matters, such as that of floats. For `Expiry`,
-   * the new time in ms since 1970 or `Infinity`, if other datacenters need it. An effect without keys has the
-   * numbers of its databases in one element, unless it changes all of them.
+   * is empty (but see `continuesKey`). An `Other` names a sum if it adds to one whose order matters, such as that of
+   * floats. For `Expiry`, the new time in ms since 1970 or `Infinity`, if other datacenters need it. An effect without
+   * keys has the numbers of its databases in one element, unless it changes all of them.
    */
   readonly elements: readonly string[];
   /** The result also depends on other keys, or on several of its own: RENAME, SUNIONSTORE, EVAL. */

@@ -1,7 +1,7 @@
 /**
  * The contract between cross-shard transactions and the datastores (docs/internals/transactions.md).
  *
- * What a range has promised to such a transaction is a *record*: a field of a hash in a database that clients can't
+ * What a shard has promised to such a transaction is a *record*: a field of a hash in a database that clients can't
  * select. So it is logged, copied and stored like any other data, and changes atomically with the transaction's keys.
  */
 import type { ByteRange } from "../lib/bytes.ts";
@@ -10,9 +10,9 @@ import type { ClientCommand, Effect, KeyName } from "./effect.ts";
 /** The number of the hidden database with the transaction records. Clients' databases have lower numbers. */
 export const LOCKS_DATABASE = 1024;
 
-/** What a transaction may read from one range, and write there, however low `max_request_bytes` is. */
+/** What a transaction may read from one shard, and write there, however low `max_request_bytes` is. */
 export const STEP_BYTES = 32 * 2 ** 20;
-/** The limit for what a transaction reads from one range, and for what it writes there: any request's value fits. */
+/** The limit for what a transaction reads from one shard, and for what it writes there: any request's value fits. */
 export function stepBytesMaxOf(maxRequestBytes: number): number {
   return Math.max(STEP_BYTES, maxRequestBytes + 128 * 1024);
 }

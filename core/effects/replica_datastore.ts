@@ -138,7 +138,7 @@ export interface LogPosition {
   saveBacklog?(): void;
 }
 
-/** The datastore of a node, which its replica sets share. */
+/** The datastore of a node, which its shards share. */
 export interface DatastoreStatus {
   /** False while the datastore refuses connections, or all commands. */
   readonly isServing: boolean;
@@ -193,13 +193,13 @@ export interface AwayKeys {
   prefixesIn(database: number): readonly { readonly prefix: Uint8Array; readonly isAway: boolean }[];
 }
 
-/** The keys that belong to a replica set. */
+/** The keys that belong to a shard. */
 export interface KeyRange {
-  /** The 48-bit id of the replica set. */
+  /** The 48-bit id of the shard. */
   readonly replicaSet: number;
-  /** True if every node stores the keys of only one replica set. */
+  /** True if every node stores the keys of only one shard. */
   readonly isWhole: boolean;
-  /** The approximate fraction of the node's keys that is in this range. */
+  /** The approximate fraction of the node's keys that is in this shard. */
   readonly share?: number | undefined;
   /** Other datacenters have these keys, too. */
   readonly isShared?: boolean;
@@ -207,7 +207,7 @@ export interface KeyRange {
   readonly allowsParts?: () => boolean;
   /** True if other datacenters have these keys, and no replica is known to be too old for `asExpired`. */
   readonly marksExpired?: boolean;
-  /** The keys that this node may not use, expire or evict, in any range. Undefined if there are none. */
+  /** The keys that this node may not use, expire or evict, in any shard. Undefined if there are none. */
   readonly away?: AwayKeys | undefined;
   /** True if the key's home is this datacenter, so that the others wait for its deletion when it expires. */
   readonly isHomeOf?: (key: KeyName) => boolean;
@@ -216,10 +216,10 @@ export interface KeyRange {
   /** Called for each keyspace event of an applied effect. True on a follower, whose primary has sent the real ones. */
   readonly dropsEvent?: () => boolean;
   owns(key: Uint8Array, database: number): boolean;
-  /** Like `owns`, but false for the keys of other nodes even if the range `isWhole`. */
+  /** Like `owns`, but false for the keys of other nodes even if the shard `isWhole`. */
   readonly contains?: (key: Uint8Array, database: number) => boolean;
   /**
-   * For a datastore that deletes keys lazily: the keys that `owns` accepts now, and those of all ranges of the node.
+   * For a datastore that deletes keys lazily: the keys that `owns` accepts now, and those of all shards of the node.
    * Each is an encoded `KeySelection` (core/ring).
    */
   select?(): { readonly keys: Uint8Array; readonly held: Uint8Array };
@@ -250,7 +250,7 @@ export interface LogDatastore extends DatastoreStatus {
    */
   start?(): Promise<void>;
   /**
-   * Finds out whether the datastore has keys, and whether it has stored the log of this replica set. It needs no
+   * Finds out whether the datastore has keys, and whether it has stored the log of this shard. It needs no
    * `start`, and changes nothing. Undefined if the datastore doesn't answer.
    */
   inspect(replicaSet: number): Promise<DatastoreContent | undefined>;
@@ -269,7 +269,7 @@ export interface LogDatastore extends DatastoreStatus {
   openReplica(range: KeyRange): ReplicaDatastore;
   /** For a datastore in this process: deletes keys that belong to no log. Returns false if that has failed. */
   removeKeys?(range: KeyRange): boolean;
-  /** True while the keys of a deleted range are hidden, but may still be counted. */
+  /** True while the keys of a deleted shard are hidden, but may still be counted. */
   readonly isFreeingKeys?: boolean;
   /**
    * Writes this tick's changes to disk. Returns false while that fails and they are still pending. Nothing that reveals
@@ -277,13 +277,13 @@ export interface LogDatastore extends DatastoreStatus {
    */
   commit(): boolean;
   /**
-   * The replica sets whose logs are stored with the data, provided that nothing else has changed the data since.
+   * The shards whose logs are stored with the data, provided that nothing else has changed the data since.
    * Undefined until the datastore has answered.
    */
   readonly storedLogs: readonly number[] | undefined;
   /** True if the datastore has no keys. */
   readonly isEmpty: boolean;
-  /** Deletes the stored logs, other than those of the replica sets in `except`. */
+  /** Deletes the stored logs, other than those of the shards in `except`. */
   deleteLogs(except?: ReadonlySet<number>): void;
   /** Up to `limit` keys that have expired and are still there. */
   findExpired(limit: number): readonly KeyName[];
@@ -320,13 +320,13 @@ export interface ReplicaDisk {
   readonly logBytesMax: number;
 }
 
-/** The datastore of one replica set on one node: of all keys, it sees only those of the replica set. */
+/** The datastore of one shard on one node: of all keys, it sees only those of the shard. */
 export interface ReplicaDatastore {
   /** True if calls run on the event loop of this process. */
   readonly isInProcess?: boolean;
   /**
-   * The number of keys in the range, if the datastore knows it without counting. An estimate if the node has other
-   * ranges, too.
+   * The number of keys in the shard, if the datastore knows it without counting. An estimate if the node has other
+   * shards, too.
    */
   readonly keyCount?: number | undefined;
   readonly disk?: ReplicaDisk | undefined;
@@ -380,13 +380,13 @@ export interface ReplicaDatastore {
   /** Copies the values of `keys`. */
   copyKeys(keys: readonly KeyName[], task: CopyTask): void;
   /**
-   * Copies the next keys of the replica set, about `count`. A scan begins without a cursor. It includes each key that
+   * Copies the next keys of the shard, about `count`. A scan begins without a cursor. It includes each key that
    * exists throughout the scan; others may be missing, or come twice.
    */
   copyNext(cursor: string | undefined, count: number, task: CopyTask): void;
   /** Applied effects that act at a later time, such as a delayed flush. A full resync begins with them. */
   scheduledEffects?(): readonly Effect[];
-  /** Deletes all keys of the replica set. */
+  /** Deletes all keys of the shard. */
   clear(task: ApplyTask): void;
 
   // The log. What is stored here is written in the same transaction as the changes of the data in the same tick, before

@@ -30,26 +30,26 @@ export interface SampledKey {
   readonly rank: number;
   readonly bytes: number;
 }
-/** Random keys among those of a range that the policy may evict. */
+/** Random keys among those of a shard that the policy may evict. */
 export interface KeySample {
   readonly keys: readonly SampledKey[];
   /** The estimated number of all such keys. */
   readonly keyCount: number;
 }
 
-/** The keys of one range in that memory. */
+/** The keys of one shard in that memory. */
 export interface RangeMemory {
   /** True if the node has no other keys. Its commands then evict as they run. */
   readonly isWhole: boolean;
-  /** The fraction of the node's keys that the ring assigns to this range. */
+  /** The fraction of the node's keys that the ring assigns to this shard. */
   readonly share: number;
   /** The total size of the keys that this replica has evicted as a primary. */
   readonly evictedBytes: number;
   /** The size of the node's data, including cold values. */
   readonly dataBytes: number;
-  /** Refuses the range's writes that add data while `dataBytes` exceeds `bytes`, or until `maxmemory` changes. */
+  /** Refuses the shard's writes that add data while `dataBytes` exceeds `bytes`, or until `maxmemory` changes. */
   setCeiling(bytes: number): void;
-  /** The range's reads since `noteReads`, for `countReads` of other replicas. Undefined unless reads are noted. */
+  /** The shard's reads since `noteReads`, for `countReads` of other replicas. Undefined unless reads are noted. */
   listReads(): Uint8Array | undefined;
   countReads(reads: Uint8Array): void;
   /** Ranks are multiplied by `scale`, and rounded down. */

@@ -82,7 +82,7 @@ export interface ClientProblem {
   readonly remedy: string | undefined;
 }
 
-/** How far a replica is behind the primary of its replica set. */
+/** How far a replica is behind the primary of its shard. */
 export interface ReplicaLag {
   /** The number of entries that the replica is missing, and the age of the oldest in ms. */
   readonly entries: number;
@@ -98,11 +98,11 @@ export interface CopyRate {
   readonly bytes: number;
 }
 
-/** The replicas of a key range in one datacenter, which share a log. Nodes are indexes of the topology. */
+/** The replicas of a shard in one datacenter, which share a log. Nodes are indexes of the topology. */
 export interface ReplicaSetReport {
   /** `ReplicaSet.id` in the topology. */
   readonly replicaSet: number;
-  /** Undefined if the replica set has no primary. */
+  /** Undefined if the shard has no primary. */
   readonly primary: number | undefined;
   /** The primary has no majority of the replicas, and serves `dc_one` only. */
   readonly isDegraded: boolean;
@@ -112,7 +112,7 @@ export interface ReplicaSetReport {
 
 /** The state of this node's replication logs (replication/replication.ts). Counters start when the logs do. */
 export interface LogReport {
-  /** Replica sets of which this node is the primary, and those of them that have no majority. */
+  /** Shards of which this node is the primary, and those of them that have no majority. */
   readonly replicaSetsLed: number;
   readonly replicaSetsDegraded: number;
   /** Epochs of which this node was the primary, and those of them that began without a majority. */
@@ -136,7 +136,7 @@ export interface LogReport {
   /** Cross-shard transactions that have locks or a record at this primary, and requests that waited for one. */
   readonly openTransactions: number;
   readonly lockWaits: number;
-  /** The replica sets of this datacenter and of all others. */
+  /** The shards of this datacenter and of all others. */
   readonly replicaSets: readonly ReplicaSetReport[];
 }
 
@@ -244,7 +244,7 @@ export interface ClientCensus {
   /** The largest request buffer of a client, and the most reply bytes that one hasn't read. */
   readonly inputBytesMax: number;
   readonly outputBytesMax: number;
-  /** The memory for requests, transactions and replies: of ordinary clients, and of plain replicas. */
+  /** The memory for requests, transactions and replies: of ordinary clients, and of Redis replicas. */
   readonly normalBytes: number;
   readonly replicaBytes: number;
   /** The number of clients that watch keys. */

@@ -31,7 +31,7 @@ import type { SpanningCodec } from "../contracts/spanning.ts";
 import type { Connection } from "../system/transport.ts";
 import type { UserDirectory } from "../contracts/users.ts";
 import type { EngineHost } from "../contracts/engine_host.ts";
-import type { MessageCodec } from "../contracts/message_streams.ts";
+import type { MessageCodec } from "../contracts/message_delivery.ts";
 import type { DataUsage } from "../contracts/capacity.ts";
 
 /** The frame isn't complete: call again with more bytes. */
@@ -441,7 +441,9 @@ export interface Protocol extends ErrorCodec {
    * false if the request also reads keys that aren't its arguments.
    */
   findKeys(request: Request, keys: KeyList): void;
-  /** Slower than `findKeys`: the commands of a transaction, or the request itself, and the keys with their databases. */
+  /**
+   * Slower than `findKeys`: the commands of a transaction, or the request itself, and the keys with their databases.
+   */
   extentOf?(request: Request): { readonly commands: readonly Request[]; readonly keys: readonly KeyName[] };
   /** Without it, `status` doesn't say which keys need a home. */
   readonly exclusiveUses?: ExclusiveUseCodec;
@@ -457,8 +459,8 @@ export interface Protocol extends ErrorCodec {
   synonymOf?(name: string): string | undefined;
   /**
    * Sets a parameter of the protocol or the datastore on this node. Resolves with the reason if it is refused.
-   * `isRestored`: the value was set earlier, so it must not lower a memory limit that has since been raised at a server.
-   * It is undefined for a value that the cluster doesn't have yet.
+   * `isRestored`: the value was set earlier, so it must not lower a memory limit that has since been raised at a
+   * server. It is undefined for a value that the cluster doesn't have yet.
    */
   setParameter?(
     name: string,

@@ -2,7 +2,7 @@
  * The gate that client requests pass before they are submitted, while one of these features is in use:
  *
  *     CLIENT PAUSE      they wait
- *     a ring change     those for the ranges that change wait
+ *     a ring change     those for the shards that change wait
  *     a move of a home  those for its keys wait
  *     MONITOR           other clients get a copy of them
  *     CLIENT TRACKING   the keys that they read are remembered (pubsub/tracking.ts)

@@ -1,5 +1,5 @@
 /**
- * A map keyed by replica set id that caches the last lookup. V8 is slow to hash such large numbers, and the same id is
+ * A map keyed by shard id that caches the last lookup. V8 is slow to hash such large numbers, and the same id is
  * usually looked up repeatedly.
  *
  * ```ts

@@ -23,7 +23,7 @@ import { PeerFraming, type PeerIdentity, writeNotice } from "./peer_messages.ts"
 import type { Link, UpstreamParts } from "./upstream_options.ts";
 import type { LinkKind, UpstreamPoolOptions } from "./upstream_options.ts";
 import { UpstreamPool } from "./upstream_pool.ts";
-import type { MessageRoute } from "../contracts/message_streams.ts";
+import type { MessageRoute } from "../contracts/message_delivery.ts";
 
 export interface PeerOptions extends Omit<UpstreamPoolOptions, "kind" | "address" | "preconnect"> {
   readonly host: string;

@@ -193,7 +193,7 @@ export class ClusterClients implements ClusterClientsView, RequestSink {
     const map = empty && this.#mapFor(client);
     if (map === undefined) return coordinator.submit(request, client);
     if (map.isAligned) {
-      // With a single replica set, the share of each node is all keys.
+      // With a single shard, the share of each node is all keys.
       if (map.topology.replicaSets.sole !== undefined) return coordinator.submit(request, client);
       return coordinator.submit(Object.assign(request.copy(), { scope: Scope.Share }), client);
     }
@@ -250,7 +250,7 @@ export class ClusterClients implements ClusterClientsView, RequestSink {
     return slot;
   }
 
-  /** Whether the master of the replica set, which is another node, runs the request with fewer hops. */
+  /** Whether the master of the shard, which is another node, runs the request with fewer hops. */
   #savesHop({ command }: Request, { session }: Client, { id, local }: ReplicaSet, map: CurrentMap): boolean {
     const master = map.masters[id]!;
     const isOwner = local.includes(SELF);

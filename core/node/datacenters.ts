@@ -212,7 +212,7 @@ export class DatacenterWatches<N extends RingNode> {
     watch.waited = Math.max(watch.waited, backlog?.writes ?? 0);
     return { datacenter, silentMs: phase === "cut" ? Math.round(now - heardAt) : 0, backlog, waited: watch.waited };
   }
-  /** The backlog of each datacenter, for the ranges that this node is the primary of. */
+  /** The backlog of each datacenter, for the shards that this node is the primary of. */
   get unsent(): NodeReport["unsent"] {
     const { clock, logs } = this.#node;
     const entries = [...this.#watches].flatMap(([name, { phase, cutAt }]) => {
@@ -235,7 +235,9 @@ export class DatacenterWatches<N extends RingNode> {
     return nodes.filter((node) => node.datacenter === datacenter && (node === local || this.#peerOf(node)?.up))
       .map((node) => node === local ? this : this.#peerOf(node)!.report);
   }
-  /** The figures of each other datacenter, from the live nodes. A backlog is known only if all of them report theirs. */
+  /**
+   * The figures of each other datacenter, from the live nodes. A backlog is known only if all of them report theirs.
+   */
   get figures(): readonly DatacenterFigures[] {
     return [...this.#watches.keys()].map((name) => this.#figuresOf(name));
   }
@@ -348,13 +350,13 @@ export class DatacenterWatches<N extends RingNode> {
       keys: amount(settling!.keys, "key"),
     });
   }
-  /** False if a primary of either datacenter is missing from the reports, or has no stream to the other one. */
+  /** False if a primary of either datacenter is missing from the reports, or has no shipment to the other one. */
   #areConnected(name: string): boolean {
     const { ring: { latest: ring }, logs: { status } } = this.#node;
     const { datacenter } = ring.local;
     // A datacenter without replicas of its own has no primaries.
     if (ring.servedBy(name) !== name || ring.servedBy(datacenter) !== datacenter) return true;
-    // Nodes before 0.7 don't report their streams.
+    // Nodes before 0.7 don't report their shipments.
     return [[datacenter, name], [name, datacenter]].every(([from, to]) =>
       this.#reportsOf(from!).some((report) => report !== undefined && report.settling === undefined) ||
       (sumOfUnsent(this.#unsentBetween(from!, to!)).streams ?? Infinity) >= status.logCount

@@ -25,7 +25,7 @@ const NEWS_MS = 30_000;
 export interface RingSnapshot {
   /** The nodes that own keys, by address. */
   readonly nodes: ReadonlyMap<string, { readonly place: string; readonly isDown: boolean }>;
-  /** The last known primary of each replica set, by the addresses of its replicas. */
+  /** The last known primary of each shard, by the addresses of its replicas. */
   readonly primaries: ReadonlyMap<string, string | undefined>;
 }
 
@@ -54,7 +54,7 @@ export function changesBetween(before: RingSnapshot, after: RingSnapshot): Omit<
   }
   const elected = [...after.primaries].flatMap(([set, node]) => node === before.primaries.get(set) ? [] : node ?? []);
   for (const [node, { length }] of Map.groupBy(elected, (node) => node)) {
-    events.push({ type: "primary", node, text: `became the primary of ${amount(length, "replica set")}` });
+    events.push({ type: "primary", node, text: `became the primary of ${amount(length, "shard")}` });
   }
   return events;
 }
@@ -173,7 +173,7 @@ export class EventLog implements EventRecorder {
     }
     if (texts.length === 0) return;
     for (const [text, { length }] of Map.groupBy(texts, (text) => text)) {
-      this.record("primary", `became the primary of ${amount(length, "replica set")}${text}`);
+      this.record("primary", `became the primary of ${amount(length, "shard")}${text}`);
     }
   }
   #formerPrimaryOf(log: number): FormerPrimary | undefined {

@@ -1,5 +1,5 @@
-/** Connects a node's subscribers and peers to the message streams (replication/pubsub). */
-import type { MessageIntake } from "../contracts/message_streams.ts";
+/** Connects a node's subscribers and peers to the delivery of messages (replication/pubsub). */
+import type { MessageIntake } from "../contracts/message_delivery.ts";
 import { deliverInRack, type MessageNode } from "../coordinator/datastore_messages.ts";
 import { memoized } from "../lib/memoized.ts";
 import type { ClientConnection } from "../net/client_connection.ts";
@@ -53,17 +53,17 @@ export function messagePartsOf(node: SubscribedNode): MessageParts | undefined {
   };
 }
 
-export function intakeOf({ streams, router, routing }: Replication, node: MessageNode): MessageIntake | undefined {
-  return streams && {
-    listen: () => streams.listen(),
-    whenListening: (done) => streams.whenListening(done),
-    sendToGuests: (message) => streams.sendToGuests(message),
-    holds: (message) => streams.holds(message),
-    drain: () => streams.drains.drainAll(),
+export function intakeOf({ delivery, router, routing }: Replication, node: MessageNode): MessageIntake | undefined {
+  return delivery && {
+    listen: () => delivery.listen(),
+    whenListening: (done) => delivery.whenListening(done),
+    sendToGuests: (message) => delivery.sendToGuests(message),
+    holds: (message) => delivery.holds(message),
+    drain: () => delivery.drains.drainAll(),
     get ordersWrites() {
       // Without a log, only the embedded engine publishes what a transaction carries.
       const hasOtherOwners = node.coordinator.cluster.partitioned && routing.isAgreed && router.allAreEmbedded();
-      return streams.cluster.allHaveStreams && (routing.ids.length > 0 || hasOtherOwners);
+      return delivery.cluster.allHaveInboxes && (routing.ids.length > 0 || hasOtherOwners);
     },
   };
 }

@@ -3,7 +3,7 @@
  * certificate has the wrong name. It then misses their writes, so its clients' reads are sent to the peers. That is
  * needed only without replication logs, which detect stale replicas themselves.
  *
- * With replication logs, also detects that this node is cut off from the majority of a replica set.
+ * With replication logs, also detects that this node is cut off from the majority of a shard.
  */
 import type { Clock } from "../system/clock.ts";
 import type { Logger } from "../system/logger.ts";

@@ -158,7 +158,7 @@ function isIdle({ clients, logs, peers }: ReplicationOwner, { dataStore }: NodeP
   return !isWriting && in_queue + out_queue === 0;
 }
 
-/** Returns a predicate for the requests that may concern a range that is changing. */
+/** Returns a predicate for the requests that may concern a shard that is changing. */
 function holdsRequest({ spares }: RangeHold, protocol: Protocol, partitioner: Partitioner) {
   const keys = new KeyList();
   const sparesKey = ({ key, database }: KeyName) =>

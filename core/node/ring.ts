@@ -50,7 +50,7 @@ export class NodeRing implements RingStatusView {
   /**
    * Replaces the ring: the next request uses the new one, requests in flight finish with the one they began with. Nodes
    * that stay keep their links. With `replication: ordered`, it only proposes the ring: the members decide on it when
-   * new owners have the data of their ranges. Otherwise data isn't moved. `contacts` are nodes outside the ring that
+   * new owners have the data of their shards. Otherwise data isn't moved. `contacts` are nodes outside the ring that
    * are kept connected.
    */
   change(topology: Topology, contacts: readonly NodeDescription[] = []): void {

@@ -18,7 +18,7 @@ import { addressOf } from "../system/transport.ts";
 import { type ReadinessNode, whyNotReady } from "./readiness.ts";
 
 const FULL = 5;
-/** An idle node without problems looks for them only this often, because that visits every replica set. */
+/** An idle node without problems looks for them only this often, because that visits every shard. */
 const MEASURE_MS = 1_000;
 
 export interface ServiceNode extends ReadinessNode {

@@ -4,7 +4,7 @@
  *
  *     PUBLISH -> Planner: which nodes have subscribers?
  *             -> publish() here                                    -> Subscriber.push
- *             -> the stream to each of the other nodes             -> deliver() there   -> Subscriber.push
+ *             -> the outbox for each of the other nodes            -> deliver() there   -> Subscriber.push
  *             -> the reply: the sum of the receivers
  */
 import { ByteWriter } from "../lib/bytes.ts";
@@ -12,7 +12,7 @@ import type { Tick } from "../system/clock.ts";
 import { ChannelKind, type Request } from "../pipeline/request.ts";
 import { Announcer } from "./announcer.ts";
 import { Channel, ChannelTable, Pattern, type Subscriber } from "./channels.ts";
-import type { MessageIntake } from "../contracts/message_streams.ts";
+import type { MessageIntake } from "../contracts/message_delivery.ts";
 
 /** The approximate memory of a subscription, excluding the name of its channel. */
 const SUBSCRIPTION_BYTES = 512;

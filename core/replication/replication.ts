@@ -8,7 +8,7 @@
  *     RoutingState        the ring and the log ids that requests currently use
  *     RequestRouter       passes client requests to the logs
  *     KeyCleanup          deletes orphaned, expired and evicted keys
- *     MessageStreams      carries published messages between nodes
+ *     MessageDelivery     carries published messages between nodes
  *     FeedSource          lets feeds read the committed entries
  *     RingControl         the state of ring changes, and requests for them
  *     ReplicationStatus   read-only queries about replicas and peers
@@ -44,8 +44,8 @@ import { VoteReports } from "./running/reports/vote_reports.ts";
 import { RequestRouter } from "./control/request_router.ts";
 import { RingControl } from "./control/ring_control.ts";
 import { RoutingState } from "./control/routing_state.ts";
-import { MessageStreams } from "./pubsub/message_streams.ts";
-import { processOf, ReplicatedCluster } from "./control/stream_cluster.ts";
+import { MessageDelivery } from "./pubsub/message_delivery.ts";
+import { processOf, ReplicatedCluster } from "./control/delivery_cluster.ts";
 import { STORED_COPIES } from "../lib/large_buffers.ts";
 import { Feature } from "../contracts/cluster_version.ts";
 import { FeedSource } from "./control/feed_source.ts";
@@ -76,8 +76,8 @@ export class Replication {
   readonly feed: FeedSource;
   readonly resyncThrottle: ResyncThrottle;
   /** Undefined if the protocol has no messages. */
-  readonly streams: MessageStreams | undefined;
-  readonly #streamCluster: ReplicatedCluster;
+  readonly delivery: MessageDelivery | undefined;
+  readonly #deliveryCluster: ReplicatedCluster;
   readonly #options: ReplicationOptions;
   readonly #parts: ReplicationParts;
   readonly #links: LogLinks;
@@ -153,7 +153,7 @@ export class Replication {
       roster: () => this.#reconfigurator.config.roster,
       onAnnouncement: (announcement) => this.#onAnnouncement(announcement),
       runningLogs: () => this.#logs.running,
-      streams: () => this.streams,
+      delivery: () => this.delivery,
     });
     this.#reconfigurator = new Reconfigurator({
       isOrdered: options.offersLog,
@@ -195,8 +195,8 @@ export class Replication {
           (home === undefined ? this.router : this.router.to(home)).submit(log, command, level, sink),
         allUnderstand: (level) => this.router.allUnderstand(level),
         announce: () => this.#announce(),
-        sourceOf: (replica) => this.streams?.sourceOf(replica),
-        logsEvent: (event) => this.#streamCluster.logsEvent(event),
+        sourceOf: (replica) => this.delivery?.sourceOf(replica),
+        logsEvent: (event) => this.#deliveryCluster.logsEvent(event),
         update,
       },
     });
@@ -204,12 +204,12 @@ export class Replication {
     this.router = new RequestRouter(all, () => this.#updateSoon());
     this.feed = new FeedSource({ ...all, router: this.router });
     this.status = new ReplicationStatus({ ...all, reports: this.#reports });
-    const cluster = this.#streamCluster = new ReplicatedCluster(all, location);
-    this.streams = parts.messages && new MessageStreams({
+    const cluster = this.#deliveryCluster = new ReplicatedCluster(all, location);
+    this.delivery = parts.messages && new MessageDelivery({
       ...parts,
       ...parts.messages,
       cluster,
-      causes: this.#links.causes,
+      dependencies: this.#links.dependencies,
       process: processOf({ location, startedAt }),
       timeoutMs: options.timings.primaryTimeout,
       bytesMax: options.sizes.log / 2,
@@ -242,7 +242,7 @@ export class Replication {
   get hasLogs(): boolean {
     return this.routing.hasLogs;
   }
-  /** The primaries, lag and counters of all replica sets; undefined without logs. */
+  /** The primaries, lag and counters of all shards; undefined without logs. */
   report(): LogReport | undefined {
     if (this.#logs.running === undefined) return undefined;
     return this.#reports.report(this.#logs.running, this.routing.ids, this.routing.topology, this.#peers.numberOf);
@@ -256,8 +256,8 @@ export class Replication {
     this.#links.sendState(peer, text);
   }
   /**
-   * Makes the primaries follow new rules for homes; `homes` is undefined if none is left. `text` tells a peer the rules,
-   * and precedes all later messages of this node.
+   * Makes the primaries follow new rules for homes; `homes` is undefined if none is left. `text` tells a peer the
+   * rules, and precedes all later messages of this node.
    */
   useHomes(homes: HomeHost | undefined, text: string): void {
     this.routing.mayHaveHomes = true;
@@ -332,7 +332,7 @@ export class Replication {
   }
   /**
    * In a cluster with a single rack, waits briefly for the peers' announcements. If this node is new, the keys of its
-   * ranges are still on those peers.
+   * shards are still on those peers.
    */
   async #awaitAnnouncements(): Promise<void> {
     const { clock } = this.#parts;
@@ -360,7 +360,7 @@ export class Replication {
     this.#cancelUpdate?.();
     this.#reconfigurator.close();
     this.#logs.close();
-    this.streams?.close();
+    this.delivery?.close();
     this.#links.staged.close();
     await this.#peers.close();
   }
@@ -461,7 +461,7 @@ export class Replication {
       this.#reports.share(running, this.routing.ids, this.#peers.numbers);
       this.#cleanup.logRemovedKeys(running);
     }
-    if (this.streams !== undefined) this.#streamCluster.update(this.streams);
+    if (this.delivery !== undefined) this.#deliveryCluster.update(this.delivery);
     this.#logs.resubmitBlocked();
     this.#cleanup.deleteOrphanedKeys();
   }

@@ -1,6 +1,6 @@
 /**
- * The JSON bodies of the stats port. The node's functions return these types, the dashboard reads them, and commands such
- * as `dynomite top` check responses against the schemas.
+ * The JSON bodies of the stats port. The node's functions return these types, the dashboard reads them, and commands
+ * such as `dynomite top` check responses against the schemas.
  *
  * Readers accept unknown fields, and `optional` fields can be missing, because the node may run another version.
  */
@@ -26,7 +26,7 @@ const location = { datacenter: string(), rack: string() };
 
 /** A summary of all replicas of one node. */
 const nodeReplicas = looseObject({
-  /** The number of replica sets that the node belongs to, and the number that it is the primary of. */
+  /** The number of shards that the node belongs to, and the number that it is the primary of. */
   placements: number(),
   primaries: number(),
   /** The lag of the replica that is furthest behind its primary. */
@@ -138,7 +138,7 @@ export const topologyBody = looseObject({
     link_down: optional(boolean()),
     text: string(),
   }))),
-  /** The replica sets; null with `replication: leaderless`. */
+  /** The shards; null with `replication: leaderless`. */
   placements: nullable(
     array(
       looseObject({
@@ -174,7 +174,7 @@ export interface AutomaticBody {
   digest: string;
   groups: {
     name: string;
-    /** "learned": the ring has a single range, and the group forms when that is split. */
+    /** "learned": the ring has a single shard, and the group forms when that is split. */
     state: "learned" | "gathering" | "together" | "spreading";
     /** The owners in this datacenter; null if the keys are spread by their ids. */
     nodes: string[] | null;

@@ -15,7 +15,7 @@ export interface DatacenterBacklog {
   /** Their size, and its limit. Of several nodes, those of the fullest. Undefined before version 0.7. */
   readonly bytes?: number | undefined;
   readonly bytesMax?: number | undefined;
-  /** The number of replica sets whose primaries are connected. Undefined before version 0.7. */
+  /** The number of shards whose primaries are connected. Undefined before version 0.7. */
   readonly streams?: number | undefined;
   /** True if the replication log no longer has all of the writes, so the datacenter needs a partial resync. */
   readonly exceedsLog: boolean;
@@ -133,7 +133,9 @@ export interface DatacenterStatus {
 
 /** A datacenter is unreachable when nothing was heard from any of its nodes for this time, ms. */
 export const SILENCE_MS = 3_000;
-/** Busy datacenters always have some writes in flight, and some unsettled keys. Beyond these limits, they are behind. */
+/**
+ * Busy datacenters always have some writes in flight, and some unsettled keys. Beyond these limits, they are behind.
+ */
 const LAG_MS_MAX = 5_000;
 const UNSETTLED_MS_MAX = 10_000;
 const UNSETTLED_KEYS_MAX = 1_000;

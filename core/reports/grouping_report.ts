@@ -32,7 +32,7 @@ export interface GroupingReport {
   readonly isBusy: boolean;
   /** The databases that clients have swapped. Nodes pass them on, so they outlast a rolling restart. */
   readonly swapped?: readonly number[] | undefined;
-  /** Only while the ring has a single range. */
+  /** Only while the ring has a single shard. */
   readonly learned?: LearnedGroups | undefined;
   /** Only in reports to the planning node: the samples since the last such report. */
   readonly samples?: readonly UsageSample[] | undefined;

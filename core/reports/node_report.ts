@@ -62,7 +62,7 @@ export interface NodeReport {
   readonly p99: number | null;
   /** The node's links to datacenters that are, or were, unreachable. */
   readonly links: readonly DatacenterLink[];
-  /** By datacenter name: the backlog of the ranges that this node is the primary of. */
+  /** By datacenter name: the backlog of the shards that this node is the primary of. */
   readonly unsent?: Readonly<Record<string, Unsent>> | undefined;
   /** The conflicts between datacenters at this node's primaries. Undefined with one datacenter, and before 0.7. */
   readonly settling?: Settling | undefined;

@@ -38,7 +38,7 @@ export class Stats {
   /** Reads from sockets, and writes to them. */
   socket_reads = 0;
   socket_writes = 0;
-  /** Plain replicas that got all keys, that resumed, and that asked to resume but got all keys. */
+  /** Redis replicas that got all keys, that resumed, and that asked to resume but got all keys. */
   sync_full = 0;
   sync_partial_ok = 0;
   sync_partial_err = 0;

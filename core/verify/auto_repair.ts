@@ -1,7 +1,7 @@
 /**
  * Automatic repair (anti-entropy) for ordered replication, after an event that may have made replicas diverge.
  *
- *     event -> pending -> a pass compares the keys of this node's replica sets -> all equal: done
+ *     event -> pending -> a pass compares the keys of this node's shards -> all equal: done
  *                 ^--------------------- a pause <--------------------------------- otherwise
  *
  * The node that notices the event requests a repair from the other replicas through its node report. Each of them makes

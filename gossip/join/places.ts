@@ -32,7 +32,7 @@ export function memberOf({ host, port, datacenter, rack, tokens, worker, machine
 }
 export function rackOf(members: readonly Member[], { datacenter, rack }: Omit<Place, "tokens">): RackTokens {
   const nodes = members.filter((node) => node.datacenter === datacenter && node.rack === rack);
-  // Sort by token, so that racks with the same layout are assigned the same tokens and share their replica sets.
+  // Sort by token, so that racks with the same layout are assigned the same tokens and share their shards.
   return new Map(nodes.sort((a, b) => a.tokens[0]! - b.tokens[0]!).map((node) => [addressOf(node), node.tokens]));
 }
 /** One member for each machine: its first worker. */

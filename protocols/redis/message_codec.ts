@@ -5,7 +5,7 @@
  * server accepts PING, even one that forbids PUBLISH, and doesn't echo it to the node's subscription. A client's own
  * PING never reaches a datastore.
  */
-import type { MessageCodec } from "../../core/contracts/message_streams.ts";
+import type { MessageCodec } from "../../core/contracts/message_delivery.ts";
 import type { RequestParser } from "../../core/frontend/protocol.ts";
 import { LOCKS_DATABASE } from "../../core/effects/locks.ts";
 import { decodeLatin1, encode } from "../../core/lib/bytes.ts";

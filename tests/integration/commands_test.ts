@@ -58,11 +58,11 @@ testWith(
       await until("all are up", () => showsStates("NORMAL", "NORMAL", "NORMAL"), PATIENCE_MS);
       const { code, stdout, stderr } = await run("describe", "-c", "node.yml");
       assertEquals([code, stderr], [0, ""]);
-      const [start, end] = stdout.split(/ {2}primary of 1 replica set/);
+      const [start, end] = stdout.split(/ {2}primary of 1 shard/);
       assertEquals(`${start}${end}`.replace(/version: \d+/, "version: V").split("\n"), [
         "1 datacenter, 3 racks, 3 nodes: 3 NORMAL",
         "hash: murmur, hash tag: none, topology version: V",
-        "replication: ordered, 1 replica set",
+        "replication: ordered, 1 shard",
         "",
         "dc1",
         "  rack1",

@@ -18,9 +18,9 @@ import { applyMutation, findMutations, type Mutation } from "./mutations.ts";
 const DEFAULT_PATHS = [
   "core/replication/health",
   "core/replication/pubsub",
-  "core/replication/messages/causes.ts",
+  "core/replication/messages/dependencies.ts",
   "core/replication/messages/packets.ts",
-  "core/replication/control/stream_cluster.ts",
+  "core/replication/control/delivery_cluster.ts",
   "core/replication/replica/eviction",
   "core/coordinator/atomic",
   "core/node/settings",

@@ -36,7 +36,7 @@ for (const fault of ["crash", "partition"]) {
     else for (const other of others) cluster.cut(primary, other);
     await cluster.clock.run(4000);
     const [failover] = eventsAt(cluster, others[0]!, "primary");
-    assertMatch(failover!, new RegExp(`became the primary of 1 replica set: ${nameOf(primary)} (is |stopped)`));
+    assertMatch(failover!, new RegExp(`became the primary of 1 shard: ${nameOf(primary)} (is |stopped)`));
     if (fault === "crash") await cluster.restart(primary);
     else for (const other of others) cluster.heal(primary, other);
     await cluster.clock.until(() => /handed the role over/.test(eventsAt(cluster, others[0]!, "primary")[0]!), 200_000);

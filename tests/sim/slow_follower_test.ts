@@ -91,7 +91,7 @@ for (const at of ["primary", "follower"] as const) {
   });
 }
 
-test("a sick follower is left behind, and is resynced when the load ends", SICK_RATE, async (cluster) => {
+test("an unhealthy follower is left behind, and is resynced when the load ends", SICK_RATE, async (cluster) => {
   const { world, primary, slow } = cluster;
   const states = watch(world, () => isLeftBehind(cluster));
   const votes = watch(world, () => replicaOf(slow).log.canVote);

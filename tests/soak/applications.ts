@@ -143,7 +143,7 @@ export class Applications {
     }));
     const unfinished = new Set<number>();
     const run = ({ data }: { data: number }) => Promise.resolve(unfinished.delete(data) && this.counts.jobs++);
-    // BullMQ reports the errors of a sick node, and then retries.
+    // BullMQ reports the errors of an unhealthy node, and then retries.
     const queue = new Queue("mail", sites[0]!).on("error", () => {});
     const workers = sites.map((site) =>
       new Worker("mail", run, { ...site, removeOnComplete: { count: 1000 } }).on("error", () => {})
@@ -166,7 +166,7 @@ async function call(connection: Connection, commands: readonly Command[]): Promi
   return check(await connection.call(commands));
 }
 
-/** Throws `Unavailable` for the errors that a sick node may return. */
+/** Throws `Unavailable` for the errors that an unhealthy node may return. */
 function check(replies: Reply[]): Reply[] {
   const error = replies.find((reply) => reply instanceof ErrorReply);
   if (error !== undefined) throw new (isTemporary(error) ? Unavailable : Error)(error.text);

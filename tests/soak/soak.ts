@@ -1,4 +1,6 @@
-/** Runs the cluster of the production checklist under a steady load, with a sick node now and then. Linux only. */
+/**
+ * Runs the cluster of the production checklist under a steady load, with an unhealthy node now and then. Linux only.
+ */
 import { readdirSync, statSync } from "node:fs";
 import { Cluster, type ClusterNode } from "../../conf/tools/torture/cluster.ts";
 import { productionLayout } from "../../conf/tools/torture/production_layout.ts";

@@ -4,7 +4,7 @@ import { amount, count } from "./format.ts";
 
 export { describeLag } from "../../../core/reports/status.ts";
 
-/** The kind of replication, such as `ordered, 3 replica sets`, followed by any problems with the primaries. */
+/** The kind of replication, such as `ordered, 3 shards`, followed by any problems with the primaries. */
 export function describePrimaries({ placements }: TopologyBody): string {
   if (placements === null) return "leaderless";
   const cutOff = placements.filter((replicaSet) => replicaSet.cut_off).length;
@@ -15,6 +15,6 @@ export function describePrimaries({ placements }: TopologyBody): string {
     ...without > 0 ? [`${count(without)} without a primary`] : [],
     ...degraded > 0 ? [`${count(degraded)} without a majority`] : [],
   ];
-  const all = amount(placements.length, "replica set");
+  const all = amount(placements.length, "shard");
   return `ordered, ${all}${problems.length === 0 ? "" : `: ${problems.join(", ")}`}`;
 }

@@ -81,7 +81,7 @@ const ringColumns: readonly Column<RingNode>[] = [
 function describeMetadata({ self, problem, missed_writes: missed, replicas, worker }: RingNode): string {
   const lag = replicas === null ? "" : describeLag(replicas);
   const metadata = [
-    ...replicas?.primaries ? [`primary of ${amount(replicas.primaries, "replica set")}`] : [],
+    ...replicas?.primaries ? [`primary of ${amount(replicas.primaries, "shard")}`] : [],
     ...missed > 0 ? [`missed ${amount(missed, "write")}`] : [],
     ...lag === "" ? [] : [lag],
     ...problem === null ? [] : [problem],

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { topologyBody } from "../../../core/reports/admin_bodies.ts";
 import { Connection } from "../../../protocols/redis/client/connection.ts";
 import { TransferError, Unavailable } from "../../../protocols/redis/client/errors.ts";
-import { Follower, SILENCE_MS } from "../../../protocols/redis/transfer/archive/follower.ts";
+import { BackupAgent, SILENCE_MS } from "../../../protocols/redis/transfer/archive/backup_agent.ts";
 import { Outbox } from "../../../protocols/redis/transfer/archive/outbox.ts";
 import { ConfError } from "../../options/conf_error.ts";
 import { byteSize, duration, mismatch, Problem } from "../../options/value_types.ts";
@@ -81,7 +81,7 @@ export async function follow(given: Partial<FollowFlags>): Promise<number> {
   const folder = `${stateDir}/dynomite-backup-${createHash("sha256").update(identity).digest("hex").slice(0, 12)}`;
   using outbox = await Outbox.open(folder, { bytesMax: spoolSize, notice, signal: stop.signal });
   if (outbox === undefined) return 0;
-  await new Follower({
+  await new BackupAgent({
     ...{ store, outbox, intervalMs, retainMs, recheckMs, notice, stop },
     hasOtherKeys: (name) => store.hasOtherKeys(name),
     learnsNodes: given.clients === undefined,

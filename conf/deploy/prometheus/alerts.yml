@@ -144,7 +144,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $value }} replica sets of {{ $labels.instance }} have no majority of their replicas"
+          summary: "{{ $value }} shards of {{ $labels.instance }} have no majority of their replicas"
           description: Requests at dc_quorum and above fail for their keys. Those at dc_one work.
       - alert: DynomiteQuorumNotMet
         expr: >-

@@ -110,7 +110,7 @@ const flags: readonly FlagRow[] = [
     long: "only-sick",
     field: "onlySick",
     wholeName: true,
-    doc: "inject only faults that leave a node sick but not dead, such as a blocked port or repeated stalls. " +
+    doc: "inject only faults that leave a node unhealthy but not dead, such as a blocked port or repeated stalls. " +
       "Each lasts 12 s; --minutes 2 covers all kinds",
   },
   {

@@ -151,7 +151,10 @@ function describeAvailability(observed: readonly ObservedFault[]): readonly stri
 function describeBackups({ restores, transfers, problems, kills, restorable, gaps }: BackupResults) {
   return [
     ["restores", `${count(restores)} to random moments of ${amount(transfers, "transfer")}: ${problems.length} wrong`],
-    ["", `${Math.floor(100 * restorable)}% of the time is restorable, after ${amount(kills, "kill")} of the follower`],
+    [
+      "",
+      `${Math.floor(100 * restorable)}% of the time is restorable, after ${amount(kills, "kill")} of the backup agent`,
+    ],
     ...gaps.map((reason) => ["", `gap: ${reason}`] as const),
   ] as const;
 }
@@ -188,7 +191,7 @@ function describeFaults(faults: readonly Fault[]): string {
     amount(of("restart"), "rolling restart"),
     `${amount(of("blackout"), "restart")} of all nodes`,
     amount(2 * of("ring") + faults.filter(isMemberChange).length, "ring change"),
-    amount(of("sick"), "sick node"),
+    amount(of("sick"), "unhealthy node"),
   ].join(", ");
 }
 

@@ -26,7 +26,7 @@ export interface ScheduleOptions {
   readonly durationMs: number;
   /** Processes can be stopped with SIGSTOP. */
   readonly canFreeze: boolean;
-  /** No other faults than sick nodes. */
+  /** No other faults than unhealthy nodes. */
   readonly onlySick?: boolean | undefined;
 }
 
@@ -39,7 +39,7 @@ export type Card = () => Draw;
 
 /** The cluster runs without faults for this long at the start. */
 const FIRST_MS = 3_000;
-/** When a node gets sick, and for how long: the cluster may take 10 s to replace a slow primary. */
+/** When a node gets unhealthy, and for how long: the cluster may take 10 s to replace a slow primary. */
 const SICK_MS = { first: 18_000, interval: 60_000, duration: 12_000 };
 
 /** Calls `draw` for one fault after the other, until the time is up. */
@@ -68,7 +68,7 @@ export function deckOf(cards: readonly Card[], random: Random): () => Draw {
   };
 }
 
-/** Replaces some draws, at regular intervals, by a sick node of `racks`. Two of three are primaries. */
+/** Replaces some draws, at regular intervals, by an unhealthy node of `racks`. Two of three are primaries. */
 export function withSickNodes(
   racks: Racks,
   { random, canFreeze, onlySick }: ScheduleOptions,

@@ -1,4 +1,4 @@
-/** Faults that leave a node sick but not dead. */
+/** Faults that leave a node unhealthy but not dead. */
 import type { LinkRule, Links } from "./links.ts";
 
 type Sickness =
@@ -30,7 +30,7 @@ interface SickNode {
   readonly process: { freeze(): void; thaw(): unknown };
 }
 
-/** Keeps the node sick until `ended` resolves. */
+/** Keeps the node unhealthy until `ended` resolves. */
 export async function sicken(
   cluster: { readonly nodes: readonly SickNode[]; readonly links: Links },
   node: SickNode,

@@ -44,7 +44,7 @@ export interface TortureOptions {
   readonly folder: string;
   /** An explicit schedule, which runs to its end however long it takes. By default it is derived from the seed. */
   readonly faults?: Schedule;
-  /** The derived schedule has no other faults than sick nodes. */
+  /** The derived schedule has no other faults than unhealthy nodes. */
   readonly onlySick?: boolean | undefined;
   /** If set, a continuous backup runs, and is restored to this many random moments. */
   readonly restores?: number | undefined;
@@ -72,8 +72,8 @@ const COPIES_MS_MAX = 10_000;
 const OVERTIME_MS_MAX = 60_000;
 /** The minimum pause between two faults of a sequence, so that each fault hits new writes. */
 const RESPITE_MS = 500;
-/** The follower of a continuous backup is killed after one to three times this. */
-const FOLLOWER_MS = 6_000;
+/** The backup agent is killed after one to three times this. */
+const AGENT_MS = 6_000;
 /** With a backup, the share of the first datacenter's requests that are transfers. */
 const TRANSFER_SHARE = 1 / 5;
 
@@ -143,7 +143,7 @@ export class Torture {
         (_, i) => this.#runClient(i, new SeededRandom(random.below(2 ** 32))),
       );
       const readers = cluster.nodes.map((node) => this.#runReader(node, new SeededRandom(random.below(2 ** 32))));
-      const kills = this.#backups && this.#killFollower(this.#backups, new SeededRandom(seed));
+      const kills = this.#backups && this.#killAgent(this.#backups, new SeededRandom(seed));
       const progress = setInterval(() => this.#printProgress(), PROGRESS_MS);
       const inFlight = Promise.all([...writers, ...readers, kills, pipelines && this.#runPipelines(pipelines)]);
       try {
@@ -348,12 +348,12 @@ export class Torture {
     if (backups === undefined || random.next() >= TRANSFER_SHARE) return undefined;
     return backups.transfers.run(random, (command) => call(client, command, REQUEST_MS_MAX).then(outcomeOf));
   }
-  async #killFollower(backups: Backups, random: SeededRandom): Promise<void> {
-    for (let dueAt = FOLLOWER_MS; this.#isWriting; await this.#sleep(RESPITE_MS)) {
+  async #killAgent(backups: Backups, random: SeededRandom): Promise<void> {
+    for (let dueAt = AGENT_MS; this.#isWriting; await this.#sleep(RESPITE_MS)) {
       if (this.#now() < dueAt) continue;
       await backups.crash();
       this.#report("killed and restarted backup --follow");
-      dueAt = this.#now() + FOLLOWER_MS * (1 + 2 * random.next());
+      dueAt = this.#now() + AGENT_MS * (1 + 2 * random.next());
     }
   }
   #addToHistory(client: Connection, node: ClusterNode, random: SeededRandom, onlyReads: boolean) {

@@ -64,6 +64,6 @@ export function logProblem({ placements, datacenters }) {
   const nodes = datacenters.flatMap(({ racks }) => racks).flatMap(({ nodes }) => nodes);
   const without = placements?.filter(({ primary, cut_off }) => primary === null && !cut_off).length ?? 0;
   const behind = new Set(nodes.filter(isBehind).map(machineOf)).size;
-  if (without > 0) return `${plural(without, "replica set")} without a primary`;
+  if (without > 0) return `${plural(without, "shard")} without a primary`;
   return behind > 0 ? `${plural(behind, "node")} ${behind === 1 ? "is" : "are"} missing writes` : "";
 }

@@ -1,8 +1,8 @@
 /**
- * Runs commands such as MSET and DEL, whose keys are in several ranges, in cross-shard transactions. Most of a
+ * Runs commands such as MSET and DEL, whose keys are in several shards, in cross-shard transactions. Most of a
  * transaction's cost is per step, so the commands that arrive while one runs share the next one.
  *
- * Only commands for the same ranges share a transaction, so an unavailable range fails no other command.
+ * Only commands for the same shards share a transaction, so an unavailable shard fails no other command.
  */
 import type { Decision, Program, SplitProgram } from "../../contracts/spanning.ts";
 import { assert } from "../../lib/assert.ts";

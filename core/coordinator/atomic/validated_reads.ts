@@ -1,5 +1,5 @@
 /**
- * Runs a client's reads with keys of several ranges, such as MGET, atomically and without locks.
+ * Runs a client's reads with keys of several shards, such as MGET, atomically and without locks.
  *
  * Each part names a position of its log that this node had already heard of when it sent the parts. The primary answers
  * only if the keys haven't changed since. Then all values were current at the moment of sending. Otherwise the read is

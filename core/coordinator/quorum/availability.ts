@@ -44,7 +44,7 @@ function commonFailure(
   return first;
 }
 
-/** Why requests of a kind, `Reads` or `Writes`, fail now for the keys of a replica set; undefined if they don't. */
+/** Why requests of a kind, `Reads` or `Writes`, fail now for the keys of a shard; undefined if they don't. */
 export function failureAt(
   { local, remote, nearest }: ReplicaSet,
   replicas: readonly Replica[],

@@ -8,7 +8,7 @@
 import type { ReplicaSet } from "../../ring/replica_set.ts";
 import type { Topology } from "../../ring/topology.ts";
 
-/** Returns the node index of the primary, or undefined if the keys of this replica set have none. */
+/** Returns the node index of the primary, or undefined if the keys of this shard have none. */
 export function primaryOf({ nearest }: ReplicaSet): number | undefined {
   return nearest.length === 1 ? nearest[0] : undefined;
 }

@@ -90,7 +90,7 @@ export const Reach = {
 } as const;
 export type Reach = typeof Reach[keyof typeof Reach];
 
-/** Plans a write, at any level. The replica set's numbers are indexes of `replicas`. */
+/** Plans a write, at any level. The shard's numbers are indexes of `replicas`. */
 export function planWrite(
   { local, remote }: ReplicaSet,
   replicas: readonly Replica[],

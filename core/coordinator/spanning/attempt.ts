@@ -2,17 +2,17 @@
  * The coordinator's side of the two-phase commit: one attempt of a cross-shard request
  * (docs/internals/transactions.md).
  *
- *     lock       locks the ranges in a fixed order, and reads what the commands depend on
+ *     lock       locks the shards in a fixed order, and reads what the commands depend on
  *     try-lock   locks additional keys that a script discovers, in as many rounds as it takes
- *     prepare    prepares all ranges that write, except one; read-only ranges run their commands and are done
- *     commit     commits that range, which decides. This is the commit point
- *     finish     executes the commands in the prepared ranges
+ *     prepare    prepares all shards that write, except one; read-only shards run their commands and are done
+ *     commit     commits that shard, which decides. This is the commit point
+ *     finish     executes the commands in the prepared shards
  *
  * Before the commit, the attempt can be aborted without a trace. After it, the primaries complete the transaction even
  * if this node fails.
  *
- * An attempt doesn't wait for a range that seems unavailable, because its locks would spread that outage to other
- * ranges. It ends, and the request waits without locks (`Outage`).
+ * An attempt doesn't wait for a shard that seems unavailable, because its locks would spread that outage to other
+ * shards. It ends, and the request waits without locks (`Outage`).
  */
 import { assert } from "../../lib/assert.ts";
 import { Consistency } from "../../pipeline/consistency.ts";
@@ -34,10 +34,10 @@ import type { Ranges, SpanParts, StepReply } from "./ranges.ts";
 
 /** The limit on the rounds in which a request discovers keys. */
 const ROUNDS_MAX = 500;
-/** How often a long transaction tells its ranges that it is still running, in ms. */
+/** How often a long transaction tells its shards that it is still running, in ms. */
 const RENEWAL_MS = 150;
 
-/** What a client watches in one range. */
+/** What a client watches in one shard. */
 export type RangeWatch = Pick<ClientCommand, "awaited" | "deadline"> & {
   readonly watched: NonNullable<ClientCommand["watched"]>;
 };
@@ -47,14 +47,14 @@ export class Restart {
   /** `keys` are the undeclared keys that the attempt has discovered. */
   constructor(readonly failure: Failure, readonly keys: readonly KeyName[]) {}
 }
-/** The attempt has changed nothing, because a range seems unable to serve this level. */
+/** The attempt has changed nothing, because a shard seems unable to serve this level. */
 export class Outage {
   constructor(readonly range: number, readonly level: Consistency, readonly keys: readonly KeyName[]) {}
 
-  /** Waits like any request for the range. Returns the transaction's failure, or undefined if the range serves. */
+  /** Waits like any request for the shard. Returns the transaction's failure, or undefined if the shard serves. */
   async wait(ranges: Ranges): Promise<Failure | undefined> {
     const outcome = await ranges.run(this.range, PROBE, this.level);
-    // After a ring change, the next attempt has other ranges.
+    // After a ring change, the next attempt has other shards.
     return outcome instanceof Failure && outcome.kind !== FailureKind.NotConnected ? notDone(outcome) : undefined;
   }
 }
@@ -67,7 +67,7 @@ interface StepParts {
   readonly commands?: ClientCommand | undefined;
   /** The keys to lock before the commands run. */
   readonly keys?: readonly KeyName[];
-  /** For `Prepare`, the deciding range. For `Commit`, the prepared ranges. */
+  /** For `Prepare`, the deciding shard. For `Commit`, the prepared shards. */
   readonly others?: readonly number[];
 }
 
@@ -82,17 +82,17 @@ export class Attempt {
   readonly #level: Consistency;
   readonly #watches: ByRange<RangeWatch>;
   readonly #transaction: string;
-  /** The keys still to be locked, by range. All nodes lock ranges in the same order, which prevents deadlocks. */
+  /** The keys still to be locked, by shard. All nodes lock shards in the same order, which prevents deadlocks. */
   #unlocked: [range: number, keys: KeyName[]][] = [];
-  /** The ranges that may hold this attempt's locks or record, each with the ticket that proves its locks. */
+  /** The shards that may hold this attempt's locks or record, each with the ticket that proves its locks. */
   readonly #tickets = new Map<number, EntryId | undefined>();
   /** Those of them that may have a record. */
   readonly #recorded = new Set<number>();
-  /** The ranges that have just served this request, however they seem from this node. */
+  /** The shards that have just served this request, however they seem from this node. */
   #probed: readonly Outage[] = [];
   readonly #readBytes = new Map<number, number>();
   #discovered: readonly KeyName[] = [];
-  /** `committing`: the deciding range has been sent `Commit`, and hasn't confirmed it. */
+  /** `committing`: the deciding shard has been sent `Commit`, and hasn't confirmed it. */
   #phase: "undecided" | "committing" | "committed" = "undecided";
   #stopRenewals: (() => void) | undefined;
 
@@ -149,7 +149,7 @@ export class Attempt {
     if (byteCount > this.#parts.stepBytesMax) throw new Ended(tooLarge);
     if (byteCount >= LARGE_STEP_BYTES) this.#startRenewals();
   }
-  /** While one range works on a long step, the others mustn't conclude that the transaction is abandoned. */
+  /** While one shard works on a long step, the others mustn't conclude that the transaction is abandoned. */
   #startRenewals(): void {
     const renewing = new Set<number>();
     this.#stopRenewals ??= this.#parts.clock.every(RENEWAL_MS, () => {
@@ -161,7 +161,7 @@ export class Attempt {
     });
   }
 
-  /** Records need a majority: otherwise two ranges could act on different decisions. */
+  /** Records need a majority: otherwise two shards could act on different decisions. */
   get #safeLevel(): Consistency {
     return this.#level === Consistency.One ? Consistency.Quorum : this.#level;
   }
@@ -170,7 +170,7 @@ export class Attempt {
     const { ranges, rangeOf } = this.#ranges;
     return keys.includes(ANY_KEY) ? new Map(ranges.map((range) => [range, [ANY_KEY]])) : Map.groupBy(keys, rangeOf);
   }
-  /** Locks all remaining ranges in order, and returns the replies to the reads. */
+  /** Locks all remaining shards in order, and returns the replies to the reads. */
   async #lock(reads?: ByRange<ClientCommand>): Promise<ByRange<Uint8Array>> {
     assert(this.#unlocked.length === 0 || this.#tickets.size === 0, "the ordered locks are taken before any others");
     const replies = new Map<number, Uint8Array>();
@@ -196,7 +196,7 @@ export class Attempt {
   }
   async #lockRange(range: number, kind: StepKind, parts: StepParts): Promise<Uint8Array> {
     this.#checkOutage(range, this.#level);
-    // `dc_one` is enough, because the next step in this range detects a stale primary.
+    // `dc_one` is enough, because the next step in this shard detects a stale primary.
     const { reply, entry } = this.#check(await this.#run(range, kind, Consistency.One, parts));
     this.#tickets.set(range, entry);
     this.#readBytes.set(range, (this.#readBytes.get(range) ?? 0) + reply.length);
@@ -209,7 +209,7 @@ export class Attempt {
     const sizeOf = (range: number) => commands.get(range)!.end - commands.get(range)!.start;
     for (const range of commands.keys()) this.#checkSize(sizeOf(range));
     const writers = [...commands].filter(([, { kind }]) => kind === CommandKind.Write).map(([range]) => range);
-    // The commands of the deciding range aren't stored in a record, which halves the cost of large ones.
+    // The commands of the deciding shard aren't stored in a record, which halves the cost of large ones.
     const weightOf = (range: number) => Math.max(LARGE_STEP_BYTES, sizeOf(range));
     const [decider, ...prepared] = writers.sort((a, b) => weightOf(b) - weightOf(a) || a - b);
     // The commit precedes each later write to any of the keys, so their messages keep the order of the writes.
@@ -229,7 +229,7 @@ export class Attempt {
       replies.set(range, this.#check(await this.#run(range, StepKind.Commit, this.#level, own)).reply);
       this.#tickets.delete(range);
     };
-    // The last range can get its locks with its next step, because it waits for no later one.
+    // The last shard can get its locks with its next step, because it waits for no later one.
     const last = this.#unlocked.at(-1)?.[0] === decider ? undefined : this.#unlocked.pop();
     checkWriters();
     await this.#lock();
@@ -245,7 +245,7 @@ export class Attempt {
     return reply(replies);
   }
   /**
-   * Commits in the deciding range, and finishes the prepared ranges. Adds their replies to `replies`, or returns why
+   * Commits in the deciding shard, and finishes the prepared shards. Adds their replies to `replies`, or returns why
    * one is missing.
    */
   async #commit(
@@ -255,15 +255,15 @@ export class Attempt {
     replies: Map<number, Uint8Array>,
   ): Promise<Failure | undefined> {
     assert(this.#phase === "undecided", "a transaction is decided once");
-    assert(this.#unlocked.length === 0, "all ranges are locked before the commit");
-    assert(this.#tickets.size <= prepared.length + 1, "only ranges that write hold locks at the commit");
+    assert(this.#unlocked.length === 0, "all shards are locked before the commit");
+    assert(this.#tickets.size <= prepared.length + 1, "only shards that write hold locks at the commit");
     this.#phase = "committing";
     const parts = { commands: commands.get(decider), others: prepared };
     const outcome =
       await (prepared.length > 0
         ? this.#record(decider, StepKind.Commit, parts)
         : this.#run(decider, StepKind.Commit, this.#level, parts));
-    // The outcome is unknown, so nothing is aborted. The prepared ranges will ask the deciding range.
+    // The outcome is unknown, so nothing is aborted. The prepared shards will ask the deciding shard.
     if (outcome instanceof Failure && !outcome.canRetry) return outcome;
     replies.set(decider, this.#check(outcome).reply);
     this.#phase = "committed";
@@ -283,7 +283,7 @@ export class Attempt {
       outcome instanceof Failure && outcome.kind === FailureKind.Timeout && clock.now() < deadline
     );
     if (outcome instanceof Failure) return false;
-    // The range has finished the transaction through recovery, and no longer has the reply.
+    // The shard has finished the transaction through recovery, and no longer has the reply.
     if (answerOf(outcome.reply) !== undefined) return true;
     const { protocol } = this.#parts;
     const { reply } = outcome;
@@ -307,7 +307,7 @@ export class Attempt {
     const { commands = emptyCommand(CommandKind.Read), keys = [], others = [] } = parts;
     assert(kind !== StepKind.Finish || this.#phase === "committed", "only a committed transaction is finished");
     const locksOrPrepares = keys.length > 0 || kind === StepKind.Prepare;
-    assert(!locksOrPrepares || this.#phase === "undecided", "no range is locked or prepared after the commit is sent");
+    assert(!locksOrPrepares || this.#phase === "undecided", "no shard is locked or prepared after the commit is sent");
     // Only a lock keeps a paused log from ending, so a first step could be lost with it.
     if (!this.#tickets.has(range) && keys.length > 0 && this.#parts.router.isPausedAlone(range)) {
       return Promise.resolve(noLog);

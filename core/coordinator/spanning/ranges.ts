@@ -1,4 +1,4 @@
-/** The key ranges of one view of the cluster, and their primaries. */
+/** The shards of one view of the cluster, and their primaries. */
 import type { Consistency } from "../../pipeline/consistency.ts";
 import type { ClientCommand, EntryId, KeyName } from "../../effects/effect.ts";
 import { ByteWriter } from "../../lib/bytes.ts";
@@ -21,7 +21,7 @@ export interface SpanParts extends LogParts, Pick<SpanContext, "countReceivers" 
   /** Samples the keys of cross-shard requests. */
   readonly advice: { add(keys: readonly KeyName[]): void };
   readonly databases: number;
-  /** The most bytes that a transaction reads from one range, or writes there. */
+  /** The most bytes that a transaction reads from one shard, or writes there. */
   readonly stepBytesMax: number;
   cluster(): ClusterView;
   /** The time after which a transaction is no longer retried, in ms. */
@@ -97,7 +97,7 @@ export class Ranges implements SpanContext {
     this.#tokens.set(range, token);
     return range;
   };
-  /** Any token of the range. */
+  /** Any token of the shard. */
   tokenOf(range: number): number {
     const { logs, topology: { replicaSets } } = this.#cluster;
     return this.#tokens.get(range) ??

@@ -1,5 +1,5 @@
 /**
- * A blocking request, such as BLPOP, whose keys are in several ranges:
+ * A blocking request, such as BLPOP, whose keys are in several shards:
  *
  *     try it without waiting -> nothing -> wait at each primary until a key has elements -> try it again
  *

@@ -1,4 +1,4 @@
-/** Stands for the primary of a request whose keys are in several ranges. */
+/** Stands for the primary of a request whose keys are in several shards. */
 import type { BlockedRequest } from "../../pipeline/blocked_request.ts";
 import type { Consistency } from "../../pipeline/consistency.ts";
 import type { DedicatedLink, Replica } from "../../contracts/replica.ts";

@@ -1,4 +1,4 @@
-/** Runs a request whose keys are in several ranges, in as many attempts as it takes. */
+/** Runs a request whose keys are in several shards, in as many attempts as it takes. */
 import type { Consistency } from "../../pipeline/consistency.ts";
 import { Failure, FailureKind, Reply, type ReplySink } from "../../pipeline/reply.ts";
 import { type Request, Routing } from "../../pipeline/request.ts";
@@ -60,7 +60,7 @@ export async function runAttempts(
     if (outcome instanceof Outage) {
       const failure = await outcome.wait(ranges);
       if (failure !== undefined) return failure;
-      // Each range and level is probed once, which bounds these attempts.
+      // Each shard and level is probed once, which bounds these attempts.
       probed.push(outcome);
     } else if (!(outcome instanceof Restart)) return outcome;
     else if (clock.now() >= deadline) return outcome.failure;

@@ -1,4 +1,4 @@
-/** Requests that lock all keys of all ranges, so that they come between two transactions, and not within one. */
+/** Requests that lock all keys of all shards, so that they come between two transactions, and not within one. */
 import { Consistency } from "../../pipeline/consistency.ts";
 import { withCursor } from "../../frontend/cursors.ts";
 import { CommandKind, emptyCommand } from "../../effects/effect.ts";
@@ -30,7 +30,7 @@ export function isAtomicFlush(parts: SpanParts, request: Request, level: Consist
 }
 
 /**
- * Empties databases in all ranges or in none. `request` owns its bytes. Returns undefined if nothing was done because a
+ * Empties databases in all shards or in none. `request` owns its bytes. Returns undefined if nothing was done because a
  * datastore has no room for the record.
  */
 export async function runFlush(

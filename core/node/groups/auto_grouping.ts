@@ -2,8 +2,8 @@
  * Keeps keys together that are used together (docs/internals/placement.md). Every node samples its requests, and one
  * member, the *planning node*, decides:
  *
- *     Sampler --report--> GroupPlanner --> a single range: the learned groups, in the cluster map of each node
- *                                      --> several ranges: a request for a regrouping (membership/next_config.ts)
+ *     Sampler --report--> GroupPlanner --> a single shard: the learned groups, in the cluster map of each node
+ *                                      --> several shards: a request for a regrouping (membership/next_config.ts)
  *
  * Without the option, a node samples only its cross-shard requests, and turns the proposals into advice.
  *
@@ -91,7 +91,7 @@ export class AutoGrouping {
   get #isSingleRange(): boolean {
     return this.#node.topology.replicaSets.sole !== undefined;
   }
-  /** The groups in force, or in a single range those that its split will form. */
+  /** The groups in force, or in a single shard those that its split will form. */
   get #groups(): AutomaticGroups {
     const { map, topology } = this.#node;
     return this.#isSingleRange ? map.map?.learned?.groups ?? NO_GROUPS : automaticOf(topology.groups);
@@ -179,7 +179,7 @@ export class AutoGrouping {
     }
     const learned = map.map?.learned ?? { version: 0, groups: NO_GROUPS };
     if (this.sampler === undefined && !usesAutomatic(topology.groups) && learned.groups.length === 0) return;
-    // The groups outlast a return to a single range.
+    // The groups outlast a return to a single shard.
     if (logs.routing.isAgreed && automaticText(this.#groups) !== automaticText(learned.groups)) {
       map.useLearned({ ...learned, groups: this.#groups });
     }

@@ -1,4 +1,4 @@
-/** Estimates what the nodes of a rack store, and how much more each range can take. */
+/** Estimates what the nodes of a rack store, and how much more each shard can take. */
 import type { KeyName } from "../../effects/effect.ts";
 import { decodeLatin1, encodeLatin1 } from "../../lib/bytes.ts";
 import type { Capacity } from "../../contracts/capacity.ts";

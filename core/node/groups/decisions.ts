@@ -41,7 +41,7 @@ const TEXT_BYTES_MAX = 8 * 1024;
 const PATTERNS_MAX = 48;
 /** The most proposals that one decision examines. */
 const PROPOSALS_MAX = 8;
-/** Moving a group that is spread by id takes a log for each pair of ranges. */
+/** Moving a group that is spread by id takes a log for each pair of shards. */
 const BY_ID_RANGES_MAX = 16;
 /** How often imbalance and upkeep count against forming a group. */
 const MARGIN = 2;
@@ -172,7 +172,7 @@ function tryShape(
     return undefined;
   }
   if (isSwapped(shape, situation)) return SWAPPED;
-  if (!isWhole && situation.free.length > BY_ID_RANGES_MAX) return `the ring has more than ${BY_ID_RANGES_MAX} ranges`;
+  if (!isWhole && situation.free.length > BY_ID_RANGES_MAX) return `the ring has more than ${BY_ID_RANGES_MAX} shards`;
   const isInside = (group: AutomaticGroup) =>
     before.itemsOf(group).length > 0 && before.itemsOf(group).every(({ database }) => database === shape.database);
   const absorbed = isWhole ? before.groups.filter((group) => isRelated(group) || isInside(group)) : [];
@@ -190,11 +190,13 @@ function tryShape(
   return gain > 0 ? { layout, gain } : terms.saved > MARGIN * UPKEEP_US ? reasonOf(terms) : undefined;
 }
 
-/** The places worth an estimate: where the group already is, and the ranges with the least load or data, or most room. */
+/**
+ * The places worth an estimate: where the group already is, and the shards with the least load or data, or most room.
+ */
 function tokensFor(shape: Shape, absorbed: AutomaticGroups, layout: Layout): number[] {
   const { ranges, excess, observed: { free } } = layout;
   const tokens = new Map<number, number>();
-  // Scattered tokens let later splits separate the groups of a range.
+  // Scattered tokens let later splits separate the groups of a shard.
   for (let salt = 0; tokens.size < ranges.length && salt < 16 * ranges.length; salt++) {
     const seed = encode(`${salt} ${describeAutomatic(groupOf(shape, 0))}`);
     const token = hashByName.murmur(seed, 0, seed.length) >>> 0;

@@ -14,9 +14,9 @@ export const CORE_US = 1_000_000;
 const REQUEST_US = 40;
 /** What a request costs more if its keys are apart: for each key, and for a change of owner in a pipeline. */
 const APART_US = { key: 500, scripts: 300, commands: 50 };
-/** The clients of a single range are connected to its nodes, so a group on the new nodes costs each request a hop. */
+/** The clients of a single shard are connected to its nodes, so a group on the new nodes costs each request a hop. */
 const HOP_US = 20;
-/** The half of a single range that its nodes keep when others join (gossip/join/places.ts). */
+/** The half of a single shard that its nodes keep when others join (gossip/join/places.ts). */
 export const KEPT_HALF = 1;
 
 /** The price of misplacing all data. An empty node wastes at least the CPU time that it uses while idle. */
@@ -25,7 +25,7 @@ const ALL_DATA_US = 40_000;
 const BASE_BYTES = 2 ** 20;
 /** An excess load of this much CPU time costs as much again. The price grows with its square. */
 const BUSY_US = CORE_US / 4;
-/** This share of a range's data always counts as room, so that a small group isn't blamed for a full node. */
+/** This share of a shard's data always counts as room, so that a small group isn't blamed for a full node. */
 const ROOM_SHARE_MIN = 0.05;
 /** Each group lengthens lookups and announcements, and needs the census. */
 export const UPKEEP_US = 400;

@@ -1,4 +1,4 @@
-/** Where the sampled keys and requests are with certain groups, and what that adds to each range. */
+/** Where the sampled keys and requests are with certain groups, and what that adds to each shard. */
 import type { AutomaticGroup, AutomaticGroups } from "../../contracts/automatic_groups.ts";
 import { encodeLatin1 } from "../../lib/bytes.ts";
 import { memoized } from "../../lib/memoized.ts";
@@ -18,14 +18,14 @@ export interface Traffic {
   readonly groups: AutomaticGroups;
   readonly uses: readonly Use[];
   readonly hash: KeyHash;
-  /** Returns the index of a token's range. Undefined for a single range, which is planned as if it were halved. */
+  /** Returns the index of a token's shard. Undefined for a single shard, which is planned as if it were halved. */
   readonly rangeOf: ((token: number) => number) | undefined;
   /** The number of moves in the last ten minutes. */
   readonly recentMoves: number;
 }
 export interface Observed extends Traffic {
   readonly stored: readonly Stored[];
-  /** For each range, the bytes that its fullest node can still take. */
+  /** For each shard, the bytes that its fullest node can still take. */
   readonly free: readonly number[];
 }
 
@@ -46,7 +46,7 @@ interface Place {
   readonly group: AutomaticGroup | undefined;
 }
 
-/** What groups add to a range, compared with spreading their keys. Negative if they relieve it. */
+/** What groups add to a shard, compared with spreading their keys. Negative if they relieve it. */
 export interface Excess {
   bytes: number;
   /** These two omit the largest and the busiest key of each group, because a single key can't be spread. */
@@ -122,7 +122,7 @@ export class Layout {
     return new Layout(this.observed, this.groups.filter((other) => other !== group));
   }
 
-  /** True for a cross-shard request, or for one that a split of the single range may turn into one. */
+  /** True for a cross-shard request, or for one that a split of the single shard may turn into one. */
   readonly isApart = (use: Use): boolean => {
     if (use.names.length < 2 || use.isBatch) return false;
     const items = this.#byUse.get(use)!;

@@ -2,7 +2,7 @@
 import type { Fault } from "../../reports/health.ts";
 import type { Victory } from "../../replication/replica/follower/election.ts";
 
-/** The previous primary of a replica set, as its successor sees it. */
+/** The previous primary of a shard, as its successor sees it. */
 export interface FormerPrimary {
   readonly address: string;
   readonly state: string;

@@ -27,9 +27,9 @@ import type { Roster } from "./roster.ts";
 
 /** How far a node has prepared for a change (ring_change.ts). */
 export const Stage = {
-  /** New requests for the changing ranges are held. Only the changing datacenter is asked for this stage. */
+  /** New requests for the changing shards are held. Only the changing datacenter is asked for this stage. */
   Paused: 0,
-  /** No client request for the changing ranges is in flight. */
+  /** No client request for the changing shards is in flight. */
   Idle: 1,
   /** The node's replicas have all their keys, and the followers of its primaries have all entries. */
   Settled: 2,

@@ -28,7 +28,7 @@ export const Phase = {
   None: 0,
   /** Writes go only to each key's preferred replica, while the other replicas send it the keys that it is missing. */
   Merging: 1,
-  /** All replicas of a range share a replication log. */
+  /** All replicas of a shard share a replication log. */
   Running: 2,
 } as const;
 export type Phase = typeof Phase[keyof typeof Phase];
@@ -51,11 +51,11 @@ export interface ClusterConfig {
   /** The ring to which keys are moving. Its new owners are learners. */
   readonly next?: readonly RingNode[] | undefined;
   /**
-   * The nodes of `ring` that are left out of all replica sets while keys move. These are nodes that are being removed
-   * while they are down, and the nodes of a datacenter that has lost a range and is resynced from another datacenter.
+   * The nodes of `ring` that are left out of all shards while keys move. These are nodes that are being removed
+   * while they are down, and the nodes of a datacenter that has lost a shard and is resynced from another datacenter.
    */
   readonly excluded?: readonly RingNode[] | undefined;
-  /** The ids of the logs that continue from the previous configuration, because their ranges haven't changed. */
+  /** The ids of the logs that continue from the previous configuration, because their shards haven't changed. */
   readonly kept?: readonly number[] | undefined;
   /**
    * The name of the datacenter whose nodes the next ring change affects, if it affects only one. The other datacenters

@@ -6,7 +6,7 @@
  * belongs to.
  */
 
-/** The maximum number of replicas of a range over all datacenters. */
+/** The maximum number of replicas of a shard over all datacenters. */
 export const REPLICAS_MAX = 4096;
 /** The maximum number of racks in a datacenter, and also of datacenters. */
 export const RACKS_MAX = 64;

@@ -1,8 +1,8 @@
 /**
- * Derives the id and the replicas of each range's replication log from the ring. All nodes compute the same result, so
+ * Derives the id and the replicas of each shard's replication log from the ring. All nodes compute the same result, so
  * they agree on the logs and their preferred primaries without exchanging messages.
  *
- * A *learner* is a node to which a range is moving. It receives the range's keys and writes, but doesn't vote.
+ * A *learner* is a node to which a shard is moving. It receives the shard's keys and writes, but doesn't vote.
  */
 import { groupsText, usesAutomatic } from "../../contracts/key_groups.ts";
 import type { ReplicaSet } from "../../ring/replica_set.ts";
@@ -34,7 +34,7 @@ interface LogConfig {
   readonly kept?: readonly number[] | undefined;
 }
 
-/** The owners and the learners of a replica set, in the same order on all nodes. */
+/** The owners and the learners of a shard, in the same order on all nodes. */
 function nodesOf({ nearest, learners = [] }: ReplicaSet, { nodes }: Topology): [TopologyNode[], TopologyNode[]] {
   const sorted = (some: readonly number[]) =>
     some.map((node) => nodes[node]!).sort((a, b) => compare(a.datacenter, b.datacenter) || compare(a.rack, b.rack));
@@ -42,9 +42,9 @@ function nodesOf({ nearest, learners = [] }: ReplicaSet, { nodes }: Topology): [
 }
 function hashOf(replicaSet: ReplicaSet, topology: Topology, hasGroups = usesAutomatic(topology.groups)): number {
   const [owners, learners] = nodesOf(replicaSet, topology);
-  // While a lost node is being removed, it is left out of its replica sets (`ClusterConfig.excluded`). One range may
+  // While a lost node is being removed, it is left out of its shards (`ClusterConfig.excluded`). One shard may
   // then have the voters A, B and C, and another the voters A and B and the learner C. The separator gives these two
-  // ranges different hashes.
+  // shards different hashes.
   const separator = learners.length > 0 && topology.voters.length < topology.owners.length ? ["learners"] : [];
   // A version without automatic groups would send their keys to the wrong logs, so it must not find any log.
   if (hasGroups) separator.push("automatic groups");
@@ -52,7 +52,7 @@ function hashOf(replicaSet: ReplicaSet, topology: Topology, hasGroups = usesAuto
     hash48([...owners.map(locationOf), ...separator, ...learners.map(identityOf)].join(";")) / START_COUNT,
   );
 }
-/** The id of a replica set's log, which identifies the replicas and the configuration in which the log began. */
+/** The id of a shard's log, which identifies the replicas and the configuration in which the log began. */
 export function logIdOf(replicaSet: ReplicaSet, topology: Topology, { number, kept }: LogConfig): number {
   const hash = hashOf(replicaSet, topology);
   // A log keeps its id when the first automatic group forms elsewhere, or the last one ends.
@@ -61,13 +61,13 @@ export function logIdOf(replicaSet: ReplicaSet, topology: Topology, { number, ke
 }
 
 /**
- * The replica sets of the ring `before` that have the same keys and the same replicas in the ring `after`. A regrouping
+ * The shards of the ring `before` that have the same keys and the same replicas in the ring `after`. A regrouping
  * has such sets only with `regroupsPartially`.
  */
 export function findUnchanged(before: Topology, after: Topology, regroupsPartially = false): readonly ReplicaSet[] {
-  // A change of the `keep-together` groups assigns keys to other ranges, so all logs are replaced. A script that was
-  // routed with the old groups then finds no log, instead of running in the wrong range. A regrouping needs no such
-  // fence: with the ranges of an earlier ring, a key's new token leads to its right log, or to one that has ended.
+  // A change of the `keep-together` groups assigns keys to other shards, so all logs are replaced. A script that was
+  // routed with the old groups then finds no log, instead of running in the wrong shard. A regrouping needs no such
+  // fence: with the shards of an earlier ring, a key's new token leads to its right log, or to one that has ended.
   const isRegrouping = (before.groups?.nextAutomatic ?? after.groups?.nextAutomatic) !== undefined;
   if (groupsText(before.groups) !== groupsText(after.groups) && !(isRegrouping && regroupsPartially)) return [];
   const names = new Map(
@@ -84,7 +84,7 @@ export function findUnchanged(before: Topology, after: Topology, regroupsPartial
 }
 
 /**
- * Describes a replica set's log as this node's datacenter sees it. With `onlyPreferred`, the log has just one replica
+ * Describes a shard's log as this node's datacenter sees it. With `onlyPreferred`, the log has just one replica
  * in each datacenter, the preferred primary. That is used while keys from leaderless replication are merged.
  */
 export function logReplicaSetOf(
@@ -114,7 +114,7 @@ export function logReplicaSetOf(
   return { id, replicas, datacenter, remote, names, ...here.length > 0 ? { learners: here } : {} };
 }
 
-/** The fraction of this node's token space that each of its ranges covers, by `ReplicaSet.id`. */
+/** The fraction of this node's token space that each of its shards covers, by `ReplicaSet.id`. */
 export function ownShares({ replicaSets }: Topology): ReadonlyMap<number, number> {
   const ends = [...replicaSets.ends];
   const sizes = new Map<number, number>();

@@ -23,12 +23,14 @@ export interface LogSizes {
   readonly inFlight: number;
   /** A request or reply of this size isn't sent to a follower that has it already (replica/base/own_values.ts). */
   readonly value: number;
-  /** The most bytes that a cross-shard transaction reads from one range. */
+  /** The most bytes that a cross-shard transaction reads from one shard. */
   readonly step: number;
   readonly moves: MoveLimits;
 }
 
-/** Thresholds for handing the primary role to the replica that sends most requests (replica/base/request_sources.ts). */
+/**
+ * Thresholds for handing the primary role to the replica that sends most requests (replica/base/request_sources.ts).
+ */
 export interface MoveLimits {
   /** Requests are counted for at least this long, and until their number reaches `requests`. */
   readonly periodMs: number;

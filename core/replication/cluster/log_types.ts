@@ -4,7 +4,7 @@
  * A `peer` is a number by which this process refers to a node. Other nodes use different numbers.
  */
 
-/** The replicas of one range. The replicas in each datacenter share a replication log. */
+/** The replicas of one shard. The replicas in each datacenter share a replication log. */
 export interface LogReplicaSet {
   /** The 48-bit log id, derived from the replicas' locations and the configuration in which the log began. */
   readonly id: number;
@@ -13,7 +13,7 @@ export interface LogReplicaSet {
    * nodes, and the first is the preferred primary.
    */
   readonly replicas: readonly number[];
-  /** Peers that follow the log because the range is moving to them. They don't vote, and never become primary. */
+  /** Peers that follow the log because the shard is moving to them. They don't vote, and never become primary. */
   readonly learners?: readonly number[];
   /** The number of this datacenter: its index among all that have replicas, by name. */
   readonly datacenter: number;

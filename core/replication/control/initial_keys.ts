@@ -1,6 +1,6 @@
 /**
  * Avoids needless resyncs after a ring change. The change replaces replication logs with new, empty ones, but the keys
- * stay in the datastore. For each new log, this file determines whether this node already has all keys of the range, or
+ * stay in the datastore. For each new log, this file determines whether this node already has all keys of the shard, or
  * must receive them from another replica. The result is valid only if the node took part in the change.
  */
 import type { ReplicaSet } from "../../ring/replica_set.ts";
@@ -33,7 +33,7 @@ export function findInitialKeys(
     if (!hasKeys) kept.delete(next);
   }
   if (phase !== Phase.Merging) return (replicaSet) => kept.has(replicaSet) ? { type: "shared" } : NO_KEYS;
-  // The cluster is switching from leaderless replication. Only each range's preferred replica (its first primary) has
+  // The cluster is switching from leaderless replication. Only each shard's preferred replica (its first primary) has
   // all keys, because the other replicas have sent their keys to it (key_merge.ts).
   const changed = topology.replicaSets.replicaSets.map(({ id }) => former.changedKeys(id));
   const isSameRing = ringId(now.nodes) === ringId(topology.nodes);

@@ -1,6 +1,6 @@
 /**
  * Starts, freezes and ends a node's replication logs as the cluster configuration changes. A ring change replaces the
- * logs of the ranges that it affects, and each new log starts with the keys that the old ones left in the datastore. A
+ * logs of the shards that it affects, and each new log starts with the keys that the old ones left in the datastore. A
  * single rack has logs only while keys move, or while it has cross-shard requests.
  *
  * A *blocked* request is a command such as BLPOP that is waiting for a key to change.

@@ -5,7 +5,7 @@
 import type { LogReport } from "../../frontend/node_view.ts";
 import type { KeyRange, LogDatastore } from "../../effects/replica_datastore.ts";
 
-/** True if each range has a primary with a majority, and no replica is resyncing. */
+/** True if each shard has a primary with a majority, and no replica is resyncing. */
 export function haveAllKeys({ replicaSets }: LogReport): boolean {
   return replicaSets.every(({ primary, isDegraded, replicas }) =>
     primary !== undefined && !isDegraded && replicas.every(({ lag }) => lag?.copied === undefined)

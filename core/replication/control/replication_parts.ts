@@ -16,9 +16,9 @@ import type { LogTimings } from "../cluster/log_types.ts";
 import type { LogSizes } from "../cluster/log_sizes.ts";
 import type { LogPeersParts } from "../membership/log_peers.ts";
 import type { ReconfiguratorParts } from "../membership/reconfigurator.ts";
-import type { MessageCodec, MessageRoute } from "../../contracts/message_streams.ts";
+import type { MessageCodec, MessageRoute } from "../../contracts/message_delivery.ts";
 import type { Request } from "../../pipeline/request.ts";
-import type { Subscribers } from "../pubsub/stream_node.ts";
+import type { Subscribers } from "../pubsub/delivery_node.ts";
 
 export interface RangeHold {
   /** True for the tokens whose requests continue during a ring change. Undefined if all requests are held. */
@@ -45,7 +45,7 @@ export interface ReplicationOptions {
   readonly requestBytesMax: number;
 }
 
-/** What the streams of published messages need of their node. */
+/** What the delivery of published messages needs of its node. */
 export interface MessageParts {
   readonly codec: MessageCodec;
   readonly subscribers: Subscribers;
@@ -55,7 +55,7 @@ export interface MessageParts {
   onEvent(): void;
   /** True if the node's writes need a quorum by default. */
   needsQuorum(): boolean;
-  /** Sets the stream for the messages to a peer; undefined if the peer has none. */
+  /** Sets the outbox for the messages to a peer; undefined if the peer has none. */
   useRoute(node: TopologyNode, route: MessageRoute | undefined): void;
 }
 
@@ -108,7 +108,7 @@ export interface ReplicationParts extends
   isIdle(): boolean;
   /** Holds new client requests during a ring change; undefined resumes them. */
   holdRequests(hold: RangeHold | undefined): void;
-  /** Called when routing has changed, such as the topology or whether replica sets have logs. */
+  /** Called when routing has changed, such as the topology or whether shards have logs. */
   onChange(): void;
   /** Called when this tick's writes failed to reach the disk, so their replies must not be sent. */
   onUnwritten(): void;

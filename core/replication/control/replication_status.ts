@@ -121,13 +121,13 @@ export class ReplicationStatus {
   get copies(): readonly (OtherReplicas & { readonly isOwnComplete: boolean })[] {
     const faults = this.#logs.running?.node.health.findFaults(String);
     // A broken link matters only between the replicas that remain.
-    const isSick = (peer: number) => (faults?.get(peer)?.kind ?? "broken-link") !== "broken-link";
+    const isUnhealthy = (peer: number) => (faults?.get(peer)?.kind ?? "broken-link") !== "broken-link";
     return (this.#logs.running?.table.replicas ?? []).filter(({ isLearner }) => !isLearner).map((replica) => ({
-      ...otherReplicasOf(replica, this.#peers.hasAllKeys, isSick),
+      ...otherReplicasOf(replica, this.#peers.hasAllKeys, isUnhealthy),
       isOwnComplete: hasAllKeys(replica),
     }));
   }
-  /** Why a replica set can't serve such a request; undefined if it can, or has no log. */
+  /** Why a shard can't serve such a request; undefined if it can, or has no log. */
   whyUnavailable(replicaSet: number, isWrite: boolean, level: Consistency): string | undefined {
     const [logs, id] = [this.#logs.running, this.#routing.ids[replicaSet] ?? -1];
     const log = logs?.table.coordinatorOf(id);
@@ -139,7 +139,7 @@ export class ReplicationStatus {
     return whyUnavailable(log, logs.node, isWrite, level, (peer) => this.#reports.lacksMajority(peer, id));
   }
   /**
-   * The last known primary of this datacenter's first replica set. With several sets, it is undefined before cluster
+   * The last known primary of this datacenter's first shard. With several, it is undefined before cluster
    * version 0.7: earlier versions don't name it to Sentinel clients, and all nodes have to name the same master.
    */
   get firstPrimary(): TopologyNode | undefined {
@@ -188,7 +188,7 @@ export class ReplicationStatus {
   }
   /** This node's fault, if its clients are better served by the other nodes. */
   get ownFault(): Fault | undefined {
-    if (this.#logs.running?.node.health.isSick !== true) return undefined;
+    if (this.#logs.running?.node.health.isUnhealthy !== true) return undefined;
     const isSpare = this.copies.every(({ healthy, total }) => 2 * healthy > total);
     return isSpare ? this.faults.get(addressOf(this.#routing.topology.local)) : undefined;
   }
@@ -211,14 +211,14 @@ export class ReplicationStatus {
     const backlogs = this.#routing.ids.flatMap((id) => {
       const replica = runningLogs.table.coordinatorOf(id)?.replica;
       const remote = replica?.isPrimary && replica.replicaSet.remote.find(({ peer }) => peers.includes(peer));
-      return remote ? [replica.datacenters.streams.backlogOf(remote.datacenter, cutMs)] : [];
+      return remote ? [replica.datacenters.shipping.backlogOf(remote.datacenter, cutMs)] : [];
     });
     // The logs of a node share its limit.
     const bytes = backlogs.reduce((sum, { bytes }) => sum + bytes!, 0);
     const bytesMax = this.replicas[0]?.log.backlogBytesMax;
     return { ...sumOfBacklogs(backlogs), bytes, bytesMax: Number.isFinite(bytesMax) ? bytesMax : undefined };
   }
-  /** The number of replica sets that the datacenters exchange. */
+  /** The number of shards that the datacenters exchange. */
   get logCount(): number {
     return new Set(this.#routing.ids).size;
   }

@@ -1,5 +1,5 @@
 /**
- * Passes client requests from the coordinator to the replication log of their range. `send` and `readsHere` are on the
+ * Passes client requests from the coordinator to the replication log of their shard. `send` and `readsHere` are on the
  * hot path. It implements the coordinator's `LogRouter` interface.
  */
 import { Feature } from "../../contracts/cluster_version.ts";
@@ -137,8 +137,8 @@ export class RequestRouter {
     }
   }
   /**
-   * True if more than `bytes` of requests await their replies, and the log has its part in that. Each log can always use
-   * half of an equal share, so one that doesn't answer holds back only its own clients.
+   * True if more than `bytes` of requests await their replies, and the log has its part in that. Each log can always
+   * use half of an equal share, so one that doesn't answer holds back only its own clients.
    */
   #exceeds(log: LogCoordinator, bytes: number): boolean {
     return (this.#logs.running?.node.requestBytes ?? 0) > bytes &&

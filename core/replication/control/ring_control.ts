@@ -72,11 +72,11 @@ export class RingControl {
       ringId(this.#routing.topology.nodes) !== ringId(ring.nodes);
     return isPending ? { ring, blockedReason } : undefined;
   }
-  /** This node awaits the decision on a ring change, and has frozen its logs of the affected ranges. */
+  /** This node awaits the decision on a ring change, and has frozen its logs of the affected shards. */
   get isFrozen(): boolean {
     return this.#reconfigurator.frozenLogs !== undefined;
   }
-  /** This node is receiving its first ranges, or is about to. False while its join is blocked. */
+  /** This node is receiving its first shards, or is about to. False while its join is blocked. */
   get isJoining(): boolean {
     const { desired: { ring, isDisplaced }, config, blockedReason } = this.#reconfigurator;
     if (this.#routing.topology.local.tokens.length > 0 || ring.local.tokens.length === 0 || isDisplaced) return false;

@@ -4,7 +4,7 @@
  *
  * The state is derived from the cluster configuration and from the statuses that peers announce. *Bootstrap* is the
  * time before the nodes have agreed on their first configuration. In names, *spanning* means cross-shard: a request
- * whose keys are in several ranges.
+ * whose keys are in several shards.
  */
 import type { KeyName } from "../../effects/effect.ts";
 import { groupsText } from "../../contracts/key_groups.ts";
@@ -29,7 +29,7 @@ interface Dependencies {
 }
 
 export class RoutingState {
-  /** The id of each replica set's log, indexed by `ReplicaSet.id`. Empty while there are no logs. */
+  /** The id of each shard's log, indexed by `ReplicaSet.id`. Empty while there are no logs. */
   ids: readonly number[] = [];
   /** The ring that requests use. With logs, all nodes switch to a new ring together. */
   topology: Topology;
@@ -39,7 +39,7 @@ export class RoutingState {
    */
   awaited: string | undefined;
   /**
-   * During bootstrap: true if this node started empty, and may be joining an existing cluster. The keys of its ranges
+   * During bootstrap: true if this node started empty, and may be joining an existing cluster. The keys of its shards
    * may then still be on a peer.
    */
   mayBeJoining = false;
@@ -63,7 +63,7 @@ export class RoutingState {
   /**
    * True if SCAN cursors must be encoded as in older versions, because a peer still runs such a version.
    *
-   * A cursor normally depends on the `keep-together` groups (sets of keys that are stored in one range); in older
+   * A cursor normally depends on the `keep-together` groups (sets of keys that are stored in one shard); in older
    * versions it doesn't. A client may send each SCAN call to a different node. If those nodes encoded cursors
    * differently, the scan would never end. Once a group has moved, this node always uses the new encoding.
    */
@@ -128,7 +128,7 @@ export class RoutingState {
   };
   readonly logOfName = ({ key, database }: KeyName): number =>
     this.ids[this.replicaSetOf(encodeLatin1(key), database).id]!;
-  /** Encodes two key filters for the datastore: the selected ranges, and all ranges that this node stores. */
+  /** Encodes two key filters for the datastore: the selected shards, and all shards that this node stores. */
   select(isSelected: (replicaSet: ReplicaSet) => boolean): Record<"keys" | "held", Uint8Array> {
     const encode = (test: typeof isSelected) =>
       KeySelection.of(this.#parts.partitioner, this.topology.replicaSets, test).encode();

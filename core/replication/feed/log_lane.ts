@@ -14,7 +14,7 @@ export interface LanePosition extends LogPrefix {
   readonly taken: readonly number[];
 }
 
-/** An entry's part in a cross-shard transaction. The commit knows how many ranges finish it. */
+/** An entry's part in a cross-shard transaction. The commit knows how many shards finish it. */
 export type TransactionMark =
   | { readonly type: "prepare" | "finish"; readonly transaction: string }
   | { readonly type: "commit"; readonly transaction: string; readonly finishes: number };

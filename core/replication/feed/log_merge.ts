@@ -4,7 +4,7 @@
  *     log A   a1 ---------- commit T ----- a2
  *     log B   -- prepare T ----------- b1 ---- finish T          a1, (commit T, finish T), b1, a2
  *
- * A transaction takes effect at its commit. Its keys are locked until the other ranges finish it, so their entries can
+ * A transaction takes effect at its commit. Its keys are locked until the other shards finish it, so their entries can
  * overtake those in between.
  *
  * Invariants:
@@ -177,7 +177,7 @@ export class LogMerge {
     const isOfClient = hasFlag(bytes, offset, EntryFlags.Request);
     while (effects.next()) {
       if (effects.database === LOCKS_DATABASE || effects.start === effects.end) continue;
-      // A prepared range suspends expiry times, which no client can see.
+      // A prepared shard suspends expiry times, which no client can see.
       if (step?.type === "prepare" && effects.kind === EffectKind.Expiry) continue;
       if (!effects.hasKeys && this.#codec.describeFlush(effects) !== undefined) return true;
       sink.add(effects, isOfClient, time);

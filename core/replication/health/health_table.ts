@@ -69,7 +69,7 @@ export class HealthTable {
   readonly contacts: Contacts;
   /** What this node's heartbeats report. */
   report: HealthReport;
-  /** True if this node is sick because its links are slow, unstable or broken. */
+  /** True if this node is unhealthy because its links are slow, unstable or broken. */
   hasBadNetwork = false;
   readonly #node: HealthNode;
   readonly #logs: HealthLogs;
@@ -95,7 +95,7 @@ export class HealthTable {
 
   // ---- Queries
   /** True if this node is much slower than its peers, or its disk or datastore has failed. */
-  get isSick(): boolean {
+  get isUnhealthy(): boolean {
     return this.report.fault !== undefined || this.hasBadNetwork;
   }
   isReachable(peer: number): boolean {
@@ -160,7 +160,7 @@ export class HealthTable {
       isSilent: peer !== self && this.contacts.isSilent(peer, now),
       report: peer === self ? this.#makeReport() : this.#row(peer).report,
       isMisdirected: this.isMisdirected(peer),
-      isSuspect: peer === self ? this.isSick : this.isOnProbation(peer),
+      isSuspect: peer === self ? this.isUnhealthy : this.isOnProbation(peer),
       isUnstable: pace.remote.has(peer) && this.#isUnstable(peer),
     });
     const groups = [[self, ...this.#members], [...pace.remote]];
@@ -245,7 +245,7 @@ export class HealthTable {
     // The workers of one machine fail together, but only one of them shares each log.
     const all = [...node.pace.neighbors.difference(node.pace.remote)];
     const isBetter = (peer: number) => ends.has(node.idOf(peer)) && endsOf(this.#reportOf(peer)).size < ends.size;
-    // Two sick followers of five don't make their primary sick.
+    // Two unhealthy followers of five don't make their primary unhealthy.
     return 2 * all.filter(isBetter).length > Math.max(2, all.length - 1);
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Tells sickness from load. Load makes a process or a link work, and requests wait behind that work. Sickness makes
+ * Tells a fault from load. Load makes a process or a link work, and requests wait behind that work. A fault makes
  * them wait while nothing works. So the checks count only the part of a delay that work doesn't explain.
  */
 import { assert } from "../../lib/assert.ts";

@@ -16,7 +16,7 @@ export interface Observation {
   /** Undefined for a node of an earlier version. */
   readonly report: Omit<HealthReport, "speed" | "rate" | "isBusy"> | undefined;
   readonly isMisdirected: boolean;
-  /** True if the node is sick, or has failed recently. */
+  /** True if the node is unhealthy, or has failed recently. */
   readonly isSuspect: boolean;
   /** True for a node of another datacenter with which the observer keeps losing contact. */
   readonly isUnstable: boolean;

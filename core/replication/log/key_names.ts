@@ -4,7 +4,7 @@ import type { KeyPage } from "../../effects/replica_datastore.ts";
 /** Access to the names of this node's keys. Two replicas use it to find out which keys one of them is missing. */
 export interface KeyNames {
   /**
-   * Returns about `count` more keys of a replica set. The cursor is undefined at the start and at the end of a scan.
+   * Returns about `count` more keys of a shard. The cursor is undefined at the start and at the end of a scan.
    */
   scan(replicaSet: number, cursor: string | undefined, count: number): KeyPage | Promise<KeyPage>;
   /** A read that replies with the integer 1 if the key exists. */

@@ -96,7 +96,7 @@ export interface LogPeersParts {
   /** Undefined while there are no logs. */
   runningLogs(): PeerListener | undefined;
   /** Undefined if the protocol has no messages. */
-  streams(): { opened(peer: number): void; receive(peer: number, packet: Packet): void } | undefined;
+  delivery(): { opened(peer: number): void; receive(peer: number, packet: Packet): void } | undefined;
 }
 
 /** A peer that is up for this long without an announcement is assumed to run C Dynomite or an older version. */
@@ -329,8 +329,8 @@ export class LogPeers {
    * Reconnects to peers of older versions, to make their primaries send their statuses again. This node dropped the
    * statuses that arrived before its logs had started. Two kinds of peers resend them only on a new connection:
    * - a peer in another datacenter that has `ProtocolLevel.First`;
-   * - a peer in this datacenter with a level below `Announced`, for ranges of which this node has no replica. `leaders`
-   *   has the peers that may be the primary of such a range.
+   * - a peer in this datacenter with a level below `Announced`, for shards of which this node has no replica. `leaders`
+   *   has the peers that may be the primary of such a shard.
    */
   askForStatuses(leaders: ReadonlySet<number>): void {
     for (const node of this.#nodes) {
@@ -357,7 +357,7 @@ export class LogPeers {
 
   /** Returns the handlers for the events and messages of a peer's link. */
   observe(peer: number): PeerObserver {
-    const { runningLogs, onAnnouncement, onHandshake, reports, streams, links, state } = this.#parts;
+    const { runningLogs, onAnnouncement, onHandshake, reports, delivery, links, state } = this.#parts;
     const announced = (announcement: Announcement) => {
       this.#announcements.set(peer, announcement);
       onAnnouncement(announcement);
@@ -367,7 +367,7 @@ export class LogPeers {
         this.#refusing.delete(peer);
         reports.forget(peer);
         runningLogs()?.input.opened(peer, isInbound);
-        streams()?.opened(peer);
+        delivery()?.opened(peer);
         state?.opened(peer);
       },
       refused: () => {
@@ -383,8 +383,8 @@ export class LogPeers {
       },
       heard: (message) => {
         if (message.type === "heartbeat") runningLogs()?.input.onHeartbeat(peer, message);
-        else if (message.type === "packet") streams()?.receive(peer, message.packet);
-        else if (message.type === "causes") links.addCauses(peer, message.causes);
+        else if (message.type === "packet") delivery()?.receive(peer, message.packet);
+        else if (message.type === "dependencies") links.addDependencies(peer, message.dependencies);
         else if (message.type === "pause") runningLogs()?.input.onPause(peer, Math.min(message.ms, PAUSE_MS_MAX));
         else if (message.type === "misdirected") this.#onMisdirected(message.location);
         else if (message.type === "progress") reports.receive(peer, message);

@@ -2,7 +2,7 @@
  * Determines what a cluster may lose if it continues without a member. Every removal and replacement calls `findLoss`,
  * and needs an operator's consent if there is a loss.
  *
- * The rule is the same as in an election. Each acknowledged write is on a majority of its range's replicas, so nothing
+ * The rule is the same as in an election. Each acknowledged write is on a majority of its shard's replicas, so nothing
  * is lost if every majority includes a replica that is up and has a vote.
  */
 import { majority } from "../../pipeline/consistency.ts";
@@ -14,9 +14,9 @@ import type { Announcement } from "../cluster/announcement.ts";
 import { type ClusterConfig, Phase } from "../cluster/cluster_config.ts";
 
 export interface Loss {
-  /** "keys" if a range has no complete replica on any running node of any datacenter. */
+  /** "keys" if a shard has no complete replica on any running node of any datacenter. */
   readonly what: "keys" | "acknowledged writes";
-  /** The other replicas of the affected ranges that are down. `withoutVote` has those that are up but can't vote. */
+  /** The other replicas of the affected shards that are down. `withoutVote` has those that are up but can't vote. */
   readonly down: readonly TopologyNode[];
   readonly withoutVote: readonly TopologyNode[];
 }
@@ -54,7 +54,7 @@ export function hasKeys({ config, announcementOf }: LossView, node: TopologyNode
     (config.phase === Phase.None || announcementOf(node)!.hasAllKeys !== false);
 }
 
-/** For each range, its replicas in each datacenter. */
+/** For each shard, its replicas in each datacenter. */
 export const replicasByRange: (topology: Topology) => readonly (readonly TopologyNode[])[][] = memoized(
   ({ nodes, replicaSets }: Topology) => {
     const groupsOf = ({ local, remote }: ReplicaSet) => [local, ...remote].filter(({ length }) => length > 0);

@@ -29,7 +29,7 @@ export interface MembershipView {
   readonly desired: Topology;
   /** With gossip, a starting node may not know all peers, so a running node is removed only if it asks to leave. */
   readonly hasGossip: boolean;
-  /** The automatic groups to form when a single range is split. */
+  /** The automatic groups to form when a single shard is split. */
   readonly learned?: AutomaticGroups | undefined;
   /** True if the cluster version allows `Feature.PartialRegrouping`. */
   readonly regroupsPartially?: boolean;

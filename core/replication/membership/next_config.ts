@@ -3,14 +3,14 @@
  * seeds or gossip describe.
  *
  *     ring A             requests use ring A, regardless of the seeds
- *     ring A, next B     the new owners are learners: they receive a full resync of their ranges, and every write
+ *     ring A, next B     the new owners are learners: they receive a full resync of their shards, and every write
  *     ring B             once all learners have caught up; the former owners then delete the keys that moved
  *
  * So every voter of a new replication log has all its keys. A new datacenter learns from the first one in the same way.
- * A step replaces only the logs of the ranges that it changes, and needs all replicas of those ranges.
+ * A step replaces only the logs of the shards that it changes, and needs all replicas of those shards.
  *
  * A member that is down and not in the desired ring is *gone*. Its replicas are excluded while other nodes take over
- * its ranges. This is automatic if each of its ranges still has a majority. Otherwise an operator must force-remove the
+ * its shards. This is automatic if each of its shards still has a majority. Otherwise an operator must force-remove the
  * member, and accept data loss if an acknowledged write may exist only on nodes that are gone (loss.ts).
  */
 import { assert } from "../../lib/assert.ts";
@@ -95,7 +95,7 @@ function findStep(view: MembershipView): ChangePlan | BlockedReason | undefined 
     const isOutdated = !learners.every(isWanted) || leavers.some(isWanted) || mustCancelRegrouping(view) ||
       groupRequests(view).some(({ group }) => group.name === config.groups?.moving?.name);
     // The desired ring or groups have changed again, so cancel the move. That is impossible if nodes were excluded from
-    // their replica sets for this move: they have missed writes since, so the old ring can't be used again.
+    // their shards for this move: they have missed writes since, so the old ring can't be used again.
     if (isOutdated && config.excluded === undefined) return planOf(view, nextConfigWith(config, config.ring));
     const absent = learners.filter((node) => announcementOf(node) === undefined);
     if (absent.some((node) => !isWanted(node))) return planWithout(view, absent.filter((node) => !isWanted(node)));
@@ -106,7 +106,7 @@ function findStep(view: MembershipView): ChangePlan | BlockedReason | undefined 
       ? undefined
       : planOf(view, nextConfigWith({ ...config, groups: settled(config.groups, true) }, config.next));
   }
-  // Moving a range would leave behind the keys that scripts wrote on non-owners (keyspace.ts).
+  // Moving a shard would leave behind the keys that scripts wrote on non-owners (keyspace.ts).
   const holder = members.find((node) =>
     hasToMove(announcementOf(node)?.keyspace, announcementOf(topology.local)?.keyspace)
   );
@@ -143,7 +143,9 @@ function groupRequests({ config, nodes }: MembershipView): readonly GroupRequest
     .filter((request) => !isGranted(config.groups, request));
 }
 
-/** Plans the first step of changing the automatic groups. No operator waits for it, so it is never reported as blocked. */
+/**
+ * Plans the first step of changing the automatic groups. No operator waits for it, so it is never reported as blocked.
+ */
 function planRegrouping(view: MembershipView): ChangePlan | undefined {
   const { config } = view;
   const nextAutomatic = wantedGroups(view);
@@ -168,8 +170,8 @@ function canAllRegroup({ topology, desired, announcementOf }: MembershipView): b
   return [...topology.voters, ...desired.owners].every((node) => announcementOf(node)?.regrouping !== undefined);
 }
 /**
- * A single range needs no automatic groups, and there they change without a move. So the step that begins to split it
- * forms the learned groups, and the step that returns to a single range dissolves all of them.
+ * A single shard needs no automatic groups, and there they change without a move. So the step that begins to split it
+ * forms the learned groups, and the step that returns to a single shard dissolves all of them.
  */
 function withGroupsForRanges(view: MembershipView, next: ClusterConfig): ClusterConfig {
   const { config, learned = NO_GROUPS } = view;
@@ -247,11 +249,11 @@ export function changingFor(
   return isQuorum(next, () => true) ? changing : undefined;
 }
 
-/** How a step affects the ranges of the current configuration. */
+/** How a step affects the shards of the current configuration. */
 interface Impact {
-  /** The replicas of the ranges that the step changes. */
+  /** The replicas of the shards that the step changes. */
   readonly replicas: readonly TopologyNode[];
-  /** The ids of the logs of the unchanged ranges. */
+  /** The ids of the logs of the unchanged shards. */
   readonly kept: readonly number[];
   readonly hasNewOwners: boolean;
 }
@@ -362,7 +364,7 @@ function planWithout(view: MembershipView, gone: readonly TopologyNode[]): Chang
   if (next.length === 0) {
     return planOf(view, nextConfigWith(config, ringOf(desired.owners.filter(announcementOf))), gone, true);
   }
-  // A datacenter that has lost a range is resynced in full from another datacenter.
+  // A datacenter that has lost a shard is resynced in full from another datacenter.
   const isExcluded = (node: RingNode) =>
     !remains(node) || includesPlace(config.excluded, node) || (intact.size > 0 && damaged.has(node.datacenter));
   return planOf(view, moveTo(view, next, config.ring.filter(isExcluded)), gone, isForced);

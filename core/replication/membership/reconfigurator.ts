@@ -178,7 +178,7 @@ export class Reconfigurator {
    */
   awaited: string | undefined;
   /**
-   * During bootstrap: true if this node started empty, and may be joining an existing cluster. The keys of its ranges
+   * During bootstrap: true if this node started empty, and may be joining an existing cluster. The keys of its shards
    * may then still be on a peer.
    */
   mayBeJoining = false;
@@ -204,7 +204,10 @@ export class Reconfigurator {
   #contactedAt = Infinity;
   #resumeBy = -Infinity;
   #reportAt = Infinity;
-  /** The nodes that have long kept a step of the pending change from beginning. While they are sick, they get no attempt. */
+  /**
+   * The nodes that have long kept a step of the pending change from beginning. While they are unhealthy, they get no
+   * attempt.
+   */
   #blockers: readonly string[] = [];
   #cancelCheck: (() => void) | undefined;
   #isClosed = false;
@@ -482,7 +485,7 @@ export class Reconfigurator {
     const { clock, logger, peers } = this.#parts;
     const next = planLeaderless(view) ??
       (isAgreed(view.config) ? planNext(view) : planStart(view) ?? whyStartIsBlocked(view));
-    const step = next === undefined || next instanceof BlockedReason ? next : this.#findSick(view, next) ?? next;
+    const step = next === undefined || next instanceof BlockedReason ? next : this.#findUnhealthy(view, next) ?? next;
     const late = view.topology.nodes.filter((node) => this.#state.failures.late.includes(identityOf(node)));
     const delay = step !== undefined && late.length > 0
       ? new BlockedReason(late, "wasn't ready in time; retrying")
@@ -509,8 +512,14 @@ export class Reconfigurator {
     const faults = this.version.allows(Feature.HealthyLeader) ? this.#parts.faults() : undefined;
     return isLeader(view, (node) => faults?.get(addressOf(node))?.kind === "slow-process");
   }
-  /** Each attempt pauses clients until all participants are ready. A sick one that is being removed gets its chances. */
-  #findSick({ topology, desired }: MembershipView, { participants, isForced }: ChangePlan): BlockedReason | undefined {
+  /**
+   * Each attempt pauses clients until all participants are ready. An unhealthy one that is being removed gets its
+   * chances.
+   */
+  #findUnhealthy(
+    { topology, desired }: MembershipView,
+    { participants, isForced }: ChangePlan,
+  ): BlockedReason | undefined {
     if (isForced) return undefined;
     const faults = this.#parts.faults();
     for (const node of topology.nodes) {

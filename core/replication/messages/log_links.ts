@@ -31,8 +31,8 @@ import {
   writeValueMessage,
 } from "./message_codec.ts";
 import type { Heartbeat, Message, NodeMessage, Progress } from "./messages.ts";
-import { Causes } from "./causes.ts";
-import type { Cause, Packet } from "./packets.ts";
+import { Dependencies } from "./dependencies.ts";
+import type { Dependency, Packet } from "./packets.ts";
 import { StagedValues, type StagedValuesParts, type Staging } from "./staged_values.ts";
 import { SteppedReplies, type SteppedRepliesParts } from "./stepped_replies.ts";
 import type { CutMessage, ValueBytes } from "./value_cuts.ts";
@@ -160,8 +160,8 @@ class PeerState {
   /** True if a message was written to the peer in this tick. */
   isWritten = false;
   heardAt = -Infinity;
-  /** The `Causes.version` that the current connection has carried. */
-  causesVersion = 0;
+  /** The `Dependencies.version` that the current connection has carried. */
+  dependenciesVersion = 0;
   /** The `LogLinks.setPreamble` that the current connection has carried. */
   preamble: string | undefined;
   /** The last announcement that was sent after the handshake of the current connection. */
@@ -176,7 +176,7 @@ class PeerState {
 }
 
 export class LogLinks implements RunningLogsLinks, Flushable {
-  readonly causes: Causes = new Causes();
+  readonly dependencies: Dependencies = new Dependencies();
   readonly staged: StagedValues;
   readonly stepped: SteppedReplies;
   readonly #parts: LogLinksParts;
@@ -283,7 +283,7 @@ export class LogLinks implements RunningLogsLinks, Flushable {
       this.#written.push(peer);
     }
     this.scheduleFlush();
-    if (peer.causesVersion !== this.causes.version) this.#writeCauses(peer, link);
+    if (peer.dependenciesVersion !== this.dependencies.version) this.#writeDependencies(peer, link);
     if (peer.preamble !== this.#preamble) {
       writeNodeMessage({ type: "state", text: peer.preamble = this.#preamble! }, link.payload);
     }
@@ -295,16 +295,19 @@ export class LogLinks implements RunningLogsLinks, Flushable {
     for (const peer of this.#peers) this.#use(peer);
   }
   /** Other datacenters order their messages themselves. */
-  #writeCauses(peer: PeerState, link: PeerLink): void {
+  #writeDependencies(peer: PeerState, link: PeerLink): void {
     if (!peer.isRemote) {
-      writeNodeMessage({ type: "causes", causes: this.causes.since(peer.causesVersion) }, link.payload);
+      writeNodeMessage(
+        { type: "dependencies", dependencies: this.dependencies.since(peer.dependenciesVersion) },
+        link.payload,
+      );
     }
-    peer.causesVersion = this.causes.version;
+    peer.dependenciesVersion = this.dependencies.version;
   }
-  addCauses(peer: number, causes: readonly Cause[]): void {
-    if (!this.#peers[peer]!.isRemote) { for (const cause of causes) this.causes.add(cause); }
+  addDependencies(peer: number, dependencies: readonly Dependency[]): void {
+    if (!this.#peers[peer]!.isRemote) { for (const dependency of dependencies) this.dependencies.add(dependency); }
   }
-  shareCauses(): void {
+  shareDependencies(): void {
     for (const peer of this.#peers) if (!peer.isRemote) this.#use(peer);
   }
   sendPacket(peer: number, packet: Packet): void {
@@ -395,7 +398,7 @@ export class LogLinks implements RunningLogsLinks, Flushable {
   }
   opened(peer: number): void {
     this.#peers[peer]!.announced = undefined;
-    this.#peers[peer]!.causesVersion = 0;
+    this.#peers[peer]!.dependenciesVersion = 0;
     this.#peers[peer]!.preamble = undefined;
     this.staged.opened(peer);
     this.stepped.opened(peer);

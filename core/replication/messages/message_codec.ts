@@ -1,11 +1,11 @@
 /**
  * The wire format of replication messages; messages.ts documents their fields. A payload holds everything that a node
- * sends to one peer in a tick (one turn of the event loop), for any number of replica sets:
+ * sends to one peer in a tick (one turn of the event loop), for any number of shards:
  *
  *     payload      message message ...
- *     message      length of the rest (4 bytes) | replica set id (6 bytes) | type | fields
+ *     message      length of the rest (4 bytes) | shard id (6 bytes) | type | fields
  *
- * Most messages belong to the replication log of one replica set, and carry its id. Messages that concern the node as a
+ * Most messages belong to the replication log of one shard, and carry its id. Messages that concern the node as a
  * whole, such as heartbeats, carry the id 0 and have their own list of types.
  *
  * Newer versions can append fields and types, because readers skip trailing fields and messages of unknown types.
@@ -63,13 +63,13 @@ import {
   type Speed,
   type ValueTime,
 } from "./messages.ts";
-import { causes, packet } from "./packets.ts";
+import { dependencies, packet } from "./packets.ts";
 import { type CutMessage, CuttingWriter, type ValueBytes } from "./value_cuts.ts";
 import { type ValueMessage, valueMessage } from "./value_messages.ts";
 
 const LENGTH_BYTES = 4;
 const REPLICA_SET_BYTES = 6;
-/** The replica set id of messages that concern the node as a whole. Real ids are positive, and below 2 ** 48. */
+/** The shard id of messages that concern the node as a whole. Real ids are positive, and below 2 ** 48. */
 const NO_REPLICA_SET = 0;
 
 const outcome = union<Outcome>({
@@ -141,7 +141,7 @@ const nodeMessage: UnionCodec<WrittenNodeMessage> = union<WrittenNodeMessage>({
   abridged: { repeats: list(integer), value: announcement },
   misdirected: { location: latin1 },
   packet: { packet },
-  causes: { causes },
+  dependencies: { dependencies },
   value: { message: valueMessage },
   state: { text },
 });
@@ -173,7 +173,7 @@ const attempt = {
 };
 
 /**
- * The messages that concern one replica set. Add new types only at the end, because a message's type on the wire is its
+ * The messages that concern one shard. Add new types only at the end, because a message's type on the wire is its
  * index in this list.
  */
 const message: UnionCodec<WrittenMessage> = union<WrittenMessage>({

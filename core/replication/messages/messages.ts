@@ -1,5 +1,5 @@
 /**
- * The messages of the replication protocol. A replica set consists of the replicas of one key range, one per rack,
+ * The messages of the replication protocol. A shard has the replicas of some keys, one per rack,
  * which share a replication log. A replica's number is its index in `LogReplicaSet.replicas`, and is the same on all
  * nodes of the datacenter. An epoch is the term of one primary: *full* if a majority elected it, and otherwise
  * *degraded*.
@@ -18,7 +18,7 @@ import type { ReplicaLag } from "../../frontend/node_view.ts";
 import type { Abridged } from "../cluster/abridged.ts";
 import type { Announcement } from "../cluster/announcement.ts";
 import type { Flush, TimesPart } from "./times_parts.ts";
-import type { Cause, Packet } from "./packets.ts";
+import type { Dependency, Packet } from "./packets.ts";
 
 /** What a replica reports about its log in an election. */
 export interface LogSummary {
@@ -36,8 +36,8 @@ export interface LogSummary {
    */
   readonly acknowledged: number | undefined;
   /**
-   * True if the replica should not be the primary, because it is sick, its clock is skewed or its datastore is full.
-   * Undefined means false.
+   * True if the replica should not be the primary, because it is unhealthy, its clock is skewed or its datastore is
+   * full. Undefined means false.
    */
   readonly isUnfit: boolean | undefined;
   /** True if the replica's data is exactly the result of its log. Older versions don't send it. */
@@ -96,7 +96,7 @@ export interface ClockReading {
 }
 
 /**
- * Sent by every node to its peers in the datacenter, up to ten times a second. It concerns the node, not a replica set.
+ * Sent by every node to its peers in the datacenter, up to ten times a second. It concerns the node, not a shard.
  */
 export interface Heartbeat {
   readonly type: "heartbeat";
@@ -169,23 +169,23 @@ export interface FollowerLag extends ReplicaLag {
   readonly replica: number;
 }
 
-/** A replica set that has a lagging follower, or no quorum. */
+/** A shard that has a lagging follower, or no quorum. */
 export interface ReplicaSetProgress {
-  /** The id of the replica set. */
+  /** The id of the shard. */
   readonly replicaSet: number;
   readonly isDegraded: boolean;
   readonly followers: readonly FollowerLag[];
 }
 
-/** Sent by a node to all peers: the replication lag in the replica sets of which it is the primary. */
+/** Sent by a node to all peers: the replication lag in the shards of which it is the primary. */
 export interface Progress {
   readonly type: "progress";
-  /** The ids of the replica sets that the sender leads; undefined if unchanged since the last message. */
+  /** The ids of the shards that the sender leads; undefined if unchanged since the last message. */
   readonly led: readonly number[] | undefined;
-  /** The sender's replica sets that have a lagging follower, or no quorum. */
+  /** The sender's shards that have a lagging follower, or no quorum. */
   readonly replicaSets: readonly ReplicaSetProgress[];
 }
-/** Messages about the sender, not a replica set. */
+/** Messages about the sender, not a shard. */
 export type NodeMessage =
   | Heartbeat
   | Progress
@@ -199,12 +199,12 @@ export type NodeMessage =
   | { readonly type: "leave" }
   /** The receiver's link to the node at `location` has reached the sender instead. */
   | { readonly type: "misdirected"; readonly location: string }
-  /** A part of a stream of published messages. */
+  /** Published messages, and their acknowledgements. */
   | { readonly type: "packet"; readonly packet: Packet }
   /** About the cluster's settings, users and definitions (node/settings/state_calls.ts). */
   | { readonly type: "state"; readonly text: string }
-  /** Published messages that precede whatever follows on this link (messages/causes.ts). */
-  | { readonly type: "causes"; readonly causes: readonly Cause[] };
+  /** Published messages that precede whatever follows on this link (messages/dependencies.ts). */
+  | { readonly type: "dependencies"; readonly dependencies: readonly Dependency[] };
 
 /** A command that was cut out of an `appendOwn`: its offset in `rest`, its request number and its length. */
 export interface Gap {
@@ -214,9 +214,11 @@ export interface Gap {
 }
 
 /**
- * Messages about one replica set. Statuses, requests and replies involve all nodes; the other messages only replicas.
+ * Messages about one shard. Statuses, requests and replies involve all nodes; the other messages only replicas.
  */
-/** The overwrite or deletion on which a value is based (replica/datacenters/resync_times.ts). All 0 if none is known. */
+/**
+ * The overwrite or deletion on which a value is based (replica/datacenters/resync_times.ts). All 0 if none is known.
+ */
 export interface ValueTime extends EntryId {
   readonly timestamp: number;
   /** Unless 0, the log has forgotten entries that may have overwritten the key until this timestamp. */
@@ -235,8 +237,8 @@ export type Message =
     /** Undefined if the sender isn't the primary. */
     readonly primary: PrimaryStatus | undefined;
     /**
-     * True if the replica should not be the primary, because it is sick, its clock is skewed or its datastore is full.
-     * Undefined means false.
+     * True if the replica should not be the primary, because it is unhealthy, its clock is skewed or its datastore is
+     * full. Undefined means false.
      */
     readonly isUnfit: boolean | undefined;
     /**
@@ -490,7 +492,7 @@ export type Message =
   | {
     readonly type: "pull";
     /**
-     * The sender's epoch. Together with `number` it identifies the stream of entries, and is echoed in the responses.
+     * The sender's epoch. Together with `number` it identifies the shipment of entries, and is echoed in the responses.
      */
     readonly epoch: number;
     readonly number: number;

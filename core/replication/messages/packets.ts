@@ -3,11 +3,11 @@ import type { EntryId } from "../../effects/effect.ts";
 import { entryId } from "../../effects/log_codec.ts";
 import { byteString, type Codec, flag, integer, list, optional, struct, union } from "../../lib/binary_codec.ts";
 
-/** A message that later ones must follow: an entry of a log, or a record of a stream, whose `epoch` is 0. */
-export interface Cause extends EntryId {
-  /** The id of the log, or the process that sends the stream. */
+/** A message that later ones must follow: an entry of a log, or a record of an outbox, whose `epoch` is 0. */
+export interface Dependency extends EntryId {
+  /** The id of the log, or the process that sends the record. */
   readonly source: number;
-  /** The process that receives the stream; `ALL_NODES` for a log. */
+  /** The process that receives the record; `ALL_NODES` for a log. */
   readonly receiver: number;
 }
 export const ALL_NODES = 0;
@@ -16,12 +16,12 @@ export const ALL_NODES = 0;
 export const Loss = { KeyspaceEvents: 0, Any: 1 } as const;
 export type Loss = typeof Loss[keyof typeof Loss];
 
-/** The unit that a stream numbers and resends. */
-export type StreamRecord =
+/** The unit that an outbox numbers and resends. */
+export type DeliveryRecord =
   /** `ageMs`: how long ago it was published. */
   | { readonly type: "message"; readonly frame: Uint8Array; ageMs: number }
   /** The following messages wait for these. */
-  | { readonly type: "barrier"; readonly causes: readonly Cause[] }
+  | { readonly type: "barrier"; readonly dependencies: readonly Dependency[] }
   /** A node hasn't confirmed the sender's subscriptions, so none should rely on them for a while. */
   | { readonly type: "wantsAll" }
   /** Asks for `drained`, once all messages that the receiver has sent are delivered. */
@@ -56,7 +56,7 @@ export type StreamRecord =
   | LogSession & {
     readonly type: "entry";
     readonly id: EntryId;
-    readonly causes: readonly Cause[];
+    readonly dependencies: readonly Dependency[];
     readonly frames: readonly Uint8Array[];
   }
   /** All messages of `version` have been sent. With `isCaughtUp`, so have all that remain of earlier epochs. */
@@ -68,7 +68,7 @@ export type StreamRecord =
     /** A former primary may not have sent its server's last keyspace events. */
     readonly lacksEvents: boolean;
   };
-export type RecordOf<Type extends StreamRecord["type"]> = StreamRecord & { readonly type: Type };
+export type RecordOf<Type extends DeliveryRecord["type"]> = DeliveryRecord & { readonly type: Type };
 
 interface LogSession {
   readonly log: number;
@@ -82,16 +82,16 @@ export interface Batch {
   readonly lost: { readonly number: number; readonly ageMs: number } | undefined;
   /** The number of the record before the first one. */
   readonly after: number;
-  readonly records: readonly StreamRecord[];
+  readonly records: readonly DeliveryRecord[];
   /** Nonzero if the batch tests a route. */
   readonly probe: number;
 }
 
 export interface Ack {
-  /** The sender of the stream. */
+  /** The sender of the records. */
   readonly process: number;
   readonly received: number;
-  /** No message up to this number still waits for its causes. */
+  /** No message up to this number still waits for its dependencies. */
   readonly delivered: number;
   /** Pairs of a message's number and its receivers, where those aren't 1. */
   readonly counts: readonly number[];
@@ -107,12 +107,12 @@ export interface Packet {
   readonly ack: Ack | undefined;
 }
 
-export const causes: Codec<readonly Cause[]> = list(
-  struct<Cause>({ source: integer, receiver: integer, epoch: integer, position: integer }),
+export const dependencies: Codec<readonly Dependency[]> = list(
+  struct<Dependency>({ source: integer, receiver: integer, epoch: integer, position: integer }),
 );
 
 const session = { log: integer, session: integer };
-const record = union<StreamRecord>({
+const record = union<DeliveryRecord>({
   message: () => ({
     write({ frame, ageMs }, out) {
       byteString.write(frame, out);
@@ -120,7 +120,7 @@ const record = union<StreamRecord>({
     },
     read: (input) => ({ type: "message", frame: byteString.read(input), ageMs: integer.read(input) }),
   }),
-  barrier: { causes },
+  barrier: { dependencies },
   wantsAll: {},
   drain: { id: integer },
   drained: { id: integer },
@@ -130,7 +130,7 @@ const record = union<StreamRecord>({
   lacking: { ...session, version: list(entryId) },
   recall: { ...session, cursor: list(entryId), version: list(entryId) },
   unfollow: session,
-  entry: { ...session, id: entryId, causes, frames: list(byteString) },
+  entry: { ...session, id: entryId, dependencies, frames: list(byteString) },
   progress: { ...session, version: list(entryId), isCaughtUp: flag, isFinal: flag, lacksEvents: flag },
 });
 

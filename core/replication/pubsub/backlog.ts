@@ -1,12 +1,12 @@
 /**
- * The recent messages of one replication log. Every replica keeps them, so that it can continue to feed subscribers if
+ * The recent messages of one replication log. Every replica keeps them, so that it can continue to serve subscribers if
  * it becomes the primary. They outlast their entries, which one large value can push out of the log.
  */
 import type { EntryId } from "../../effects/effect.ts";
 import { assert } from "../../lib/assert.ts";
 import { Deque } from "../../lib/deque.ts";
 import { VersionVector } from "../log/version_vector.ts";
-import type { Cause } from "../messages/packets.ts";
+import type { Dependency } from "../messages/packets.ts";
 
 const KEEP_MS = 30_000;
 /** Messages that a failover or a burst may still need can use this many times the usual memory. */
@@ -20,7 +20,7 @@ export interface Logged {
   readonly position: number;
   readonly id: EntryId;
   readonly isRepliedEarly: boolean;
-  readonly causes: readonly Cause[];
+  readonly dependencies: readonly Dependency[];
   readonly frames: readonly Uint8Array[];
   readonly bytes: number;
   /** When they were published, and when this replica got them. Monotonic ms. */

@@ -1,19 +1,19 @@
-/** Waits for the messages that no cause names (coordinator/unlogged_messages.ts). */
+/** Waits for the messages that no dependency names (coordinator/unlogged_messages.ts). */
 import { type Clock, within } from "../../system/clock.ts";
 import type { Outbox } from "./outbox.ts";
-import type { StreamNode } from "./stream_node.ts";
+import type { DeliveryNode } from "./delivery_node.ts";
 
 /** In units of `primary_timeout`. A node that takes longer has failed, since it waits for others only half as long. */
 const ANSWER_TIMEOUTS = 4;
 
 export class Drains {
-  readonly #node: StreamNode;
+  readonly #node: DeliveryNode;
   readonly #clock: Pick<Clock, "after">;
   readonly #outboxes: ReadonlyMap<number, Outbox>;
   readonly #asked = new Map<number, () => void>();
   #count = 0;
 
-  constructor(node: StreamNode, clock: Pick<Clock, "after">, outboxes: ReadonlyMap<number, Outbox>) {
+  constructor(node: DeliveryNode, clock: Pick<Clock, "after">, outboxes: ReadonlyMap<number, Outbox>) {
     this.#node = node;
     this.#clock = clock;
     this.#outboxes = outboxes;

@@ -1,5 +1,5 @@
 /**
- * One log as a node with subscribers follows it. The node polls the replicas until the primary offers a feed, and
+ * One log as a node with subscribers follows it. The node polls the replicas until the primary offers a tail, and
  * presents its cursor. So any later primary continues exactly where the last one stopped (log_source.ts).
  */
 import type { EntryId } from "../../effects/effect.ts";
@@ -7,14 +7,14 @@ import { assert } from "../../lib/assert.ts";
 import { Deque } from "../../lib/deque.ts";
 import { datacenterOf } from "../cluster/epochs.ts";
 import { VersionVector } from "../log/version_vector.ts";
-import { isAfter } from "../messages/causes.ts";
+import { isAfter } from "../messages/dependencies.ts";
 import { Lane, type Lanes } from "./lanes.ts";
 import { bytesOf, Loss, OVERHEAD_BYTES, type RecordOf } from "../messages/packets.ts";
-import { type StreamNode, TICK_MS } from "./stream_node.ts";
+import { type DeliveryNode, TICK_MS } from "./delivery_node.ts";
 
 const POLL_MS = 100;
 
-export interface FollowingNode extends StreamNode {
+export interface FollowingNode extends DeliveryNode {
   readonly lanes: Lanes;
   readonly listenedMs: number;
   /** For how long the messages of logs have been expected from their primaries. */
@@ -23,7 +23,7 @@ export interface FollowingNode extends StreamNode {
   lose(loss: Loss, reason: string): void;
 }
 
-interface Feeder {
+interface Sender {
   readonly peer: number;
   readonly epoch: number;
   readonly isDegraded: boolean;
@@ -33,7 +33,7 @@ interface Feeder {
   doubtedMs: number;
 }
 
-function isFeeding({ state }: Feeder): boolean {
+function isSending({ state }: Sender): boolean {
   return state === "catchingUp" || state === "current";
 }
 
@@ -43,11 +43,11 @@ export class FollowedLog extends Lane {
   readonly #id: number;
   readonly #node: FollowingNode;
   #replicas: readonly number[] = [];
-  #feeder: Feeder | undefined;
+  #sender: Sender | undefined;
   #unpolledMs = Infinity;
   /** The replicas that were asked in vain since the last progress. */
   readonly #asked = new Set<number>();
-  /** The entries whose messages have arrived. Undefined until the first feed has begun. */
+  /** The entries whose messages have arrived. Undefined until the first tail has begun. */
   #cursor: VersionVector | undefined;
   readonly #delivered = new VersionVector();
   /** The entries of earlier epochs have been delivered, or were discarded. */
@@ -55,7 +55,7 @@ export class FollowedLog extends Lane {
   /** What `#settledEpoch` will be when the waiting steps have run, and the entries among those steps. */
   #arrivedEpoch = 0;
   readonly #waiting = new Deque<EntryId>();
-  /** The last epoch without a majority whose own messages have arrived; 0 once a later feed has caught up. */
+  /** The last epoch without a majority whose own messages have arrived; 0 once a later tail has caught up. */
   #minorityEpoch = 0;
 
   /** `isNew` is true if a ring change has begun the log while the node was listening, so that it needs all messages. */
@@ -72,14 +72,14 @@ export class FollowedLog extends Lane {
     return this.#settledEpoch === Infinity;
   }
   get isPaused(): boolean {
-    return this.#feeder !== undefined && this.#node.cluster.isPaused(this.#feeder.peer);
+    return this.#sender !== undefined && this.#node.cluster.isPaused(this.#sender.peer);
   }
   hasDelivered(id: EntryId): boolean {
     return id.epoch < this.#settledEpoch || this.#delivered.has(id) || this.#hasPassedDiscarded(id);
   }
   /**
    * True if a failover has discarded the entry, and all before it have been delivered. Waiting for the next primary's
-   * entries too could close a circle: their causes may be the messages that wait for the discarded one.
+   * entries too could close a circle: their dependencies may be the messages that wait for the discarded one.
    */
   #hasPassedDiscarded(id: EntryId): boolean {
     const next = this.#waiting.at(0);
@@ -88,30 +88,30 @@ export class FollowedLog extends Lane {
   }
 
   tick(): void {
-    const [node, feeder] = [this.#node, this.#feeder];
+    const [node, sender] = [this.#node, this.#sender];
     const known = node.cluster.findLog(this.#id);
     if (known === undefined) this.endedMs += TICK_MS;
     else this.#replicas = known.replicas;
     this.#unpolledMs += TICK_MS;
-    if (feeder !== undefined) {
-      const isPrimary = feeder.peer === known?.primary && feeder.epoch === known.epoch && !feeder.isDegraded;
-      if (feeder.state === "final" || (isPrimary && isFeeding(feeder))) return void (feeder.doubtedMs = 0);
-      feeder.doubtedMs += TICK_MS;
+    if (sender !== undefined) {
+      const isPrimary = sender.peer === known?.primary && sender.epoch === known.epoch && !sender.isDegraded;
+      if (sender.state === "final" || (isPrimary && isSending(sender))) return void (sender.doubtedMs = 0);
+      sender.doubtedMs += TICK_MS;
     }
     if (this.#unpolledMs < POLL_MS) return;
     this.#unpolledMs = 0;
     for (const peer of this.#replicas) if (node.hasRoom(peer)) node.push(peer, { type: "poll", log: this.#id });
   }
   onOffer(peer: number, { at, epoch, isDegraded }: RecordOf<"offer">): void {
-    const [node, last] = [this.#node, this.#feeder];
+    const [node, last] = [this.#node, this.#sender];
     if (last !== undefined) {
       if (last.state === "final") return;
-      if (last.peer === peer && last.epoch === epoch && isFeeding(last)) return void (last.doubtedMs = 0);
+      if (last.peer === peer && last.epoch === epoch && isSending(last)) return void (last.doubtedMs = 0);
       const isBetter = last.peer === peer || isDegraded === last.isDegraded ? epoch > last.epoch : last.isDegraded;
       if (!isBetter && last.doubtedMs < node.timeoutMs) return;
     }
     const session = node.nextSession();
-    this.#feeder = { peer, epoch, isDegraded, session, state: "asked", doubtedMs: 0 };
+    this.#sender = { peer, epoch, isDegraded, session, state: "asked", doubtedMs: 0 };
     // A delay of the offer makes this earlier, so nothing is missed.
     const since = Math.max(0, Math.floor(at - node.followedMs));
     node.push(peer, {
@@ -126,21 +126,21 @@ export class FollowedLog extends Lane {
   }
   /** To be called when records of the peer were dropped. */
   onGap(peer: number): void {
-    if (this.#feeder?.peer === peer && this.#feeder.state !== "final") this.#feeder = undefined;
+    if (this.#sender?.peer === peer && this.#sender.state !== "final") this.#sender = undefined;
   }
 
-  /** Returns false if the record belongs to an abandoned feed. */
+  /** Returns false if the record belongs to an abandoned tail. */
   receive(record: RecordOf<"entry" | "progress" | "lacking">): boolean {
-    const feeder = this.#feeder;
-    if (feeder?.session !== record.session) return false;
-    feeder.doubtedMs = 0;
-    if (record.type === "entry") this.#onEntry(record, feeder);
-    else if (record.type === "lacking") this.#recall(record.version, feeder);
-    else this.#onProgress(record, feeder);
+    const sender = this.#sender;
+    if (sender?.session !== record.session) return false;
+    sender.doubtedMs = 0;
+    if (record.type === "entry") this.#onEntry(record, sender);
+    else if (record.type === "lacking") this.#recall(record.version, sender);
+    else this.#onProgress(record, sender);
     return true;
   }
   /** Turns to another replica for the messages that the primary lacks. */
-  #recall(version: readonly EntryId[], last: Feeder): void {
+  #recall(version: readonly EntryId[], last: Sender): void {
     const node = this.#node;
     this.#asked.add(last.peer);
     const peer = this.#replicas.find((peer) => !this.#asked.has(peer));
@@ -148,10 +148,10 @@ export class FollowedLog extends Lane {
       return node.lose(Loss.Any, "no replica has the messages that this node missed");
     }
     this.#asked.add(peer);
-    const { session } = this.#feeder = { ...last, peer, session: node.nextSession(), state: "recalling" };
+    const { session } = this.#sender = { ...last, peer, session: node.nextSession(), state: "recalling" };
     node.push(peer, { type: "recall", log: this.#id, session, cursor: this.#cursor?.ids ?? [], version });
   }
-  #onEntry({ id, causes, frames }: RecordOf<"entry">, { epoch, isDegraded }: Feeder): void {
+  #onEntry({ id, dependencies, frames }: RecordOf<"entry">, { epoch, isDegraded }: Sender): void {
     const { lanes, codec, subscribers, cluster, bytesMax } = this.#node;
     if (frames.length > 0) {
       const isConcurrent = this.#minorityEpoch !== 0 && ![epoch, id.epoch].includes(this.#minorityEpoch);
@@ -170,26 +170,26 @@ export class FollowedLog extends Lane {
         if (message !== undefined) subscribers.deliver(message);
       }
     };
-    lanes.add(this, { causes, bytes: Math.min(bytesOf(frames), Math.floor(bytesMax / 4)), run });
+    lanes.add(this, { dependencies, bytes: Math.min(bytesOf(frames), Math.floor(bytesMax / 4)), run });
   }
-  #onProgress({ version, isCaughtUp, isFinal, lacksEvents }: RecordOf<"progress">, feeder: Feeder): void {
+  #onProgress({ version, isCaughtUp, isFinal, lacksEvents }: RecordOf<"progress">, sender: Sender): void {
     this.#asked.clear();
-    if (feeder.state === "recalling") this.#feeder = undefined;
+    if (sender.state === "recalling") this.#sender = undefined;
     if (lacksEvents) this.#node.lose(Loss.KeyspaceEvents, "a former primary may not have sent its last events");
     (this.#cursor ??= new VersionVector()).addAll(version);
-    feeder.state = isFinal ? "final" : isCaughtUp ? "current" : "catchingUp";
-    if (isCaughtUp && feeder.epoch !== this.#minorityEpoch) this.#minorityEpoch = 0;
+    sender.state = isFinal ? "final" : isCaughtUp ? "current" : "catchingUp";
+    if (isCaughtUp && sender.epoch !== this.#minorityEpoch) this.#minorityEpoch = 0;
     // A primary without a majority may lack committed entries.
-    const settles = isCaughtUp && !(feeder.isDegraded && this.#node.cluster.needsQuorum);
+    const settles = isCaughtUp && !(sender.isDegraded && this.#node.cluster.needsQuorum);
     const epoch = this.#arrivedEpoch = isFinal
       ? Infinity
       : settles
-      ? feeder.epoch
-      : Math.min(this.#arrivedEpoch, feeder.epoch);
+      ? sender.epoch
+      : Math.min(this.#arrivedEpoch, sender.epoch);
     const run = () => {
       this.#delivered.addAll(version);
       this.#settledEpoch = epoch;
     };
-    this.#node.lanes.add(this, { causes: [], bytes: OVERHEAD_BYTES, run });
+    this.#node.lanes.add(this, { dependencies: [], bytes: OVERHEAD_BYTES, run });
   }
 }

@@ -1,22 +1,22 @@
-/** The receiving end of one process's stream: takes each record once and in order, and acknowledges it. */
+/** The receiving end of one process's outbox: takes each record once and in order, and acknowledges it. */
 import { assert } from "../../lib/assert.ts";
 import { Deque } from "../../lib/deque.ts";
 import { Lane, type Lanes } from "./lanes.ts";
-import { type Ack, type Batch, type Cause, OVERHEAD_BYTES, type StreamRecord } from "../messages/packets.ts";
-import type { StreamNode } from "./stream_node.ts";
+import { type Ack, type Batch, type DeliveryRecord, type Dependency, OVERHEAD_BYTES } from "../messages/packets.ts";
+import type { DeliveryNode } from "./delivery_node.ts";
 
-export interface InboxNode extends StreamNode {
+export interface InboxNode extends DeliveryNode {
   readonly lanes: Lanes;
   /** For how long this node has had subscribers; -Infinity if it has none. */
   readonly listenedMs: number;
   acknowledge(peer: number, route: number, ack: Ack): void;
   /** Handles the records that aren't part of the sender's own messages. */
-  dispatch(peer: number, record: StreamRecord): void;
+  dispatch(peer: number, record: DeliveryRecord): void;
   /** Called when records were dropped. `hasMessages`: subscribers may have wanted some of them. */
   onGap(peer: number, hasMessages: boolean): void;
 }
 
-const NO_CAUSES: readonly Cause[] = [];
+const NO_DEPENDENCIES: readonly Dependency[] = [];
 
 export class Inbox extends Lane {
   readonly peer: number;
@@ -61,12 +61,16 @@ export class Inbox extends Lane {
     for (let i = this.#received - after; i < records.length; i++) this.take(records[i]!);
     this.#schedule();
   }
-  take(record: StreamRecord): void {
+  take(record: DeliveryRecord): void {
     const node = this.#node;
     const number = ++this.#received;
     if (record.type === "barrier") {
       this.#waiting.push(number);
-      node.lanes.add(this, { causes: record.causes, bytes: OVERHEAD_BYTES, run: () => this.#endWait(number) });
+      node.lanes.add(this, {
+        dependencies: record.dependencies,
+        bytes: OVERHEAD_BYTES,
+        run: () => this.#endWait(number),
+      });
     } else if (record.type === "message") {
       const receivers = this.#isWanted(record.ageMs) ? this.#accept(number, record.frame) : 0;
       if (receivers !== 1 && this.#process !== node.process) this.#counts.push(number, receivers);
@@ -92,12 +96,16 @@ export class Inbox extends Lane {
       this.#endWait(number);
       subscribers.deliver(codec.read(frame)!);
     };
-    lanes.add(this, { causes: NO_CAUSES, bytes: Math.min(frame.length, bytesMax / 4) + OVERHEAD_BYTES, run });
+    lanes.add(this, {
+      dependencies: NO_DEPENDENCIES,
+      bytes: Math.min(frame.length, bytesMax / 4) + OVERHEAD_BYTES,
+      run,
+    });
     return subscribers.count(message);
   }
   #endWait(number: number): void {
     const first = this.#waiting.shift();
-    assert(first === number, "the records of a stream are delivered in order");
+    assert(first === number, "the records of an outbox are delivered in order");
   }
 
   #schedule(): void {

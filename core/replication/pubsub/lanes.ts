@@ -1,14 +1,15 @@
 /**
  * Delivers what a node receives in causal order. Each source has a *lane*: a queue whose first step waits until the
- * other lanes have delivered its causes. Causes only name earlier messages, so lanes never wait in a circle.
+ * other lanes have delivered its dependencies. Dependencies only name earlier messages, so lanes never wait in a
+ * circle.
  */
 import { Deque } from "../../lib/deque.ts";
-import { isAfter } from "../messages/causes.ts";
-import { ALL_NODES, type Cause } from "../messages/packets.ts";
-import { TICK_MS } from "./stream_node.ts";
+import { isAfter } from "../messages/dependencies.ts";
+import { ALL_NODES, type Dependency } from "../messages/packets.ts";
+import { TICK_MS } from "./delivery_node.ts";
 
 export interface LaneTask {
-  readonly causes: readonly Cause[];
+  readonly dependencies: readonly Dependency[];
   readonly bytes: number;
   run(): void;
 }
@@ -21,25 +22,29 @@ export class Lanes {
   /** The size of all waiting steps. */
   bytes = 0;
   readonly #process: number;
-  readonly #isDelivered: (cause: Cause) => boolean;
+  readonly #isDelivered: (dependency: Dependency) => boolean;
   readonly #blocked = new Set<Lane>();
-  /** By source: the last cause that precedes all subscriptions. Undefined without subscribers, when nothing waits. */
-  #excused: ReadonlyMap<number, Cause> | undefined;
-  /** The causes that were missing at the last tick, at most one per source, and for how long. */
-  readonly #missing = new Map<number, { readonly cause: Cause; ms: number }>();
+  /**
+   * By source: the last dependency that precedes all subscriptions. Undefined without subscribers, when nothing waits.
+   */
+  #excused: ReadonlyMap<number, Dependency> | undefined;
+  /** The dependencies that were missing at the last tick, at most one per source, and for how long. */
+  readonly #missing = new Map<number, { readonly dependency: Dependency; ms: number }>();
   #isRunning = false;
 
-  constructor(process: number, isDelivered: (cause: Cause) => boolean) {
+  constructor(process: number, isDelivered: (dependency: Dependency) => boolean) {
     this.#process = process;
     this.#isDelivered = isDelivered;
   }
 
   /** Keeps the order of the messages that follow `known`. */
-  start(known: readonly Cause[]): void {
-    this.#excused = new Map(known.filter((cause) => this.#concerns(cause)).map((cause) => [cause.source, cause]));
+  start(known: readonly Dependency[]): void {
+    this.#excused = new Map(
+      known.filter((dependency) => this.#concerns(dependency)).map((dependency) => [dependency.source, dependency]),
+    );
   }
   /** The last message of a source from before all subscriptions. */
-  excusedOf(source: number): Cause | undefined {
+  excusedOf(source: number): Dependency | undefined {
     return this.#excused?.get(source);
   }
   /** Runs all waiting steps. */
@@ -49,17 +54,17 @@ export class Lanes {
     this.advance();
   }
 
-  #concerns({ receiver }: Cause): boolean {
+  #concerns({ receiver }: Dependency): boolean {
     return receiver === ALL_NODES || receiver === this.#process;
   }
-  readonly isMissing = (cause: Cause): boolean => {
-    if (this.#excused === undefined || !this.#concerns(cause) || this.#isDelivered(cause)) return false;
-    const excused = this.#excused.get(cause.source);
-    return excused === undefined || isAfter(cause, excused);
+  readonly isMissing = (dependency: Dependency): boolean => {
+    if (this.#excused === undefined || !this.#concerns(dependency) || this.#isDelivered(dependency)) return false;
+    const excused = this.#excused.get(dependency.source);
+    return excused === undefined || isAfter(dependency, excused);
   };
 
   add(lane: Lane, step: LaneTask): void {
-    if (lane.steps.length === 0 && !step.causes.some(this.isMissing)) return step.run();
+    if (lane.steps.length === 0 && !step.dependencies.some(this.isMissing)) return step.run();
     lane.steps.push(step);
     this.bytes += step.bytes;
     this.#blocked.add(lane);
@@ -71,7 +76,7 @@ export class Lanes {
     for (let hasMoved = this.#blocked.size > 0; hasMoved;) {
       hasMoved = false;
       for (const lane of this.#blocked) {
-        while (lane.steps.at(0)?.causes.some(this.isMissing) === false) {
+        while (lane.steps.at(0)?.dependencies.some(this.isMissing) === false) {
           const step = lane.steps.shift()!;
           this.bytes -= step.bytes;
           step.run();
@@ -83,11 +88,13 @@ export class Lanes {
     this.#isRunning = false;
   }
 
-  /** Returns the longest time for which a cause has been missing: one of `known`, or one that a lane waits for. */
-  tick(known: readonly Cause[]): number {
-    for (const [source, { cause }] of this.#missing) if (!this.isMissing(cause)) this.#missing.delete(source);
-    for (const cause of [...this.#blocked].flatMap(({ steps }) => steps.at(0)!.causes).concat(known)) {
-      if (!this.#missing.has(cause.source) && this.isMissing(cause)) this.#missing.set(cause.source, { cause, ms: 0 });
+  /** Returns the longest time for which a dependency has been missing: one of `known`, or one that a lane waits for. */
+  tick(known: readonly Dependency[]): number {
+    for (const [source, { dependency }] of this.#missing) if (!this.isMissing(dependency)) this.#missing.delete(source);
+    for (const dependency of [...this.#blocked].flatMap(({ steps }) => steps.at(0)!.dependencies).concat(known)) {
+      if (!this.#missing.has(dependency.source) && this.isMissing(dependency)) {
+        this.#missing.set(dependency.source, { dependency, ms: 0 });
+      }
     }
     return this.#missing.values().reduce((max, missing) => Math.max(max, missing.ms += TICK_MS), 0);
   }

@@ -3,10 +3,10 @@
  * message can't be had. Time only decides when to give up, never whether a message counts as delivered.
  */
 import { changesBetween } from "../cluster/log_replica_sets.ts";
-import { CAUSE_MS } from "../messages/causes.ts";
+import { DEPENDENCY_MS } from "../messages/dependencies.ts";
 import { FollowedLog, type FollowingNode } from "./followed_log.ts";
-import { type Cause, Loss } from "../messages/packets.ts";
-import { TICK_MS } from "./stream_node.ts";
+import { type Dependency, Loss } from "../messages/packets.ts";
+import { TICK_MS } from "./delivery_node.ts";
 
 /** The logs are followed for this long after the last subscription, because many clients subscribe briefly. */
 const LINGER_MS = 30_000;
@@ -43,12 +43,12 @@ export class Listener {
   }
   /** Follows the logs of the current ring. Those that have ended are followed up to their last message. */
   useLogs(): void {
-    const { logs: ids, configNumber, allHaveStreams } = this.#node.cluster;
+    const { logs: ids, configNumber, allHaveInboxes } = this.#node.cluster;
     if (configNumber !== this.#configNumber) {
       this.#skipped = this.#configNumber && Math.max(0, configNumber - this.#configNumber - 1);
     }
     this.#configNumber = configNumber;
-    if (!allHaveStreams) {
+    if (!allHaveInboxes) {
       this.logs.clear();
       this.#ids = undefined;
     } else if (ids !== this.#ids) {
@@ -61,12 +61,12 @@ export class Listener {
       }
     }
   }
-  hasDelivered(cause: Cause): boolean {
-    const log = this.logs.get(cause.source);
-    if (log !== undefined) return log.hasDelivered(cause);
+  hasDelivered(dependency: Dependency): boolean {
+    const log = this.logs.get(dependency.source);
+    if (log !== undefined) return log.hasDelivered(dependency);
     if (this.#ids === undefined) return true;
     // The log is still to come, or has come and gone unnoticed.
-    return changesBetween(this.#configNumber - this.#skipped, cause.source) >= CHANGES_AHEAD;
+    return changesBetween(this.#configNumber - this.#skipped, dependency.source) >= CHANGES_AHEAD;
   }
 
   whenReady(done: () => void): void {
@@ -87,7 +87,7 @@ export class Listener {
     this.#unusedMs = node.subscribers.areAny ? 0 : this.#unusedMs + TICK_MS;
     for (const [id, log] of this.logs) {
       log.tick();
-      if (log.endedMs > (log.isFinished ? 0 : CAUSE_MS)) this.logs.delete(id);
+      if (log.endedMs > (log.isFinished ? 0 : DEPENDENCY_MS)) this.logs.delete(id);
     }
     node.lanes.advance();
     this.checkReady();
@@ -95,15 +95,15 @@ export class Listener {
     if (problem !== undefined) node.lose(Loss.Any, problem);
   }
   #findProblem(): string | undefined {
-    const { lanes, causes, cluster, clock, timeoutMs } = this.#node;
+    const { lanes, dependencies, cluster, clock, timeoutMs } = this.#node;
     const pausedMs = clock.now() - this.#tickedAt;
     this.#tickedAt = clock.now();
-    if (pausedMs > CAUSE_MS / 2 && this.logs.size > 0) return "this node was paused for too long";
+    if (pausedMs > DEPENDENCY_MS / 2 && this.logs.size > 0) return "this node was paused for too long";
     if (!cluster.isCutOff) this.#cutOffMs = 0;
     else if (this.#cutOffMs !== undefined) this.#cutOffMs += TICK_MS;
-    const patienceMs = Math.min(PATIENCE_TIMEOUTS * timeoutMs, CAUSE_MS / 2);
+    const patienceMs = Math.min(PATIENCE_TIMEOUTS * timeoutMs, DEPENDENCY_MS / 2);
     if ((this.#cutOffMs ?? 0) > patienceMs) return "this node is cut off from most of its datacenter";
     if (this.logs.values().some(({ isPaused }) => isPaused)) return undefined;
-    return lanes.tick(causes.since(0)) > patienceMs ? "a message hasn't reached this node" : undefined;
+    return lanes.tick(dependencies.since(0)) > patienceMs ? "a message hasn't reached this node" : undefined;
   }
 }

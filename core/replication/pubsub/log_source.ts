@@ -1,9 +1,9 @@
 /**
  * One replica as a source of messages. It collects them from the log's entries. While the replica is the primary, it
- * *feeds* the committed ones to each node that follows the log (followed_log.ts).
+ * sends the committed ones, as a *tail*, to each node that follows the log (followed_log.ts).
  *
- * All later messages of the datacenter wait for a cause. So an entry becomes one only when its messages can be sent, or
- * its client gets a reply: an entry that waits for a majority holds back no other log.
+ * All later messages of the datacenter wait for a dependency. So an entry becomes one only when its messages can be
+ * sent, or its client gets a reply: an entry that waits for a majority holds back no other log.
  */
 import { EffectKind, type EntryId } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
@@ -25,8 +25,14 @@ import { datacenterOf } from "../cluster/epochs.ts";
 import { VersionVector } from "../log/version_vector.ts";
 import type { ReplicaMessages } from "../replica/base/shared.ts";
 import { Backlog, type BacklogMemory, type Logged } from "./backlog.ts";
-import { ALL_NODES, bytesOf, type Cause, causes as causesCodec, type RecordOf } from "../messages/packets.ts";
-import type { StreamNode } from "./stream_node.ts";
+import {
+  ALL_NODES,
+  bytesOf,
+  dependencies as dependenciesCodec,
+  type Dependency,
+  type RecordOf,
+} from "../messages/packets.ts";
+import type { DeliveryNode } from "./delivery_node.ts";
 
 /** The epoch that is offered for a log which has ended. It follows all others. */
 const ENDED = Number.MAX_SAFE_INTEGER;
@@ -53,9 +59,9 @@ export interface SourceReplica {
   readonly node: { readonly timestamps: { ageOf(timestamp: number): number } };
 }
 
-interface Feed {
+interface Tail {
   readonly session: number;
-  /** What the node had when the feed began. */
+  /** What the node had when the tail began. */
   readonly cursor: VersionVector | undefined;
   /** The index of the next item of the backlog. */
   next: number;
@@ -67,25 +73,25 @@ interface Feed {
 export class LogSource implements ReplicaMessages {
   /** When the log ended; Infinity while it runs. */
   endedAt = Infinity;
-  readonly #node: StreamNode;
+  readonly #node: DeliveryNode;
   readonly #replica: SourceReplica;
   readonly #backlog: Backlog;
   readonly #effects = new EffectList();
-  readonly #feeds = new Map<number, Feed>();
-  /** The epoch that the feeds and `#causesVersion` belong to. */
+  readonly #tails = new Map<number, Tail>();
+  /** The epoch that the tails and `#dependenciesVersion` belong to. */
   #epoch: number | undefined;
-  #causesVersion = 0;
+  #dependenciesVersion = 0;
   /** The messages up to this position need no more votes: they are committed, of `dc_one`, or expirations. */
   #decidedEnd = 0;
-  /** The index of the first item of the backlog that hasn't been made a cause. */
-  #nextCause = 0;
+  /** The index of the first item of the backlog that hasn't been made a dependency. */
+  #nextDependency = 0;
   /** The messages from before this time aren't news. */
   #resumedAt = Infinity;
   /** Messages for this rack, while the datacenter has a node of version 0.5. */
   #forRack: Uint8Array[] = [];
   #isScheduled = false;
 
-  constructor(node: StreamNode, replica: SourceReplica, memory: BacklogMemory) {
+  constructor(node: DeliveryNode, replica: SourceReplica, memory: BacklogMemory) {
     this.#node = node;
     this.#replica = replica;
     this.#backlog = new Backlog(memory);
@@ -101,15 +107,17 @@ export class LogSource implements ReplicaMessages {
   }
 
   // ---- The log
-  withCauses(effects: EffectList): EffectList {
-    const { causes: all, cluster, codec } = this.#node;
-    if (all.version === 0 || !this.#findMessage(effects) || !cluster.allHaveStreams) return effects;
+  withDependencies(effects: EffectList): EffectList {
+    const { dependencies: all, cluster, codec } = this.#node;
+    if (all.version === 0 || !this.#findMessage(effects) || !cluster.allHaveInboxes) return effects;
     this.#checkEpoch();
-    const causes = all.since(this.#causesVersion).filter(({ source }) => source !== this.#replica.replicaSet.id);
-    this.#causesVersion = all.version;
-    if (causes.length === 0) return effects;
+    const dependencies = all.since(this.#dependenciesVersion).filter(({ source }) =>
+      source !== this.#replica.replicaSet.id
+    );
+    this.#dependenciesVersion = all.version;
+    if (dependencies.length === 0) return effects;
     const [result, payload] = [new EffectList(), new ByteWriter()];
-    causesCodec.write(causes, payload);
+    dependenciesCodec.write(dependencies, payload);
     effects.copyTo(result.out);
     result.add(messageEffect(codec.hide(payload.take()), effects.database, true));
     return result;
@@ -134,23 +142,24 @@ export class LogSource implements ReplicaMessages {
   }
   #read(bytes: Uint8Array, offset: number, position: number): Logged {
     const [effects, { codec, clock, bytesMax }] = [this.#effects, this.#node];
-    // A merged entry has left the order that its causes assume, and merging it has raised keyspace events again.
+    // A merged entry has left the order that its dependencies assume, and merging it has raised keyspace events again.
     const isMerged = hasFlag(bytes, offset, EntryFlags.Operations);
     const frames: Uint8Array[] = [];
-    let causes: readonly Cause[] = [];
+    let dependencies: readonly Dependency[] = [];
     for (effects.rewind(); effects.next();) {
       const isLocal = effects.kind === EffectKind.Exact;
       if (!this.#isMessage(effects) || (isLocal && isMerged)) continue;
       const frame = bytes.slice(effects.start, effects.end);
       const message = isLocal ? codec.read(frame) : undefined;
-      if (message !== undefined && codec.isHidden(message)) causes = causesCodec.read(new BinaryReader(message.arg(2)));
-      else frames.push(frame);
+      if (message !== undefined && codec.isHidden(message)) {
+        dependencies = dependenciesCodec.read(new BinaryReader(message.arg(2)));
+      } else frames.push(frame);
     }
     return {
       position,
       id: { epoch: epochOf(bytes, offset), position: positionOf(bytes, offset) },
       isRepliedEarly: hasFlag(bytes, offset, EntryFlags.RepliedEarly),
-      causes,
+      dependencies,
       frames,
       bytes: Math.min(bytesOf(frames), Math.floor(bytesMax / 4)),
       publishedAt: this.#timeOf(timestampOf(bytes, offset), this.#resumedAt < Infinity ? SKEW_MS : 0),
@@ -167,18 +176,18 @@ export class LogSource implements ReplicaMessages {
     if (item.isRepliedEarly || (isPrimary && primary.followers.lacksMajority && !hasClient)) {
       this.acknowledge(this.#decidedEnd = item.position);
     }
-    if (!this.#node.cluster.allHaveStreams && item.publishedAt >= this.#resumedAt && !isLearner) {
+    if (!this.#node.cluster.allHaveInboxes && item.publishedAt >= this.#resumedAt && !isLearner) {
       for (const frame of item.frames) this.#forRack.push(frame);
     }
     // Otherwise the primary may learn only with the next heartbeat that the entry is committed.
-    if (isPrimary && this.#feeds.size > 0) primary.followers.requestRound();
+    if (isPrimary && this.#tails.size > 0) primary.followers.requestRound();
     this.wake();
   }
   truncated(end: number): void {
-    this.#feeds.clear();
+    this.#tails.clear();
     this.#backlog.truncate(end);
     this.#decidedEnd = Math.min(this.#decidedEnd, end);
-    this.#nextCause = Math.min(this.#nextCause, this.#backlog.end);
+    this.#nextDependency = Math.min(this.#nextDependency, this.#backlog.end);
   }
   replaced({ version, timestamp }: LogBase): void {
     this.truncated(0);
@@ -189,50 +198,50 @@ export class LogSource implements ReplicaMessages {
     this.#checkEpoch();
     this.endedAt = this.#node.clock.now();
     this.#epoch = isComplete ? ENDED : undefined;
-    if (!isComplete) this.#feeds.clear();
+    if (!isComplete) this.#tails.clear();
     // The messages of the keys' next log must follow these.
     this.acknowledge(Infinity);
     this.wake();
   }
 
-  // ---- Causes
+  // ---- Dependencies
   /**
    * A coordinator's own vote could commit an entry before the primary knows. If the log then lost its majority, an
    * acknowledged message would be stuck, and all later ones behind it.
    */
   get withheldFrom(): number {
     const backlog = this.#backlog;
-    if (this.#feeds.size === 0 || this.#nextCause === backlog.end) return Infinity;
+    if (this.#tails.size === 0 || this.#nextDependency === backlog.end) return Infinity;
     const released = this.#release();
-    let index = Math.max(this.#nextCause, backlog.start);
+    let index = Math.max(this.#nextDependency, backlog.start);
     while (index < backlog.end && backlog.at(index)!.position <= released) index++;
     return backlog.at(index)?.position ?? Infinity;
   }
   acknowledge(position: number): void {
     const backlog = this.#backlog;
-    if (this.#nextCause < backlog.start) {
-      this.#nextCause = backlog.start;
-      if (backlog.lastDropped !== undefined) this.#addCause(backlog.lastDropped.id);
+    if (this.#nextDependency < backlog.start) {
+      this.#nextDependency = backlog.start;
+      if (backlog.lastDropped !== undefined) this.#addDependency(backlog.lastDropped.id);
     }
-    while (this.#nextCause < backlog.end && backlog.at(this.#nextCause)!.position <= position) {
-      this.#addCause(backlog.at(this.#nextCause++)!.id);
+    while (this.#nextDependency < backlog.end && backlog.at(this.#nextDependency)!.position <= position) {
+      this.#addDependency(backlog.at(this.#nextDependency++)!.id);
     }
   }
-  #addCause(id: EntryId): void {
-    const [{ causes, cluster }, { replicaSet }] = [this.#node, this.#replica];
-    if (!cluster.allHaveStreams || datacenterOf(id.epoch) !== replicaSet.datacenter) return;
-    causes.add({ source: replicaSet.id, receiver: ALL_NODES, ...id });
+  #addDependency(id: EntryId): void {
+    const [{ dependencies, cluster }, { replicaSet }] = [this.#node, this.#replica];
+    if (!cluster.allHaveInboxes || datacenterOf(id.epoch) !== replicaSet.datacenter) return;
+    dependencies.add({ source: replicaSet.id, receiver: ALL_NODES, ...id });
   }
 
-  // ---- Feeds
-  /** Feeds end with their epoch. The nodes then look for the new primary. */
+  // ---- Tails
+  /** Tails end with their epoch. The nodes then look for the new primary. */
   #checkEpoch(): void {
     const { isPrimary, log } = this.#replica;
     const epoch = isPrimary ? log.epoch.epoch : undefined;
     if (epoch === this.#epoch || this.endedAt < Infinity) return;
     this.#epoch = epoch;
-    this.#causesVersion = 0;
-    this.#feeds.clear();
+    this.#dependenciesVersion = 0;
+    this.#tails.clear();
   }
   onPoll(peer: number): void {
     this.#checkEpoch();
@@ -251,7 +260,7 @@ export class LogSource implements ReplicaMessages {
     if (epoch !== this.#epoch) return;
     const [backlog, cursor] = [this.#backlog, ids && new VersionVector(ids)];
     if (!backlog.reaches(this.#version, cursor, since)) return this.#refuse(peer, session);
-    const feed = {
+    const tail = {
       session,
       cursor,
       next: cursor ? backlog.start : backlog.indexAfter(known),
@@ -259,16 +268,16 @@ export class LogSource implements ReplicaMessages {
       isCaughtUp: false,
     };
     const isOld = ({ id, publishedAt }: Logged) => cursor?.has(id) ?? publishedAt < since;
-    while (feed.next < backlog.end && isOld(backlog.at(feed.next)!)) feed.next++;
-    this.#feeds.set(peer, feed);
-    this.#report(peer, feed, this.#lacksEvents(cursor));
+    while (tail.next < backlog.end && isOld(backlog.at(tail.next)!)) tail.next++;
+    this.#tails.set(peer, tail);
+    this.#report(peer, tail, this.#lacksEvents(cursor));
     this.wake();
   }
   get #version(): VersionVector {
     return this.#replica.log.version;
   }
   #refuse(peer: number, session: number, version: readonly EntryId[] = this.#backlog.unknownOf(this.#version)): void {
-    this.#feeds.delete(peer);
+    this.#tails.delete(peer);
     this.#node.push(peer, { type: "lacking", log: this.#replica.replicaSet.id, session, version });
   }
   /** Sends the messages that the primary has lost, as in a restart. It still has their writes. */
@@ -277,8 +286,10 @@ export class LogSource implements ReplicaMessages {
     const hasAll = backlog.reaches(wanted, cursor, 0) && version.every((id) => this.#version.has(id));
     if (!hasAll) return this.#refuse(peer, session, version);
     for (let index = backlog.start; index < backlog.end; index++) {
-      const { id, causes, frames } = backlog.at(index)!;
-      if (wanted.has(id) && !cursor.has(id)) this.#node.push(peer, { type: "entry", log, session, id, causes, frames });
+      const { id, dependencies, frames } = backlog.at(index)!;
+      if (wanted.has(id) && !cursor.has(id)) {
+        this.#node.push(peer, { type: "entry", log, session, id, dependencies, frames });
+      }
     }
     const lacksEvents = this.#replica.datastore.deletesExpired;
     this.#node.push(peer, { type: "progress", log, session, version, isCaughtUp: false, isFinal: false, lacksEvents });
@@ -290,9 +301,9 @@ export class LogSource implements ReplicaMessages {
       id.epoch !== log.epoch.epoch && datacenterOf(id.epoch) === replicaSet.datacenter && !cursor!.has(id);
     return cursor !== undefined && datastore.deletesExpired && log.version.ids.some(isUnreported);
   }
-  /** Without a session, it ends any feed of the peer. */
+  /** Without a session, it ends any tail of the peer. */
   unfollow(peer: number, session?: number): void {
-    if (session === undefined || this.#feeds.get(peer)?.session === session) this.#feeds.delete(peer);
+    if (session === undefined || this.#tails.get(peer)?.session === session) this.#tails.delete(peer);
   }
   /** Returns the position up to which messages can be sent. Without a majority, only a write at `dc_one` raises it. */
   #release(): number {
@@ -304,7 +315,7 @@ export class LogSource implements ReplicaMessages {
   }
 
   wake(): void {
-    if (this.#isScheduled || this.#feeds.size + this.#forRack.length === 0) return;
+    if (this.#isScheduled || this.#tails.size + this.#forRack.length === 0) return;
     this.#isScheduled = true;
     this.#node.cluster.schedule(this);
   }
@@ -313,44 +324,51 @@ export class LogSource implements ReplicaMessages {
     this.#isScheduled = false;
     for (const frame of this.#forRack.splice(0)) subscribers.deliverInRack(codec.read(frame)!);
     this.#checkEpoch();
-    if (this.#feeds.size === 0) return;
+    if (this.#tails.size === 0) return;
     const released = this.#release();
     this.acknowledge(released);
-    for (const [peer, feed] of this.#feeds) if (this.#node.hasRoom(peer)) this.#send(peer, feed, released);
+    for (const [peer, tail] of this.#tails) if (this.#node.hasRoom(peer)) this.#send(peer, tail, released);
   }
-  #send(peer: number, feed: Feed, released: number): void {
+  #send(peer: number, tail: Tail, released: number): void {
     const [node, backlog] = [this.#node, this.#backlog];
-    if (feed.next < backlog.start) return this.#refuse(peer, feed.session);
-    for (let item; (item = backlog.at(feed.next)) !== undefined && item.position <= released && node.hasRoom(peer);) {
-      const { id, causes } = item;
-      const next = backlog.at(++feed.next);
-      if (feed.cursor?.has(id)) continue;
+    if (tail.next < backlog.start) return this.#refuse(peer, tail.session);
+    for (let item; (item = backlog.at(tail.next)) !== undefined && item.position <= released && node.hasRoom(peer);) {
+      const { id, dependencies } = item;
+      const next = backlog.at(++tail.next);
+      if (tail.cursor?.has(id)) continue;
       const frames = item.frames.filter((frame) => node.cluster.wants(peer, node.codec.read(frame)!));
-      // Even an unwanted entry may be the cause of a message, unless the next one follows at once.
-      const isFollowed = next?.id.epoch === id.epoch && next.position <= released && next.causes.length === 0;
-      if (frames.length + causes.length === 0 && isFollowed) continue;
-      node.push(peer, { type: "entry", log: this.#replica.replicaSet.id, session: feed.session, id, causes, frames });
+      // Even an unwanted entry may be the dependency of a message, unless the next one follows at once.
+      const isFollowed = next?.id.epoch === id.epoch && next.position <= released && next.dependencies.length === 0;
+      if (frames.length + dependencies.length === 0 && isFollowed) continue;
+      node.push(peer, {
+        type: "entry",
+        log: this.#replica.replicaSet.id,
+        session: tail.session,
+        id,
+        dependencies,
+        frames,
+      });
     }
-    if (this.#isCaughtUp(feed) !== feed.isCaughtUp || this.#isFinal(feed)) this.#report(peer, feed);
+    if (this.#isCaughtUp(tail) !== tail.isCaughtUp || this.#isFinal(tail)) this.#report(peer, tail);
   }
-  #isCaughtUp({ next, isCaughtUp }: Feed): boolean {
+  #isCaughtUp({ next, isCaughtUp }: Tail): boolean {
     const position = this.#backlog.at(next)?.position ?? Infinity;
     return isCaughtUp || position > (this.#epoch === ENDED ? this.#replica.log.end : this.#replica.log.epoch.start);
   }
-  #isFinal({ next }: Feed): boolean {
+  #isFinal({ next }: Tail): boolean {
     return this.#epoch === ENDED && next === this.#backlog.end;
   }
-  #report(peer: number, feed: Feed, lacksEvents = false): void {
+  #report(peer: number, tail: Tail, lacksEvents = false): void {
     const { log, replicaSet } = this.#replica;
-    if (feed.next < this.#backlog.start) return this.#refuse(peer, feed.session);
-    feed.reportedEnd = log.end;
-    const [isCaughtUp, isFinal] = [feed.isCaughtUp = this.#isCaughtUp(feed), this.#isFinal(feed)];
-    const version = this.#backlog.versionBefore(feed.next, log.version.ids);
-    if (isFinal) this.#feeds.delete(peer);
+    if (tail.next < this.#backlog.start) return this.#refuse(peer, tail.session);
+    tail.reportedEnd = log.end;
+    const [isCaughtUp, isFinal] = [tail.isCaughtUp = this.#isCaughtUp(tail), this.#isFinal(tail)];
+    const version = this.#backlog.versionBefore(tail.next, log.version.ids);
+    if (isFinal) this.#tails.delete(peer);
     this.#node.push(peer, {
       type: "progress",
       log: replicaSet.id,
-      session: feed.session,
+      session: tail.session,
       version,
       isCaughtUp,
       isFinal,
@@ -367,10 +385,10 @@ export class LogSource implements ReplicaMessages {
     // The end of an outage may commit entries. Without their messages, all subscribers would be disconnected.
     if (wasPaused || primary.followers.lacksMajority) this.#backlog.hold(now);
     this.#backlog.trim(now);
-    if (this.#feeds.size === 0) return void (isPrimary && this.#release());
+    if (this.#tails.size === 0) return void (isPrimary && this.#release());
     this.flush();
-    for (const [peer, feed] of this.#feeds) {
-      if (feed.reportedEnd !== this.#replica.log.end && this.#node.hasRoom(peer)) this.#report(peer, feed);
+    for (const [peer, tail] of this.#tails) {
+      if (tail.reportedEnd !== this.#replica.log.end && this.#node.hasRoom(peer)) this.#report(peer, tail);
     }
   }
 }

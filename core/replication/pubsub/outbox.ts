@@ -1,19 +1,19 @@
 /**
- * The sending end of the stream to one node. It numbers the records, and keeps them until they are acknowledged or
+ * The records for one node. An outbox numbers them, and keeps them until they are acknowledged or
  * exceed its bounds. When acknowledgements stop, it probes the direct link and relays, and continues on the route that
  * answers first.
  */
-import type { MessageRoute } from "../../contracts/message_streams.ts";
+import type { MessageRoute } from "../../contracts/message_delivery.ts";
 import { assert } from "../../lib/assert.ts";
 import { Deque } from "../../lib/deque.ts";
 import { Failure, FailureKind, noSink, type ReplySink } from "../../pipeline/reply.ts";
 import type { Request } from "../../pipeline/request.ts";
-import { type Ack, ALL_NODES, type Batch, bytesOf, OVERHEAD_BYTES, type StreamRecord } from "../messages/packets.ts";
-import { type PeerCondition, type StreamNode, TICK_MS } from "./stream_node.ts";
+import { type Ack, ALL_NODES, type Batch, bytesOf, type DeliveryRecord, OVERHEAD_BYTES } from "../messages/packets.ts";
+import { type DeliveryNode, type PeerCondition, TICK_MS } from "./delivery_node.ts";
 
 const PROBE_MS = 250;
 const RELAYS_PER_PROBE = 2;
-/** How often a relayed stream tries the direct link, and a node that is down is probed. */
+/** How often a relayed outbox tries the direct link, and a node that is down is probed. */
 const RETRY_MS = 1_000;
 /** Bytes per ms that any working link is assumed to carry. */
 const RATE_MIN = 2_000;
@@ -23,7 +23,7 @@ const WAIT_TIMEOUTS = 2;
 /** Publishers don't wait for this many for a shaky node, or one on probation that has stalled for half a timeout. */
 const DISTRUST_TIMEOUTS = 20;
 const RESET_TIMEOUTS = 5;
-// Shares of `StreamNode.bytesMax`:
+// Shares of `DeliveryNode.bytesMax`:
 const WINDOW_SHARE = 1 / 16;
 const THROTTLE_SHARE = 1 / 4;
 
@@ -33,21 +33,21 @@ const cutOff = new Failure(
   "This node is cut off from most of its datacenter, so the message may not reach all subscribers",
 );
 
-export interface OutboxNode extends StreamNode {
+export interface OutboxNode extends DeliveryNode {
   /** The time at the start of the tick, which is cheaper than the clock. */
   readonly now: number;
   /** True just after a pause of this process, when announcements of subscriptions may be unread. */
   readonly hasPaused: boolean;
-  /** The number of streams that share the memory for nodes which are behind. */
+  /** The number of outboxes that share the memory for nodes which are behind. */
   readonly behindCount: number;
   transmit(peer: number, route: number, batch: Batch): void;
-  /** Called when an idle stream gets a record. It then needs ticks. */
+  /** Called when an idle outbox gets a record. It then needs ticks. */
   wake(): void;
   onBusy(outbox: { throttles(): boolean }): void;
 }
 
 interface Queued {
-  readonly record: StreamRecord;
+  readonly record: DeliveryRecord;
   readonly bytes: number;
   readonly at: number;
 }
@@ -74,7 +74,7 @@ export class Outbox implements MessageRoute {
   #lastMessage = 0;
   #lost: { readonly number: number; readonly at: number } | undefined;
   readonly #publishers = new Deque<Publisher>();
-  #causesVersion = 0;
+  #dependenciesVersion = 0;
   /** The peer itself, or a relay. */
   #route: number;
   /** `behind`: it has kept publishers waiting for too long. `cutOff`: it is this node that has failed. */
@@ -118,10 +118,10 @@ export class Outbox implements MessageRoute {
   send({ bytes, start, end }: Request, sink: ReplySink, target: number, estimate: number): void {
     const { isAwaited } = this;
     if (this.#state === "cutOff" && sink !== noSink) return sink.onFailure(target, cutOff);
-    if (this.#causesVersion !== this.#node.causes.version) this.#pushBarrier();
+    if (this.#dependenciesVersion !== this.#node.dependencies.version) this.#pushBarrier();
     this.push({ type: "message", frame: bytes.slice(start, end), ageMs: 0 });
     this.#lastMessage = this.#end;
-    if (sink === noSink) return this.#addCause(this.#end);
+    if (sink === noSink) return this.#addDependency(this.#end);
     this.#publishers.push({ number: this.#end, sink, target, estimate });
     if (!isAwaited) this.#releasePublishers();
     else if (this.throttles()) this.#node.onBusy(this);
@@ -146,14 +146,14 @@ export class Outbox implements MessageRoute {
     return promise;
   }
   #pushBarrier(): void {
-    const { causes: all, cluster, process } = this.#node;
-    const causes = all.since(this.#causesVersion).filter(({ source, receiver }) =>
+    const { dependencies: all, cluster, process } = this.#node;
+    const dependencies = all.since(this.#dependenciesVersion).filter(({ source, receiver }) =>
       receiver === ALL_NODES || (receiver === this.process && source !== process)
     );
-    this.#causesVersion = all.version;
-    if (causes.length > 0 && !cluster.isRemote(this.#peer)) this.push({ type: "barrier", causes });
+    this.#dependenciesVersion = all.version;
+    if (dependencies.length > 0 && !cluster.isRemote(this.#peer)) this.push({ type: "barrier", dependencies });
   }
-  push(record: StreamRecord): void {
+  push(record: DeliveryRecord): void {
     if (this.isIdle) this.#node.wake();
     const bytes = record.type === "message"
       ? record.frame.length + OVERHEAD_BYTES
@@ -176,7 +176,7 @@ export class Outbox implements MessageRoute {
     this.#isScheduled = false;
     const now = this.#node.clock.now();
     const after = this.#sent;
-    const records: StreamRecord[] = [];
+    const records: DeliveryRecord[] = [];
     while (this.#sent < this.#end && this.#bytesInFlight < WINDOW_SHARE * this.#node.bytesMax) {
       const { record, bytes, at } = this.#queue.at(this.#sent++ - this.#base)!;
       if (record.type === "message") record.ageMs = Math.floor(now - at);
@@ -186,7 +186,7 @@ export class Outbox implements MessageRoute {
     if (records.length > 0) this.#transmit(this.#route, after, records, 0);
     this.#dropExcess(now);
   }
-  #transmit(route: number, after: number, records: readonly StreamRecord[], probe: number): void {
+  #transmit(route: number, after: number, records: readonly DeliveryRecord[], probe: number): void {
     const lost = this.#lost && { ...this.#lost, ageMs: Math.floor(this.#node.clock.now() - this.#lost.at) };
     this.#node.transmit(this.#peer, route, { base: this.#base, lost, after, records, probe });
   }
@@ -205,7 +205,7 @@ export class Outbox implements MessageRoute {
     this.#bytes -= this.#chargeFor(queued.bytes);
     if (++this.#base <= this.#sent) this.#bytesInFlight -= queued.bytes;
     else this.#sent = this.#base;
-    assert(this.#bytes >= 0 && this.#bytesInFlight >= 0, "a stream releases no more bytes than it has queued");
+    assert(this.#bytes >= 0 && this.#bytesInFlight >= 0, "an outbox releases no more bytes than it has queued");
     return queued;
   }
 
@@ -214,10 +214,10 @@ export class Outbox implements MessageRoute {
     const hasMoved = received > this.#received;
     this.#received = Math.max(this.#received, received);
     // The peer has these messages, so their publishers needn't wait while it holds them back.
-    if (delivered < received) this.#addCause(received);
+    if (delivered < received) this.#addDependency(received);
     while (this.#base < received) this.#shift();
     if (received >= (this.#lost?.number ?? Infinity)) this.#lost = undefined;
-    // A late answer through a relay must not divert a stream that is moving again.
+    // A late answer through a relay must not divert an outbox that is moving again.
     if (probe > this.#settledProbe && (route === this.#peer || this.#stalledMs > 0)) this.#resendOn(route);
     if (hasMoved) this.#stalledMs = 0;
     if (this.#state !== "healthy") this.#judge(this.#node.clock.now());
@@ -280,11 +280,12 @@ export class Outbox implements MessageRoute {
     const isDistrusted = this.#distrust !== undefined && now < this.#distrust.until &&
       this.#distrust.process === this.process;
     const isOverdue = this.#overdueMs > WAIT_TIMEOUTS * timeoutMs;
-    // A reply without the peer relies on the other nodes learning its cause, and causes travel only on direct links.
+    // A reply without the peer relies on the other nodes learning its dependency, and dependencies travel only on
+    // direct links.
     if (condition === "down") this.#state = cluster.isCutOff || cluster.isInMinority ? "cutOff" : "down";
     else if (condition === "healthy" && !isDistrusted && !isOverdue) this.#state = "healthy";
     else if (cluster.isInMinority || cluster.doubtsMost) this.#state = isOverdue ? "cutOff" : "healthy";
-    else this.#state = condition === "sick" ? "sick" : "behind";
+    else this.#state = condition === "unhealthy" ? "unhealthy" : "behind";
     if (this.#state !== "healthy") this.#releasePublishers();
   }
   /** Answers the publishers without the peer. All other nodes learn what it has yet to deliver. */
@@ -292,18 +293,18 @@ export class Outbox implements MessageRoute {
     const { cluster, codec } = this.#node;
     if (this.#publishers.length === 0) return;
     if (this.#state !== "cutOff" && this.#lastMessage > this.#received) {
-      this.#addCause(this.#lastMessage);
-      cluster.shareCauses();
+      this.#addDependency(this.#lastMessage);
+      cluster.shareDependencies();
     }
     for (let next; (next = this.#publishers.shift()) !== undefined;) {
       if (this.#state === "cutOff") next.sink.onFailure(next.target, cutOff);
       else codec.reply(this.#state === "down" ? 0 : next.estimate, next.sink, next.target);
     }
   }
-  #addCause(position: number): void {
-    const { causes, cluster, process } = this.#node;
+  #addDependency(position: number): void {
+    const { dependencies, cluster, process } = this.#node;
     if (this.process === undefined || cluster.isRemote(this.#peer)) return;
-    causes.add({ source: process, receiver: this.process, epoch: 0, position });
+    dependencies.add({ source: process, receiver: this.process, epoch: 0, position });
   }
   /** Gives up all records, because one of the two nodes has left. */
   discard(): void {

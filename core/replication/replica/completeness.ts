@@ -1,5 +1,5 @@
 /**
- * Determines whether this replica and its peers have all keys of their range. Readiness, the check whether a node is
+ * Determines whether this replica and its peers have all keys of their shard. Readiness, the check whether a node is
  * safe to stop, and the shutdown itself depend on this (node/readiness.ts).
  */
 import type { LogReplica } from "./log_replica.ts";
@@ -24,7 +24,7 @@ export function hasCaughtUp(replica: LogReplica): boolean {
   return hasAllKeys(replica) && (isPrimary || (role.joinedEpoch >= 0 && (log.canVote || log.epoch.isDegraded)));
 }
 
-/** The state of a range's replicas on other nodes. */
+/** The state of a shard's replicas on other nodes. */
 export interface OtherReplicas {
   /**
    * The number of other replicas in this datacenter that are up and complete. `voters` counts those that also have a
@@ -49,13 +49,13 @@ export interface OtherReplicas {
 export function otherReplicasOf(
   { node, peers, replicaSet, coordinator: { statuses } }: LogReplica,
   isComplete: (peer: number) => boolean | undefined,
-  isSick: (peer: number) => boolean,
+  isUnhealthy: (peer: number) => boolean,
 ): OtherReplicas {
   const local = peers.filter((peer) => !node.isDown(peer));
   const remote = replicaSet.remote.map(({ peer }) => peer).filter((peer) => !node.isDown(peer));
   const complete = local.filter((peer) => isComplete(peer) ?? statuses.canVote(peer));
   const voters = complete.filter((peer) => statuses.canVote(peer));
-  const healthy = voters.filter((peer) => !isSick(peer));
+  const healthy = voters.filter((peer) => !isUnhealthy(peer));
   return {
     complete: complete.length,
     voters: voters.length,
@@ -79,6 +79,6 @@ export function markEntries(replica: LogReplica): () => boolean {
     if (local.length > 0) return local.some((follower) => follower.end >= end);
     const remote = replicaSet.remote.filter(({ peer }) => !node.isDown(peer));
     return remote.length === 0 ||
-      remote.some(({ datacenter }) => ids.every((id) => datacenters.streams.receivedFrom(datacenter).has(id)));
+      remote.some(({ datacenter }) => ids.every((id) => datacenters.shipping.receivedFrom(datacenter).has(id)));
   };
 }

@@ -18,7 +18,7 @@ export interface Ending {
 
 /**
  * Returns the final position of the log. Returns undefined while this replica is missing keys or entries, or while
- * other replicas are missing its entries, and prompts those to catch up. `canTransactionsEnd` is true if no range has
+ * other replicas are missing its entries, and prompts those to catch up. `canTransactionsEnd` is true if no shard has
  * lost its quorum.
  */
 export function findLogEnd(replica: LogReplica, ending: Ending, canTransactionsEnd: boolean): LogEnd | undefined {
@@ -47,8 +47,8 @@ function isDelivered({ node, log, replicaSet, primary: { followers }, datacenter
   const haveEntries = needed.every((peer) => peer === node.self || followers.hasLog(peer));
   if (!haveEntries) followers.requestRound();
   const others = new Set(remote.filter(({ peer }) => ending.needs(peer, false)).map(({ datacenter }) => datacenter));
-  if (ending.isForced) datacenters.streams.declareFinal();
+  if (ending.isForced) datacenters.shipping.declareFinal();
   // The next log wouldn't know which keys still differ between the datacenters.
   const areEqual = others.size === 0 || ending.isForced || datacenters.settleNow();
-  return haveEntries && areEqual && [...others].every((other) => datacenters.streams.hasAll(other, log.version.ids));
+  return haveEntries && areEqual && [...others].every((other) => datacenters.shipping.hasAll(other, log.version.ids));
 }

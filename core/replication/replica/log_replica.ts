@@ -1,5 +1,5 @@
 /**
- * This node's replica of one key range. It connects the parts that implement the range's replication log:
+ * This node's replica of one shard. It connects the parts that implement the shard's replication log:
  *
  *     client -> LogCoordinator -> primary.ts: run the command, log its effects, reply when the level is met
  *                                       |  append                          ^  ack
@@ -209,7 +209,7 @@ export class LogReplica implements SharedReplica {
     if (this.#wasReportedUnfit !== this.isUnfit) this.votesChanged();
   }
   get isUnfit(): boolean {
-    return this.node.health.isSick || this.hasWrongClock || this.room.isFull ||
+    return this.node.health.isUnhealthy || this.hasWrongClock || this.room.isFull ||
       this.node.now - this.#refusedAt < FULL_TIMEOUTS * this.node.timings.primaryTimeout;
   }
   leaveEpoch(): void {

@@ -1,5 +1,5 @@
 /**
- * The queue of batched requests (first attempts of non-blocking commands) from this node's clients to one replica set,
+ * The queue of batched requests (first attempts of non-blocking commands) from this node's clients to one shard,
  * in arrival order. The requests of a tick are sent to the primary as one range of bytes:
  *
  *     requests    [ done | sent | done | sent | sent ]  [ new | new ]

@@ -1,5 +1,5 @@
 /**
- * The coordinator's side of a replication log: routes client requests to the primary of their replica set. Lost
+ * The coordinator's side of a replication log: routes client requests to the primary of their shard. Lost
  * requests are retried, and another replica relays them if this node can't reach the primary (relay.ts).
  *
  * Pipelined commands must run in order. A single link preserves that order, but retries and route changes don't. Such
@@ -70,7 +70,7 @@ export class LogCoordinator {
   /** `LogNode.batchedOrigin`, or another one for each home: the entries of all datacenters meet in one log. */
   readonly batchedOrigin: number;
   readonly known: KnownPrimary;
-  /** Undefined on a node without a replica of the replica set. */
+  /** Undefined on a node without a replica of the shard. */
   replica: LogReplica | undefined;
   readonly #node: LogNode;
   readonly #replicaSet: LogReplicaSet;
@@ -388,7 +388,9 @@ export class LogCoordinator {
     if (target === node.self) replica!.primary.execute(target, request);
     else this.sendRequest(target, request);
   }
-  /** Another live replica, if possible one that reaches the others. A worker of this machine shares its broken links. */
+  /**
+   * Another live replica, if possible one that reaches the others. A worker of this machine shares its broken links.
+   */
   #bestConnected(except?: number): number | undefined {
     const [node, { replicas }] = [this.#node, this.#replicaSet];
     const live = replicas.filter((peer) => peer !== except && peer !== node.self && !node.isDown(peer));
@@ -496,8 +498,8 @@ export class LogCoordinator {
     const [former, primary, { health, self }] = [this.#lastPrimary, this.batchedTarget, this.#node];
     if (primary === undefined || primary === former) return undefined;
     this.#lastPrimary = primary;
-    const isSick = former !== undefined && (health.isOnProbation(former) || health.reportsBadLink(self, former));
-    return isSick ? former : undefined;
+    const isUnhealthy = former !== undefined && (health.isOnProbation(former) || health.reportsBadLink(self, former));
+    return isUnhealthy ? former : undefined;
   }
   /**
    * Tells all coordinators that requests are waiting for this primary's datastore: retries would only add to its work.

@@ -1,5 +1,5 @@
 /**
- * The latest `status` message from each replica of a replica set. This is how a node learns which replica is the
+ * The latest `status` message from each replica of a shard. This is how a node learns which replica is the
  * primary.
  */
 import type { LogReplica } from "../replica/log_replica.ts";

@@ -1,6 +1,6 @@
 /**
  * Tells the peers that this node works, and when it will be silent on purpose. Heartbeats are per node, so thousands of
- * idle replica sets cost only memory.
+ * idle shards cost only memory.
  */
 import type { LogHost } from "./log_host.ts";
 import type { LogTable } from "./log_table.ts";

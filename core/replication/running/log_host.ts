@@ -58,7 +58,7 @@ export class LogHost implements LogNode {
   peers: readonly number[] = [];
   guests: readonly number[] = [];
   homes: HomeHost | undefined = undefined;
-  /** The guests, and the nodes of other datacenters that have replicas of the same replica sets. */
+  /** The guests, and the nodes of other datacenters that have replicas of the same shards. */
   remotePeers: readonly number[] = [];
   now: number;
   isDatastoreDown = false;

@@ -57,7 +57,7 @@ export class LogTable {
     return [...this.coordinators(), ...[...this.#remote.values()].flat()].values();
   }
   /**
-   * The object that routes a replica set's requests to its primary, in this datacenter or in the one named `home`.
+   * The object that routes a shard's requests to its primary, in this datacenter or in the one named `home`.
    * Undefined if the set has no log there.
    */
   coordinatorOf(replicaSet: number, home?: string): LogCoordinator | undefined {
@@ -69,7 +69,7 @@ export class LogTable {
   remoteOf(replicaSet: number): readonly LogCoordinator[] {
     return this.#remote.get(replicaSet) ?? NONE;
   }
-  /** The peer that is the primary of a replica set; undefined if it is unknown or down. */
+  /** The peer that is the primary of a shard; undefined if it is unknown or down. */
   primaryOf(replicaSet: number): number | undefined {
     return this.#replicaSets.get(replicaSet)?.known.live;
   }
@@ -83,7 +83,7 @@ export class LogTable {
   leavesBehind(peer: number): boolean {
     return this.replicas.some(({ primary }) => primary.followers.isLeftBehind(peer));
   }
-  /** This node has all keys of the replica set. */
+  /** This node has all keys of the shard. */
   isComplete(replicaSet: number): boolean {
     const replica = this.#replicaSets.get(replicaSet)?.replica;
     return replica !== undefined && !replica.node.isDatastoreDown && !replica.log.isCopying &&
@@ -92,7 +92,7 @@ export class LogTable {
   get areComplete(): boolean {
     return this.replicas.every(({ replicaSet }) => this.isComplete(replicaSet.id));
   }
-  /** The names of the keys that changed since the log of the replica set began; undefined if they aren't known. */
+  /** The names of the keys that changed since the log of the shard began; undefined if they aren't known. */
   changedKeys(replicaSet: number): ReadonlySet<string> | undefined {
     return this.#replicaSets.get(replicaSet)?.replica?.log.changedKeys(0);
   }

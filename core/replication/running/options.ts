@@ -22,7 +22,7 @@ export interface RunningLogsOptions {
   readonly random: Random;
   readonly links: RunningLogsLinks;
   readonly datastore: DatastoreStatus;
-  /** Called once for each replica set of which this node has a replica. */
+  /** Called once for each shard of which this node has a replica. */
   datastoreOf(replicaSet: LogReplicaSet): ReplicaDatastore;
   /** Called once for each replica. */
   sourceOf?(replica: LogReplica): ReplicaMessages | undefined;

@@ -1,6 +1,6 @@
 /**
- * Runs the replication logs of a node: starts them, gives them clients' requests, and drives them with one timer and one
- * flush per tick. The other jobs have their parts in running/.
+ * Runs the replication logs of a node: starts them, gives them clients' requests, and drives them with one timer and
+ * one flush per tick. The other jobs have their parts in running/.
  */
 import { assert, halt } from "../../lib/assert.ts";
 import { LARGE_BYTES } from "../../lib/large_buffers.ts";
@@ -23,7 +23,9 @@ import { LogTable } from "./log_table.ts";
 import type { RunningLogsOptions } from "./options.ts";
 import { PeerInput } from "./peer_input.ts";
 
-/** How long a large entry may take to reach other datacenters before it is dropped from memory, in `primaryTimeout`s. */
+/**
+ * How long a large entry may take to reach other datacenters before it is dropped from memory, in `primaryTimeout`s.
+ */
 const LARGE_TIMEOUTS = 30;
 
 export class RunningLogs implements Flushable {
@@ -80,7 +82,7 @@ export class RunningLogs implements Flushable {
     this.use(replicaSets, keys);
     this.#scheduleTimer(this.node.random.next() * this.node.timings.heartbeatInterval);
   }
-  /** Starts the logs of these replica sets, unless they are already running. */
+  /** Starts the logs of these shards, unless they are already running. */
   use(replicaSets: readonly LogReplicaSet[], keys: ReadonlyMap<number, InitialKeys | undefined>): void {
     const { node, table, node: { self } } = this;
     this.wake();
@@ -167,7 +169,7 @@ export class RunningLogs implements Flushable {
     }
   }
 
-  /** Runs a client's command on the replica set of its keys, here or at their `home`. Returns its id, for `cancel`. */
+  /** Runs a client's command on the shard of its keys, here or at their `home`. Returns its id, for `cancel`. */
   submit(
     replicaSet: number,
     command: ClientCommand,
@@ -177,7 +179,7 @@ export class RunningLogs implements Flushable {
   ): RequestId {
     this.wake();
     const coordinator = this.table.coordinatorOf(replicaSet, home);
-    assert(coordinator !== undefined, "a request goes to a replica set that has a log");
+    assert(coordinator !== undefined, "a request goes to a shard that has a log");
     return coordinator.submit(command, level, sink);
   }
   /** Runs a borrowed command at the primary, in a batch. `sink` receives the outcome together with `target`. */

@@ -1,6 +1,6 @@
 /**
  * Deletes the keys of some ranges of the ring in constant time: those that have moved to another node, or those of a
- * replica set that is flushed or resynced. The table of a database isn't ordered by token, so to find them takes a pass
+ * shard that is flushed or resynced. The table of a database isn't ordered by token, so to find them takes a pass
  * over all its keys.
  *
  * A tombstone names the ranges. A key is dead if it is older than a tombstone that covers it. `Keyspace` shows no dead

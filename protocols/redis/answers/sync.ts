@@ -1,4 +1,4 @@
-/** SYNC, PSYNC and REPLCONF, with which a plain replica or a continuous backup requests a feed (feed/mod.ts). */
+/** SYNC, PSYNC and REPLCONF, with which a Redis replica or a continuous backup requests a feed (feed/mod.ts). */
 import type { ReaderState } from "../feed/feed.ts";
 import { Replies } from "../session.ts";
 import type { Call } from "./call.ts";

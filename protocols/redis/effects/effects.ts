@@ -290,7 +290,7 @@ export class RedisEffects {
   }
 
   /**
-   * Returns the effect for the replicas of the same replica set, or undefined if the write changed nothing. `nowMs` is
+   * Returns the effect for the replicas of the same shard, or undefined if the write changed nothing. `nowMs` is
    * the time at which the write ran. `state` is the reply to `queryFor`.
    */
   effectOf(write: Request, nowMs: number, reply: Reply, state?: Reply): Request | undefined {

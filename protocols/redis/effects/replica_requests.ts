@@ -10,7 +10,7 @@ import type { RequestGuard } from "../../../core/contracts/request_guard.ts";
 
 /**
  * The databases that FLUSHDB or FLUSHALL empties, of `count`; undefined for other commands. A replica deletes only the
- * keys of its replica set there.
+ * keys of its shard there.
  */
 export function flushedBy({ command: { name }, database }: Request, count: number): readonly number[] | undefined {
   return name === "flushdb" ? [database] : name === "flushall" ? allDatabases(count) : undefined;

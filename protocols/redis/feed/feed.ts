@@ -1,5 +1,5 @@
 /**
- * The stream that one plain Redis replica, the reader, receives after SYNC or PSYNC: the keys of all nodes of one rack
+ * What one Redis replica, the reader, receives after SYNC or PSYNC: the keys of all nodes of one rack
  * as an RDB file, then the committed changes of the logs. Without logs, it gets the changes of those nodes instead.
  *
  *     collecting --> sending --> streaming, also while the reader is disconnected
@@ -72,7 +72,7 @@ export class Feed {
   #rack: RackSource;
   #changes: CommittedChanges | undefined;
   readonly #backlog = new Deque<Uint8Array>();
-  /** The positions of the backlog in the stream of changes. */
+  /** The positions of the backlog in the feed. */
   #start: number;
   #end: number;
   /** The part of the backlog that hasn't been sent on the current connection. */

@@ -1,6 +1,6 @@
 /**
- * The feed in the form that `dynomite backup --follow` reads. Unlike a replica's stream, it has times, can resume at
- * any node, and carries snapshots between the changes:
+ * The feed in the form that `dynomite backup --follow` reads. Unlike a Redis replica's feed, it has times, can resume
+ * at any node, and carries snapshots between the changes:
  *
  *     REPLCONF frames 1, PSYNC cursor 0  -->
  *                                        <--  +CONTINUE, then frames: arrays of a header in JSON and a body

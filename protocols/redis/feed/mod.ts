@@ -1,4 +1,4 @@
-/** Serves all keys of the cluster and their changes to plain replicas and to continuous backups. */
+/** Serves all keys of the cluster and their changes to Redis replicas and to continuous backups. */
 import { parse } from "valibot";
 import type { ClientView } from "../../../core/contracts/client_view.ts";
 import { decode } from "../../../core/lib/bytes.ts";
@@ -57,8 +57,8 @@ export class Feeds {
     return Math.max(this.#endedOffset, ...this.#feeds.values().map(({ offset }) => offset));
   }
   /**
-   * The readers that are connected. Their feeds differ in length, so the `offset` of each is that of this node, less what
-   * the reader hasn't acknowledged.
+   * The readers that are connected. Their feeds differ in length, so the `offset` of each is that of this node, less
+   * what the reader hasn't acknowledged.
    */
   list(): (ReaderState & { readonly host: string; readonly isOnline: boolean })[] {
     return this.#connected.map(({ client, reader, state, offset }) => ({

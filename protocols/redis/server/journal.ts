@@ -59,18 +59,18 @@ export class Journal implements DatastoreStatus, ReplySink {
   #linkName = "";
   /** The shutdown note of the node's previous process. Set only during the first connection. */
   #note: StopNote | undefined;
-  /** The records that the server had when the connection was opened, by replica set. */
+  /** The records that the server had when the connection was opened, by shard. */
   #stored = new Map<string, Uint8Array>();
   readonly #journals = new IdMap<ReplicaJournal>();
   /** The replica journals of the previous connection. */
   #previous: ReadonlyMap<number, ReplicaJournal> = new Map();
-  /** The entries that the server retains for each replica set; undefined if its list has to be emptied. */
+  /** The entries that the server retains for each shard; undefined if its list has to be emptied. */
   readonly #kept = new Map<number, KeptEntries | undefined>();
-  /** Replica sets whose list of entries has to be changed. */
+  /** Shards whose list of entries has to be changed. */
   readonly #changedLists = new Set<number>();
   /** The lists that the server had when the node started, until the replicas have read them. */
   readonly #storedLists = new Map<number, readonly Uint8Array[]>();
-  /** Replica sets that were written to in this tick, or whose record is due for another reason. */
+  /** Shards that were written to in this tick, or whose record is due for another reason. */
   readonly #changed = new Set<number>();
   /** True if the server can store records. */
   #canStore = false;
@@ -251,7 +251,7 @@ export class Journal implements DatastoreStatus, ReplySink {
     journal.addEffects(effects);
     this.#sent(replicaSet, journal);
   }
-  /** Records that the next write may change any key of the replica set. */
+  /** Records that the next write may change any key of the shard. */
   willChangeAll(replicaSet: number): void {
     const journal = this.#journals.get(replicaSet);
     if (journal === undefined) return;
@@ -332,12 +332,12 @@ export class Journal implements DatastoreStatus, ReplySink {
   onFailure(): void {}
 
   // ---- Replication logs, for ReplicaDatastore
-  /** The replica sets that have a valid record in the server; undefined before the first connection. */
+  /** The shards that have a valid record in the server; undefined before the first connection. */
   get storedLogs(): readonly number[] | undefined {
     return !this.#wasOpened ? undefined : [...this.#stored].filter(([, record]) => readRecord(record) !== undefined)
       .map(([name]) => Number(name));
   }
-  /** Opens a replica set's journal, and returns its stored state. `wrongKeys` lists keys that may have diverged. */
+  /** Opens a shard's journal, and returns its stored state. `wrongKeys` lists keys that may have diverged. */
   load(replicaSet: number, log: LogPosition, wrongKeys: () => readonly KeyName[]): StoredReplica | undefined {
     const current = this.#journals.get(replicaSet);
     // The node has replaced the replica, and the server is still answering the commands of the previous one.
@@ -381,7 +381,7 @@ export class Journal implements DatastoreStatus, ReplySink {
     this.#setDue(replicaSet, journal);
     this.#link?.scheduleFlush();
   }
-  /** Forgets all replica sets but `except`. Their records may stay in the server, because ids aren't reused. */
+  /** Forgets all shards but `except`. Their records may stay in the server, because ids aren't reused. */
   deleteLogs(except?: ReadonlySet<number>): void {
     const isDeleted = (replicaSet: number) => !except?.has(replicaSet);
     for (const name of this.#stored.keys()) if (isDeleted(Number(name))) this.#stored.delete(name);

@@ -4,7 +4,7 @@
  *
  *     dynomite:journal    link -> the server's run id, and the id of the node's connection; see also stop_note.ts
  *                         map -> the cluster map
- *                         281474976710655 -> the record of this replica set
+ *                         281474976710655 -> the record of this shard
  *                         -1 to -1024 -> names of keys (written_keys.ts)
  *
  *     dynomite:journal:281474976710655    a list of entries (kept_entries.ts)
@@ -129,7 +129,7 @@ export class RedisJournalCodec {
     return fields;
   }
 
-  /** Writes a command that adds `part`, if there is one, to the list of a replica set. `isFirst` empties the list first. */
+  /** Writes a command that adds `part`, if there is one, to the list of a shard. `isFirst` empties the list first. */
   writeEntries(replicaSet: number, isFirst: boolean, part: ByteWriter | undefined, out: ByteWriter): void {
     const key = this.#entriesKey(replicaSet);
     out.ascii(`*${part === undefined ? 6 : 7}\r\n`);

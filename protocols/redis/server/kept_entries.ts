@@ -10,7 +10,7 @@ import { logBase } from "../../../core/effects/log_codec.ts";
 import type { LogBase } from "../../../core/effects/log_entry.ts";
 import type { LogPosition, StoredReplica } from "../../../core/effects/replica_datastore.ts";
 
-/** Maximum size of one replica set's retained entries. Beyond it, the server retains none. */
+/** Maximum size of one shard's retained entries. Beyond it, the server retains none. */
 const BYTES_MAX = 32 * 2 ** 20;
 
 interface Part {

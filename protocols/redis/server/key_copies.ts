@@ -1,5 +1,5 @@
 /**
- * Copies the keys of a replica set from its Redis server. The values of one batch correspond to a single position in
+ * Copies the keys of a shard from its Redis server. The values of one batch correspond to a single position in
  * the replication log. A scan fetches key names first, and their values with the next request:
  *
  *     cursor: none         request: names 1              -> no values
@@ -82,7 +82,8 @@ export class KeyCopies {
     const { link, codec, transactions } = this.#parts;
     if (!link.isOpen) return copy.task.failed();
     const request = codec.copyRequest(copy.keys, copy.scan, count);
-    // DUMP takes a second for a large value. If that counted as a failure, each next primary would fail in the same way.
+    // DUMP takes a second for a large value. If that counted as a failure, each next primary would fail in the same
+    // way.
     link.linearCalls++;
     transactions.send(request, (reply) => {
       link.linearCalls--;

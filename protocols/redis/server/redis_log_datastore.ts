@@ -1,7 +1,7 @@
 /**
  * A Redis server as the datastore of a node with ordered replication:
  *
- *     RedisReplica    one for each replica set: clients' commands, effects, copies of keys
+ *     RedisReplica    one for each shard: clients' commands, effects, copies of keys
  *     WriteLink       the connection that all of them share
  *     Journal         what the server has stored of the logs, and whether it can serve
  *

@@ -1,5 +1,5 @@
 /**
- * A Redis server as the storage of a replica set's replica (core/effects/replica_datastore.ts). The server answers
+ * A Redis server as the storage of a shard's replica (core/effects/replica_datastore.ts). The server answers
  * asynchronously, in order.
  *
  * The server expires and evicts keys on its own (reported_keys.ts). Such deletions are logged with the next command

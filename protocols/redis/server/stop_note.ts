@@ -13,7 +13,7 @@ import type { Reply } from "../../../core/pipeline/reply.ts";
 export interface StopNote {
   /** The CRC-32 of the cluster map, if the map has the node's last vote. */
   readonly map?: number | undefined;
-  /** For each replica set in which the node has a vote, the epoch that it has promised. */
+  /** For each shard in which the node has a vote, the epoch that it has promised. */
   readonly promises: Readonly<Record<string, number>>;
 }
 

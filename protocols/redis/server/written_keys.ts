@@ -5,7 +5,7 @@
  *
  * They are in a ring of pages, each a field of the journal that is written together with a record:
  *
- *     page    number | replica set, entry, key | replica set, entry, key | ...
+ *     page    number | shard, entry, key | shard, entry, key | ...
  */
 import { EffectKind } from "../../../core/effects/effect.ts";
 import { EffectList } from "../../../core/effects/effect_list.ts";
@@ -20,9 +20,9 @@ const PAGES = 1024;
 const PAGE_BYTES = 1024;
 
 export class WrittenKeys {
-  /** The pages that the server doesn't have yet, by their fields: negative numbers, which no replica set has. */
+  /** The pages that the server doesn't have yet, by their fields: negative numbers, which no shard has. */
   readonly changed = new Map<number, ByteWriter>();
-  /** What the server had when the connection was opened, by replica set, oldest first. */
+  /** What the server had when the connection was opened, by shard, oldest first. */
   readonly stored = new Map<number, WrittenKey[]>();
   #number = 0;
   #page: ByteWriter | undefined;

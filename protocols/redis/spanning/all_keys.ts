@@ -14,7 +14,7 @@ export interface AllKeys {
   /** The keys that match, after the writes of the request so far. */
   list(database: number, pattern: Uint8Array): readonly string[];
   readonly ranges: readonly number[];
-  /** A page of one range, without the keys that the request has deleted. Undefined until it is fetched. */
+  /** A page of one shard, without the keys that the request has deleted. Undefined until it is fetched. */
   page(filter: ScanFilter, range: number, cursor: string): ScanPage | undefined;
   /** The keys that the request has written. Later pages leave them out. */
   beginScan(filter: ScanFilter): readonly string[];
@@ -42,7 +42,7 @@ export const commandsForAllKeys: Readonly<Record<string, (command: Request, keys
 };
 
 /**
- * A cursor has a range and the cursor of its owner, so it also serves a later request. It has a tag of the ring, too:
+ * A cursor has a shard and the cursor of its owner, so it also serves a later request. It has a tag of the ring, too:
  * after a ring change the scan starts again, and so misses no key.
  */
 function scan(command: Request, keys: AllKeys): Reply {

@@ -1,4 +1,4 @@
-/** Splits a request into its commands, and batches the commands that each range runs in their place. */
+/** Splits a request into its commands, and batches the commands that each shard runs in their place. */
 import { type ClientCommand, CommandKind, type KeyName, plainCommand } from "../../../core/effects/effect.ts";
 import { assert } from "../../../core/lib/assert.ts";
 import { ByteWriter, decodeLatin1, encode, encodeLatin1, isAscii } from "../../../core/lib/bytes.ts";
@@ -111,7 +111,7 @@ interface RangeCommands {
   replies: Uint8Array[];
 }
 
-/** Collects commands, and makes one transaction of those for each range. */
+/** Collects commands, and makes one transaction of those for each shard. */
 export class Batch {
   readonly #replyFormat: number;
   readonly #ranges = new Map<number, RangeCommands>();
@@ -144,7 +144,7 @@ export class Batch {
     }
     return all;
   }
-  /** Stores the ranges' replies. If a range failed as a whole, each of its commands gets that error. */
+  /** Stores the shards' replies. If a shard failed as a whole, each of its commands gets that error. */
   take(replies: ByRange<Uint8Array>): void {
     for (const [range, own] of this.#ranges) {
       const bytes = replies.get(range)!;

@@ -165,7 +165,7 @@ export class FetchedKeys {
     const words = ["KEYS", pattern.slice()];
     const add = (reads: Batch) => {
       const replies = ranges.map((range) => reads.add(range, database, Access.Read, words));
-      // A datastore can have several ranges.
+      // A datastore can have several shards.
       return () =>
         this.#lists.set(
           id,
@@ -178,7 +178,7 @@ export class FetchedKeys {
     return this.#lists.get(id);
   }
 
-  /** A page of one range's scan. This locks all keys. The more pages a request has needed, the more are read ahead. */
+  /** A page of one shard's scan. This locks all keys. The more pages a request has needed, the more are read ahead. */
   page({ database, words, count }: ScanFilter, range: number, cursor: string): ScanPage | undefined {
     const idOf = (cursor: string) => JSON.stringify([database, words, count, range, cursor]);
     const add = (reads: Batch) => {

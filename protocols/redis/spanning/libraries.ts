@@ -1,5 +1,5 @@
 /**
- * FUNCTION LOAD and its siblings in a cross-shard transaction. They run on a copy of the libraries, and every range
+ * FUNCTION LOAD and its siblings in a cross-shard transaction. They run on a copy of the libraries, and every shard
  * then gets the difference.
  */
 import { decodeLatin1 } from "../../../core/lib/bytes.ts";
@@ -14,7 +14,7 @@ export function managesLibraries({ name, routing, interrupts }: Command): boolea
 }
 
 /**
- * The commands that turn one payload of FUNCTION DUMP into another. A datastore runs them once for each of its ranges,
+ * The commands that turn one payload of FUNCTION DUMP into another. A datastore runs them once for each of its shards,
  * and only a command that succeeds is replicated. So a library is replaced by a placeholder before it is deleted.
  */
 export function libraryChanges(before: Uint8Array, after: Uint8Array): Word[][] {

@@ -1,9 +1,9 @@
 /**
- * Turns a command or a transaction whose keys are in several ranges into commands for each range.
+ * Turns a command or a transaction whose keys are in several shards into commands for each shard.
  *
- *     keys of one range                     it runs there as it is
+ *     keys of one shard                     it runs there as it is
  *     a rule (rules.ts, transfer.ts)        a few reads, then a few commands
- *     SCRIPT LOAD and the like              it runs in every range
+ *     SCRIPT LOAD and the like              it runs in every shard
  *     any other command, and a script       runs on copies of its keys (scratch.ts)
  *
  * A command that may share a key with one of the last kind runs on the copies, too. So both groups have keys of their
@@ -137,7 +137,7 @@ export function programOf(request: Request, parts: ProgramParts, fetched?: Fetch
   return transfer === undefined ? program : { ...program, mayTakeLong: true };
 }
 
-/** Consecutive deletions in a range become one command, which costs its owner much less. */
+/** Consecutive deletions in a shard become one command, which costs its owner much less. */
 function addWrites(writes: ScratchResult["writes"], steps: Batch, rangeOf: SpanContext["rangeOf"]): LaterReply[] {
   const deletions = new Map<number, { readonly database: number; readonly words: Word[] }>();
   return writes.flatMap(({ database, keys, bytes }) => {
@@ -295,7 +295,7 @@ function plan(
   return planned;
 }
 
-/** The rule for keyless commands, which any range can answer. */
+/** The rule for keyless commands, which any shard can answer. */
 const withoutKeys: Rule = {
   isBlind: true,
   *apply({ command, run }) {

@@ -1,6 +1,6 @@
 /**
- * Commands with keys in several ranges that need few bytes of their values: a move of one element doesn't cost the size
- * of the list. A rule first reads what the command depends on, and then says what each range runs.
+ * Commands with keys in several shards that need few bytes of their values: a move of one element doesn't cost the size
+ * of the list. A rule first reads what the command depends on, and then says what each shard runs.
  *
  * All other commands run on copies of their keys (scratch.ts), and so do those that a rule declines.
  */
@@ -19,7 +19,7 @@ export interface RuleCall {
   rangeOf(key: Uint8Array): number;
   /** Reads from a key before any command of the transaction runs. The reply is in RESP2. */
   read(key: Uint8Array, words: readonly Word[]): LaterReply;
-  /** Has the range of a key run a command; without one, any range. */
+  /** Has the shard of a key run a command; without one, any shard. */
   run(key: Uint8Array | undefined, words: readonly Word[]): LaterReply;
 }
 
@@ -38,7 +38,7 @@ const keysOf = (command: Request) => keyArgsOf(command).args.map((arg) => comman
 export const unlessFailed = (ran: readonly LaterReply[], reply: Reply): LaterReply => () =>
   ran.map((later) => later()).find(isError) ?? reply;
 
-/** MGET, MSET, DEL and the like: each range gets its keys, and the replies are merged. */
+/** MGET, MSET, DEL and the like: each shard gets its keys, and the replies are merged. */
 const split: Rule = {
   isBlind: true,
   *apply({ command, rangeOf, run }) {
@@ -205,7 +205,7 @@ export function ruleOf(command: Request): Rule | undefined {
   return rule?.accepts?.(command) === false ? undefined : rule;
 }
 
-/** A command whose keys are in one range runs there as it is. */
+/** A command whose keys are in one shard runs there as it is. */
 export const whole: Rule = {
   isBlind: true,
   *apply({ command, run }) {

@@ -51,7 +51,7 @@ export interface ScratchResult {
   /** The denials that scripts have caught. */
   readonly denials?: readonly ScriptDenial[];
   readonly hasFlushed?: boolean;
-  /** The commands with which every range updates its libraries. */
+  /** The commands with which every shard updates its libraries. */
   readonly libraryChanges?: readonly (readonly Word[])[];
 }
 

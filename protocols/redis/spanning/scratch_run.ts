@@ -329,7 +329,7 @@ export class ScratchRun implements AllKeys, WriteRecorder {
     const checked = isHarmless ? this.#here(database, wordsOf(command)) : undefined;
     return checked?.kind === ReplyKind.Error ? checked : commandsForAllKeys[name]!(command, this);
   }
-  /** SWAPDB rewrites every key of both databases, because a datastore can't swap the keys of only one range. */
+  /** SWAPDB rewrites every key of both databases, because a datastore can't swap the keys of only one shard. */
   #swap(command: Request): Reply {
     const databases = [integerAt(command, 1), integerAt(command, 2)];
     const isValid = databases.every((database) => database >= 0 && database < this.databases);

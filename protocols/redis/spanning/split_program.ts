@@ -1,4 +1,4 @@
-/** Divides commands such as MSET, DEL and MGET, which share a cross-shard transaction, among their ranges. */
+/** Divides commands such as MSET, DEL and MGET, which share a cross-shard transaction, among their shards. */
 import type { ByRange, SpanContext, SplitProgram } from "../../../core/contracts/spanning.ts";
 import { type ClientCommand, CommandKind, type KeyName, plainCommand } from "../../../core/effects/effect.ts";
 import { ByteWriter, decodeLatin1, digitsOf } from "../../../core/lib/bytes.ts";
@@ -11,7 +11,7 @@ import { elementsOf } from "../wire/reply_cursor.ts";
 import { ARRAY, BULK } from "../wire/type_bytes.ts";
 import { replyOf } from "./commands.ts";
 
-/** A command for one range. Its arguments follow the offset `start` of `RangeCommands.args`. */
+/** A command for one shard. Its arguments follow the offset `start` of `RangeCommands.args`. */
 interface Part {
   readonly request: Request;
   readonly start: number;
@@ -56,7 +56,7 @@ class RangeCommands {
     const kind = command.access === Access.Write ? CommandKind.Write : CommandKind.Read;
     return plainCommand(kind, out.bytes.subarray(0, out.length), database, replyFormat);
   }
-  /** Stores the range's reply. That of a write can begin with the replies for its record. */
+  /** Stores the shard's reply. That of a write can begin with the replies for its record. */
   take(bytes: Uint8Array): void {
     const parts = this.#parts;
     const isPlain = bytes[0] !== ARRAY || (parts.length === 1 && parts[0]!.request.command.access !== Access.Write);

@@ -1,5 +1,5 @@
 /**
- * The rule for RENAME, RENAMENX and COPY between two ranges. It passes the value from DUMP to RESTORE without decoding
+ * The rule for RENAME, RENAMENX and COPY between two shards. It passes the value from DUMP to RESTORE without decoding
  * it. It isn't for transactions, whose later commands could find that the new key has expired.
  */
 import { type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";

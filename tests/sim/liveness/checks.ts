@@ -81,7 +81,7 @@ function longestGap(samples: readonly Sample[]): number {
   return gapMs;
 }
 
-/** What `status` has to say about one sick node. */
+/** What `status` has to say about one unhealthy node. */
 export interface Diagnosis {
   readonly host: string;
   readonly phrases: readonly string[];

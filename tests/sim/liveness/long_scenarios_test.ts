@@ -11,8 +11,8 @@ for (const [name, plan] of Object.entries(longScenarios)) {
 
 const rareRuns: [name: string, seed: number, choices: Choices][] = [
   ["a follower has more to do than its saturated primary", 198, {}],
-  ["each worker has its own streams to a sick machine", 1238, {}],
-  ["only other workers have lost their links to a sick one", 1398, {}],
+  ["each worker has its own streams to an unhealthy machine", 1238, {}],
+  ["only other workers have lost their links to an unhealthy one", 1398, {}],
   ["a slow follower catches up just long enough for a join to begin", 1152, {}],
   ["a starved node would lead a removal, and take the keys of the node that leaves", 6028, {}],
   ["a slow node and a deaf one have equally many bad links", 6208, {}],

@@ -1,4 +1,4 @@
-/** `deno task sim liveness`: runs clusters in which a minority is sick for good. `--help` prints the options. */
+/** `deno task sim liveness`: runs clusters in which a minority is unhealthy for good. `--help` prints the options. */
 import { commandLineOf, runSeeds, select } from "../command_line.ts";
 import { type Latency, requirements, seconds } from "./checks.ts";
 import { type FaultName, faults } from "./faults.ts";

@@ -94,7 +94,7 @@ export function generate(seed: number, given: Choices = {}): Plan {
   const saturated = layouts[layout].store === "redis" ? pick(loads.slice(2)) : "saturated";
   // A run under load costs more, so most runs have a light one.
   const usual = plan.faults.length === 0 ? pick([saturated, saturated, "light"]) : pick(["busy", "light", "light"]);
-  // Without name servers, a new node is sick, too.
+  // Without name servers, a new node is unhealthy, too.
   const hasNames = plan.faults.every(([name]) => name !== "hanging-lookups");
   const changes = ringChanges.filter((ring) => ring === "none" || (hasNames && canChange(layout, ring)));
   const ring = given.ring ?? pick<RingChange>(["none", "none", ...changes]);

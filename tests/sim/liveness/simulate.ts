@@ -1,6 +1,6 @@
 /**
- * Checks that a cluster serves while a minority is sick for good, like TigerBeetle's liveness mode. The same plan and
- * seed give the same run.
+ * Checks that a cluster serves while a minority is unhealthy for good, like TigerBeetle's liveness mode. The same plan
+ * and seed give the same run.
  *
  *     found the cluster --> measure the usual latency --> faults.ts --> watch for up to a minute --> read the counters
  */

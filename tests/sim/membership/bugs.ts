@@ -21,7 +21,7 @@ export const bugs: readonly MembershipBug[] = [
       [NEXT, "participants: participants.map(", "participants: participants.filter(announcementOf).map("],
       [NEXT, "needsCompleteReplicas && !isForced &&", "false &&"],
       [NEXT, "if (absent.length > 0) return", "if (false) return"],
-      ["membership/reconfigurator.ts", "this.#findSick(view, next) ?? next", "next"],
+      ["membership/reconfigurator.ts", "this.#findUnhealthy(view, next) ?? next", "next"],
       ["replica/log_end.ts", "const hasQuorum = ending.isForced", "const hasQuorum = true"],
     ],
     scenario: "a-rack-is-cut-off-with-a-new-node",

@@ -73,7 +73,7 @@ const beginsAtOnce: Edit = [
   "return this.#begin(epoch, isDegraded); $&",
 ];
 const ignoresHealth: readonly Edit[] = [
-  ["replica/log_replica.ts", "this.node.health.isSick", "false"],
+  ["replica/log_replica.ts", "this.node.health.isUnhealthy", "false"],
   ["replica/base/succession.ts", "all.filter((peer) => isTrusted(peer, replica))", "all"],
 ];
 const mergesKnownEntries: readonly Edit[] = [["replica/follower/catch_up.ts", "!log.has(id)", "true"], [
@@ -496,8 +496,8 @@ export const bugs: readonly LogBug[] = [
     description: "other datacenters get entries that an election may still discard",
     script: "isolated-primary-reaches-another-datacenter",
     check: "replicas-differ",
-    edits: [["replica/datacenters/log_streams.ts", "const isFinal = this.#finalEntries();", "$& end = log.end;"], [
-      "replica/datacenters/log_streams.ts",
+    edits: [["replica/datacenters/log_shipping.ts", "const isFinal = this.#finalEntries();", "$& end = log.end;"], [
+      "replica/datacenters/log_shipping.ts",
       "const end = isDegraded",
       "let end = isDegraded",
     ]],
@@ -509,7 +509,7 @@ export const bugs: readonly LogBug[] = [
     script: "isolated-primary-reaches-another-datacenter",
     check: "replicas-differ",
     edits: [[
-      "replica/datacenters/log_streams.ts",
+      "replica/datacenters/log_shipping.ts",
       "if (!this.#mayDiscardEntries) return () => true;",
       "return () => true;",
     ]],
@@ -656,7 +656,11 @@ export const bugs: readonly LogBug[] = [
     description: "the archive drops entries that are needed to merge older ones of another datacenter",
     script: "old-overwrite-meets-an-archived-one",
     check: "lost-write",
-    edits: [["replica/datacenters/log_streams.ts", "sharedEnd(log, stream.known)", "sharedEnd(log, stream.received)"]],
+    edits: [[
+      "replica/datacenters/log_shipping.ts",
+      "sharedEnd(log, shipment.known)",
+      "sharedEnd(log, shipment.received)",
+    ]],
   },
   {
     name: "take-incomplete-snapshot",
@@ -674,7 +678,7 @@ export const bugs: readonly LogBug[] = [
     description: "entries are skipped that left the log while the end of a copy waited",
     script: "entries-are-dropped-behind-a-copy",
     check: "replicas-differ",
-    edits: [["replica/datacenters/log_streams.ts", "position < log.oldest && this.#needsCopy(stream)", "false"]],
+    edits: [["replica/datacenters/log_shipping.ts", "position < log.oldest && this.#needsCopy(shipment)", "false"]],
   },
   {
     name: "merge-behind-gap",

@@ -132,7 +132,7 @@ export class DatastoreLink implements ExecuteTask, ApplyTask, CopyTask {
   follow(): void {
     this.#datastore.follow?.();
   }
-  /** Number of keys of the replica set; undefined if the datastore doesn't know it. */
+  /** Number of keys of the shard; undefined if the datastore doesn't know it. */
   get keyCount(): number | undefined {
     return this.#datastore.keyCount;
   }

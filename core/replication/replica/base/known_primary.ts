@@ -1,7 +1,7 @@
 import type { LogNode } from "./log_node.ts";
 
 /**
- * Which node this node believes to be the primary of a replica set, and so where it sends the set's requests. The
+ * Which node this node believes to be the primary of a shard, and so where it sends its requests. The
  * information comes from status messages, elections and replies, and may be out of date.
  */
 export class KnownPrimary {

@@ -1,5 +1,5 @@
 /**
- * The types through which a replication log sees its node. A node runs one log for each key range, and all of them
+ * The types through which a replication log sees its node. A node runs one log for each shard, and all of them
  * share its clock, peer links, limits and counters. `LogNode` is the interface to these, and running/log_host.ts
  * implements it.
  */
@@ -77,9 +77,9 @@ export interface RunningSample {
 export interface LockHost {
   readonly codec: LockCodec;
   readonly sampler?: KeySampler | undefined;
-  /** True if the ring has several ranges, so that cross-shard requests can occur. */
+  /** True if the ring has several shards, so that cross-shard requests can occur. */
   areUsed(): boolean;
-  /** True if there are several ranges, and the datastore of the peer (or of this node) can store lock records. */
+  /** True if there are several shards, and the datastore of the peer (or of this node) can store lock records. */
   canLock(peer: number): boolean;
   /** False if a peer of this datacenter has announced a lower `ProtocolLevel`. */
   allUnderstand(level: number): boolean;
@@ -101,7 +101,7 @@ export interface LockHost {
 
 /** What elections need of the table of health (health/health_table.ts). */
 export interface ElectionHealth {
-  readonly isSick: boolean;
+  readonly isUnhealthy: boolean;
   readonly hasBadNetwork: boolean;
   isReachable(peer: number): boolean;
   areConnected(a: number, b: number): boolean;
@@ -197,7 +197,7 @@ export interface LogNode {
   readonly origin: number;
   nextRequestId(): RequestId;
   /**
-   * The `origin` in the ids of batched requests. They are numbered separately for each replica set, so they need an
+   * The `origin` in the ids of batched requests. They are numbered separately for each shard, so they need an
    * origin of their own. It is always odd, whereas `origin` is even, so an id shows whether its request was batched.
    */
   readonly batchedOrigin: number;

@@ -12,7 +12,7 @@ const GAINING_LEAD = 1 / 3;
 const KEEPING_LEAD = 1 / 6;
 
 export class RequestSources {
-  /** The replica that should be the primary: the first of the replica set, unless another one sends most requests. */
+  /** The replica that should be the primary: the first of the shard, unless another one sends most requests. */
   preferredPrimary: number;
   /** True if the request counts chose the preferred primary, even if they chose the first replica. */
   isChosenByLoad = false;

@@ -1,5 +1,5 @@
 /**
- * The role of a replica in its replica set.
+ * The role of a replica in its shard.
  *
  *               hears a primary            gets `catchup`
  *     Alone ---------------------> Joining --------------> Follower

@@ -16,7 +16,7 @@ import type { EffectList } from "../../../effects/effect_list.ts";
 /** Sends the messages in a replica's log to subscribers (pubsub/log_source.ts). */
 export interface ReplicaMessages extends LogObserver {
   /** Returns the effects to log. If they publish, these also name the messages that must be delivered first. */
-  withCauses(effects: EffectList): EffectList;
+  withDependencies(effects: EffectList): EffectList;
   /**
    * The position of the first entry whose messages subscribers can't be sent yet; Infinity if there is none. A reply
    * from there on must wait until the primary knows that the entry is committed.
@@ -38,7 +38,7 @@ export interface SharedReplica {
   readonly peers: readonly number[];
   readonly majority: number;
   /**
-   * True if this replica follows the log only because the range is moving to it. It has no vote, and never becomes the
+   * True if this replica follows the log only because the shard is moving to it. It has no vote, and never becomes the
    * primary.
    */
   readonly isLearner: boolean;
@@ -60,7 +60,10 @@ export interface SharedReplica {
   readonly remembersRequests: boolean;
   /** True if this node's clock is too far from the clocks of a majority of the replicas (clock_offsets.ts). */
   readonly hasWrongClock: boolean;
-  /** True if this replica should not be the primary: its node is sick, its clock is skewed or its datastore is full. */
+  /**
+   * True if this replica should not be the primary: its node is unhealthy, its clock is skewed or its datastore is
+   * full.
+   */
   readonly isUnfit: boolean;
 
   send(peer: number, message: Message): void;

@@ -2,7 +2,7 @@
 import type { LogSummary } from "../../messages/messages.ts";
 import type { SharedReplica } from "./shared.ts";
 
-/** A sick primary that has led for this long hands over even to a replica on probation. */
+/** An unhealthy primary that has led for this long hands over even to a replica on probation. */
 export const PATIENCE_MS = 45_000;
 
 /** True if the peer hasn't failed recently, and reaches all replicas that this node reaches. */
@@ -14,8 +14,8 @@ export function isTrusted(peer: number, { node, peers }: SharedReplica): boolean
 }
 
 /**
- * True if a sick primary that has led for `ledMs` should hand over to this fit peer. The waits limit the elections if
- * it wins them after all, or if the load makes every primary sick.
+ * True if an unhealthy primary that has led for `ledMs` should hand over to this fit peer. The waits limit the
+ * elections if it wins them after all, or if the load makes every primary unhealthy.
  */
 export function mayRelieve(peer: number, ledMs: number, replica: SharedReplica): boolean {
   const { node } = replica;

@@ -54,7 +54,7 @@ interface SettlingReplica extends SharedReplica {
   readonly datacenters: {
     readonly changes: Pick<RecentChanges, "changesAfter" | "hasExpired" | "hasOrder" | "isOutlived">;
     readonly copied: { includedIn(name: string): readonly EntryId[] };
-    readonly streams: { receivedFrom(datacenter: number): VersionVector; readonly takeSnapshots: boolean };
+    readonly shipping: { receivedFrom(datacenter: number): VersionVector; readonly takeSnapshots: boolean };
   };
 }
 
@@ -220,7 +220,7 @@ export class ConflictedKeys {
         node.understands(peer, ProtocolLevel.Detailed) || !node.understands(peer, ProtocolLevel.First)
       );
   }
-  /** Settles all keys of the range that exist in this datacenter. */
+  /** Settles all keys of the shard that exist in this datacenter. */
   async settleAll(): Promise<void> {
     const { node, replicaSet } = this.#replica;
     node.onMayDiffer("two datacenters have swapped or flushed databases at the same time", "conflicts");
@@ -270,7 +270,7 @@ export class ConflictedKeys {
    * snapshot, so no write is lost. Returns false if this replica can't do that now.
    */
   repair(key: KeyName, to: { readonly followers: boolean; readonly datacenters: boolean }): boolean {
-    const { datastore, log, node, coordinator, datacenters: { streams } } = this.#replica;
+    const { datastore, log, node, coordinator, datacenters: { shipping } } = this.#replica;
     const { epoch, isDegraded } = log.epoch;
     const isAwaited = () => {
       const rank = this.#unsettled.get(nameOf(key.database, key.key))?.rank ?? Rank.Trusted;
@@ -283,7 +283,7 @@ export class ConflictedKeys {
     const copied = (values: readonly Effect[]) => {
       if (!canLog()) return;
       if (to.followers) this.#log([], values);
-      if (to.datacenters && streams.takeSnapshots) {
+      if (to.datacenters && shipping.takeSnapshots) {
         for (const value of values) {
           this.#logSnapshot(value, Rank.Trusted);
         }
@@ -430,13 +430,13 @@ export class ConflictedKeys {
     });
   }
   #step(): void {
-    const { datastore, log, datacenters: { streams } } = this.#replica;
+    const { datastore, log, datacenters: { shipping } } = this.#replica;
     // Until then, the ranks of this datacenter's values aren't known.
     if (!this.#search.isDone) return;
     if (this.#received.size > 0) datastore.whenAnswered(() => this.#adopt());
     // A primary that was elected without a majority sends no snapshots, because its values may include entries that a
     // later election discards. And the keys stay due until the other datacenters have been upgraded.
-    if (this.#unsettled.size === 0 || this.#calls.count > 0 || log.epoch.isDegraded || !streams.takeSnapshots) return;
+    if (this.#unsettled.size === 0 || this.#calls.count > 0 || log.epoch.isDegraded || !shipping.takeSnapshots) return;
     const names = this.#takeDue();
     if (names.length > 0) this.#sendValues(names);
     else if (this.#pass !== undefined) this.#continue();
@@ -475,8 +475,8 @@ export class ConflictedKeys {
   }
   /** True if `datacenter`, or else any other, has acknowledged the entry. */
   #isReceived(id: EntryId, datacenter?: number): boolean {
-    const { replicaSet: { remote }, datacenters: { streams } } = this.#replica;
-    const has = (other: number) => streams.receivedFrom(other).has(id);
+    const { replicaSet: { remote }, datacenters: { shipping } } = this.#replica;
+    const has = (other: number) => shipping.receivedFrom(other).has(id);
     return datacenter === undefined ? remote.some((other) => has(other.datacenter)) : has(datacenter);
   }
   #sendValues(names: readonly string[]): void {

@@ -1,8 +1,8 @@
 /**
  * The receiving side of a resync between datacenters (datacenter_resync.ts). The value that is based on the later
- * overwrite or deletion wins (resync_times.ts). A received value doesn't include this datacenter's unreplicated changes,
- * so they are replayed on top of it. If both values are based on the same overwrite, and this log has lost its changes
- * too, the value that changed last wins. So does one that has changed after a flush (late_flushes.ts).
+ * overwrite or deletion wins (resync_times.ts). A received value doesn't include this datacenter's unreplicated
+ * changes, so they are replayed on top of it. If both values are based on the same overwrite, and this log has lost its
+ * changes too, the value that changed last wins. So does one that has changed after a flush (late_flushes.ts).
  *
  * Without those times, below `Feature.KeyTimes` or when a log has forgotten them, the choice is a guess:
  *
@@ -154,7 +154,7 @@ export class CopiedKeys {
     return this.#paused.has(datacenter);
   }
   /**
-   * Returns false if a long task must precede this batch. The caller discards the stream, and pulls again once the
+   * Returns false if a long task must precede this batch. The caller discards the shipment, and pulls again once the
    * datacenter isn't paused, so nothing piles up meanwhile.
    */
   isReadyFor(message: Copied, datacenter: number): boolean {
@@ -284,7 +284,7 @@ export class CopiedKeys {
   }
   /**
    * Logs a placeholder, which states that the data includes the entries of an epoch up to `id`. They won't be applied
-   * again, and datacenters that are missing them receive a resync (log_streams.ts).
+   * again, and datacenters that are missing them receive a resync (log_shipping.ts).
    */
   include(id: EntryId): void {
     if (!this.#replica.log.has(id)) this.#log({ id, timestamp: PLACEHOLDER_TIMESTAMP, effects: [], operations: [] });
@@ -308,7 +308,9 @@ export class CopiedKeys {
   includedIn(name: string): readonly EntryId[] {
     return this.#origins.get(name)?.version.ids ?? [];
   }
-  /** Removes the operations from a received entry that resynced values include, or that a lost entry has overwritten. */
+  /**
+   * Removes the operations from a received entry that resynced values include, or that a lost entry has overwritten.
+   */
   without(entry: Entry): Entry {
     return this.#withoutIncluded(this.#withoutOverwritten(entry));
   }

@@ -2,7 +2,7 @@
  * The sending side of a resync between datacenters. It is needed when the log has dropped entries that the other
  * datacenter is missing: after a long partition, or when that datacenter comes back empty. It sends, in batches, either
  * all keys or those that were changed or had a conflict settled here. Keys that change meanwhile are sent again. The
- * last batch belongs to one log position, from which the stream of entries continues.
+ * last batch belongs to one log position, from which the shipment of entries continues.
  *
  * There can be millions of keys, so their names come from the tables of times (resync_times.ts), a batch at a time.
  *

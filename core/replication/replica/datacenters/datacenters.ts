@@ -1,5 +1,5 @@
 /**
- * Active-active replication between datacenters. Each datacenter has its own primary and replication log for a range. A
+ * Active-active replication between datacenters. Each datacenter has its own primary and replication log for a shard. A
  * primary announces itself to all replicas in the other datacenters, whose primaries pull the entries they are missing:
  *
  *     primary in dc1                                          primary in dc2
@@ -8,8 +8,8 @@
  *       |  <----------------- pulled: the entries that it lacks --  |   as soon as they can't be discarded any more
  *       |  -- pull: what a majority of the racks in dc1 has ----->  |   once per tick
  *
- * A new connection, or a new epoch on either side, starts a new stream. The receiving primary logs what it applied, so
- * that its followers and successors have each entry exactly once. Changes are merged in timestamp order
+ * A new connection, or a new epoch on either side, starts a new shipment. The receiving primary logs what it applied,
+ * so that its followers and successors have each entry exactly once. Changes are merged in timestamp order
  * (recent_changes.ts). Where that isn't possible, such as for a list that two datacenters change at the same time, they
  * are applied when they arrive, and one datacenter's order wins (conflicted_keys.ts).
  *
@@ -28,7 +28,7 @@ import type { SharedReplica } from "../base/shared.ts";
 import type { Primary } from "../primary/primary.ts";
 import type { CatchUp } from "../follower/catch_up.ts";
 import { datacenterOf } from "../../cluster/epochs.ts";
-import { LogStreams } from "./log_streams.ts";
+import { LogShipping } from "./log_shipping.ts";
 import { TIMESTAMPS_PER_MS, wallTimeOf } from "../../log/hybrid_clock.ts";
 import { changesAllKeys, changesOf, namesOf, snapshotsOf } from "../../log/merge.ts";
 import type { Message, PrimaryStatus } from "../../messages/messages.ts";
@@ -67,7 +67,7 @@ interface Source {
 }
 
 export class Datacenters {
-  readonly streams: LogStreams;
+  readonly shipping: LogShipping;
   readonly barriers: ReadBarriers;
   readonly changes: RecentChanges;
   readonly copied: CopiedKeys;
@@ -101,14 +101,14 @@ export class Datacenters {
 
   constructor(replica: ExchangingReplica) {
     this.#replica = replica;
-    this.streams = new LogStreams(replica);
+    this.shipping = new LogShipping(replica);
     this.barriers = new ReadBarriers(replica, this.#sources);
     this.#batches = new PulledBatches(replica.datastore, replica.node.sizes.portion, this.#onPulled.bind(this));
     this.conflicts = new ConflictedKeys(replica);
     this.#emptied = new EmptiedKeys(replica);
     this.changes = new RecentChanges(replica.log, replica.replicaSet, {
-      receivedFrom: (datacenter) => this.streams.receivedFrom(datacenter),
-      hasDropped: () => this.streams.needsResync,
+      receivedFrom: (datacenter) => this.shipping.receivedFrom(datacenter),
+      hasDropped: () => this.shipping.needsResync,
       onConflict: (name, rank) => this.conflicts.add(name, rank),
       onSnapshot: (effect, id) => this.conflicts.receive(effect, id),
       onMayBeEmptied: (name, type, time) => this.#emptied.add(name, type, time),
@@ -140,7 +140,7 @@ export class Datacenters {
 
   /** Called when this replica becomes the primary or steps down. */
   primaryChanged(): void {
-    this.streams.clear();
+    this.shipping.clear();
     this.#sources.clear();
     this.barriers.clear();
     this.#unconfirmed = undefined;
@@ -162,7 +162,7 @@ export class Datacenters {
   }
   /**
    * False if this replica has lost its data and hasn't recovered it yet. A primary has recovered once it has all
-   * entries that the other datacenters had when their streams began.
+   * entries that the other datacenters had when their shipments began.
    */
   get isFilled(): boolean {
     return !this.#hasLostData;
@@ -193,7 +193,7 @@ export class Datacenters {
   /** Called at the end of each tick in which something happened on the primary. */
   flush(): void {
     if (this.#replica.replicaSet.remote.length === 0) return;
-    this.streams.flush();
+    this.shipping.flush();
     this.barriers.flush();
     this.#acknowledge();
   }
@@ -201,13 +201,13 @@ export class Datacenters {
   tick(): void {
     if (this.#replica.replicaSet.remote.length === 0) return;
     this.#pull();
-    this.changes.tick(this.streams.lagMs);
+    this.changes.tick(this.shipping.lagMs);
     this.#emptied.tick();
     this.conflicts.tick();
-    this.streams.forward();
+    this.shipping.forward();
     const { log, primary: { followers } } = this.#replica;
     const final = log.epoch.isDegraded ? followers.replicated : followers.committed;
-    // Without a stream, it is 0 until the other datacenter pulls again.
+    // Without a shipment, it is 0 until the other datacenter pulls again.
     log.lastShared = Math.min(this.#sharedWithOthers(), final) || log.lastShared;
   }
 
@@ -215,7 +215,7 @@ export class Datacenters {
   #sharedWithOthers(): number {
     const { isPrimary, replicaSet: { remote }, log, node } = this.#replica;
     const datacenters = new Set(remote.map(({ datacenter }) => datacenter));
-    if (isPrimary) return Math.min(...[...datacenters].map((datacenter) => this.streams.sharedWith(datacenter)));
+    if (isPrimary) return Math.min(...[...datacenters].map((datacenter) => this.shipping.sharedWith(datacenter)));
     if (log.isToldShared || node.allows(Feature.KeyTimes)) return Math.min(log.lastShared, log.end);
     return node.now - this.#cutAt < KEPT_TIMEOUTS * node.timings.primaryTimeout ? 0 : log.end;
   }
@@ -238,7 +238,7 @@ export class Datacenters {
     const { replicaSet: { remote }, log, node: { now, timings } } = this.#replica;
     if (remote.length === 0) return;
     if (!log.isConsistent) this.#hasLostData = true;
-    else if (this.#hasLostData) this.#hasLostData = this.#replica.isPrimary && !this.streams.hasTheirEntries;
+    else if (this.#hasLostData) this.#hasLostData = this.#replica.isPrimary && !this.shipping.hasTheirEntries;
     if (this.#isAnyCut) this.#noteCut();
     else if (now - this.#mark.time > 2 * timings.primaryTimeout) {
       this.#oldMark = this.#mark.position;
@@ -257,7 +257,7 @@ export class Datacenters {
   }
   #forget(peer: number): void {
     this.#primaries.delete(peer);
-    this.streams.remove(peer);
+    this.shipping.remove(peer);
     for (const [datacenter, source] of this.#sources) if (source.peer === peer) this.#sources.delete(datacenter);
   }
   receive(from: number, message: Message): void {
@@ -272,7 +272,7 @@ export class Datacenters {
       // The peer may have had no log yet when this primary's status first reached it.
       if (isNew) this.#replica.sendStatus(from);
     } else if (message.type === "pull" && isPrimary) {
-      this.streams.onPull(from, message);
+      this.shipping.onPull(from, message);
       this.#replica.scheduleFlush();
       primary.sendReadyReplies();
     } else if (message.type === "pulled") this.#batches.add(from, message);
@@ -285,7 +285,7 @@ export class Datacenters {
   }
 
   // ---- Pulling
-  /** Starts a stream from the primary of each other datacenter, unless there is one. */
+  /** Starts a shipment from the primary of each other datacenter, unless there is one. */
   #pull(): void {
     const { log, replicaSet, node } = this.#replica;
     // After this replica has lost its state, its data may include entries of other datacenters that the log doesn't
@@ -372,7 +372,7 @@ export class Datacenters {
     const { log, datastore } = this.#replica;
     const datacenter = this.#datacenterOf(from);
     if (
-      !this.#canMerge() || !this.copied.isReadyForEntries(entries, this.streams.receivedFrom(datacenter), datacenter)
+      !this.#canMerge() || !this.copied.isReadyForEntries(entries, this.shipping.receivedFrom(datacenter), datacenter)
     ) {
       return void this.#sources.delete(datacenter);
     }
@@ -380,7 +380,7 @@ export class Datacenters {
     for (const { id } of merged) log.willApply(id.epoch, id.position);
     const operations = merged.flatMap((entry) => entry.operations);
     const applied = (isRefused: boolean) => {
-      // If the datastore has no space, a later stream starts again from these entries.
+      // If the datastore has no space, a later shipment starts again from these entries.
       if (!isRefused) return this.#append(merged);
       log.forgetSent();
       this.#restart(from);

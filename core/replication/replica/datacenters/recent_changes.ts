@@ -121,7 +121,7 @@ export class RecentChanges {
   /**
    * Remembers which keys were recently derived from which source keys. A change to `s` can arrive here after a
    * `SUNIONSTORE d s` that had already seen it, which leaves `d` wrong. That happens if the change comes from a third
-   * datacenter, or if entries of a later epoch were sent first (log_streams.ts).
+   * datacenter, or if entries of a later epoch were sent first (log_shipping.ts).
    */
   readonly #derived: DerivedKeys;
   /** The highest epoch among the received entries that derive a key from other keys. */
@@ -587,8 +587,8 @@ export class RecentChanges {
 
   // ---- Concurrent changes
   /**
-   * True if the log has a change to the key that the other datacenter hadn't seen when it logged `entry`, and the result
-   * may depend on the order. Overwrites don't count, because the last writer wins.
+   * True if the log has a change to the key that the other datacenter hadn't seen when it logged `entry`, and the
+   * result may depend on the order. Overwrites don't count, because the last writer wins.
    */
   #isConcurrent(effect: Effect, entry: Entry): boolean {
     const { kind } = effect;

@@ -29,7 +29,7 @@ export interface EvictingReplica
   readonly primary: { readonly mayEvict: boolean; logEvictions(effects: EffectList): void };
 }
 
-/** A sample is renewed when this fraction of the range has been evicted, or after a heartbeat interval. */
+/** A sample is renewed when this fraction of the shard has been evicted, or after a heartbeat interval. */
 const STALE_PART = 1 / 32;
 /** Evictions keep pace with writes: this many times the size of new entries is evicted without yielding. */
 const PACE = 2;

@@ -3,7 +3,7 @@ import type { LogSummary } from "../../messages/messages.ts";
 /**
  * Picks the winner of an election: a replica whose log has every entry that may have been acknowledged at a quorum
  * level. Ties go to the longest log, then to a replica with a vote, then to one that is fit to lead,
- * and finally to the first in `replicas`. That order differs between replica sets, which spreads the primaries.
+ * and finally to the first in `replicas`. That order differs between shards, which spreads the primaries.
  *
  * A replica without a vote may have lost entries, but it can also be the only one that still has them. So it competes
  * if its data is consistent with its log. If no replica is known to be consistent, one that may have all keys wins.

@@ -308,7 +308,8 @@ export class Election {
   }
 
   /**
-   * Ends the election if every live peer has answered. A majority doesn't wait for a sick one that can't be leading.
+   * Ends the election if every live peer has answered. A majority doesn't wait for an unhealthy one that can't be
+   * leading.
    */
   finishEarly(): void {
     const ballot = this.#ballot;
@@ -352,9 +353,9 @@ export class Election {
       if (primary !== undefined && primary !== node.self) return this.#usePrimary(primary, peer);
     }
     const own = this.summary();
-    // Entries of other datacenters keep arriving during a handover, and would make a sick primary's log the longest.
-    // The successor pulls them again.
-    const isLeaving = own.acknowledged !== undefined && node.health.isSick;
+    // Entries of other datacenters keep arriving during a handover, and would make an unhealthy primary's log the
+    // longest. The successor pulls them again.
+    const isLeaving = own.acknowledged !== undefined && node.health.isUnhealthy;
     promises.set(node.self, isLeaving ? { ...own, end: Math.min(own.end, promises.get(node.self)!.end) } : own);
     const voters = [...promises.values()].filter(({ canVote }) => canVote).length;
     const isFull = voters >= replica.majority || promises.size === replicaSet.replicas.length;

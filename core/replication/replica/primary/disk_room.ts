@@ -1,5 +1,5 @@
 /**
- * Keeps a replica set working when disks are full.
+ * Keeps a shard working when disks are full.
  *
  * An entry that no majority can store blocks all later entries, including the deletions that would free space. So
  * replicas report their free space (*room*) in their status, and the primary refuses a write that adds data unless it

@@ -23,7 +23,7 @@ export type Delivery = typeof Delivery[keyof typeof Delivery];
 export const Standing = {
   /** It may lack keys or entries. */
   Incomplete: 0,
-  /** It has all keys of a range that is moving to it, and no vote. */
+  /** It has all keys of a shard that is moving to it, and no vote. */
   Learner: 1,
   Voter: 2,
 } as const;

@@ -45,7 +45,7 @@ interface PrimaryReplica extends SharedReplica {
   /** True if the log reaches back far enough to deduplicate a request first sent at `wall` (`HybridClock.wall`). */
   remembersSince(wall: number): boolean;
   readonly datacenters: ReplyingReplica["datacenters"] & FencedReplica["datacenters"] & {
-    readonly streams: { readonly haveMajorities: boolean };
+    readonly shipping: { readonly haveMajorities: boolean };
     readonly barriers: { wait(done: (hasPassed: boolean) => void): void; giveUp(ms: number): void };
     settle(names: readonly string[]): void;
     onAck(): void;
@@ -358,7 +358,7 @@ export class Primary {
     const { log, node: { now } } = this.#replica;
     if (log.epoch.isDegraded || (this.#majorityUpAt !== now && !this.followers.isMajorityUp)) return false;
     this.#majorityUpAt = now;
-    return level !== Consistency.EachSafeQuorum || this.#replica.datacenters.streams.haveMajorities;
+    return level !== Consistency.EachSafeQuorum || this.#replica.datacenters.shipping.haveMajorities;
   }
   get #mustWait(): boolean {
     const { election, log: { epoch, promised } } = this.#replica;
@@ -497,7 +497,7 @@ export class Primary {
   }
   logEvictions(effects: EffectList): void {
     if (this.blocked.count > 0) this.#noteChanges(effects.decode(), undefined);
-    this.#logSideEffects(this.#replica.messages?.withCauses(effects) ?? effects);
+    this.#logSideEffects(this.#replica.messages?.withDependencies(effects) ?? effects);
   }
   /** Logs the effects of a command that has no result yet: expired keys, or the consumer of a blocked read. */
   #logSideEffects(effects: EffectList): void {
@@ -559,7 +559,7 @@ export class Primary {
       const timestamp = this.#timestampFor(effects);
       const { unchanged } = effects;
       const position = log.end + 1;
-      if (!effects.isCommand) effects = replica.messages?.withCauses(effects) ?? effects;
+      if (!effects.isCommand) effects = replica.messages?.withDependencies(effects) ?? effects;
       if (kind === CommandKind.Read && !isRecorded) log.appendWrite(flags, timestamp, undefined, effects, undefined);
       else log.appendWrite(flags, timestamp, id, effects, reply);
       if (unchanged !== undefined) this.transactions.watches.catchUp(unchanged, position);
@@ -800,7 +800,7 @@ export class Primary {
     if (hasWrongClock) return peers.some((peer) => this.followers.canTakeOver(peer));
     // A handover over bad links would only stop the requests.
     if (node.health.hasBadNetwork) return false;
-    if (node.health.isSick) {
+    if (node.health.isUnhealthy) {
       const ledMs = node.now - this.#begunAt;
       return peers.some((peer) => this.followers.canTakeOver(peer, true) && mayRelieve(peer, ledMs, this.#replica));
     }
@@ -808,12 +808,12 @@ export class Primary {
     return this.followers.canTakeOver(successor) && this.#isTrusted(successor);
   }
   /**
-   * True if this node is sick, and the other replicas can elect a successor themselves. In a handover, their votes would
-   * wait behind all requests that are queued for this node.
+   * True if this node is unhealthy, and the other replicas can elect a successor themselves. In a handover, their votes
+   * would wait behind all requests that are queued for this node.
    */
   get mustResign(): boolean {
     const { node, peers, majority, log, coordinator: { statuses } } = this.#replica;
-    if (!node.health.isSick || node.isChangingRing || log.epoch.isDegraded) return false;
+    if (!node.health.isUnhealthy || node.isChangingRing || log.epoch.isDegraded) return false;
     const voters = peers.filter((peer) => !node.isDown(peer) && statuses.canVote(peer));
     // A follower that keeps up gets all entries before the resignation, so no `dc_one` write is lost. Behind a bad
     // network, none may ever keep up.

@@ -16,7 +16,7 @@ import { TickReplies } from "./tick_replies.ts";
 import { WaitingReplies } from "./waiting_replies.ts";
 
 export interface ReplyingReplica extends SharedReplica {
-  readonly datacenters: { readonly streams: { haveAll(version: readonly EntryId[]): boolean } };
+  readonly datacenters: { readonly shipping: { haveAll(version: readonly EntryId[]): boolean } };
 }
 
 const RETRY: Outcome = { type: "retry" };
@@ -83,7 +83,9 @@ export class PrimaryReplies {
     return level === Consistency.Quorum && this.#replica.node.usesLeases && !followers.isBatchingWrites &&
       position < this.withheldFrom && followers.hasMajority(position, -1) && this.lease.want();
   }
-  /** To be called at the end of each tick, before its round. Without a lease, the reads wait for that round after all. */
+  /**
+   * To be called at the end of each tick, before its round. Without a lease, the reads wait for that round after all.
+   */
   sendLeased(): void {
     if (!this.#hasLeased) return;
     this.#hasLeased = false;
@@ -158,7 +160,7 @@ export class PrimaryReplies {
         return false;
       }
       const everywhere = waiting.everywhereAt(offset);
-      return everywhere === undefined || this.#replica.datacenters.streams.haveAll(everywhere);
+      return everywhere === undefined || this.#replica.datacenters.shipping.haveAll(everywhere);
     };
     if (waiting.count === 0 || isReady(waiting.count - 1)) return waiting.count;
     let count = 0;

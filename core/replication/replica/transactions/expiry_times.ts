@@ -11,7 +11,7 @@ import type { KeyName } from "../../../effects/effect.ts";
 import type { ExpiringKey } from "../../../effects/locks.ts";
 import { nameOf } from "../../log/entry_log.ts";
 
-/** The expiry times that a transaction has read in one range. */
+/** The expiry times that a transaction has read in one shard. */
 export class ExpiryTimes {
   /** Unix time in ms by `database:key`; Infinity for a key that is missing or doesn't expire. */
   readonly #times = new Map<string, number>();

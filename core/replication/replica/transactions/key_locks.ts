@@ -1,5 +1,5 @@
 /**
- * The primary's lock table for cross-shard transactions: the locked keys of one range, and the requests waiting for
+ * The primary's lock table for cross-shard transactions: the locked keys of one shard, and the requests waiting for
  * them.
  *
  * - An ordinary request waits while one of its keys is locked. Later requests of the same client queue up after it,

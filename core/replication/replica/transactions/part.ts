@@ -1,9 +1,9 @@
 /**
- * A *part* is the state of a cross-shard transaction in one key range. The transaction is a two-phase commit, whose
- * outcome is stored by one of its ranges, the *deciding* range.
+ * A *part* is the state of a cross-shard transaction in one shard. The transaction is a two-phase commit, whose
+ * outcome is stored by one of its shards, the *deciding* shard.
  *
  *     Lock -> locked --Prepare--> prepared --Finish, Abort--> (gone)
- *               |  '--Commit----> committed --Abort---------> (gone)     in the range that decides
+ *               |  '--Commit----> committed --Abort---------> (gone)     in the shard that decides
  *               '---Abort, Ask, time, another primary-------> (gone)
  *
  * A `locked` part exists only in the primary's memory. The other states are replicated as records in the datastore
@@ -17,9 +17,9 @@ import type { LogRequest } from "../../messages/messages.ts";
 import { ExpiryTimes } from "./expiry_times.ts";
 import { ALL } from "./key_locks.ts";
 
-/** The durable state of a part. Ranges are identified by a token, because a ring change replaces their logs. */
+/** The durable state of a part. Shards are identified by a token, because a ring change replaces their logs. */
 export type PartRecord =
-  /** The range will execute `commands` atomically if the range `decider` commits. Until then its keys stay locked. */
+  /** The shard will execute `commands` atomically if the shard `decider` commits. Until then its keys stay locked. */
   | {
     readonly type: "prepared";
     readonly decider: number;
@@ -35,7 +35,7 @@ export type PartRecord =
      */
     readonly times: readonly ExpiringKey[] | undefined;
   }
-  /** The deciding range has committed, and executed its own commands. The `others` may not have executed theirs yet. */
+  /** The deciding shard has committed, and executed its own commands. The `others` may not have executed theirs yet. */
   | { readonly type: "committed"; readonly others: readonly number[] };
 
 export type PartState =
@@ -51,7 +51,7 @@ const SMALL_KEYS_MAX = 100;
 export class Part {
   /** The keys that this part has locked. */
   readonly names: Set<string> = new Set();
-  /** When recovery last queried the other ranges; Infinity while a query is in flight. */
+  /** When recovery last queried the other shards; Infinity while a query is in flight. */
   askedAt = -Infinity;
   /** The latest attempt of the `Lock` step whose read is running in the datastore. */
   reader: { readonly from: number; readonly request: LogRequest } | undefined;
@@ -75,8 +75,8 @@ export class Part {
   constructor(readonly transaction: string, public state: PartState, public since: number) {}
 
   /**
-   * True if the part locks few keys. Such a transaction is retried if any of its keys expires before all ranges are
-   * locked, so that all ranges see the data as of the same instant. Large transactions are exempt, because one of their
+   * True if the part locks few keys. Such a transaction is retried if any of its keys expires before all shards are
+   * locked, so that all shards see the data as of the same instant. Large transactions are exempt, because one of their
    * many keys might expire in every attempt.
    */
   get isSmall(): boolean {

@@ -1,7 +1,7 @@
 /**
  * A primary's side of the two-phase commit for cross-shard transactions (docs/internals/transactions.md). It locks
  * keys, queues the requests that need them, and turns each step into a command for the datastore. A *part* is a
- * transaction's state in this range. Once prepared or committed, it has a replicated *record* in the datastore.
+ * transaction's state in this shard. Once prepared or committed, it has a replicated *record* in the datastore.
  *
  * Invariants:
  *
@@ -437,7 +437,7 @@ export class Participant {
     if (hasCommands && part!.timesError === undefined) return this.#primary.run(from, request);
     this.#remove(part!);
     if (hasCommands) return this.#primary.reply(from, request, part!.timesError!, false);
-    // The transaction writes nothing in this range. It only needs confirmation that the keys which it has read here
+    // The transaction writes nothing in this shard. It only needs confirmation that the keys which it has read here
     // have neither changed nor expired.
     reply(part!.isSmall && part!.times.first <= this.#wall ? Answer.Absent : Answer.Done);
   }

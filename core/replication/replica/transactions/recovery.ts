@@ -1,10 +1,10 @@
 /**
  * Recovery for the two-phase commit: ends cross-shard transactions that their coordinator has abandoned. A prepared
- * range asks the deciding range for the outcome. The deciding range deletes its record once no other range is prepared.
+ * shard asks the deciding shard for the outcome. The deciding shard deletes its record once no other shard is prepared.
  * Any number of nodes may do this concurrently.
  *
- * The *deciding* range is the one whose commit makes the whole transaction count as committed. A *record* is the state
- * that a range stores for the transaction in its datastore (part.ts).
+ * The *deciding* shard is the one whose commit makes the whole transaction count as committed. A *record* is the state
+ * that a shard stores for the transaction in its datastore (part.ts).
  */
 import { Consistency } from "../../../pipeline/consistency.ts";
 import { type ClientCommand, StepKind } from "../../../effects/effect.ts";
@@ -12,18 +12,18 @@ import type { LockCodec } from "../../../effects/locks.ts";
 import type { PartRecord } from "./part.ts";
 import { Answer, answerOf, stepCommand } from "./steps.ts";
 
-/** Runs a step at the primary of a range. Returns undefined if there is no reply. */
+/** Runs a step at the primary of a shard. Returns undefined if there is no reply. */
 export type RunStep = (command: ClientCommand, level: Consistency) => Promise<Uint8Array | undefined>;
 
 export interface RecoveryParts {
   readonly codec: Pick<LockCodec, "isTemporary">;
-  /** The range that has the record. */
+  /** The shard that has the record. */
   readonly own: RunStep;
   rangeOf(token: number): RunStep;
   isError(reply: Uint8Array): boolean;
 }
 
-/** Makes one attempt to end a transaction. The record stays if another range doesn't answer. */
+/** Makes one attempt to end a transaction. The record stays if another shard doesn't answer. */
 export async function recover(transaction: string, record: PartRecord, parts: RecoveryParts): Promise<void> {
   const run = (range: RunStep, kind: StepKind) => range(stepCommand({ kind, transaction }), Consistency.Quorum);
   const ask = async (token: number) => {

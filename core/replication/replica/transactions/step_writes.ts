@@ -2,7 +2,7 @@
  * Builds the datastore writes for the steps of a cross-shard transaction: `Prepare`, `Commit`, `Finish` and `Abort`.
  * Each write changes the transaction's record atomically with its keys.
  *
- * A *part* is the transaction's state in one range, and its *record* is the copy of that state in the datastore, from
+ * A *part* is the transaction's state in one shard, and its *record* is the copy of that state in the datastore, from
  * which a new primary can continue after a failover (part.ts).
  */
 import { assert } from "../../../lib/assert.ts";

@@ -1,6 +1,6 @@
 /**
  * A cross-shard transaction runs as a two-phase commit, in which the coordinator sends *steps* such as `Lock`,
- * `Prepare` and `Commit` (`StepKind`) to the primary of each range. This file encodes the steps and their answers as
+ * `Prepare` and `Commit` (`StepKind`) to the primary of each shard. This file encodes the steps and their answers as
  * commands and replies, so that they are routed and retried like any other request.
  */
 import {
@@ -15,7 +15,7 @@ import {
 /** A reply from the primary itself. It is encoded with a leading zero byte, which no datastore reply has. */
 export const Answer = {
   Done: 0,
-  /** The transaction has no locks or record in this range, and can't regain them. */
+  /** The transaction has no locks or record in this shard, and can't regain them. */
   Absent: 1,
   /** A watched key has changed. */
   Changed: 2,

@@ -1,11 +1,11 @@
-/** Explains why a replica set can't serve requests even though enough of its replicas are up. */
+/** Explains why a shard can't serve requests even though enough of its replicas are up. */
 import { Consistency, majority } from "../../../pipeline/consistency.ts";
 import type { LogNode } from "../../replica/base/log_node.ts";
 import type { LogCoordinator } from "../../requests/log_coordinator.ts";
 import { describeReplica } from "../../requests/replica_failures.ts";
 
 /**
- * Returns why the replica set can't serve such a request, or undefined if it can. `lacksMajority` is true for a peer
+ * Returns why the shard can't serve such a request, or undefined if it can. `lacksMajority` is true for a peer
  * that has reported that it is a primary without a majority.
  */
 export function whyUnavailable(

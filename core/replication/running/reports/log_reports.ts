@@ -39,11 +39,11 @@ interface ReceivedProgress {
 }
 
 export class LogReports {
-  /** Each peer's last report on the replica sets whose primary it is. */
+  /** Each peer's last report on the shards whose primary it is. */
   readonly #received = new Map<number, ReceivedProgress>();
   #sentAt = -Infinity;
   #hasSentLag = false;
-  /** The ids of the replica sets whose primary is this node, as last sent to the peers. */
+  /** The ids of the shards whose primary is this node, as last sent to the peers. */
   #sentLed = "";
 
   /** `send` does nothing if there is no connection to the peer. */
@@ -104,7 +104,7 @@ export class LogReports {
     ) ?? claiming[0];
   }
 
-  /** Builds the status of all replica sets. `ids` has the log ids, indexed by `ReplicaSet.id`. */
+  /** Builds the status of all shards. `ids` has the log ids, indexed by `ReplicaSet.id`. */
   report(
     { table, heartbeats, node: { self, counters, health } }: RunningLogs,
     ids: readonly number[],
@@ -128,7 +128,7 @@ export class LogReports {
       lagMs: Math.max(0, ...lags.map(({ ms }) => ms)),
       datacenterLagMs: Math.max(
         0,
-        ...replicas.map(({ isPrimary, datacenters }) => isPrimary ? datacenters.streams.lagMs : 0),
+        ...replicas.map(({ isPrimary, datacenters }) => isPrimary ? datacenters.shipping.lagMs : 0),
       ),
       replicaSets: ids.flatMap((id, replicaSet) => {
         const log = table.coordinatorOf(id)!.replicaSet;

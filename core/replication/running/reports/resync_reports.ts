@@ -24,7 +24,7 @@ export class ResyncReports {
   }
 
   /**
-   * Call it once a second with the replica sets whose primary is this node. `peersOf` returns the replicas of a set,
+   * Call it once a second with the shards whose primary is this node. `peersOf` returns the replicas of a shard,
    * and `follows` is true if the peer currently follows one of those primaries.
    */
   update(

@@ -1,4 +1,4 @@
-/** Warns in the node log when a replica set waits for nodes that are down, because too few running ones can vote. */
+/** Warns in the node log when a shard waits for nodes that are down, because too few running ones can vote. */
 import type { Logger } from "../../../system/logger.ts";
 import type { LogReplica } from "../../replica/log_replica.ts";
 import { describeReplica } from "../../requests/replica_failures.ts";

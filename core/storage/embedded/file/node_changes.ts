@@ -25,7 +25,7 @@ export class NodeChanges {
     this.#buffer.number(flushAt);
   }
 
-  // ---- Replication logs (stored_logs.ts). `replicaSet` is the id of the replica set.
+  // ---- Replication logs (stored_logs.ts). `replicaSet` is the id of the shard.
   logState(replicaSet: number, after: number, state: Uint8Array): void {
     if (!this.#begin(ChangeKind.LogState)) return;
     this.#buffer.number(replicaSet);

@@ -87,13 +87,13 @@ const MAP = 2 ** 16;
 /** Stored as `after` of the map. Earlier versions write 0. `Copied`: the vote in the map may be an old one. */
 const MapMark = { Unsealed: 0, Sealed: 1, Copied: 2 } as const;
 
-/** Writes changes that remove the logs of all replica sets. The cluster map stays. */
+/** Writes changes that remove the logs of all shards. The cluster map stays. */
 export function recordRemovalOfLogs(changes: NodeChanges): void {
   for (let replicaSet = 0; replicaSet < MAP; replicaSet++) changes.removeLog(replicaSet);
 }
 
 export class StoredLogs {
-  /** The logs by the id of their replica set. */
+  /** The logs by the id of their shard. */
   readonly #logs = new Map<number, StoredLog>();
   /** The logs that running replicas have in memory. Compaction copies their entries from there. */
   readonly #inMemory = new Map<number, LogPosition>();
@@ -117,7 +117,7 @@ export class StoredLogs {
     this.#condition = file.condition;
   }
 
-  /** The replica sets that have a log. */
+  /** The shards that have a log. */
   get replicaSets(): readonly number[] {
     return [...this.#logs].filter(([id, { state }]) => id !== MAP && state.length > 0).map(([id]) => id);
   }

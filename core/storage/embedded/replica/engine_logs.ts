@@ -1,5 +1,5 @@
 /**
- * What the replicas of all replica sets of a node share: the embedded engine and its file, which stores the data and
+ * What the replicas of all shards of a node share: the embedded engine and its file, which stores the data and
  * the replication logs together.
  *
  * While the file can't be written, the changes wait. `commit` returns false, and the node's replicas count as down

@@ -8,7 +8,7 @@ import type { Engine } from "../engine.ts";
 import { type EvictionScope, memoryOf } from "../eviction.ts";
 import { countReads, encodeReads } from "./shared_reads.ts";
 
-/** A sample has about this many keys of its range, unless they are too rare among the node's keys. */
+/** A sample has about this many keys of its shard, unless they are too rare among the node's keys. */
 const SAMPLED_KEYS = 96;
 const SEEN_KEYS_MAX = 1024;
 /** One step evicts this many keys at most, and looks at this many. */

@@ -67,7 +67,7 @@ export class EngineParts implements LargeValues {
   }
 }
 
-/** Deletes the incomplete values that these replica sets have received. */
+/** Deletes the incomplete values that these shards have received. */
 export function discardParts({ staging }: Engine, selects: (replicaSet: number) => boolean): void {
   if (staging === undefined) return;
   const { keyspace, listing } = staging;

@@ -219,7 +219,7 @@ export function mayBeTorn(error: unknown, hasBegun: boolean): boolean {
   return hasBegun || !(error instanceof TypeError);
 }
 
-/** Deletes the keys of a range. In a large database, their memory is freed later. */
+/** Deletes the keys of a shard. In a large database, their memory is freed later. */
 export function removeRange(databases: readonly Dataset[], range: KeyRange): void {
   for (const { keyspace, removal, listing, number } of databases) {
     const selected = removal.isLarge ? range.select?.() : undefined;

@@ -14,7 +14,7 @@ import { fetchesOf, MARKS_MASK, setItemForm } from "../data_types/item_record.ts
 import type { Engine } from "../engine.ts";
 import { KeyType } from "../schema.ts";
 
-/** Returns the recent reads of the range's keys. */
+/** Returns the recent reads of the shard's keys. */
 export function encodeReads(engine: Engine, range: KeyRange): Uint8Array {
   const { usage, parts: { records } } = engine;
   const out = new ByteWriter(64);

@@ -46,7 +46,7 @@ const tip = object({
   /** The chain's latest snapshot, and the size of the changes since. Sizes are uncompressed. */
   base: optional(object({ time: number(), bytes: number(), changedBytes: number() })),
 });
-/** `users` has the lines of ACL LIST in Latin-1, unless the follower wasn't allowed to read them. */
+/** `users` has the lines of ACL LIST in Latin-1, unless the backup agent wasn't allowed to read them. */
 const setup = object({
   type: literal("setup"),
   time: number(),

@@ -7,15 +7,15 @@ import type { Job } from "../job.ts";
 import { sizeOf } from "../key_writer.ts";
 import { countKeys, KeyReader, type ReadKey, scanKeys } from "../keys.ts";
 import { findDifference } from "../values.ts";
-import type { Follower } from "./follower.ts";
+import type { Importer } from "./importer.ts";
 
 const ATTEMPTS = 5;
 /** Keys that seem to differ are compared again together. */
 const SUSPECTS_MAX = 500;
 
-export async function compareServer(follower: Follower, job: Job, comparison: Comparison): Promise<void> {
+export async function compareServer(importer: Importer, job: Job, comparison: Comparison): Promise<void> {
   const { selection, progress, writer: { limits: { reader: cluster } } } = job;
-  const source = await KeyReader.of(follower.client);
+  const source = await KeyReader.of(importer.client);
   const differences = (database: number, read: readonly ReadKey[]) =>
     compareKeys(cluster, database, read, source.isExact);
 
@@ -23,7 +23,7 @@ export async function compareServer(follower: Follower, job: Job, comparison: Co
     for (let attempt = 0; attempt < ATTEMPTS && keys.length > 0; attempt++) {
       const changing: Uint8Array[] = [];
       for await (const before of source.read(database, keys)) {
-        await follower.catchUp();
+        await importer.catchUp();
         const found = await differences(database, before);
         const after = (await Array.fromAsync(source.read(database, before.map(({ key }) => key)))).flat();
         for (const [i, { key, entry }] of before.entries()) {
@@ -39,11 +39,11 @@ export async function compareServer(follower: Follower, job: Job, comparison: Co
     comparison.changing += keys.length;
   };
 
-  const sizes = [...await countKeys(follower.client)].filter(([database]) => selection.hasDatabase(database));
+  const sizes = [...await countKeys(importer.client)].filter(([database]) => selection.hasDatabase(database));
   if (selection.pattern === "*") { for (const [, size] of sizes) progress.total += size; }
   for (const [database] of sizes) {
     const suspects: Uint8Array[] = [];
-    for await (const keys of scanKeys(follower.client, database, selection.pattern)) {
+    for await (const keys of scanKeys(importer.client, database, selection.pattern)) {
       for await (const read of source.read(database, keys)) {
         for (const [i, found] of (await differences(database, read)).entries()) {
           if (found !== undefined) suspects.push(read[i]!.key.slice());
@@ -58,26 +58,26 @@ export async function compareServer(follower: Follower, job: Job, comparison: Co
 }
 
 /** Finds the keys of the cluster that none of the servers has. */
-export async function findExtraKeys(followers: readonly Follower[], job: Job, comparison: Comparison): Promise<void> {
+export async function findExtraKeys(importers: readonly Importer[], job: Job, comparison: Comparison): Promise<void> {
   const { selection, progress, writer: { client: cluster } } = job;
-  const missingAt = async ({ client }: Pick<Follower, "client">, database: number, keys: readonly Uint8Array[]) => {
+  const missingAt = async ({ client }: Pick<Importer, "client">, database: number, keys: readonly Uint8Array[]) => {
     const replies = keys.length === 0 ? [] : await client.run(database, keys.map((key) => ["EXISTS", key]));
     return keys.filter((_, i) => replies[i] !== 1);
   };
   const missingAtSource = async (database: number, keys: readonly Uint8Array[]) => {
-    for (const follower of followers) keys = await missingAt(follower, database, keys);
+    for (const importer of importers) keys = await missingAt(importer, database, keys);
     return keys;
   };
   for (const database of (await countKeys(cluster)).keys()) {
     if (!selection.hasDatabase(database)) continue;
     // The source may have no such database.
-    const isAtSource = database === 0 || (await Promise.all(followers.map(({ client }) => countKeys(client))))
+    const isAtSource = database === 0 || (await Promise.all(importers.map(({ client }) => countKeys(client))))
       .some((sizes) => sizes.has(database));
     for await (const keys of scanKeys(cluster, database, selection.pattern)) {
       progress.add(keys.length, 0);
       let extra: readonly Uint8Array[] = keys;
       if (isAtSource && (extra = await missingAtSource(database, keys)).length > 0) {
-        await Promise.all(followers.map((follower) => follower.catchUp()));
+        await Promise.all(importers.map((importer) => importer.catchUp()));
         const deleted = new Set(await missingAt({ client: cluster }, database, extra));
         extra = await missingAtSource(database, extra.filter((key) => !deleted.has(key)));
       }

@@ -6,12 +6,12 @@ import { Connection } from "../../client/connection.ts";
 import { TransferError } from "../../client/errors.ts";
 import type { Job } from "../job.ts";
 import { sum } from "../keys.ts";
-import type { Follower } from "./follower.ts";
+import type { Importer } from "./importer.ts";
 import { ImportedKeys } from "./imported_keys.ts";
 import { compareServer, findExtraKeys } from "./live_comparison.ts";
-import { ReplicaFollower } from "./replica_follower.ts";
+import { ReplicaImporter } from "./replica_importer.ts";
 import { Refused } from "./replica_link.ts";
-import { findMissingEvents, ScanFollower } from "./scan_follower.ts";
+import { findMissingEvents, ScanImporter } from "./scan_importer.ts";
 import type { SourceServer } from "./servers.ts";
 import { sleep } from "../../../../core/system/clock.ts";
 
@@ -34,9 +34,9 @@ export async function importLive(servers: readonly SourceServer[], job: Job, opt
   const { progress, comparison, state, writer } = job;
   if (state !== undefined) await refuseOwnDatastore(servers, writer.client);
   progress.begin("writing");
-  const followers = await Promise.all(servers.map((server) => openFollower(server, job, options)));
-  progress.detail = () => `${amount(writer.counts.changes, "change")}, ${describeBacklog(followers)}`;
-  const catchUp = () => Promise.all(followers.map((follower) => follower.catchUp()));
+  const importers = await Promise.all(servers.map((server) => openImporter(server, job, options)));
+  progress.detail = () => `${amount(writer.counts.changes, "change")}, ${describeBacklog(importers)}`;
+  const catchUp = () => Promise.all(importers.map((importer) => importer.catchUp()));
   const finish = async () => {
     await catchUp();
     if (options.untilEnd !== undefined) {
@@ -46,48 +46,48 @@ export async function importLive(servers: readonly SourceServer[], job: Job, opt
     }
     if (comparison === undefined) return;
     progress.begin("comparing");
-    await Promise.all(followers.map((follower) => compareServer(follower, job, comparison)));
+    await Promise.all(importers.map((importer) => compareServer(importer, job, comparison)));
     progress.begin("looking for keys that only the cluster has");
-    await findExtraKeys(followers, job, comparison);
+    await findExtraKeys(importers, job, comparison);
     await catchUp();
   };
-  await Promise.race([finish(), ...followers.map((follower) => follower.run())]);
+  await Promise.race([finish(), ...importers.map((importer) => importer.run())]);
 }
 
-function describeBacklog(followers: readonly Follower[]): string {
-  const keys = sum(followers.map(({ backlog }) => backlog.keys));
+function describeBacklog(importers: readonly Importer[]): string {
+  const keys = sum(importers.map(({ backlog }) => backlog.keys));
   return `${
-    keys > 0 ? amount(keys, "key") : bytes(sum(followers.map(({ backlog }) => backlog.bytes)))
+    keys > 0 ? amount(keys, "key") : bytes(sum(importers.map(({ backlog }) => backlog.bytes)))
   } behind the source`;
 }
 
-async function openFollower(server: SourceServer, job: Job, options: LiveOptions): Promise<Follower> {
+async function openImporter(server: SourceServer, job: Job, options: LiveOptions): Promise<Importer> {
   const { progress, state } = job;
   let reason = options.scanReason;
   if (reason === undefined) {
     try {
-      const follower = await ReplicaFollower.open(server, job, state!);
+      const importer = await ReplicaImporter.open(server, job, state!);
       progress.print(`${server.name}: importing as a replica (PSYNC)`);
-      return follower;
+      return importer;
     } catch (error) {
       if (!(error instanceof Refused)) throw error;
       reason = error.message;
     }
   }
   const imported = options.followsChanges ? new ImportedKeys(server.name, job) : undefined;
-  const follower = new ScanFollower(server, job, imported);
-  const missing = options.followsChanges ? await findMissingEvents(follower.client, progress.notice) : undefined;
+  const importer = new ScanImporter(server, job, imported);
+  const missing = options.followsChanges ? await findMissingEvents(importer.client, progress.notice) : undefined;
   if (missing !== undefined && options.untilEnd !== undefined) {
     throw new TransferError(`${reason}; and SCAN can't follow changes: ${missing}. Set that, or use --once`);
   }
   // The scan overtakes a snapshot or stream that an earlier run has stored.
   delete state?.saved.servers[server.name];
-  follower.followsChanges = options.followsChanges && missing === undefined;
+  importer.followsChanges = options.followsChanges && missing === undefined;
   progress.print(
-    `${server.name}: importing with SCAN${follower.followsChanges ? " and keyspace notifications" : ""}: ${reason}`,
+    `${server.name}: importing with SCAN${importer.followsChanges ? " and keyspace notifications" : ""}: ${reason}`,
   );
   if (missing !== undefined) progress.notice(`changes during the import are missed: ${missing}`);
-  return follower;
+  return importer;
 }
 
 /** An import from a part of the cluster itself would get its own writes back, and repeat them forever. */

@@ -23,11 +23,11 @@ Deno.test("describeRing() shows each node below its rack and datacenter", () => 
 
 Deno.test("describeRing() shows primaries, and replicas that are behind, with ordered replication", () => {
   assertEquals(describeRing(orderedTopology).slice(2), [
-    "replication: ordered, 2 replica sets: 1 without a primary, 1 without a majority",
+    "replication: ordered, 2 shards: 1 without a primary, 1 without a majority",
     "",
     "dc1",
     "  rack1",
-    "    10.0.1.1:8101  NORMAL   owns  50.00%  token 0                       <- queried node  primary of 2 replica sets",
+    "    10.0.1.1:8101  NORMAL   owns  50.00%  token 0                       <- queried node  primary of 2 shards",
     "    10.0.1.2:8101  DOWN     owns  50.00%  token 2147483648              1,234 entries behind (12 s); connection refused",
     "  rack2",
     "    10.0.2.1:8101  NORMAL   owns 100.00%  tokens 1, 2, 3, 4 and 2 more  copying keys: 5,000 of 17,000",
@@ -41,7 +41,7 @@ Deno.test("describeRing() shows primaries, and replicas that are behind, with or
 Deno.test("describeRing() says what operators should know", () => {
   const lines = describeRing(cutTopology);
   assertEquals(lines.slice(2, 7), [
-    "replication: ordered, 2 replica sets: 1 can't be reached",
+    "replication: ordered, 2 shards: 1 can't be reached",
     "",
     "dc2 can't be reached; 1,200 writes wait (1 m 10 s)",
     "",

@@ -33,7 +33,7 @@ Deno.test("isBehind() and logProblem() ignore what is on its way, and leaderless
   const { topology } = fixture(racksOf("dc1:1x1"), { replicas: {} });
   assertEquals(
     logProblem({ ...topology, placements: [{ primary: null, degraded: false, cut_off: false }] }),
-    "1 replica set without a primary",
+    "1 shard without a primary",
   );
   assertEquals(topology.datacenters[0]!.racks[0]!.nodes.map(isBehind), [false]);
 });

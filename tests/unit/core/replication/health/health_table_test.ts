@@ -101,7 +101,7 @@ class TestNode implements HealthNode {
 Deno.test("HealthTable finds nothing wrong in a healthy cluster", () => {
   const node = new TestNode([1, 2], [3]).run(5000);
   const { table } = node;
-  assertEquals([table.report, table.isSick, node.faults, node.onProbation], [HEALTHY, false, [], []]);
+  assertEquals([table.report, table.isUnhealthy, node.faults, node.onProbation], [HEALTHY, false, [], []]);
   assertEquals([0, 1, 9].map((peer) => table.isReachable(peer)), [true, true, false]);
   assertEquals([table.isOnProbation(9), table.isMisdirected(9)], [false, false]);
   assertEquals(new HealthTable(node, node.logs).report, HEALTHY);
@@ -116,7 +116,7 @@ Deno.test("HealthTable reports losses, faults and load with the next heartbeat",
   assertEquals(node.run(100).table.report.isBusy, true);
   node.sample = { ...node.sample, isDatastoreDown: true };
   node.run(100);
-  assertEquals([table.report.fault?.kind, table.isSick, table.hasBadNetwork], ["datastore-down", true, false]);
+  assertEquals([table.report.fault?.kind, table.isUnhealthy, table.hasBadNetwork], ["datastore-down", true, false]);
   assertEquals(node.faults, ["0 datastore-down"]);
 });
 
@@ -286,7 +286,7 @@ Deno.test("HealthTable reports a slow link unless work explains the delay", () =
   ];
   for (const [name, ms, peer, isSlow, own] of cases) {
     const { table } = Object.assign(new TestNode(), own).run(own?.rate ? 1000 : 0).run(ms, { 1: peer });
-    assertEquals([table.report.slowLinks, table.isSick], [isSlow ? ids(1) : [], false], name);
+    assertEquals([table.report.slowLinks, table.isUnhealthy], [isSlow ? ids(1) : [], false], name);
   }
 });
 
@@ -300,7 +300,7 @@ Deno.test("HealthTable blames this node's network if most of its links are worse
   ];
   for (const [name, members, peers, isBad] of cases) {
     const { table } = new TestNode(members).run(4000, peers);
-    assertEquals([table.hasBadNetwork, table.isSick], [isBad, isBad], name);
+    assertEquals([table.hasBadNetwork, table.isUnhealthy], [isBad, isBad], name);
   }
 });
 
@@ -312,25 +312,29 @@ Deno.test("HealthTable holds no outage against a peer while this node's network 
 Deno.test("HealthTable blames this node for losing most members if another member still reaches them", () => {
   const lost = { 1: STOPPED, 2: STOPPED };
   const node = new TestNode([1, 2, 3]);
-  const isSickAfter = (ms: number, peers: Peers) => node.run(ms, peers).table.isSick;
-  assertEquals([isSickAfter(3000, lost), isSickAfter(100, lost), isSickAfter(100, {})], [false, true, false]);
-  assertEquals(isSickAfter(4000, { 1: STOPPED }), false);
-  assertEquals(isSickAfter(4000, { ...lost, 3: { unreachable: ids(1) } }), false);
-  assertEquals(isSickAfter(4000, { ...lost, 3: STOPPED }), false);
+  const isUnhealthyAfter = (ms: number, peers: Peers) => node.run(ms, peers).table.isUnhealthy;
+  assertEquals([isUnhealthyAfter(3000, lost), isUnhealthyAfter(100, lost), isUnhealthyAfter(100, {})], [
+    false,
+    true,
+    false,
+  ]);
+  assertEquals(isUnhealthyAfter(4000, { 1: STOPPED }), false);
+  assertEquals(isUnhealthyAfter(4000, { ...lost, 3: { unreachable: ids(1) } }), false);
+  assertEquals(isUnhealthyAfter(4000, { ...lost, 3: STOPPED }), false);
 });
 
 Deno.test("HealthTable compares this node's speed with that of the peers that could take over", () => {
   const slow = { speed: { ...HEALTHY.speed, datastoreMs: 100 } };
-  const cases: [name: string, peers: Peers, isSick: boolean][] = [
+  const cases: [name: string, peers: Peers, isUnhealthy: boolean][] = [
     ["one neighbor is fast", { 1: slow }, true],
     ["only a node without a common log is fast", { 1: slow, 2: slow }, false],
     ["the fast neighbor is down", { 1: slow, 2: STOPPED }, false],
     ["a neighbor replicates much", { 1: { rate: 50_000 } }, true],
   ];
-  for (const [name, peers, isSick] of cases) {
+  for (const [name, peers, isUnhealthy] of cases) {
     const node = new TestNode([1, 2, 3]);
     node.pace.neighbors.delete(3);
     node.sample = { ...node.sample, datastoreMs: 100 };
-    assertEquals(node.run(4000, peers).table.isSick, isSick, name);
+    assertEquals(node.run(4000, peers).table.isUnhealthy, isUnhealthy, name);
   }
 });

@@ -3,19 +3,19 @@ import { BinaryReader } from "../../../../../core/lib/binary_codec.ts";
 import { ByteWriter, encode } from "../../../../../core/lib/bytes.ts";
 import {
   bytesOf,
+  type DeliveryRecord,
   OVERHEAD_BYTES,
   type Packet,
   packet,
   type RecordOf,
-  type StreamRecord,
 } from "../../../../../core/replication/messages/packets.ts";
 
 const id = { epoch: 2 ** 50, position: 3 };
-const causes = [{ source: 4, receiver: 5, ...id }];
+const dependencies = [{ source: 4, receiver: 5, ...id }];
 const session = { log: 6, session: 7 };
-const records: { [Type in StreamRecord["type"]]: RecordOf<Type> } = {
+const records: { [Type in DeliveryRecord["type"]]: RecordOf<Type> } = {
   message: { type: "message", frame: encode("PUBLISH a b"), ageMs: 300 },
-  barrier: { type: "barrier", causes },
+  barrier: { type: "barrier", dependencies },
   wantsAll: { type: "wantsAll" },
   drain: { type: "drain", id: 8 },
   drained: { type: "drained", id: 9 },
@@ -25,7 +25,7 @@ const records: { [Type in StreamRecord["type"]]: RecordOf<Type> } = {
   lacking: { type: "lacking", ...session, version: [id] },
   recall: { type: "recall", ...session, cursor: [], version: [id] },
   unfollow: { type: "unfollow", ...session },
-  entry: { type: "entry", ...session, id, causes, frames: [encode("a"), encode("b")] },
+  entry: { type: "entry", ...session, id, dependencies, frames: [encode("a"), encode("b")] },
   progress: { type: "progress", ...session, version: [id], isCaughtUp: true, isFinal: false, lacksEvents: true },
 };
 

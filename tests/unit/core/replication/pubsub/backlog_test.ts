@@ -14,7 +14,7 @@ function create(ids: readonly EntryId[], bytes = 10) {
       position: index + 1,
       id,
       isRepliedEarly: false,
-      causes: [],
+      dependencies: [],
       frames: [],
       bytes,
       publishedAt: 500,

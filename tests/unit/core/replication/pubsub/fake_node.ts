@@ -1,30 +1,30 @@
-/** A node that records what the parts of the message streams ask of it. Peer `n` has the id `10 + n`. */
-import type { MessageCodec } from "../../../../../core/contracts/message_streams.ts";
+/** A node that records what the parts of message delivery ask of it. Peer `n` has the id `10 + n`. */
+import type { MessageCodec } from "../../../../../core/contracts/message_delivery.ts";
 import type { EntryId } from "../../../../../core/effects/effect.ts";
 import { decode, encode } from "../../../../../core/lib/bytes.ts";
 import { Reply } from "../../../../../core/pipeline/reply.ts";
 import { Access, Merge, Request, Routing } from "../../../../../core/pipeline/request.ts";
-import { Causes } from "../../../../../core/replication/messages/causes.ts";
+import { Dependencies } from "../../../../../core/replication/messages/dependencies.ts";
 import {
   type Ack,
   ALL_NODES,
   type Batch,
-  type Cause,
+  type DeliveryRecord,
+  type Dependency,
   Loss,
   type Packet,
   type RecordOf,
-  type StreamRecord,
 } from "../../../../../core/replication/messages/packets.ts";
 import type { FollowingNode } from "../../../../../core/replication/pubsub/followed_log.ts";
 import type { InboxNode } from "../../../../../core/replication/pubsub/inbox.ts";
 import { Lanes } from "../../../../../core/replication/pubsub/lanes.ts";
 import type { OutboxNode } from "../../../../../core/replication/pubsub/outbox.ts";
 import type {
+  DeliveryCluster,
   KnownLog,
   PeerCondition,
-  StreamCluster,
   Subscribers,
-} from "../../../../../core/replication/pubsub/stream_node.ts";
+} from "../../../../../core/replication/pubsub/delivery_node.ts";
 import type { Flushable } from "../../../../../core/system/clock.ts";
 import { SimClock } from "../../../../support/sim_clock.ts";
 
@@ -38,13 +38,13 @@ export const BYTES_MAX = 16_000;
 export function id(epoch: number, position: number): EntryId {
   return { epoch, position };
 }
-export function logCause(source: number, epoch: number, position: number): Cause {
+export function logDependency(source: number, epoch: number, position: number): Dependency {
   return { source, receiver: ALL_NODES, epoch, position };
 }
-export function streamCause(source: number, receiver: number, position: number): Cause {
+export function outboxDependency(source: number, receiver: number, position: number): Dependency {
   return { source, receiver, epoch: 0, position };
 }
-export function messageRecord(text: string, ageMs = 0): StreamRecord {
+export function messageRecord(text: string, ageMs = 0): DeliveryRecord {
   return { type: "message", frame: encode(text), ageMs };
 }
 export function progress(
@@ -117,11 +117,11 @@ export class FakeSubscribers implements Subscribers {
   }
 }
 
-export class FakeCluster implements StreamCluster {
+export class FakeCluster implements DeliveryCluster {
   self = 0;
   logs: readonly number[] = [];
   configNumber = 1;
-  allHaveStreams = true;
+  allHaveInboxes = true;
   needsQuorum = true;
   isCutOff = false;
   isInMinority = false;
@@ -131,7 +131,7 @@ export class FakeCluster implements StreamCluster {
   readonly known = new Map<number, KnownLog>();
   readonly conditions = new Map<number, PeerCondition>();
   readonly processes = new Map<number, number | undefined>();
-  readonly withoutStreams = new Set<number>();
+  readonly withoutInbox = new Set<number>();
   readonly outside = new Set<number>();
   readonly remote = new Set<number>();
   readonly paused = new Set<number>();
@@ -146,7 +146,7 @@ export class FakeCluster implements StreamCluster {
   peerWith = (id: number) => id < 20 ? id - 10 : undefined;
   processOf = (peer: number) => this.processes.has(peer) ? this.processes.get(peer) : PROCESS + peer;
   lastProcessOf = this.processOf;
-  hasStreams = (peer: number) => !this.withoutStreams.has(peer);
+  hasInbox = (peer: number) => !this.withoutInbox.has(peer);
   isMember = (peer: number) => !this.outside.has(peer);
   isRemote = (peer: number) => this.remote.has(peer);
   isPaused = (peer: number) => this.paused.has(peer);
@@ -158,7 +158,7 @@ export class FakeCluster implements StreamCluster {
   wants = (_peer: number, { bytes }: Request) => decode(bytes) !== "unwanted";
   readAfter = (log: number, entry: EntryId) => void this.reads.push([log, entry]);
   send = (route: number, packet: Packet) => void this.sent.push([route, packet]);
-  shareCauses = () => void this.shares++;
+  shareDependencies = () => void this.shares++;
   resetLink = (peer: number) => void this.resets.push(peer);
   schedule = (item: Flushable) => void this.scheduled.push(item);
 
@@ -176,18 +176,18 @@ export class FakeNode implements OutboxNode, InboxNode, FollowingNode {
   readonly cluster = new FakeCluster();
   readonly subscribers = new FakeSubscribers();
   readonly codec = codec;
-  readonly causes = new Causes();
-  /** Decides for `lanes` whether a cause has been delivered. */
-  isDelivered: (cause: Cause) => boolean = () => false;
-  readonly lanes: Lanes = new Lanes(PROCESS, (cause) => this.isDelivered(cause));
+  readonly dependencies = new Dependencies();
+  /** Decides for `lanes` whether a dependency has been delivered. */
+  isDelivered: (dependency: Dependency) => boolean = () => false;
+  readonly lanes: Lanes = new Lanes(PROCESS, (dependency) => this.isDelivered(dependency));
   listeningSince = this.clock.now();
   followedMs = 0;
   hasPaused = false;
   behindCount = 0;
-  /** The peers whose streams have no room. */
+  /** The peers whose delivery have no room. */
   readonly full = new Set<number>();
-  readonly pushed: [peer: number, StreamRecord][] = [];
-  readonly dispatched: [peer: number, StreamRecord][] = [];
+  readonly pushed: [peer: number, DeliveryRecord][] = [];
+  readonly dispatched: [peer: number, DeliveryRecord][] = [];
   readonly batches: [route: number, Batch][] = [];
   readonly acks: [route: number, Ack][] = [];
   readonly gaps: boolean[] = [];
@@ -201,11 +201,11 @@ export class FakeNode implements OutboxNode, InboxNode, FollowingNode {
   get listenedMs(): number {
     return this.now - this.listeningSince;
   }
-  push = (peer: number, record: StreamRecord) => void this.pushed.push([peer, record]);
+  push = (peer: number, record: DeliveryRecord) => void this.pushed.push([peer, record]);
   hasRoom = (peer: number) => !this.full.has(peer);
   transmit = (_peer: number, route: number, batch: Batch) => void this.batches.push([route, batch]);
   acknowledge = (_peer: number, route: number, ack: Ack) => void this.acks.push([route, ack]);
-  dispatch = (peer: number, record: StreamRecord) => void this.dispatched.push([peer, record]);
+  dispatch = (peer: number, record: DeliveryRecord) => void this.dispatched.push([peer, record]);
   onGap = (_peer: number, hasMessages: boolean) => void this.gaps.push(hasMessages);
   wake = () => void this.wakes++;
   onBusy = () => void this.busyCount++;

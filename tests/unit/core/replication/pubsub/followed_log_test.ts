@@ -1,15 +1,15 @@
 import { assertEquals } from "@std/assert";
 import type { EntryId } from "../../../../../core/effects/effect.ts";
 import { encode } from "../../../../../core/lib/bytes.ts";
-import type { Cause, RecordOf } from "../../../../../core/replication/messages/packets.ts";
+import type { Dependency, RecordOf } from "../../../../../core/replication/messages/packets.ts";
 import { FollowedLog } from "../../../../../core/replication/pubsub/followed_log.ts";
-import { TICK_MS } from "../../../../../core/replication/pubsub/stream_node.ts";
-import { FakeNode, id, logCause, NEW, NEWER, OLD, progress, REMOTE, TIMEOUT_MS } from "./fake_node.ts";
+import { TICK_MS } from "../../../../../core/replication/pubsub/delivery_node.ts";
+import { FakeNode, id, logDependency, NEW, NEWER, OLD, progress, REMOTE, TIMEOUT_MS } from "./fake_node.ts";
 
 const LOG = 7;
-const MISSING = logCause(9, OLD, 1);
+const MISSING = logDependency(9, OLD, 1);
 
-/** A log with the replicas 1, 2 and 3. Records belong to the last feed that the node has asked for. */
+/** A log with the replicas 1, 2 and 3. Records belong to the last tail that the node has asked for. */
 class Scene {
   readonly node = new FakeNode();
   readonly log: FollowedLog;
@@ -35,8 +35,15 @@ class Scene {
     this.log.onOffer(peer, { type: "offer", at: 5000, log: LOG, epoch, isDegraded });
     return this.node.session > session;
   }
-  entry(id: EntryId, texts: string[], causes: Cause[] = []): void {
-    this.log.receive({ type: "entry", log: LOG, session: this.node.session, id, causes, frames: texts.map(encode) });
+  entry(id: EntryId, texts: string[], dependencies: Dependency[] = []): void {
+    this.log.receive({
+      type: "entry",
+      log: LOG,
+      session: this.node.session,
+      id,
+      dependencies,
+      frames: texts.map(encode),
+    });
   }
   progress(changes: Partial<RecordOf<"progress">> = {}): boolean {
     return this.log.receive(progress(LOG, this.node.session, changes));
@@ -54,15 +61,15 @@ Deno.test("FollowedLog polls the replicas that have room every 100 ms, even afte
   assertEquals([scene.polls(200), scene.log.endedMs], [[1, 3, 1, 3], 200]);
 });
 
-Deno.test("FollowedLog stops polling only while the known primary feeds it, or after the last message", () => {
+Deno.test("FollowedLog stops polling only while the known primary tails it, or after the last message", () => {
   const cases = [
-    { name: "the primary feeds", report: {}, polls: false },
+    { name: "the primary tails", report: {}, polls: false },
     { name: "it is catching up", report: { isCaughtUp: false }, polls: false },
     { name: "it hasn't answered", polls: true },
     { name: "another replica is the primary", report: {}, primary: 2, polls: true },
     { name: "it has a later epoch", report: {}, epoch: NEW, polls: true },
     { name: "it has no majority", report: {}, isDegraded: true, polls: true },
-    { name: "the feed is complete", report: { isFinal: true }, primary: 2, polls: false },
+    { name: "the tail is complete", report: { isFinal: true }, primary: 2, polls: false },
   ];
   for (const { name, report, primary = 1, epoch = OLD, isDegraded, polls } of cases) {
     const scene = new Scene();
@@ -73,7 +80,7 @@ Deno.test("FollowedLog stops polling only while the known primary feeds it, or a
   }
 });
 
-Deno.test("FollowedLog leaves a feed only for a better one, or after a timeout of doubt", () => {
+Deno.test("FollowedLog leaves a tail only for a better one, or after a timeout of doubt", () => {
   const cases: {
     name: string;
     isDegraded?: boolean;
@@ -89,7 +96,7 @@ Deno.test("FollowedLog leaves a feed only for a better one, or after a timeout o
     { name: "a later epoch, both without a majority", isDegraded: true, offer: [2, NEWER, true], accepts: true },
     { name: "a worse one before the timeout", ms: TIMEOUT_MS - TICK_MS, offer: [2, OLD], accepts: false },
     { name: "a worse one after the timeout", ms: TIMEOUT_MS, offer: [2, OLD], accepts: true },
-    { name: "the current feed after the timeout", ms: TIMEOUT_MS, offer: [1, NEW], accepts: false },
+    { name: "the current tail after the timeout", ms: TIMEOUT_MS, offer: [1, NEW], accepts: false },
   ];
   for (const { name, isDegraded, ms = 0, offer, accepts } of cases) {
     const scene = new Scene();
@@ -100,7 +107,7 @@ Deno.test("FollowedLog leaves a feed only for a better one, or after a timeout o
   }
 });
 
-Deno.test("FollowedLog asks again after a timeout without an answer, and trusts a feed that sends", () => {
+Deno.test("FollowedLog asks again after a timeout without an answer, and trusts a tail that sends", () => {
   const scene = new Scene();
   assertEquals([scene.offer(1, NEW), scene.offer(1, NEW)], [true, false]);
   scene.polls(TIMEOUT_MS);
@@ -110,10 +117,10 @@ Deno.test("FollowedLog asks again after a timeout without an answer, and trusts 
   assertEquals(scene.offer(2, OLD), false);
 });
 
-Deno.test("FollowedLog presents its cursor to the next primary, and ignores the former feed", () => {
+Deno.test("FollowedLog presents its cursor to the next primary, and ignores the former tail", () => {
   const scene = new Scene();
   const { node, log } = scene;
-  const known = logCause(LOG, OLD, 1);
+  const known = logDependency(LOG, OLD, 1);
   node.lanes.start([known]);
   node.followedMs = 1200.5;
   scene.offer(1, OLD);
@@ -130,7 +137,7 @@ Deno.test("FollowedLog presents its cursor to the next primary, and ignores the 
   assertEquals([log.receive(progress(LOG, 1)), log.receive(progress(LOG, 2))], [false, true]);
 });
 
-Deno.test("FollowedLog abandons a feed with a gap, unless it is complete", () => {
+Deno.test("FollowedLog abandons a tail with a gap, unless it is complete", () => {
   const scene = new Scene();
   const { node, log } = scene;
   node.cluster.paused.add(1);
@@ -145,7 +152,7 @@ Deno.test("FollowedLog abandons a feed with a gap, unless it is complete", () =>
   assertEquals([scene.offer(2, NEW), log.isFinished], [false, true]);
 });
 
-Deno.test("FollowedLog delivers an entry after its causes, and makes reads wait for its write", () => {
+Deno.test("FollowedLog delivers an entry after its dependencies, and makes reads wait for its write", () => {
   const scene = new Scene();
   const { node, log } = scene;
   scene.offer(1, OLD);
@@ -269,21 +276,21 @@ Deno.test("two logs don't wait for each other because of an entry that a failove
   const node = new FakeNode();
   const { lanes, subscribers: { delivered } } = node;
   const logs = [0, 1, 2].map((id) => new FollowedLog(id, node));
-  node.isDelivered = (cause) => logs[cause.source]!.hasDelivered(cause);
+  node.isDelivered = (dependency) => logs[dependency.source]!.hasDelivered(dependency);
   node.nextSession = () => 1;
   lanes.start([]);
   logs.forEach((each, log) => each.onOffer(0, { type: "offer", at: 0, log, epoch: NEW, isDegraded: false }));
-  const receive = (text: string, id: Cause, ...causes: Cause[]) => {
-    logs[id.source]!.receive({ type: "entry", log: id.source, session: 1, id, causes, frames: [encode(text)] });
+  const receive = (text: string, id: Dependency, ...dependencies: Dependency[]) => {
+    logs[id.source]!.receive({ type: "entry", log: id.source, session: 1, id, dependencies, frames: [encode(text)] });
     lanes.advance();
   };
 
-  receive("committed", logCause(0, OLD, 1), logCause(2, NEW, 1));
-  receive("after the discarded entry", logCause(1, NEW, 1), logCause(0, OLD, 2));
-  receive("of the next primary", logCause(0, NEW, 2), logCause(1, NEW, 1));
+  receive("committed", logDependency(0, OLD, 1), logDependency(2, NEW, 1));
+  receive("after the discarded entry", logDependency(1, NEW, 1), logDependency(0, OLD, 2));
+  receive("of the next primary", logDependency(0, NEW, 2), logDependency(1, NEW, 1));
   logs[0]!.receive(progress(0, 1, { version: [id(OLD, 1), id(NEW, 2)] }));
   lanes.advance();
   assertEquals(delivered, [], "the discarded entry also stands for those before it");
-  receive("first", logCause(2, NEW, 1));
+  receive("first", logDependency(2, NEW, 1));
   assertEquals(delivered, ["first", "committed", "after the discarded entry", "of the next primary"]);
 });

@@ -1,9 +1,9 @@
 import { assertEquals } from "@std/assert";
 import type { Batch } from "../../../../../core/replication/messages/packets.ts";
 import { Inbox } from "../../../../../core/replication/pubsub/inbox.ts";
-import { BYTES_MAX, FakeNode, logCause, messageRecord, OLD, PROCESS } from "./fake_node.ts";
+import { BYTES_MAX, FakeNode, logDependency, messageRecord, OLD, PROCESS } from "./fake_node.ts";
 
-/** The stream from peer 1, at a node whose subscribers arrived 10 s ago. */
+/** The outbox from peer 1, at a node whose subscribers arrived 10 s ago. */
 function create() {
   const node = new FakeNode();
   node.clock.advance(10_000);
@@ -43,7 +43,7 @@ Deno.test("Inbox takes each record once and in order, and acknowledges once per 
   assertEquals([delivered, node.dispatched, node.gaps], [["a", "b", "c"], [[1, { type: "wantsAll" }]], []]);
 });
 
-Deno.test("Inbox answers a probe at once on its route, without moving the stream there", () => {
+Deno.test("Inbox answers a probe at once on its route, without moving the outbox there", () => {
   const { receive, acks } = create();
   receive({ records: messages("a") });
   receive({ probe: 3 }, 2);
@@ -60,11 +60,13 @@ Deno.test("Inbox reports once the receivers of the messages that don't have exac
   assertEquals(acks(), [[1, ack(4)]]);
 });
 
-Deno.test("Inbox holds the messages after a barrier until its causes are delivered", () => {
+Deno.test("Inbox holds the messages after a barrier until its dependencies are delivered", () => {
   const { node, inbox, receive, acks, delivered } = create();
   const large = "x".repeat(BYTES_MAX);
   node.subscribers.receivers = 2;
-  receive({ records: [{ type: "barrier", causes: [] }, { type: "barrier", causes: [logCause(7, OLD, 1)] }] });
+  receive({
+    records: [{ type: "barrier", dependencies: [] }, { type: "barrier", dependencies: [logDependency(7, OLD, 1)] }],
+  });
   receive({ after: 2, records: messages(large) });
   assertEquals([delivered, acks()], [[], [[1, ack(3, 1, [3, 2])]]]);
   assertEquals(node.lanes.bytes, 2 * 256 + BYTES_MAX / 4, "one large message doesn't exhaust the memory");

@@ -1,35 +1,35 @@
 import { assertEquals } from "@std/assert";
-import type { Cause } from "../../../../../core/replication/messages/packets.ts";
+import type { Dependency } from "../../../../../core/replication/messages/packets.ts";
 import { Lane, Lanes } from "../../../../../core/replication/pubsub/lanes.ts";
-import { logCause, OLD, PROCESS, streamCause } from "./fake_node.ts";
+import { logDependency, OLD, outboxDependency, PROCESS } from "./fake_node.ts";
 
-/** A step is named by a number. Once it has run, the causes with that source count as delivered. */
-function create(known: readonly Cause[] = []) {
+/** A step is named by a number. Once it has run, the dependencies with that source count as delivered. */
+function create(known: readonly Dependency[] = []) {
   const ran: number[] = [];
   const lanes = new Lanes(PROCESS, ({ source }) => ran.includes(source));
   lanes.start(known);
-  const add = (lane: Lane, name: number, ...causes: number[]) =>
-    lanes.add(lane, { causes: causes.map(after), bytes: 10, run: () => ran.push(name) });
+  const add = (lane: Lane, name: number, ...dependencies: number[]) =>
+    lanes.add(lane, { dependencies: dependencies.map(after), bytes: 10, run: () => ran.push(name) });
   return { lanes, ran, add };
 }
-const after = (source: number) => logCause(source, OLD, 1);
+const after = (source: number) => logDependency(source, OLD, 1);
 
-Deno.test("Lanes.isMissing() holds for the undelivered causes that this node's subscribers need", () => {
-  const { lanes, ran } = create([logCause(1, OLD, 5), streamCause(2, PROCESS + 1, 9)]);
+Deno.test("Lanes.isMissing() holds for the undelivered dependencies that this node's subscribers need", () => {
+  const { lanes, ran } = create([logDependency(1, OLD, 5), outboxDependency(2, PROCESS + 1, 9)]);
   ran.push(3);
-  const cases: [string, Cause, boolean][] = [
-    ["from before the subscriptions", logCause(1, OLD, 5), false],
-    ["after them", logCause(1, OLD, 6), true],
+  const cases: [string, Dependency, boolean][] = [
+    ["from before the subscriptions", logDependency(1, OLD, 5), false],
+    ["after them", logDependency(1, OLD, 6), true],
     ["of a new source", after(4), true],
     ["delivered", after(3), false],
-    ["in a stream to this node", streamCause(2, PROCESS, 1), true],
-    ["in a stream to another node", streamCause(2, PROCESS + 1, 10), false],
+    ["in an outbox to this node", outboxDependency(2, PROCESS, 1), true],
+    ["in an outbox to another node", outboxDependency(2, PROCESS + 1, 10), false],
   ];
-  for (const [name, cause, isMissing] of cases) assertEquals(lanes.isMissing(cause), isMissing, name);
-  assertEquals([lanes.excusedOf(1), lanes.excusedOf(2)], [logCause(1, OLD, 5), undefined]);
+  for (const [name, dependency, isMissing] of cases) assertEquals(lanes.isMissing(dependency), isMissing, name);
+  assertEquals([lanes.excusedOf(1), lanes.excusedOf(2)], [logDependency(1, OLD, 5), undefined]);
 });
 
-Deno.test("Lanes runs each step after its causes and after the earlier steps of its lane", () => {
+Deno.test("Lanes runs each step after its dependencies and after the earlier steps of its lane", () => {
   const { lanes, ran, add } = create();
   const [a, b] = [new Lane(), new Lane()];
   add(a, 3, 2);
@@ -49,14 +49,14 @@ Deno.test("Lanes.advance() finishes a step before the next, even if the step cal
     lanes.advance();
     ran.push(2);
   };
-  lanes.add(lane, { causes: [after(1)], bytes: 0, run });
+  lanes.add(lane, { dependencies: [after(1)], bytes: 0, run });
   add(lane, 3);
   ran.push(1);
   lanes.advance();
   assertEquals(ran, [1, 2, 3]);
 });
 
-Deno.test("Lanes.tick() returns the longest wait for a cause that is still missing", () => {
+Deno.test("Lanes.tick() returns the longest wait for a dependency that is still missing", () => {
   const { lanes, ran, add } = create();
   add(new Lane(), 9, 1);
   assertEquals([lanes.tick([]), lanes.tick([after(2)]), lanes.tick([])], [50, 100, 150]);

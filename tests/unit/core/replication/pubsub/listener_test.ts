@@ -1,9 +1,9 @@
 import { assertEquals } from "@std/assert";
-import { CAUSE_MS } from "../../../../../core/replication/messages/causes.ts";
+import { DEPENDENCY_MS } from "../../../../../core/replication/messages/dependencies.ts";
 import { Lane } from "../../../../../core/replication/pubsub/lanes.ts";
 import { Listener } from "../../../../../core/replication/pubsub/listener.ts";
-import { TICK_MS } from "../../../../../core/replication/pubsub/stream_node.ts";
-import { FakeNode, logCause, OLD, progress, TIMEOUT_MS } from "./fake_node.ts";
+import { TICK_MS } from "../../../../../core/replication/pubsub/delivery_node.ts";
+import { FakeNode, logDependency, OLD, progress, TIMEOUT_MS } from "./fake_node.ts";
 
 const PATIENCE_MS = 10 * TIMEOUT_MS;
 
@@ -21,7 +21,7 @@ function create(logs: number[], configNumber = 1) {
   const listener = new Listener(node);
   listener.useLogs();
   node.clock.every(TICK_MS, () => listener.tick());
-  const feed = (log: number, isFinal = false) => {
+  const tail = (log: number, isFinal = false) => {
     listener.logs.get(log)!.onOffer(1, { type: "offer", at: 0, log, epoch: OLD, isDegraded: false });
     listener.logs.get(log)!.receive(progress(log, node.session, { isFinal, version: [{ epoch: OLD, position: 1 }] }));
   };
@@ -29,30 +29,30 @@ function create(logs: number[], configNumber = 1) {
     setRing(logs, configNumber);
     listener.useLogs();
   };
-  return { node, listener, feed, changeRing, clock: node.clock, losses: node.subscribers.losses };
+  return { node, listener, tail, changeRing, clock: node.clock, losses: node.subscribers.losses };
 }
 
 Deno.test("Listener polls a new log at once, and follows an ended one up to its last message", () => {
-  const { node, listener, feed, changeRing, clock } = create([1, 2]);
-  feed(1, true);
+  const { node, listener, tail, changeRing, clock } = create([1, 2]);
+  tail(1, true);
   node.pushed.length = 0;
   changeRing([1, 2, 3], 3);
   assertEquals(node.pushed, [[1, { type: "poll", log: 3 }]]);
   clock.advance(TICK_MS);
   changeRing([3], 4);
   assertEquals([...listener.logs.keys()], [1, 2, 3]);
-  clock.advance(CAUSE_MS);
+  clock.advance(DEPENDENCY_MS);
   assertEquals([...listener.logs.keys()], [2, 3]);
   clock.advance(TICK_MS);
   assertEquals([...listener.logs.keys()], [3]);
 });
 
-Deno.test("Listener follows no log while the datacenter has a node without streams", () => {
+Deno.test("Listener follows no log while the datacenter has a node without delivery", () => {
   const { node, listener } = create([1]);
-  const useLogs = (allHaveStreams: boolean) => {
-    node.cluster.allHaveStreams = allHaveStreams;
+  const useLogs = (allHaveInboxes: boolean) => {
+    node.cluster.allHaveInboxes = allHaveInboxes;
     listener.useLogs();
-    return [listener.logs.size, listener.hasDelivered(logCause(1, OLD, 1))];
+    return [listener.logs.size, listener.hasDelivered(logDependency(1, OLD, 1))];
   };
   assertEquals([useLogs(false), useLogs(true)], [[0, true], [1, false]]);
 });
@@ -70,20 +70,20 @@ Deno.test("Listener.hasDelivered() waits for a log that is still to come, or has
   for (const { name, rings: [first, ...later], log, isDelivered } of cases) {
     const { listener, changeRing } = create([], first);
     for (const number of later) changeRing([], number);
-    assertEquals(listener.hasDelivered(logCause(log, OLD, 1)), isDelivered, name);
+    assertEquals(listener.hasDelivered(logDependency(log, OLD, 1)), isDelivered, name);
   }
-  const { listener, feed } = create([1]);
-  feed(1);
-  assertEquals([1, 2].map((position) => listener.hasDelivered(logCause(1, OLD, position))), [true, false]);
+  const { listener, tail } = create([1]);
+  tail(1);
+  assertEquals([1, 2].map((position) => listener.hasDelivered(logDependency(1, OLD, position))), [true, false]);
 });
 
-Deno.test("Listener confirms subscriptions when all feeds have begun, or after a second", () => {
+Deno.test("Listener confirms subscriptions when all tails have begun, or after a second", () => {
   for (const [fed, waitMs] of [[[1, 2], TICK_MS], [[1], 1000]] as const) {
-    const { listener, feed, clock } = create([1, 2]);
+    const { listener, tail, clock } = create([1, 2]);
     const waits: number[] = [];
     const subscribe = () => listener.whenReady(() => waits.push(clock.now() - listener.startedAt));
     subscribe();
-    for (const log of fed) feed(log);
+    for (const log of fed) tail(log);
     clock.advance(2000);
     subscribe();
     assertEquals([waits, listener.readyAt - listener.startedAt], [[waitMs, 2000], waitMs]);
@@ -102,9 +102,9 @@ Deno.test("Listener is unused 30 s after the last subscriber", () => {
 
 Deno.test("Listener disconnects the subscribers after a long pause, if it follows logs", () => {
   const cases: [number[], number, string[]][] = [
-    [[1], CAUSE_MS / 2, []],
-    [[1], CAUSE_MS / 2 + 1, ["this node was paused for too long"]],
-    [[], CAUSE_MS, []],
+    [[1], DEPENDENCY_MS / 2, []],
+    [[1], DEPENDENCY_MS / 2 + 1, ["this node was paused for too long"]],
+    [[], DEPENDENCY_MS, []],
   ];
   for (const [logs, pausedMs, expected] of cases) {
     const { listener, clock, losses } = create(logs);
@@ -127,9 +127,9 @@ Deno.test("Listener disconnects the subscribers of a node that stays cut off, un
 });
 
 Deno.test("Listener gives up on a missing message, but doesn't count the time while a primary is paused", () => {
-  const { node, feed, clock, losses } = create([1]);
-  feed(1);
-  node.causes.add(logCause(1, OLD, 2));
+  const { node, tail, clock, losses } = create([1]);
+  tail(1);
+  node.dependencies.add(logDependency(1, OLD, 2));
   node.cluster.paused.add(1);
   clock.advance(PATIENCE_MS);
   node.cluster.paused.clear();
@@ -141,7 +141,7 @@ Deno.test("Listener gives up on a missing message, but doesn't count the time wh
 
 Deno.test("Listener.tick() runs the steps that no longer have to wait", () => {
   const { node, listener } = create([]);
-  node.lanes.add(new Lane(), { causes: [logCause(1, OLD, 1)], bytes: 1, run() {} });
+  node.lanes.add(new Lane(), { dependencies: [logDependency(1, OLD, 1)], bytes: 1, run() {} });
   node.isDelivered = () => true;
   listener.tick();
   assertEquals(node.lanes.bytes, 0);

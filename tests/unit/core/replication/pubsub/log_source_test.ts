@@ -3,9 +3,9 @@ import { type Effect, EffectKind, type EntryId } from "../../../../../core/effec
 import { EffectList } from "../../../../../core/effects/effect_list.ts";
 import type { Entry } from "../../../../../core/effects/log_entry.ts";
 import { decode, encode } from "../../../../../core/lib/bytes.ts";
-import type { RecordOf, StreamRecord } from "../../../../../core/replication/messages/packets.ts";
+import type { DeliveryRecord, RecordOf } from "../../../../../core/replication/messages/packets.ts";
 import { LogSource } from "../../../../../core/replication/pubsub/log_source.ts";
-import { FakeNode, id, logCause, NEW, NEWER, OLD, progress, REMOTE } from "./fake_node.ts";
+import { FakeNode, id, logDependency, NEW, NEWER, OLD, progress, REMOTE } from "./fake_node.ts";
 import { FakeReplica, LOG, published, write } from "./fake_replica.ts";
 
 const PEER = 1;
@@ -37,12 +37,12 @@ class Scene {
     });
     return this;
   }
-  /** Begins a feed, and skips its first records. */
-  feed(): this {
+  /** Begins a tail, and skips its first records. */
+  tail(): this {
     this.follow().records();
     return this;
   }
-  records(): StreamRecord[] {
+  records(): DeliveryRecord[] {
     this.node.cluster.flush();
     return this.node.pushed.splice(0).map(([, record]) => record);
   }
@@ -59,17 +59,17 @@ class Scene {
   loseMajority(): void {
     Object.assign(this.replica.followers, { committed: 0, lacksMajority: true });
   }
-  /** The position of the log's last cause. */
-  get cause(): number | undefined {
-    return this.node.causes.since(0)[0]?.position;
+  /** The position of the log's last dependency. */
+  get dependency(): number | undefined {
+    return this.node.dependencies.since(0)[0]?.position;
   }
   /** Logs a message as the primary does. */
   publish(text: string): void {
-    this.replica.append(this.source.withCauses(EffectList.of([published(text)])).decode());
+    this.replica.append(this.source.withDependencies(EffectList.of([published(text)])).decode());
   }
 }
 
-Deno.test("LogSource offers a feed as the primary, or with all entries of an ended log", () => {
+Deno.test("LogSource offers a tail as the primary, or with all entries of an ended log", () => {
   const cases = [
     { name: "the primary", offer: { epoch: NEW, isDegraded: false } },
     { name: "without a majority", isDegraded: true, offer: { epoch: NEW, isDegraded: true } },
@@ -87,7 +87,7 @@ Deno.test("LogSource offers a feed as the primary, or with all entries of an end
   }
 });
 
-Deno.test("LogSource begins a feed after the cursor, or else after the subscription", () => {
+Deno.test("LogSource begins a tail after the cursor, or else after the subscription", () => {
   const cases: [string, Partial<RecordOf<"follow">>, string[]][] = [
     ["from the start", {}, ["caught up", "1 a", "2 b", "3 c"]],
     ["a cursor", { cursor: [id(NEW, 2)] }, ["caught up", "3 c"]],
@@ -120,7 +120,7 @@ Deno.test("LogSource skips the entries that the cursor has from another order of
   assertEquals(scene.follow({ cursor: [id(REMOTE, 9)] }).sent(), ["caught up", "1 a"]);
 });
 
-Deno.test("LogSource reports that a feed has caught up once it has sent the earlier epochs", () => {
+Deno.test("LogSource reports that a tail has caught up once it has sent the earlier epochs", () => {
   const scene = new Scene((replica) => {
     replica.append("a");
     replica.append("b");
@@ -128,7 +128,7 @@ Deno.test("LogSource reports that a feed has caught up once it has sent the earl
   });
   assertEquals(scene.follow({ cursor: [id(NEW, 1)] }).records(), [
     progress(LOG, SESSION, { version: [id(NEW, 1)], isCaughtUp: false }),
-    { type: "entry", log: LOG, session: SESSION, id: id(NEW, 2), causes: [], frames: [encode("b")] },
+    { type: "entry", log: LOG, session: SESSION, id: id(NEW, 2), dependencies: [], frames: [encode("b")] },
     progress(LOG, SESSION, { version: [id(NEW, 2)] }),
   ]);
 });
@@ -141,7 +141,7 @@ Deno.test("LogSource takes the messages from an entry, but not the keyspace even
     ["only writes", [write, published("SET"), { ...event, kind: EffectKind.Overwrite }, empty], {}, []],
   ];
   for (const [name, effects, changes, sent] of cases) {
-    const scene = new Scene().feed();
+    const scene = new Scene().tail();
     scene.replica.append(effects, changes);
     assertEquals(scene.sent(), sent, name);
   }
@@ -153,7 +153,7 @@ Deno.test("LogSource sends an entry when it is committed, and asks the followers
   replica.followers.committed = 0;
   replica.append("a");
   assertEquals([replica.rounds, node.cluster.scheduled.length], [0, 0]);
-  scene.feed();
+  scene.tail();
   replica.append("b");
   replica.append("c");
   assertEquals([replica.rounds, node.cluster.scheduled.length, scene.sent()], [2, 1, []]);
@@ -169,7 +169,7 @@ Deno.test("LogSource sends without a majority only up to a write that needs none
     ["an expiration", { request: undefined }, ["1 a", "2 b"]],
   ];
   for (const [name, changes, sent] of cases) {
-    const scene = new Scene().feed();
+    const scene = new Scene().tail();
     scene.loseMajority();
     scene.replica.append("a");
     scene.replica.append("b", changes);
@@ -178,8 +178,8 @@ Deno.test("LogSource sends without a majority only up to a write that needs none
   }
 });
 
-Deno.test("LogSource waits while the stream has no room", () => {
-  const scene = new Scene().feed();
+Deno.test("LogSource waits while the outbox has no room", () => {
+  const scene = new Scene().tail();
   scene.node.full.add(PEER);
   scene.replica.append("a");
   scene.source.update(scene.node.now);
@@ -195,52 +195,55 @@ Deno.test("LogSource omits an unwanted entry only if the next one stands for it 
     ["there is none", () => {}, ["1"]],
     ["it isn't committed", ({ replica }) => (replica.followers.committed = 1, replica.append("b")), ["1"]],
     ["it has another epoch", ({ replica }) => replica.append("b", { id: id(REMOTE, 9) }), ["1", "9 b"]],
-    ["it has causes", (scene) => (scene.node.causes.add(logCause(8, OLD, 1)), scene.publish("b")), ["1", "2 b"]],
+    ["it has dependencies", (scene) => (scene.node.dependencies.add(logDependency(8, OLD, 1)), scene.publish("b")), [
+      "1",
+      "2 b",
+    ]],
   ];
   for (const [name, addNext, sent] of cases) {
-    const scene = new Scene().feed();
+    const scene = new Scene().tail();
     scene.replica.append("unwanted");
     addNext(scene);
     assertEquals(scene.sent(), sent, name);
   }
 });
 
-Deno.test("LogSource logs the causes of other sources with the next message, and again in each epoch", () => {
-  const scene = new Scene().feed();
+Deno.test("LogSource logs the dependencies of other sources with the next message, and again in each epoch", () => {
+  const scene = new Scene().tail();
   const { node, replica, source } = scene;
-  const cause = logCause(8, OLD, 1);
-  const isUnchanged = (effects: EffectList) => assertStrictEquals(source.withCauses(effects), effects);
-  const causes = () => scene.records().flatMap((record) => record.type === "entry" ? [record.causes] : []);
-  node.causes.add(cause);
+  const dependency = logDependency(8, OLD, 1);
+  const isUnchanged = (effects: EffectList) => assertStrictEquals(source.withDependencies(effects), effects);
+  const dependencies = () => scene.records().flatMap((record) => record.type === "entry" ? [record.dependencies] : []);
+  node.dependencies.add(dependency);
   isUnchanged(EffectList.of([write]));
-  node.cluster.allHaveStreams = false;
+  node.cluster.allHaveInboxes = false;
   isUnchanged(EffectList.of([published("a")]));
-  node.cluster.allHaveStreams = true;
+  node.cluster.allHaveInboxes = true;
   scene.publish("a");
   assertEquals(scene.records(), [{
     type: "entry",
     log: LOG,
     session: SESSION,
     id: id(NEW, 1),
-    causes: [cause],
+    dependencies: [dependency],
     frames: [encode("a")],
   }]);
   isUnchanged(EffectList.of([published("b")]));
   replica.elect(NEWER);
   scene.publish("c");
   scene.follow({ cursor: [id(NEW, 1)] });
-  assertEquals(causes(), [[cause]]);
+  assertEquals(dependencies(), [[dependency]]);
 });
 
-Deno.test("LogSource makes only the entries of its own datacenter causes", () => {
+Deno.test("LogSource makes only the entries of its own datacenter dependencies", () => {
   const { node, replica, source } = new Scene();
   replica.append("a");
   replica.append("b", { id: id(NEWER + 64, 9) });
   source.acknowledge(2);
-  assertEquals(node.causes.since(0), [logCause(LOG, NEW, 1)]);
+  assertEquals(node.dependencies.since(0), [logDependency(LOG, NEW, 1)]);
 });
 
-Deno.test("LogSource makes an entry a cause only when a subscriber or a client can learn of it", () => {
+Deno.test("LogSource makes an entry a dependency only when a subscriber or a client can learn of it", () => {
   const cases: [string, (scene: Scene) => void, number | undefined][] = [
     ["it waits for a majority", () => {}, undefined],
     ["it is committed", ({ replica }) => replica.followers.committed = 1, 1],
@@ -256,17 +259,17 @@ Deno.test("LogSource makes an entry a cause only when a subscriber or a client c
       source.acknowledge(2);
     }, undefined],
   ];
-  for (const [name, change, cause] of cases) {
-    const scene = new Scene().feed();
+  for (const [name, change, dependency] of cases) {
+    const scene = new Scene().tail();
     scene.replica.followers.committed = 0;
     for (const text of "ab") scene.replica.append(text);
     change(scene);
     scene.records();
-    assertEquals(scene.cause, cause, name);
+    assertEquals(scene.dependency, dependency, name);
   }
 });
 
-Deno.test("LogSource makes an entry a cause that has replaced a discarded one", () => {
+Deno.test("LogSource makes an entry a dependency that has replaced a discarded one", () => {
   const scene = new Scene();
   const { replica, source } = scene;
   replica.append("discarded", { isRepliedEarly: true });
@@ -274,16 +277,16 @@ Deno.test("LogSource makes an entry a cause that has replaced a discarded one", 
   replica.elect(NEWER);
   replica.append("a");
   source.acknowledge(1);
-  assertEquals(scene.node.causes.since(0), [logCause(LOG, NEWER, 1)]);
+  assertEquals(scene.node.dependencies.since(0), [logDependency(LOG, NEWER, 1)]);
 });
 
-Deno.test("LogSource withholds replies from the first message that it can't send yet, if it has a feed", () => {
+Deno.test("LogSource withholds replies from the first message that it can't send yet, if it has a tail", () => {
   const scene = new Scene();
   const { replica, source } = scene;
   replica.followers.committed = 0;
   for (const content of ["a", [write], "b"]) replica.append(content);
   assertEquals(source.withheldFrom, Infinity);
-  scene.feed();
+  scene.tail();
   const from = [0, 1, 2, 3].map((committed) => (replica.followers.committed = committed, source.withheldFrom));
   assertEquals(from, [1, 3, 3, Infinity]);
 });
@@ -299,7 +302,7 @@ Deno.test("LogSource still sends what was committed when the majority is lost", 
 
 Deno.test("LogSource keeps its messages until after an outage or a pause", () => {
   for (const wasPaused of [false, true]) {
-    const scene = new Scene().feed();
+    const scene = new Scene().tail();
     const { replica, source, node: { now } } = scene;
     Object.assign(replica.followers, { committed: 0, lacksMajority: !wasPaused });
     replica.append("a");
@@ -312,9 +315,9 @@ Deno.test("LogSource keeps its messages until after an outage or a pause", () =>
   }
 });
 
-Deno.test("LogSource delivers new messages in its rack while a node has no streams", () => {
+Deno.test("LogSource delivers new messages in its rack while a node has no delivery", () => {
   const { node, replica, source } = new Scene();
-  node.cluster.allHaveStreams = false;
+  node.cluster.allHaveInboxes = false;
   replica.append("new");
   replica.append("old", { timestamp: node.now - 5000 });
   node.clock.advance(10_000);
@@ -323,10 +326,10 @@ Deno.test("LogSource delivers new messages in its rack while a node has no strea
   replica.isLearner = true;
   replica.append("at a learner");
   node.cluster.flush();
-  assertEquals([node.subscribers.deliveredInRack, node.causes.version], [["new"], 0]);
+  assertEquals([node.subscribers.deliveredInRack, node.dependencies.version], [["new"], 0]);
 });
 
-Deno.test("LogSource ends a feed with its epoch, its entries or its session", () => {
+Deno.test("LogSource ends a tail with its epoch, its entries or its session", () => {
   const cases: [string, (scene: Scene) => void, boolean][] = [
     ["a new epoch", ({ replica }) => replica.elect(NEWER), true],
     ["no longer the primary", ({ replica }) => replica.isPrimary = false, true],
@@ -337,7 +340,7 @@ Deno.test("LogSource ends a feed with its epoch, its entries or its session", ()
     ["an earlier session is unfollowed", ({ source }) => source.unfollow(PEER, SESSION - 1), false],
   ];
   for (const [name, change, ends] of cases) {
-    const scene = new Scene().feed();
+    const scene = new Scene().tail();
     change(scene);
     scene.replica.append("a");
     assertEquals(scene.sent(), ends ? [] : ["1 a"], name);
@@ -358,25 +361,25 @@ Deno.test("LogSource forgets truncated entries, and that they needed no majority
   assertEquals(scene.sent(), ["2 b"]);
 });
 
-Deno.test("LogSource sends the rest of an ended log, and then ends the feed", () => {
+Deno.test("LogSource sends the rest of an ended log, and then ends the tail", () => {
   const scene = new Scene();
   scene.replica.followers.committed = 0;
   scene.replica.append("a");
-  scene.feed().source.ended(true);
+  scene.tail().source.ended(true);
   assertEquals([scene.sent(), scene.source.endedAt], [["1 a", "final"], scene.node.now]);
   scene.source.wake();
   assertEquals(scene.sent(), []);
   assertEquals(scene.follow({ epoch: ENDED }).sent(), ["catching up", "1 a", "final"]);
 });
 
-Deno.test("LogSource doesn't finish the feed of an earlier epoch when the log ends", () => {
-  const scene = new Scene().feed();
+Deno.test("LogSource doesn't finish the tail of an earlier epoch when the log ends", () => {
+  const scene = new Scene().tail();
   scene.replica.elect(NEWER);
   scene.source.ended(true);
   assertEquals(scene.sent(), []);
 });
 
-Deno.test("LogSource refuses a feed that needs messages from before a restart or a resync", () => {
+Deno.test("LogSource refuses a tail that needs messages from before a restart or a resync", () => {
   const base = { version: [id(OLD, 4)], timestamp: 99_000 };
   const restarted = new Scene(({ log }) => log.base = base);
   const resynced = new Scene();
@@ -392,8 +395,8 @@ Deno.test("LogSource refuses a feed that needs messages from before a restart or
   }
 });
 
-Deno.test("LogSource refuses to continue a feed that has fallen behind the backlog", () => {
-  const scene = new Scene().feed();
+Deno.test("LogSource refuses to continue a tail that has fallen behind the backlog", () => {
+  const scene = new Scene().tail();
   scene.node.full.add(PEER);
   scene.replica.append("a");
   scene.source.update(scene.node.now + 30_000);
@@ -402,7 +405,7 @@ Deno.test("LogSource refuses to continue a feed that has fallen behind the backl
 });
 
 Deno.test("LogSource.update() advances a cursor over writes without messages, once", () => {
-  const scene = new Scene().feed();
+  const scene = new Scene().tail();
   scene.replica.append([write]);
   scene.source.update(scene.node.now);
   scene.source.update(scene.node.now);

@@ -3,25 +3,25 @@ import { decode, encode } from "../../../../../core/lib/bytes.ts";
 import { FailureKind, noSink } from "../../../../../core/pipeline/reply.ts";
 import type { Ack } from "../../../../../core/replication/messages/packets.ts";
 import { Outbox } from "../../../../../core/replication/pubsub/outbox.ts";
-import { type PeerCondition, TICK_MS } from "../../../../../core/replication/pubsub/stream_node.ts";
+import { type PeerCondition, TICK_MS } from "../../../../../core/replication/pubsub/delivery_node.ts";
 import { RecordingSink } from "../../../../support/recording_sink.ts";
 import { settled } from "../../../../support/settled.ts";
 import {
   BYTES_MAX,
   FakeNode,
   id,
-  logCause,
+  logDependency,
   message,
   messageRecord,
   OLD,
+  outboxDependency,
   PROCESS,
-  streamCause,
   TIMEOUT_MS,
 } from "./fake_node.ts";
 
 const PEER = 1;
 const ESTIMATE = 9;
-/** Four of these fill the memory of a stream. One fills its window. */
+/** Four of these fill the memory of an outbox. One fills its window. */
 const LARGE = "x".repeat(BYTES_MAX / 4);
 
 class Scene {
@@ -64,7 +64,7 @@ class Scene {
     const { base, lost } = this.node.batches.at(-1)![1];
     return { base, lost: lost && { number: lost.number, ageMs: lost.ageMs } };
   }
-  /** Moves the stream to relay 2, with one message in flight. */
+  /** Moves the outbox to relay 2, with one message in flight. */
   divert(): void {
     this.cluster.relays = [2];
     this.post("a");
@@ -94,7 +94,7 @@ Deno.test("Outbox sends one batch per tick, and no more than its window", () => 
 Deno.test("Outbox has no room after a large entry, or after a timeout without an acknowledgement", () => {
   const scene = new Scene();
   const { outbox } = scene;
-  outbox.push({ type: "entry", log: 7, session: 1, id: id(OLD, 1), causes: [], frames: [encode(LARGE)] });
+  outbox.push({ type: "entry", log: 7, session: 1, id: id(OLD, 1), dependencies: [], frames: [encode(LARGE)] });
   assertEquals(outbox.hasRoom, false);
   scene.ack(1);
   scene.post("a", "b");
@@ -118,7 +118,7 @@ Deno.test("Outbox answers each publisher with its receivers, and ignores impossi
   assertEquals(scene.sink.calls, ["1: 0", "2: 1", "3: 3"]);
 });
 
-Deno.test("Outbox names a message as a cause if a client can act before the peer has delivered it", () => {
+Deno.test("Outbox names a message as a dependency if a client can act before the peer has delivered it", () => {
   const cases: [string, (scene: Scene) => void, boolean][] = [
     ["its publisher doesn't wait", (scene) => scene.post("a"), true],
     ["it is delivered before the reply", (scene) => (scene.publish("a"), scene.ack(1)), false],
@@ -126,29 +126,33 @@ Deno.test("Outbox names a message as a cause if a client can act before the peer
     ["the peer is in another datacenter", (scene) => (scene.cluster.remote.add(PEER), scene.post("a")), false],
     ["the peer has never connected", (scene) => (scene.cluster.processes.set(PEER, undefined), scene.post("a")), false],
   ];
-  for (const [name, run, isCause] of cases) {
+  for (const [name, run, isDependency] of cases) {
     const scene = new Scene();
     run(scene);
-    assertEquals(scene.node.causes.since(0), isCause ? [streamCause(PROCESS, PROCESS + PEER, 1)] : [], name);
+    assertEquals(
+      scene.node.dependencies.since(0),
+      isDependency ? [outboxDependency(PROCESS, PROCESS + PEER, 1)] : [],
+      name,
+    );
   }
 });
 
-Deno.test("Outbox puts the new causes that concern the peer in front of a message", () => {
-  const wanted = [logCause(7, OLD, 1), streamCause(PROCESS + 2, PROCESS + PEER, 1)];
-  const others = [streamCause(PROCESS + 2, PROCESS + 3, 1), streamCause(PROCESS, PROCESS + PEER, 1)];
+Deno.test("Outbox puts the new dependencies that concern the peer in front of a message", () => {
+  const wanted = [logDependency(7, OLD, 1), outboxDependency(PROCESS + 2, PROCESS + PEER, 1)];
+  const others = [outboxDependency(PROCESS + 2, PROCESS + 3, 1), outboxDependency(PROCESS, PROCESS + PEER, 1)];
   for (const isRemote of [false, true]) {
     const scene = new Scene();
     if (isRemote) scene.cluster.remote.add(PEER);
-    for (const cause of [...wanted, ...others]) scene.node.causes.add(cause);
+    for (const dependency of [...wanted, ...others]) scene.node.dependencies.add(dependency);
     scene.post("a", "b");
-    const barrier = isRemote ? [] : [{ type: "barrier", causes: wanted } as const];
+    const barrier = isRemote ? [] : [{ type: "barrier", dependencies: wanted } as const];
     assertEquals(scene.node.batches[0]![1].records, [...barrier, messageRecord("a"), messageRecord("b")]);
   }
 });
 
 Deno.test("Outbox doesn't keep publishers waiting for a peer that isn't healthy", () => {
   const cases: { name: string; condition: PeerCondition; replies: string[] }[] = [
-    { name: "sick", condition: "sick", replies: ["1: 9", "2: 9"] },
+    { name: "unhealthy", condition: "unhealthy", replies: ["1: 9", "2: 9"] },
     { name: "down", condition: "down", replies: ["1: 0", "2: 0"] },
   ];
   for (const { name, condition, replies } of cases) {
@@ -158,7 +162,7 @@ Deno.test("Outbox doesn't keep publishers waiting for a peer that isn't healthy"
     scene.wait(2 * TICK_MS);
     scene.publish("b");
     assertEquals([scene.sink.calls, scene.cluster.shares], [replies, 2], name);
-    assertEquals(scene.node.causes.since(0), [streamCause(PROCESS, PROCESS + PEER, 2)], name);
+    assertEquals(scene.node.dependencies.since(0), [outboxDependency(PROCESS, PROCESS + PEER, 2)], name);
   }
 });
 
@@ -175,7 +179,7 @@ Deno.test("Outbox fails publishers while this node is cut off, and keeps only th
 });
 
 Deno.test("Outbox acknowledges no message without the peer while this node has links to only a minority", () => {
-  for (const condition of ["healthy", "sick"] as const) {
+  for (const condition of ["healthy", "unhealthy"] as const) {
     const scene = new Scene();
     scene.cluster.conditions.set(PEER, condition);
     scene.cluster.isInMinority = true;
@@ -309,7 +313,7 @@ Deno.test("Outbox resends on the route that answers first, and returns to the di
   assertEquals([scene.sent(), outbox.wantsAll], [["1: probe 2", "1: b after 1"], false]);
 });
 
-Deno.test("Outbox ignores a late answer through a relay once the stream moves again", () => {
+Deno.test("Outbox ignores a late answer through a relay once the outbox moves again", () => {
   const scene = new Scene();
   scene.post("a", "b");
   scene.wait(300);

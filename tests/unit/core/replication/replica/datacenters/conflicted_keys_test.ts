@@ -43,7 +43,7 @@ function setUp(datacenter = A, datacenterCount = 2) {
       isOutlived: () => false,
     },
     copied: { includedIn: () => state.included },
-    streams: {
+    shipping: {
       receivedFrom: (other: number) => vectorOf(state.acknowledged[other]!),
       takeSnapshots: state.takeSnapshots,
     },

@@ -118,12 +118,12 @@ const endings: Record<string, (datacenters: Datacenters) => void> = {
   "a new epoch here": (datacenters) => datacenters.primaryChanged(),
 };
 for (const [name, end] of Object.entries(endings)) {
-  Deno.test(`Datacenters starts new streams in both directions after ${name}`, () => {
+  Deno.test(`Datacenters starts new shipments in both directions after ${name}`, () => {
     const { datacenters, pulls, tick } = pulling();
     datacenters.receive(10, pullOf(""));
     end(datacenters);
     tick();
-    assertEquals(datacenters.streams.haveMajorities, false);
+    assertEquals(datacenters.shipping.haveMajorities, false);
     assertEquals(pulls(), name === "a new epoch here" ? [[10, 2]] : []);
     datacenters.receive(10, statusOf("B1"));
     assertEquals(pulls(), name === "a new epoch here" ? [] : [[10, 2]]);

@@ -24,7 +24,7 @@ function setUp(room = 1000) {
 const cases: Record<string, { messages: Pulled[]; room?: number; sizes: number[] }> = {
   "joins the messages of one stream": { messages: [pulled(1), pulled(2), pulled(3)], sizes: [6] },
   "separates epochs": { messages: [pulled(1), pulled(2, { epoch: 2 })], sizes: [1, 2] },
-  "separates streams": { messages: [pulled(1), pulled(2, { number: 2 })], sizes: [1, 2] },
+  "separates shipments": { messages: [pulled(1), pulled(2, { number: 2 })], sizes: [1, 2] },
   "limits the entries of a batch": { messages: [pulled(511), pulled(1), pulled(1)], sizes: [512, 1] },
   "limits the bytes of a batch": { messages: [pulled(1), pulled(2), pulled(1)], room: 3, sizes: [3, 1] },
 };

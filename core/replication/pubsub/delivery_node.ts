@@ -1,10 +1,10 @@
-/** What the parts of the message streams need of their node. Peers are the numbers of `LogLinks`. */
-import type { MessageCodec } from "../../contracts/message_streams.ts";
+/** What the parts of message delivery need of their node. Peers are the numbers of `LogLinks`. */
+import type { MessageCodec } from "../../contracts/message_delivery.ts";
 import type { EntryId } from "../../effects/effect.ts";
 import type { Request } from "../../pipeline/request.ts";
 import type { Clock, Flushable } from "../../system/clock.ts";
-import type { Causes } from "../messages/causes.ts";
-import type { Loss, Packet, StreamRecord } from "../messages/packets.ts";
+import type { Dependencies } from "../messages/dependencies.ts";
+import type { DeliveryRecord, Loss, Packet } from "../messages/packets.ts";
 
 /** Durations are counted in ticks, so that a pause of this process counts against no other node. */
 export const TICK_MS = 50;
@@ -24,8 +24,8 @@ export interface Subscribers {
   disconnect(loss: Loss, reason: string): void;
 }
 
-/** `down`: no node reaches it. `sick`: it would delay publishers. */
-export type PeerCondition = "healthy" | "sick" | "down";
+/** `down`: no node reaches it. `unhealthy`: it would delay publishers. */
+export type PeerCondition = "healthy" | "unhealthy" | "down";
 
 export interface KnownLog {
   readonly replicas: readonly number[];
@@ -34,13 +34,13 @@ export interface KnownLog {
   readonly epoch: number;
 }
 
-export interface StreamCluster {
+export interface DeliveryCluster {
   readonly self: number;
   /** The ids of the current logs. The array is replaced when they change. */
   readonly logs: readonly number[];
   readonly configNumber: number;
   /** False while the datacenter has a node of version 0.5. */
-  readonly allHaveStreams: boolean;
+  readonly allHaveInboxes: boolean;
   /** True if writes need a quorum by default. */
   readonly needsQuorum: boolean;
   /** True if writes need a quorum, and at least half of the datacenter may be running without this node. */
@@ -56,7 +56,7 @@ export interface StreamCluster {
   /** Like `processOf`, but also after the connection has ended. */
   lastProcessOf(peer: number): number | undefined;
   readonly isInRing: boolean;
-  hasStreams(peer: number): boolean;
+  hasInbox(peer: number): boolean;
   isMember(peer: number): boolean;
   isRemote(peer: number): boolean;
   isPaused(peer: number): boolean;
@@ -72,27 +72,27 @@ export interface StreamCluster {
   /** Makes this node's `dc_one` reads wait for the entry. */
   readAfter(log: number, entry: EntryId): void;
   send(peer: number, packet: Packet): void;
-  /** Sends the changed causes to all nodes of the datacenter now. */
-  shareCauses(): void;
+  /** Sends the changed dependencies to all nodes of the datacenter now. */
+  shareDependencies(): void;
   /** Replaces the link to a peer that doesn't answer, unless the table of health watches it. */
   resetLink(peer: number): void;
   /** Flushes `item` before this tick's packets leave. */
   schedule(item: Flushable): void;
 }
 
-export interface StreamNode {
+export interface DeliveryNode {
   readonly process: number;
   readonly clock: Pick<Clock, "now">;
   /** The option `primary_timeout`. */
   readonly timeoutMs: number;
   /** The limit of each kind of queue. */
   readonly bytesMax: number;
-  readonly cluster: StreamCluster;
+  readonly cluster: DeliveryCluster;
   readonly subscribers: Subscribers;
   readonly codec: MessageCodec;
-  readonly causes: Causes;
-  /** Adds a record to the stream to a peer, which may be this node. */
-  push(peer: number, record: StreamRecord): void;
-  /** False while that stream is full, or gets no acknowledgements. */
+  readonly dependencies: Dependencies;
+  /** Adds a record to the outbox for a peer, which may be this node. */
+  push(peer: number, record: DeliveryRecord): void;
+  /** False while that outbox is full, or gets no acknowledgements. */
   hasRoom(peer: number): boolean;
 }

@@ -1,13 +1,13 @@
 import { assertEquals, assertNotEquals } from "@std/assert";
 import { Feature } from "../../../../../core/contracts/cluster_version.ts";
-import type { MessageRoute } from "../../../../../core/contracts/message_streams.ts";
+import type { MessageRoute } from "../../../../../core/contracts/message_delivery.ts";
 import { Phase } from "../../../../../core/replication/cluster/cluster_config.ts";
-import { processOf, ReplicatedCluster } from "../../../../../core/replication/control/stream_cluster.ts";
+import { processOf, ReplicatedCluster } from "../../../../../core/replication/control/delivery_cluster.ts";
 import type { FaultKind } from "../../../../../core/reports/health.ts";
 import { SimClock } from "../../../../support/sim_clock.ts";
 import { message } from "../pubsub/fake_node.ts";
 
-const [CURRENT, EARLIER] = [Feature.MessageStreams, Feature.MessageStreams - 1];
+const [CURRENT, EARLIER] = [Feature.NumberedMessages, Feature.NumberedMessages - 1];
 const [REMOTE, GUEST] = [3, 4];
 const LOG = 7;
 const nodes = ["dc1", "dc1", "dc1", "dc2"].map((datacenter, index) => ({
@@ -92,7 +92,7 @@ function create(changes: Partial<Facts> = {}) {
       unsentBytes: () => facts.unsentBytes,
       sendPacket: (peer: number) => calls.push(`send ${peer}`),
       reset: (peer: number) => calls.push(`reset ${peer}`),
-      shareCauses: () => calls.push("shareCauses"),
+      shareDependencies: () => calls.push("shareDependencies"),
       schedule: () => calls.push("schedule"),
     },
     parts: {
@@ -115,32 +115,32 @@ function create(changes: Partial<Facts> = {}) {
   return { cluster, facts, clock, calls, routed };
 }
 
-Deno.test("ReplicatedCluster.update() gives streams to the peers whose version has them", () => {
-  const cases: [string, Partial<Facts>, members: number[], allHaveStreams: boolean][] = [
+Deno.test("ReplicatedCluster.update() gives delivery to the peers whose version has them", () => {
+  const cases: [string, Partial<Facts>, members: number[], allHaveInboxes: boolean][] = [
     ["all are current", {}, [1, 2, REMOTE], true],
     ["one is earlier", { programs: { 1: EARLIER, 2: CURRENT } }, [2], false],
     ["only a remote one is earlier", { programs: { 1: CURRENT, 2: CURRENT, [REMOTE]: EARLIER } }, [1, 2], true],
     ["one has never connected", { programs: { 2: CURRENT } }, [2], true],
     ["one has no link", { unlinked: [1] }, [2, REMOTE], true],
-    ["the cluster requires streams", { required: CURRENT, programs: { 1: EARLIER } }, [1, 2, REMOTE], true],
+    ["the cluster requires delivery", { required: CURRENT, programs: { 1: EARLIER } }, [1, 2, REMOTE], true],
   ];
-  for (const [name, facts, members, allHaveStreams] of cases) {
+  for (const [name, facts, members, allHaveInboxes] of cases) {
     const { cluster, routed } = create(facts);
     const updates: (readonly number[])[] = [];
     cluster.update({
       routeTo: () => ({ wantsAll: false, isAwaited: true, send() {} }),
       update: (members) => updates.push(members),
     });
-    assertEquals([updates, routed, cluster.allHaveStreams], [[members], members, allHaveStreams], name);
+    assertEquals([updates, routed, cluster.allHaveInboxes], [[members], members, allHaveInboxes], name);
   }
 });
 
-Deno.test("ReplicatedCluster.logsEvent() holds if all nodes have streams, and the datacenter has a subscriber", () => {
+Deno.test("ReplicatedCluster.logsEvent() holds if all nodes have delivery, and the datacenter has a subscriber", () => {
   for (
-    const [subscriber, allHaveStreams, logs] of [[1, true, true], [REMOTE, true, false], [1, false, false]] as const
+    const [subscriber, allHaveInboxes, logs] of [[1, true, true], [REMOTE, true, false], [1, false, false]] as const
   ) {
     const { cluster, calls } = create({ subscribed: [subscriber] });
-    cluster.allHaveStreams = allHaveStreams;
+    cluster.allHaveInboxes = allHaveInboxes;
     assertEquals([cluster.logsEvent(message("a")), calls], [logs, ["onEvent"]]);
   }
 });
@@ -173,10 +173,10 @@ Deno.test("ReplicatedCluster.conditionOf() calls a peer down only if no node rea
     ["unreachable", 1, { unreachable: [1] }, "down"],
     ["reachable through another node", 1, { unreachable: [1], relayed: [1] }, "healthy"],
     ["that node is unreachable too", 1, { unreachable: [1, 2], relayed: [1] }, "down"],
-    ["slow", 1, { faults: [[1, { kind: "slow-disk" }]] }, "sick"],
-    ["without its datastore", 1, { faults: [[1, { kind: "datastore-down" }]] }, "sick"],
+    ["slow", 1, { faults: [[1, { kind: "slow-disk" }]] }, "unhealthy"],
+    ["without its datastore", 1, { faults: [[1, { kind: "datastore-down" }]] }, "unhealthy"],
     ["a fault that doesn't delay messages", 1, { faults: [[1, { kind: "broken-link" }]] }, "healthy"],
-    ["paused", 1, { paused: [1] }, "sick"],
+    ["paused", 1, { paused: [1] }, "unhealthy"],
     ["remote", REMOTE, {}, "healthy"],
     ["remote and unreachable", REMOTE, { unreachable: [REMOTE], relayed: [REMOTE] }, "down"],
     ["a connected guest", GUEST, {}, "healthy"],
@@ -196,7 +196,11 @@ Deno.test("ReplicatedCluster wakes the table of health, and reuses its verdicts 
   clock.advance(500);
   assertEquals(cluster.conditionOf(1), "healthy");
   clock.advance(1);
-  assertEquals([cluster.conditionOf(1), cluster.isOnProbation(1), cluster.isOnProbation(2)], ["sick", false, true]);
+  assertEquals([cluster.conditionOf(1), cluster.isOnProbation(1), cluster.isOnProbation(2)], [
+    "unhealthy",
+    false,
+    true,
+  ]);
 });
 
 Deno.test("ReplicatedCluster.isCutOff holds if most peers may be running without this node", () => {
@@ -221,7 +225,7 @@ Deno.test("ReplicatedCluster.isInMinority holds if most peers have no direct lin
   }
 });
 
-Deno.test("ReplicatedCluster.relaysTo() lists reachable nodes with streams, and keeps local traffic local", () => {
+Deno.test("ReplicatedCluster.relaysTo() lists reachable nodes with delivery, and keeps local traffic local", () => {
   const cases: [number, Partial<Facts>, number[]][] = [
     [1, {}, [2]],
     [REMOTE, {}, [1, 2]],
@@ -253,7 +257,7 @@ Deno.test("ReplicatedCluster reaches the logs and the links", () => {
   const { cluster, calls } = create();
   assertEquals([cluster.findLog(LOG), cluster.findLog(8)], [{ replicas: [0, 1], primary: 1, epoch: 9 }, undefined]);
   for (const log of [LOG, 8]) cluster.readAfter(log, { epoch: 9, position: 1 });
-  cluster.shareCauses();
+  cluster.shareDependencies();
   cluster.schedule({ flush() {} });
-  assertEquals(calls, ["readAfter", "shareCauses", "schedule"]);
+  assertEquals(calls, ["readAfter", "shareDependencies", "schedule"]);
 });

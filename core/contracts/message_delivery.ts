@@ -1,12 +1,12 @@
-/** The contracts between publish/subscribe and the streams that carry its messages (docs/internals/messages.md). */
+/** The contracts between publish/subscribe and the delivery of its messages (docs/internals/messages.md). */
 import type { ReplySink } from "../pipeline/reply.ts";
 import type { Request } from "../pipeline/request.ts";
 
-/** The stream to one other node. */
+/** The outbox for one other node. */
 export interface MessageRoute {
   /** True while the node's announced subscriptions may be out of date. */
   readonly wantsAll: boolean;
-  /** False while publishers don't wait for the node, because it is down, sick or behind. */
+  /** False while publishers don't wait for the node, because it is down, unhealthy or behind. */
   readonly isAwaited: boolean;
   /**
    * Sends a borrowed message. `sink` gets the number of its receivers, or a failure of the kind `NoQuorum` if the
@@ -15,7 +15,7 @@ export interface MessageRoute {
   send(message: Request, sink: ReplySink, target: number, estimate: number): void;
 }
 
-/** What a node's own subscribers need of the streams. */
+/** What a node's own subscribers need of the delivery. */
 export interface MessageIntake {
   /** To be called for each new subscription. */
   listen(): void;
@@ -31,7 +31,7 @@ export interface MessageIntake {
   readonly ordersWrites: boolean;
 }
 
-/** What the streams need of the protocol. A message travels as the request that publishes it. */
+/** What the delivery needs of the protocol. A message travels as the request that publishes it. */
 export interface MessageCodec {
   isMessage(bytes: Uint8Array, start: number): boolean;
   /** The result is valid until the next call. Undefined if the bytes aren't a message. */

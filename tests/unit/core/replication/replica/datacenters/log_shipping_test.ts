@@ -1,17 +1,17 @@
 import { assert, assertEquals } from "@std/assert";
 import { ProtocolLevel } from "../../../../../../core/replication/cluster/protocol_level.ts";
-import { LogStreams } from "../../../../../../core/replication/replica/datacenters/log_streams.ts";
+import { LogShipping } from "../../../../../../core/replication/replica/datacenters/log_shipping.ts";
 import { A, B, C, effectOf, epochOf, idsOf, TestReplica, textsOf } from "./test_replica.ts";
 
 function setUp(logged: readonly string[] = [], datacenterCount = 2) {
   const replica = new TestReplica(A, datacenterCount);
   const settled: string[] = [];
   const parts = { ...replica.resyncParts(), settle: (names: readonly string[]) => void settled.push(...names) };
-  const streams = new LogStreams(replica.with(() => parts));
+  const shipping = new LogShipping(replica.with(() => parts));
   replica.add(...logged);
   replica.store.keys = ["x"];
   const pull = (version = "", { peer = 10, epoch = "B1", number = 1, isCommitted = true } = {}) =>
-    streams.onPull(peer, { type: "pull", epoch: epochOf(epoch), number, version: idsOf(version), isCommitted });
+    shipping.onPull(peer, { type: "pull", epoch: epochOf(epoch), number, version: idsOf(version), isCommitted });
   /** Takes the sent messages. Each is a list of entries, or of values. */
   const sent = () =>
     replica.sent.splice(0).map(({ message }) => {
@@ -21,19 +21,19 @@ function setUp(logged: readonly string[] = [], datacenterCount = 2) {
     });
   function flush(afterMs = 0): string[] {
     replica.advance(afterMs);
-    streams.flush();
+    shipping.flush();
     return sent();
   }
   function forward(afterMs = 0): string[] {
     replica.advance(afterMs);
-    streams.forward();
+    shipping.forward();
     return sent();
   }
-  return { replica, streams, settled, pull, flush, forward };
+  return { replica, shipping, settled, pull, flush, forward };
 }
 
 // ---- Sending entries
-Deno.test("LogStreams.flush() sends each committed entry of this datacenter that the other lacks, once", () => {
+Deno.test("LogShipping.flush() sends each committed entry of this datacenter that the other lacks, once", () => {
   const { replica, pull, flush } = setUp(["A1 SET a", "A1 SET b", "C1 SET c", "A1 SET d"], 3);
   replica.committed = 3;
   assertEquals([flush(), replica.primary.replies.acknowledged], [[], 0]);
@@ -45,45 +45,45 @@ Deno.test("LogStreams.flush() sends each committed entry of this datacenter that
   assertEquals([flush(), flush(1), replica.flushes], [["SET d"], [], 0]);
 });
 
-Deno.test("LogStreams.flush() sends what a write did, without exact values or the result of merging", () => {
-  const { replica, streams, pull } = setUp();
+Deno.test("LogShipping.flush() sends what a write did, without exact values or the result of merging", () => {
+  const { replica, shipping, pull } = setUp();
   const entry = { ...replica.entry("A1 INCR k; EXACT k"), operations: [] };
   replica.append(entry);
   pull("", { number: 4 });
-  streams.flush();
+  shipping.flush();
   const entries = [{ ...entry, effects: [effectOf("INCR k")], operations: [effectOf("INCR k")] }];
   assertEquals(replica.sent, [{ peer: 10, message: { type: "pulled", epoch: epochOf("B1"), number: 4, entries } }]);
 });
 
-Deno.test("LogStreams.flush() sends a merged entry with its effects as its operations", () => {
-  const { replica, streams, pull } = setUp();
+Deno.test("LogShipping.flush() sends a merged entry with its effects as its operations", () => {
+  const { replica, shipping, pull } = setUp();
   replica.append({ ...replica.entry("A1 INCR k"), operations: [] });
   pull();
-  streams.flush();
+  shipping.flush();
   const { message } = replica.sent[0]!;
   assertEquals(message.type === "pulled" && textsOf(message.entries[0]!.operations), "INCR k");
 });
 
-Deno.test("LogStreams.onPull() starts over for another number or epoch", () => {
+Deno.test("LogShipping.onPull() starts over for another number or epoch", () => {
   const { pull, flush } = setUp(["A1 SET a"]);
-  for (const stream of [{}, { number: 2 }, { number: 2, epoch: "B2" }]) {
-    pull("", stream);
+  for (const shipment of [{}, { number: 2 }, { number: 2, epoch: "B2" }]) {
+    pull("", shipment);
     assertEquals(flush(), ["SET a"]);
   }
 });
 
-Deno.test("LogStreams.remove() and clear() end streams", () => {
-  const { streams, pull, flush } = setUp(["A1 SET a"]);
+Deno.test("LogShipping.remove() and clear() end shipments", () => {
+  const { shipping, pull, flush } = setUp(["A1 SET a"]);
   pull();
-  streams.remove(10);
+  shipping.remove(10);
   assertEquals(flush(), []);
   pull();
-  streams.clear();
+  shipping.clear();
   assertEquals(flush(), []);
 });
 
-Deno.test("LogStreams.flush() sends a backlog in portions, with a pause for clients between them", () => {
-  const { replica, streams, pull, flush } = setUp(Array(3).fill(`A1 SET k ${"x".repeat(2 ** 14)}`));
+Deno.test("LogShipping.flush() sends a backlog in portions, with a pause for clients between them", () => {
+  const { replica, shipping, pull, flush } = setUp(Array(3).fill(`A1 SET k ${"x".repeat(2 ** 14)}`));
   pull();
   pull("", { peer: 11 });
   for (const flushes of [1, 2, 2]) {
@@ -92,19 +92,19 @@ Deno.test("LogStreams.flush() sends a backlog in portions, with a pause for clie
     assertEquals(replica.flushes, flushes);
   }
   pull("", { number: 2 });
-  streams.flush();
+  shipping.flush();
   replica.isPrimary = false;
   replica.advance(1);
   assertEquals(replica.flushes, 2);
 });
 
-Deno.test("LogStreams.flush() skips a limited number of entries at a time, and none that were acknowledged", () => {
+Deno.test("LogShipping.flush() skips a limited number of entries at a time, and none that were acknowledged", () => {
   const { pull, flush } = setUp([...Array(1100).fill("A1"), ...Array(1100).fill("B1"), "A1 SET a"]);
   pull("A1:1100");
   assertEquals([flush(), flush()], [[], ["SET a"]]);
 });
 
-Deno.test("LogStreams.flush() waits while the link has over 16 MB to send", () => {
+Deno.test("LogShipping.flush() waits while the link has over 16 MB to send", () => {
   const { replica, pull, flush } = setUp(["A1 SET a"]);
   pull();
   replica.node.unsentBytes = 16 * 2 ** 20 + 1;
@@ -113,38 +113,38 @@ Deno.test("LogStreams.flush() waits while the link has over 16 MB to send", () =
   assertEquals(flush(), ["SET a"]);
 });
 
-Deno.test("LogStreams.flush() withholds snapshots from an old primary, and settles their keys again", () => {
-  const { replica, streams, settled, pull, flush } = setUp(["A1 SNAPSHOT k A1:1"]);
+Deno.test("LogShipping.flush() withholds snapshots from an old primary, and settles their keys again", () => {
+  const { replica, shipping, settled, pull, flush } = setUp(["A1 SNAPSHOT k A1:1"]);
   pull();
-  assertEquals([flush(), settled, streams.takeSnapshots], [["SNAPSHOT k A1:1"], [], true]);
+  assertEquals([flush(), settled, shipping.takeSnapshots], [["SNAPSHOT k A1:1"], [], true]);
   replica.node.levels.set(10, ProtocolLevel.First);
   pull("", { number: 2 });
-  assertEquals([flush(), settled, streams.takeSnapshots], [[""], ["0:k"], false]);
+  assertEquals([flush(), settled, shipping.takeSnapshots], [[""], ["0:k"], false]);
 });
 
-Deno.test("LogStreams.flush() without a majority sends only degraded epochs, until they are declared final", () => {
-  const { replica, streams, pull, flush } = setUp(["A1 SET full"]);
+Deno.test("LogShipping.flush() without a majority sends only degraded epochs, until they are declared final", () => {
+  const { replica, shipping, pull, flush } = setUp(["A1 SET full"]);
   pull();
-  streams.declareFinal();
+  shipping.declareFinal();
   replica.elect("A2", { isDegraded: true });
   replica.add("A2 SET a", "A2 SET b");
   [replica.committed, replica.replicated] = [0, 2];
   assertEquals([flush(), replica.primary.replies.acknowledged], [["SET a"], 0]);
-  streams.declareFinal();
+  shipping.declareFinal();
   assertEquals([flush(1), replica.flushes], [["SET full"], 1]);
-  streams.clear();
+  shipping.clear();
   pull();
   assertEquals(flush(), ["SET a"]);
 });
 
 // ---- Resyncs
-Deno.test("LogStreams.flush() sends values in place of dropped entries, once committed, and then entries again", () => {
-  const { replica, streams, pull, flush } = setUp(["A1 SET a", "A1 SET b"]);
+Deno.test("LogShipping.flush() sends values in place of dropped entries, once committed, and then entries again", () => {
+  const { replica, shipping, pull, flush } = setUp(["A1 SET a", "A1 SET b"]);
   replica.log.drop(1);
   replica.committed = 1;
   pull();
   assertEquals(flush(), []);
-  const { bytes: _, ...backlog } = streams.backlogOf(B, 0);
+  const { bytes: _, ...backlog } = shipping.backlogOf(B, 0);
   assertEquals(backlog, {
     writes: 2,
     ms: 0,
@@ -159,7 +159,7 @@ Deno.test("LogStreams.flush() sends values in place of dropped entries, once com
   assertEquals([flush(), flush(5)], [["last copy: VALUE a; VALUE b", "SET c"], []]);
 });
 
-Deno.test("LogStreams sends no entries during a resync", () => {
+Deno.test("LogShipping sends no entries during a resync", () => {
   const { replica, pull, flush, forward } = setUp(["A1 SET a", "A1 SET b", "C1 SET c"], 3);
   replica.log.drop(1);
   replica.store.isSlow = true;
@@ -167,7 +167,7 @@ Deno.test("LogStreams sends no entries during a resync", () => {
   assertEquals([flush(), forward(), forward(1000)], [[], [], []]);
 });
 
-Deno.test("LogStreams.flush() sends no values without a majority", () => {
+Deno.test("LogShipping.flush() sends no values without a majority", () => {
   const { replica, pull, flush } = setUp(["A1 SET a"]);
   replica.log.drop(1);
   replica.elect("A2", { isDegraded: true });
@@ -175,7 +175,7 @@ Deno.test("LogStreams.flush() sends no values without a majority", () => {
   assertEquals(flush(), []);
 });
 
-Deno.test("LogStreams.flush() sends values when it reaches a placeholder", () => {
+Deno.test("LogShipping.flush() sends values when it reaches a placeholder", () => {
   const { replica, pull, flush } = setUp(["A1 SET a", "A1 0 LOST k"]);
   replica.elect("A2");
   replica.add("A2 SET b");
@@ -183,7 +183,7 @@ Deno.test("LogStreams.flush() sends values when it reaches a placeholder", () =>
   assertEquals([flush(), flush(5)], [["SET a", "last copy: VALUE k; VALUE b"], []]);
 });
 
-Deno.test("LogStreams.flush() begins another resync if later entries were dropped while the last batch waited", () => {
+Deno.test("LogShipping.flush() begins another resync if later entries were dropped while the last batch waited", () => {
   const { replica, pull, flush } = setUp(["A1 SET a"]);
   replica.log.drop(1);
   replica.committed = 0;
@@ -195,34 +195,35 @@ Deno.test("LogStreams.flush() begins another resync if later entries were droppe
   assertEquals(flush(), ["last copy: VALUE a", "last copy: VALUE b; VALUE c"]);
 });
 
-const needNoCopy: [name: string, dropped: string, has: string, stream: { epoch?: string; isCommitted?: boolean }][] = [
-  ["that it has", "A1", "A1:1", {}],
-  ["of its current epoch", "B1", "", {}],
-  ["that it may have lost, while it has no majority", "B1", "", { epoch: "B2", isCommitted: false }],
-  ["of a third datacenter", "C1", "", {}],
-];
-for (const [name, dropped, has, stream] of needNoCopy) {
-  Deno.test(`LogStreams.flush() sends a datacenter no values for dropped entries ${name}`, () => {
+const needNoCopy: [name: string, dropped: string, has: string, shipment: { epoch?: string; isCommitted?: boolean }][] =
+  [
+    ["that it has", "A1", "A1:1", {}],
+    ["of its current epoch", "B1", "", {}],
+    ["that it may have lost, while it has no majority", "B1", "", { epoch: "B2", isCommitted: false }],
+    ["of a third datacenter", "C1", "", {}],
+  ];
+for (const [name, dropped, has, shipment] of needNoCopy) {
+  Deno.test(`LogShipping.flush() sends a datacenter no values for dropped entries ${name}`, () => {
     const { replica, pull, flush } = setUp([`${dropped} SET a`, "A1 SET b"], 3);
     replica.log.drop(1);
-    pull(has, stream);
+    pull(has, shipment);
     assertEquals(flush(), ["SET b"]);
   });
 }
 
-Deno.test("LogStreams.flush() sends all keys to a datacenter that has lost its own dropped entries", () => {
-  const { replica, streams, pull, flush } = setUp(["B1 SET a", "C1 SET b"], 3);
+Deno.test("LogShipping.flush() sends all keys to a datacenter that has lost its own dropped entries", () => {
+  const { replica, shipping, pull, flush } = setUp(["B1 SET a", "C1 SET b"], 3);
   replica.log.drop(1);
   pull("", { epoch: "B2" });
   assertEquals(flush(), ["copy: VALUE x"]);
   replica.advance(1);
   assertEquals(replica.flushes, 1);
   assertEquals([flush(5), flush(5)], [["last copy: "], []]);
-  assertEquals(streams.sharedWith(B), 2);
+  assertEquals(shipping.sharedWith(B), 2);
 });
 
 // ---- Forwarding
-Deno.test("LogStreams.forward() sends a third datacenter's entries once they have been missing for a second", () => {
+Deno.test("LogShipping.forward() sends a third datacenter's entries once they have been missing for a second", () => {
   const { replica, pull, forward } = setUp(["C1 SET a", "C1 SET b", "A1 SET own", "B1 SET theirs"], 3);
   pull("C1:1");
   assertEquals(forward(), []);
@@ -230,7 +231,7 @@ Deno.test("LogStreams.forward() sends a third datacenter's entries once they hav
   assertEquals([forward(999), forward(1), forward(999), forward(1), forward(1000)], [[], ["SET b"], [], ["SET c"], []]);
 });
 
-Deno.test("LogStreams.forward() returns entries that a datacenter has lost, when the link has room", () => {
+Deno.test("LogShipping.forward() returns entries that a datacenter has lost, when the link has room", () => {
   const { replica, pull, forward } = setUp(["B1 SET a"]);
   pull("", { epoch: "B2" });
   replica.node.unsentBytes = Infinity;
@@ -239,18 +240,18 @@ Deno.test("LogStreams.forward() returns entries that a datacenter has lost, when
   assertEquals(forward(), ["SET a"]);
 });
 
-Deno.test("LogStreams.forward() waits a second again in a new epoch, however long ago the last one was", () => {
-  const { streams, pull, forward } = setUp(["C1 SET a"], 3);
+Deno.test("LogShipping.forward() waits a second again in a new epoch, however long ago the last one was", () => {
+  const { shipping, pull, forward } = setUp(["C1 SET a"], 3);
   pull();
   forward();
-  streams.clear();
+  shipping.clear();
   forward();
   pull();
   assertEquals([forward(1000), forward(1000)], [[], ["SET a"]]);
 });
 
 for (const [name, first, dropped] of [["dropped entries", "C1 SET a", 1], ["a placeholder", "C1 0", 0]] as const) {
-  Deno.test(`LogStreams.forward() sends nothing of an epoch after ${name}`, () => {
+  Deno.test(`LogShipping.forward() sends nothing of an epoch after ${name}`, () => {
     const { replica, pull, forward } = setUp([first, "C1 SET b", "C2 SET c"], 3);
     if (dropped > 0) replica.log.drop(dropped);
     pull();
@@ -259,50 +260,50 @@ for (const [name, first, dropped] of [["dropped entries", "C1 SET a", 1], ["a pl
 }
 
 // ---- Progress
-Deno.test("LogStreams.sharedWith() advances when the entries that were concurrent with an acknowledgement arrive", () => {
-  const { replica, streams, pull } = setUp(["A1 SET a", "A1 SET b", "A1 SET c", "A1 SET d"]);
-  assertEquals(streams.sharedWith(B), 0);
+Deno.test("LogShipping.sharedWith() advances when the entries that were concurrent with an acknowledgement arrive", () => {
+  const { replica, shipping, pull } = setUp(["A1 SET a", "A1 SET b", "A1 SET c", "A1 SET d"]);
+  assertEquals(shipping.sharedWith(B), 0);
   pull("A1:1 B1:1");
-  assertEquals(streams.sharedWith(B), 0);
+  assertEquals(shipping.sharedWith(B), 0);
   pull("A1:2 B1:1 C1:9");
   replica.add("B1 SET theirs");
-  assertEquals(streams.sharedWith(B), 2);
+  assertEquals(shipping.sharedWith(B), 2);
 });
 
-Deno.test("LogStreams.sharedWith() keeps advancing while the other datacenter is always ahead", () => {
-  const { replica, streams, pull } = setUp(["A1 SET a", "A1 SET b", "A1 SET c"]);
+Deno.test("LogShipping.sharedWith() keeps advancing while the other datacenter is always ahead", () => {
+  const { replica, shipping, pull } = setUp(["A1 SET a", "A1 SET b", "A1 SET c"]);
   pull("A1:1 B1:1");
   for (const round of [1, 2]) {
     pull(`A1:${round + 1} B1:${round + 1}`);
     replica.add("B1 SET theirs");
-    assertEquals(streams.sharedWith(B), round);
+    assertEquals(shipping.sharedWith(B), round);
   }
 });
 
 for (const has of ["", "C1:1"]) {
-  Deno.test(`LogStreams.sharedWith() waits until a third datacenter's entry is ${has ? "checked" : "forwarded"}`, () => {
-    const { streams, pull, forward } = setUp(["C1 SET a", "A1 SET b"], 3);
+  Deno.test(`LogShipping.sharedWith() waits until a third datacenter's entry is ${has ? "checked" : "forwarded"}`, () => {
+    const { shipping, pull, forward } = setUp(["C1 SET a", "A1 SET b"], 3);
     pull(`A1:2 ${has}`);
     forward();
-    assertEquals(streams.sharedWith(B), 0);
+    assertEquals(shipping.sharedWith(B), 0);
     forward(1000);
-    assertEquals(streams.sharedWith(B), 2);
+    assertEquals(shipping.sharedWith(B), 2);
   });
 }
 
-Deno.test("LogStreams.receivedFrom() and hasAll() report the last acknowledgement of the newest stream", () => {
-  const { streams, pull } = setUp([], 3);
+Deno.test("LogShipping.receivedFrom() and hasAll() report the last acknowledgement of the newest shipment", () => {
+  const { shipping, pull } = setUp([], 3);
   pull("A1:9");
   pull("A1:1", { peer: 11 });
   pull("A1:2", { peer: 11 });
-  assertEquals([streams.receivedFrom(B).ids, streams.receivedFrom(C).ids], [idsOf("A1:2"), []]);
-  assertEquals(streams.hasAll(B, idsOf("A1:2 B1:5")), true);
-  assertEquals([streams.hasAll(B, idsOf("A1:3")), streams.hasAll(C, [])], [false, false]);
+  assertEquals([shipping.receivedFrom(B).ids, shipping.receivedFrom(C).ids], [idsOf("A1:2"), []]);
+  assertEquals(shipping.hasAll(B, idsOf("A1:2 B1:5")), true);
+  assertEquals([shipping.hasAll(B, idsOf("A1:3")), shipping.hasAll(C, [])], [false, false]);
 });
 
-Deno.test("LogStreams.haveAll() needs a majority in every other datacenter, behind a primary that is up", () => {
-  const { replica, streams, pull } = setUp([], 3);
-  const progress = (version: string) => [streams.haveMajorities, streams.haveAll(idsOf(version))];
+Deno.test("LogShipping.haveAll() needs a majority in every other datacenter, behind a primary that is up", () => {
+  const { replica, shipping, pull } = setUp([], 3);
+  const progress = (version: string) => [shipping.haveMajorities, shipping.haveAll(idsOf(version))];
   pull("A1:2");
   pull("A1:1 B1:5", { peer: 20, epoch: "C1", isCommitted: false });
   assertEquals(progress("A1:1"), [false, false]);
@@ -312,24 +313,24 @@ Deno.test("LogStreams.haveAll() needs a majority in every other datacenter, behi
   assertEquals(progress("A1:1"), [false, false]);
 });
 
-Deno.test("LogStreams.haveMajorities is true once the only other datacenter has a majority", () => {
-  const { streams, pull } = setUp();
-  assertEquals(streams.haveMajorities, false);
+Deno.test("LogShipping.haveMajorities is true once the only other datacenter has a majority", () => {
+  const { shipping, pull } = setUp();
+  assertEquals(shipping.haveMajorities, false);
   pull();
-  assertEquals(streams.haveMajorities, true);
+  assertEquals(shipping.haveMajorities, true);
 });
 
-Deno.test("LogStreams.hasTheirEntries needs what each reachable datacenter had when its stream began", () => {
-  const { replica, streams, pull } = setUp([], 3);
+Deno.test("LogShipping.hasTheirEntries needs what each reachable datacenter had when its shipment began", () => {
+  const { replica, shipping, pull } = setUp([], 3);
   for (const peer of [10, 11, 20, 21]) replica.node.down.add(peer);
-  assertEquals(streams.hasTheirEntries, false);
+  assertEquals(shipping.hasTheirEntries, false);
   pull("B1:1");
   pull("B1:2");
-  assertEquals(streams.hasTheirEntries, false);
+  assertEquals(shipping.hasTheirEntries, false);
   replica.add("B1 SET a");
-  assertEquals(streams.hasTheirEntries, true);
+  assertEquals(shipping.hasTheirEntries, true);
   replica.node.down.delete(21);
-  assertEquals(streams.hasTheirEntries, false);
+  assertEquals(shipping.hasTheirEntries, false);
 });
 
 /** At 1000 ms, with writes of this datacenter at 100, 200 and 400 ms. */
@@ -339,14 +340,14 @@ function withBacklog(datacenterCount = 2) {
   return test;
 }
 
-Deno.test("LogStreams.lagMs is the age of the oldest entry that the slowest datacenter lacks", () => {
-  const { streams, pull } = withBacklog(3);
+Deno.test("LogShipping.lagMs is the age of the oldest entry that the slowest datacenter lacks", () => {
+  const { shipping, pull } = withBacklog(3);
   pull("A1:4");
-  assertEquals(streams.lagMs, 900);
+  assertEquals(shipping.lagMs, 900);
   pull("A1:1", { peer: 20 });
-  assertEquals(streams.lagMs, 800);
+  assertEquals(shipping.lagMs, 800);
   pull("A1:4", { peer: 21 });
-  assertEquals(streams.lagMs, 0);
+  assertEquals(shipping.lagMs, 0);
 });
 
 const backlogs: Record<string, { has?: string; cutMs?: number; dropped?: number; backlog: [number, number, boolean] }> =
@@ -354,27 +355,27 @@ const backlogs: Record<string, { has?: string; cutMs?: number; dropped?: number;
     "nothing for a datacenter that has everything": { has: "A1:4", backlog: [0, 0, false] },
     "the writes of this datacenter that are unacknowledged": { has: "A1:1", backlog: [2, 800, false] },
     "writes that have left the log": { has: "", dropped: 1, backlog: [3, 800, true] },
-    "the writes since the cut, without a stream": { cutMs: 850, backlog: [2, 800, false] },
+    "the writes since the cut, without a shipment": { cutMs: 850, backlog: [2, 800, false] },
     "all writes after a long cut": { cutMs: 5000, backlog: [3, 900, false] },
     "no writes after a short cut": { cutMs: 10, backlog: [0, 0, false] },
     "that writes since the cut have left the log": { cutMs: 950, dropped: 1, backlog: [2, 800, true] },
     "no loss if only writes before the cut have left the log": { cutMs: 850, dropped: 1, backlog: [2, 800, false] },
   };
 for (const [name, { has, cutMs = 0, dropped = 0, backlog }] of Object.entries(backlogs)) {
-  Deno.test(`LogStreams.backlogOf() reports ${name}`, () => {
-    const { replica, streams, pull } = withBacklog();
+  Deno.test(`LogShipping.backlogOf() reports ${name}`, () => {
+    const { replica, shipping, pull } = withBacklog();
     if (dropped > 0) replica.log.drop(dropped);
     if (has !== undefined) pull(has);
-    const { writes, ms, exceedsLog } = streams.backlogOf(B, cutMs);
+    const { writes, ms, exceedsLog } = shipping.backlogOf(B, cutMs);
     assertEquals([writes, ms, exceedsLog], backlog);
   });
 }
 
-Deno.test("LogStreams.backlogOf() counts again in a new epoch, whose log may have other entries", () => {
-  const { replica, streams } = withBacklog();
-  assertEquals(streams.backlogOf(B, 5000).writes, 3);
+Deno.test("LogShipping.backlogOf() counts again in a new epoch, whose log may have other entries", () => {
+  const { replica, shipping } = withBacklog();
+  assertEquals(shipping.backlogOf(B, 5000).writes, 3);
   replica.log.truncate(3);
   replica.add("B1 500 SET e");
-  streams.clear();
-  assertEquals(streams.backlogOf(B, 5000).writes, 2);
+  shipping.clear();
+  assertEquals(shipping.backlogOf(B, 5000).writes, 2);
 });

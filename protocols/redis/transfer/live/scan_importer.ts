@@ -10,7 +10,7 @@ import { elementsOf, ErrorReply, textOf } from "../../client/resp.ts";
 import { Unavailable } from "../../client/errors.ts";
 import type { Job } from "../job.ts";
 import { countKeys, idOf, KeyReader, librariesOf, scanKeys } from "../keys.ts";
-import type { Follower } from "./follower.ts";
+import type { Importer } from "./importer.ts";
 import type { ImportedKeys } from "./imported_keys.ts";
 import { hasFailedOver, type SourceServer } from "./servers.ts";
 import { sleep } from "../../../../core/system/clock.ts";
@@ -83,7 +83,7 @@ class Subscription {
   }
 }
 
-export class ScanFollower implements Follower {
+export class ScanImporter implements Importer {
   readonly client: Client;
   /** False to copy each key once. To be set before `run`. */
   followsChanges = true;
@@ -104,7 +104,7 @@ export class ScanFollower implements Follower {
     this.client = new Client(server.name, async () => Connection.open(await server.locate()), job.retries);
   }
 
-  get backlog(): Follower["backlog"] {
+  get backlog(): Importer["backlog"] {
     return { bytes: 0, keys: this.#subscription?.changed.size ?? 0 };
   }
 

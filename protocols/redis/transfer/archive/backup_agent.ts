@@ -40,7 +40,7 @@ const ADDRESSES_MAX = 64;
 
 type Address = BackupSource["nodes"][number];
 
-export interface FollowerParts extends UploaderOptions {
+export interface BackupAgentParts extends UploaderOptions {
   readonly store: Store;
   readonly outbox: Outbox;
   readonly intervalMs: number;
@@ -55,8 +55,8 @@ export interface FollowerParts extends UploaderOptions {
 
 class NoFirstSnapshot extends TransferError {}
 
-export class Follower {
-  readonly #parts: FollowerParts;
+export class BackupAgent {
+  readonly #parts: BackupAgentParts;
   readonly #recorder: Recorder;
   readonly #uploader: Uploader;
   /** "following": a frame has arrived. "draining": only uploads remain. */
@@ -74,7 +74,7 @@ export class Follower {
   /** The connections whose user may not count the keys. */
   readonly #uncounted = new WeakSet<Connection>();
 
-  constructor(parts: FollowerParts) {
+  constructor(parts: BackupAgentParts) {
     this.#parts = parts;
     this.#recorder = new Recorder(parts.outbox, { ...parts, discard: (names) => this.#uploader.discard(names) });
     this.#uploader = new Uploader(parts.store, parts.outbox, this.#recorder, parts);

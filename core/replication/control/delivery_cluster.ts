@@ -1,4 +1,4 @@
-/** The cluster as the message streams see it, from the replication links, the ring and the table of health. */
+/** The cluster as message delivery sees it, from the replication links, the ring and the table of health. */
 import { Feature } from "../../contracts/cluster_version.ts";
 import type { EntryId } from "../../effects/effect.ts";
 import type { Request } from "../../pipeline/request.ts";
@@ -12,8 +12,8 @@ import type { LogHandshake, LogLinks } from "../messages/log_links.ts";
 import type { ReplicationOptions, ReplicationParts } from "./replication_parts.ts";
 import type { RoutingState } from "./routing_state.ts";
 import type { Packet } from "../messages/packets.ts";
-import type { KnownLog, PeerCondition, StreamCluster } from "../pubsub/stream_node.ts";
-import type { MessageRoute } from "../../contracts/message_streams.ts";
+import type { DeliveryCluster, KnownLog, PeerCondition } from "../pubsub/delivery_node.ts";
+import type { MessageRoute } from "../../contracts/message_delivery.ts";
 import { includesPlace, isAgreed } from "../cluster/cluster_config.ts";
 import type { HealthTable } from "../health/health_table.ts";
 
@@ -39,8 +39,8 @@ export function processOf({ location, startedAt }: Pick<LogHandshake, "location"
   return 1 + hash48(`${location} ${startedAt}`);
 }
 
-export class ReplicatedCluster implements StreamCluster {
-  allHaveStreams = true;
+export class ReplicatedCluster implements DeliveryCluster {
+  allHaveInboxes = true;
   readonly #of: Dependencies;
   readonly #location: string;
   #self: number | undefined;
@@ -53,30 +53,30 @@ export class ReplicatedCluster implements StreamCluster {
   }
 
   /** To be called when a peer's version may have changed. A peer that has never connected isn't assumed to be old. */
-  update(streams: { routeTo(peer: number): MessageRoute; update(members: readonly number[]): void }): void {
+  update(delivery: { routeTo(peer: number): MessageRoute; update(members: readonly number[]): void }): void {
     const { peers, parts, routing, reconfigurator: { version } } = this.#of;
-    this.allHaveStreams = version.allows(Feature.MessageStreams) ||
-      routing.localPeers.every((peer) => (peers.programOf(peer) ?? Infinity) >= Feature.MessageStreams);
+    this.allHaveInboxes = version.allows(Feature.NumberedMessages) ||
+      routing.localPeers.every((peer) => (peers.programOf(peer) ?? Infinity) >= Feature.NumberedMessages);
     const members: number[] = [];
     for (const node of routing.topology.nodes) {
       const peer = peers.numberOf(node);
-      const hasStreams = node.index > 0 && peer !== this.self && this.hasStreams(peer);
-      if (hasStreams) members.push(peer);
-      parts.messages!.useRoute(node, hasStreams ? streams.routeTo(peer) : undefined);
+      const hasInbox = node.index > 0 && peer !== this.self && this.hasInbox(peer);
+      if (hasInbox) members.push(peer);
+      parts.messages!.useRoute(node, hasInbox ? delivery.routeTo(peer) : undefined);
     }
-    streams.update(members);
+    delivery.update(members);
   }
   /** A keyspace event is logged only if the datacenter may have a subscriber for it. */
   logsEvent(event: Request): boolean {
     const { parts, routing: { topology: { nodes, local } } } = this.#of;
     parts.messages!.onEvent();
-    return this.allHaveStreams &&
+    return this.allHaveInboxes &&
       nodes.some((node) => node.datacenter === local.datacenter && parts.messages!.wants(node, event));
   }
-  hasStreams(peer: number): boolean {
+  hasInbox(peer: number): boolean {
     const { peers, links, reconfigurator: { version } } = this.#of;
-    return version.required >= Feature.MessageStreams ||
-      (links.hasLink(peer) && (peers.programOf(peer) ?? 0) >= Feature.MessageStreams);
+    return version.required >= Feature.NumberedMessages ||
+      (links.hasLink(peer) && (peers.programOf(peer) ?? 0) >= Feature.NumberedMessages);
   }
 
   get self(): number {
@@ -107,7 +107,7 @@ export class ReplicatedCluster implements StreamCluster {
     return !isAgreed(config) || includesPlace(config.ring, local) || includesPlace(config.next ?? [], local);
   }
   isMember(peer: number): boolean {
-    return this.#of.peers.nodeOf(peer) !== undefined && this.hasStreams(peer);
+    return this.#of.peers.nodeOf(peer) !== undefined && this.hasInbox(peer);
   }
   isRemote(peer: number): boolean {
     const { peers, routing: { topology: { local } } } = this.#of;
@@ -176,12 +176,12 @@ export class ReplicatedCluster implements StreamCluster {
       this.#verdicts = { at: clock.now(), faults: running?.node.health.findFaults(String) ?? new Map() };
     }
     const fault = this.#verdicts.faults.get(peer);
-    return (fault !== undefined && SLOW.has(fault.kind)) || this.isPaused(peer) ? "sick" : "healthy";
+    return (fault !== undefined && SLOW.has(fault.kind)) || this.isPaused(peer) ? "unhealthy" : "healthy";
   }
   relaysTo(peer: number): readonly number[] {
     const isOnTheWay = (relay: number) => this.isRemote(peer) || !this.isRemote(relay);
     return this.#of.peers.numbers.filter((relay) =>
-      relay !== peer && isOnTheWay(relay) && this.hasStreams(relay) && this.#isReachable(relay)
+      relay !== peer && isOnTheWay(relay) && this.hasInbox(relay) && this.#isReachable(relay)
     );
   }
 
@@ -206,8 +206,8 @@ export class ReplicatedCluster implements StreamCluster {
       links.sendPacket(peer, packet);
     }
   }
-  shareCauses(): void {
-    this.#of.links.shareCauses();
+  shareDependencies(): void {
+    this.#of.links.shareDependencies();
   }
   resetLink(peer: number): void {
     const now = this.#of.parts.clock.now();

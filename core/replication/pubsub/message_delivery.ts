@@ -6,19 +6,19 @@
  *
  * Nothing runs here until a node has subscribers.
  */
-import type { MessageCodec } from "../../contracts/message_streams.ts";
+import type { MessageCodec } from "../../contracts/message_delivery.ts";
 import type { Request } from "../../pipeline/request.ts";
 import type { Clock, Tick } from "../../system/clock.ts";
 import type { BacklogMemory } from "./backlog.ts";
-import { CAUSE_MS, type Causes } from "../messages/causes.ts";
+import { type Dependencies, DEPENDENCY_MS } from "../messages/dependencies.ts";
 import type { FollowingNode } from "./followed_log.ts";
 import { Inbox, type InboxNode } from "./inbox.ts";
 import { Lanes } from "./lanes.ts";
 import { Listener } from "./listener.ts";
 import { LogSource, type SourceReplica } from "./log_source.ts";
 import { Outbox, type OutboxNode } from "./outbox.ts";
-import { type Ack, ALL_NODES, type Batch, Loss, type Packet, type StreamRecord } from "../messages/packets.ts";
-import { type StreamCluster, type Subscribers, TICK_MS } from "./stream_node.ts";
+import { type Ack, ALL_NODES, type Batch, type DeliveryRecord, Loss, type Packet } from "../messages/packets.ts";
+import { type DeliveryCluster, type Subscribers, TICK_MS } from "./delivery_node.ts";
 import { Drains } from "./drains.ts";
 import { noSink } from "../../pipeline/reply.ts";
 
@@ -26,43 +26,45 @@ import { noSink } from "../../pipeline/reply.ts";
 const PAUSE_MS = 750;
 const WANTS_ALL_MS = 2_000;
 /** A node that is silent for longer disconnects its subscribers (listener.ts). */
-const GUEST_MS = CAUSE_MS / 2;
+const GUEST_MS = DEPENDENCY_MS / 2;
 const UPDATE_MS = 200;
 
-export interface StreamParts
-  extends
-    Pick<OutboxNode, "process" | "timeoutMs" | "bytesMax" | "cluster" | "subscribers" | "codec" | "causes" | "onBusy"> {
+export interface DeliveryParts extends
+  Pick<
+    OutboxNode,
+    "process" | "timeoutMs" | "bytesMax" | "cluster" | "subscribers" | "codec" | "dependencies" | "onBusy"
+  > {
   readonly clock: Pick<Clock, "now" | "after">;
   readonly tick: Pick<Tick, "now" | "begin">;
 }
 
-export class MessageStreams implements OutboxNode, InboxNode, FollowingNode {
+export class MessageDelivery implements OutboxNode, InboxNode, FollowingNode {
   readonly process: number;
   readonly clock: Pick<Clock, "now">;
   readonly timeoutMs: number;
   readonly bytesMax: number;
-  readonly cluster: StreamCluster;
+  readonly cluster: DeliveryCluster;
   readonly subscribers: Subscribers;
   readonly codec: MessageCodec;
-  readonly causes: Causes;
+  readonly dependencies: Dependencies;
   readonly lanes: Lanes;
   readonly drains: Drains;
   readonly onBusy: OutboxNode["onBusy"];
   behindCount = 0;
-  readonly #parts: StreamParts;
+  readonly #parts: DeliveryParts;
   /** By peer, by sending process, and by log. */
   readonly #outboxes = new Map<number, Outbox>();
   readonly #inboxes = new Map<number, Inbox>();
   readonly #sources = new Map<number, LogSource>();
-  /** The peers of the ring that have streams. */
+  /** The peers of the ring that have inboxes. */
   #members: readonly number[] = [];
-  /** The streams to nodes with subscribers that have yet to join the ring, or have left it. */
+  /** The outboxes for nodes with subscribers that have yet to join the ring, or have left it. */
   #guests: readonly Outbox[] = [];
   readonly #backlogs: BacklogMemory;
   /** The records from this node to itself, and the messages of its own clients that have to wait. */
-  #loopback: StreamRecord[] = [];
+  #loopback: DeliveryRecord[] = [];
   readonly #own: Inbox;
-  #ownCausesVersion = 0;
+  #ownDependenciesVersion = 0;
   #listener: Listener | undefined;
   /** When the last node of version 0.5 was seen. Until then, replicas delivered the messages of their logs. */
   #mixedAt = -Infinity;
@@ -72,7 +74,7 @@ export class MessageStreams implements OutboxNode, InboxNode, FollowingNode {
   #cancelTick: (() => void) | undefined;
   #isClosed = false;
 
-  constructor(parts: StreamParts) {
+  constructor(parts: DeliveryParts) {
     this.#parts = parts;
     this.process = parts.process;
     this.clock = parts.clock;
@@ -81,7 +83,7 @@ export class MessageStreams implements OutboxNode, InboxNode, FollowingNode {
     this.cluster = parts.cluster;
     this.subscribers = parts.subscribers;
     this.codec = parts.codec;
-    this.causes = parts.causes;
+    this.dependencies = parts.dependencies;
     this.onBusy = parts.onBusy;
     this.drains = new Drains(this, parts.clock, this.#outboxes);
     this.#backlogs = { bytes: 0, bytesMax: parts.bytesMax / 4 };
@@ -89,10 +91,10 @@ export class MessageStreams implements OutboxNode, InboxNode, FollowingNode {
     this.#inboxes.set(this.process, this.#own = new Inbox(-1, this.process, this));
     this.lanes = new Lanes(
       this.process,
-      (cause) =>
-        cause.receiver === ALL_NODES
-          ? this.#listener!.hasDelivered(cause)
-          : (this.#inboxes.get(cause.source)?.delivered ?? 0) >= cause.position,
+      (dependency) =>
+        dependency.receiver === ALL_NODES
+          ? this.#listener!.hasDelivered(dependency)
+          : (this.#inboxes.get(dependency.source)?.delivered ?? 0) >= dependency.position,
     );
   }
 
@@ -108,7 +110,7 @@ export class MessageStreams implements OutboxNode, InboxNode, FollowingNode {
     this.#sources.set(replica.replicaSet.id, source);
     return source;
   }
-  push(peer: number, record: StreamRecord): void {
+  push(peer: number, record: DeliveryRecord): void {
     if (this.#isClosed) return;
     if (peer !== this.cluster.self) this.routeTo(peer).push(record);
     else if (this.#loopback.push(record) === 1) this.cluster.schedule(this);
@@ -171,7 +173,7 @@ export class MessageStreams implements OutboxNode, InboxNode, FollowingNode {
     this.#listener?.checkReady();
     if (this.lanes.bytes > 2 * this.bytesMax) this.lose(Loss.Any, "too many messages wait for an earlier one");
   }
-  dispatch(peer: number, record: StreamRecord): void {
+  dispatch(peer: number, record: DeliveryRecord): void {
     switch (record.type) {
       case "wantsAll":
         this.routeTo(peer).wantsAllUntil = this.clock.now() + WANTS_ALL_MS;
@@ -216,7 +218,7 @@ export class MessageStreams implements OutboxNode, InboxNode, FollowingNode {
   listen(): void {
     if (this.#listener !== undefined) return;
     this.#listener = new Listener(this);
-    this.lanes.start(this.causes.since(0));
+    this.lanes.start(this.dependencies.since(0));
     this.#listener.useLogs();
     this.wake();
   }
@@ -252,13 +254,13 @@ export class MessageStreams implements OutboxNode, InboxNode, FollowingNode {
     ).map(([, outbox]) => outbox);
   }
   holds({ bytes, start, end }: Request): boolean {
-    const [own, { process, causes: all }] = [this.#own, this];
-    if (this.#ownCausesVersion !== all.version) {
-      const causes = all.since(this.#ownCausesVersion).filter((cause) =>
-        cause.source !== process && this.lanes.isMissing(cause)
+    const [own, { process, dependencies: all }] = [this.#own, this];
+    if (this.#ownDependenciesVersion !== all.version) {
+      const dependencies = all.since(this.#ownDependenciesVersion).filter((dependency) =>
+        dependency.source !== process && this.lanes.isMissing(dependency)
       );
-      this.#ownCausesVersion = all.version;
-      if (causes.length > 0) own.take({ type: "barrier", causes });
+      this.#ownDependenciesVersion = all.version;
+      if (dependencies.length > 0) own.take({ type: "barrier", dependencies });
     }
     if (own.steps.length === 0) return false;
     own.take({ type: "message", frame: bytes.slice(start, end), ageMs: 0 });
@@ -295,13 +297,13 @@ export class MessageStreams implements OutboxNode, InboxNode, FollowingNode {
   update(members: readonly number[]): void {
     const now = this.clock.now();
     const left = this.#members.filter((peer, i) =>
-      peer !== members[i] && !members.includes(peer) && this.cluster.hasStreams(peer)
+      peer !== members[i] && !members.includes(peer) && this.cluster.hasInbox(peer)
     );
     this.#members = members;
     // They don't know yet that they have to ask.
     for (const peer of left) this.routeTo(peer).wantsAllUntil = now + WANTS_ALL_MS;
     if (left.length + this.#guests.length > 0) this.#findGuests();
-    if (!this.cluster.allHaveStreams) this.#mixedAt = now;
+    if (!this.cluster.allHaveInboxes) this.#mixedAt = now;
     this.#listener?.useLogs();
     if (now - this.#updatedAt < UPDATE_MS) return;
     if (now - this.#updatedAt > PAUSE_MS) this.#pausedAt = now;
@@ -311,8 +313,8 @@ export class MessageStreams implements OutboxNode, InboxNode, FollowingNode {
     this.#forgetOld(now);
   }
   #forgetOld(now: number): void {
-    this.causes.forgetOld(now);
-    for (const [id, { endedAt }] of this.#sources) if (now - endedAt > CAUSE_MS) this.#sources.delete(id);
+    this.dependencies.forgetOld(now);
+    for (const [id, { endedAt }] of this.#sources) if (now - endedAt > DEPENDENCY_MS) this.#sources.delete(id);
     for (const [peer, outbox] of this.#outboxes) {
       if (!outbox.needsTicks || this.cluster.isMember(peer) || outbox.isAwaited) continue;
       outbox.discard();
@@ -320,7 +322,7 @@ export class MessageStreams implements OutboxNode, InboxNode, FollowingNode {
     }
     for (const [process, { peer, heardAt }] of this.#inboxes) {
       const isReplaced = process !== this.process && (this.cluster.processOf(peer) ?? process) !== process;
-      if (isReplaced && now - heardAt > 30 * CAUSE_MS) this.#inboxes.delete(process);
+      if (isReplaced && now - heardAt > 30 * DEPENDENCY_MS) this.#inboxes.delete(process);
     }
   }
   close(): void {

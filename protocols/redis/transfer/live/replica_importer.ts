@@ -18,7 +18,7 @@ import type { Job } from "../job.ts";
 import { currentOffset, KeyReader, sum } from "../keys.ts";
 import type { ImportState, Position } from "../state.ts";
 import { ChangeWriter, type StreamCommand } from "./change_writer.ts";
-import type { Follower } from "./follower.ts";
+import type { Importer } from "./importer.ts";
 import { ImportedKeys } from "./imported_keys.ts";
 import { Refused, ReplicaLink } from "./replica_link.ts";
 import { hasFailedOver, type SourceServer } from "./servers.ts";
@@ -48,7 +48,7 @@ interface Round {
   isOver: boolean;
 }
 
-export class ReplicaFollower implements Follower {
+export class ReplicaImporter implements Importer {
   readonly client: Client;
   readonly #server: SourceServer;
   readonly #job: Job;
@@ -74,16 +74,16 @@ export class ReplicaFollower implements Follower {
   }
 
   /** Throws `Refused` if the server doesn't accept replicas. */
-  static async open(server: SourceServer, job: Job, state: ImportState): Promise<ReplicaFollower> {
+  static async open(server: SourceServer, job: Job, state: ImportState): Promise<ReplicaImporter> {
     await job.retries.run(() => refuseIfUnfit(server));
-    const follower = new ReplicaFollower(server, job, state);
+    const importer = new ReplicaImporter(server, job, state);
     const position = state.saved.servers[server.name];
-    if (position !== undefined) follower.#begin(position);
-    await follower.#connect();
-    return follower;
+    if (position !== undefined) importer.#begin(position);
+    await importer.#connect();
+    return importer;
   }
 
-  get backlog(): Follower["backlog"] {
+  get backlog(): Importer["backlog"] {
     const round = this.#round;
     return { bytes: round === undefined ? this.#snapshotBytes : round.spool.end - round.position.offset, keys: 0 };
   }

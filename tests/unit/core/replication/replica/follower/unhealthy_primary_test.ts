@@ -29,7 +29,7 @@ Deno.test("Election replaces a primary with slow links without waiting for its r
   assertLess(runUntil(cluster, () => (primaryAt(cluster, 1) ?? 0) !== 0), DELAY_MS / 2);
 });
 
-Deno.test("Primary resigns when it is sick, and holds the election only if the others are no majority", () => {
+Deno.test("Primary resigns when it is unhealthy, and holds the election only if the others are no majority", () => {
   for (const [size, holdsElection] of [[3, false], [2, true]] as const) {
     using cluster = new LogCluster(size);
     cluster.clock.advance(20_000);

@@ -1,7 +1,7 @@
 import type { Client } from "../../client/client.ts";
 
 /** Copies the keys of one server to the cluster, and then their changes. */
-export interface Follower {
+export interface Importer {
   /** A client for queries to the source server. */
   readonly client: Client;
   /** The changes that have been received but not yet written. */

@@ -1,6 +1,6 @@
 /**
- * The sending side of replication between datacenters. Each remote primary that pulls has a stream of the entries that
- * it is missing, in the order of this log. Each entry is sent once.
+ * The sending side of replication between datacenters. Each remote primary that pulls has a shipment of the entries
+ * that it is missing, in the order of this log. Each entry is sent once.
  *
  *     0          forwarded                sent        final        end of the log
  *     |==============|---------------------|------------|............|
@@ -41,10 +41,10 @@ const UNSENT_BYTES_MAX = 16 * 2 ** 20;
 
 const NOTHING = new VersionVector();
 
-class LogStream {
+class Shipment {
   /** The entries that the remote log has, or has been sent. */
   readonly has: VersionVector;
-  /** The entries that the remote log had when the stream began. */
+  /** The entries that the remote log had when the shipment began. */
   readonly first: readonly EntryId[];
   /** The entries that the remote primary acknowledged last. */
   received: VersionVector;
@@ -96,9 +96,9 @@ interface Mark {
   readonly time: number;
 }
 
-export class LogStreams {
+export class LogShipping {
   readonly #replica: SendingReplica;
-  readonly #streams = new Map<number, LogStream>();
+  readonly #shipments = new Map<number, Shipment>();
   /** The last mark, and the one before it. */
   #mark: Mark | undefined;
   #old: Mark | undefined;
@@ -113,26 +113,26 @@ export class LogStreams {
   }
 
   clear(): void {
-    this.#streams.clear();
+    this.#shipments.clear();
     this.#backlogs.clear();
     this.#mark = this.#old = undefined;
     this.#isFinal = false;
   }
   remove(peer: number): void {
-    this.#streams.delete(peer);
+    this.#shipments.delete(peer);
   }
 
   onPull(from: number, { epoch, number, version, isCommitted }: Message & { type: "pull" }): void {
     const { log, replicaSet } = this.#replica;
-    let stream = this.#streams.get(from);
-    if (stream?.epoch !== epoch || stream.number !== number) {
+    let shipment = this.#shipments.get(from);
+    if (shipment?.epoch !== epoch || shipment.number !== number) {
       const { datacenter } = replicaSet.remote.find(({ peer }) => peer === from)!;
-      stream = new LogStream(from, datacenter, epoch, number, version);
-      stream.sent = sharedEnd(log, stream.has);
-      this.#streams.set(from, stream);
-    } else stream.has.addAll(version);
-    stream.received = new VersionVector(version);
-    stream.isCommitted = isCommitted;
+      shipment = new Shipment(from, datacenter, epoch, number, version);
+      shipment.sent = sharedEnd(log, shipment.has);
+      this.#shipments.set(from, shipment);
+    } else shipment.has.addAll(version);
+    shipment.received = new VersionVector(version);
+    shipment.isCommitted = isCommitted;
   }
 
   /**
@@ -143,7 +143,9 @@ export class LogStreams {
     const { log } = this.#replica;
     if (!this.#mayDiscardEntries) return;
     this.#isFinal = true;
-    for (const stream of this.#streams.values()) stream.sent = Math.min(stream.sent, sharedEnd(log, stream.has));
+    for (const shipment of this.#shipments.values()) {
+      shipment.sent = Math.min(shipment.sent, sharedEnd(log, shipment.has));
+    }
     this.#continue();
   }
   /** True if this primary has no quorum, so that a later epoch may discard entries from before this one. */
@@ -153,29 +155,29 @@ export class LogStreams {
 
   /** Sends the entries that no election can discard any more. */
   flush(): void {
-    if (this.#streams.size === 0) return;
+    if (this.#shipments.size === 0) return;
     const { log, primary: { followers, replies } } = this.#replica;
     const { isDegraded } = log.epoch;
     const end = isDegraded ? followers.replicated : followers.committed;
     // An election must not discard what other datacenters have.
     if (!isDegraded) replies.acknowledged = Math.max(replies.acknowledged, end);
     const isFinal = this.#finalEntries();
-    for (const stream of this.#streams.values()) {
-      if (!this.#hasRoom(stream)) continue;
-      if (stream.copy !== undefined || this.#needsCopy(stream)) this.#copyKeys(stream, end);
-      if (stream.sent >= end || stream.copy !== undefined) continue;
+    for (const shipment of this.#shipments.values()) {
+      if (!this.#hasRoom(shipment)) continue;
+      if (shipment.copy !== undefined || this.#needsCopy(shipment)) this.#copyKeys(shipment, end);
+      if (shipment.sent >= end || shipment.copy !== undefined) continue;
       let isCopied = false;
-      const portion = portionOf(log, Math.max(stream.sent, log.oldest), end, (head) => {
-        if (!this.#isOwn(head.id) || !stream.lacks(head.id) || !isFinal(head)) return "skip";
+      const portion = portionOf(log, Math.max(shipment.sent, log.oldest), end, (head) => {
+        if (!this.#isOwn(head.id) || !shipment.lacks(head.id) || !isFinal(head)) return "skip";
         isCopied = head.timestamp === PLACEHOLDER_TIMESTAMP;
         return isCopied ? "stop" : "send";
       });
-      stream.sent = portion.end;
-      this.#send(stream, portion.entries);
+      shipment.sent = portion.end;
+      this.#send(shipment, portion.entries);
       // The next entry is a placeholder, which has no commands to send. Send the values of the keys in a resync
       // instead.
-      if (isCopied) this.#copyKeys(stream, end);
-      else if (stream.sent < end) this.#continue();
+      if (isCopied) this.#copyKeys(shipment, end);
+      else if (shipment.sent < end) this.#continue();
     }
   }
   /**
@@ -195,25 +197,25 @@ export class LogStreams {
    * True if the other datacenter needs a resync, because this log has dropped entries that it is missing: entries of
    * this datacenter, or its own that it has lost. Without a majority, it can't know what it has lost.
    */
-  #needsCopy(stream: LogStream): boolean {
+  #needsCopy(shipment: Shipment): boolean {
     const { log } = this.#replica;
-    if (Math.min(stream.sent, stream.forwarded) >= log.oldest) return false;
+    if (Math.min(shipment.sent, shipment.forwarded) >= log.oldest) return false;
     return log.archiveBase.version.some((id) => {
-      const isLost = datacenterOf(id.epoch) === stream.datacenter && stream.isCommitted;
-      return (this.#isOwn(id) || isLost) && stream.lacks(id);
+      const isLost = datacenterOf(id.epoch) === shipment.datacenter && shipment.isCommitted;
+      return (this.#isOwn(id) || isLost) && shipment.lacks(id);
     });
   }
-  #copyKeys(stream: LogStream, end: number): void {
+  #copyKeys(shipment: Shipment, end: number): void {
     const { log } = this.#replica;
     // A primary without a majority sends no values, because they may include entries that a later election discards.
     if (this.#mayDiscardEntries) return;
-    if (stream.copy === undefined) {
+    if (shipment.copy === undefined) {
       const hasLostEntries = log.archiveBase.version.some((id) =>
-        datacenterOf(id.epoch) === stream.datacenter && stream.lacks(id)
+        datacenterOf(id.epoch) === shipment.datacenter && shipment.lacks(id)
       );
-      stream.copy = new DatacenterResync(this.#replica, stream.has, hasLostEntries);
+      shipment.copy = new DatacenterResync(this.#replica, shipment.has, hasLostEntries);
     }
-    const { copy, peer, epoch, number } = stream;
+    const { copy, peer, epoch, number } = shipment;
     copy.read();
     const { part } = copy;
     if (part === undefined || part.position > end) return;
@@ -221,39 +223,39 @@ export class LogStreams {
     const { position, ...values } = part;
     this.#replica.send(peer, { type: "copied", epoch, number, ...values });
     if (!part.isLast) return this.#continue();
-    stream.copy = undefined;
-    stream.sent = position;
-    if (part.hasAllKeys) stream.forwarded = position;
-    stream.has.addAll(part.version.filter((id) => part.hasAllKeys || this.#isOwn(id)));
+    shipment.copy = undefined;
+    shipment.sent = position;
+    if (part.hasAllKeys) shipment.forwarded = position;
+    shipment.has.addAll(part.version.filter((id) => part.hasAllKeys || this.#isOwn(id)));
     // While the last batch was waiting, the log may have dropped later entries.
-    if (position < log.oldest && this.#needsCopy(stream)) this.#copyKeys(stream, end);
+    if (position < log.oldest && this.#needsCopy(shipment)) this.#copyKeys(shipment, end);
   }
   /**
    * Called every heartbeat interval. Forwards old entries that another datacenter is still missing: those of a third
    * datacenter that it can't reach, and its own that it has lost.
    */
   forward(): void {
-    if (this.#streams.size === 0) return;
+    if (this.#shipments.size === 0) return;
     const { log } = this.#replica;
     this.#setMark();
     const old = this.#old;
     if (old === undefined) return;
-    for (const stream of this.#streams.values()) {
-      if (stream.forwarded >= old.position || stream.copy !== undefined || !this.#hasRoom(stream)) continue;
-      if (!old.version.some((id) => !this.#isOwn(id) && stream.lacks(id))) {
-        stream.forwarded = old.position;
+    for (const shipment of this.#shipments.values()) {
+      if (shipment.forwarded >= old.position || shipment.copy !== undefined || !this.#hasRoom(shipment)) continue;
+      if (!old.version.some((id) => !this.#isOwn(id) && shipment.lacks(id))) {
+        shipment.forwarded = old.position;
         continue;
       }
-      if (stream.forwarded < log.oldest) {
-        for (const id of log.archiveBase.version) if (stream.lacks(id)) stream.gaps.add(id.epoch);
+      if (shipment.forwarded < log.oldest) {
+        for (const id of log.archiveBase.version) if (shipment.lacks(id)) shipment.gaps.add(id.epoch);
       }
-      const portion = portionOf(log, Math.max(stream.forwarded, log.oldest), old.position, ({ id, timestamp }) => {
-        if (this.#isOwn(id) || !stream.lacks(id)) return "skip";
-        if (timestamp === PLACEHOLDER_TIMESTAMP) stream.gaps.add(id.epoch);
-        return stream.gaps.has(id.epoch) ? "skip" : "send";
+      const portion = portionOf(log, Math.max(shipment.forwarded, log.oldest), old.position, ({ id, timestamp }) => {
+        if (this.#isOwn(id) || !shipment.lacks(id)) return "skip";
+        if (timestamp === PLACEHOLDER_TIMESTAMP) shipment.gaps.add(id.epoch);
+        return shipment.gaps.has(id.epoch) ? "skip" : "send";
       });
-      stream.forwarded = portion.end;
-      this.#send(stream, portion.entries);
+      shipment.forwarded = portion.end;
+      this.#send(shipment, portion.entries);
     }
   }
   #setMark(): void {
@@ -268,7 +270,7 @@ export class LogStreams {
   #isOwn({ epoch }: EntryId): boolean {
     return datacenterOf(epoch) === this.#replica.replicaSet.datacenter;
   }
-  #hasRoom({ peer }: LogStream): boolean {
+  #hasRoom({ peer }: Shipment): boolean {
     return this.#replica.node.links.unsentBytes(peer) <= UNSENT_BYTES_MAX;
   }
   /** Continues sending after a short delay, so that client requests go first. */
@@ -280,7 +282,7 @@ export class LogStreams {
       if (this.#replica.isPrimary) this.#replica.scheduleFlush();
     });
   }
-  #send({ peer, epoch, number, has }: LogStream, entries: readonly Entry[]): void {
+  #send({ peer, epoch, number, has }: Shipment, entries: readonly Entry[]): void {
     const takesSnapshots = this.#replica.node.understands(peer, ProtocolLevel.Snapshots);
     const missing = entries.filter(({ id }) => !has.has(id)).map((entry) => {
       const effects = takesSnapshots ? effectsForOthers(entry.effects) : withoutExact(entry.effects);
@@ -302,32 +304,32 @@ export class LogStreams {
    */
   sharedWith(datacenter: number): number {
     const { log, replicaSet: { remote } } = this.#replica;
-    const stream = this.#streamTo(datacenter);
-    if (stream === undefined) return 0;
+    const shipment = this.#shipmentTo(datacenter);
+    if (shipment === undefined) return 0;
     const hasAll = ({ ids }: VersionVector) => ids.every((id) => datacenterOf(id.epoch) !== datacenter || log.has(id));
-    if (hasAll(stream.pending)) {
-      stream.known = hasAll(stream.received) ? stream.received : stream.pending;
-      stream.pending = stream.received;
+    if (hasAll(shipment.pending)) {
+      shipment.known = hasAll(shipment.received) ? shipment.received : shipment.pending;
+      shipment.pending = shipment.received;
     }
-    const own = sharedEnd(log, stream.known);
-    return remote.every((other) => other.datacenter === datacenter) ? own : Math.min(own, stream.forwarded);
+    const own = sharedEnd(log, shipment.known);
+    return remote.every((other) => other.datacenter === datacenter) ? own : Math.min(own, shipment.forwarded);
   }
   /** The entries that a datacenter acknowledged last. */
   receivedFrom(datacenter: number): VersionVector {
-    return this.#streamTo(datacenter)?.received ?? NOTHING;
+    return this.#shipmentTo(datacenter)?.received ?? NOTHING;
   }
-  /** The most recently started stream to a datacenter. */
-  #streamTo(datacenter: number): LogStream | undefined {
-    let last: LogStream | undefined;
-    for (const stream of this.#streams.values()) if (stream.datacenter === datacenter) last = stream;
+  /** The most recently started shipment to a datacenter. */
+  #shipmentTo(datacenter: number): Shipment | undefined {
+    let last: Shipment | undefined;
+    for (const shipment of this.#shipments.values()) if (shipment.datacenter === datacenter) last = shipment;
     return last;
   }
-  /** True if this log has what each reachable datacenter had when its stream began. False if there is no stream. */
+  /** True if this log has what each reachable datacenter had when its shipment began. False if there is no shipment. */
   get hasTheirEntries(): boolean {
     const { log, node, replicaSet: { remote } } = this.#replica;
-    return this.#streams.size > 0 &&
+    return this.#shipments.size > 0 &&
       remote.every(({ peer, datacenter }) =>
-        this.#streamTo(datacenter)?.first.every((id) => log.has(id)) ?? node.isDown(peer)
+        this.#shipmentTo(datacenter)?.first.every((id) => log.has(id)) ?? node.isDown(peer)
       );
   }
   /** True if the log has dropped entries that another datacenter hasn't acknowledged. */
@@ -338,7 +340,7 @@ export class LogStreams {
   }
   /** True if all remote primaries run a version that supports snapshots. */
   get takeSnapshots(): boolean {
-    return this.#streams.keys().every((peer) => this.#replica.node.understands(peer, ProtocolLevel.Snapshots));
+    return this.#shipments.keys().every((peer) => this.#replica.node.understands(peer, ProtocolLevel.Snapshots));
   }
   /** True if every other datacenter has a quorum. */
   get haveMajorities(): boolean {
@@ -352,17 +354,17 @@ export class LogStreams {
   }
   /** True if the primary of `datacenter` has these entries. */
   hasAll(datacenter: number, version: readonly EntryId[]): boolean {
-    const received = this.#streamTo(datacenter)?.received;
+    const received = this.#shipmentTo(datacenter)?.received;
     return received !== undefined && version.every((id) => datacenterOf(id.epoch) === datacenter || received.has(id));
   }
   /** The replication lag: the age of this datacenter's oldest entry that another datacenter is missing, in ms. */
   get lagMs(): number {
     const { log, replicaSet: { remote } } = this.#replica;
-    const streams = [...this.#streams.values()];
+    const shipments = [...this.#shipments.values()];
     return Math.max(
       0,
       ...remote.map(({ datacenter }) => {
-        const lags = streams.filter((stream) => stream.datacenter === datacenter).map(({ received }) =>
+        const lags = shipments.filter((shipment) => shipment.datacenter === datacenter).map(({ received }) =>
           this.#lagBehind(received)
         );
         return lags.length > 0 ? Math.min(...lags) : this.#ageAt(log.epoch.start);
@@ -372,27 +374,31 @@ export class LogStreams {
   /** The writes that another datacenter is missing. Until it has pulled, all entries younger than `cutMs` count. */
   backlogOf(datacenter: number, cutMs: number): DatacenterBacklog {
     const { log, replicaSet: { datacenter: own }, node: { timestamps } } = this.#replica;
-    const stream = this.#streamTo(datacenter);
-    const hasAll = stream !== undefined && this.#isKnownTo(stream.received);
-    const position = hasAll ? log.end : stream === undefined ? this.#endBefore(cutMs) : sharedEnd(log, stream.received);
+    const shipment = this.#shipmentTo(datacenter);
+    const hasAll = shipment !== undefined && this.#isKnownTo(shipment.received);
+    const position = hasAll
+      ? log.end
+      : shipment === undefined
+      ? this.#endBefore(cutMs)
+      : sharedEnd(log, shipment.received);
     let counter = this.#backlogs.get(datacenter);
     if (counter === undefined) this.#backlogs.set(datacenter, counter = new BacklogCounter());
     const writes = counter.count(log, position, (epoch) => datacenterOf(epoch) === own);
     const hasLost = position < log.oldest ||
-      (stream === undefined && log.oldest > 0 && timestamps.ageOf(log.archiveBase.timestamp) < cutMs);
+      (shipment === undefined && log.oldest > 0 && timestamps.ageOf(log.archiveBase.timestamp) < cutMs);
     const { namesAfter, forgottenAt, skippedAt } = log.times;
-    const hasForgotten = stream === undefined
+    const hasForgotten = shipment === undefined
       ? namesAfter > 0 && timestamps.ageOf(Math.max(forgottenAt, skippedAt)) < cutMs
       : position < namesAfter;
     return {
       writes,
       ms: writes === 0 ? 0 : this.#ageAt(position),
       bytes: writes === 0 ? 0 : log.backlogBytes(position),
-      streams: stream === undefined ? 0 : 1,
+      streams: shipment === undefined ? 0 : 1,
       exceedsLog: writes > 0 && hasLost,
       lacksTimes: writes > 0 && hasLost && hasForgotten,
-      keysCopied: stream?.copy?.copiedKeys,
-      keysLeft: stream?.copy?.keysLeft,
+      keysCopied: shipment?.copy?.copiedKeys,
+      keysLeft: shipment?.copy?.keysLeft,
     };
   }
   /** The end of the entries that are older than `ms`. */
@@ -419,10 +425,14 @@ export class LogStreams {
     const first = Math.max(position, log.oldest) + 1;
     return first > log.end ? 0 : Math.max(0, Math.round(timestamps.ageOf(log.headAt(first).timestamp)));
   }
-  #areAll(test: (stream: LogStream) => boolean): boolean {
+  #areAll(test: (shipment: Shipment) => boolean): boolean {
     const { replicaSet: { remote }, node } = this.#replica;
-    const streams = [...this.#streams.values()].filter(({ isCommitted, peer }) => isCommitted && !node.isDown(peer));
-    return remote.every(({ datacenter }) => streams.some((stream) => stream.datacenter === datacenter && test(stream)));
+    const shipments = [...this.#shipments.values()].filter(({ isCommitted, peer }) =>
+      isCommitted && !node.isDown(peer)
+    );
+    return remote.every(({ datacenter }) =>
+      shipments.some((shipment) => shipment.datacenter === datacenter && test(shipment))
+    );
   }
 }
 
