@@ -116,8 +116,8 @@ export class HomeMoves {
     const last = homes.ruleNamed(ruleNameOf(keys));
     if (state === undefined) return "homes need a cluster whose nodes were started with --host";
     if (!state.isActive || !logs.version.allows(Feature.Homes)) return "homes need the cluster version 0.7";
-    // A cluster that has shrunk to one replica has no logs, and nothing to fence. Its rules may name a former datacenter.
-    const isLeftOver = logs.routing.isAgreed && this.#datacenters.length === 1 && (last?.home || last?.isMoving);
+    // The rules of a cluster that has shrunk may name a former datacenter.
+    const isLeftOver = this.#canFence && (last?.home || last?.isMoving);
     if (logs.routing.ids.length === 0 && !isLeftOver) return "homes need a cluster with several replicas of each key";
     if (keys.type === "prefix" && (keys.prefix === "" || keys.prefix.length > PREFIX_BYTES_MAX)) {
       return `expected a prefix of 1 to ${PREFIX_BYTES_MAX} bytes, got ${keys.prefix.length}`;
@@ -130,6 +130,11 @@ export class HomeMoves {
     return isFull
       ? `a cluster can have rules for ${NAMES_MAX} prefixes and databases, removed ones included`
       : undefined;
+  }
+  /** False until a node that has started knows its logs. A cluster with one replica has none, and nothing to fence. */
+  get #canFence(): boolean {
+    const { ids, isAgreed } = this.#node.logs.routing;
+    return ids.length > 0 || (isAgreed && this.#datacenters.length === 1);
   }
   get #datacenters(): readonly string[] {
     return [...new Set(this.#node.logs.routing.topology.voters.map(({ datacenter }) => datacenter))].sort();
@@ -196,7 +201,7 @@ export class HomeMoves {
     if (this.#moves.has(name) && isSameChange(this.#moves.get(name)!.rule, rule)) return;
     const move: Move = { rule, states: new Map() };
     this.#moves.set(name, move);
-    while (this.#isMoving(rule)) {
+    while (this.#isMoving(rule) && this.#canFence) {
       const datacenters = this.#datacenters.filter((datacenter) => !rule.skipped.includes(datacenter));
       // A third datacenter would otherwise get the writes of the two homes in the wrong order.
       const isHandover = hadHome && datacenters.length <= 2 && datacenters.includes(rule.home!);

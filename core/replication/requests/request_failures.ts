@@ -100,7 +100,7 @@ export function atHome(
   { mayHaveRun }: Refusal,
 ): Failure {
   const outcome = text.endsWith(UNKNOWN) || mayHaveRun ? "" : "; the request was not executed";
-  const remedy = `If ${home} is lost, move its keys with dynomite home --force`;
+  const remedy = `If ${home} is lost, move its keys with dynomite home PREFIX DATACENTER --force`;
   return new Failure(
     kind,
     source,
