@@ -7,7 +7,7 @@ import {
   type RotationBody,
   topologyBody,
 } from "../../core/reports/admin_bodies.ts";
-import { fieldOfSetting, findField } from "../options/cluster_options.ts";
+import { fieldOfSetting, findField, type SettableField } from "../options/cluster_options.ts";
 import { options as optionTable } from "../options/schema.ts";
 import { suggest } from "../options/suggest.ts";
 import { type AdminClient, AdminError } from "./shared/admin_client.ts";
@@ -27,6 +27,17 @@ const columns: readonly Column<Row>[] = [
   { title: "SCOPE", cell: ({ scope }) => scope },
   { title: "SOURCE", cell: ({ source }) => source },
 ];
+
+/**
+ * A number without a unit that is below `min` was probably meant in a larger unit, and would harm the whole cluster at
+ * once. 0 isn't: it turns the option off. `units` are the likely ones.
+ */
+const bareNumbers: Readonly<Partial<Record<SettableField, { min: number; unit: string; units: readonly string[] }>>> = {
+  timeoutMs: { min: 100, unit: "ms", units: ["s", "ms"] },
+  clientIdleTimeoutMs: { min: 1_000, unit: "ms", units: ["s", "ms"] },
+  forgetAfterMs: { min: 60_000, unit: "ms", units: ["s", "ms"] },
+  maxMemoryBytes: { min: 1024 ** 2, unit: "bytes", units: ["gb", "mb", "kb"] },
+};
 
 /** A change waits for its turn, and for nodes that have just failed. */
 export const CHANGE_TIMEOUT_MS = 20_000;
@@ -54,6 +65,11 @@ export const config: Command<CommonArguments & { json: true; changed: true; forc
     const name = written.toLowerCase();
     const field = findField(name) ?? fieldOfSetting(name);
     const listed = field === undefined ? name : optionTable[field].key;
+    const bare = bareNumbers[field as SettableField];
+    if (bare !== undefined && /^\d+$/.test(value ?? "") && Number(value) > 0 && Number(value) < bare.min) {
+      const examples = bare.units.map((unit) => value + unit).join(" or ");
+      throw new FlagError(`${name}: ${value} would mean ${value} ${bare.unit}; expected a unit, as in ${examples}`);
+    }
     const isChange = action === "set" || action === "reset";
     const code = isChange ? await change(client, name, value, force, json ? console.error : console.log) : 0;
     const { options } = await client.getObject("/config", configBody);

@@ -183,3 +183,14 @@ testOn("a node with a new name applies the stored parameters", [{}, {}, {}], asy
   await restart(world, renamed);
   assertEquals(await call(renamed, "CONFIG GET notify-*"), "notify-keyspace-events,AK");
 });
+
+testOn("config set asks for a unit instead of taking a small number literally", [{}], async (world, a) => {
+  for (const line of ["timeout=5", "request_timeout=30", `${LIMIT}=2`, "maxmemory=4096", "client_idle_timeout=300"]) {
+    await assertRejects(() => a.run(`config set ${line}`, 10_000), Error, "; expected a unit, as in ");
+  }
+  assertEquals(await shown(world, "timeout"), "5000 default");
+  for (const line of ["timeout=50ms", "timeout=2000", `${LIMIT}=0`, `${LIMIT}=104857600`]) {
+    await config(a, `set ${line}`);
+  }
+  assertEquals([await shown(world, "timeout"), await shown(world, LIMIT)], ["2000 set", "100mb set"]);
+});
