@@ -274,7 +274,7 @@ export type Conf = {
   /**
    * `read_consistency`: What a read returns. dc_one: the value of a single replica. dc_quorum: the latest value; a
    * majority of the racks in the local datacenter must be up. dc_safe_quorum: like dc_quorum, but never uses the
-   * read_lease; with leaderless replication, see docs/concepts/leaderless.md. dc_each_safe_quorum: also sees the latest
+   * read_lease; with leaderless replication, see docs/deployments/leaderless.md. dc_each_safe_quorum: also sees the latest
    * writes of all other datacenters, and needs a majority in each. Raise it to read the latest writes; lower it to reduce
    * latency and to keep reading while racks are down. With host, the default is dc_quorum.
    */
@@ -298,7 +298,7 @@ export type Conf = {
    * `replication`: How writes reach the replicas. ordered: a primary executes the writes and sends them to its
    * followers through a replication log, so the replicas agree. It needs the embedded engine, Redis 7.0 or Memcached
    * 1.6 on all nodes. leaderless: the node that a client is connected to sends each write to every rack in parallel.
-   * That saves a round trip, but replicas can diverge (docs/concepts/leaderless.md). A cluster with C Dynomite nodes is
+   * That saves a round trip, but replicas can diverge (docs/deployments/leaderless.md). A cluster with C Dynomite nodes is
    * always leaderless. In front of a Memcached server, the default is leaderless, except with host, which requires
    * ordered.
    */
@@ -513,7 +513,7 @@ export type Conf = {
   /**
    * `dyn_seed_provider`: Where the node finds peers besides dyn_seeds, at startup and while it runs. simple_provider:
    * nowhere. florida_provider: an HTTP service. dns_provider: TXT, A or AAAA records. file_provider: the file
-   * dyn_seed_file. Environment variables configure the first two services; docs/operate/discovery.md lists them.
+   * dyn_seed_file. Environment variables configure the first two services; docs/deployments/static.md lists them.
    */
   readonly dynSeedProvider: "simple_provider" | "florida_provider" | "dns_provider" | "file_provider";
   /**

@@ -4,7 +4,7 @@ import changelog from "../../CHANGELOG.md" with { type: "text" };
 import contributing from "../../CONTRIBUTING.md" with { type: "text" };
 import security from "../../SECURITY.md" with { type: "text" };
 import index from "../../docs/README.md" with { type: "text" };
-import startLayouts from "../../docs/start/layouts.md" with { type: "text" };
+import deploymentsStatic from "../../docs/deployments/static.md" with { type: "text" };
 import startConfiguration from "../../docs/start/configuration.md" with { type: "text" };
 import conceptsCluster from "../../docs/concepts/cluster.md" with { type: "text" };
 import conceptsAvailability from "../../docs/concepts/availability.md" with { type: "text" };
@@ -14,16 +14,16 @@ import conceptsConsistency from "../../docs/concepts/consistency.md" with { type
 import conceptsMap from "../../docs/concepts/map.md" with { type: "text" };
 import conceptsHomes from "../../docs/concepts/homes.md" with { type: "text" };
 import conceptsDatacenters from "../../docs/concepts/datacenters.md" with { type: "text" };
-import conceptsDatastores from "../../docs/concepts/datastores.md" with { type: "text" };
+import deploymentsExternalDatastores from "../../docs/deployments/external-datastores.md" with { type: "text" };
 import conceptsEmbeddedEngine from "../../docs/concepts/embedded-engine.md" with { type: "text" };
-import conceptsLeaderless from "../../docs/concepts/leaderless.md" with { type: "text" };
+import deploymentsLeaderless from "../../docs/deployments/leaderless.md" with { type: "text" };
 import clientsConnect from "../../docs/clients/connect.md" with { type: "text" };
 import clientsFrameworks from "../../docs/clients/frameworks.md" with { type: "text" };
 import clientsFeatures from "../../docs/clients/features.md" with { type: "text" };
 import clientsEmbedding from "../../docs/clients/embedding.md" with { type: "text" };
 import operateInstall from "../../docs/operate/install.md" with { type: "text" };
 import operateSizing from "../../docs/operate/sizing.md" with { type: "text" };
-import operateWorkers from "../../docs/operate/workers.md" with { type: "text" };
+import deploymentsWorkers from "../../docs/deployments/workers.md" with { type: "text" };
 import operateSecurity from "../../docs/operate/security.md" with { type: "text" };
 import operateSettings from "../../docs/operate/settings.md" with { type: "text" };
 import operateStatus from "../../docs/operate/status.md" with { type: "text" };
@@ -32,7 +32,6 @@ import operateFailures from "../../docs/operate/failures.md" with { type: "text"
 import operateTorture from "../../docs/operate/torture.md" with { type: "text" };
 import operateResize from "../../docs/operate/resize.md" with { type: "text" };
 import operateDisasters from "../../docs/operate/disasters.md" with { type: "text" };
-import operateDiscovery from "../../docs/operate/discovery.md" with { type: "text" };
 import operateBackup from "../../docs/operate/backup.md" with { type: "text" };
 import operateContinuousBackup from "../../docs/operate/continuous-backup.md" with { type: "text" };
 import operateRestore from "../../docs/operate/restore.md" with { type: "text" };
@@ -81,7 +80,7 @@ export const documents: Readonly<Record<string, string>> = {
   "CONTRIBUTING.md": contributing,
   "SECURITY.md": security,
   "docs/README.md": index,
-  "docs/start/layouts.md": startLayouts,
+  "docs/deployments/static.md": deploymentsStatic,
   "docs/start/configuration.md": startConfiguration,
   "docs/concepts/cluster.md": conceptsCluster,
   "docs/concepts/availability.md": conceptsAvailability,
@@ -91,16 +90,16 @@ export const documents: Readonly<Record<string, string>> = {
   "docs/concepts/map.md": conceptsMap,
   "docs/concepts/datacenters.md": conceptsDatacenters,
   "docs/concepts/homes.md": conceptsHomes,
-  "docs/concepts/datastores.md": conceptsDatastores,
+  "docs/deployments/external-datastores.md": deploymentsExternalDatastores,
   "docs/concepts/embedded-engine.md": conceptsEmbeddedEngine,
-  "docs/concepts/leaderless.md": conceptsLeaderless,
+  "docs/deployments/leaderless.md": deploymentsLeaderless,
   "docs/clients/connect.md": clientsConnect,
   "docs/clients/frameworks.md": clientsFrameworks,
   "docs/clients/features.md": clientsFeatures,
   "docs/clients/embedding.md": clientsEmbedding,
   "docs/operate/install.md": operateInstall,
   "docs/operate/sizing.md": operateSizing,
-  "docs/operate/workers.md": operateWorkers,
+  "docs/deployments/workers.md": deploymentsWorkers,
   "docs/operate/security.md": operateSecurity,
   "docs/operate/settings.md": operateSettings,
   "docs/operate/status.md": operateStatus,
@@ -109,7 +108,6 @@ export const documents: Readonly<Record<string, string>> = {
   "docs/operate/torture.md": operateTorture,
   "docs/operate/resize.md": operateResize,
   "docs/operate/disasters.md": operateDisasters,
-  "docs/operate/discovery.md": operateDiscovery,
   "docs/operate/backup.md": operateBackup,
   "docs/operate/continuous-backup.md": operateContinuousBackup,
   "docs/operate/restore.md": operateRestore,

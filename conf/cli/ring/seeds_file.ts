@@ -1,4 +1,4 @@
-/** Changes the records of a seeds file (docs/operate/discovery.md), and leaves everything else unchanged. */
+/** Changes the records of a seeds file (docs/deployments/static.md), and leaves everything else unchanged. */
 import { AdminError } from "../shared/admin_client.ts";
 import { replaceFile } from "../../options/text_file.ts";
 import { encode } from "../../../core/lib/bytes.ts";

@@ -1,4 +1,4 @@
-/** Adds, removes and replaces nodes with `--host`, with the commands of docs/start/cluster.md. */
+/** Adds, removes and replaces nodes with `--host`, with the commands of docs/operate/resize.md. */
 import { topologyBody } from "../../../core/reports/admin_bodies.ts";
 import { messageOf } from "../../../core/system/logger.ts";
 import type { Cluster, ClusterNode } from "./cluster.ts";
