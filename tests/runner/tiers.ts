@@ -27,7 +27,8 @@ export const QUICK: readonly string[] = [
 /** The quick run has `QUICK_SEEDS` seeds of these files, and `core` the others. */
 export const QUICK_RANDOM: readonly string[] = filesIn(
   "sim",
-  "ordered/simulate membership/random operator/random liveness/random oracle spanning_history power_failure engine_file",
+  `ordered/simulate membership/random operator/random liveness/random homes/random oracle spanning_history power_failure
+  engine_file`,
 );
 export const QUICK_SEEDS = 2;
 
@@ -46,7 +47,7 @@ export const CORE: readonly string[] = [
 export const LONG_SIMULATIONS: readonly string[] = filesIn(
   "sim",
   `auto_repair bystanders datacenter_expiry datacenter_pairs gossip_convergence history keep_together locked_keys oracle_mistakes
-  liveness/long_scenarios readiness relay resting_cluster ring_changes spanning_requests`,
+  homes/bugs liveness/long_scenarios readiness relay resting_cluster ring_changes spanning_requests`,
 );
 
 export function tierOf(file: string): Tier {

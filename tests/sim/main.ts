@@ -5,6 +5,7 @@ import { runSplitHistory } from "../support/split_history.ts";
 import { commandLineOf, integer, runSeeds } from "./command_line.ts";
 import { datacenters } from "./datacenters/main.ts";
 import { simulateCache } from "./eviction/simulate.ts";
+import { homes } from "./homes/main.ts";
 import { lostShard } from "./liveness/lost_shard.ts";
 import { liveness } from "./liveness/main.ts";
 import { membership } from "./membership/main.ts";
@@ -57,6 +58,7 @@ const named = new Map(
     oracle,
     eviction,
     datacenters,
+    homes,
   }),
 );
 

@@ -12,23 +12,35 @@ const TIMEOUT_MS = 8_000;
 
 export type Command = readonly string[];
 
+/** The encoding of requests and replies. `memcachedWire` is another. */
+export interface ClientWire {
+  encode(commands: readonly Command[]): Uint8Array;
+  createParser(input: Input): Pick<RespParser, "next">;
+}
+const resp: ClientWire = {
+  encode: (commands) => joined(commands.map((command) => commandOf(...command))),
+  createParser: (input) => new RespParser(input),
+};
+
 export class Client implements Disposable {
   readonly #connection: Connection;
   readonly #clock: Clock;
   readonly #input: Input;
-  readonly #parser: RespParser;
+  readonly #wire: ClientWire;
+  readonly #parser: Pick<RespParser, "next">;
 
-  private constructor(connection: Connection, clock: Clock) {
+  private constructor(connection: Connection, clock: Clock, wire: ClientWire) {
+    this.#wire = wire;
     this.#connection = connection;
     this.#clock = clock;
     this.#input = new Input(connection);
-    this.#parser = new RespParser(this.#input);
+    this.#parser = wire.createParser(this.#input);
   }
 
   /** Returns undefined if the connection is refused. */
-  static async open(network: Transport, clock: Clock, address: Address): Promise<Client | undefined> {
+  static async open(network: Transport, clock: Clock, address: Address, wire = resp): Promise<Client | undefined> {
     const connection = await network.connect(address, TIMEOUT_MS).catch(() => undefined);
-    return connection && new Client(connection, clock);
+    return connection && new Client(connection, clock, wire);
   }
 
   /** Returns undefined if no reply arrives. The connection is closed then. */
@@ -37,7 +49,7 @@ export class Client implements Disposable {
   }
   /** Returns the replies that have arrived in time. */
   async pipeline(commands: readonly Command[]): Promise<Reply[]> {
-    const bytes = joined(commands.map((command) => commandOf(...command)));
+    const bytes = this.#wire.encode(commands);
     try {
       for (let sent = 0; sent < bytes.length;) sent += await this.#connection.write(bytes.subarray(sent));
     } catch {

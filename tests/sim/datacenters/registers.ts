@@ -6,6 +6,11 @@ import type { Key, Report } from "./key.ts";
 import { type Change, formatParts, inOrder, replay, type TimedChange, type Value } from "./reference.ts";
 import type { Datacenters, Words } from "./world.ts";
 
+/** What registers need of a simulation. That of homes has them, too. */
+export interface RegisterWorld extends Pick<Datacenters, "call" | "callAll" | "callMemcached" | "timeOfLastWrite"> {
+  readonly plan: { readonly store: string };
+}
+
 /** Random arguments. `time` is in whole seconds, and far in the future. */
 interface Choice {
   readonly key: string;
@@ -127,7 +132,7 @@ function choose(key: string, random: SeededRandom): Choice {
 abstract class Register implements Key {
   protected readonly changes: TimedChange[] = [];
 
-  constructor(readonly name: string, protected readonly world: Datacenters) {}
+  constructor(readonly name: string, protected readonly world: RegisterWorld) {}
   abstract write(datacenter: number, random: SeededRandom): Promise<void>;
   protected abstract valueAt(datacenter: number): Promise<Value>;
   /** False if the key's expiry time is only required to be equal everywhere. */
@@ -194,7 +199,7 @@ export class RedisRegister extends Register {
   readonly #writes: readonly Write[];
 
   /** A collection that `mayEmpty` is also deleted and popped from. */
-  constructor(name: string, world: Datacenters, family: keyof typeof families, readonly mayEmpty: boolean) {
+  constructor(name: string, world: RegisterWorld, family: keyof typeof families, readonly mayEmpty: boolean) {
     super(name, world);
     this.#family = families[family];
     this.#writes = [...this.#family.writes, ...this.#family.writes, ...EXPIRY];
@@ -219,9 +224,7 @@ export class RedisRegister extends Register {
     this.record(datacenter, typeof change === "function" ? change(reply) : change);
   }
   async #readBefore(datacenter: number, read: Words, write: Words): Promise<RespValue> {
-    const client = await this.world.cluster.connect(this.world.nodesOf(datacenter).at(-1)!);
-    const reply = (await client.pipeline([["MULTI"], read, write, ["EXEC"]])).at(-1)!;
-    client.close();
+    const reply = await this.world.callAll(datacenter, [["MULTI"], read, write, ["EXEC"]]);
     return reply.items?.find(({ type }) => type === "-") ?? reply.items?.[0] ?? reply;
   }
   protected async valueAt(datacenter: number): Promise<Value> {

@@ -72,9 +72,13 @@ export class Datacenters implements AsyncDisposable {
   }
 
   // ---- Clients
-  async call(datacenter: number, words: Words): Promise<RespReply> {
+  call(datacenter: number, words: Words): Promise<RespReply> {
+    return this.callAll(datacenter, [words]);
+  }
+  /** Returns the last reply. */
+  async callAll(datacenter: number, commands: readonly Words[]): Promise<RespReply> {
     const client = await this.cluster.connect(this.nodesOf(datacenter).at(-1)!);
-    const [reply] = await client.pipeline([words]);
+    const reply = (await client.pipeline(commands)).at(-1);
     client.close();
     return reply!;
   }

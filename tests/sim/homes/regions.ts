@@ -4,7 +4,7 @@ import type { Settings } from "../../../conf/options/settings.ts";
 import { type HomeOutcome, keysOfRule } from "../../../core/contracts/homes.ts";
 import type { Machine } from "../operator/machine.ts";
 import { captureConsole } from "../operator/simulate.ts";
-import { type Layout, World } from "../operator/world.ts";
+import { type Layout, type ViolationKind, World } from "../operator/world.ts";
 
 /** Between datacenters. */
 export const ROUND_TRIP_MS = 60;
@@ -16,11 +16,11 @@ export interface RegionOptions {
   readonly flags?: Settings;
 }
 
-export class Regions extends World {
+export class Regions<Kind extends string = ViolationKind> extends World<Kind> {
   readonly #flags: Settings;
 
-  constructor({ store = "file", flags = {} }: RegionOptions, seed = 1) {
-    super({ copies: 3, nodes: 3, store, commands: "same" }, seed, undefined, 0.25);
+  constructor({ store = "file", flags = {} }: RegionOptions, seed = 1, print?: (line: string) => void) {
+    super({ copies: 3, nodes: 3, store, commands: "same" }, seed, print, 0.25);
     this.#flags = flags;
     const datacenterOf = (host: string) => this.find(host)?.flags.datacenter;
     this.network.delayBetween = (from, to) => {
@@ -32,9 +32,9 @@ export class Regions extends World {
   in(datacenter: string): Machine[] {
     return this.machines.filter(({ flags }) => flags.datacenter === datacenter);
   }
-  async add(datacenter: string): Promise<Machine> {
+  async add(datacenter: string, flags: Settings = {}): Promise<Machine> {
     const [first, machine] = [this.machines[0], this.addMachine()];
-    machine.flags = { secret: this.secret, datacenter, ...first && { join: first.host }, ...this.#flags };
+    machine.flags = { secret: this.secret, datacenter, ...first && { join: first.host }, ...this.#flags, ...flags };
     await this.start(machine);
     this.cluster ??= machine.node!.map.cluster;
     assert(await this.until(() => this.owners.includes(machine), 120_000));
