@@ -1,47 +1,34 @@
 /** Runs the commands, such as `dynomite top`. */
 import { ConfError } from "../options/conf_error.ts";
 import { FlagError } from "./shared/getopt.ts";
-import { ring } from "./ring/command.ts";
-import { keepTogether } from "./ring/keep_together.ts";
-import { backupCommand } from "./transfer/backup_command.ts";
 import { UrlError } from "../../protocols/redis/client/endpoint.ts";
 import { isSystemError, TransferError } from "../../protocols/redis/client/errors.ts";
-import { importCommand } from "./transfer/import_command.ts";
 import { AdminError } from "./shared/admin_client.ts";
 import { connect, describeCommand, readCommand } from "./shared/arguments.ts";
 import { type Command, type CommandName, type LocalCommand } from "./shared/command.ts";
-import { describe } from "./status/describe.ts";
-import { healthcheck } from "./status/healthcheck.ts";
-import { status } from "./status/status.ts";
-import { removeCommand, replaceCommand } from "./ring/node_commands.ts";
-import { certificate } from "./certificate.ts";
-import { config } from "./config.ts";
-import { finishUpgrade } from "./finish_upgrade.ts";
-import { home } from "./home.ts";
-import { rotate } from "./rotate.ts";
-import { top } from "./status/top/mod.ts";
-import { verify } from "./status/verify.ts";
-import { restoreCommand } from "./transfer/restore_command.ts";
 
-/** The commands by name. `torture` is one of the tools, which build on these commands. */
-export const implementations: Readonly<Record<Exclude<CommandName, "torture">, Command | LocalCommand>> = {
-  status,
-  remove: removeCommand,
-  replace: replaceCommand,
-  config,
-  rotate,
-  "finish-upgrade": finishUpgrade,
-  certificate,
-  top,
-  describe,
-  verify,
-  import: importCommand,
-  backup: backupCommand,
-  restore: restoreCommand,
-  ring,
-  "keep-together": keepTogether,
-  home,
-  healthcheck,
+/**
+ * Loads a command by its name: a health check shouldn't pay for the code of backups. `torture` is one of the tools, which
+ * build on these commands.
+ */
+export const loadCommand: Readonly<Record<Exclude<CommandName, "torture">, () => Promise<Command | LocalCommand>>> = {
+  status: async () => (await import("./status/status.ts")).status,
+  remove: async () => (await import("./ring/node_commands.ts")).removeCommand,
+  replace: async () => (await import("./ring/node_commands.ts")).replaceCommand,
+  config: async () => (await import("./config.ts")).config,
+  rotate: async () => (await import("./rotate.ts")).rotate,
+  "finish-upgrade": async () => (await import("./finish_upgrade.ts")).finishUpgrade,
+  certificate: async () => (await import("./certificate.ts")).certificate,
+  top: async () => (await import("./status/top/mod.ts")).top,
+  describe: async () => (await import("./status/describe.ts")).describe,
+  verify: async () => (await import("./status/verify.ts")).verify,
+  import: async () => (await import("./transfer/import_command.ts")).importCommand,
+  backup: async () => (await import("./transfer/backup_command.ts")).backupCommand,
+  restore: async () => (await import("./transfer/restore_command.ts")).restoreCommand,
+  ring: async () => (await import("./ring/command.ts")).ring,
+  "keep-together": async () => (await import("./ring/keep_together.ts")).keepTogether,
+  home: async () => (await import("./home.ts")).home,
+  healthcheck: async () => (await import("./status/healthcheck.ts")).healthcheck,
 };
 
 /** Runs a command and returns the exit code of the process: 1 if it fails, with the reason on stderr. */

@@ -52,11 +52,14 @@ const LOOKING: Waiting = { reason: "looking for its cluster" };
 
 export class StartingPort implements StartProgress {
   readonly #logger: Logger;
+  readonly #onReason: (reason: string) => void;
   #waiting: Waiting | undefined = LOOKING;
   #port: StatsPort | undefined;
 
-  constructor(logger: Logger) {
+  /** `onReason` is called whenever the node has another reason to wait. */
+  constructor(logger: Logger, onReason: (reason: string) => void = () => {}) {
     this.#logger = logger;
+    this.#onReason = onReason;
   }
 
   /** True while the node has neither opened its data nor told the members that it runs, so it can exit at once. */
@@ -78,6 +81,7 @@ export class StartingPort implements StartProgress {
     }
   }
   onWaiting(waiting: Waiting | undefined): void {
+    if (waiting !== undefined && waiting.reason !== this.#waiting?.reason) this.#onReason(waiting.reason);
     this.#waiting = waiting;
   }
   async close(): Promise<void> {

@@ -1,4 +1,5 @@
 /** `dynomite verify`: has a node compare all replicas in the cluster, and repair them with --repair. */
+import { onSignal } from "../../setup/process/early_signals.ts";
 import { REGROUPED } from "../../../core/reports/verify_report.ts";
 import { type VerifyBody, verifyBody } from "../../../core/reports/admin_bodies.ts";
 import { integer } from "../../options/value_types.ts";
@@ -31,7 +32,7 @@ export const verify: Command<{ repair: true; rate: number; json: true }> = {
     const start = () => client.getText(`/verify/${repair ? "repair" : "start"}?rate=${rate}`);
     await start();
     const stop = () => void client.get("/verify/stop").catch(() => {}).then(() => Deno.exit(130));
-    Deno.addSignalListener("SIGINT", stop);
+    const interrupt = onSignal("SIGINT", stop);
     try {
       let body = await client.getObject("/verify", verifyBody);
       while (body.state === "running" || body.problem === REGROUPED) {
@@ -50,7 +51,7 @@ export const verify: Command<{ repair: true; rate: number; json: true }> = {
       const isEqual = body.different_keys === body.repaired_keys && !body.different_state?.length;
       return isEqual && body.missing_nodes.length === 0 ? 0 : 1;
     } finally {
-      Deno.removeSignalListener("SIGINT", stop);
+      interrupt[Symbol.dispose]();
     }
   },
 };

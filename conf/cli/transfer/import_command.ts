@@ -1,4 +1,5 @@
 /** `dynomite import`, and the part of it that `dynomite restore` shares. */
+import { onSignal } from "../../setup/process/early_signals.ts";
 import type { AdminClient } from "../shared/admin_client.ts";
 import type { Command } from "../shared/command.ts";
 import { amount, count } from "../shared/format.ts";
@@ -196,11 +197,11 @@ export async function runImport(
     progress.notice(`interrupted${state?.saved.hasBegun ? "; the same command resumes" : ""}`);
     Deno.exit(code);
   };
-  Deno.addSignalListener("SIGINT", () => {
+  onSignal("SIGINT", () => {
     (onInterrupt ?? (() => exit(130)))();
     onInterrupt = undefined;
   });
-  if (Deno.build.os !== "windows") Deno.addSignalListener("SIGTERM", () => exit(143));
+  onSignal("SIGTERM", () => exit(143));
   try {
     await source.run(job, () => new Promise((resolve) => onInterrupt = resolve));
   } catch (error) {

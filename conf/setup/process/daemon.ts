@@ -12,6 +12,7 @@
  * time, and a broken pipe would end the process. (node:child_process could redirect it to a log file, but changes the
  * arguments of a compiled program.)
  */
+import { onSignal } from "./early_signals.ts";
 import { TRIM_VARIABLE } from "./memory_release.ts";
 import { unstableFlags } from "./start_task.ts";
 
@@ -35,10 +36,9 @@ export async function startDaemon(args: readonly string[], variables: readonly s
     stdout: "piped",
     stderr: "null",
   }).spawn();
-  const cancel = () => child.kill("SIGTERM");
-  Deno.addSignalListener("SIGINT", cancel);
+  const interrupt = onSignal("SIGINT", () => child.kill("SIGTERM"));
   const { output, isReady } = await readOutput(child.stdout);
-  Deno.removeSignalListener("SIGINT", cancel);
+  interrupt[Symbol.dispose]();
   if (isReady) {
     console.log(output.trimEnd());
     child.unref();

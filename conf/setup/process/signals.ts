@@ -10,19 +10,11 @@
 import inspector from "node:inspector";
 import { type Clock, SystemClock } from "../../../core/system/clock.ts";
 import { messageOf } from "../../../core/system/logger.ts";
+import { onSignal } from "./early_signals.ts";
 import type { Log } from "./log.ts";
 
 /** Installs a handler for the life of the process. */
 export type AddSignalListener = (signal: Deno.Signal, handler: () => void) => void;
-
-export const addSystemListener: AddSignalListener = (signal, handler) => {
-  try {
-    Deno.addSignalListener(signal, handler);
-  } catch (error) {
-    // Windows has few signals.
-    if (Deno.build.os !== "windows") throw error;
-  }
-};
 
 const CLOSING_MS = 2_000;
 
@@ -33,7 +25,7 @@ const CLOSING_MS = 2_000;
  */
 export function refuseDebugger(): void {
   if (Deno.build.standalone) return;
-  addSystemListener("SIGUSR1", () => {
+  onSignal("SIGUSR1", () => {
     inspector.close();
     const timer = setInterval(() => inspector.close(), 1);
     Deno.unrefTimer(timer);

@@ -4,7 +4,7 @@ import { unitOf } from "../../options/describe.ts";
 import { docOf, groups, isRequired } from "../../options/option.ts";
 import { optionRows } from "../../options/schema.ts";
 import { describeFlags } from "../../cli/flags.ts";
-import { implementations } from "../../cli/mod.ts";
+import { loadCommand } from "../../cli/mod.ts";
 import { commonFlags, describePurpose } from "../../cli/shared/arguments.ts";
 import { commands } from "../../cli/shared/command.ts";
 import { describeFlagRows, type HelpEntry } from "../../cli/shared/getopt.ts";
@@ -13,6 +13,10 @@ import { sessionFlags } from "../../cli/transfer/session.ts";
 import { describeCommands } from "./describe_commands.ts";
 import { markdownTable } from "./markdown.ts";
 import { scopeOf } from "../../options/cluster_options.ts";
+
+const implementations = new Map(
+  await Promise.all(Object.entries(loadCommand).map(async ([name, load]) => [name, await load()] as const)),
+);
 
 /** The options as Markdown tables, one per group. */
 export function describeOptionsMarkdown(): string {
@@ -35,7 +39,7 @@ export function describeOptionsMarkdown(): string {
 /** A section for each command of the program, with what its `--help` prints, except for shared flags. */
 function describeProgramCommands(): string {
   const sections = commands.map(({ name, usage }) => {
-    const command = { ...implementations, torture }[name];
+    const command = implementations.get(name) ?? torture;
     const synopsis = ["```text", `dynomite ${name} ${usage}`, "```"].join("\n");
     const flags = describeFlagRows(command.flags.filter((flag) => !sessionFlags.includes(flag)));
     const table = flags.length === 0 ? [] : [flagTable(flags)];

@@ -1,4 +1,5 @@
 /** `dynomite torture`: its flags, and what it prints. */
+import { onSignal } from "../../setup/process/early_signals.ts";
 import { Consistency } from "../../../core/pipeline/consistency.ts";
 import { ClusterError } from "../../cluster/plan.ts";
 import type { LocalCommand } from "../../cli/shared/command.ts";
@@ -181,7 +182,7 @@ export const torture: LocalCommand<TortureFlags> = {
       void run.stop();
     };
     const signals = Deno.build.os === "windows" ? ["SIGINT"] as const : ["SIGINT", "SIGTERM", "SIGHUP"] as const;
-    for (const signal of signals) Deno.addSignalListener(signal, stop);
+    const handlers = signals.map((signal) => onSignal(signal, stop));
     let hasFailed = true;
     try {
       console.log(`seed ${seed}: starting ${layout.summary}, ${clients} clients, ${consistency.format(level)}`);
@@ -210,7 +211,7 @@ export const torture: LocalCommand<TortureFlags> = {
       console.error(`dynomite torture: ${error.message}`);
       return 1;
     } finally {
-      for (const signal of signals) Deno.removeSignalListener(signal, stop);
+      for (const handler of handlers) handler[Symbol.dispose]();
       if (hasFailed || keep) console.log(`\nlogs and data of the nodes: ${folder}`);
       else await Deno.remove(folder, { recursive: true });
     }

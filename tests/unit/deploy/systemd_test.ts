@@ -17,6 +17,11 @@ Deno.test("the unit checks the configuration before it starts the node", () => {
   assertEquals(parseFlags(start!.slice(1)).daemonize, false);
 });
 
+Deno.test("the unit waits until the node has started, and a reload checks the configuration", () => {
+  assertEquals([valuesOf("Type"), valuesOf("TimeoutStartSec")], [["notify"], ["infinity"]]);
+  assertEquals(valuesOf("ExecReload"), ["kill -HUP $MAINPID", ...valuesOf("ExecStartPre")]);
+});
+
 Deno.test("the unit limits memory, and the program adapts to the limit", () => {
   assertEquals(valuesOf("Environment"), [
     "DENO_USE_CGROUPS=1",

@@ -2,6 +2,7 @@
  * The terminal while `dynomite top` runs: the alternate screen, no cursor, and keys without Enter. `restore` undoes all
  * of it.
  */
+import { onSignal } from "../../../setup/process/early_signals.ts";
 import type { PageLine, PageSize } from "./page.ts";
 
 const ENTER = "\x1b[?1049h\x1b[?25l";
@@ -31,7 +32,7 @@ export class Screen {
   /** Resolves when the user quits or the terminal is closed. */
   readonly closed: Promise<void>;
   readonly #close: () => void;
-  readonly #onResize: () => void;
+  readonly #handlers: readonly Disposable[];
   #isRaw = false;
   #isRestored = false;
 
@@ -39,9 +40,7 @@ export class Screen {
     const { promise, resolve } = Promise.withResolvers<void>();
     this.closed = promise;
     this.#close = resolve;
-    this.#onResize = onResize;
-    for (const signal of QUIT_SIGNALS) Deno.addSignalListener(signal, this.#close);
-    if (Deno.build.os !== "windows") Deno.addSignalListener("SIGWINCH", this.#onResize);
+    this.#handlers = [...QUIT_SIGNALS.map((signal) => onSignal(signal, this.#close)), onSignal("SIGWINCH", onResize)];
     if (Deno.stdin.isTerminal()) {
       Deno.stdin.setRaw(true);
       this.#isRaw = true;
@@ -70,8 +69,7 @@ export class Screen {
   restore(): void {
     if (this.#isRestored) return;
     this.#isRestored = true;
-    for (const signal of QUIT_SIGNALS) Deno.removeSignalListener(signal, this.#close);
-    if (Deno.build.os !== "windows") Deno.removeSignalListener("SIGWINCH", this.#onResize);
+    for (const handler of this.#handlers) handler[Symbol.dispose]();
     try {
       if (this.#isRaw) Deno.stdin.setRaw(false);
       write(LEAVE);

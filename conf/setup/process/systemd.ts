@@ -1,0 +1,20 @@
+/** Tells systemd that the node has started: see sd_notify(3). */
+import { encode } from "../../../core/lib/bytes.ts";
+import { type Logger, messageOf } from "../../../core/system/logger.ts";
+import { readVariable } from "../../options/settings.ts";
+
+/** A unit with `Type=notify` sets it to the path of a socket, or to `@` and an abstract name. */
+export const NOTIFY_VARIABLE = "NOTIFY_SOCKET";
+
+/** `status` is a line for `systemctl status`. Can be called repeatedly, and does nothing outside of such a unit. */
+export async function notifyStarted(status: string, logger: Logger): Promise<void> {
+  const path = readVariable(NOTIFY_VARIABLE)?.replace(/^@/, "\0");
+  if (path === undefined) return;
+  try {
+    const socket = Deno.listenDatagram({ transport: "unixpacket" });
+    const message = encode(`READY=1\nSTATUS=${status.replaceAll("\n", " ")}\n`);
+    await socket.send(message, { transport: "unixpacket", path }).finally(() => socket.close());
+  } catch (error) {
+    logger.error("can't tell systemd that the node has started: {reason}", { reason: messageOf(error) });
+  }
+}
