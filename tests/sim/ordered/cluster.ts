@@ -39,7 +39,7 @@ export class Cluster {
     this.#seed = seed;
     const { datacenters, isStorm } = settings;
     const delay = (random: Random, from: number, to: number) => {
-      const distance = this.datacenterOf(from) === this.datacenterOf(to) ? 0.1 : 10;
+      const distance = this.datacenterOf(from) === this.datacenterOf(to) ? settings.rackDistanceMs ?? 0.1 : 10;
       if (settings.hasFixedDelays) return distance + 0.5;
       return distance + random.next() * (random.next() < (isStorm ? 0.25 : 0.02) ? 20 : 1);
     };

@@ -21,6 +21,12 @@ function withLease(hasReadLeases = true): ScriptedCluster {
   for (let i = 0; i < 4; i++) timeOf(cluster, get);
   return cluster;
 }
+/** A cluster whose primary no longer changes. */
+function settled(rackDistanceMs: number) {
+  const cluster = new ScriptedCluster(1, { hasReadLeases: true, hasFixedDelays: true, rackDistanceMs });
+  cluster.wait(5000);
+  return { cluster, primary: [..."ABC"].find((node) => cluster.replicaOf(node).isPrimary)! };
+}
 function countLeaseMessages(cluster: ScriptedCluster, during: () => void): number {
   let count = 0;
   cluster.traceMessages((line) => void (/ {2}leased? /.test(line) && count++));
@@ -34,6 +40,23 @@ Deno.test("a client that keeps reading never waits for a follower", () => {
     assertLess(timeOf(cluster, get), ROUND_TRIP_MS / 10);
     cluster.wait(1);
   }
+});
+
+Deno.test("a single client gets a lease even if distant followers first keep its reads apart", () => {
+  const { cluster, primary } = settled(5);
+  const times = Array.from({ length: 100 }, () => (cluster.wait(20), timeOf(cluster, get, Quorum, primary)));
+  assertLess(Math.max(...times.slice(10)), 1);
+});
+
+Deno.test("reads that only a distant primary's lease would cover cause two requests in ten seconds", () => {
+  const { cluster } = settled(0.1);
+  const count = countLeaseMessages(cluster, () => {
+    for (let i = 0; i < 150; i++) {
+      timeOf(cluster, get);
+      cluster.wait(45);
+    }
+  });
+  assertEquals(count, 2 * 4);
 });
 
 Deno.test("without the option, at dc_safe_quorum and for a write that changes nothing, a majority is asked", () => {

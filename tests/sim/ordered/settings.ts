@@ -58,6 +58,8 @@ export interface Settings {
   readonly hasReadLeases?: boolean;
   /** All messages on a link take the same time. */
   readonly hasFixedDelays?: boolean;
+  /** The least time that a message takes within a datacenter. Default: 0.1. */
+  readonly rackDistanceMs?: number;
 }
 
 /** Three racks with files, and nothing else. Fixed runs name what differs. */

@@ -24,6 +24,8 @@ const PROMISE_MS = 40;
 const PROMISE_ROUND_TRIPS = 4;
 /** Older requests are forgotten. A far follower answers one only after the next has left. */
 const REQUESTS_MAX = 4;
+/** If only a longer lease would cover the reads, two requests in this time measure the distance to the followers. */
+const MEASURE_MS = 10_000;
 
 /** A moment on both clocks of this node. The monotonic one may stand still while a machine is suspended. */
 interface Moment {
@@ -46,6 +48,8 @@ export class ReadLease {
   #promiseMs = PROMISE_MS;
   #roundTripMs = 0;
   #askedAt = -Infinity;
+  /** The time of the request before the last. */
+  #askedBefore = -Infinity;
   #wantedAt = -Infinity;
 
   constructor(replica: SharedReplica, followers: Pick<Followers, "canVote">) {
@@ -55,10 +59,11 @@ export class ReadLease {
 
   /** To be called for each read that a lease would speed up. Returns true if there seems to be one. */
   want(): boolean {
-    const { now } = this.#replica.node;
+    const { now, timings } = this.#replica.node;
     const leaseMs = LEASE_SHARE * this.#promiseMs;
     // A lease that ends before the next read would only cost messages.
-    if (now - this.#askedAt >= leaseMs / 2 && now - this.#wantedAt < leaseMs) this.#ask();
+    const gapMsMax = now - this.#askedBefore < MEASURE_MS ? leaseMs : LEASE_SHARE * promiseMsMax(timings);
+    if (now - this.#askedAt >= leaseMs / 2 && now - this.#wantedAt < gapMsMax) this.#ask();
     this.#wantedAt = now;
     return now < this.#end.now;
   }
@@ -80,6 +85,7 @@ export class ReadLease {
 
   #ask(): void {
     const { log, log: { epoch: { epoch } }, node, peers } = this.#replica;
+    this.#askedBefore = this.#askedAt;
     this.#askedAt = node.now;
     if (!node.allows(Feature.ReadLease) || log.promised > epoch || log.initialKeys !== undefined) return;
     const [number, ms] = [++this.#count, Math.min(this.#promiseMs, promiseMsMax(node.timings))];
