@@ -117,7 +117,7 @@ function optionFlag(long: string, doc: string): NodeFlagRow {
 }
 function secretFlags(long: string, option: string, doc: string, brief?: string): readonly NodeFlagRow[] {
   return [
-    { ...optionFlag(long, `${doc}. Other users can see it in the list of processes`), option },
+    { ...optionFlag(long, `${doc}. Other users can see it in the process list`), option },
     {
       long: `${long}-file`,
       option: `${option}_file`,
@@ -208,8 +208,8 @@ const addedRows: readonly NodeFlagRow[] = [
     long: "data",
     option: "data",
     argument: fileName,
-    doc: "keep the data in this file, with the embedded engine; overrides servers. With both --host and a " +
-      "server, only the cluster membership is stored, in this path plus .cluster",
+    doc: "keep the data in this file, with the embedded engine; overrides servers. With --host and a server, " +
+      "only this path plus .cluster is written",
     brief: "keep the data in this file (default: in memory)",
   },
   {
@@ -301,12 +301,12 @@ const clusterRows: readonly FlagRow[] = [
   {
     long: "tls",
     doc: "also write a certificate for each node, and the CA that signs them (ca.crt and " +
-      "ca.key). The nodes connect to each other with TLS, and accept no others",
+      "ca.key). The nodes then accept only peers with TLS",
   },
   {
     long: "redis-cluster",
-    doc: "set redis_cluster: true and hash: redis_slots, so that clients of Redis Cluster send " +
-      "each request to the node that runs it. The hash can't be changed later, and C Dynomite doesn't have it",
+    doc: "set redis_cluster: true and hash: redis_slots, which saves Redis Cluster clients a hop. The hash " +
+      "can't be changed later",
   },
 ];
 

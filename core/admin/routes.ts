@@ -172,7 +172,7 @@ export const routes: readonly Route[] = [
     path: "/keep_together/<add|remove>",
     changes: true,
     isSetting: true,
-    doc: "Starts moving the keys of `?prefix=TEXT` or `?db=NUMBER` to one owner, or spreading them again.",
+    doc: "Starts moving the keys of `?prefix=TEXT` or `?db=NUMBER` to one shard, or spreading them again.",
     handle: changeGroup,
   },
   {

@@ -60,8 +60,8 @@ export const ring: Command<RingFlags> = {
     },
     { long: "lose-keys", doc: "with --apply: remove nodes that are down even if that loses keys or writes" },
   ],
-  details: "The command doesn't start or stop nodes: it prints when to do that, and waits. If it is interrupted, the " +
-    "nodes continue to move the keys.",
+  details: "The command doesn't start or stop nodes: it prints when to do that, and waits. If it is " +
+    "interrupted, the move continues.",
   async run(given, client) {
     const change = changeOf(given);
     const ring = await client.getObject("/ring", ringBody);

@@ -38,8 +38,8 @@ export const removeCommand: Command<RemoveFlags> = {
       doc: "for the preStop hook of Kubernetes: remove the queried node if its StatefulSet no longer includes its pod",
     },
   ],
-  details: "NODE is a host or host:port. The cluster must use gossip, as nodes with --host do; otherwise use " +
-    "dynomite ring plan remove. If the command is interrupted, the nodes continue to move the keys.",
+  details: "NODE is a host or host:port. Without gossip, use dynomite ring plan remove. If the command is " +
+    "interrupted, the move continues.",
   async run(given, client) {
     const leave = () => removeNode(given, client);
     await (given.ifScaledDown ? prepareStop(thisPod(client, leave), client.clock) : leave());
@@ -85,9 +85,9 @@ function findOwnKeys(topology: TopologyBody): string | undefined {
 export const replaceCommand: Command<NodeFlags & { loseKeys: true }> = {
   operands: ["NODE"],
   flags: [dryRun, loseKeys],
-  details: "NODE is a host or host:port, and can be up or down. The command waits for a spare or a new node, which " +
-    "requires a cluster with --host; otherwise use dynomite ring plan replace. If NODE has restarted without its " +
-    "data, it is readmitted to its own place, even without --host.",
+  details: "NODE is a host or host:port, and can be up or down. If it has restarted without its data, it is " +
+    "readmitted to its own place. Otherwise the command waits for a new node; in a static cluster, use " +
+    "dynomite ring plan replace.",
   async run({ operands, dryRun, loseKeys = false }, client) {
     const topology = await client.getObject("/topology", topologyBody);
     const { node, rack } = findNode(topology, operands![0]!);

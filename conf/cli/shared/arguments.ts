@@ -53,7 +53,7 @@ export const commonFlags: readonly FlagRow[] = [
   {
     long: "token",
     argument: textArgument("a token"),
-    doc: `the admin_token of the node. Other users can see it in the list of processes: prefer ${tokenVariable} or -c`,
+    doc: `the admin_token of the node. Other users can see it in the process list: prefer ${tokenVariable} or -c`,
   },
   {
     long: "ca-file",

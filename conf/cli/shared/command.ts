@@ -71,7 +71,7 @@ export const commands = [
   {
     name: "keep-together",
     usage: "PREFIX|--db=N|--list [host:port] [--undo]",
-    doc: "give the keys of a prefix or a database one owner, which makes their transactions and scripts faster",
+    doc: "give the keys of a prefix or a database one shard, which makes their transactions and scripts faster",
   },
   {
     name: "home",

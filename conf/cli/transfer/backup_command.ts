@@ -69,10 +69,9 @@ export const backupCommand: Command<BackupFlags> = {
     ...sessionFlags,
   ],
   details: "FILE is a path, s3://bucket/path, or - for standard output. " +
-    "Clients can use the cluster meanwhile. The backup is a point-in-time snapshot, unless it has to " +
-    "scan or reports that the nodes couldn't start their snapshots together. FILE " +
-    "is replaced only by a complete backup. If the old file has more than twice as many keys as the new one, it is " +
-    "kept under another name.",
+    "Clients can use the cluster meanwhile. The backup is a point-in-time snapshot, unless the command reports " +
+    "otherwise. Only a complete backup replaces FILE, and an old file with over twice as many keys is kept " +
+    "under another name.",
   async run(given, admin) {
     if (given.forget) {
       refuseFlags(given, [...singleFlags, ...storeFlags, snapshotFlag], "can't be combined with --forget");

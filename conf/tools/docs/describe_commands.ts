@@ -45,8 +45,8 @@ function describeRouting({ name, commands }: Protocol): string {
   const routed = (routing: Routing) =>
     list(name, commands.filter((command) => isForwarded(command) && command.routing === routing));
   const rows = [
-    ["the owner of each key: the node splits the request and merges the replies", routed(Routing.Split)],
-    ["the owner of all keys, or [their owners together](#keys-of-several-shards)", routed(Routing.SameOwner)],
+    ["the shard of each key: the node splits the request and merges the replies", routed(Routing.Split)],
+    ["the shard that has all keys, or [several shards together](#keys-of-several-shards)", routed(Routing.SameOwner)],
     ["all nodes: the node merges the replies", routed(Routing.AllNodes)],
     ["each node that may have subscribers: the node merges the replies", routed(Routing.Subscribers)],
     ["the node that gets the request", listLocal(name, commands)],

@@ -18,6 +18,9 @@ const implementations = new Map(
   await Promise.all(Object.entries(loadCommand).map(async ([name, load]) => [name, await load()] as const)),
 );
 
+/** What the introduction of the page says of all options, or an option's default shows. */
+const OBVIOUS_VALUES = /^(?:true or false|a non-empty string|0 to 2147483647.*)$/;
+
 /** The options as Markdown tables, one per group. */
 export function describeOptionsMarkdown(): string {
   const tables = groups.map((group) => {
@@ -29,9 +32,11 @@ export function describeOptionsMarkdown(): string {
     const rows = members.map(([field, option]) => {
       const value = option.default;
       const shown = isRequired(option) ? "required" : value === undefined ? "" : `\`${value}\`${unitOf(option)}`;
-      return [`\`${option.key}\``, scopeOf(field), shown, docOf(option), option.type.brief ?? option.type.expected];
+      const values = option.type.brief ?? option.type.expected;
+      const doc = OBVIOUS_VALUES.test(values) ? docOf(option) : `${docOf(option)} Values: ${values}.`;
+      return [`\`${option.key}\``, scopeOf(field), shown, doc];
     });
-    return `### ${group}\n\n${markdownTable(["option", "scope", "default", "description", "values"], rows)}`;
+    return `### ${group}\n\n${markdownTable(["option", "scope", "default", "description"], rows)}`;
   });
   return tables.join("\n\n");
 }

@@ -68,7 +68,7 @@ const flags: readonly FlagRow[] = [
     long: "layout",
     wholeName: true,
     argument: { shown: "NAME", type: oneOf(Object.keys(layouts)) },
-    doc: "join: three racks of nodes with --host and --join. production: the same with host names, TLS for " +
+    doc: "join: a standard cluster. production: the same with host names, TLS for " +
       "clients and a restricted user. datacenters: two datacenters of three racks, from " +
       "configuration files (default: join, if the runtime supports --host)",
   },
@@ -82,7 +82,7 @@ const flags: readonly FlagRow[] = [
   {
     long: "workers",
     argument: numberArgument(integer(1, WORKERS_MAX)),
-    doc: `the number of workers of each node with --host and the embedded engine (default: ${defaults.workers})`,
+    doc: `the number of workers of each node of a standard cluster (default: ${defaults.workers})`,
   },
   {
     long: "redis-server",
@@ -91,7 +91,7 @@ const flags: readonly FlagRow[] = [
     doc: "run each node with --host in front of its own server, such as redis-server or valkey-server " +
       "(default: the embedded engine)",
   },
-  { long: "memcached", wholeName: true, doc: "test a Memcached cluster with --host and the embedded engine" },
+  { long: "memcached", wholeName: true, doc: "test a standard Memcached cluster" },
   {
     long: "memcached-server",
     wholeName: true,
@@ -138,12 +138,8 @@ async function chooseLayout(given: LayoutName | undefined): Promise<LayoutName> 
 export const torture: LocalCommand<TortureFlags> = {
   isLocal: true,
   flags,
-  details:
-    "It starts a cluster on this machine, kills, freezes, restarts, adds, removes and replaces nodes, and cuts their " +
-    "power and the network between them. It checks every acknowledged write and every replica, and that registers, " +
-    "locks and transactions are linearizable; --level dc_one shows what a violation looks like. At the quorum levels, " +
-    "random pipelines must return the same replies as a single server. It also makes nodes deaf or slow, and " +
-    "reports the availability at the healthy nodes during each fault. Exits with 0 " +
+  details: "It also checks that registers, locks and transactions are linearizable, and reports the availability " +
+    "during each fault; --level dc_one shows what a violation looks like. Exits with 0 " +
     "if the guarantees of the level have held, otherwise with 1.",
   async run({ keep, backup, onlySick, redisServer, memcachedServer, ...given }) {
     const { minutes, clients, nodesPerRack, workers, level } = { ...defaults, ...given };

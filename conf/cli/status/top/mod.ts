@@ -45,9 +45,7 @@ export const top: Command<{ intervalMs: number; once: true; statsPort: number }>
       doc: "stats port of the other nodes (default: as far from their peer port as on the queried node)",
     },
   ],
-  details:
-    "Press q or Ctrl-C to quit. Rates cover the time since the last update. Nodes whose stats port can't be reached " +
-    "are shown with fewer statistics.",
+  details: "Press q or Ctrl-C to quit. Rates cover the time since the last update.",
   async run({ intervalMs = DEFAULT_INTERVAL_MS, once, statsPort }, client) {
     const sampler = new ClusterSampler(client, { statsPort, now: () => performance.now() });
     const first = await sampler.sample();
