@@ -117,8 +117,8 @@ dyn_o_mite:
   #datastore_database: 0
 
   # Number of databases; it must be the same on all nodes. A Redis server needs one more, which the
-  # node reserves. auto is 16 for the embedded engine on a single node, or in a cluster founded with
-  # host and standalone_port, and otherwise 15.
+  # node reserves. auto is 16 for the embedded engine without seeds or gossip, or in a cluster founded
+  # with host and standalone_port, and otherwise 15.
   #databases: auto
 
   # When the embedded engine fsyncs its data file, like appendfsync in Redis. A power failure loses no

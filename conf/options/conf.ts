@@ -137,7 +137,7 @@ export type Conf = {
   readonly datastoreDatabase: number;
   /**
    * `databases`: Number of databases; it must be the same on all nodes. A Redis server needs one more, which the node
-   * reserves. auto is 16 for the embedded engine on a single node, or in a cluster founded with host and
+   * reserves. auto is 16 for the embedded engine without seeds or gossip, or in a cluster founded with host and
    * standalone_port, and otherwise 15.
    */
   readonly databases: number;
