@@ -113,6 +113,7 @@ export class RedisExecutor implements Executor {
   recorder: WriteRecorder | undefined;
   witness: WriteWitness | undefined;
   refusesLaterWrites = false;
+  isApplying = false;
   /** The write observers; undefined if there are none. */
   observers: readonly WriteObserver[] | undefined;
   /** Receives each individual write for the feeds, even while `recorder` is set. */
@@ -242,7 +243,12 @@ export class RedisExecutor implements Executor {
 
   execute(request: Request, replyFormat: number, out: ByteWriter, watch?: Watch): void {
     const { settings, keyCosts } = this.#engine;
-    const isBrief = request.command.isBrief === true && !request.mayBeSlow && request.end - request.start < BRIEF_BYTES;
+    const { command } = request;
+    // Evictions and expirations reach a follower as DEL, which frees a large value later. If they were timed, the
+    // pauses of the process would fill the slow log with them.
+    const isRemoval = this.isApplying && command.name === "del" && request.argCount === 2;
+    const isBrief = isRemoval ||
+      (command.isBrief === true && !request.mayBeSlow && request.end - request.start < BRIEF_BYTES);
     if ((!isBrief || settings.values["latency-monitor-threshold"] !== 0 || keyCosts?.isActive) && !this.#isTimed) {
       return this.#time(request, replyFormat, out, watch);
     }

@@ -572,6 +572,7 @@ export class EmbeddedReplica extends EngineReplica {
     const { refusesLaterWrites = false } = executor;
     expiry.mode = ExpiryMode.Ignore;
     executor.refusesLaterWrites = false;
+    executor.isApplying = true;
     executor.logsMessage = this.#range.dropsEvent && this.#dropsEvent;
     try {
       if (engine.lacksMargin(effects.byteCount, this.followerRoom) && this.#refuses(effects)) return false;
@@ -585,6 +586,7 @@ export class EmbeddedReplica extends EngineReplica {
     } finally {
       expiry.mode = ExpiryMode.Hide;
       executor.refusesLaterWrites = refusesLaterWrites;
+      executor.isApplying = false;
       executor.logsMessage = undefined;
     }
     return true;
