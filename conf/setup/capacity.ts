@@ -11,7 +11,7 @@ export function readCapacity(
   expiresAt: number | undefined,
 ): Capacity {
   if (!(dataStore instanceof EmbeddedDataStore) || server.kind !== "embedded") return { expiresAt };
-  const { usedBytes, limitBytes } = dataStore.cacheFigures();
+  const { usedBytes, limitBytes, hits, misses, evicted } = dataStore.cacheFigures();
   const hasColdValues = server.path !== undefined && protocol === "redis";
   const makesRoom = hasColdValues || dataStore.engine.settings.policy !== "noeviction";
   const isFull = !dataStore.diskIsFull &&
@@ -19,6 +19,7 @@ export function readCapacity(
   const disk = dataStore.engine.file && readDisk(dataStore.engine.file.space);
   return {
     memory: { usedBytes, limitBytes, makesRoom, isFull },
+    cache: { hits, misses, evicted },
     disk,
     damage: dataStore.engine.file?.repair.status,
     expiresAt,

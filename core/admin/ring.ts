@@ -3,6 +3,7 @@ import type { CapacityBody, RingBody } from "../reports/admin_bodies.ts";
 import { daysLeft, findLimits } from "../contracts/capacity.ts";
 import { addressOf } from "../system/transport.ts";
 import type { AdminNode } from "./admin_node.ts";
+import { findUsage } from "./capacity_metrics.ts";
 import { json } from "./responses.ts";
 
 const ASK_MS = 1_000;
@@ -29,7 +30,11 @@ export async function showRing(node: AdminNode): Promise<Response> {
 
 /** `/capacity`. Nodes don't report the memory of their servers, so the servers are queried now. */
 export async function showCapacity(node: AdminNode): Promise<Response> {
-  return json(await findCapacity(node));
+  const [nodes, usage] = await Promise.all([findCapacity(node), findUsage(node)]);
+  const { hits = NaN, misses = NaN, evicted = NaN } = usage ?? {};
+  if (Number.isNaN(hits + misses + evicted)) return json(nodes);
+  const own = addressOf(node.topology.local);
+  return json(nodes.map((one) => one.node === own ? { ...one, cache: { hits, misses, evicted } } : one));
 }
 
 export async function findCapacity({ topology, insight, verifier, clock, states }: AdminNode): Promise<CapacityBody> {
@@ -37,7 +42,7 @@ export async function findCapacity({ topology, insight, verifier, clock, states 
   const reported = new Map(nodes.map((node) => [node, insight.reportOf(node)?.capacity]));
   const asked = await verifier.findMemory((node) => reported.get(node)?.memory === undefined, ASK_MS);
   return nodes.map((node) => {
-    const { memory = asked.get(node), disk, damage, expiresAt } = reported.get(node) ?? {};
+    const { memory = asked.get(node), cache, disk, damage, expiresAt } = reported.get(node) ?? {};
     return {
       node,
       memory_bytes: memory?.usedBytes ?? null,
@@ -45,6 +50,7 @@ export async function findCapacity({ topology, insight, verifier, clock, states 
       disk_bytes: disk?.usedBytes ?? null,
       disk_limit_bytes: disk?.limitBytes ?? null,
       certificate_days: expiresAt === undefined ? null : daysLeft(expiresAt, clock.wall()),
+      ...cache && { cache },
       problems: findLimits({ memory, disk, damage, expiresAt }, clock.wall()),
     };
   });

@@ -121,7 +121,8 @@ export const routes: readonly Route[] = [
   },
   {
     path: "/capacity",
-    doc: "For each node that is up: its memory and disk with their limits, and the days until its certificate expires.",
+    doc: "For each node that is up: its memory and disk with their limits, its hits, misses and evictions, and the " +
+      "days until its certificate expires.",
     handle: ({ node }) => showCapacity(node),
   },
   {

@@ -160,6 +160,8 @@ export const capacityBody = array(looseObject({
   disk_bytes: nullable(number()),
   disk_limit_bytes: nullable(number()),
   certificate_days: nullable(number()),
+  /** The counters of its datastore. Of the servers, only that of the queried node has them. */
+  cache: optional(object({ hits: number(), misses: number(), evicted: number() })),
   problems: array(looseObject({ about: string(), failing: boolean(), text: string() })),
 }));
 

@@ -186,6 +186,7 @@ const link = object({
 const use = { usedBytes: number(), limitBytes: number(), isFull: boolean() };
 const capacity = object({
   memory: optional(object({ ...use, makesRoom: boolean() })),
+  cache: optional(object({ hits: number(), misses: number(), evicted: number() })),
   disk: optional(object(use)),
   damage: optional(string()),
   expiresAt: optional(number()),

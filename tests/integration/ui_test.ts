@@ -491,3 +491,59 @@ testWith([BROWSER, LOOPBACK_ADDRESSES], "/ui shows moving keys, events and a ful
   assertEquals(await accessibilityFindings(page), []);
   assertQuiet(watched);
 });
+
+/** The tables that are wider than their frames, with the number of hidden pixels. */
+function cutTables(page: Page): Promise<unknown> {
+  return page.evaluate(`[...document.querySelectorAll(".scroll")].filter((one) => one.scrollWidth > one.clientWidth)
+    .map((one) => one.ariaLabel + ": " + (one.scrollWidth - one.clientWidth))`);
+}
+
+testWith([BROWSER], "/ui cuts off no column at 1,440 pixels, even with long names", async () => {
+  const nameOf = (rack: number) => `dynomite-db-${rack}.dynomite-db-nodes.production.svc.cluster.local`;
+  const copying = { keys_copied: 12_300, keys_left: 37_700, keys_per_second: 200, bytes_per_second: 40e6 };
+  await using browser = await Browser.start();
+  for (const options of [{}, { replicas: { [nameOf(1)]: copying } }]) {
+    const made = fixture(racksOf("europe_west_1:3x1"), { ...options, nameOf, states: { [nameOf(2)]: "UNAVAILABLE" } });
+    made.slowlog = made.slowlog.map((entry) => ({ ...entry, client_name: nameOf(0), node: `${nameOf(0)}:8101` }));
+    await using server = new UiServer(made);
+    const { page } = await browser.open(server.address, { width: 1440, height: 900 });
+    for (const body of ["#nodes-body", "#slow-body"]) await untilText(page, body, "dynomite-db-0");
+    assertEquals(await cutTables(page), []);
+    await page.close();
+  }
+});
+
+testWith(
+  [BROWSER, LOOPBACK_ADDRESSES],
+  "/ui shows a cache's hits and evictions, which aren't slow commands",
+  async () => {
+    await using stack = new AsyncDisposableStack();
+    const [port, statsPort, peerPort] = [freePort(), freePort(), freePort()];
+    for (const host of ["127.0.0.1", "127.0.0.2"]) {
+      const line =
+        `--host ${host}:${peerPort} --port ${port} -s ${statsPort} --join 127.0.0.1:${peerPort} --copies 2 ` +
+        "--secret 0123456789abcdef --set redis_cluster=false --set slowlog_log_slower_than=1 " +
+        "--set data_store_maxmemory=2mb --set data_store_maxmemory_policy=allkeys-lru";
+      stack.use(await Program.start(line.split(" "), "."));
+    }
+    await using browser = await Browser.start();
+    const watched = await browser.open(`http://127.0.0.1:${statsPort}/ui`, { width: 1440, height: 900 });
+    const { page } = watched;
+    await page.locator("#health-tile[data-tone=good]").waitFor();
+    await untilText(page, "#capacity-body", "127.0.0.2");
+    using client = await RespClient.connect(port);
+    await client.pipeline(Array.from({ length: 500 }, (_, i) => ["SET", i, new Uint8Array(10_000)]));
+    await client.call("SET", "hot", 1);
+    await client.pipeline(["hot", "hot", "hot", "missing"].map((key) => ["GET", key]));
+    await untilText(page, "#hits-value", "75 %");
+    await until(
+      "evictions are shown",
+      async () => /^[\d.]*[1-9].* evictions per second/.test(await text(page, "#hits-note")),
+    );
+    assertStringIncludes(await text(page, "#capacity-body"), "75 %");
+    const slow = await (await fetch(`http://127.0.0.1:${statsPort}/slowlog`)).text();
+    assertEquals(slow.match(/"DEL"/g)?.length ?? 0, 0);
+    assertEquals(await cutTables(page), []);
+    assertQuiet(watched);
+  },
+);

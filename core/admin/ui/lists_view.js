@@ -64,8 +64,10 @@ export function showDatacenters({ other_datacenters: others = [] }) {
 /** @param {CapacityBody} nodes */
 export function showCapacity(nodes) {
   const sorted = nodes.toSorted((a, b) => b.problems.length - a.problems.length);
-  syncRows(byId("capacity-body"), sorted, (item) => item.node, () => row(4), (at, item) => {
-    fill(at, [item.node, "", "", item.certificate_days === null ? NONE : plural(item.certificate_days, "day")]);
+  syncRows(byId("capacity-body"), sorted, (item) => item.node, () => row(6), (at, item) => {
+    const { hits = 0, misses = 0, evicted } = item.cache ?? {};
+    const days = item.certificate_days === null ? NONE : plural(item.certificate_days, "day");
+    fill(at, [item.node, "", "", days, percent(100 * hits / (hits + misses)), count(evicted)]);
     at.children[1]?.replaceChildren(...usage(item.memory_bytes, item.memory_limit_bytes));
     at.children[2]?.replaceChildren(...usage(item.disk_bytes, item.disk_limit_bytes));
     ["memory", "disk", "certificate"].forEach((name, i) =>

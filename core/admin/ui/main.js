@@ -6,6 +6,7 @@ import { Chart } from "./chart.js";
 import { ConnectionView } from "./connection_view.js";
 import { byId, setText } from "./dom.js";
 import { count, duration, rate } from "./format.js";
+import { CacheHistory } from "./cache_history.js";
 import { History } from "./history.js";
 import {
   showBigKeys,
@@ -20,7 +21,7 @@ import { NodesView } from "./nodes_view.js";
 import { OwnerView } from "./owner_view.js";
 import { Poller } from "./poller.js";
 import { RingView } from "./ring_view.js";
-import { changesOf, showHealth, showIdentity, showMeasures, showStatus } from "./summary_view.js";
+import { changesOf, showCache, showHealth, showIdentity, showMeasures, showStatus } from "./summary_view.js";
 import { startTheme } from "./theme.js";
 
 /** @import { ApiError } from "./api.js" */
@@ -37,6 +38,7 @@ const SLOW_MS = 5000;
 const HOUR_S = 3600;
 
 const api = new Api();
+const cacheHistory = new CacheHistory();
 const history = new History(HOUR_S * 1000);
 /** @type {TopologyBody | undefined} */
 let topology;
@@ -265,7 +267,11 @@ const pollers = [
     api,
     "capacity",
     SLOW_MS,
-    onBody("capacity", (body) => showCapacity(/** @type {CapacityBody} */ (body))),
+    onBody("capacity", (body) => {
+      const nodes = /** @type {CapacityBody} */ (body);
+      showCapacity(nodes);
+      showCache(cacheHistory, nodes);
+    }),
     onError("capacity"),
   ),
   new Poller(

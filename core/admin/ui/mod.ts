@@ -6,6 +6,7 @@
 import { createHash } from "node:crypto";
 import { text } from "../responses.ts";
 import api from "./api.js" with { type: "text" };
+import cacheHistory from "./cache_history.js" with { type: "text" };
 import chart from "./chart.js" with { type: "text" };
 import colors from "./colors.css" with { type: "text" };
 import connectionView from "./connection_view.js" with { type: "text" };
@@ -53,6 +54,7 @@ const files: Readonly<Record<string, readonly [type: string, text: string]>> = {
   "uplot.js": [JS, `/*!\n${uplotLicense.trim()}\n*/\n${uplot}`],
   "main.js": [JS, main],
   "api.js": [JS, api],
+  "cache_history.js": [JS, cacheHistory],
   "chart.js": [JS, chart],
   "connection_view.js": [JS, connectionView],
   "dom.js": [JS, dom],

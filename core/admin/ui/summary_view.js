@@ -2,7 +2,7 @@
 /// <reference lib="dom" />
 /** The key metrics at the top of the page, and the health of the cluster. */
 import { byId, element, setText, syncRows } from "./dom.js";
-import { bytes, count, duration, plural, rate, span, timeOfDay } from "./format.js";
+import { bytes, count, duration, percent, plural, rate, span, timeOfDay } from "./format.js";
 import { machineStates } from "./machines.js";
 import { namer, nodeId } from "./node_id.js";
 import { serves } from "./node_states.js";
@@ -10,7 +10,8 @@ import { isCopy, logProblem } from "./replicas.js";
 import { coverage } from "./ring_geometry.js";
 import { stateChip } from "./state_chip.js";
 
-/** @import { InfoBody, TopologyBody } from "../../reports/admin_bodies.ts" */
+/** @import { CapacityBody, InfoBody, TopologyBody } from "../../reports/admin_bodies.ts" */
+/** @import { CacheHistory } from "./cache_history.js" */
 /** @import { History } from "./history.js" */
 /** @import { StatusBody } from "../../reports/status.ts" */
 
@@ -65,6 +66,17 @@ export function showMeasures(history) {
     "to the datastore and to peers",
   );
   tile("clients", count(now.clients), `${bytes(now.resident_bytes)} of memory`);
+}
+
+/**
+ * @param {CacheHistory} history
+ * @param {CapacityBody} nodes
+ */
+export function showCache(history, nodes) {
+  const { hitPercent, evictionsPerSecond } = history.add(nodes, performance.now());
+  const known = nodes.filter(({ cache }) => cache).length;
+  const scope = known < nodes.length ? `, on ${known} of ${nodes.length} nodes` : "";
+  tile("hits", percent(hitPercent), `${rate(evictionsPerSecond)} evictions per second${scope}`);
 }
 
 /**
