@@ -78,7 +78,7 @@ spec:
             - { name: cluster, containerPort: 18102 }
             - { name: peers, containerPort: 8101 }
             - { name: stats, containerPort: 22222 }
-          # New pods join one after the other, and open this port when it is their turn.
+          # A pod responds only after it has loaded its data file.
           startupProbe:
             httpGet: { path: /healthz, port: stats }
             periodSeconds: 2
