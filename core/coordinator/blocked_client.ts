@@ -49,6 +49,8 @@ export class BlockedClient implements Pick<Replica, "block">, BlockedRequest, Re
   /** True if the former primary has unblocked the request, and there is no new primary yet. */
   #hasNoPrimary = false;
   #hasMoved = false;
+  /** True once a former primary has found no element. Until then, a timeout would be a wrong answer. */
+  #wasTried = false;
   #unblocked: Unblock | undefined;
   #cancelTimeout: (() => void) | undefined;
   #cancelWait: (() => void) | undefined;
@@ -100,6 +102,9 @@ export class BlockedClient implements Pick<Replica, "block">, BlockedRequest, Re
     const { codec, clock } = this.#parts;
     this.#hasMoved = this.#hasNoPrimary = true;
     if (this.#unblocked !== undefined) return this.#answerUnblocked(this.#unblocked);
+    this.#wasTried ||= this.#blocked.hasWaited;
+    // Its timeout then begins again.
+    if (!this.#wasTried) return this.#sendToNewPrimary();
     const timeoutMs = codec.timeoutMsOf(request)!;
     const leftMs = timeoutMs === 0 ? Infinity : this.#since + timeoutMs - clock.now();
     if (leftMs <= 0) return this.#answerUnblocked(Unblock.Timeout);

@@ -211,3 +211,15 @@ for (const store of ["file", "redis"] as const) {
     await assertEverywhere(world, "GET n", String((await stop()).count));
   });
 }
+
+testInRegions("a pop that no primary has tried doesn't time out when its home moves", {}, async (world) => {
+  const [eu, us] = [world.in("eu")[0]!, world.in("us")];
+  await world.mustHome(eu, "prefix q", "eu");
+  await call(eu, "RPUSH q job");
+  const slow = us.find(({ node }) => !node!.logs.status.replicas[0]!.isPrimary)!;
+  const isFar = (host: string) => world.find(host)?.flags.datacenter === "eu";
+  world.network.packets.rules.push(({ from, to }) => from === slow.host && isFar(to) ? 500 : 0);
+  const pop = call(slow, "BLPOP q 0.3");
+  await world.mustHome(us.find((other) => other !== slow)!, "prefix q", "us");
+  assertEquals(await pop, '["q","job"]');
+});
