@@ -4,6 +4,8 @@
  *     clients, moves and faults --> the faults end --> all moves end --> all homes are removed --> checks
  */
 import { outcomeOf } from "../../../conf/tools/torture/ledger.ts";
+import { forgotten } from "../../../core/replication/requests/request_failures.ts";
+import { describeReply } from "../../support/concurrent_client.ts";
 import type { Violation } from "../../support/sim_world.ts";
 import type { Machine } from "../operator/machine.ts";
 import { captureConsole } from "../operator/simulate.ts";
@@ -98,6 +100,10 @@ async function timeWrites(world: HomesWorld, machine: Machine): Promise<number> 
   using client = await world.open(machine);
   const write = (key: string) => world.plan.store === "memcached" ? ["set", key, "0", "0", "1"] : ["SET", key, "1"];
   const writes = Array.from({ length: 8 }, (_, i) => write(`probe${i}`));
-  const replies = await client!.pipeline(writes);
+  let replies = await client!.pipeline(writes);
+  // The new primary has restarted in front of Redis a moment ago, so it can't tell whether they ran before the loss.
+  const isForgotten = replies.some((reply) => describeReply(reply).includes(forgotten.text));
+  if (isForgotten && world.plan.store === "redis") replies = await client!.pipeline(writes);
+  world.trace(`${machine} after the loss: ${replies.map(describeReply).join(", ")}`);
   return writes.every((_, i) => outcomeOf(replies[i]) === "acknowledged") ? world.clock.now() - since : Infinity;
 }

@@ -200,10 +200,17 @@ export class Workload {
     const command = this.#isMemcached ? ["set", `free:${region}`, "0", "0", "1"] : ["INCR", `free:${region}`];
     for (; !this.#isStopped; await world.sleep(2 * PAUSE_MS_MAX)) {
       const [session, since] = [new Session(world, world.pick(world.in(region))), world.clock.now()];
+      // An automatic group changes the ring, which pauses all keys until every datacenter has answered.
+      let wasPaused = false;
+      const cancel = world.clock.every(
+        5,
+        () => wasPaused ||= session.machine.node?.logs.router.hasPausedClients === true,
+      );
       const reply = await session.connect() ? await session.send(command) : undefined;
+      cancel();
       const ms = world.clock.now() - since;
       session.close();
-      if (world.isHealthy(region, since) && (outcomeOf(reply) !== "acknowledged" || ms > limitMs)) {
+      if (world.isHealthy(region, since) && (outcomeOf(reply) !== "acknowledged" || (ms > limitMs && !wasPaused))) {
         world.report("bystander", `${session.machine} in ${region} answered after ${ms} ms: ${describeReply(reply)}`);
       }
     }
