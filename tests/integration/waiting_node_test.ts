@@ -94,6 +94,7 @@ Deno.test("AdminClient uses the best node of a name", { ignore: Deno.build.os !=
   try {
     const client = clientOf("down", "hung", "starting", "unready", "ready");
     assertEquals(await client.getText("/topology"), `ready as nodes.invalid:${port}`);
+    assertEquals(await client.answeringHost(), hostOf("ready"));
     await servers.pop()!.shutdown();
     await assertRejects(() => client.getText("/topology"), AdminError, "connection refused");
     assertEquals(await client.getText("/topology"), `unready as nodes.invalid:${port}`);

@@ -109,6 +109,11 @@ export class AdminClient {
     }
   }
 
+  /** The host that has answered the last request: the name, or one of its addresses if it has several. */
+  async answeringHost(): Promise<string> {
+    return await this.#chosen.host ?? this.address.host;
+  }
+
   /** The address of the first node that is ready, or else of one that runs, or else of one that is starting. */
   async #choose(): Promise<string> {
     const { timeoutMs, lookUp = (name: string) => new DenoTransport().lookUp(name) } = this.#options;

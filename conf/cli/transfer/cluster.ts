@@ -53,7 +53,8 @@ const isOwnMachine = (host: string) => isWildcard(host) || isLocal({ kind: "tcp"
 
 async function findAddresses(admin: AdminClient, nodes: readonly LocalNode[], usesTls: boolean) {
   const map = await admin.getObject("/REST/v1/admin/cluster_describe", tokenMapBody);
-  const queried = admin.address.host;
+  // A certificate is for the name. Otherwise avoid it, because another of its addresses may hang.
+  const queried = usesTls ? admin.address.host : await admin.answeringHost();
   return nodes.filter(({ self, state }) => self || state === "NORMAL").flatMap(({ self, datacenter, rack, tokens }) => {
     const entry = map.find((entry) => entry.dc === datacenter && entry.rack === rack && tokens.includes(entry.token));
     const port = Number((usesTls ? entry?.secure_port : entry?.port) ?? 0);
