@@ -133,6 +133,29 @@ Deno.test("Links closes connections and refuses new ones", async () => {
   next.close();
 });
 
+Deno.test("Links delays each byte from when it was sent, and keeps the order when the delay ends", async () => {
+  await using nodes = new TwoNodes();
+  const client = await nodes.connect();
+  await client.send(1);
+  assertEquals(await client.read(), 1);
+  const endDelay = nodes.links.add({ from: [0], to: [1], effect: 1_000 });
+  const pause = () => new Promise((resolve) => setTimeout(resolve, 50));
+  await client.send(2);
+  await pause();
+  await client.send(3);
+  await pause();
+  assertEquals(await client.read(), 2);
+  const start = performance.now();
+  assertEquals(await client.read(), 3);
+  assertEquals(performance.now() - start < 900, true);
+  await client.send(4);
+  await pause();
+  endDelay();
+  await client.send(5);
+  assertEquals([await client.read(), await client.read()], [4, 5]);
+  client.close();
+});
+
 Deno.test("Links delays bytes, and refuses connections to a node that doesn't run", async () => {
   await using nodes = new TwoNodes();
   const client = await nodes.connect();

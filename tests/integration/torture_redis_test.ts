@@ -21,5 +21,5 @@ Deno.test("dynomite torture names a server program that it can't start", async (
 
 Deno.test("dynomite torture refuses --redis-server with two datacenters", async () => {
   const { stderr } = await runProgram(["torture", "--redis-server=redis-server", "--layout=datacenters"], ".");
-  assertStringIncludes(stderr, "option --redis-server: needs --layout join or production, got datacenters");
+  assertStringIncludes(stderr, "option --redis-server: needs a layout with --host, got datacenters");
 });

@@ -10,10 +10,17 @@ import { formatSeconds } from "./format_time.ts";
 import { canJoin, joinLayout } from "./join_layout.ts";
 import { WORKERS_MAX } from "./ports.ts";
 import { productionLayout } from "./production_layout.ts";
+import { homesLayout, stretchedLayout } from "./region_layouts.ts";
 import { describeResults, describeVerdict, hasPassed } from "./report.ts";
 import { startCommand, Torture } from "./torture.ts";
 
-const layouts = { join: joinLayout, production: productionLayout, datacenters: datacentersLayout };
+const layouts = {
+  join: joinLayout,
+  production: productionLayout,
+  datacenters: datacentersLayout,
+  homes: homesLayout,
+  stretched: stretchedLayout,
+};
 type LayoutName = keyof typeof layouts;
 
 export interface TortureFlags {
@@ -70,7 +77,8 @@ const flags: readonly FlagRow[] = [
     argument: { shown: "NAME", type: oneOf(Object.keys(layouts)) },
     doc: "join: a standard cluster. production: the same with host names, TLS for " +
       "clients and a restricted user. datacenters: two datacenters of three racks, from " +
-      "configuration files (default: join, if the runtime supports --host)",
+      "configuration files. homes: three datacenters, whose clients share keys with a home. stretched: three racks in " +
+      "different regions (default: join, if the runtime supports --host)",
   },
   {
     long: "nodes-per-rack",
@@ -146,15 +154,16 @@ export const torture: LocalCommand<TortureFlags> = {
     const { seconds = minutes * 60 } = given;
     const layoutName = await chooseLayout(given.layout);
     if (redisServer !== undefined && layoutName === "datacenters") {
-      throw new FlagError(`option --redis-server: needs --layout join or production, got ${layoutName}`);
+      throw new FlagError(`option --redis-server: needs a layout with --host, got ${layoutName}`);
     }
     if (workers > 1 && (layoutName === "datacenters" || redisServer !== undefined)) {
-      throw new FlagError("option --workers: needs --layout join or production, without --redis-server");
+      throw new FlagError("option --workers: needs a layout with --host, without --redis-server");
     }
     const memcached = given.memcached || memcachedServer !== undefined ? { server: memcachedServer } : undefined;
     if (memcached !== undefined) {
       const conflict = Object.entries({
-        [`--layout ${layoutName}`]: layoutName !== "join",
+        [`--layout ${layoutName}`]: layoutName !== "join" &&
+          (memcachedServer !== undefined || layoutName === "production" || layoutName === "datacenters"),
         "--redis-server": redisServer !== undefined,
         "--backup, because Memcached has no continuous backup": backup,
         "--workers": workers > 1 && memcachedServer !== undefined,

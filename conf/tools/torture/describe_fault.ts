@@ -8,7 +8,11 @@ import { sicknesses } from "./sickness.ts";
 export function describeFault(fault: Fault, all: readonly NodeName[], durationMs: number): string {
   const names = all.map(({ name }) => name);
   if (isMemberChange(fault)) return describeChange(fault, names);
-  const groupOf = (nodes: readonly number[]) => all[nodes[0]!]![nodes.length === 1 ? "name" : "datacenter"];
+  if (fault.kind === "move") return `moving the home of ${fault.prefix} to ${fault.datacenter}`;
+  const groupOf = (nodes: readonly number[]) =>
+    nodes.length === 1
+      ? names[nodes[0]!]!
+      : [...new Set(nodes.map((node) => all[node]!.rack ?? all[node]!.datacenter))].join(" and ");
   const time = formatSeconds(durationMs);
   if (fault.kind === "kill") {
     const [who, it, its] = fault.nodes.length === 1

@@ -24,6 +24,8 @@ export interface Dialect {
   readonly historyKinds: readonly HistoryKind[];
   /** The kinds of histories, for the report. */
   readonly historyNames: string;
+  /** The prefixes of the keys that need a home if the clients of several datacenters share them. */
+  readonly exactPrefixes: readonly string[];
   createKeys(sharesParts: boolean): Keys;
   get(key: string): readonly string[];
   set(key: string, value: string): readonly string[];
@@ -35,6 +37,8 @@ const redis: Dialect = {
   wire: undefined,
   historyKinds: redisKinds,
   historyNames: "registers, locks and transactions",
+  // The last two are those of the random pipelines.
+  exactPrefixes: ["register:", "lock:", "tx:", "jobs:", "tickets:", "session", "{session"],
   createKeys: (sharesParts) => new Workload(sharesParts),
   get: (key) => ["GET", key],
   set: (key, value) => ["SET", key, value],
@@ -46,6 +50,7 @@ export function dialectOf({ memcached }: Pick<Layout, "memcached">): Dialect {
     wire: memcachedWire,
     historyKinds: memcachedKinds(memcached.server === undefined),
     historyNames: "registers, locks and counters",
+    exactPrefixes: ["register:", "lock:", "counter:", "tickets:", "visits:", "feed:"],
     createKeys: () => new MemcachedWorkload(),
     get: (key) => ["get", key],
     set: (key, value) => ["set", key, "0", "0", value],

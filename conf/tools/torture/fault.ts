@@ -12,8 +12,17 @@ export type MemberChange =
   /** A new node starts with `--spare` and `--replace-after`, and a member is killed, or frozen until it was replaced. */
   | { readonly kind: "spare"; readonly nodes: readonly [leaving: number, joining: number]; readonly wakesUp?: boolean };
 
+/** A planned move with `dynomite home`. It overlaps all other faults, even exclusive ones. */
+export interface HomeMove {
+  readonly kind: "move";
+  readonly nodes: readonly [];
+  readonly prefix: string;
+  readonly datacenter: string;
+}
+
 export type Fault =
   | MemberChange
+  | HomeMove
   /** Ends the processes with SIGKILL, and starts them again at the end of the fault. */
   | { readonly kind: "kill"; readonly nodes: readonly number[]; readonly deletesData: boolean }
   /**

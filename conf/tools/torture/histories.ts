@@ -6,7 +6,8 @@
  *
  *     current --- enough operations, or unknown outcomes ---> retired --- a last read ---> checked and forgotten
  *
- * Each datacenter has its own primary, so only the clients of one datacenter use the keys of a history.
+ * Each datacenter has its own primary, so only the clients of one datacenter use the keys of a history. If the keys
+ * have a home, all clients count as those of one datacenter.
  */
 import { assert } from "../../../core/lib/assert.ts";
 import type { Random } from "../../../core/system/random.ts";

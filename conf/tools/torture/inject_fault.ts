@@ -1,4 +1,5 @@
 /** Carries out the faults of a schedule. */
+import { assert } from "../../../core/lib/assert.ts";
 import { sleep } from "../../../core/system/clock.ts";
 import { bytes } from "../../cli/shared/format.ts";
 import { changeMembers } from "./change_members.ts";
@@ -28,6 +29,7 @@ export interface FaultContext {
  */
 export async function injectFault(fault: Fault, context: FaultContext): Promise<void> {
   const { cluster, hold, report } = context;
+  assert(fault.kind !== "move", "moves run beside the faults");
   if (isMemberChange(fault)) return await changeMembers(cluster, fault, report);
   const nodes = victimsOf(fault).map((index) => cluster.nodes[index]!);
   switch (fault.kind) {

@@ -21,6 +21,8 @@ export interface NodeName {
   /** `node2`, or `dc1 rack2`. */
   readonly name: string;
   readonly datacenter: string;
+  /** Only if the racks are regions. */
+  readonly rack?: string;
 }
 
 /** The ports and files of one node. */
@@ -44,8 +46,10 @@ export interface Layout extends Pick<LayoutOptions, "redisServer" | "memcached" 
   readonly nodes: readonly NodeName[];
   /** The first members. The nodes of a group start together, when those before them are ready. */
   readonly startOrder: readonly (readonly number[])[];
-  /** The delays between datacenters, which last for the whole run. */
+  /** The delays between regions, which last for the whole run. */
   readonly distances?: readonly LinkRule[];
+  /** The prefixes that have a home. The clients of all datacenters then share the keys that must be exact. */
+  readonly homes?: readonly string[];
   /** The number of replicas of each key, in all datacenters together. */
   readonly copies: number;
   /**

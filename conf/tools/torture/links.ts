@@ -23,6 +23,8 @@ export interface LinkRule {
 }
 
 const BUFFER_BYTES = 32 * 1024;
+/** The limit for the delayed reads of one direction of a connection, like TCP's window. */
+const DELAYED_READS_MAX = 256;
 /** The connection limit for each pair of nodes. */
 const CONNECTIONS_MAX = 64;
 const RETRY_MS = 10;
@@ -157,28 +159,39 @@ export class Links {
       sockets.push(far);
       if (this.#isRefused(connection) || this.#isClosed) return;
       for (const socket of sockets) socket.setNoDelay(true);
-      await Promise.all([
-        this.#copy(near, far, () => this.#deliver(connection, from, to)),
-        this.#copy(far, near, () => this.#deliver(connection, to, from)),
-      ]);
+      await Promise.all([this.#copy(near, far, connection, from, to), this.#copy(far, near, connection, to, from)]);
     } catch {
       // One side has closed the connection, or doesn't listen: the other one sees that, too.
     }
   }
   /** Copies until the sender has sent everything. Throws if the receiver has closed the connection. */
-  async #copy(source: Deno.TcpConn, target: Deno.TcpConn, deliver: () => Promise<void>): Promise<void> {
+  async #copy(source: Deno.TcpConn, target: Deno.TcpConn, connection: Connection, from: number, to: number) {
     const buffer = new Uint8Array(BUFFER_BYTES);
-    while (true) {
-      const count = await source.read(buffer);
-      await deliver();
-      if (count === null) break;
-      for (let sent = 0; sent < count;) sent += await target.write(buffer.subarray(sent, count));
+    // Reading continues during a delay. Otherwise later bytes would also wait for the delay of earlier ones.
+    const delayed: Promise<void>[] = [];
+    for (let count: number | null = 0; count !== null;) {
+      count = await source.read(buffer).catch(async (error) => {
+        await delayed.at(-1);
+        throw error;
+      });
+      const bytes = count === null ? undefined : buffer.slice(0, count);
+      const [dueAt, previous] = [performance.now() + this.#delayMs(from, to), delayed.at(-1)];
+      const written = (async () => {
+        await previous;
+        await this.#deliver(connection, from, to, dueAt - performance.now());
+        if (bytes === undefined) return await target.closeWrite();
+        for (let sent = 0; sent < bytes.length;) sent += await target.write(bytes.subarray(sent));
+      })();
+      // Ends the next read.
+      written.catch(() => close(connection));
+      delayed.push(written);
+      if (dueAt <= performance.now()) await Promise.all(delayed.splice(0));
+      else if (delayed.length > DELAYED_READS_MAX) await delayed.shift();
     }
-    await target.closeWrite();
+    await delayed.at(-1);
   }
   /** Returns when bytes from one node may arrive at the other. */
-  async #deliver(connection: Connection, from: number, to: number): Promise<void> {
-    const delayMs = this.#delayMs(from, to);
+  async #deliver(connection: Connection, from: number, to: number, delayMs = this.#delayMs(from, to)): Promise<void> {
     if (delayMs > 0) await sleep(delayMs);
     while (this.#has("cut", from, to) || this.#isBlocked(connection)) await this.#change.promise;
   }

@@ -192,6 +192,7 @@ function describeFaults(faults: readonly Fault[]): string {
     `${amount(of("blackout"), "restart")} of all nodes`,
     amount(2 * of("ring") + faults.filter(isMemberChange).length, "ring change"),
     amount(of("sick"), "unhealthy node"),
+    ...of("move") > 0 ? [`${amount(of("move"), "move")} of a home`] : [],
   ].join(", ");
 }
 

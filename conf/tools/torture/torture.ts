@@ -19,13 +19,14 @@ import { describeFault, labelFault } from "./describe_fault.ts";
 import { formatTime } from "./format_time.ts";
 import { Histories } from "./histories.ts";
 import { type Outcome, outcomeOf } from "./ledger.ts";
+import { moveHome, setHomes } from "./move_home.ts";
 import { canFreeze } from "../../cli/process/node_process.ts";
 import { findPrimary, Observer } from "./observer.ts";
 import { Pipelines } from "./pipelines.ts";
 import type { ObservedFault, Results } from "./report.ts";
 import { ErrorReply } from "../../../protocols/redis/client/resp.ts";
 import type { Reply } from "./client.ts";
-import { changesRing, destroysData, type Fault, isExclusive, keepingData, victimsOf } from "./fault.ts";
+import { changesRing, destroysData, type Fault, type HomeMove, isExclusive, keepingData, victimsOf } from "./fault.ts";
 import { injectFault } from "./inject_fault.ts";
 import type { Layout } from "./layout.ts";
 import type { Schedule, ScheduledFault } from "./schedule.ts";
@@ -77,6 +78,9 @@ const AGENT_MS = 6_000;
 /** With a backup, the share of the first datacenter's requests that are transfers. */
 const TRANSFER_SHARE = 1 / 5;
 
+/** After a fault between datacenters, their nodes may take this long to reconnect. */
+const RECONNECT_MS = 10_000;
+
 /** What users type to run a command of this program. */
 export const startCommand = Deno.build.standalone ? "dynomite" : "npx -y deno task start";
 
@@ -100,6 +104,8 @@ export class Torture {
   #cluster: Cluster | undefined;
   #backups: Backups | undefined;
   #startedAt = performance.now();
+  /** When the last fault ended. */
+  #lastFaultMs = -Infinity;
   #isWriting = true;
 
   constructor(options: TortureOptions, print: (line: string) => void) {
@@ -122,6 +128,7 @@ export class Torture {
     try {
       if (this.#isStopped) return undefined;
       await cluster.form();
+      await setHomes(cluster, layout.homes ?? []);
       if (this.#options.restores !== undefined) {
         this.#backups = new Backups(cluster, folder, layout.checklist, (text) => this.#fail(text));
         await this.#backups.start();
@@ -220,20 +227,42 @@ export class Torture {
   }
 
   async #runFaults(sequence: readonly ScheduledFault[]): Promise<void> {
+    const random = new SeededRandom(this.#options.seed);
     for (const { startMs, endMs, fault } of sequence) {
       await this.#sleep(Math.max(startMs - this.#now(), RESPITE_MS));
+      if (fault.kind === "move") {
+        await this.#move(fault, random);
+        continue;
+      }
       const earlier = [...this.#active].filter(([other]) => isExclusive(fault) || isExclusive(other));
       const ended = Promise.all(earlier.map(([, ended]) => ended)).then(() => this.#runFault(fault, endMs - startMs));
       this.#active.set(fault, ended);
       await ended;
       this.#active.delete(fault);
+      this.#lastFaultMs = this.#now();
+    }
+  }
+  get #skipsFaults(): boolean {
+    const { faults: given, durationMs } = this.#options;
+    // After a failure, the members may not be those that the schedule expects.
+    return this.#failures.length > 0 || (given === undefined && this.#now() > durationMs + OVERTIME_MS_MAX);
+  }
+  async #move(move: HomeMove, random: SeededRandom): Promise<void> {
+    const cluster = this.#cluster!;
+    if (this.#skipsFaults || this.#isStopped) return;
+    this.#faults.push(move);
+    this.#report(describeFault(move, cluster.nodes, 0));
+    const wasDisturbed = (ms: number) => this.#active.size > 0 || this.#now() - ms < this.#lastFaultMs + RECONNECT_MS;
+    try {
+      await moveHome(move, { cluster, random, wasDisturbed, report: (line) => this.#report(line) });
+    } catch (error) {
+      if (!(error instanceof ClusterError)) throw error;
+      this.#fail(error.message);
     }
   }
   async #runFault(planned: Fault, durationMs: number): Promise<void> {
     const cluster = this.#cluster!;
-    const { faults: given, durationMs: endMs } = this.#options;
-    // After a failure, the members may not be those that the schedule expects.
-    if (this.#failures.length > 0 || (given === undefined && this.#now() > endMs + OVERTIME_MS_MAX)) return;
+    if (this.#skipsFaults) return;
     planned = await this.#chooseVictim(planned);
     const victims = victimsOf(planned).map((index) => cluster.nodes[index]!);
     const hit = isExclusive(planned) ? cluster.datacenters : victims.slice(0, 1).map(({ datacenter }) => datacenter);
@@ -243,7 +272,8 @@ export class Torture {
     if (this.#isStopped) return;
     this.#faults.push(fault);
     this.#report(describeFault(fault, cluster.nodes, durationMs));
-    const isDegraded = victims.length === 1 || fault.kind === "restart";
+    const isOneRack = victims[0]?.rack !== undefined && victims.every(({ rack }) => rack === victims[0]!.rack);
+    const isDegraded = victims.length === 1 || isOneRack || fault.kind === "restart";
     const condition = changesRing(fault) ? "changing" : isDegraded ? "degraded" : "down";
     const recoveries = hit.map((datacenter) =>
       [datacenter, this.#waits.begin(datacenter, condition, this.#now())] as const
@@ -282,7 +312,7 @@ export class Torture {
   async #runClient(index: number, random: SeededRandom): Promise<void> {
     const cluster = this.#cluster!;
     const datacenter = cluster.datacenters[index % cluster.datacenters.length]!;
-    const workload = this.#workload.createClient(datacenter, `${datacenter}.${index + 1}`, random);
+    const workload = this.#workload.createClient(this.#groupOf(datacenter), `${datacenter}.${index + 1}`, random);
     let next = Math.floor(index / cluster.datacenters.length);
     let client: Connection | undefined;
     let connected: ClusterNode | undefined;
@@ -358,7 +388,17 @@ export class Torture {
   }
   #addToHistory(client: Connection, node: ClusterNode, random: SeededRandom, onlyReads: boolean) {
     const send = (command: readonly string[]) => call(client, command, onlyReads ? READER_MS_MAX : REQUEST_MS_MAX);
-    return this.#histories.run({ datacenter: node.datacenter, node: node.name, onlyReads, random, send });
+    return this.#histories.run({
+      datacenter: this.#groupOf(node.datacenter),
+      node: node.name,
+      onlyReads,
+      random,
+      send,
+    });
+  }
+  /** Names the clients that share the keys which must be exact. */
+  #groupOf(datacenter: string): string {
+    return this.#options.layout.homes === undefined ? datacenter : "all";
   }
   async #request(client: Connection, workload: Operations): Promise<Outcome> {
     const { command, isWrite, settle } = workload.next();

@@ -14,6 +14,8 @@
  *     session:C:N    SET, GET         one client                 the last value, and every value read
  *     tickets:DC     INCR             one datacenter             no number is given twice
  *     jobs:DC        RPUSH, LPOP      one datacenter             no job is lost or given twice
+ *
+ * With homes, the clients of all datacenters share the last two.
  */
 import type { Random } from "../../../core/system/random.ts";
 import {

@@ -1,0 +1,26 @@
+/** Clients in three regions share keys while regions fail. */
+import { assertEquals } from "@std/assert";
+import type { Fault } from "../../conf/tools/torture/fault.ts";
+import { homesLayout, stretchedLayout } from "../../conf/tools/torture/region_layouts.ts";
+import { assertSurvives } from "../support/torture.ts";
+
+Deno.test("Torture finds keys with a home linearizable through cuts, failovers, growth and moves", async () => {
+  const [eu, us, ap] = [[0, 1, 2], [3, 4, 5], [6]];
+  const move = (prefix: string, datacenter: string): Fault => ({ kind: "move", nodes: [], prefix, datacenter });
+  const { nodes, copies } = await assertSurvives(
+    homesLayout,
+    [{ kind: "cut", from: eu, to: [...us, ...ap], isOneWay: false }, { kind: "join", nodes: [7] }],
+    [{ kind: "freeze", nodes: [3] }, { kind: "kill", nodes: [0], deletesData: false }],
+    [move("register:", "us"), move("lock:", "ap"), move("tx:", "eu"), move("jobs:", "us"), move("session", "eu")],
+  );
+  assertEquals([nodes, copies], [8, 7]);
+});
+
+Deno.test("Torture finds every write in a stretched cluster after each region has failed", async () => {
+  const { nodes, copies } = await assertSurvives(stretchedLayout, [
+    { kind: "kill", nodes: [0], deletesData: true },
+    { kind: "cut", from: [1], to: [0, 2], isOneWay: false },
+    { kind: "freeze", nodes: [2] },
+  ]);
+  assertEquals([nodes, copies], [3, 3]);
+});
