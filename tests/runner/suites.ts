@@ -96,4 +96,7 @@ export const SLOW: readonly string[] = [
 ];
 
 /** These use ports outside their lane (support/program.ts). Without network namespaces, each runs alone. */
-export const ANY_PORTS: readonly string[] = ["tests/integration/torture_", ...filesIn("frameworks", "failover")];
+export const ANY_PORTS: readonly string[] = [
+  "tests/integration/torture_",
+  ...filesIn("frameworks", "failover bullmq_homes"),
+];
