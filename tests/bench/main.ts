@@ -20,6 +20,7 @@ import { benchManyKeys } from "./many_keys.ts";
 import { benchOrdered } from "./ordered.ts";
 import { busyProcessors } from "./process_usage.ts";
 import { benchRacks } from "./racks.ts";
+import { benchRegions } from "./regions.ts";
 import { benchReplicas } from "./replicas.ts";
 import { benchShapes, shapeGroups } from "./shapes/mod.ts";
 import { benchSingle } from "./single.ts";
@@ -83,6 +84,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   life: benchLife,
   large_values: benchLargeValues,
   datacenters: benchDatacenters,
+  regions: benchRegions,
   faults: benchFaults,
   beyond_memory: benchBeyondMemory,
   hit_rates: benchHitRates,

@@ -55,6 +55,17 @@ testWith([LOOPBACK_ADDRESSES], "bench keep_together prints the jobs per second o
   assertEquals(rows.filter((row) => /^[\d,]+$/.test(row[2] ?? "")).map((row) => row[1]), ["before", "after"]);
 });
 
+if (Deno.build.os !== "windows") {
+  Deno.test("bench regions prints the round trips of each choice, and what a lost region costs", async () => {
+    const { rows } = await bench("regions");
+    const figure = (choice: string, name: string) =>
+      Number(rows.find((row) => row[1] === choice && row[2]!.startsWith(name))![3]);
+    assert(figure("with a home", "write in another region") >= 60);
+    assert(figure("stretched", "write in another region") >= 60);
+    assertEquals(figure("stretched", "acknowledged writes missing"), 0);
+  });
+}
+
 if (Deno.build.os === "linux") {
   testWith(programs, "bench workers prints what it measured, and what it calculates for more cores", async () => {
     const { rows } = await bench("workers", "--commands", "SET");

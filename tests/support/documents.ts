@@ -12,6 +12,7 @@ import conceptsComparison from "../../docs/concepts/comparison.md" with { type: 
 import conceptsGuarantees from "../../docs/concepts/guarantees.md" with { type: "text" };
 import conceptsConsistency from "../../docs/concepts/consistency.md" with { type: "text" };
 import conceptsMap from "../../docs/concepts/map.md" with { type: "text" };
+import conceptsRegions from "../../docs/concepts/regions.md" with { type: "text" };
 import conceptsHomes from "../../docs/concepts/homes.md" with { type: "text" };
 import conceptsDatacenters from "../../docs/concepts/datacenters.md" with { type: "text" };
 import deploymentsExternalDatastores from "../../docs/deployments/external-datastores.md" with { type: "text" };
@@ -89,6 +90,7 @@ export const documents: Readonly<Record<string, string>> = {
   "docs/concepts/consistency.md": conceptsConsistency,
   "docs/concepts/map.md": conceptsMap,
   "docs/concepts/datacenters.md": conceptsDatacenters,
+  "docs/concepts/regions.md": conceptsRegions,
   "docs/concepts/homes.md": conceptsHomes,
   "docs/deployments/external-datastores.md": deploymentsExternalDatastores,
   "docs/concepts/embedded-engine.md": conceptsEmbeddedEngine,

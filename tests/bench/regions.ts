@@ -1,0 +1,197 @@
+/**
+ * The three ways to use several regions (docs/concepts/regions.md), with 60 ms between any two: the latency of single
+ * requests, the wait during a planned move, and what the loss of a region costs.
+ */
+import { assert, assertEquals } from "@std/assert";
+import type { ClusterNode } from "../../conf/tools/torture/cluster.ts";
+import { findPrimary } from "../../conf/tools/torture/observer.ts";
+import { sleep } from "../../core/system/clock.ts";
+import { Regions, THREE_RACKS, TWO_DATACENTERS } from "../support/cluster/regions.ts";
+import { type Args, RespClient } from "../support/resp_client.ts";
+import { until } from "../support/until.ts";
+import { median } from "./estimate.ts";
+import type { BenchFlags } from "./main.ts";
+
+const REQUESTS = 11;
+/** A writer pauses this long after each reply, so it writes up to about 150 times per second. */
+const PAUSE_MS = 5;
+/** The writers run for this long before and after an event. */
+const MARGIN_MS = 500;
+const HOMED = "homed:";
+const MERGED = "merged:";
+
+/** The samples of each row, in the order of their first use. */
+class Table {
+  readonly #rows = new Map<string, number[]>();
+
+  add(choice: string, figure: string, value: number): void {
+    const name = `${choice} | ${figure}`;
+    this.#rows.set(name, [...this.#rows.get(name) ?? [], value]);
+  }
+  toString(): string {
+    const format = (value: number) => value.toFixed(value < 10 && !Number.isInteger(value) ? 1 : 0);
+    const rows = [...this.#rows].map(([name, values]) =>
+      `| ${name} | ${[median(values), Math.min(...values), Math.max(...values)].map(format).join(" | ")} |\n`
+    );
+    return `| choice | figure | median | min | max |\n| --- | --- | --: | --: | --: |\n${rows.join("")}`;
+  }
+}
+
+/** Increments a new counter at one node, with one request at a time, until it is stopped or the node is lost. */
+class Writer {
+  readonly key: string;
+  /** When each successful request was sent and answered. */
+  readonly successes: { readonly sentAt: number; readonly answeredAt: number }[] = [];
+  /** The counter's value in the last reply. */
+  acknowledged = 0;
+  errors = 0;
+  readonly #ended: Promise<void>;
+  #isStopped = false;
+
+  constructor(node: ClusterNode, prefix: string) {
+    this.key = prefix + crypto.randomUUID();
+    this.#ended = this.#run(node);
+  }
+  async #run({ ports }: ClusterNode): Promise<void> {
+    using client = await RespClient.connect(ports.clients);
+    for (; !this.#isStopped; await sleep(PAUSE_MS)) {
+      const sentAt = performance.now();
+      const reply = await client.call("INCR", this.key).catch(() => undefined);
+      if (reply === undefined) return;
+      if (reply.type === "-") this.errors++;
+      else {
+        this.acknowledged = Number(reply.text);
+        this.successes.push({ sentAt, answeredAt: performance.now() });
+      }
+    }
+  }
+  stop(): Promise<void> {
+    this.#isStopped = true;
+    return this.#ended;
+  }
+  get longestMs(): number {
+    return Math.max(...this.successes.map(({ sentAt, answeredAt }) => answeredAt - sentAt));
+  }
+  /** The time from `startMs` until a request that was sent later has succeeded. */
+  async recoveryMs(startMs: number): Promise<number> {
+    const find = () => this.successes.findIndex(({ sentAt }) => sentAt > startMs);
+    await until("a write succeeds", () => find() >= 0);
+    return this.successes[find()]!.answeredAt - startMs;
+  }
+  /** The acknowledged increments that `node` doesn't have. */
+  async missingAt({ ports }: ClusterNode): Promise<number> {
+    using client = await RespClient.connect(ports.clients);
+    const { type, text } = await client.call("GET", this.key);
+    assert(type !== "-", text);
+    return Math.max(0, this.acknowledged - (type === "$" ? Number(text) : 0));
+  }
+}
+
+async function warmUp(writers: readonly Writer[]): Promise<void> {
+  await until("all writers work", () => writers.every(({ successes }) => successes.length > 0));
+  await sleep(MARGIN_MS);
+}
+
+async function addLatencies(table: Table, choice: string, where: string, node: ClusterNode, prefix: string) {
+  using client = await RespClient.connect(node.ports.clients);
+  const key = `${prefix}latency`;
+  const commands: Record<string, Args> = { write: ["SET", key, "value"], read: ["GET", key] };
+  for (const [name, command] of Object.entries(commands)) {
+    const times: number[] = [];
+    while (times.length < REQUESTS) {
+      const start = performance.now();
+      assertEquals((await client.call(...command)).text, name === "write" ? "OK" : "value");
+      times.push(performance.now() - start);
+    }
+    table.add(choice, `${name} ${where}, ms`, median(times));
+  }
+}
+
+/**
+ * Freezes the nodes, and drops everything that is in flight from them. Returns the time of that, and a function that
+ * restarts them.
+ */
+function lose({ cluster }: Regions, nodes: readonly ClusterNode[]) {
+  const from = nodes.map(({ index }) => index);
+  const to = cluster.nodes.map(({ index }) => index).filter((index) => !from.includes(index));
+  // A lost region closes no connection.
+  const cuts = [{ from, to }, { from: to, to: from }].map((sides) => cluster.links.add({ ...sides, effect: "cut" }));
+  for (const { process } of nodes) process.freeze();
+  const lostAt = performance.now();
+  const restore = async () => {
+    await cluster.kill(nodes);
+    cluster.links.add({ from, to, effect: "refuse" })();
+    for (const end of cuts) end();
+    await cluster.start(nodes);
+    await cluster.awaitReplicas();
+  };
+  return { lostAt, restore };
+}
+
+async function measureDatacenters(table: Table, rounds: number, stop: AbortSignal): Promise<void> {
+  await using regions = await Regions.start("datacenter", TWO_DATACENTERS);
+  const [eu, us] = [regions.nodesIn("eu")[0]!, regions.nodesIn("us")[0]!];
+  await regions.setHome(HOMED, "us");
+  for (let round = 0; round < rounds && !stop.aborted; round++) {
+    const writers = [HOMED, MERGED].map((prefix) => [eu, us].map((node) => new Writer(node, prefix)));
+    await warmUp(writers.flat());
+    await regions.setHome(HOMED, "eu");
+    await sleep(MARGIN_MS);
+    await Promise.all(writers.flat().map((writer) => writer.stop()));
+    assertEquals(writers.flat().map(({ errors }) => errors), [0, 0, 0, 0], "no request fails during a move");
+    for (const [i, keys] of ["its keys", "other keys"].entries()) {
+      const longestMs = Math.max(...writers[i]!.map(({ longestMs }) => longestMs));
+      table.add("with a home", `slowest write to ${keys} during a move, ms`, longestMs);
+    }
+
+    await addLatencies(table, "merged", "in any region", us, MERGED);
+    await addLatencies(table, "with a home", "at the home", eu, HOMED);
+    await addLatencies(table, "with a home", "in another region", us, HOMED);
+
+    const choices = Object.entries({ "merged": MERGED, "with a home": HOMED })
+      .map(([name, prefix]) => ({ name, lost: new Writer(eu, prefix), surviving: new Writer(us, prefix) }));
+    await warmUp(choices.flatMap(({ lost, surviving }) => [lost, surviving]));
+    const { lostAt, restore } = lose(regions, regions.nodesIn("eu"));
+    await regions.setHome(HOMED, "us", "--force");
+    for (const { name, lost, surviving } of choices) {
+      table.add(name, "from the loss of a region until writes work, ms", await surviving.recoveryMs(lostAt));
+      table.add(name, "acknowledged writes missing", await lost.missingAt(us));
+      const { length, 0: first } = lost.successes;
+      table.add(name, "writes per second before the loss", 1000 * length / (lostAt - first!.sentAt));
+      await surviving.stop();
+    }
+    await restore();
+    await Promise.all(choices.map(({ lost }) => lost.stop()));
+    // This also ends the forced rule, whose next move would take more steps.
+    await until("eu is back", () => regions.setHome(HOMED, "us").then(() => true, () => false));
+  }
+}
+
+async function measureStretched(table: Table, rounds: number, stop: AbortSignal): Promise<void> {
+  await using regions = await Regions.start("rack", THREE_RACKS);
+  const { nodes } = regions.cluster;
+  for (let round = 0; round < rounds && !stop.aborted; round++) {
+    const primary = (await findPrimary(nodes))!;
+    const other = nodes.find((node) => node !== primary)!;
+    await addLatencies(table, "stretched", "in the primary's region", primary, "");
+    await addLatencies(table, "stretched", "in another region", other, "");
+    const [lost, surviving] = [new Writer(primary, ""), new Writer(other, "")];
+    await warmUp([lost, surviving]);
+    assertEquals(await findPrimary(nodes), primary, "the primary hasn't changed");
+    const { lostAt, restore } = lose(regions, [primary]);
+    table.add("stretched", "from the loss of a region until writes work, ms", await surviving.recoveryMs(lostAt));
+    table.add("stretched", "acknowledged writes missing", await lost.missingAt(other));
+    await surviving.stop();
+    await restore();
+    await lost.stop();
+  }
+}
+
+export async function benchRegions({ rounds, contenders }: BenchFlags, stop: AbortSignal): Promise<string> {
+  const table = new Table();
+  for (const [name, measure] of Object.entries({ datacenters: measureDatacenters, stretched: measureStretched })) {
+    const isChosen = contenders.length === 0 || contenders.some((part) => name.includes(part));
+    if (isChosen && !stop.aborted) await measure(table, rounds, stop);
+  }
+  return table.toString();
+}
