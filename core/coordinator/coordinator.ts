@@ -653,7 +653,6 @@ export class Coordinator implements RequestSink {
     return true;
   }
 
-  /** Sends each group of keys to its own replicas. */
   /** Sends a part to each shard in each datacenter. `routes` has an element for each key. */
   #splitByHome(request: Request, client: Client, routes: readonly (Route | Failure)[]): void {
     const failure = routes.find((route) => route instanceof Failure);
@@ -678,6 +677,7 @@ export class Coordinator implements RequestSink {
     }
     this.#split(request, client, cluster, plan, senders);
   }
+  /** Sends each group of keys to its own replicas. */
   #split(request: Request, client: Client, cluster: ClusterView, plan: Plan, senders?: readonly Coordinator[]): void {
     const { replies, session, stats } = client;
     const { protocol } = this.#parts;

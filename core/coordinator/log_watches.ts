@@ -9,6 +9,7 @@ import { CommandKind, type EntryId, type KeyName } from "../effects/effect.ts";
 import { decodeLatin1 } from "../lib/bytes.ts";
 import type { DedicatedLink, Replica } from "../contracts/replica.ts";
 import { commandOf } from "../replication/messages/batched_request.ts";
+import { isAfter } from "../replication/messages/dependencies.ts";
 import { LogReply } from "../replication/requests/pending_request.ts";
 import { Failure, Reply, type ReplySink } from "../pipeline/reply.ts";
 import { KeyList, type Request } from "../pipeline/request.ts";
@@ -98,7 +99,7 @@ export class LogWatches implements DedicatedLink {
       const deadline = expiresAt === Infinity ? undefined : expiresAt;
       const keys = groups.flatMap(({ keys }) => keys);
       // Replies can arrive out of order. Without `byLog`, all keys count as watched from the earliest position.
-      const since = groups.map(({ since }) => since).reduce((a, b) => isEarlier(b, a) ? b : a);
+      const since = groups.map(({ since }) => since).reduce((a, b) => isAfter(a, b) ? b : a);
       const byLog = groups.length > 1 && router.carriesWatches && groups.map((group) => ({ ...group, log: range }));
       const awaited = missing.length === keys.length || router.namesMissingWatches ? missing : [];
       watches.set(range, { watched: { keys, since, changedReply, ...byLog && { byLog } }, awaited, deadline });
@@ -138,10 +139,6 @@ export class LogWatches implements DedicatedLink {
       runSpanning(this.#parts, request.copy(), this.#level, begun).then((outcome) => pass(outcome, sink, target));
     }
   }
-}
-
-function isEarlier(a: EntryId, b: EntryId): boolean {
-  return a.epoch === b.epoch ? a.position < b.position : a.epoch < b.epoch;
 }
 
 export function keysOf(request: Request, find: (keys: KeyList) => void): KeyName[] {

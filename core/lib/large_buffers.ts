@@ -47,14 +47,23 @@ const shared = new WeakMap<Uint8Array, { count: number }>();
 
 /** Returns a mapped buffer of at least `size` bytes with arbitrary content, if the stock has one. */
 export function takeLarge(size: number, mayBeReserved = true): Memory | undefined {
-  return take(size, mayBeReserved);
+  for (let i = stock.length - 1; i >= 0; i--) {
+    const memory = stock[i]!.memory.deref();
+    const fits = memory !== undefined && memory.length >= size && memory.length <= size * (1 + WASTE_SHARE) &&
+      (mayBeReserved || !stock[i]!.isReserved) && !shared.get(memory)?.count;
+    if (fits || memory === undefined) stock.splice(i, 1);
+    if (!fits) continue;
+    shared.delete(memory);
+    return memory;
+  }
+  return undefined;
 }
 /**
  * Returns a buffer of at least `size` bytes with arbitrary content. One that is filled in steps can be mapped meanwhile,
  * so it isn't taken from a reservation.
  */
 export function allocateLarge(size: number, isFilledInSteps = false): Memory {
-  return take(size, !isFilledInSteps) ?? create(size);
+  return takeLarge(size, !isFilledInSteps) ?? create(size);
 }
 /** Lets others borrow from a buffer. Until it is recycled, its owner mustn't change what it has passed to them. */
 export function shareLarge(memory: Memory): void {
@@ -82,18 +91,6 @@ export function recycleLarge(memory: Memory): void {
   add(memory, false);
 }
 
-function take(size: number, mayBeReserved: boolean): Memory | undefined {
-  for (let i = stock.length - 1; i >= 0; i--) {
-    const memory = stock[i]!.memory.deref();
-    const fits = memory !== undefined && memory.length >= size && memory.length <= size * (1 + WASTE_SHARE) &&
-      (mayBeReserved || !stock[i]!.isReserved) && !shared.get(memory)?.count;
-    if (fits || memory === undefined) stock.splice(i, 1);
-    if (!fits) continue;
-    shared.delete(memory);
-    return memory;
-  }
-  return undefined;
-}
 function create(size: number): Memory {
   return new Uint8Array(Math.ceil(size * (1 + SPARE_SHARE)));
 }
@@ -121,7 +118,7 @@ export class Reservation {
     this.size = size;
     this.#count = count;
     // The copies have a few more bytes than the value.
-    for (let buffer; this.#buffers.length < count && (buffer = take(size + PAGE_BYTES, false));) {
+    for (let buffer; this.#buffers.length < count && (buffer = takeLarge(size + PAGE_BYTES, false));) {
       this.#buffers.push(buffer);
     }
   }

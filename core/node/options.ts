@@ -177,7 +177,7 @@ export interface NodeParts {
   readonly worker?: WorkerRole | undefined;
   /** Only a node with `host` has one. */
   readonly watchdog?: Watchdog | undefined;
-  /** Undefined: the ring changes only through `changeTopology`. */
+  /** Undefined: the node doesn't gossip. */
   readonly gossip?: GossipPort | undefined;
   /** Called when the cluster map has been read, and after each change. */
   onMapChange?(): void;

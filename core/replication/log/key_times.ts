@@ -17,6 +17,7 @@ import { EffectList } from "../../effects/effect_list.ts";
 import { addEffects, addOperations, epochOf, positionOf, timestampOf } from "../../effects/entry_codec.ts";
 import { entryId } from "../../effects/log_codec.ts";
 import type { Flush, TimesHead } from "../messages/times_parts.ts";
+import { isNewer } from "./key_changes.ts";
 import { NameTable, NO_RECORD, type TableMemory } from "./name_table.ts";
 
 /** Identifies an entry, and orders it among those of all datacenters. */
@@ -25,22 +26,18 @@ export interface Stamp extends EntryId {
 }
 export const NO_STAMP: Stamp = { timestamp: 0, epoch: 0, position: 0 };
 
-export function isLater(a: Omit<Stamp, "position">, b: Stamp): boolean {
-  return a.timestamp > b.timestamp || (a.timestamp === b.timestamp && a.epoch > b.epoch);
-}
-
 /** The newest of `flushes` that has emptied the database of the key `database:key`, or `NO_STAMP`. */
 export function flushOf(flushes: readonly Flush[], name: string): Stamp {
   let last = NO_STAMP;
   for (const flush of flushes) {
-    if ((flush.database === undefined || flush.database === parseInt(name)) && isLater(flush, last)) last = flush;
+    if ((flush.database === undefined || flush.database === parseInt(name)) && isNewer(flush, last)) last = flush;
   }
   return last;
 }
 /** Returns the last flush of each database. */
 export function withFlush(flushes: readonly Flush[], added: Flush): readonly Flush[] {
   const old = flushes.find(({ database }) => database === added.database);
-  return old !== undefined && !isLater(added, old) ? flushes : [...flushes.filter((other) => other !== old), added];
+  return old !== undefined && !isNewer(added, old) ? flushes : [...flushes.filter((other) => other !== old), added];
 }
 
 /** Positions are those of this log, and 0 stands for none. */
@@ -211,7 +208,7 @@ export class KeyTimes implements TimesHead {
   }
   #addChange(record: number, stamp: Stamp, isOverwrite: boolean): void {
     this.#raise(record, Field.changedAt, stamp.timestamp);
-    if (!isOverwrite || !isLater(stamp, this.#overwriteOf(record))) return;
+    if (!isOverwrite || !isNewer(stamp, this.#overwriteOf(record))) return;
     this.#table.set(record, Field.timestamp, stamp.timestamp);
     this.#table.set(record, Field.epoch, stamp.epoch);
     this.#table.set(record, Field.position, stamp.position);
@@ -230,7 +227,7 @@ export class KeyTimes implements TimesHead {
   overwriteOf(name: string): Stamp {
     const record = this.#table.findName(name);
     const [own, flush] = [record === NO_RECORD ? NO_STAMP : this.#overwriteOf(record), flushOf(this.flushes, name)];
-    return isLater(flush, own) ? flush : own;
+    return isNewer(flush, own) ? flush : own;
   }
   /** Yields once for each key: its name if it passes `test`, and otherwise undefined. The table may grow meanwhile. */
   *walk(test: (record: KeyRecord) => boolean): Generator<string | undefined, void> {

@@ -72,7 +72,7 @@ export interface DataOptions {
     readonly isSuccessor: boolean;
     /** True if the node was removed, and has just been admitted again to a cluster that has another datacenter. */
     readonly isReadmitted?: boolean | undefined;
-    /** The nodes that found the cluster together, while it may still be forming (../formation.ts). */
+    /** The nodes that found the cluster together, while it may still be forming (control/formation.ts). */
     readonly founders?: readonly string[] | undefined;
     /** Validates the stored map, if there is one. Returns why the data must not be used, or undefined. */
     check(stored: ClusterMap | undefined): string | undefined;

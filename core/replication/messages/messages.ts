@@ -214,9 +214,6 @@ export interface Gap {
 }
 
 /**
- * Messages about one shard. Statuses, requests and replies involve all nodes; the other messages only replicas.
- */
-/**
  * The overwrite or deletion on which a value is based (replica/datacenters/resync_times.ts). All 0 if none is known.
  */
 export interface ValueTime extends EntryId {
@@ -227,6 +224,7 @@ export interface ValueTime extends EntryId {
   readonly changedAt: number;
 }
 
+/** Messages about one shard. Statuses, requests and replies involve all nodes; the other messages only replicas. */
 export type Message =
   /** A replica's status. Sent to the other nodes of its datacenter when it changes, and on each new connection. */
   | {
@@ -357,7 +355,7 @@ export type Message =
   | { readonly type: "lease"; readonly epoch: number; readonly number: number; readonly ms: number }
   /** The follower's promise, which may be shorter. */
   | { readonly type: "leased"; readonly epoch: number; readonly number: number; readonly ms: number }
-  // ---- Eviction (memory/)
+  // ---- Eviction (replica/eviction/)
   /** From a replica that exceeds its memory limit: the entries that follow `after` should evict `bytes` of keys. */
   | {
     readonly type: "evict";

@@ -12,7 +12,7 @@
  *     datastore_link.ts     the datastore, which may answer later
  *     guarded_link.ts       what follows an exception while the data is ahead of the log
  *     disk_room.ts          which writes the disks of a majority have room for
- *     memory/               evicts keys, or refuses writes, for the replica with the least memory
+ *     eviction/             evicts keys, or refuses writes, for the replica with the least memory
  *     log/stored_log.ts     the log, and the persistent election state
  *     log/merge.ts          merges divergent entries into the primary's log
  *     datacenters/          the primary pulls the entries of other datacenters, and sends them its own

@@ -34,7 +34,8 @@ import type { Entry } from "../../../effects/log_entry.ts";
 import { Applying, Copying } from "../base/datastore_link.ts";
 import type { SharedReplica } from "../base/shared.ts";
 import type { Primary } from "../primary/primary.ts";
-import { flushOf, isLater, KeyTimes, type Stamp, withStamp } from "../../log/key_times.ts";
+import { isNewer } from "../../log/key_changes.ts";
+import { flushOf, KeyTimes, type Stamp, withStamp } from "../../log/key_times.ts";
 import type { Flush } from "../../messages/times_parts.ts";
 import { NameTable, NO_RECORD } from "../../log/name_table.ts";
 import { LateFlushes } from "./late_flushes.ts";
@@ -324,7 +325,7 @@ export class CopiedKeys {
     if ((adopted.isEmpty && times.isEmpty && begun.length === 0) || entry.operations.some(changesAllKeys)) return entry;
     const stamp = { ...entry.id, timestamp: entry.timestamp };
     const isOverwritten = (name: string) =>
-      [adopted.overwriteOf(name), times.overwriteOf(name), flushOf(begun, name)].some((other) => isLater(other, stamp));
+      [adopted.overwriteOf(name), times.overwriteOf(name), flushOf(begun, name)].some((other) => isNewer(other, stamp));
     const isVoid = (effect: Effect) => effect.keys.length > 0 && namesOf(effect).every(isOverwritten);
     if (!entry.operations.some(isVoid)) return entry;
     return { ...entry, operations: entry.operations.filter((effect) => !isVoid(effect)) };

@@ -15,7 +15,8 @@ import type { Effect, KeyName } from "../../../effects/effect.ts";
 import { EffectList } from "../../../effects/effect_list.ts";
 import type { Entry } from "../../../effects/log_entry.ts";
 import { isClientKey, nameOf } from "../../log/entry_log.ts";
-import { flushOf, isLater, withFlush, withStamp } from "../../log/key_times.ts";
+import { isNewer } from "../../log/key_changes.ts";
+import { flushOf, withFlush, withStamp } from "../../log/key_times.ts";
 import type { Flush } from "../../messages/times_parts.ts";
 import { databasesOf, empties, isFlush } from "../../log/merge.ts";
 import { VersionVector } from "../../log/version_vector.ts";
@@ -51,7 +52,7 @@ export class LateFlushes {
     return node.keys.deletionOf === undefined ? [] : flushes.filter((flush) => !log.has(flush) && !this.#isDone(flush));
   }
   #isDone(flush: Flush): boolean {
-    return this.#done.some((done) => done.database === flush.database && !isLater(flush, done));
+    return this.#done.some((done) => done.database === flush.database && !isNewer(flush, done));
   }
   /** The flushes in received entries that are older than a lost entry. */
   lateIn(entries: readonly Entry[]): readonly Flush[] {
@@ -104,7 +105,7 @@ export class LateFlushes {
     const { log, node } = this.#replica;
     const name = nameOf(key.database, key.key);
     const [flush, local] = [flushOf(flushes, name), missing.times.of(name)];
-    if (!isClientKey(name) || !isLater(flush, local)) return [];
+    if (!isClientKey(name) || !isNewer(flush, local)) return [];
     const deletion = withStamp(node.keys.deletionOf!(key), flush);
     if (Math.max(local.changedAt, local.bound) <= flush.timestamp) return [deletion];
     this.#parts.settle(name);

@@ -5,7 +5,8 @@
  * A log may not know some keys (log/key_times.ts). It then states a *bound*: the key may have been overwritten until
  * that time. A comparison that the bounds leave open is decided as in earlier versions (copied_keys.ts).
  */
-import { flushOf, isLater, type KeyRecord, KeyTimes, withFlush } from "../../log/key_times.ts";
+import { isNewer } from "../../log/key_changes.ts";
+import { flushOf, type KeyRecord, KeyTimes, withFlush } from "../../log/key_times.ts";
 import type { Flush } from "../../messages/times_parts.ts";
 import type { StoredLog } from "../../log/stored_log.ts";
 import { sharedEnd, type VersionVector } from "../../log/version_vector.ts";
@@ -59,7 +60,7 @@ export class ResyncTimes {
       if (table.after > this.#shared) bound = Math.max(bound, table.forgottenAt);
       if (record === undefined && table.skippedEnd > this.#shared) bound = Math.max(bound, table.skippedAt);
       if (record === undefined) continue;
-      if (isLater(record.overwrite, stamp)) stamp = record.overwrite;
+      if (isNewer(record.overwrite, stamp)) stamp = record.overwrite;
       bound = Math.max(bound, record.uncertainAt);
       changedAt = Math.max(changedAt, record.changedAt);
     }
@@ -137,7 +138,7 @@ export function laterOverwrite(
 ): Winner {
   // A log forgets the overwrites that all datacenters have, so only one that the other side is missing can win.
   const wins = (one: ValueTime, other: ValueTime, version: Pick<VersionVector, "has">) =>
-    isLater(one, other) && one.timestamp > other.bound && !version.has(one);
+    isNewer(one, other) && one.timestamp > other.bound && !version.has(one);
   if (wins(local, received, there)) return Winner.Local;
   if (wins(received, local, here)) return Winner.Received;
   return local.bound === 0 && received.bound === 0 ? Winner.Neither : Winner.Unknown;

@@ -187,12 +187,9 @@ export class PrimaryReplies {
       const { replies } = ready;
       if (other === undefined) {
         coordinator.answerBatched(from, { type: "replies", origin: waiting.origin, entry, missingVote, replies });
-      } else {coordinator.answer(from, other.id, other.attempt, {
-          type: "done",
-          reply: other.reply,
-          entry,
-          missingVote,
-        });}
+      } else {
+        coordinator.answer(from, other.id, other.attempt, { type: "done", reply: other.reply, entry, missingVote });
+      }
       waiting.remove(ready.count);
       count -= ready.count;
     }
