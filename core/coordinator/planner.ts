@@ -7,13 +7,13 @@
  *     WATCH, a transaction, BLPOP                                   ->  One      the primary of all keys
  *     one key, or several keys with the same owners                 ->  One      the nearest replica (a read at DC_ONE)
  *                                                                   ->  Several  the replicas of the key, with a quorum
- *     a key whose shard has a log                             ->  Log      the log, which knows its primary
+ *     a key whose shard has a log                                   ->  Log      the log, which knows its primary
  *     several keys (MGET)                                           ->  Split    a part for each shard
  *       with `atomic_commands`, at a quorum level                   ->  Validate the same, repeated if a key changes
  *                                                                   ->  Lock     a shared transaction (MSET, DEL)
  *     no key (FLUSHALL, DBSIZE)                                     ->  as for one key, with racks as the replicas
  *     no key, and one server's success counts (SCRIPT KILL)         ->  EachRack every rack, with or without a vote
- *     no key, a read of shards with logs (DBSIZE)             ->  Latest   a rack that has the latest writes
+ *     no key, a read of shards with logs (DBSIZE)                   ->  Latest   a rack that has the latest writes
  *     SCAN                                                          ->  Scan     the node that the cursor names
  *     PUBLISH                                                       ->  Notify   this node, and others with subscribers
  *     keys with different owners, or unnamed keys                   ->  Span     a transaction over their logs

@@ -266,7 +266,7 @@ export interface DatastoreQuery {
 /** Recognizes and writes error replies. */
 export interface ErrorCodec {
   /** True if the reply `bytes[start, end)` is an error. */
-  isError(bytes: Uint8Array, start: number, end: number): boolean;
+  readonly isError: (bytes: Uint8Array, start: number, end: number) => boolean;
   /** The first word of an error, under which statistics count it. */
   errorName(bytes: Uint8Array, start: number, end: number): string;
   /** The requests that a datastore can't serve, if it sends an error such as `LOADING`; undefined for other errors. */

@@ -127,7 +127,7 @@ export function createRunningLogs(
     onMayDiffer: parts.onMayDiffer,
     onClockChange: (peer, ms, isFar) => reportClock(peers.describe(peer).name, ms, isFar, parts.logger),
     protocol: {
-      isError: (bytes, start, end) => protocol.isError(bytes, start, end),
+      isError: protocol.isError,
       lateForm: (effect) => protocol.lateEffects?.lateForm(effect) ?? effect,
       keysOf: (effect) => protocol.lateEffects?.keysOf(effect) ?? [],
       pollMsOf: ({ bytes, start, end }) => protocol.blocking?.pollMsOf(bytes, start, end),

@@ -172,7 +172,7 @@ export class LogReplica implements SharedReplica {
     }
     if (this.isPrimary) {
       this.primary.flush();
-      this.datacenters.flush();
+      if (this.replicaSet.remote.length > 0) this.datacenters.flush();
     } else this.follower.flush();
   }
   primaryChanged(): void {

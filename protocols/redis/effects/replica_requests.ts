@@ -6,7 +6,7 @@ import { Request } from "../../../core/pipeline/request.ts";
 import type { RequestParser, TransactionCodec } from "../../../core/frontend/protocol.ts";
 import { syntaxError } from "../../../core/storage/embedded/command_error.ts";
 import { numberAt, standalone } from "../transaction_codec.ts";
-import type { RequestGuard } from "../../../core/contracts/request_guard.ts";
+import type { Failure } from "../../../core/pipeline/reply.ts";
 
 /**
  * The databases that FLUSHDB or FLUSHALL empties, of `count`; undefined for other commands. A replica deletes only the
@@ -56,13 +56,9 @@ export function parseLogged(
 }
 
 /**
- * The error for a request that has stalled another node; undefined if it may run. After EXECABORT, requests that share
- * a try are sent again one by one.
+ * The error for a request that `RequestGuard` refuses. After EXECABORT, requests that share a try are sent again one by
+ * one.
  */
-export function stallRefusal(request: Request, guard: RequestGuard | undefined): string | undefined {
-  const failure = guard?.refusalOf(request);
-  if (failure === undefined) return undefined;
-  return `${
-    request.command.byPrimary === "transaction" ? "EXECABORT Transaction discarded because of: " : ""
-  }ERR ${failure}`;
+export function stallError({ command }: Request, failure: Failure): string {
+  return `${command.byPrimary === "transaction" ? "EXECABORT Transaction discarded because of: " : ""}ERR ${failure}`;
 }

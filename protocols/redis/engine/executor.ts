@@ -264,8 +264,8 @@ export class RedisExecutor implements Executor {
       return writer.error(isTransaction ? `EXECABORT Transaction discarded because of: ${outOfMemory}` : outOfMemory);
     }
     const mayStop = this.#limitMs !== Infinity || this.#checksHomes;
+    if (!isMissing && !mayStop && request.command.byPrimary === undefined) return this.#execute(this.#call, request);
     if (!isMissing && (mayStop || isTry(request))) return this.#executeAttempt(request, watch);
-    if (!isMissing && request.command.byPrimary === undefined) return this.#execute(this.#call, request);
     if (isMissing) writer.error(noSuchDatabase);
     else if (request.command.byPrimary === "transaction") this.#executeAll(request, watch);
     else {

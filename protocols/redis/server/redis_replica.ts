@@ -68,7 +68,7 @@ import {
   findRecordedFlush,
   flushedBy,
   parseLogged,
-  stallRefusal,
+  stallError,
 } from "../effects/replica_requests.ts";
 import { internalError, readOutage } from "../failures.ts";
 import type { CommandTable } from "../commands/command_table.ts";
@@ -175,8 +175,8 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     } catch (error) {
       return this.#answerInTurn(this.#replyFor(error), task);
     }
-    const refusal = stallRefusal(request, this.parts.protocol.host?.guard);
-    if (refusal !== undefined) return this.refuse(refusal, task);
+    const blame = this.parts.protocol.host?.guard?.refusalOf(request);
+    if (blame !== undefined) return this.refuse(stallError(request, blame), task);
     if (deadline !== undefined && !this.parts.canLock() && clock.wall() >= deadline) {
       return this.#answerInTurn(Reply.of(codec.transactions.changedReply(command.replyFormat)), task);
     }

@@ -190,9 +190,8 @@ export class Datacenters {
   onAck(): void {
     if (this.#replica.replicaSet.remote.length > 0) this.#replica.scheduleFlush();
   }
-  /** Called at the end of each tick in which something happened on the primary. */
+  /** Called at the end of each tick in which something happened on the primary, if there are other datacenters. */
   flush(): void {
-    if (this.#replica.replicaSet.remote.length === 0) return;
     this.shipping.flush();
     this.barriers.flush();
     this.#acknowledge();

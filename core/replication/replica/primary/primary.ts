@@ -577,7 +577,7 @@ export class Primary {
       this.replies.add(level, from, request, log.end, reply, isLogged || condition !== undefined);
       this.#flow.replied(from, reply.length);
     } else if (!isLate) this.#answer(from, request, RETRY);
-    this.#serveBlocked();
+    if (this.blocked.count > 0) this.#serveBlocked();
   }
   /**
    * The timestamp of an executed command. Other datacenters repeat an expiry only if the key had expired by that time,

@@ -23,7 +23,7 @@ import {
   type WatchFilter,
 } from "../../../../core/effects/replica_datastore.ts";
 import { Reply, ReplyKind } from "../../../../core/pipeline/reply.ts";
-import { Access, KeyList, Request } from "../../../../core/pipeline/request.ts";
+import { Access, KeyList, Request, Routing } from "../../../../core/pipeline/request.ts";
 import type { DatastoreStats } from "../../../../core/stats/upstream_stats.ts";
 import type { Executor, ReplicaHost, WriteRecorder } from "../../../../core/storage/embedded/embedded_datastore.ts";
 import { UpcomingKeys } from "../../../../core/storage/embedded/upcoming_keys.ts";
@@ -44,7 +44,7 @@ import {
   findRecordedFlush,
   flushedBy,
   parseLogged,
-  stallRefusal,
+  stallError,
 } from "../../effects/replica_requests.ts";
 import { internalError } from "../../failures.ts";
 import { numberAt } from "../../transaction_codec.ts";
@@ -382,8 +382,10 @@ export class EmbeddedReplica extends EngineReplica {
   #execute(command: ClientCommand): void {
     const { engine, effects } = this.#parts;
     const request = this.#parseCommand(command);
-    const refusal = this.#refusalOf(request) ?? stallRefusal(request, engine.guard);
+    const refusal = this.#refusalOf(request);
     if (refusal !== undefined) return this.#answer(refusal);
+    const blame = engine.guard?.refusalOf(request);
+    if (blame !== undefined) return this.#answer(stallError(request, blame));
     engine.guard?.enter(request, command.sender ?? "");
     // Even brief commands add up when many have waited.
     if ((request.mayBeSlow || !this.isIdle) && this.#postpones(request)) return;
@@ -512,7 +514,7 @@ export class EmbeddedReplica extends EngineReplica {
     const { engine, executor } = this.#parts;
     const isRefused = engine.lacksRoom(request.end - request.start) && executor.refuse(request);
     if (isRefused) return executor.refusalText(engine.file?.condition.problem);
-    return databasesRefusal(request, this.#range);
+    return request.command.routing === Routing.AllNodes ? databasesRefusal(request, this.#range) : undefined;
   }
   /** Sets the reply to this error, or to OK. */
   #answer(error: string | undefined): void {
@@ -528,10 +530,10 @@ export class EmbeddedReplica extends EngineReplica {
     this.#effects.clear();
     try {
       const request = this.#parseCommand(command);
-      const refusal = stallRefusal(request, guard);
+      const blame = guard?.refusalOf(request);
       guard?.enter(request, command.sender ?? "");
       const isPostponed = task !== noTask && request.mayBeSlow && this.#postpones(request);
-      if (refusal !== undefined) this.#answer(refusal);
+      if (blame !== undefined) this.#answer(stallError(request, blame));
       else if (!isPostponed && (command.deadline === undefined || !this.#isLate(command))) this.#read(request);
     } catch (error) {
       this.#recover(command, error);
