@@ -31,7 +31,7 @@ export interface ClusterView {
   /** Every key has a primary. */
   readonly hasPrimaries: boolean;
   /**
-   * The id of each replica set's log, by `ReplicaSet.id` (replication/control/routing_state.ts). Empty if there are no logs:
+   * The id of each shard's log, by `ReplicaSet.id` (replication/control/routing_state.ts). Empty if there are no logs:
    * then every replica gets each write.
    */
   readonly logs: readonly number[];
@@ -53,7 +53,7 @@ export interface ClusterView {
   readonly isAgreed: boolean;
   /** This node may be about to join, so it has none of the keys that other nodes ask it for. */
   readonly mayBeJoining: boolean;
-  /** The replica set of commands without a key. Its numbers are indexes of `racks`. */
+  /** The shard of commands without a key. Its numbers are indexes of `racks`. */
   readonly everywhere: ReplicaSet;
 }
 

@@ -17,8 +17,8 @@
  * ages more slowly: its idle time is divided by 1 plus the number of its fetches.
  *
  * With ordered replication, replicas don't evict on their own. The primary does, and logs the deletions, like those of
- * expired keys (expiry.ts). If the node has several ranges, a command evicts nothing, because the coldest keys may be in
- * another range: replication asks each range's primary for its part (replica/engine_memory.ts).
+ * expired keys (expiry.ts). If the node has several shards, a command evicts nothing, because the coldest keys may be in
+ * another shard: replication asks each shard's primary for its part (replica/engine_memory.ts).
  */
 import type { Clock } from "../../system/clock.ts";
 import type { Random } from "../../system/random.ts";

@@ -35,7 +35,7 @@ export function allDatabases(count: number): readonly number[] {
 export function databasesRefusal(request: Request, range: Pick<KeyRange, "isWhole">): string | undefined {
   const { command: { name }, argCount } = request;
   if (name === "swapdb" && !range.isWhole) {
-    return "ERR SWAPDB can't run at a node that also stores keys of another range, as it does during a ring change";
+    return "ERR SWAPDB can't run at a node that also stores keys of another shard, as it does during a ring change";
   }
   if ((name !== "flushdb" && name !== "flushall") || argCount === 1) return undefined;
   return argCount === 2 && (request.isWord(1, "sync") || request.isWord(1, "async")) ? undefined : syntaxError;

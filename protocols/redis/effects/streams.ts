@@ -8,7 +8,8 @@
  *     XCLAIM s g c 60000 1-0 2-0            XCLAIM s g c 0 1-0 TIME 1766000000000, if only 1-0 was idle for 60 s
  *     a read or claim that finds nothing    XREADGROUP GROUP g c STREAMS s POLL_ID, which only refreshes the consumer
  *
- * With several datacenters, a read has other effects (shared.ts). A write with options that options.ts doesn't know is logged as the whole stream (later_streams.ts).
+ * With several datacenters, a read has other effects (shared.ts). A write with options that options.ts doesn't know is
+ * logged as the whole stream (later_streams.ts).
  */
 import { decodeLatin1, equalBytes, NINE, ZERO } from "../../../core/lib/bytes.ts";
 import type { Command, Request } from "../../../core/pipeline/request.ts";

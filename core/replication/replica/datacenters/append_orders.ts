@@ -5,8 +5,9 @@
  *     dc1    a at 5, then b at 10               its group must not advance to 10, because no consumer got a
  *     dc2    b at 10, then a at 10-1            a consumer reads b, and its group advances to 10
  *
- * The order is the same again once the datacenters have logged their adoption of a snapshot that lacks the entries of at most one of
- * them. Until then, a group doesn't follow the reads of other datacenters, so each value skips nothing, whichever wins.
+ * The order is the same again once the datacenters have logged their adoption of a snapshot that lacks the entries of
+ * at most one of them. Until then, a group doesn't follow the reads of other datacenters, so each value skips nothing,
+ * whichever wins.
  *
  * Like the index that it belongs to, this is a cache of the log.
  */
