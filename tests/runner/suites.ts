@@ -98,5 +98,6 @@ export const SLOW: readonly string[] = [
 /** These use ports outside their lane (support/program.ts). Without network namespaces, each runs alone. */
 export const ANY_PORTS: readonly string[] = [
   "tests/integration/torture_",
+  ...filesIn("integration", "bench"),
   ...filesIn("frameworks", "failover bullmq_homes"),
 ];

@@ -94,7 +94,9 @@ export class Pipelines implements Disposable {
 
   /** Runs one session at a random node, if that accepts a connection. */
   async runSession(): Promise<void> {
-    if (this.#waiting.length >= WAITING_MAX) return;
+    // Between regions, checks are slower than sessions, and their backlog would delay the end of the run by minutes.
+    const isOverdue = this.#clock.now() > (this.#waiting[0]?.dueAt ?? Infinity) + WAIT_MS;
+    if (isOverdue || this.#waiting.length >= WAITING_MAX) return;
     const choose = this.#choose;
     const datacenter = choose.of(this.#cluster.datacenters);
     const kind = choose.onceIn(300) ? "bulk" : "mixed";
