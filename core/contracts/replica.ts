@@ -68,6 +68,8 @@ export interface Replica {
    * undefined if the request has to be sent. Only the embedded engine implements it.
    */
   execute?(request: Request): Reply | Failure | undefined;
+  /** Like `execute`, for a read. It also returns undefined if a primary would log something for it, such as an expiry. */
+  readUnlogged?(request: Request): Reply | Failure | undefined;
   /**
    * Returns a link for a client that watches keys in a database, or why there is none. Undefined if a replica can't
    * watch keys.

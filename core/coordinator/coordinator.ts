@@ -357,11 +357,9 @@ export class Coordinator implements RequestSink {
     const { action, replicas, candidates } = plan;
     const isNext = replies.count === 0;
     if (request.quiet !== 0 || (action === Action.Log && (!isNext || replies.framed))) return false;
-    let replica: Replica | undefined;
-    if (action === Action.Log && isOutOfOrder(request, plan.level)) {
-      replica = this.#localReader!.candidatesOf(plan)?.[0];
-    } else if (action === Action.One && candidates.length === 1) replica = replicas[candidates[0]!];
-    const outcome = replica?.execute?.(request);
+    let outcome: Reply | Failure | undefined;
+    if (action === Action.Log) outcome = this.#localReader!.readAtOnce(request, plan);
+    else if (action === Action.One && candidates.length === 1) outcome = replicas[candidates[0]!]!.execute?.(request);
     if (outcome === undefined) return false;
     if (outcome instanceof Failure) replies.onFailure(replies.push(), outcome);
     else if (isNext) replies.replyAtOnce(outcome);

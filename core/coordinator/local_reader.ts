@@ -1,12 +1,16 @@
 /**
  * Decides if this node's datastore may answer a read at `dc_one` of a shard with a log. It may if it has every
- * write that the node has acknowledged to clients. If it fails or is slow, the primary answers.
+ * write that the node has acknowledged to clients. If it fails or is slow, the primary answers. At a primary with a read
+ * lease, it also answers brief reads of one key at `dc_quorum`.
  */
 import { Consistency } from "../pipeline/consistency.ts";
+import type { Failure, Reply } from "../pipeline/reply.ts";
+import { type Request, Routing } from "../pipeline/request.ts";
 import type { Replica } from "../contracts/replica.ts";
 import { LogReceiver } from "./log_primary.ts";
 import type { LogParts } from "./log_router.ts";
 import type { Plan } from "./planner.ts";
+import { isOutOfOrder } from "./request_order.ts";
 
 interface LogReaders {
   readonly log: number;
@@ -27,6 +31,15 @@ export class LocalReader {
     this.#tick = tick;
   }
 
+  /** Returns undefined unless the request is a read that this node's datastore has answered. */
+  readAtOnce(request: Request, plan: Plan): Reply | Failure | undefined {
+    if (!isOutOfOrder(request, Consistency.One)) return undefined;
+    if (plan.level === Consistency.One) return this.candidatesOf(plan)?.[0]?.execute?.(request);
+    // Requests for several keys go through the log, which learns from them which keys belong together.
+    const mayUseLease = plan.level === Consistency.Quorum && request.command.routing === Routing.Owner;
+    const local = plan.replicas[0]!;
+    return mayUseLease && this.#parts.router.beginLeasedRead(plan.log) ? local.readUnlogged?.(request) : undefined;
+  }
   /** Returns this node's datastore and then the primary; undefined if the datastore lacks a write. */
   candidatesOf({ log, replicas }: Plan): readonly Replica[] | undefined {
     const local = replicas[0]!;

@@ -55,6 +55,8 @@ export interface LogRouter {
    * can answer reads at `dc_one`.
    */
   readsHere(log: number): boolean;
+  /** True if this node is the primary, and its datastore may answer one read at `dc_quorum` right now, under a lease. */
+  beginLeasedRead(log: number): boolean;
   /** True if this node has no replica of the set, and `send` reaches its primary without waiting. */
   readsAtPrimary(log: number): boolean;
   /** True if the set has too few replicas for this level, as far as this node knows. A request may still succeed. */

@@ -105,6 +105,9 @@ export class BlockingStore implements Replica {
     if (this.#count > 0 && request.command.access === Access.Write) return undefined;
     return this.datastore.execute?.(request);
   }
+  readUnlogged(request: Request): Reply | Failure | undefined {
+    return this.datastore.readUnlogged?.(request);
+  }
   #findBlocked(request: Request): BlockedKey<BlockedByKeys>[] {
     const keys = this.#found;
     keys.clear();

@@ -155,6 +155,9 @@ export class RequestRouter {
     const table = this.#logs.running?.table;
     return table?.coordinatorOf(id)?.hasHere(table.coordinatorOf(id, this.home)?.lastWrite) === true;
   }
+  beginLeasedRead(id: number): boolean {
+    return this.home === undefined && this.#logs.running?.beginLeasedRead(id) === true;
+  }
   /** True if this node has no replica of the log, and can reach its primary without waiting. */
   readsAtPrimary(id: number): boolean {
     return this.home === undefined && this.#logs.running?.table.coordinatorOf(id)?.readsAtPrimary === true;

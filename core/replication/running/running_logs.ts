@@ -191,12 +191,20 @@ export class RunningLogs implements Flushable {
     target: number,
     home?: string,
   ): void {
-    if (!this.#isAwake) {
-      if (this.#scheduled.length === 0) this.#options.tick.schedule(this);
-      this.#isAwake = true;
-      this.wake();
-    }
+    if (!this.#isAwake) this.#wakeForTick();
     this.table.coordinatorOf(replicaSet, home)!.batched.add(command, level, sink, target);
+  }
+  /** See `Primary.beginLeasedRead`. */
+  beginLeasedRead(replicaSet: number): boolean {
+    const coordinator = this.table.coordinatorOf(replicaSet);
+    if (coordinator?.replica?.isPrimary !== true || coordinator.isFrozen || !this.node.usesLeases) return false;
+    if (!this.#isAwake) this.#wakeForTick();
+    return coordinator.replica.primary.beginLeasedRead();
+  }
+  #wakeForTick(): void {
+    if (this.#scheduled.length === 0) this.#options.tick.schedule(this);
+    this.#isAwake = true;
+    this.wake();
   }
   /** Unblocks a blocked command (`CommandKind.Block`). Its sink still receives a reply. */
   cancel(replicaSet: number, id: RequestId): void {

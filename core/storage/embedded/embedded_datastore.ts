@@ -439,6 +439,19 @@ export class EmbeddedDataStore implements DataStore {
     return this.#outcome.set(out.bytes, start, end, kind);
   }
 
+  readUnlogged(request: Request): Reply | Failure | undefined {
+    const { settings, expiry, usage } = this.#parts.engine;
+    // The event `keymiss` travels in the log.
+    if (settings.notifiedEvents.includes("m")) return undefined;
+    const { hidden } = expiry;
+    const { hits, misses } = usage;
+    const outcome = this.execute(request);
+    if (expiry.hidden === hidden) return outcome;
+    usage.hits = hits;
+    usage.misses = misses;
+    return undefined;
+  }
+
   #run(request: Request, sink: ReplySink, target: number, flags: number, watch?: Watch): void {
     if (this.#closed) {
       sink.onFailure(target, new Failure(FailureKind.NotConnected, "Storage", "the embedded engine is closed"));

@@ -20,6 +20,8 @@ export class Expiry {
   expired = 0;
   /** Number of hash fields removed because they had expired. */
   expiredFields = 0;
+  /** Number of lookups that have found something expired, and left it in place. */
+  hidden = 0;
   /** Expired keys are removed even if no command looks them up. */
   isSweeping = true;
   /** During CLIENT PAUSE the data stays as it is: there is no sweep, and reads only hide what has expired. */

@@ -138,20 +138,22 @@ export class Keyspace {
     let id = index.tables.find(index.table, hashOf(bytes, start, end), bytes, start, end);
     if (index.tombstones !== undefined && this.lifecycle.discardIfDead(id)) id = 0;
     const { usage } = this.#parts;
-    if (usage.isReading && this.#database !== LOCKS_DATABASE) {
-      if (id === 0) usage.misses++;
-      else usage.hits++;
+    const isCounted = usage.isReading && this.#database !== LOCKS_DATABASE;
+    if (id === 0) {
+      if (isCounted) usage.misses++;
+      return this.clearResult();
     }
-    if (id === 0) return this.clearResult();
     const { arena } = this.records;
     const words = arena.wordsOf(id);
     const first = arena.firstWordOf(id);
     const queued = words[first + KeyWord.Expiry]!;
     const expiresAt = queued === 0 ? 0 : index.queue.timeAt(queued);
     if (queued !== 0 && this.#parts.expiry.wall() > expiresAt) {
+      if (isCounted) usage.misses++;
       this.#expire(id, bytes.subarray(start, end));
       return this.clearResult();
     }
+    if (isCounted) usage.hits++;
     this.id = id;
     const kind = words[first + KeyWord.Kind]!;
     this.type = (kind & TYPE_MASK) as KeyType;
@@ -214,7 +216,9 @@ export class Keyspace {
 
   #hidesExpired(id: number): boolean {
     const { expiry, usage } = this.#parts;
-    return expiry.mode === ExpiryMode.Hide || (usage.isReading && (expiry.isPaused || this.isAway(id)));
+    const hides = expiry.mode === ExpiryMode.Hide || (usage.isReading && (expiry.isPaused || this.isAway(id)));
+    if (hides) expiry.hidden++;
+    return hides;
   }
   /** True if the key's home is another datacenter, or is changing. */
   isAway(id: number): boolean {

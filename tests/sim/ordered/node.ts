@@ -77,6 +77,7 @@ export class SimNode implements Process<Packet> {
   readonly clock: NodeClock;
   readonly #options: NodeOptions;
   readonly #datastores = new Map<number, SimDatastore>();
+  #reads = 0;
 
   constructor(options: NodeOptions) {
     this.#options = options;
@@ -177,7 +178,14 @@ export class SimNode implements Process<Packet> {
     };
     const repeatable = { ...clientCommand, isRepeatable: clientCommand.kind === CommandKind.Read };
     const submitBatched = () => this.runningLogs.submitBatched(replicaSet, repeatable, level, sink, 0);
-    const isLocalRead = clientCommand.kind === CommandKind.Read && level === Consistency.One;
+    const isRead = clientCommand.kind === CommandKind.Read;
+    const isLocalRead = isRead && level === Consistency.One;
+    // As core/coordinator/local_reader.ts does it, for the embedded engine. Only some reads are brief enough.
+    const mayUseLease = isRead && level === Consistency.Quorum && this.#options.logStorage === "log";
+    if (mayUseLease && this.#reads++ % 2 === 0 && this.runningLogs.beginLeasedRead(replicaSet)) {
+      const executed = (reply: SentReply | undefined) => void sink.onReply(0, reply!);
+      return void this.#datastores.get(replicaSet)!.read(clientCommand, { executed, failed: submitBatched });
+    }
     if (clientCommand.kind === CommandKind.Read && level === Consistency.EachSafeQuorum) {
       // As core/coordinator/datacenter_reads.ts does it.
       const barrier = { ...emptyCommand(CommandKind.Watch), client: NO_CLIENT };

@@ -229,6 +229,20 @@ export class Primary {
     }
     if (!this.#flow.holds(from, request)) this.#admit(from, request);
   }
+  /**
+   * Returns true if the caller may read the datastore right now for a client of this node, in place of a request at
+   * `dc_quorum`: the lease holds, and the data is exactly the committed log.
+   */
+  beginLeasedRead(): boolean {
+    const { datastore, node, sources, isPrimary } = this.#replica;
+    // A server answers later, and deletes expired keys by itself.
+    if (datastore.deletesExpired) return false;
+    const isSettled = isPrimary && !datastore.isBusy && !datastore.isDeferring && !node.isDatastoreDown &&
+      !this.transactions.isActive && node.homes === undefined;
+    if (!isSettled || !this.#serves(Consistency.Quorum) || !this.replies.leaseCoversLog()) return false;
+    sources.count(node.self);
+    return true;
+  }
   #admit(from: number, request: LogRequest): void {
     const mayWait = this.transactions.isActive || request.command.step !== undefined;
     if (mayWait && this.transactions.holds(from, request)) this.#replica.node.counters.lockWaits++;

@@ -83,6 +83,13 @@ export class PrimaryReplies {
     return level === Consistency.Quorum && this.#replica.node.usesLeases && !followers.isBatchingWrites &&
       position < this.withheldFrom && followers.hasMajority(position, -1) && this.lease.want();
   }
+  /** For a read that has arrived, and is answered without being queued. A later pause can't make it stale. */
+  leaseCoversLog(): boolean {
+    const { end } = this.#replica.log;
+    if (!this.lease.isValid() || !this.#mayUseLease(Consistency.Quorum, end)) return false;
+    this.acknowledge(end);
+    return true;
+  }
   /**
    * To be called at the end of each tick, before its round. Without a lease, the reads wait for that round after all.
    */

@@ -138,6 +138,7 @@ export class FakeRouter implements LogRouter {
   readonly seemsUnavailable = () => false;
   readonly send = unused;
   readonly readsHere = unused;
+  readonly beginLeasedRead = unused;
   readonly readsAtPrimary = unused;
   readonly awaitLatestWrites = unused;
   readonly cancel = unused;
