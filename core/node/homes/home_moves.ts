@@ -59,6 +59,8 @@ interface Move {
   readonly rule: HomeRule;
   /** By log. */
   readonly states: Map<number, Fencing>;
+  /** The datacenters in which too many nodes can't store the rule. */
+  unstored: readonly string[];
 }
 
 export class HomeMoves {
@@ -96,8 +98,8 @@ export class HomeMoves {
   }
   /** The datacenters that the move of this rule is waiting for. Empty unless this node takes part in finishing it. */
   awaitedBy({ keys }: HomeRule): readonly string[] {
-    const states = this.#moves.get(ruleNameOf(keys))?.states.values() ?? [];
-    return [...new Set([...states].flatMap(({ awaited }) => awaited))].sort();
+    const { states = [], unstored = [] } = this.#moves.get(ruleNameOf(keys)) ?? {};
+    return [...new Set([...unstored, ...[...states].flatMap(([, { awaited }]) => awaited)])].sort();
   }
   /** To be called a few times per second. */
   update(now: number): void {
@@ -199,7 +201,7 @@ export class HomeMoves {
     const { logs: { routing }, settings: { state } } = this.#node;
     const name = ruleNameOf(rule.keys);
     if (this.#moves.has(name) && isSameChange(this.#moves.get(name)!.rule, rule)) return;
-    const move: Move = { rule, states: new Map() };
+    const move: Move = { rule, states: new Map(), unstored: [] };
     this.#moves.set(name, move);
     while (this.#isMoving(rule) && this.#canFence) {
       const datacenters = this.#datacenters.filter((datacenter) => !rule.skipped.includes(datacenter));
@@ -211,10 +213,28 @@ export class HomeMoves {
         awaitsConflicts: rule.skipped.length === 0,
       };
       move.states.clear();
-      const areDone = await Promise.all(routing.ids.map((log) => this.#fenceLog(log, move, plan)));
+      const fences = routing.ids.map((log) => this.#fenceLog(log, move, plan));
+      const areDone = await Promise.all([...fences, this.#isStored(move, datacenters)]);
       if (!areDone.includes(false) && !this.#isClosed) state!.putHome(definitionOf({ ...rule, isMoving: false }));
     }
     if (this.#moves.get(name) === move) this.#moves.delete(name);
+  }
+  /**
+   * A node that couldn't write the rule to its file has confirmed the fence anyway, and would forget it in a restart.
+   * Resolves with false, after a pause, if such nodes may be part of a majority that doesn't know the rule.
+   */
+  async #isStored(move: Move, datacenters: readonly string[]): Promise<boolean> {
+    const { clock, logs: { routing }, settings: { state } } = this.#node;
+    const nodes = state!.nodes.filter(({ datacenter }) => datacenters.includes(datacenter));
+    const answers = await state!.ask(nodes, { type: "homes", definitions: [] }, SPREAD_MS);
+    move.unstored = datacenters.filter((name) => {
+      const isIn = ({ datacenter }: { readonly datacenter: string }) => datacenter === name;
+      const votes = nodes.filter(isIn).map((node) => answers.get(node.name)?.agrees);
+      const copies = new Set(routing.topology.voters.filter(isIn).map(({ rack }) => rack)).size;
+      return votes.includes(false) && 2 * votes.filter((vote) => vote !== true).length > copies;
+    });
+    if (move.unstored.length > 0) await sleep(SPREAD_MS, clock);
+    return move.unstored.length === 0;
   }
   #isMoving(rule: HomeRule): boolean {
     const current = this.#node.homes.ruleNamed(ruleNameOf(rule.keys))!;

@@ -102,6 +102,8 @@ export class ClusterState implements StateChanges {
   readonly #keeper: DefinitionKeeper | undefined;
   /** `voting`: this node has had all acknowledged changes. */
   #stage: "unused" | "learning" | "voting";
+  /** False if the last attempt to write the node file has failed. */
+  #isStored = true;
   /** While learning: the peers whose changes this node has merged. */
   readonly #merged = new Set<number>();
   /** The peers that have had this node's state since it last changed, or are being asked. */
@@ -249,7 +251,7 @@ export class ClusterState implements StateChanges {
     this.#mergeDefinitions(changes.definitions);
   }
   store(): boolean {
-    return this.#parts.settings.write();
+    return this.#isStored = this.#parts.settings.write();
   }
   applied(): Promise<unknown> {
     return Promise.all([this.#parts.settings.applying, this.#keepDefinitions()]);
@@ -269,7 +271,10 @@ export class ClusterState implements StateChanges {
   }
   async #answer(call: Call, peer: number | undefined): Promise<Answer> {
     if (call.type === "inspect") return { found: await this.#inspect() };
-    if (call.type === "homes") return (this.#mergeDefinitions(call.definitions), {});
+    if (call.type === "homes") {
+      this.#mergeDefinitions(call.definitions);
+      return { agrees: this.#isStored || this.store() };
+    }
     if (call.type === "home" || call.type === "drain") return await this.#parts.answerHome(call);
     if (call.type !== "sync") return await this.#turns.answer(call, peer);
     if (call.changes !== undefined) this.merge(call.changes);

@@ -191,6 +191,24 @@ testInRegions("other nodes finish a move whose node dies, and a restart keeps th
   assertEquals(await call(eu, "INCR n"), "4");
 });
 
+testInRegions("a move waits while a majority can't store the rule", { nodes: { eu: 3, us: 1 } }, async (world) => {
+  const [us] = world.in("us") as [Machine];
+  await world.mustHome(us, "prefix n", "eu");
+  const breakFile = ({ volume }: Machine) => {
+    const { nodeFile: value } = volume;
+    const set = () => {
+      throw new Error("Read-only file system");
+    };
+    Object.defineProperty(volume, "nodeFile", { get: () => value, set });
+    return () => void Object.defineProperty(volume, "nodeFile", { value, writable: true });
+  };
+  const [repair] = world.in("eu").slice(1).map(breakFile);
+  assertMatch(JSON.stringify(await world.home(us, "prefix n", "us")), /still waits for eu/);
+  repair!();
+  await world.sleep(3000);
+  assertEquals(await call(us, "INCR n"), "1");
+});
+
 for (const store of ["file", "redis"] as const) {
   const options = { nodes: { ap: 1, eu: 3, us: 3 }, store };
   testInRegions(`counts stay exact through failovers, growth and moves (${store})`, options, async (world) => {

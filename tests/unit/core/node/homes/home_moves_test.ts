@@ -10,7 +10,9 @@ async function opensWithoutLogs(isAgreed: boolean, datacenters: readonly string[
   const moves = new HomeMoves({
     clock: new SimClock(0),
     logs: { routing },
-    settings: { state: { putHome: () => rule = { ...rule, isMoving: false } } },
+    settings: {
+      state: { nodes: [], ask: () => Promise.resolve(new Map()), putHome: () => rule = { ...rule, isMoving: false } },
+    },
     homes: { rules: [rule], ruleNamed: () => rule },
   } as unknown as MovingNode);
   moves.update(0);
