@@ -61,7 +61,10 @@ export class Faults {
   }
   /** A majority of the datastores always works, so there is always a primary soon. */
   get keepsAvailable(): boolean {
-    const { isQuorum, settings: { faults, isStorm, racks, datacenters, hasLargeValues } } = this.#cluster;
+    const { isQuorum, settings: { faults, isStorm, racks, datacenters, hasLargeValues, hasReadLeases } } =
+      this.#cluster;
+    // A clock that has drifted too far is a second fault: its primary serves nothing while another replica is fit.
+    if (hasReadLeases) return false;
     return datacenters === 1 && faults === "datastores" && !isStorm && !hasLargeValues && (!isQuorum || racks > 2);
   }
 
