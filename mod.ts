@@ -53,7 +53,7 @@ export { type Clock, SystemClock } from "./core/system/clock.ts";
 export type { ArchivedBytes, LogArchive } from "./core/system/log_archive.ts";
 export type { LogFields, Logger, LogLevelControl, Severity } from "./core/system/logger.ts";
 export { formatMessage, silentLogger } from "./core/system/logger.ts";
-export type { ProcessInfo } from "./core/system/process_info.ts";
+export type { CpuTime, ProcessInfo } from "./core/system/process_info.ts";
 export type { Random } from "./core/system/random.ts";
 export type { Address, Connection, Descriptor, Listener, Transport } from "./core/system/transport.ts";
 export type { Hop, HopOutcome, HopTrace, RequestTrace, TracedRequest, Tracer } from "./core/contracts/tracer.ts";

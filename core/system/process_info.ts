@@ -33,8 +33,11 @@ export interface ProcessInfo {
   threadCpu?(): CpuTime | undefined;
 }
 
+/** CPU time since the start of the process. */
 export interface CpuTime {
+  /** In the program's own code. */
   readonly userSeconds: number;
+  /** In the kernel. */
   readonly systemSeconds: number;
 }
 
