@@ -337,6 +337,7 @@ export const infoBody = record(string(), unknown());
 export type NodeReplicas = InferOutput<typeof nodeReplicas>;
 export type RingNode = InferOutput<typeof ringNode>;
 export type RingRack = InferOutput<typeof rack>;
+export type RingDatacenter = InferOutput<typeof datacenter>;
 export type Notice = {
   about: string;
   name: string | null;
