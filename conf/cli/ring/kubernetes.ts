@@ -2,7 +2,7 @@
  * The preStop hook. A pod isn't told whether it is restarted or removed, so the hook queries the Kubernetes API.
  * Kubernetes stops the pod as soon as the hook ends, whatever its exit code, so an error must not end it early.
  */
-import { looseObject, number, optional } from "valibot";
+import { looseObject, number, optional, string } from "valibot";
 import { topologyBody } from "../../../core/reports/admin_bodies.ts";
 import { sleep } from "../../../core/system/clock.ts";
 import { messageOf } from "../../../core/system/logger.ts";
@@ -11,7 +11,11 @@ import { AdminClient, AdminError, StatusError } from "../shared/admin_client.ts"
 
 const ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
 const API = { kind: "tcp", host: "kubernetes.default.svc", port: 443 } as const;
-const scaleBody = looseObject({ spec: looseObject({ replicas: optional(number(), 0) }) });
+/** A StatefulSet, or its scale. */
+const setBody = looseObject({
+  metadata: optional(looseObject({ deletionTimestamp: optional(string()) })),
+  spec: looseObject({ replicas: optional(number(), 0) }),
+});
 
 /** The time that Kubernetes needs to stop sending new clients to a pod. */
 const DRAIN_MS = 5_000;
@@ -23,7 +27,7 @@ const COPIES_MIN = 3;
 
 export interface Pod {
   readonly ordinal: number;
-  /** The size of its StatefulSet. */
+  /** The size of its StatefulSet; 0 while that is being deleted. */
   readReplicas(): Promise<number>;
   /** True if the other nodes can do without this one, or never will. */
   mayStop(): Promise<boolean>;
@@ -75,6 +79,16 @@ export async function prepareStop(pod: Pod, clock: AdminClient["clock"]): Promis
   }
 }
 
+/** A deletion in the foreground keeps the StatefulSet, and its size, until its pods have stopped. */
+export async function readSize(api: Pick<AdminClient, "getObject">, path: string): Promise<number> {
+  const { metadata, spec } = await api.getObject(path, setBody).catch((error) => {
+    // The role of earlier manifests may read only the scale, which doesn't show a deletion.
+    if (error instanceof StatusError && error.status === 403) return api.getObject(`${path}/scale`, setBody);
+    throw error;
+  });
+  return metadata?.deletionTimestamp === undefined ? spec.replicas : 0;
+}
+
 /** The pod in which this process runs. `client` reaches its node. */
 export function thisPod(client: AdminClient, leave: Pod["leave"]): Pod {
   const [, name, ordinal] = /^([^.]+)-(\d+)(?:\.|$)/.exec(Deno.hostname()) ?? [];
@@ -89,8 +103,8 @@ export function thisPod(client: AdminClient, leave: Pod["leave"]): Pod {
     async readReplicas() {
       const https = { ca: await read("ca.crt"), anyHost: false };
       const api = new AdminClient(API, { token: await read("token"), timeoutMs: 30_000, https });
-      const path = `/apis/apps/v1/namespaces/${await read("namespace")}/statefulsets/${name}/scale`;
-      return (await api.getObject(path, scaleBody)).spec.replicas;
+      const path = `/apis/apps/v1/namespaces/${await read("namespace")}/statefulsets/${name}`;
+      return await readSize(api, path);
     },
     async mayStop() {
       if ((await client.get("/safe_to_stop")).status === 200) return true;

@@ -1,4 +1,4 @@
-# A pod that stops reads the size of its StatefulSet, to tell a restart from its removal. It may do nothing else.
+# A pod that stops reads its StatefulSet, to tell a restart from its removal. It may do nothing else.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -10,7 +10,7 @@ metadata:
   name: dynomite-db
 rules:
   - apiGroups: [apps]
-    resources: [statefulsets/scale]
+    resources: [statefulsets, statefulsets/scale]
     resourceNames: [dynomite-db]
     verbs: [get]
 ---

@@ -1,5 +1,6 @@
 import { assertEquals } from "@std/assert";
-import { prepareStop } from "../../../../../conf/cli/ring/kubernetes.ts";
+import { parse } from "valibot";
+import { prepareStop, readSize } from "../../../../../conf/cli/ring/kubernetes.ts";
 import { AdminError, StatusError } from "../../../../../conf/cli/shared/admin_client.ts";
 import { SimClock } from "../../../../support/sim_clock.ts";
 
@@ -50,4 +51,18 @@ Deno.test("prepareStop() doesn't hold up a cluster that is stopped or deleted", 
   assertEquals(await run({ 0: 0 }, { 0: false }), "5: stops");
   assertEquals(await run({ 0: 4, 9: status(404) }, { 0: false }), "9: stops");
   assertEquals(await run({ 0: status(401) }, { 0: false }), "60: stops");
+});
+
+Deno.test("readSize() is 0 during a deletion, and reads the scale if the role allows only that", async () => {
+  const sizeWith = (bodies: Readonly<Record<string, unknown>>) =>
+    readSize({
+      getObject: (path, schema) =>
+        path in bodies
+          ? Promise.resolve(parse(schema, bodies[path]))
+          : Promise.reject(new StatusError(403, "forbidden")),
+    }, "/db");
+  const spec = { replicas: 3 };
+  assertEquals(await sizeWith({ "/db": { metadata: {}, spec } }), 3);
+  assertEquals(await sizeWith({ "/db": { metadata: { deletionTimestamp: "2027-01-04T21:00:00Z" }, spec } }), 0);
+  assertEquals(await sizeWith({ "/db/scale": { spec } }), 3);
 });
