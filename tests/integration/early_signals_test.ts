@@ -1,7 +1,7 @@
 /** Signals that arrive while the program starts, and what a node tells systemd. */
 import { assertEquals, assertMatch } from "@std/assert";
 import { RealCluster } from "../support/cluster/real_cluster.ts";
-import { ownCommand } from "../support/program.ts";
+import { bundleCommand, ownCommand } from "../support/program.ts";
 import { runTool } from "../support/run_tool.ts";
 import { answerTo, until } from "../support/until.ts";
 
@@ -56,11 +56,17 @@ Deno.test("a node tells systemd when it waits for its cluster, and when it accep
   node.start("--data /dev/null/node.db");
   assertEquals([await node.ended, messages], [1, []]);
 
+  node.configure({}).start("-c node.yml");
+  await until("the node has notified", () => messages.length > 0);
+  assertEquals(messages.splice(0), [`READY=1\nSTATUS=accepting clients on 127.0.0.1:${node.port}\n`]);
+  await node.crash();
+
+  // The runtime of an executable may be too old for --host.
   const flags = `--join a.example,b.example --data node.db ${SECRET}`;
-  node.start(`--host a.example ${flags}`);
+  node.start(`--host a.example ${flags}`, bundleCommand);
   await until("the node has notified", () => messages.length > 0);
   assertMatch(messages[0]!, /^READY=1\nSTATUS=waiting to join: .*\n$/);
-  machines.get("b").start(`--host b.example ${flags}`);
+  machines.get("b").start(`--host b.example ${flags}`, bundleCommand);
   await until("it accepts clients", () => messages.at(-1)!.startsWith("READY=1\nSTATUS=accepting clients on "));
   using client = await node.connect();
   assertEquals((await client.call("PING")).text, "PONG");
