@@ -1,11 +1,12 @@
 /**
  * The README's cluster, from the executable. If its runtime is too old to check certificates, the executable must say
- * so, and its bundle runs with the same permissions on this runtime instead.
+ * so. Then the executable with clear-text links stands in, if DYNOMITE_CLEAR_TEXT_BIN names one, or else the bundle on
+ * this runtime.
  */
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { CheckedLoad } from "../support/checked_load.ts";
 import { RealCluster } from "../support/cluster/real_cluster.ts";
-import { bundleCommand, ownCommand, until } from "../support/program.ts";
+import { bundleCommand, freePorts, ownCommand, until } from "../support/program.ts";
 
 const FLAGS = `--data node.db --standalone-port --secret ${"5e".repeat(20)}`;
 
@@ -15,29 +16,54 @@ async function findProgram(): Promise<readonly string[]> {
   let code: number | undefined;
   void machine.ended.then((ended) => code = ended);
   await until("the node is ready, or has ended", async () => code !== undefined || await machine.isReady());
+  assertEquals(machine.output.match(/FOR TESTS ONLY.*/), null);
   if (code === undefined) return ownCommand;
   assertStringIncludes(machine.output, "can't check the certificates of others");
-  console.log("the runtime of the executable is too old for --host; running its bundle");
-  return bundleCommand;
+  const clearText = Deno.env.get("DYNOMITE_CLEAR_TEXT_BIN");
+  console.log(`the runtime of the executable is too old for --host; running ${clearText ?? "its bundle"}`);
+  return clearText === undefined ? bundleCommand : [clearText];
 }
 
-Deno.test("the README's cluster keeps all writes when each node is killed in turn", async () => {
-  const program = await findProgram();
-  await using machines = new RealCluster();
-  await machines.explain(async () => {
-    const nodes = [..."abc"].map((letter) => machines.get(letter));
-    const join = "--join a.example,b.example,c.example";
-    await Promise.all(nodes.map((node) => node.start(`--host ${node.name} ${join} ${FLAGS}`, program).ready()));
-    const isHealthy = () => nodes[0]!.reports("healthy: dc1 has 3 nodes and 3 copies of each key");
-    await isHealthy();
-    await using load = new CheckedLoad(nodes);
-    await load.check(nodes[0]!);
-    assertEquals(load.errors, []);
-    for (const node of nodes) {
-      await node.stop("SIGKILL");
-      await node.start("--data node.db", program).ready();
+for (const workers of Deno.build.os === "linux" ? [1, 2] : [1]) {
+  Deno.test(`the README's cluster with --workers ${workers} survives kills, runs Lua and restores a backup`, async () => {
+    const program = await findProgram();
+    await using machines = new RealCluster();
+    await machines.explain(async () => {
+      // Each worker has a port for cluster clients, 10,000 above the client port.
+      const nodes = [1, 2, 3].map(() =>
+        Object.assign(machines.add({ port: freePorts(workers) - 10_000 }), { program })
+      );
+      const first = nodes[0]!;
+      const flags = `--join ${nodes.map((node) => node.peerAddress).join()} --workers ${workers} ${FLAGS}`;
+      await Promise.all(
+        nodes.map((node) =>
+          node.start(`--host ${node.peerAddress} --port ${node.port} --stats-port ${node.statsPort} ${flags}`).ready()
+        ),
+      );
+      const isHealthy = () =>
+        until(
+          "the cluster is healthy",
+          async () => /^healthy: dc1 has 3 /.test((await first.run("status --data node.db")).stdout),
+        );
       await isHealthy();
-      await load.check(node);
-    }
+      {
+        await using load = new CheckedLoad(nodes);
+        await load.check(first);
+        assertEquals(load.errors, []);
+        for (const node of nodes) {
+          await node.crash();
+          await node.start("--data node.db").ready();
+          await isHealthy();
+          await load.check(node);
+        }
+      }
+      using client = await first.connect();
+      const script = "redis.call('MSET', KEYS[1], 6, KEYS[2], 7) return cjson.encode({6 * 7})";
+      assertEquals((await client.call("EVAL", script, 2, "a", "b")).text, "[42]");
+      await first.succeed("backup all.rdb --data node.db");
+      assertEquals((await client.call("FLUSHALL")).text, "OK");
+      await first.succeed("restore all.rdb --verify --data node.db");
+      assertEquals((await client.call("MGET", "a", "b")).items!.map(({ text }) => text), ["6", "7"]);
+    });
   });
-});
+}
