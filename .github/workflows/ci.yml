@@ -149,12 +149,5 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - name: Start the cluster of compose.yaml and read a write at every node
-        run: |
-          export SECRET=$(openssl rand -hex 20) PASSWORD=$(openssl rand -hex 20) TOKEN=$(openssl rand -hex 20)
-          compose="docker compose --project-name dynomite -f conf/deploy/compose.yaml"
-          $compose up --build --detach --wait --wait-timeout 300
-          redis="docker run --rm --network host --env REDISCLI_AUTH=$PASSWORD redis:7.4-bookworm redis-cli"
-          $redis -p 8102 set city Lisbon
-          for port in 8112 8122; do test "$($redis -p $port get city)" = Lisbon; done
-          $compose down --volumes
+      - run: docker build --tag dynomite:smoke .
+      - run: bash tests/smoke/docker.sh dynomite:smoke

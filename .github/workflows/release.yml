@@ -18,8 +18,30 @@ jobs:
     with:
       all: true
 
+  # The deployment files with the real executable and image. ci.yml has the smoke test for Docker.
+  smoke:
+    runs-on: ubuntu-latest
+    timeout-minutes: 40
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: denoland/setup-deno@667a34cdef165d8d2b2e98dde39547c9daac7282 # v2.0.4
+        with:
+          deno-version: ${{ env.DENO_VERSION }}
+      - name: systemd
+        run: |
+          deno task compile
+          sudo bash tests/smoke/systemd.sh dist/dynomite
+      - name: Kubernetes
+        run: |
+          docker build --build-arg "DYNOMITE_COMMIT=$GITHUB_SHA" --tag dynomite:smoke .
+          kind create cluster --wait 300s
+          kind load docker-image dynomite:smoke
+          bash tests/smoke/kubernetes.sh dynomite:smoke
+
   executables:
-    needs: ci
+    needs: [ci, smoke]
     runs-on: ubuntu-latest
     timeout-minutes: 30
     permissions:
@@ -43,7 +65,7 @@ jobs:
           GH_TOKEN: ${{ github.token }}
 
   container:
-    needs: ci
+    needs: [ci, smoke]
     runs-on: ubuntu-latest
     timeout-minutes: 30
     permissions:

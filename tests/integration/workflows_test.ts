@@ -53,6 +53,14 @@ Deno.test("every push runs the gate, and the nightly and release workflows run a
   for (const text of [nightly, release]) assertMatch(text, /workflows\/ci\.yml\n +with:\n +all: true\n/);
 });
 
+Deno.test("a release is published only after all smoke tests", () => {
+  for (const name of ["systemd", "docker", "kubernetes"]) {
+    assertStringIncludes(ci + release, `bash tests/smoke/${name}.sh `);
+    assert(Deno.statSync(`tests/smoke/${name}.sh`).isFile);
+  }
+  assertEquals(release.match(/needs: .*/g), ["needs: [ci, smoke]", "needs: [ci, smoke]"]);
+});
+
 Deno.test(".ci/run installs all packages that tests need", () => {
   assertEquals(Object.values(packages).filter((name) => !new RegExp(`[ (]${name}[ )\\n]`).test(ciRun)), []);
 });
