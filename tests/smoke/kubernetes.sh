@@ -15,7 +15,7 @@ show_logs() {
   k logs --prefix --tail 40 --selector app.kubernetes.io/name
 }
 clean_up() {
-  kubectl delete namespace $namespace --timeout 180s
+  kubectl delete namespace $namespace --ignore-not-found --timeout 180s
 } >/dev/null
 kubectl create namespace $namespace
 begin
@@ -89,3 +89,8 @@ expect '^Lisbon$' client $service GET city </dev/null
 
 step "the pods of a deleted StatefulSet stop, although they have no quorum left"
 k delete statefulset dynomite-db --cascade=foreground --timeout 120s >/dev/null
+
+step "so do the pods of a deleted namespace"
+apply "$deploy/kubernetes/nodes.yaml"
+k rollout status statefulset dynomite-db --timeout 300s >/dev/null
+kubectl delete namespace $namespace --timeout 120s >/dev/null

@@ -11,11 +11,10 @@ import { AdminClient, AdminError, StatusError } from "../shared/admin_client.ts"
 
 const ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
 const API = { kind: "tcp", host: "kubernetes.default.svc", port: 443 } as const;
+const metadata = optional(looseObject({ deletionTimestamp: optional(string()) }), {});
+const namespaceBody = looseObject({ metadata });
 /** A StatefulSet, or its scale. */
-const setBody = looseObject({
-  metadata: optional(looseObject({ deletionTimestamp: optional(string()) })),
-  spec: looseObject({ replicas: optional(number(), 0) }),
-});
+const setBody = looseObject({ metadata, spec: looseObject({ replicas: optional(number(), 0) }) });
 
 /** The time that Kubernetes needs to stop sending new clients to a pod. */
 const DRAIN_MS = 5_000;
@@ -79,14 +78,18 @@ export async function prepareStop(pod: Pod, clock: AdminClient["clock"]): Promis
   }
 }
 
-/** A deletion in the foreground keeps the StatefulSet, and its size, until its pods have stopped. */
-export async function readSize(api: Pick<AdminClient, "getObject">, path: string): Promise<number> {
-  const { metadata, spec } = await api.getObject(path, setBody).catch((error) => {
-    // The role of earlier manifests may read only the scale, which doesn't show a deletion.
+/**
+ * The size of a StatefulSet, or 0 while it or its namespace is being deleted: it can then outlive its pods. The role of
+ * earlier manifests may read only the scale, which shows neither.
+ */
+export async function readSize(api: Pick<AdminClient, "getObject">, namespace: string, name: string): Promise<number> {
+  const path = `/apis/apps/v1/namespaces/${namespace}/statefulsets/${name}`;
+  const set = await api.getObject(path, setBody).catch((error) => {
     if (error instanceof StatusError && error.status === 403) return api.getObject(`${path}/scale`, setBody);
     throw error;
   });
-  return metadata?.deletionTimestamp === undefined ? spec.replicas : 0;
+  const space = await api.getObject(`/api/v1/namespaces/${namespace}`, namespaceBody).catch(() => undefined);
+  return (set.metadata.deletionTimestamp ?? space?.metadata.deletionTimestamp) === undefined ? set.spec.replicas : 0;
 }
 
 /** The pod in which this process runs. `client` reaches its node. */
@@ -103,8 +106,7 @@ export function thisPod(client: AdminClient, leave: Pod["leave"]): Pod {
     async readReplicas() {
       const https = { ca: await read("ca.crt"), anyHost: false };
       const api = new AdminClient(API, { token: await read("token"), timeoutMs: 30_000, https });
-      const path = `/apis/apps/v1/namespaces/${await read("namespace")}/statefulsets/${name}`;
-      return await readSize(api, path);
+      return await readSize(api, await read("namespace"), name);
     },
     async mayStop() {
       if ((await client.get("/safe_to_stop")).status === 200) return true;

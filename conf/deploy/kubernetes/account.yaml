@@ -1,4 +1,4 @@
-# A pod that stops reads its StatefulSet, to tell a restart from its removal. It may do nothing else.
+# A pod that stops reads its StatefulSet and namespace, to tell a restart from its removal. It may do nothing else.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -12,6 +12,9 @@ rules:
   - apiGroups: [apps]
     resources: [statefulsets, statefulsets/scale]
     resourceNames: [dynomite-db]
+    verbs: [get]
+  - apiGroups: [""]
+    resources: [namespaces]
     verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -55,14 +55,20 @@ Deno.test("prepareStop() doesn't hold up a cluster that is stopped or deleted", 
 
 Deno.test("readSize() is 0 during a deletion, and reads the scale if the role allows only that", async () => {
   const sizeWith = (bodies: Readonly<Record<string, unknown>>) =>
-    readSize({
-      getObject: (path, schema) =>
-        path in bodies
-          ? Promise.resolve(parse(schema, bodies[path]))
-          : Promise.reject(new StatusError(403, "forbidden")),
-    }, "/db");
-  const spec = { replicas: 3 };
-  assertEquals(await sizeWith({ "/db": { metadata: {}, spec } }), 3);
-  assertEquals(await sizeWith({ "/db": { metadata: { deletionTimestamp: "2027-01-04T21:00:00Z" }, spec } }), 0);
-  assertEquals(await sizeWith({ "/db/scale": { spec } }), 3);
+    readSize(
+      {
+        getObject: (path, schema) =>
+          path in bodies
+            ? Promise.resolve(parse(schema, bodies[path]))
+            : Promise.reject(new StatusError(403, "forbidden")),
+      },
+      "shop",
+      "db",
+    );
+  const [set, namespace] = ["/apis/apps/v1/namespaces/shop/statefulsets/db", "/api/v1/namespaces/shop"];
+  const [spec, metadata] = [{ replicas: 3 }, { deletionTimestamp: "2027-01-04T21:00:00Z" }];
+  assertEquals(await sizeWith({ [set]: { metadata: {}, spec }, [namespace]: { metadata: {} } }), 3);
+  assertEquals(await sizeWith({ [set]: { metadata, spec } }), 0);
+  assertEquals(await sizeWith({ [set]: { spec }, [namespace]: { metadata } }), 0);
+  assertEquals(await sizeWith({ [`${set}/scale`]: { spec } }), 3);
 });
