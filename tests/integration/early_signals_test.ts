@@ -60,6 +60,7 @@ Deno.test("a node tells systemd when it waits for its cluster, and when it accep
   await until("the node has notified", () => messages.length > 0);
   assertEquals(messages.splice(0), [`READY=1\nSTATUS=accepting clients on 127.0.0.1:${node.port}\n`]);
   await node.crash();
+  assertEquals([...Deno.readDirSync(node.disk)].filter(({ isFile }) => !isFile), [], "no socket is left");
 
   // The runtime of an executable may be too old for --host.
   const flags = `--join a.example,b.example --data node.db ${SECRET}`;

@@ -10,11 +10,16 @@ export const NOTIFY_VARIABLE = "NOTIFY_SOCKET";
 export async function notifyStarted(status: string, logger: Logger): Promise<void> {
   const path = readVariable(NOTIFY_VARIABLE)?.replace(/^@/, "\0");
   if (path === undefined) return;
+  let folder: string | undefined;
   try {
-    const socket = Deno.listenDatagram({ transport: "unixpacket" });
+    // Without a path of its own, Deno 2.6 would bind the socket to a file in the working directory.
+    folder = await Deno.makeTempDir({ prefix: "dynomite-" });
+    const socket = Deno.listenDatagram({ transport: "unixpacket", path: `${folder}/notify` });
     const message = encode(`READY=1\nSTATUS=${status.replaceAll("\n", " ")}\n`);
     await socket.send(message, { transport: "unixpacket", path }).finally(() => socket.close());
   } catch (error) {
     logger.error("can't tell systemd that the node has started: {reason}", { reason: messageOf(error) });
+  } finally {
+    if (folder !== undefined) await Deno.remove(folder, { recursive: true }).catch(() => {});
   }
 }
