@@ -14,9 +14,14 @@ show_logs() {
   k events | tail -n 30
   k logs --prefix --tail 40 --selector app.kubernetes.io/name
 }
-clean_up() {
-  kubectl delete namespace $namespace --ignore-not-found --timeout 180s
+delete_namespace() {
+  kubectl delete namespace $namespace --wait=false
+  eventually '^$' k get pods --output name
+  # Kubernetes would look at the namespace again only after half of the pods' grace period, unless it changes.
+  kubectl annotate namespace $namespace "smoke=$SECONDS" --overwrite 2>/dev/null || true
+  eventually '^$' kubectl get namespace $namespace --ignore-not-found
 } >/dev/null
+clean_up() { ! kubectl get namespace $namespace &>/dev/null || (delete_namespace); }
 kubectl create namespace $namespace
 begin
 kubectl label namespace $namespace pod-security.kubernetes.io/enforce=restricted
@@ -93,4 +98,4 @@ k delete statefulset dynomite-db --cascade=foreground --timeout 120s >/dev/null
 step "so do the pods of a deleted namespace"
 apply "$deploy/kubernetes/nodes.yaml"
 k rollout status statefulset dynomite-db --timeout 300s >/dev/null
-kubectl delete namespace $namespace --timeout 120s >/dev/null
+delete_namespace
