@@ -118,7 +118,9 @@ export class Machine implements AsyncDisposable {
     return this.#children.at(-1)!;
   }
   #launch(line: string, program: readonly string[]): Program {
-    return new Program(this.spawn([...program, ...this.#site.argumentsOf?.(line) ?? line.split(" ")], "piped"));
+    return new Program(
+      this.spawn([...program, ...this.#site.argumentsOf?.(line) ?? (line === "" ? [] : line.split(" "))], "piped"),
+    );
   }
 
   /** Runs `dynomite` with these arguments until it ends, or for `limitMs`. */
