@@ -114,7 +114,7 @@ export function settingsOf(seed: number): Settings {
     hasSlowCommands: storage === "datastore" && seed % 5 < 2,
     hasLongTicks: seed % 7 === 0,
     hasMovingPrimaries: seed % 11 < 3,
-    hasReadLeases: level === Consistency.Quorum && seed % 17 < 6,
+    hasReadLeases: level === Consistency.Quorum && seed % 17 > 10,
   };
   if (seed % 4 !== 1) return settings;
   const own = settings.faults === "one-pair" ? "processes" : settings.faults;
@@ -129,7 +129,7 @@ export function settingsOf(seed: number): Settings {
   const hasShortLogs = settings.hasShortLogs && several.faults === "datacenters";
   const hasResets = seed % 51 < 18;
   const hasArchive = hasShortLogs && (seed % 8 === 1 || (several.datacenters === 3 && !hasResets));
-  const hasReadLeases = several.level === Consistency.Quorum && seed % 17 < 6;
+  const hasReadLeases = several.level === Consistency.Quorum && seed % 17 > 10;
   return { ...several, hasShortLogs, hasArchive, hasResets, hasReadLeases, isUpgrading: seed % 13 < 3 };
 }
 
