@@ -171,7 +171,7 @@ export function recallForCommand(data: string): NodeFile | undefined {
   // Releases before 0.7 store no variables.
   const [host] = file.addresses;
   // A command joins nothing, and may lack the secret that `join` requires.
-  const { join: _join, spare: _spare, ...flags } = merge(
+  const { join: _join, spare: _spare, replace_after: _after, ...flags } = merge(
     { ...host && { host }, ...file.flags },
     Object.fromEntries(variables),
   );
