@@ -36,6 +36,8 @@ export function summaryOf(results: string): string {
 
 const LOADS = [
   ...["SET", "GET"].flatMap((command) => ["100 B", "100 B, 16 deep", "100 KB"].map((size) => `${command} ${size}`)),
+  "10% writes",
+  "10% writes, at all nodes",
   "BullMQ jobs",
   "SET 100 B, one client",
   "GET 100 B, one client",
@@ -54,7 +56,7 @@ export function headlinesOf(results: string): string {
     }),
   ]);
   return [
-    "Three replicas, and 50 clients at one node: requests per second (microseconds of CPU time per request).",
+    "Three replicas and 50 clients: requests per second (microseconds of CPU time per request), medians of five.",
     formatTable(["", ...CONTENDERS], rows),
     circumstancesOf(results),
   ].join("\n\n");
