@@ -12,7 +12,7 @@ const descriptorsMax = Number(/Max open files\s+(\d+)/.exec(Deno.readTextFileSyn
 const CLIENTS = Math.min(10_000, Math.floor((descriptorsMax - 1_000) / 2));
 
 async function numberOf(client: RespClient, section: string, name: string): Promise<number> {
-  return Number(new RegExp(`${name}:(\\d+)`).exec(showValue(await client.call("INFO", section)))![1]);
+  return Number(new RegExp(`${name}:(\\d+)`).exec((await client.call("INFO", section)).text)![1]);
 }
 
 testWith(["redis-server"], `${CLIENTS} blocked clients need no connection to the engine each`, async () => {

@@ -101,7 +101,7 @@ export async function play({ port, host }: Server, protocol: 2 | 3, sequence: st
   const ids = new Map<string, string>();
   const replies = [showValue(await observer.call("FLUSHALL"))];
   const blockedCount = async () =>
-    Number(/blocked_clients:(\d+)/.exec(showValue(await observer.call("INFO", "clients")))![1]);
+    Number(/blocked_clients:(\d+)/.exec((await observer.call("INFO", "clients")).text)![1]);
   const blocked = new Set<string>();
   const untilBlocked = async () => {
     const deadline = Date.now() + HANG_MS;
