@@ -6,7 +6,7 @@ import type { Measured } from "./redis_benchmark.ts";
 
 const WRITE_SHARE = 0.1;
 const VALUE = "x".repeat(100);
-/** The requests repeat after so many. */
+/** The number of prepared requests, which the clients send in a loop. */
 const REQUESTS = 20_000;
 
 const encodeCommand = (...words: string[]) =>

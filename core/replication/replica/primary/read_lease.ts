@@ -67,7 +67,7 @@ export class ReadLease {
     this.#wantedAt = now;
     return now < this.#end.now;
   }
-  /** Reads the clocks anew, because the process may have been paused since the last read arrived. */
+  /** Reads the clocks again, because the process may have been paused since the last read arrived. */
   isValid(): boolean {
     const { log, node: { clock } } = this.#replica;
     return log.promised <= log.epoch.epoch && clock.now() < this.#end.now && clock.wall() < this.#end.wall;
