@@ -7,9 +7,6 @@ import type { CommandTable, RedisCommand } from "./commands/command_table.ts";
 import type { RedisSession } from "./session.ts";
 import { countCommands, FIRST_COMMAND, readCommand } from "./transaction_codec.ts";
 
-/** Commands that aren't writes, but that Redis sends to its replicas. */
-const replicatedCommands = new Set(["publish", "spublish", "pfcount"]);
-
 const escapes = new Map([[7, "\\a"], [8, "\\b"], [9, "\\t"], [10, "\\n"], [13, "\\r"]]);
 const redacted = encode("(redacted)");
 
@@ -25,8 +22,8 @@ export function gateCodec(
   const command = new Request(exec);
 
   const isReplicated = (request: Request): boolean => {
-    const { access, name, interrupts } = request.command;
-    if (access !== Access.Write) return replicatedCommands.has(name);
+    const { access, name, interrupts, row } = request.command as RedisCommand;
+    if (access !== Access.Write) return row.mayReplicate === true;
     return !interrupts && name !== "script|load" && !scripts.writesNothing(request);
   };
   const hasReplicated = (transaction: Request): boolean => {

@@ -21,7 +21,9 @@ redis.register_function('get', get)
 redis.register_function{function_name='put', callback=function(keys, args) return redis.call('SET', keys[1], args[1]) end}
 local function set(keys) return redis.call('SET', keys[1], 'written') end
 redis.register_function{function_name='peek', callback=set, flags={'no-writes'}}
-redis.register_function{function_name='computed', callback=set, flags={'no-' .. 'writes'}}`;
+redis.register_function{function_name='computed', callback=set, flags={'no-' .. 'writes'}}
+local function count(keys) return redis.call('PFCOUNT', keys[1]) end
+redis.register_function{function_name='count', callback=count, flags={'no-writes'}}`;
 
 /** Ways to the library of the datastore. */
 const escapes = [
@@ -95,7 +97,7 @@ testOnAllLayouts("scripts of users", {
   "keep the flags of functions": async ([port]) => {
     using client = await RespClient.connect(port);
     await client.call("AUTH", "s", "pw");
-    for (const name of ["peek", "computed"]) {
+    for (const name of ["peek", "computed", "count"]) {
       assertMatch(
         (await client.call("FCALL", name.toUpperCase(), "1", "{u}a1")).text,
         new RegExp(`^ERR Write commands are not allowed from read-only scripts. script: ${name}, on @user_function`),

@@ -89,7 +89,7 @@ local redis,server,forbid_writes,_G,load,loadstring,getfenv,setfenv=(function(re
         if not matches(selector.channels,text(a[2])) then reason=3 refused=text(a[2]) end
       end
       if not reason and (selector.all or not keys or not keys.option) then
-        local isRefused=isReadOnly and (writes or name=='publish' or name=='spublish')
+        local isRefused=isReadOnly and (writes or name=='publish' or name=='spublish' or name=='pfcount')
         return isRefused and readOnly or nil
       end
       if not reason then option=keys.option elseif reason>worst then worst=reason object=refused end

@@ -59,6 +59,8 @@ export interface Row extends Partial<CommandFields> {
 
   /** The command writes, although Redis doesn't flag it as `write`. A script may write whatever it declares. */
   readonly writes?: true;
+  /** Not a write, but Redis may replicate it: read-only scripts refuse it, and CLIENT PAUSE WRITE delays it. */
+  readonly mayReplicate?: true;
   /** How a write is logged (protocols/redis/effects/effects.ts). Every write needs it. */
   readonly log?: EffectRule;
   /** How the write is logged for other datacenters, if that differs (effects/remote.ts). */

@@ -147,7 +147,7 @@ export const rows: Readonly<Record<string, Row>> = {
   bitpos: { run: bits.bitpos, cost: costs.bitRange(2) },
   getbit: { run: bits.getbit },
   pfadd: { run: hyperLogLog.pfadd, log: "as is, unless 0", kind: Commutative, event: "$ pfadd" },
-  pfcount: { run: hyperLogLog.pfcount },
+  pfcount: { run: hyperLogLog.pfcount, mayReplicate: true },
   pfmerge: { run: hyperLogLog.pfmerge, log: "as is", event: "$ pfadd", cost: costs.whole },
   setbit: { run: bits.setbit, log: "as is", event: "$ setbit", groups: ["set"], cost: costs.padding(8) },
 
@@ -390,7 +390,7 @@ export const rows: Readonly<Record<string, Row>> = {
 
   // ---- Publish/subscribe
   psubscribe: { local: true, subscribes: true },
-  publish: { subscribers: Merge.Sum, publishesTo: ChannelKind.Channel },
+  publish: { subscribers: Merge.Sum, publishesTo: ChannelKind.Channel, mayReplicate: true },
   pubsub: { local: true },
   "pubsub|channels": { run: pubsub.channels(ChannelKind.Channel), subscribers: Merge.Union },
   "pubsub|numpat": { run: pubsub.numpat, subscribers: Merge.UnionSize },
@@ -398,7 +398,7 @@ export const rows: Readonly<Record<string, Row>> = {
   "pubsub|shardchannels": { run: pubsub.channels(ChannelKind.Shard), subscribers: Merge.Union },
   "pubsub|shardnumsub": { run: pubsub.numsub(ChannelKind.Shard), subscribers: Merge.SumByName },
   punsubscribe: { local: true },
-  spublish: { subscribers: Merge.Sum, publishesTo: ChannelKind.Shard },
+  spublish: { subscribers: Merge.Sum, publishesTo: ChannelKind.Shard, mayReplicate: true },
   ssubscribe: { local: true, subscribes: true },
   subscribe: { local: true, subscribes: true },
   sunsubscribe: { local: true },

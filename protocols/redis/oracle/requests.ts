@@ -101,7 +101,9 @@ export class Requests {
     const { args, keyIndexes, command } = this.#command();
     if (this.#mix.hasScripts && choose.onceIn(12)) return this.#loop();
     if (this.#mix.hasScripts && comparisonOf(args) === "exact" && choose.onceIn(6)) {
-      return [this.#inScript(args, keyIndexes.map((i) => args[i]!), command.access === Access.Read)];
+      // Read-only scripts refuse PFCOUNT, except in the embedded engine of version 0.6.
+      const isRead = command.access === Access.Read && command.name !== "pfcount";
+      return [this.#inScript(args, keyIndexes.map((i) => args[i]!), isRead)];
     }
     const isSplit = command.routing === Routing.Split && keyIndexes.length > 1;
     return isSplit && !this.#mix.isAtomic && !this.#prefix.startsWith("{") ? transaction(args) : [args];

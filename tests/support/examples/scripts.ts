@@ -147,6 +147,10 @@ EVAL_RO "return redis.call('GET',KEYS[1])" 1 k
 EVAL_RO "return redis.call('SET',KEYS[1],'x')" 1 k
 EVAL_RO "return redis.pcall('SET',KEYS[1],'x')" 1 k
 EVAL_RO "return redis.call('PUBLISH','c','m')" 0
+EVAL_RO "return redis.pcall('SPUBLISH','c','m')" 0
+EVAL_RO "return redis.pcall('PFCOUNT',KEYS[1])" 1 none
+EVAL "#!lua flags=no-writes\nreturn redis.pcall('PFCOUNT',KEYS[1])" 1 none
+EVAL "return redis.pcall('PFCOUNT',KEYS[1])" 1 none
 EVAL_RO "#!lua\nreturn 1" 0
 EVAL_RO "#!lua flags=no-writes\nreturn 1" 0
 SCRIPT LOAD "return 'loaded'"

@@ -128,8 +128,8 @@ export class WrongSessions {
     // Only a script that the node wraps is kept out of a server's reserved database (docs/clients/features.md).
     const isReserved = args.some((arg) => String(arg) === String(DATABASES));
     if (form === "function") {
-      // In read-only scripts, servers refuse PFCOUNT, and versions differ in their error for a blocking write.
-      const calls = commands.scriptCalls(command.name !== "pfcount" && command.byPrimary !== "block");
+      // In read-only scripts, versions differ in their error for a blocking write.
+      const calls = commands.scriptCalls(command.byPrimary !== "block");
       return [{ unit: [inScript(isReserved ? calls[0]! : choose.of(calls), args, args)] }];
     }
     const isCall = form === "call" || (form !== "pcall" && choose.onceIn(2));

@@ -11,6 +11,7 @@ import { type HostFunction, type Lua, LuaType } from "../lua/interpreter.ts";
 import { LuaPanic } from "../lua/lua_module.ts";
 import { denialText, markerOf, type ScriptDenial } from "../../acl/script_denials.ts";
 import type { User } from "../../acl/user.ts";
+import type { RedisCommand } from "../../commands/command_table.ts";
 import type { Call } from "../call.ts";
 import type { ScriptFlag } from "./flags.ts";
 import { logFunction, logLevels, redisLibrary, type ScriptHost } from "./redis_library.ts";
@@ -337,8 +338,9 @@ export class ScriptRunner {
       if (this.#denials.length > DENIALS_MAX) this.#denials.shift();
       return denialText(denial, this.#caller!.name, dialect);
     }
-    const changes = command.access === Access.Write || command.publishesTo !== undefined;
-    if (this.#isReadOnly && changes) return "Write commands are not allowed from read-only scripts.";
+    if (this.#isReadOnly && (command.access === Access.Write || (command as RedisCommand).row.mayReplicate)) {
+      return "Write commands are not allowed from read-only scripts.";
+    }
     return undefined;
   }
   /** The error for a command that adds data while memory or disk is full. A script that has written may finish. */

@@ -89,3 +89,16 @@ Deno.test("a script stays in its database after PUBLISH", () => {
   redis.args("EVAL", "redis.call('PUBLISH', 'news', 1) redis.call('SET', 'k', 1)", "0");
   assertEquals(redis.run("GET k"), "1");
 });
+
+Deno.test("a read-only script can't run a command that Redis may replicate", () => {
+  using redis = new EmbeddedRedis();
+  for (const call of ["'PFCOUNT', 'p'", "'PUBLISH', 'c', 'm'", "'SPUBLISH', 'c', 'm'"]) {
+    const code = `return redis.pcall(${call})`;
+    const register = `redis.register_function{function_name='f', callback=function() ${code} end, flags={'no-writes'}}`;
+    assertEquals(redis.args("FUNCTION", "LOAD", "REPLACE", `#!lua name=lib\n${register}`), "lib");
+    for (const args of [["EVAL_RO", code], ["EVAL", `#!lua flags=no-writes\n${code}`], ["FCALL", "f"]]) {
+      assertMatch(redis.args(...args, "0"), /^-ERR Write commands are not allowed from read-only scripts/);
+    }
+  }
+  assertEquals(redis.args("EVAL", "return redis.pcall('PFCOUNT', 'p')", "0"), "0");
+});
