@@ -100,7 +100,8 @@ export class Functions {
     },
     "function|dump": ({ out }) => {
       const payload = new ByteWriter(256);
-      writeLibraries([...this.#read().values()].map(({ code }) => code), payload);
+      // Every node asks when it starts, so this doesn't load the interpreter.
+      writeLibraries(this.#engine.libraries.codes(), payload);
       out.bulk(payload.take());
     },
     "function|restore": (call) => this.#restore(call),

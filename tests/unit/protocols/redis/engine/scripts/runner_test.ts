@@ -102,3 +102,9 @@ Deno.test("a read-only script can't run a command that Redis may replicate", () 
   }
   assertEquals(redis.args("EVAL", "return redis.pcall('PFCOUNT', 'p')", "0"), "0");
 });
+
+Deno.test("FUNCTION DUMP doesn't load the interpreter", () => {
+  using redis = new EmbeddedRedis();
+  redis.dumpFunctions();
+  assertEquals(redis.engine.scriptBytes().functions, 0);
+});
