@@ -11,6 +11,9 @@
  *     ma k N0 J5, mg k N30       created      ms
  *     delete                     any          md: a server can have evicted a key that other replicas still have
  *     any other                  a miss       md, for the replicas of this log only, and for the same reason
+ *
+ * After `decr`, servers can pad a shortened number differently. A resync that reads a stale item uses up the right to
+ * recache it (flag W) on that server.
  */
 import { type Effect, EffectKind } from "../../../core/effects/effect.ts";
 import { decodeLatin1, encodeLatin1, LF, NO_BYTES, ZERO } from "../../../core/lib/bytes.ts";

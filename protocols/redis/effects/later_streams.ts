@@ -13,6 +13,10 @@
  *
  * The reply to XADD doesn't show whether the message was a duplicate. In its place, the engine reports 0, and a
  * recorded script null. So a server runs such a write as a script.
+ *
+ * In front of a server, that needs EVAL and XINFO. In a function, or in a transaction with a write such as MSETEX or
+ * HEXPIRE, these writes replace the whole stream in other datacenters too. A server that is too old for them skips
+ * XNACK, XCFGSET and trimming with ACKED, and keeps the references that DELREF removes.
  */
 import type { Request } from "../../../core/pipeline/request.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";

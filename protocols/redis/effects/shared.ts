@@ -9,6 +9,10 @@
  *     XGROUP CREATE s g $                 XGROUP CREATE s g 2-0
  *
  * Some of them need a query. Without its reply, as in a server's script, they do with less.
+ *
+ * In a script, or at a server that refuses XINFO GROUPS, a group's read thus leaves its `lag` too high elsewhere, and
+ * `$` in XGROUP means each datacenter's own last entry. In a server's transaction, `MAXLEN ~` cuts the other
+ * datacenters' streams to the local length.
  */
 import { decodeLatin1, equalBytes } from "../../../core/lib/bytes.ts";
 import type { Request } from "../../../core/pipeline/request.ts";

@@ -7,6 +7,9 @@
  * Querying the server before each write would double its commands. Instead, each replica records the expiry times in
  * the effects that it sees, by a hash of their keys. It misses times from before its start, and times whose slot was
  * reused.
+ *
+ * Only strings of up to 16 KB and collections of up to 64 elements are protected, and only if the request names them.
+ * Followers' keyspace notifications show such a write as `restore`.
  */
 import { type Effect, EffectKind, type KeyName } from "../../../core/effects/effect.ts";
 import { EffectList } from "../../../core/effects/effect_list.ts";

@@ -5,6 +5,9 @@
  *
  * An operator may set the limit at any moment, and Redis has no conditional CONFIG SET. So each change also reads the
  * value that it replaces. If this node didn't write that value, it is the operator's, and is put back.
+ *
+ * A node that starts or reconnects doesn't lower its server's limit to the cluster's, and only
+ * warns. While a server has a limit, its replica acknowledges a write only after the server has applied it.
  */
 import type { Memory } from "../../../core/contracts/capacity.ts";
 import { noSink, type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";

@@ -14,6 +14,10 @@
  * The last entries that were sent count as applied, because they are sent together with the record. A restarted replica
  * offers them in elections, because they may have been acknowledged. And it doesn't apply them again if another replica
  * or datacenter sends them.
+ *
+ * A record can't name the keys of a script, a FLUSHDB or a command that uses two databases. So a kill during one of
+ * them, or within 5 seconds of one that was the last write, can need a full resync. If only this replica has the latest
+ * writes, the others resync from it instead.
  */
 import { BinaryReader, type Codec, integer, list, struct } from "../../../core/lib/binary_codec.ts";
 import { ByteWriter } from "../../../core/lib/bytes.ts";

@@ -6,6 +6,9 @@
  *
  *     for a client         from 2^30 to 2^31, which is above the server's own cursors
  *     for a coordinator    an odd multiple of CURSOR_STEP; the embedded engine uses the even ones
+ *
+ * A coordinator's aliases are few, so a forgotten one is mistaken for a remembered one with a chance of 1 in 131,072
+ * for each. That scan then misses keys.
  */
 import { CURSOR_LIMIT, CURSOR_STEP, withCursor, withReplacedCursor } from "../../../core/frontend/cursors.ts";
 import type { ReplySink } from "../../../core/pipeline/reply.ts";

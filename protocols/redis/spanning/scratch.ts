@@ -1,6 +1,9 @@
 /**
  * Runs commands and scripts on scratch copies of their keys, in an embedded engine that is empty before and afterwards.
  * The result is their replies, and writes that do the same to the real keys.
+ *
+ * In front of a server, a script sees that server's number formats, Lua globals and errors, except for a few of
+ * Valkey's errors, and OBJECT ENCODING of a key that it has written.
  */
 import { ByteWriter, equalBytes, NO_BYTES } from "../../../core/lib/bytes.ts";
 import { type Failure, type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";

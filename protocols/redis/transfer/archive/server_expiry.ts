@@ -9,6 +9,9 @@
  * A key that ends within the span counts as present, because a stalled node logs long after its server has run the
  * command. If that is wrong, the log's next entries have the key's value (see server/reported_keys.ts,
  * expiring_keys.ts and ending_hashes.ts).
+ *
+ * The replay runs in the embedded engine, so distances that STOREDIST has stored can differ from the server's in their
+ * last digits.
  */
 import { decode } from "../../../../core/lib/bytes.ts";
 import { resolvedRequest } from "../../wire/build_request.ts";
