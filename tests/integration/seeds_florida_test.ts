@@ -144,7 +144,7 @@ Deno.test("FloridaProvider cancels an endless body when its signal aborts", asyn
   await givenUp;
 });
 
-Deno.test("florida_server.ts serves a file, as docs/deployments/static.md shows", async () => {
+Deno.test("florida_server.ts serves a file, as its header shows", async () => {
   const folder = await Deno.makeTempDir({ prefix: "dynomite_seeds_" });
   const program = new URL("../support/florida_server.ts", import.meta.url).pathname;
   await Deno.writeTextFile(`${folder}/seeds.txt`, `# the ring\n${one}\n`);
