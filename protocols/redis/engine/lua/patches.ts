@@ -77,9 +77,11 @@ type Patch = readonly [start: number, end: number, ...code: (number | readonly n
 const patches: readonly Patch[] = [
   // luaS_newlstr hashes every byte of a string below 4 MB: its step is (length >> 22) + 1 instead of (length >> 5) + 1.
   // Hashing 64 MB would take 90 ms, and fewer than 64 longer strings fit into the memory, so few can collide.
+  // That gives `pairs` the order of Redis, which Valkey's faster hash would change.
   [0x1a774, 0x1a776, i32.const(22)],
 
-  // lua_checkstack refuses a negative size, such as the count of `unpack` after an overflow.
+  // lua_checkstack refuses a negative size, such as the count of `unpack` after an overflow. The other half of Redis'
+  // fix is already compiled as an unsigned comparison.
   [0x10f1, 0x10f2, i32.gtUnsigned],
 
   // luaD_precall also makes room for the fixed parameters, which a vararg function copies.
