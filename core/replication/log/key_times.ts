@@ -10,12 +10,11 @@
  * Records merge in any order, and any number of times. So a table can be stored and sent in *parts* while it changes:
  * the parts describe at least the entries that the table had when the first one was written.
  */
-import { type BinaryReader, FIXED_BYTES, integer, latin1, readFixed } from "../../lib/binary_codec.ts";
-import { ByteWriter } from "../../lib/bytes.ts";
+import { FIXED_BYTES, readFixed } from "../../lib/binary_codec.ts";
+import type { ByteWriter } from "../../lib/bytes.ts";
 import { type Effect, EffectKind, type EntryId, marksExpired } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import { addEffects, addOperations, epochOf, positionOf, timestampOf } from "../../effects/entry_codec.ts";
-import { entryId } from "../../effects/log_codec.ts";
 import type { Flush, TimesHead } from "../messages/times_parts.ts";
 import { isNewer } from "./key_changes.ts";
 import { NameTable, NO_RECORD, type TableMemory } from "./name_table.ts";
@@ -326,20 +325,3 @@ export class KeyTimes implements TimesHead {
   }
 }
 const MAXIMA = [Field.changedAt, Field.uncertainAt, Field.settled, Field.requested];
-
-/** Reads a table in the first format of its file, in which each record had its name first, and one more field. */
-export function readFirstFormat(input: BinaryReader): { readonly head: TimesHead; readonly records: Uint8Array } {
-  const next = () => integer.read(input);
-  const [after, end, forgottenAt, count] = [next(), next(), next(), next()];
-  const head = { ...new KeyTimes(after, forgottenAt).head, end, lastId: entryId.read(input), hasRequests: true };
-  const [table, out] = [new NameTable(FIELD_COUNT), new ByteWriter()];
-  for (let i = 0; i < count; i++) {
-    const record = table.findName(latin1.read(input), true);
-    for (let field = 0; field < FIELD_COUNT; field++) {
-      table.set(record, field, readFixed(input.bytes, input.take(FIXED_BYTES)));
-    }
-    input.take(FIXED_BYTES);
-    table.write(record, out);
-  }
-  return { head, records: out.bytes.subarray(0, out.length) };
-}

@@ -10,7 +10,7 @@
 import { type BinaryReader, integer, optional, struct } from "../../lib/binary_codec.ts";
 import { ByteWriter } from "../../lib/bytes.ts";
 import { type BacklogFolder, decoded, encoded, numberOf } from "./backlog_folder.ts";
-import { type KeyTimes, readFirstFormat } from "./key_times.ts";
+import type { KeyTimes } from "./key_times.ts";
 import { type TimesHead, timesHead } from "../messages/times_parts.ts";
 
 export const TIMES_SUFFIX = ".times";
@@ -121,8 +121,6 @@ export class TimesFiles {
   }
   #read(name: string): (FileHead & { readonly records: Uint8Array }) | undefined {
     const [first, second] = this.#folder.read(name);
-    const old = decoded(1, { read: readFirstFormat }, first);
-    if (old !== undefined) return { ...old, previous: 0, first: numberOf(name) };
     const [head, records] = [decoded(FORMAT, fileHead, first), decoded(FORMAT, rest, second)];
     return head && records && { ...head, records };
   }

@@ -6,7 +6,7 @@ import { LogMemory } from "../../../../../core/replication/log/log_memory.ts";
 import { StoredLog } from "../../../../../core/replication/log/stored_log.ts";
 import { ByteWriter } from "../../../../../core/lib/bytes.ts";
 import { SeededRandom } from "../../../../../core/system/random.ts";
-import firstFormat from "../../../../fixtures/backlog_files.json" with { type: "json" };
+import storedFiles from "../../../../fixtures/backlog_files.json" with { type: "json" };
 import { entryAt, overwrite } from "../../../../support/log_entries.ts";
 import { MemoryDatastore } from "../../../../support/memory_datastore.ts";
 import { RecordingLogger } from "../../../../support/recording_logger.ts";
@@ -206,13 +206,13 @@ Deno.test("BacklogFiles gives up the archive if a file is damaged while the node
   node.check();
 });
 
-Deno.test("BacklogFiles opens the files of its first format", () => {
+Deno.test("BacklogFiles opens the files of version 0.7", () => {
   const node = new Node(new MemoryDatastore(), 2000);
   for (let count = 0; count < 8; count++) node.write(9);
-  const files = Object.entries(firstFormat).map(([path, text]) => [path, Uint8Array.fromBase64(text)] as const);
+  const files = Object.entries(storedFiles).map(([path, text]) => [path, Uint8Array.fromBase64(text)] as const);
   node.disk.restoreFiles(new Map(files));
   node.restart();
-  assertEquals([node.log.oldest, node.log.times.after, node.log.times.size], [29, 0, 29]);
+  assertEquals([node.log.oldest, node.log.times.after, node.log.times.size], [29, 0, 40]);
   node.check();
   for (let count = 0; count < 8; count++) node.write(9);
   node.restart();
