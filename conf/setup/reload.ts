@@ -1,4 +1,5 @@
 /** Applies a reloaded configuration (conf/options/reload.ts) to a running node. */
+import { isEmbedded } from "../../core/contracts/datastore.ts";
 import { planReload, type Reloaded } from "../options/reload.ts";
 import type { Conf } from "../options/schema.ts";
 import type { NodeDescription } from "../../core/ring/topology.ts";
@@ -79,6 +80,6 @@ export class Reloader {
   }
   /** Only a server can have commands that this program doesn't know. */
   get #mayLearn(): boolean {
-    return this.#parts.node.dataStore.keyCount === undefined;
+    return !isEmbedded(this.#parts.node.dataStore);
   }
 }

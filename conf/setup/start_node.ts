@@ -1,4 +1,5 @@
 /** Turns a configuration into a running node. All parts are wired here. */
+import { isEmbedded } from "../../core/contracts/datastore.ts";
 import { dirname } from "node:path";
 import type { Conf } from "../options/schema.ts";
 import { withRealPath } from "../options/data_path.ts";
@@ -343,7 +344,7 @@ function loadUsers({ auth: { users }, settings, options, dataStore, logger }: No
   if (!/^\s*user\s/im.test(decode(content))) {
     logger.warn("aclfile {path} has no user, so it protects nothing", { category: "clients", path });
   }
-  const errors = users.load(content, dataStore.keyCount === undefined);
+  const errors = users.load(content, !isEmbedded(dataStore));
   if (errors.length > 0) throw new Error(`aclfile ${path}: ${errors.join("; ")}`);
   try {
     settings.users.restore();

@@ -75,6 +75,11 @@ export interface DataStore
   close(): Promise<void>;
 }
 
+/** True for the embedded engine, which is the only datastore that counts its keys. */
+export function isEmbedded(dataStore: { readonly keyCount?: unknown } | undefined): boolean {
+  return dataStore?.keyCount !== undefined;
+}
+
 /**
  * The statistics of the requests to a datastore. Every datastore has them.
  *

@@ -6,6 +6,7 @@
  *     a keyspace event                   the same; but where replicas share a log, only the primary runs the command
  *                                        itself, so its event goes to the clients of the whole datacenter
  */
+import { isEmbedded } from "../contracts/datastore.ts";
 import type { Protocol } from "../frontend/protocol.ts";
 import type { PubSub } from "../pubsub/pubsub.ts";
 import { SendFlags } from "../contracts/replica.ts";
@@ -63,7 +64,7 @@ function deliverMessage(message: Request, node: MessageNode, isUnlogged = false)
     if (cluster.logs.length > 0) {
       const { id } = topology.replicaSetOf(partitioner.tokenOf(event.key, 0, event.key.length, event.database));
       // Followers serve reads too. Unlike the embedded engine, a server also reports the misses of replicated writes.
-      const isOwnRead = node.parts.dataStore?.keyCount !== undefined &&
+      const isOwnRead = isEmbedded(node.parts.dataStore) &&
         protocol.pubsub!.datastoreMessages.isMiss(message);
       if (!isOwnRead && !logs.status.leads(cluster.logs[id]!)) return;
       targets = topology.localRacks.flatMap(({ nodes }) => nodes);

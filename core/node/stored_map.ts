@@ -1,5 +1,5 @@
 /** Connects the cluster map (replication/membership/) to the parts of a node that depend on it. */
-import type { DataStore } from "../contracts/datastore.ts";
+import { type DataStore, isEmbedded } from "../contracts/datastore.ts";
 import { describeHashing } from "../reports/node_report.ts";
 import { locationOf } from "../replication/cluster/locations.ts";
 import { placeOf } from "../replication/cluster/cluster_map.ts";
@@ -49,8 +49,7 @@ export class StoredMap {
     const hasDatabase15 = options.databases === 16 || undefined;
     const own = { ...placeOf(local), address, hashing: describeHashing(options), ...alone, hasHost, hasDatabase15 };
     const isOrdered = options.logs?.areOffered ?? false;
-    const isEmbedded = parts.dataStore.keyCount !== undefined;
-    this.keeper = new ClusterMapManager({ ...data, own, isOrdered, isEmbedded }, {
+    this.keeper = new ClusterMapManager({ ...data, own, isOrdered, isEmbedded: isEmbedded(parts.dataStore) }, {
       ...parts,
       datastore: parts.dataStore.logDatastore,
       logger: withFields(parts.logger, { category: "log" }),

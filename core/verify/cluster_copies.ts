@@ -3,7 +3,7 @@ import { encodeLatin1 } from "../lib/bytes.ts";
 import type { Clock } from "../system/clock.ts";
 import type { CopyCodec, CopyDigest, KeyCodec, KeysPage } from "../contracts/copy_codec.ts";
 import { Feature, formatVersion, type VersionGate } from "../contracts/cluster_version.ts";
-import type { DataStore } from "../contracts/datastore.ts";
+import { type DataStore, isEmbedded } from "../contracts/datastore.ts";
 import type { ClusterView } from "../coordinator/cluster_view.ts";
 import { QueryReply, type SendPart } from "../coordinator/query.ts";
 import type { KeyName } from "../effects/effect.ts";
@@ -43,11 +43,11 @@ export function areEqual({ digest: a }: Copy, { digest: b }: Copy): boolean {
 /** Returns the codec with which this node can inspect the cluster's keys, or why there is none. */
 export function findKeyCodec(
   { name, copies, engineKeys }: Protocol,
-  { keyCount }: Pick<DataStore, "keyCount">,
+  dataStore: Pick<DataStore, "keyCount">,
   version: VersionGate,
 ): KeyCodec | string {
   if (copies !== undefined) return copies;
-  if (engineKeys === undefined || keyCount === undefined) {
+  if (engineKeys === undefined || !isEmbedded(dataStore)) {
     return `the keys of a ${name} server can't be listed; this works only with the embedded engine`;
   }
   return version.allows(Feature.InspectedItems)

@@ -1,4 +1,5 @@
 /** The Redis protocol, RESP2 and RESP3, for clients and for a Redis server behind the node. */
+import { isEmbedded } from "../../core/contracts/datastore.ts";
 import type { ClientView } from "../../core/contracts/client_view.ts";
 import { assert } from "../../core/lib/assert.ts";
 import { type ByteWriter, decode, encode } from "../../core/lib/bytes.ts";
@@ -265,7 +266,7 @@ export class RedisProtocol implements Protocol {
     if (request.command === this.table.refetch) return answerRefetch(request, node);
     const { name, row } = request.command as RedisCommand;
     // Only the embedded engine has `keyCount`. The node answers these reports for it.
-    if (row.isReport) return node.dataStore.keyCount ? undefined : passOn(request, this.table.passedOn);
+    if (row.isReport) return isEmbedded(node.dataStore) ? undefined : passOn(request, this.table.passedOn);
     if (row.isTest) {
       if (!node.options.allowsDebug) return undefined;
       // DEBUG settings are relayed to all nodes, because the next command may run on any primary.
@@ -282,7 +283,7 @@ export class RedisProtocol implements Protocol {
     }
     const args = Array.from({ length: request.argCount }, (_, index) => decode(request.arg(index)));
     if (name === "client|no-touch") {
-      return node.dataStore.keyCount ? undefined : askNoTouch(args, session as RedisSession, this.table);
+      return isEmbedded(node.dataStore) ? undefined : askNoTouch(args, session as RedisSession, this.table);
     }
     if (name.startsWith("cluster|")) {
       return isClusterClient({ client, node }) ? askKeysInSlot(args, replyFormat, this.table) : undefined;

@@ -10,6 +10,7 @@
  * This needs `host` and `Feature.AgreedState`. Other clusters spread changes without a quorum, in reports and
  * broadcasts, and send changes of definitions straight to the datastores.
  */
+import { isEmbedded } from "../../contracts/datastore.ts";
 import { createHash } from "node:crypto";
 import type {
   Definition,
@@ -122,7 +123,7 @@ export class ClusterState implements StateChanges {
     this.#turns = new Turns({ links, clock, id, calls: this.#calls, state: this });
     this.#keeper = parts.createKeeper({
       logger: parts.logger,
-      isEmbedded: parts.datastore.keyCount !== undefined,
+      isEmbedded: isEmbedded(parts.datastore),
       applied: this.#applied,
       tagOf: parts.tagOf,
       valuesOf: (kind) => this.#definitions.valuesOf(kind),

@@ -1,6 +1,6 @@
 /** ACL and logins (protocols/redis/acl). */
 import type { ClientView } from "../../../core/contracts/client_view.ts";
-import { ChangeKind } from "../../../core/contracts/datastore.ts";
+import { ChangeKind, isEmbedded } from "../../../core/contracts/datastore.ts";
 import { decode, decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import type { NodeView } from "../../../core/frontend/node_view.ts";
 import { After } from "../../../core/frontend/protocol.ts";
@@ -52,7 +52,7 @@ export function logIn(call: Call, name: number | undefined, password: number): b
 
 /** True until a server's command list is known. Until then, ACL rules may name unknown commands. */
 function mayLearn({ node, table }: Call): boolean {
-  return node.dataStore.keyCount === undefined && table.generation === 0;
+  return !isEmbedded(node.dataStore) && table.generation === 0;
 }
 
 function setUser(call: Call): After | void {

@@ -2,6 +2,7 @@
  * CONFIG GET, SET and RESETSTAT: the node's own options by their names in the configuration, the Redis parameters that
  * clients and tools ask for, and the settings of the datastore (datastore_settings.ts).
  */
+import { isEmbedded } from "../../../core/contracts/datastore.ts";
 import { decode, encode } from "../../../core/lib/bytes.ts";
 import { consistencyNames, parseConsistency } from "../../../core/pipeline/consistency.ts";
 import { CREDENTIAL_LENGTH_MAX } from "../../../core/contracts/credential.ts";
@@ -279,7 +280,7 @@ export function checkShared(args: readonly string[], node: NodeView): string | u
 /** Why nodes of the cluster version can't take a value; undefined if they can. */
 export function whyTooNew(name: string, value: string, { ring, dataStore }: NodeView): string | undefined {
   if (name === PERCENTILES && ring.sharesPercentiles === false) return "it needs cluster version 0.7";
-  const isTooNew = name === EVENTS && /[ocSTIV]/.test(value) && dataStore.keyCount !== undefined &&
+  const isTooNew = name === EVENTS && /[ocSTIV]/.test(value) && isEmbedded(dataStore) &&
     ring.knowsLaterEvents === false;
   return isTooNew ? "the classes o, c, S, T, I and V need cluster version 0.7" : undefined;
 }

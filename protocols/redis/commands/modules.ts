@@ -1,4 +1,5 @@
 /** The commands of the modules that come with Redis 8. The embedded engine has none of them. */
+import { isEmbedded } from "../../../core/contracts/datastore.ts";
 import type { NodeView } from "../../../core/frontend/node_view.ts";
 
 export const OF_MODULES =
@@ -6,6 +7,5 @@ export const OF_MODULES =
 export const MODULE_ADVICE = "it works with Redis 8 as the datastore";
 
 export function lacksModuleOf(name: string, { dataStore }: NodeView): boolean {
-  // Only the embedded engine counts its keys.
-  return dataStore.keyCount !== undefined && OF_MODULES.test(name);
+  return isEmbedded(dataStore) && OF_MODULES.test(name);
 }
