@@ -529,7 +529,7 @@ export class LogPeers {
     const now = this.#parts.now();
     return this.#nodes.some((node) => now - (this.#silentSince.get(this.numberOf(node)) ?? Infinity) > SILENCE_MS_MAX);
   }
-  /** A node has answered as C Dynomite does. */
+  /** A node has answered as C Dynomite does. Only that ends an agreed ring: a silent peer may just be overloaded. */
   get hasCDynomitePeer(): boolean {
     return this.#nodes.some((node) => this.#parts.isUp(node) && !this.#parts.isReady(node));
   }
