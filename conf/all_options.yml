@@ -19,22 +19,20 @@ dyn_o_mite:
   # Use a name that is in the certificate.
   #announced_listen_tls:
 
-  # Answers CLUSTER, so that Redis Cluster clients discover all nodes and fail over. With hash:
-  # redis_slots, they also save a hop. With host and the Redis protocol, the default is true.
+  # Answers CLUSTER, so that Redis Cluster clients discover all nodes and fail over. With host and the
+  # Redis protocol, the default is true.
   #redis_cluster: false
 
-  # Cluster clients are directed to the ports of listen and listen_tls, or the announced ones, plus
-  # this number. With 0, no client gets MOVED, and every node answers DBSIZE, KEYS and SCAN for all
-  # keys.
+  # Added to the client ports to get the ports for cluster clients. With 0, no client gets MOVED, and
+  # every node answers DBSIZE, KEYS and SCAN for all keys.
   #redis_cluster_port_offset: 10000
 
-  # Makes listen and listen_tls look like a standalone Redis, so cluster clients must start at the
-  # cluster port. Otherwise, libraries that detect the mode restrict themselves to database 0 and to
-  # keys of one slot.
+  # Makes the client ports look like a standalone Redis, so that libraries don't restrict themselves
+  # to database 0 and keys of one slot. Cluster clients must then start at the cluster port.
   #standalone_port: false
 
-  # If above 0, the node acts only as a sentinel on the ports of listen and listen_tls, or the
-  # announced ones, plus this number. StackExchange.Redis and Lettuce need that.
+  # If above 0, it is added to the client ports to get ports on which the node is only a sentinel.
+  # StackExchange.Redis and Lettuce need that.
   #sentinel_port_offset: 0
 
   # Names that SENTINEL MASTERS lists instead of mymaster. Clients that query a master by name can use
@@ -56,20 +54,18 @@ dyn_o_mite:
   # ---- Joining ----
 
   # The name at which other nodes reach this one, by default on port 8101. The node then founds or
-  # joins a standard cluster, which assigns racks and tokens, and has safer defaults
-  # (docs/start/cluster.md).
+  # joins a standard cluster (docs/start/cluster.md).
   #host:
 
   # Nodes of the cluster to join. Without it, a new node founds a cluster. New nodes that all list
   # each other found one together.
   #join:
 
-  # Authenticates nodes and encrypts their connections, so it gives access to all data. A node with
-  # host that founds a cluster without one generates it. C Dynomite doesn't support it.
+  # Authenticates nodes and encrypts their connections, so it gives access to all data. With host, a
+  # founder generates one if it is missing. C Dynomite doesn't support it.
   #secret:
 
-  # With host, the replication factor. A new node starts a new rack until its datacenter has this
-  # many, and otherwise joins the rack with the fewest nodes.
+  # With host, the replication factor: new nodes start new racks until their datacenter has this many.
   #copies: 3
 
   # With host, a new node stores no keys, and waits for dynomite replace or replace_after.
@@ -88,8 +84,8 @@ dyn_o_mite:
 
   # ---- Storage ----
 
-  # The datastore: a Redis or Memcached server, one per worker, or the embedded engine with an
-  # optional data file. A server's weight has no effect and may be omitted; its name appears in the
+  # The datastore: a Redis or Memcached server, one per worker, or the embedded engine, which is the
+  # default with host. A server's weight is optional and has no effect; its name appears in the
   # statistics. rediss:// uses TLS.
   servers: embedded
 
@@ -100,8 +96,8 @@ dyn_o_mite:
   # Protocol of the clients and the datastore: 0 or redis, 1 or memcached.
   #data_store: 0
 
-  # Connections to the server; each client uses one of them. Raise it for a server with several
-  # threads. With Redis, one is usually fastest.
+  # Connections to the server; each client uses one of them. Raise it only for a server with several
+  # threads.
   #datastore_connections: 1
 
   # Connects to the server at startup instead of at the first request.
@@ -122,8 +118,7 @@ dyn_o_mite:
   #databases: auto
 
   # When the embedded engine fsyncs its data file, like appendfsync in Redis. A power failure loses no
-  # acknowledged write with full, the last second with normal, and more with off. A crash of the
-  # process loses none.
+  # acknowledged write with full, the last second with normal, and more with off.
   #data_store_sync: normal
 
   # Memory for the keys of the embedded engine; 0 for no limit. With host, or with a data file and
@@ -131,8 +126,8 @@ dyn_o_mite:
   #data_store_maxmemory: 0
 
   # Which keys are evicted at data_store_maxmemory, as in Redis. With noeviction, the least recently
-  # used Redis values stay only in the data file; if that frees too little, writes that add data are
-  # refused. With host, a new Memcached cluster defaults to allkeys-lru.
+  # used Redis values stay only in the data file. With host, a new Memcached cluster defaults to
+  # allkeys-lru.
   #data_store_maxmemory_policy: noeviction
 
   # ---- Ring ----
@@ -144,9 +139,8 @@ dyn_o_mite:
   # the cluster chooses one by default.
   #rack: localrack
 
-  # The positions of this node on its rack's ring. It stores the keys that hash to each token, or
-  # between it and the previous one. Required with peers, except with host. See dynomite
-  # --generate-tokens.
+  # The positions of this node on its rack's ring; see dynomite --generate-tokens. Required with
+  # peers, except with host.
   #tokens: 0
 
   # The tokens of each worker, as dynomite ring plan prints them; the first entry must equal tokens.
@@ -167,48 +161,44 @@ dyn_o_mite:
   # It must be the same on all nodes; C Dynomite lacks it.
   #hash_tag_prefixes:
 
-  # Learns which keys scripts and transactions use together, and keeps them on one shard. If it is
-  # false on any member, these groups are dissolved. It needs the Redis protocol and ordered
-  # replication. With host, the default is true.
+  # Learns which keys are used together, and keeps them on one shard. If it is false on any member,
+  # these groups are dissolved. It needs the Redis protocol and ordered replication. With host, the
+  # default is true.
   #auto_keep_together: false
 
   # Makes MGET, MSET, DEL, UNLINK, EXISTS and TOUCH atomic across shards at quorum levels, and makes a
-  # pipeline store its values before it adds to a list, sorted set or stream. False is faster. Give
-  # all nodes the same value. With host, the default is true.
+  # pipeline store a job before it queues its ID. False is faster. Give all nodes the same value. With
+  # host, the default is true.
   #atomic_commands: false
 
   # Orders all writes of a pipeline across shards, and makes commands such as MGET and MSET atomic at
   # every level. Pipelines over several shards become much slower.
   #strict_order: false
 
-  # With leaderless replication or datastore_database, lets a script use a private copy of another
-  # shard's key, which other commands can't see. If false, the script fails when it uses an undeclared
-  # key without the hash tag of a declared one.
+  # With leaderless replication or datastore_database, a script that uses a key of another shard gets
+  # a private copy, which other commands can't see, instead of an error.
   #script_private_copies: false
 
   # ---- Consistency ----
 
-  # What a read returns. dc_one: one replica's value, with the lowest latency, even while racks are
-  # down. dc_quorum: the latest value, if a majority of the local racks is up. dc_safe_quorum: the
+  # What a read returns. dc_one: one replica's value, even while racks are down. dc_quorum, the
+  # default with host: the latest value, if a majority of the local racks is up. dc_safe_quorum: the
   # same without the read_lease. dc_each_safe_quorum: also the latest writes of all other datacenters.
-  # With host, the default is dc_quorum.
   #read_consistency: dc_one
 
-  # Which replicas must have a write before it is acknowledged. dc_one: one, which is fastest and
-  # works while racks are down, but a failover can lose the write. dc_quorum and dc_safe_quorum: a
-  # majority of the local racks. dc_each_safe_quorum: a majority in every datacenter. With host, the
-  # default is dc_quorum.
+  # Which replicas must have a write before it is acknowledged. dc_one: one, so a failover can lose
+  # it. dc_quorum, the default with host, and dc_safe_quorum: a majority of the local racks.
+  # dc_each_safe_quorum: a majority in every datacenter.
   #write_consistency: dc_one
 
-  # With host, a primary answers reads at dc_quorum alone while its followers have promised to elect
-  # no other. That assumes that no node's clock runs a quarter slower than another's
-  # (docs/concepts/guarantees.md). It is true in clusters founded with 0.7 or later.
+  # With host, a primary answers reads at dc_quorum without asking its followers. That assumes that no
+  # node's clock runs a quarter slower than another's. It is true in clusters founded with 0.7 or
+  # later.
   #read_lease: false
 
-  # With ordered, a primary sends the writes to its followers through a log. With leaderless, the
-  # client's node sends them to every rack, which saves a round trip, but replicas can diverge
-  # (docs/deployments/leaderless.md). host requires ordered; without it, the default for a Memcached
-  # server is leaderless.
+  # With ordered, a primary sends the writes to its followers. With leaderless, the client's node
+  # sends them to every rack, which is faster, but replicas can diverge. host requires ordered;
+  # without it, the default for a Memcached server is leaderless.
   #replication: ordered
 
   # No effect; accepted for C Dynomite's files. Use replication: ordered or dynomite verify --repair.
@@ -243,15 +233,14 @@ dyn_o_mite:
 
   # ---- Limits ----
 
-  # Maximum number of clients; more get an error. The node accepts fewer if it runs out of file
-  # descriptors. 0: no other limit.
+  # Maximum number of clients; more get an error. 0: as many as there are file descriptors.
   #client_connections: 10000
 
   # Closes clients that are idle for this long and await no reply, like timeout in Redis. 0: never.
   #client_idle_timeout: 0 # ms
 
-  # Requests per second for each client (client_identity) at each node or worker, so that one
-  # application can't starve the others. Requests above it wait. 0: no limit.
+  # Requests per second for each client (client_identity) at each node or worker. Requests above it
+  # wait. 0: no limit.
   #client_rate_limit: 0
 
   # Groups connections into clients for client_rate_limit and statistics. name (CLIENT SETNAME) falls
@@ -261,7 +250,7 @@ dyn_o_mite:
 
   # Closes a client whose unread replies (normal) or messages (pubsub) exceed the hard limit, or the
   # soft limit for that many seconds, as in Redis. A single reply may be larger. Raise it for deep
-  # pipelines or bursts of messages, at the cost of memory. 0: no limit.
+  # pipelines or bursts of messages. 0: no limit.
   #client_output_buffer_limit: normal 64mb 16mb 60 pubsub 32mb 8mb 60
 
   # Connections that the system queues until the node accepts them. Raise it if many clients connect
@@ -301,8 +290,8 @@ dyn_o_mite:
   #hold_upgrade: false
 
   # Bytes per second that each node or worker sends for resyncs and ring changes; keep it well above
-  # the clients' write rate. It drops to as little as an eighth while client latency is over twice as
-  # high as before, at nodes with 100 or more requests per second.
+  # the clients' write rate. A node with 100 or more requests per second slows down, to as little as
+  # an eighth, while their latency has more than doubled.
   #copy_rate: 32mb
 
   # Disk space per node or worker for the writes that another datacenter lacks. Beyond it, that
@@ -310,9 +299,8 @@ dyn_o_mite:
   # the longest outage, adding about 100 bytes per write.
   #backlog_size: 1gb
 
-  # Memory per node or worker for the times of keys that another datacenter lacks, which let the later
-  # write win beyond backlog_size. A key takes 90 bytes and its name. 0: a quarter of the heap limit,
-  # which is about 1 GB with 8 GB of memory.
+  # Memory per node or worker for the times of keys, which let the later write win beyond
+  # backlog_size. A key takes 90 bytes and its name. 0: a quarter of the heap limit.
   #backlog_memory: 0
 
   # ---- Access ----
@@ -378,7 +366,7 @@ dyn_o_mite:
   #dyn_seeds:
 
   # Where the node finds peers besides dyn_seeds: nowhere (simple_provider), at an HTTP service
-  # (florida_provider), in DNS, or in dyn_seed_file. See docs/deployments/static.md.
+  # (florida_provider), in DNS (dns_provider), or in dyn_seed_file (file_provider).
   #dyn_seed_provider: simple_provider
 
   # File of seeds for file_provider, which the node watches. To change it, write a new file and rename
@@ -391,11 +379,11 @@ dyn_o_mite:
 
   # Accepts data loss in order to start: the node replaces a lost member even if writes are lost,
   # drops the keys that it had before it joined, and uses the intact part of a damaged file. As a
-  # flag, it applies to one start only; a cache can set it permanently.
+  # flag, it applies to one start only.
   #lose_keys: false
 
-  # State of the node after startup (docs/operate/failures.md). With leaderless replication, standby
-  # keeps clients from an empty or stale node until you have filled it.
+  # State of the node after startup: normal, writes_only, or standby, which keeps clients from a
+  # leaderless node until you have filled it.
   #start_state: normal
 
   # Connections to each peer in the same datacenter. Raise it only if one can't carry the traffic.
@@ -421,9 +409,8 @@ dyn_o_mite:
   # false alarms; lower it to detect failures sooner.
   #gos_phi_threshold: 8
 
-  # With gossip, a node that is down for this long is removed, and the next node of its rack gets its
-  # shards. With ordered replication, that needs a quorum of the other racks. 0: never, which is the
-  # default with host.
+  # With gossip, a node that is down for this long is removed from the ring. With ordered replication,
+  # that needs a quorum of the other racks. 0: never, which is the default with host.
   #gos_forget_after: 259200000 # ms
 
   # Selects the variables with the public name and address of this host (docs/deployments/static.md):
@@ -448,10 +435,10 @@ dyn_o_mite:
 
   # ---- Logging ----
 
-  # With json, each line is an object with time (ISO 8601, UTC), level, category, message, and fields
+  # Lines are text, or json: objects with time (ISO 8601, UTC), level, category, message, and fields
   # such as peer or reason.
   #log_format: text
 
-  # Logs each administrative command, such as CONFIG SET or FLUSHALL, even if it is refused. The line
-  # has the client's user and address, but no passwords.
+  # Logs each administrative command, such as CONFIG SET or FLUSHALL, with the client's user and
+  # address, even if it is refused. Passwords are left out.
   #log_admin_commands: false

@@ -54,9 +54,8 @@ export const config: Command<CommonArguments & { json: true; changed: true; forc
     forceFlag,
     { long: "json", doc: "print the options as JSON" },
   ],
-  details:
-    "set changes an option of the cluster, or a parameter of Redis such as notify-keyspace-events, on all nodes. " +
-    "reset returns each node to its configuration. They exit with 1 if a node that is up doesn't confirm the change.",
+  details: "set also accepts parameters of Redis, such as notify-keyspace-events. " +
+    "reset returns each node to its configuration. Both exit with 1 if a node that is up doesn't confirm the change.",
   async run({ operands: [action, operand = ""] = [], json, changed, force }, client) {
     const [, written = "", value] = /^([^=]*)(?:=(.*))?$/s.exec(operand)!;
     if ((action === "set") !== (value !== undefined) || (action && !written)) {

@@ -35,23 +35,23 @@ export type Conf = {
    */
   readonly announcedListenTls: Address | undefined;
   /**
-   * `redis_cluster`: Answers CLUSTER, so that Redis Cluster clients discover all nodes and fail over. With hash:
-   * redis_slots, they also save a hop. With host and the Redis protocol, the default is true.
+   * `redis_cluster`: Answers CLUSTER, so that Redis Cluster clients discover all nodes and fail over. With host and the
+   * Redis protocol, the default is true.
    */
   readonly redisCluster: boolean;
   /**
-   * `redis_cluster_port_offset`: Cluster clients are directed to the ports of listen and listen_tls, or the announced
-   * ones, plus this number. With 0, no client gets MOVED, and every node answers DBSIZE, KEYS and SCAN for all keys.
+   * `redis_cluster_port_offset`: Added to the client ports to get the ports for cluster clients. With 0, no client gets
+   * MOVED, and every node answers DBSIZE, KEYS and SCAN for all keys.
    */
   readonly redisClusterPortOffset: number;
   /**
-   * `standalone_port`: Makes listen and listen_tls look like a standalone Redis, so cluster clients must start at the
-   * cluster port. Otherwise, libraries that detect the mode restrict themselves to database 0 and to keys of one slot.
+   * `standalone_port`: Makes the client ports look like a standalone Redis, so that libraries don't restrict themselves
+   * to database 0 and keys of one slot. Cluster clients must then start at the cluster port.
    */
   readonly standalonePort: boolean;
   /**
-   * `sentinel_port_offset`: If above 0, the node acts only as a sentinel on the ports of listen and listen_tls, or the
-   * announced ones, plus this number. StackExchange.Redis and Lettuce need that.
+   * `sentinel_port_offset`: If above 0, it is added to the client ports to get ports on which the node is only a
+   * sentinel. StackExchange.Redis and Lettuce need that.
    */
   readonly sentinelPortOffset: number;
   /**
@@ -76,7 +76,7 @@ export type Conf = {
   readonly statsListen: Address;
   /**
    * `host`: The name at which other nodes reach this one, by default on port 8101. The node then founds or joins a
-   * standard cluster, which assigns racks and tokens, and has safer defaults (docs/start/cluster.md).
+   * standard cluster (docs/start/cluster.md).
    */
   readonly host: (Address & { readonly kind: "tcp" }) | undefined;
   /**
@@ -85,14 +85,11 @@ export type Conf = {
    */
   readonly join: readonly Address[] | undefined;
   /**
-   * `secret`: Authenticates nodes and encrypts their connections, so it gives access to all data. A node with host that
-   * founds a cluster without one generates it. C Dynomite doesn't support it.
+   * `secret`: Authenticates nodes and encrypts their connections, so it gives access to all data. With host, a founder
+   * generates one if it is missing. C Dynomite doesn't support it.
    */
   readonly secret: string | undefined;
-  /**
-   * `copies`: With host, the replication factor. A new node starts a new rack until its datacenter has this many, and
-   * otherwise joins the rack with the fewest nodes.
-   */
+  /** `copies`: With host, the replication factor: new nodes start new racks until their datacenter has this many. */
   readonly copies: number;
   /** `spare`: With host, a new node stores no keys, and waits for dynomite replace or replace_after. */
   readonly spare: boolean;
@@ -109,8 +106,8 @@ export type Conf = {
   /** `insecure`: Serves other machines without requirepass and admin_token, and suppresses the warnings about that. */
   readonly insecure: boolean;
   /**
-   * `servers`: The datastore: a Redis or Memcached server, one per worker, or the embedded engine with an optional data
-   * file. A server's weight has no effect and may be omitted; its name appears in the statistics. rediss:// uses TLS.
+   * `servers`: The datastore: a Redis or Memcached server, one per worker, or the embedded engine, which is the default
+   * with host. A server's weight is optional and has no effect; its name appears in the statistics. rediss:// uses TLS.
    */
   readonly server: DataStoreAddress;
   /**
@@ -121,8 +118,8 @@ export type Conf = {
   /** `data_store`: Protocol of the clients and the datastore: 0 or redis, 1 or memcached. */
   readonly dataStore: "redis" | "memcached";
   /**
-   * `datastore_connections`: Connections to the server; each client uses one of them. Raise it for a server with
-   * several threads. With Redis, one is usually fastest.
+   * `datastore_connections`: Connections to the server; each client uses one of them. Raise it only for a server with
+   * several threads.
    */
   readonly datastoreConnections: number;
   /** `preconnect`: Connects to the server at startup instead of at the first request. */
@@ -143,7 +140,7 @@ export type Conf = {
   readonly databases: number;
   /**
    * `data_store_sync`: When the embedded engine fsyncs its data file, like appendfsync in Redis. A power failure loses
-   * no acknowledged write with full, the last second with normal, and more with off. A crash of the process loses none.
+   * no acknowledged write with full, the last second with normal, and more with off.
    */
   readonly dataStoreSync: "full" | "normal" | "off";
   /**
@@ -153,8 +150,8 @@ export type Conf = {
   readonly maxMemoryBytes: number;
   /**
    * `data_store_maxmemory_policy`: Which keys are evicted at data_store_maxmemory, as in Redis. With noeviction, the
-   * least recently used Redis values stay only in the data file; if that frees too little, writes that add data are
-   * refused. With host, a new Memcached cluster defaults to allkeys-lru.
+   * least recently used Redis values stay only in the data file. With host, a new Memcached cluster defaults to
+   * allkeys-lru.
    */
   readonly maxMemoryPolicy:
     | "noeviction"
@@ -173,8 +170,8 @@ export type Conf = {
    */
   readonly rack: string;
   /**
-   * `tokens`: The positions of this node on its rack's ring. It stores the keys that hash to each token, or between it
-   * and the previous one. Required with peers, except with host. See dynomite --generate-tokens.
+   * `tokens`: The positions of this node on its rack's ring; see dynomite --generate-tokens. Required with peers,
+   * except with host.
    */
   readonly tokens: readonly number[];
   /**
@@ -212,15 +209,15 @@ export type Conf = {
    */
   readonly hashTagPrefixes: readonly string[];
   /**
-   * `auto_keep_together`: Learns which keys scripts and transactions use together, and keeps them on one shard. If it
-   * is false on any member, these groups are dissolved. It needs the Redis protocol and ordered replication. With host,
-   * the default is true.
+   * `auto_keep_together`: Learns which keys are used together, and keeps them on one shard. If it is false on any
+   * member, these groups are dissolved. It needs the Redis protocol and ordered replication. With host, the default is
+   * true.
    */
   readonly autoKeepTogether: boolean;
   /**
    * `atomic_commands`: Makes MGET, MSET, DEL, UNLINK, EXISTS and TOUCH atomic across shards at quorum levels, and makes
-   * a pipeline store its values before it adds to a list, sorted set or stream. False is faster. Give all nodes the
-   * same value. With host, the default is true.
+   * a pipeline store a job before it queues its ID. False is faster. Give all nodes the same value. With host, the
+   * default is true.
    */
   readonly atomicCommands: boolean;
   /**
@@ -229,35 +226,31 @@ export type Conf = {
    */
   readonly strictOrder: boolean;
   /**
-   * `script_private_copies`: With leaderless replication or datastore_database, lets a script use a private copy of
-   * another shard's key, which other commands can't see. If false, the script fails when it uses an undeclared key
-   * without the hash tag of a declared one.
+   * `script_private_copies`: With leaderless replication or datastore_database, a script that uses a key of another
+   * shard gets a private copy, which other commands can't see, instead of an error.
    */
   readonly scriptPrivateCopies: boolean;
   /**
-   * `read_consistency`: What a read returns. dc_one: one replica's value, with the lowest latency, even while racks are
-   * down. dc_quorum: the latest value, if a majority of the local racks is up. dc_safe_quorum: the same without the
-   * read_lease. dc_each_safe_quorum: also the latest writes of all other datacenters. With host, the default is
-   * dc_quorum.
+   * `read_consistency`: What a read returns. dc_one: one replica's value, even while racks are down. dc_quorum, the
+   * default with host: the latest value, if a majority of the local racks is up. dc_safe_quorum: the same without the
+   * read_lease. dc_each_safe_quorum: also the latest writes of all other datacenters.
    */
   readonly readConsistency: Consistency;
   /**
-   * `write_consistency`: Which replicas must have a write before it is acknowledged. dc_one: one, which is fastest and
-   * works while racks are down, but a failover can lose the write. dc_quorum and dc_safe_quorum: a majority of the
-   * local racks. dc_each_safe_quorum: a majority in every datacenter. With host, the default is dc_quorum.
+   * `write_consistency`: Which replicas must have a write before it is acknowledged. dc_one: one, so a failover can
+   * lose it. dc_quorum, the default with host, and dc_safe_quorum: a majority of the local racks. dc_each_safe_quorum:
+   * a majority in every datacenter.
    */
   readonly writeConsistency: Consistency;
   /**
-   * `read_lease`: With host, a primary answers reads at dc_quorum alone while its followers have promised to elect no
-   * other. That assumes that no node's clock runs a quarter slower than another's (docs/concepts/guarantees.md). It is
-   * true in clusters founded with 0.7 or later.
+   * `read_lease`: With host, a primary answers reads at dc_quorum without asking its followers. That assumes that no
+   * node's clock runs a quarter slower than another's. It is true in clusters founded with 0.7 or later.
    */
   readonly readLease: boolean;
   /**
-   * `replication`: With ordered, a primary sends the writes to its followers through a log. With leaderless, the
-   * client's node sends them to every rack, which saves a round trip, but replicas can diverge
-   * (docs/deployments/leaderless.md). host requires ordered; without it, the default for a Memcached server is
-   * leaderless.
+   * `replication`: With ordered, a primary sends the writes to its followers. With leaderless, the client's node sends
+   * them to every rack, which is faster, but replicas can diverge. host requires ordered; without it, the default for a
+   * Memcached server is leaderless.
    */
   readonly replication: "leaderless" | "ordered";
   /**
@@ -296,10 +289,7 @@ export type Conf = {
    * tolerate brief failures; lower it to fail over sooner.
    */
   readonly serverFailureLimit: number;
-  /**
-   * `client_connections`: Maximum number of clients; more get an error. The node accepts fewer if it runs out of file
-   * descriptors. 0: no other limit.
-   */
+  /** `client_connections`: Maximum number of clients; more get an error. 0: as many as there are file descriptors. */
   readonly clientConnections: number;
   /**
    * `client_idle_timeout`: Closes clients that are idle for this long and await no reply, like timeout in Redis. 0:
@@ -307,8 +297,8 @@ export type Conf = {
    */
   readonly clientIdleTimeoutMs: number;
   /**
-   * `client_rate_limit`: Requests per second for each client (client_identity) at each node or worker, so that one
-   * application can't starve the others. Requests above it wait. 0: no limit.
+   * `client_rate_limit`: Requests per second for each client (client_identity) at each node or worker. Requests above
+   * it wait. 0: no limit.
    */
   readonly clientRateLimit: number;
   /**
@@ -320,7 +310,7 @@ export type Conf = {
   /**
    * `client_output_buffer_limit`: Closes a client whose unread replies (normal) or messages (pubsub) exceed the hard
    * limit, or the soft limit for that many seconds, as in Redis. A single reply may be larger. Raise it for deep
-   * pipelines or bursts of messages, at the cost of memory. 0: no limit.
+   * pipelines or bursts of messages. 0: no limit.
    */
   readonly clientOutputLimits: OutputLimits;
   /**
@@ -370,8 +360,8 @@ export type Conf = {
   readonly holdUpgrade: boolean;
   /**
    * `copy_rate`: Bytes per second that each node or worker sends for resyncs and ring changes; keep it well above the
-   * clients' write rate. It drops to as little as an eighth while client latency is over twice as high as before, at
-   * nodes with 100 or more requests per second.
+   * clients' write rate. A node with 100 or more requests per second slows down, to as little as an eighth, while their
+   * latency has more than doubled.
    */
   readonly copyRate: number;
   /**
@@ -381,9 +371,8 @@ export type Conf = {
    */
   readonly backlogBytes: number;
   /**
-   * `backlog_memory`: Memory per node or worker for the times of keys that another datacenter lacks, which let the
-   * later write win beyond backlog_size. A key takes 90 bytes and its name. 0: a quarter of the heap limit, which is
-   * about 1 GB with 8 GB of memory.
+   * `backlog_memory`: Memory per node or worker for the times of keys, which let the later write win beyond
+   * backlog_size. A key takes 90 bytes and its name. 0: a quarter of the heap limit.
    */
   readonly backlogMemoryBytes: number;
   /**
@@ -451,7 +440,7 @@ export type Conf = {
   readonly dynSeeds: readonly SeedAddress[];
   /**
    * `dyn_seed_provider`: Where the node finds peers besides dyn_seeds: nowhere (simple_provider), at an HTTP service
-   * (florida_provider), in DNS, or in dyn_seed_file. See docs/deployments/static.md.
+   * (florida_provider), in DNS (dns_provider), or in dyn_seed_file (file_provider).
    */
   readonly dynSeedProvider: "simple_provider" | "florida_provider" | "dns_provider" | "file_provider";
   /**
@@ -467,12 +456,12 @@ export type Conf = {
   /**
    * `lose_keys`: Accepts data loss in order to start: the node replaces a lost member even if writes are lost, drops
    * the keys that it had before it joined, and uses the intact part of a damaged file. As a flag, it applies to one
-   * start only; a cache can set it permanently.
+   * start only.
    */
   readonly loseKeys: boolean;
   /**
-   * `start_state`: State of the node after startup (docs/operate/failures.md). With leaderless replication, standby
-   * keeps clients from an empty or stale node until you have filled it.
+   * `start_state`: State of the node after startup: normal, writes_only, or standby, which keeps clients from a
+   * leaderless node until you have filled it.
    */
   readonly startState: "normal" | "standby" | "writes_only";
   /**
@@ -506,9 +495,8 @@ export type Conf = {
    */
   readonly phiThreshold: number;
   /**
-   * `gos_forget_after`: With gossip, a node that is down for this long is removed, and the next node of its rack gets
-   * its shards. With ordered replication, that needs a quorum of the other racks. 0: never, which is the default with
-   * host.
+   * `gos_forget_after`: With gossip, a node that is down for this long is removed from the ring. With ordered
+   * replication, that needs a quorum of the other racks. 0: never, which is the default with host.
    */
   readonly forgetAfterMs: number;
   /**
@@ -533,13 +521,13 @@ export type Conf = {
    */
   readonly traceSampleEvery: number;
   /**
-   * `log_format`: With json, each line is an object with time (ISO 8601, UTC), level, category, message, and fields
-   * such as peer or reason.
+   * `log_format`: Lines are text, or json: objects with time (ISO 8601, UTC), level, category, message, and fields such
+   * as peer or reason.
    */
   readonly logFormat: "text" | "json";
   /**
-   * `log_admin_commands`: Logs each administrative command, such as CONFIG SET or FLUSHALL, even if it is refused. The
-   * line has the client's user and address, but no passwords.
+   * `log_admin_commands`: Logs each administrative command, such as CONFIG SET or FLUSHALL, with the client's user and
+   * address, even if it is refused. Passwords are left out.
    */
   readonly logAdminCommands: boolean;
 };

@@ -153,6 +153,7 @@ export const workerCount: ValueType<number> = autoOr(
 /** `client-output-buffer-limit` as in a configuration file of Redis, without the name. */
 export const outputLimits: ValueType<OutputLimits> = {
   expected: "normal or pubsub, a hard limit, a soft limit and its seconds, such as normal 64mb 16mb 60",
+  brief: "normal or pubsub, hard limit, soft limit, seconds",
   parse(text) {
     const limits = parseOutputLimits(text, defaultOutputLimits);
     return limits instanceof SyntaxError || text.trim() === "" ? mismatch(outputLimits.expected, text) : limits;
@@ -256,6 +257,7 @@ const PEER_PORT = 8101;
 /** Where other nodes reach a node. Names are compared as text, so they are read in lower case. */
 export const peerAddress: ValueType<Address & { readonly kind: "tcp" }> = {
   expected: "a host name or IP address, with an optional port, such as a.example or 10.0.0.1:8101",
+  brief: "host or host:port",
   parse(written) {
     const hasPort = /^(\[.*\]|[^:]*):[^:]*$/.test(written);
     const parts = parseHostPort((hasPort ? written : `${written}:${PEER_PORT}`).toLowerCase());
@@ -268,6 +270,7 @@ export const peerAddress: ValueType<Address & { readonly kind: "tcp" }> = {
 
 export const peerAddresses: ValueType<readonly Address[]> = {
   expected: "hosts with optional ports, separated by commas, such as a.example,b.example",
+  brief: "host or host:port, separated by commas",
   parse(written) {
     const addresses = written.split(",").map((text) => peerAddress.parse(text.trim()));
     return addresses.find((address) => address instanceof Problem) ?? addresses as Address[];
@@ -290,6 +293,7 @@ export const anyAddress: ValueType<Address> = {
 /** Unsigned 32-bit integers separated by commas, in the order written. */
 export const tokenList: ValueType<readonly number[]> = {
   expected: `integers from 0 to ${TOKEN_MAX}, separated by commas without spaces`,
+  brief: `0 to ${TOKEN_MAX}, separated by commas`,
   parse(written) {
     const tokens: number[] = [];
     for (const part of written.split(",")) {

@@ -72,9 +72,7 @@ export const routes: readonly Route[] = [
   {
     path: "/readyz",
     access: "anyone",
-    doc:
-      "Readiness: `OK` if the node's replicas are complete and it serves all keys, or with `--host` as much as any " +
-      "other node; otherwise 503 and the reason.",
+    doc: "Readiness: `OK` if the node should get clients; otherwise 503 and the reason.",
     handle: ({ node }) => okUnless(node.insight.whyBypassed(), 503),
   },
   {
@@ -92,7 +90,8 @@ export const routes: readonly Route[] = [
   {
     path: "/REST/v1/admin/cluster_describe",
     access: "anyone",
-    doc: "The cluster in the format of Netflix's Dyno clients.",
+    doc: "The cluster in the format of Netflix's Dyno clients. C Dynomite nodes are assumed to have this node's " +
+      "client port.",
     handle: ({ node }) => {
       const { topology, clientAddresses, options } = node;
       const addressOf = (one: RingNode, usesTls: boolean) =>
@@ -103,44 +102,39 @@ export const routes: readonly Route[] = [
   {
     path: "/REST/v1/admin/get_seeds",
     access: "anyone",
-    doc: "The nodes in the format of `florida_provider`, so that other nodes can get their seeds here.",
+    doc: "The nodes as seeds, in the format of `florida_provider`.",
     handle: ({ node }) => showSeeds(node.ring.latest),
   },
   {
     path: "/topology",
-    doc: "The ring: racks, tokens, states, and the percentage of its rack's keys that each node owns. `notices` " +
-      "lists unreachable datacenters, unavailable datastores, ring changes, mismatched options and keys to keep " +
-      "together. `client_problems` says which requests fail and why, and `other_datacenters` has the state, " +
-      "lag, backlog and conflicts of each.",
+    doc: "The ring's racks, tokens, states and shares of the keys. `notices` lists problems and advice, " +
+      "`client_problems` the requests that fail, and `other_datacenters` their lag, backlog and conflicts.",
     handle: (call) => json(topologyOf(call)),
   },
   {
     path: "/status",
-    doc: "Whether the cluster is healthy, what is wrong and what to do, as in `dynomite status --json`.",
+    doc: "The result of `dynomite status --json`.",
     handle: showStatus,
   },
   {
     path: "/capacity",
-    doc: "For each node that is up: its memory and disk with their limits, its hits, misses and evictions, and the " +
-      "days until its certificate expires.",
+    doc: "Each node's memory, disk, hits, misses and evictions, and the days until its certificate expires.",
     handle: ({ node }) => showCapacity(node),
   },
   {
     path: "/events",
-    doc:
-      "200 recent events of the cluster, newest first: changes of members and settings, elections, stalls and flushes.",
+    doc: "The cluster's 200 recent events, newest first.",
     handle: ({ node }) => json(node.eventLog.events),
   },
   {
     path: "/ring",
-    doc: "For `dynomite ring plan`: how nodes find each other, and an estimate of the number and size of all keys.",
+    doc: "For `dynomite ring plan`: how nodes find each other, and the estimated number and size of all keys.",
     handle: ({ node }) => showRing(node),
   },
   {
     path: "/ring/remove/<host:port>",
     changes: true,
-    doc: "Removes the node with this `dyn_listen` from the ring, like `/state/leaving` on that node. If the node is " +
-      "down, the others stop waiting for it. If that may lose writes, the request fails without `?lose_keys=true`. " +
+    doc: "Removes the node with this `dyn_listen`, up or down. If that may lose writes, it needs `?lose_keys=true`. " +
       "All workers of its machine leave, unless you add `?only_worker=true`.",
     handle({ node, joined, args: [address], query }) {
       // With `host`, a machine would give the worker new tokens at its next start.
@@ -154,9 +148,8 @@ export const routes: readonly Route[] = [
   {
     path: "/ring/replace/<host:port>",
     changes: true,
-    doc: "For `dynomite replace`: a node that joins within ten seconds, or a spare, takes the place of this one. " +
-      "If that may lose writes, the request fails without `?lose_keys=true`, which also admits a node that already " +
-      "waits in that place.",
+    doc: "Gives that node's place to a spare, or to a node that joins within ten seconds. If that may lose writes, " +
+      "it needs `?lose_keys=true`, which also admits a node that already waits in that place.",
     async handle({ node: { ringChanges }, joined, args: [address], query }) {
       const losesKeys = query.get("lose_keys") === "true";
       if (ringChanges.hasCandidate(address!)) return okUnless(ringChanges.admit(address!, losesKeys), 409);
@@ -166,7 +159,7 @@ export const routes: readonly Route[] = [
   },
   {
     path: "/keep_together",
-    doc: "The prefixes and databases that are kept together or would benefit from it, and the automatic groups.",
+    doc: "The groups of keys that are kept together, or would benefit from it.",
     handle: showGroups,
   },
   {
@@ -191,8 +184,8 @@ export const routes: readonly Route[] = [
   },
   {
     path: "/owner",
-    doc: "`/owner?key=K` shows the nodes that hold a key, the order in which reads use them, and why reads or " +
-      "writes currently fail. Add `&encoding=base64` for binary keys, and `&db=N` for another database.",
+    doc: "The nodes that hold `?key=K`, in the order of reads, and why its requests fail. Add `&encoding=base64` for" +
+      " binary keys, and `&db=N` for another database.",
     handle: ({ node, query }) => showOwners(query, ringOf(node), keyRulesOf(node)),
   },
   {
@@ -281,14 +274,14 @@ export const routes: readonly Route[] = [
   },
   {
     path: "/verify",
-    doc: "The status of the current or last comparison of all replicas; see `dynomite verify`.",
+    doc: "The status of the current or last `dynomite verify`.",
     handle: ({ node }) => showVerification(node),
   },
   {
     path: "/verify/<start|repair|stop>",
     changes: true,
-    doc: "Starts or stops a comparison of all replicas. `repair` also repairs the keys that differ. " +
-      "`?rate=N` limits it to N keys per second.",
+    doc: "Starts or stops a comparison of all replicas, of at most `?rate=N` keys per second. `repair` also repairs " +
+      "the keys that differ.",
     handle: ({ node, args: [action], query }) => controlVerification(node, action!, query),
   },
   {
@@ -380,14 +373,13 @@ export const routes: readonly Route[] = [
   },
   {
     path: "/read_repairs",
-    doc: "Names the replacements for C Dynomite's read repair: `replication: ordered` and `dynomite verify " +
-      "--repair`.",
+    doc: "Names the replacements for C Dynomite's read repair.",
     handle: () => describeReadRepairs(),
   },
   {
     path: "/read_repairs/<enable|disable>",
     changes: true,
-    doc: "Replies like C Dynomite, for scripts written for it, but changes nothing.",
+    doc: "Replies like C Dynomite, but changes nothing.",
     handle: ({ args: [action] }) => switchReadRepairs(action!),
   },
 ];

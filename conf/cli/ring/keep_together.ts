@@ -28,8 +28,7 @@ export const keepTogether: Command<{ operands: [string]; db: number; undo: true;
     { long: "undo", doc: "spread the keys over the nodes again, or cancel their move" },
     { long: "list", doc: "print which keys are kept together, and which would benefit from it" },
   ],
-  details: "Clients can use the cluster meanwhile. The command waits until the keys have moved. If it is " +
-    "interrupted, the move continues.",
+  details: "The keys move while clients use the cluster. If the command is interrupted, the move continues.",
   async run({ operands, db, undo, list }, client) {
     if (list && (undo || db !== undefined)) throw new FlagError("--list: expected neither --db nor --undo");
     await (list ? printGroups(client) : change(client, db ?? operands![0], !undo));

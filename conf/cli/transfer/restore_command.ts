@@ -109,8 +109,7 @@ export const restoreCommand: Command<RestoreFlags> = {
   ],
   details:
     "FILE is an RDB file, - for standard input, or the folder of a continuous backup; files and folders can be " +
-    "at s3://bucket/path. Before it writes, it checks all that is needed, and prints the " +
-    "moment and the numbers of changed, missing and extra keys. After an interruption, the same command resumes. " +
+    "at s3://bucket/path. It checks the backup before it writes. After an interruption, the same command resumes. " +
     EXIT_CODES,
   async run(given, admin) {
     if (given.exact && given.onConflict === "keep") {

@@ -1,7 +1,7 @@
 /** The generated tables of the manual. */
 import { routes } from "../../../core/admin/routes.ts";
 import { unitOf } from "../../options/describe.ts";
-import { docOf, groups, isRequired } from "../../options/option.ts";
+import { docOf, groups, isRequired, type Option } from "../../options/option.ts";
 import { optionRows } from "../../options/schema.ts";
 import { describeFlags } from "../../cli/flags.ts";
 import { loadCommand } from "../../cli/mod.ts";
@@ -19,50 +19,83 @@ const implementations = new Map(
 );
 
 /** What the introduction of the page says of all options, or an option's default shows. */
-const OBVIOUS_VALUES = /^(?:true or false|a non-empty string|0 to 2147483647.*)$/;
+const OBVIOUS_VALUES = /^(?:true or false|a non-empty string|host:port|0 to 2147483647.*)$/;
+
+/** An option's description, followed by its valid values unless the reader already knows them. */
+function describeOption(option: Option<unknown>): string {
+  const doc = docOf(option);
+  const values = option.type.brief ?? option.type.expected;
+  const choices = /^one of (.*)$/.exec(values)?.[1];
+  const isKnown = choices === undefined
+    ? OBVIOUS_VALUES.test(values)
+    : choices.split(", ").every((choice) => doc.split(/\W+/).includes(choice));
+  if (isKnown) return doc;
+  const min = /^(\d+) to 2147483647\b/.exec(values)?.[1];
+  return min === undefined ? `${doc} Values: ${choices ?? values}.` : `${doc} Minimum: ${min}${unitOf(option)}.`;
+}
+
+/** Options without an effect are only named, because a node's warning explains each. */
+function describeDeprecated(options: readonly Option<unknown>[]): string {
+  const ignored = options.filter(({ notice }) => notice!.startsWith("no effect"));
+  const others = options.filter((option) => !ignored.includes(option));
+  const names = ignored.map(({ key }) => `\`${key}\``).join(", ");
+  return [
+    ...others.map((option) => `- \`${option.key}\`: ${docOf(option)}`),
+    `- ${names}: No effect. \`dynomite -t\` names any replacement.`,
+  ].join("\n");
+}
 
 /** The options as Markdown tables, one per group. */
 export function describeOptionsMarkdown(): string {
   const tables = groups.map((group) => {
     const members = optionRows.filter(([, option]) => option.group === group);
-    if (group === "Deprecated") {
-      const rows = members.map(([, option]) => [`\`${option.key}\``, docOf(option)]);
-      return `### ${group}\n\n${markdownTable(["option", "description"], rows)}`;
-    }
+    if (group === "Deprecated") return `### ${group}\n\n${describeDeprecated(members.map(([, option]) => option))}`;
     const rows = members.map(([field, option]) => {
       const value = option.default;
       const shown = isRequired(option) ? "required" : value === undefined ? "" : `\`${value}\`${unitOf(option)}`;
-      const values = option.type.brief ?? option.type.expected;
-      const doc = OBVIOUS_VALUES.test(values) ? docOf(option) : `${docOf(option)} Values: ${values}.`;
-      return [`\`${option.key}\``, scopeOf(field), shown, doc];
+      return [`\`${option.key}\``, scopeOf(field), shown, describeOption(option)];
     });
     return `### ${group}\n\n${markdownTable(["option", "scope", "default", "description"], rows)}`;
   });
   return tables.join("\n\n");
 }
 
-/** A section for each command of the program, with what its `--help` prints, except for shared flags. */
+/** A section for each command of the program, with what its `--help` prints. Shared flags are described once. */
 function describeProgramCommands(): string {
+  const described = new Map<string, readonly HelpEntry[]>();
   const sections = commands.map(({ name, usage }) => {
     const command = implementations.get(name) ?? torture;
     const synopsis = ["```text", `dynomite ${name} ${usage}`, "```"].join("\n");
-    const flags = describeFlagRows(command.flags.filter((flag) => !sessionFlags.includes(flag)));
+    let flags = describeFlagRows(command.flags.filter((flag) => !sessionFlags.includes(flag)));
+    const references: string[] = [];
+    for (const [other, earlier] of described) {
+      const shared = flags.filter(({ usage, doc }) => earlier.some((flag) => flag.usage === usage && flag.doc === doc));
+      // A single row is shorter than a reference to it.
+      if (shared.length < 2) continue;
+      references.push(`It shares these flags with [${other}](#${other}): ${shared.map(flagName).join(", ")}.`);
+      flags = flags.filter((flag) => !shared.includes(flag));
+    }
+    described.set(name, flags);
     const table = flags.length === 0 ? [] : [flagTable(flags)];
-    return [`### ${name}`, synopsis, describePurpose(name, command), ...table].join("\n\n");
+    return [`### ${name}`, synopsis, describePurpose(name, command), ...table, ...references].join("\n\n");
   });
   return sections.join("\n\n");
 }
 
-function flagTable(flags: readonly HelpEntry[]): string {
-  return markdownTable(["flag", "description"], flags.map(({ usage, doc }) => [`\`${usage.trim()}\``, doc]));
+function flagName({ usage }: HelpEntry): string {
+  return `\`${usage.trim()}\``;
 }
 
-function describeRoutes(): string {
-  const rows = routes.map((route) => {
-    const { path, access = "operator", doc } = route;
-    return [`\`${path}\``, access === "page" ? "browser" : access, doc];
-  });
-  return markdownTable(["path", "access", "description"], rows);
+/** Flags with the same description share a row. */
+function flagTable(flags: readonly HelpEntry[]): string {
+  const rows = [...Map.groupBy(flags, ({ doc }) => doc)].map(([doc, same]) => [same.map(flagName).join(", "), doc]);
+  return markdownTable(["flag", "description"], rows);
+}
+
+/** The paths of the stats port that need the admin token, or those that don't. */
+function describeRoutes(needsToken: boolean): string {
+  const chosen = routes.filter(({ access = "operator" }) => (access === "operator") === needsToken);
+  return markdownTable(["path", "description"], chosen.map(({ path, doc }) => [`\`${path}\``, doc]));
 }
 
 export interface GeneratedTable {
@@ -92,7 +125,7 @@ export function generatedTables(): readonly GeneratedTable[] {
       "transfer-flags": flagTable(describeFlagRows(sessionFlags)),
       flags: flagTable(describeFlags()),
     }),
-    ...tables("reference/http", { paths: describeRoutes() }),
+    ...tables("reference/http", { "open-paths": describeRoutes(false), "operator-paths": describeRoutes(true) }),
     ...commandTables("reference/redis", "redis-commands", "redis-refused"),
     ...commandTables("reference/memcached", "memcached-routing", "memcached-refused"),
     ...commandTables("concepts/embedded-engine", "redis-later"),

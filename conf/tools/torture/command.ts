@@ -146,9 +146,8 @@ async function chooseLayout(given: LayoutName | undefined): Promise<LayoutName> 
 export const torture: LocalCommand<TortureFlags> = {
   isLocal: true,
   flags,
-  details: "It also checks that registers, locks and transactions are linearizable, and reports the availability " +
-    "during each fault; --level dc_one shows what a violation looks like. Exits with 0 " +
-    "if the guarantees of the level have held, otherwise with 1.",
+  details: "It also checks linearizability, and reports the availability during each fault. Exits with 0 if the " +
+    "guarantees of the level have held, otherwise with 1.",
   async run({ keep, backup, onlySick, redisServer, memcachedServer, ...given }) {
     const { minutes, clients, nodesPerRack, workers, level } = { ...defaults, ...given };
     const { seconds = minutes * 60 } = given;

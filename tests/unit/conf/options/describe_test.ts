@@ -55,7 +55,7 @@ Deno.test("describeUsage() and describeOptionsMarkdown() have every option", () 
   const markdown = describeOptionsMarkdown();
   for (const [, option] of optionRows) {
     assertStringIncludes(usage, `\n  ${option.key} (`);
-    assertStringIncludes(markdown, `| \`${option.key}\` |`);
+    assertStringIncludes(markdown, option.notice === undefined ? `| \`${option.key}\` |` : `\`${option.key}\``);
   }
   for (const group of groups) assertStringIncludes(usage, `\n${group}:\n`);
   assertEquals(usage.split("\n").filter((line) => line.startsWith("   ") && line.length > 100), []);
