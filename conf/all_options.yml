@@ -290,8 +290,8 @@ dyn_o_mite:
   #hold_upgrade: false
 
   # Bytes per second that each node or worker sends for resyncs and ring changes; keep it well above
-  # the clients' write rate. A node with 100 or more requests per second slows down, to as little as
-  # an eighth, while their latency has more than doubled.
+  # the clients' write rate. It drops to as little as an eighth while a node with 100 or more requests
+  # per second has twice its usual latency.
   #copy_rate: 32mb
 
   # Disk space per node or worker for the writes that another datacenter lacks. Beyond it, that
@@ -379,7 +379,7 @@ dyn_o_mite:
 
   # Accepts data loss in order to start: the node replaces a lost member even if writes are lost,
   # drops the keys that it had before it joined, and uses the intact part of a damaged file. As a
-  # flag, it applies to one start only.
+  # flag, it applies to one start only; a cache can set it permanently.
   #lose_keys: false
 
   # State of the node after startup: normal, writes_only, or standby, which keeps clients from a
@@ -435,8 +435,8 @@ dyn_o_mite:
 
   # ---- Logging ----
 
-  # Lines are text, or json: objects with time (ISO 8601, UTC), level, category, message, and fields
-  # such as peer or reason.
+  # Either text or json. With json, each line has time (ISO 8601, UTC), level, category, message, and
+  # fields such as peer or reason.
   #log_format: text
 
   # Logs each administrative command, such as CONFIG SET or FLUSHALL, with the client's user and

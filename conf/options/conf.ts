@@ -360,8 +360,8 @@ export type Conf = {
   readonly holdUpgrade: boolean;
   /**
    * `copy_rate`: Bytes per second that each node or worker sends for resyncs and ring changes; keep it well above the
-   * clients' write rate. A node with 100 or more requests per second slows down, to as little as an eighth, while their
-   * latency has more than doubled.
+   * clients' write rate. It drops to as little as an eighth while a node with 100 or more requests per second has twice
+   * its usual latency.
    */
   readonly copyRate: number;
   /**
@@ -456,7 +456,7 @@ export type Conf = {
   /**
    * `lose_keys`: Accepts data loss in order to start: the node replaces a lost member even if writes are lost, drops
    * the keys that it had before it joined, and uses the intact part of a damaged file. As a flag, it applies to one
-   * start only.
+   * start only; a cache can set it permanently.
    */
   readonly loseKeys: boolean;
   /**
@@ -521,8 +521,8 @@ export type Conf = {
    */
   readonly traceSampleEvery: number;
   /**
-   * `log_format`: Lines are text, or json: objects with time (ISO 8601, UTC), level, category, message, and fields such
-   * as peer or reason.
+   * `log_format`: Either text or json. With json, each line has time (ISO 8601, UTC), level, category, message, and
+   * fields such as peer or reason.
    */
   readonly logFormat: "text" | "json";
   /**

@@ -293,7 +293,7 @@ export const anyAddress: ValueType<Address> = {
 /** Unsigned 32-bit integers separated by commas, in the order written. */
 export const tokenList: ValueType<readonly number[]> = {
   expected: `integers from 0 to ${TOKEN_MAX}, separated by commas without spaces`,
-  brief: `0 to ${TOKEN_MAX}, separated by commas`,
+  brief: `0 to ${TOKEN_MAX}, separated by commas without spaces`,
   parse(written) {
     const tokens: number[] = [];
     for (const part of written.split(",")) {
