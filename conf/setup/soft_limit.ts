@@ -1,7 +1,13 @@
 /**
  * In containers of about 1 to 6 GB, the default of `data_store_maxmemory` leaves no room for full buffers. A lower
  * default would refuse the writes of nodes that already hold that much. So the engine frees memory earlier, and still
- * refuses writes only at the default. The figures are those of docs/operate/sizing.md.
+ * refuses writes only at the default. The table in docs/operate/sizing.md follows from this budget, in MB:
+ *
+ *     container   keys   gaps   buffers   waiting replies   replication logs   runtime and heap
+ *           768    168     21       192                48                 48                291
+ *         1,024    340     43       256                64                 64                257
+ *         2,048  1,190    149       256               128                 64                261
+ *         4,096  2,900    363       256               256                 64                257
  */
 import type { SoftLimit } from "../../core/storage/embedded/eviction.ts";
 import { memoryDefaults, WORKER_BYTES } from "../options/settings.ts";
