@@ -22,7 +22,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        nodes-per-rack: [1, 2]
+        layout: [--nodes-per-rack 1, --nodes-per-rack 2, --datacenters 2]
     runs-on: ubuntu-latest
     timeout-minutes: 90
     steps:
@@ -32,4 +32,4 @@ jobs:
       - uses: denoland/setup-deno@667a34cdef165d8d2b2e98dde39547c9daac7282 # v2.0.4
         with:
           deno-version: ${{ env.DENO_VERSION }}
-      - run: deno task soak --nodes-per-rack ${{ matrix.nodes-per-rack }}
+      - run: deno task soak ${{ matrix.layout }}

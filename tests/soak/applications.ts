@@ -11,10 +11,13 @@ import { type Command, elementsOf, ErrorReply, type Reply, textOf } from "../../
 
 const SILENCE_MS_MAX = 5_000;
 const RECONNECT_MS = 200;
+/** The intervals of the clients are for this many nodes. With more, they grow, so that the total load is the same. */
+const PACED_NODES = 3;
 const CACHE_BATCH = 10;
 /** Readers ask for this many of the newest entries. */
 const CACHE_WINDOW = 5_000;
 const VALUE_BYTES_MAX = 2_000;
+const SHARED_LENGTH = 100;
 const DRAIN_MS_MAX = 120_000;
 
 /** A visitor sends one of these, and leaves without cleaning up. The last reply isn't read. */
@@ -28,7 +31,7 @@ const visits: readonly ((name: string) => Command[])[] = [
 ];
 
 export class Applications {
-  readonly counts = { jobs: 0, "cache hits": 0, messages: 0, visits: 0 };
+  readonly counts = { jobs: 0, "cache hits": 0, messages: 0, visits: 0, increments: 0 };
   /** Each kind of wrong result, once. */
   readonly problems = new Set<string>();
   readonly #cluster: Cluster;
@@ -38,6 +41,8 @@ export class Applications {
   readonly #running: Promise<void>[];
   #cached = 0;
   #visitors = 0;
+  /** Including those without a reply. */
+  #incrementsSent = 0;
   #isOver = false;
 
   constructor(cluster: Cluster) {
@@ -47,6 +52,7 @@ export class Applications {
       this.#publish(node),
       this.#subscribe(node),
       this.#visit(node),
+      this.#share(node),
     ]);
     this.#running = [this.#useQueue(), ...clients].map((run) =>
       run.catch((error) => void this.problems.add(`${error}`))
@@ -61,16 +67,33 @@ export class Applications {
     await Promise.all(this.#running);
   }
 
+  /** After `stop`: describes a node whose counter has lost or repeated an increment. */
+  async findWrongCount(): Promise<string | undefined> {
+    const [least, most] = [this.counts.increments, this.#incrementsSent];
+    const values = new Set<number>();
+    for (const node of this.#cluster.members) {
+      using connection = await this.#connect(node);
+      const value = Number(textOf((await call(connection, [["GET", "shared:counter"]]))[0]));
+      if (!(value >= least && value <= most)) return `${node.name} has ${value}, expected ${least} to ${most}`;
+      values.add(value);
+    }
+    return values.size === 1 ? undefined : `the nodes have ${[...values].join(" and ")}`;
+  }
+
+  #connect({ ports }: ClusterNode): Promise<Connection> {
+    const endpoint = { host: "127.0.0.1", port: ports.clients, usesTls: true, ...this.#cluster.login };
+    return Connection.open(endpoint, SILENCE_MS_MAX);
+  }
   /** Repeats `step` every `intervalMs`, or as fast as it can if it takes longer. */
   async #every(intervalMs: number, step: () => Promise<unknown>): Promise<void> {
-    while (!this.#isOver) await Promise.all([step(), sleep(intervalMs)]);
+    const ms = intervalMs * this.#cluster.members.size / PACED_NODES;
+    while (!this.#isOver) await Promise.all([step(), sleep(ms)]);
   }
   /** Gives `use` a new connection whenever it returns, or the node was unavailable. */
-  #keepConnecting({ ports }: ClusterNode, use: (connection: Connection) => Promise<void>): Promise<void> {
-    const endpoint = { host: "127.0.0.1", port: ports.clients, usesTls: true, ...this.#cluster.login };
+  #keepConnecting(node: ClusterNode, use: (connection: Connection) => Promise<void>): Promise<void> {
     return this.#every(RECONNECT_MS, async () => {
       try {
-        using connection = await Connection.open(endpoint, SILENCE_MS_MAX);
+        using connection = await this.#connect(node);
         await use(connection);
       } catch (error) {
         if (!(error instanceof Unavailable)) throw error;
@@ -132,6 +155,22 @@ export class Applications {
       check(await connection.receive(commands.length - 1));
       this.counts.visits++;
     });
+  }
+
+  /** All nodes change the same keys, so datacenters must merge them: a counter, a set, and a list whose order differs. */
+  #share(node: ClusterNode): Promise<void> {
+    return this.#keepConnecting(node, (connection) =>
+      this.#every(200, async () => {
+        const member = ++this.#incrementsSent;
+        await call(connection, [
+          ["INCR", "shared:counter"],
+          ["ZADD", "shared:set", `${member}`, `${member}`],
+          ["ZREMRANGEBYSCORE", "shared:set", "0", `${member - SHARED_LENGTH}`],
+          ["LPUSH", "shared:list", `${member}`],
+          ["LTRIM", "shared:list", "0", `${SHARED_LENGTH}`],
+        ]);
+        this.counts.increments++;
+      }));
   }
 
   /** BullMQ, with the producer at one node and a worker at each. Every acknowledged job has to run. */

@@ -1,27 +1,22 @@
-/**
- * Runs the cluster of the production checklist under a steady load, with an unhealthy node now and then. Linux only.
- */
+/** Runs the cluster of the production checklist under a steady load, with a fault now and then. Linux only. */
 import { readdirSync, statSync } from "node:fs";
 import { Cluster, type ClusterNode } from "../../conf/tools/torture/cluster.ts";
-import { productionLayout } from "../../conf/tools/torture/production_layout.ts";
-import { sicken, sicknesses, type Symptom } from "../../conf/tools/torture/sickness.ts";
-import { Consistency } from "../../core/pipeline/consistency.ts";
 import { sleep } from "../../core/system/clock.ts";
 import { residentMb } from "../bench/process_usage.ts";
 import { Applications } from "./applications.ts";
+import { DATACENTERS, soakFaults, soakLayout } from "./layout.ts";
 import { type Level, levelsOf, type Sample } from "./levels.ts";
 
 const MB = 1024 * 1024;
 /** The cache fills this within five minutes. The queue's keys don't expire, so they aren't evicted. */
 const SETTINGS = ["maxmemory=32mb", "maxmemory-policy=volatile-lru"];
-/** A period begins with one step of sickness. Each further step ends with a sample. */
+/** A period begins with one step of a fault. Each further step ends with a sample. */
 const PERIOD_STEPS = 10;
 
 export interface SoakOptions {
   readonly durationMs: number;
+  readonly datacenters: number;
   readonly nodesPerRack: number;
-  /** Each third of the run has one period for each. */
-  readonly symptoms: readonly Symptom[];
   /** For the nodes' logs and data. */
   readonly folder: string;
   print(line: string): void;
@@ -34,26 +29,30 @@ export interface SoakResults {
 }
 
 /** Throws if a node ends, or doesn't recover. */
-export async function soak({ durationMs, nodesPerRack, symptoms, folder, print }: SoakOptions): Promise<SoakResults> {
+export async function soak(options: SoakOptions): Promise<SoakResults> {
+  const { durationMs, datacenters, nodesPerRack, folder, print } = options;
   await using stack = new AsyncDisposableStack();
-  const layout = await productionLayout({ level: Consistency.Quorum, nodesPerRack });
+  const layout = await soakLayout(datacenters, nodesPerRack);
   const cluster = new Cluster(layout, folder, ({ name }, reason) => print(`${name} ended with ${reason}`));
   stack.defer(() => cluster.stop());
   await cluster.form();
   const nodes = [...cluster.members];
   for (const setting of SETTINGS) await cluster.runCommand(nodes[0]!, ["config", "set", setting]);
+  if (datacenters > 1) await cluster.runCommand(nodes[0]!, ["home", "bull:", DATACENTERS[0]]);
   const applications = new Applications(cluster);
   stack.defer(() => applications.stop());
   const { counts, problems } = applications;
 
   const samples = nodes.map((): Sample[] => []);
-  const stepMs = durationMs / (3 * symptoms.length * PERIOD_STEPS);
+  // Each third of the run has one period for each fault.
+  const faults = soakFaults(datacenters);
+  const stepMs = durationMs / (3 * faults.length * PERIOD_STEPS);
   for (let third = 0; third < 3; third++) {
     const before = new Map(Object.entries(counts));
-    for (const [period, symptom] of symptoms.entries()) {
-      const sick = nodes[(third + period) % nodes.length]!;
-      print(sicknesses[symptom].describe(sick.name));
-      await sicken(cluster, sick, symptom, sleep(stepMs));
+    for (const [period, fault] of faults.entries()) {
+      const node = nodes[(third + period) % nodes.length]!;
+      print(fault.describe(node));
+      await fault.inject(cluster, node, sleep(stepMs));
       await cluster.awaitReplicas();
       for (const node of nodes) applications.takeLatencies(node);
       for (let step = 1; step < PERIOD_STEPS; step++) {
@@ -71,6 +70,7 @@ export async function soak({ durationMs, nodesPerRack, symptoms, folder, print }
 
   await applications.stop();
   await cluster.awaitReplicas();
+  await cluster.waitFor("the counter wasn't right", nodes, () => applications.findWrongCount());
   const { problem, different_keys } = await cluster.verify();
   if (problem !== null || different_keys > 0) problems.add(problem ?? `${different_keys} keys differ between replicas`);
   return {
