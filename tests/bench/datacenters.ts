@@ -9,12 +9,13 @@ import type { Machine } from "../support/cluster/machine.ts";
 import { NamespaceCluster } from "../support/cluster/namespaces.ts";
 import { until } from "../support/until.ts";
 import { baselineLauncher, type Launcher, ownLauncher } from "./contenders.ts";
-import { median } from "./estimate.ts";
 import type { BenchFlags } from "./main.ts";
 import { exactCpuTimeUs } from "./process_usage.ts";
+import { SampleTable } from "./sample_table.ts";
 
 /** Nodes send fewer heartbeats once they have been idle for a while. */
-const [RESTING_MS, IDLE_MS] = [10_000, 20_000];
+const [RESTING_MS, IDLE_MS] = [10_000, 5_000];
+const BYTES = "bytes between datacenters";
 const WORDS = "alpha bravo charlie delta echo foxtrot golf hotel india juliet kilo lima mike oscar papa".split(" ");
 
 /** A pipeline has `depth` writes, and is followed by a pause. */
@@ -108,28 +109,23 @@ export async function benchDatacenters(flags: BenchFlags, stop: AbortSignal): Pr
   if (flags.baseline !== undefined) {
     contenders.push(await Contender.start(network, "baseline", baselineLauncher(flags.baseline)));
   }
-  const rows = [
-    "| load | version | bytes between datacenters | CPU time of six nodes, µs |",
-    "| --- | --- | --: | --: |",
-  ];
+  const table = new SampleTable(["load", "version"]);
   await sleep(flags.quick ? 0 : RESTING_MS);
-  const idle = await Promise.all(contenders.map((one) => one.idleBytesPerSecond(flags.quick ? 1000 : IDLE_MS)));
-  for (const [i, { name }] of contenders.entries()) {
-    rows.push(`| idle, per second | ${name} | ${idle[i]!.toFixed(0)} | |`);
+  for (let round = 0; round < flags.rounds && !stop.aborted; round++) {
+    const idle = await Promise.all(contenders.map((one) => one.idleBytesPerSecond(flags.quick ? 1000 : IDLE_MS)));
+    for (const [i, { name }] of contenders.entries()) table.add(["idle, per second", name], { [BYTES]: idle[i] });
   }
   for (const load of loads) {
     const count = flags.quick ? 50 : Math.ceil(flags.scale * load.writes);
-    const samples = contenders.map(() => [] as { bytes: number; cpuUs: number }[]);
     // The first round only warms up.
     for (let round = 0; round <= flags.rounds && !stop.aborted; round++) {
-      for (const [i, contender] of contenders.entries()) samples[i]!.push(await contender.write(load, count));
-    }
-    if (stop.aborted) break;
-    for (const [i, { name }] of contenders.entries()) {
-      const cells = (["bytes", "cpuUs"] as const).map((field) => median(samples[i]!.slice(1).map((one) => one[field])));
-      assert(cells[0]! > 0, "the writes have crossed the link");
-      rows.push(`| \`SET\`, ${load.name} | ${name} | ${cells.map((cell) => cell.toFixed(0)).join(" | ")} |`);
+      for (const contender of contenders) {
+        const { bytes, cpuUs } = await contender.write(load, count);
+        assert(bytes > 0, "the writes have crossed the link");
+        const row = [`\`SET\`, ${load.name}`, contender.name];
+        if (round > 0) table.add(row, { [BYTES]: bytes, "CPU time of six nodes, µs": cpuUs });
+      }
     }
   }
-  return `${rows.join("\n")}\n`;
+  return table.toString();
 }

@@ -158,8 +158,8 @@ async function untilReplicated([first, ...others]: readonly number[]): Promise<v
 export function deployments(baseline: string | undefined): Readonly<Record<string, Start>> {
   const before = baseline === undefined ? undefined : baselineLauncher(baseline);
   return {
-    "with --host": joined(ownLauncher),
-    ...before && { "baseline, with --host": joined(before) },
+    "standard cluster": joined(ownLauncher),
+    ...before && { "baseline, standard cluster": joined(before) },
     "Redis, AOF": replicatedRedis(AOF),
     "Redis, AOF, TLS, WAIT 1": withWait(replicatedRedis(AOF, true)),
     "Redis, 2 replicas": replicatedRedis(),

@@ -2,8 +2,8 @@
 import { startConfiguredCluster } from "../support/cluster/configured.ts";
 import { until } from "../support/program.ts";
 import { runJobs } from "./bullmq_jobs.ts";
-import { median } from "./estimate.ts";
 import type { BenchFlags } from "./main.ts";
+import { SampleTable } from "./sample_table.ts";
 
 const JOBS = 500;
 
@@ -12,7 +12,7 @@ export async function benchKeepTogether(flags: BenchFlags, stop: AbortSignal): P
   await using cluster = await startConfiguredCluster(locations, ["write_consistency: dc_quorum"]);
   const jobs = flags.quick ? 10 : Math.ceil(JOBS * flags.scale);
   const measure = (name: string, count: number) => runJobs(name, count, cluster.node(0), cluster.node(3));
-  const rates = { before: [] as number[], after: [] as number[] };
+  const table = new SampleTable(["keep-together"]);
   // Round 0 warms up.
   for (let round = flags.quick ? 1 : 0; round <= flags.rounds && !stop.aborted; round++) {
     const name = `mail${round}`;
@@ -25,11 +25,8 @@ export async function benchKeepTogether(flags: BenchFlags, stop: AbortSignal): P
     );
     const after = await measure(name, 5 * jobs);
     if (round === 0) continue;
-    rates.before.push(before);
-    rates.after.push(after);
+    table.add(["before"], { "jobs/s": before });
+    table.add(["after"], { "jobs/s": after });
   }
-  const rows = Object.entries(rates).map(([when, all]) =>
-    `| ${when} | ${Math.round(median(all)).toLocaleString("en-US")} |`
-  );
-  return ["| keep-together | jobs/s |", "| --- | --: |", ...rows, ""].join("\n");
+  return table.toString();
 }

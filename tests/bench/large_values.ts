@@ -13,7 +13,8 @@ import { RealCluster } from "../support/cluster/real_cluster.ts";
 import { type RealServer, startMemcached, startRedis } from "../support/real_servers.ts";
 import { baselineLauncher, type Launcher, ownLauncher } from "./contenders.ts";
 import type { BenchFlags } from "./main.ts";
-import { peakResidentMb } from "./process_usage.ts";
+import { peakResidentMb, resetPeak } from "./process_usage.ts";
+import { SampleTable } from "./sample_table.ts";
 
 /** The default of `max_request_bytes`. */
 const VALUE_BYTES = 64 * 2 ** 20;
@@ -113,26 +114,22 @@ async function probe({ host, port }: Target, write: Exchange, signal: AbortSigna
   return longestMs;
 }
 
-/** Sends `large` three times, to the targets in turn. Returns its times, and the longest wait of a small write, in ms. */
-async function measure(targets: readonly Target[], large: Exchange, small: Exchange, afterMs: number) {
+/** Sends `large` to one of the targets. Returns its time, and the longest wait of a small write at any target, in ms. */
+async function measure(targets: readonly Target[], index: number, large: Exchange, small: Exchange, afterMs: number) {
   const received = new Uint8Array(large.reply.length + 200).fill(1);
-  const [times, waits] = [[] as number[], [] as number[]];
-  for (let round = 0; round < 3; round++) {
-    const { host, port } = targets[round % targets.length]!;
-    using connection = await Deno.connect({ hostname: host, port });
-    const end = new AbortController();
-    const probes = Promise.all(targets.map((target) => probe(target, small, end.signal)));
-    try {
-      const sentAt = performance.now();
-      await exchange(connection, large, received);
-      times.push(performance.now() - sentAt);
-      await sleep(afterMs);
-    } finally {
-      end.abort();
-      waits.push(...await probes);
-    }
-  }
-  return { times: times.toSorted((a, b) => a - b), waitMs: Math.max(...waits) };
+  const { host, port } = targets[index % targets.length]!;
+  using connection = await Deno.connect({ hostname: host, port });
+  const end = new AbortController();
+  const send = async () => {
+    const sentAt = performance.now();
+    await exchange(connection, large, received);
+    const ms = performance.now() - sentAt;
+    await sleep(afterMs);
+    return ms;
+  };
+  const probes = Promise.all(targets.map((target) => probe(target, small, end.signal)));
+  const [ms, waits] = await Promise.all([send().finally(() => end.abort()), probes]);
+  return { ms, waitMs: Math.max(...waits) };
 }
 
 /** Most reads come long after the write, and can't use the memory that it has mapped. */
@@ -142,7 +139,13 @@ async function freeSpareMemory(nodes: readonly Machine[]): Promise<void> {
   await sleep(TRIM_MS);
 }
 
-async function* rowsOf(datastore: Datastore, launcher: Launcher, flags: BenchFlags, stop: AbortSignal) {
+async function addRows(
+  table: SampleTable,
+  datastore: Datastore,
+  launcher: Launcher,
+  flags: BenchFlags,
+  stop: AbortSignal,
+) {
   const { exchanges, valueBytes, startServer } = datastore;
   await using stack = new AsyncDisposableStack();
   const alone = startServer && stack.use(await startServer());
@@ -174,14 +177,21 @@ async function* rowsOf(datastore: Datastore, launcher: Launcher, flags: BenchFla
     if (stop.aborted) return;
     if (name !== "SET" && flags.commands.length > 0 && !flags.commands.includes(name)) continue;
     if (name === "GET" && !flags.quick) await freeSpareMemory(nodes);
-    const elections = countElections();
-    const { times, waitMs } = await measure(nodes, large, small, afterMs);
     // With workers, these processes are only their supervisors.
-    const hasWorkers = datastore.flags?.includes("--workers");
-    const megabytes = hasWorkers ? undefined : Math.max(...nodes.map(({ pid }) => peakResidentMb(pid!)));
-    const floor = alone && await measure([alone], large, small, afterMs);
-    const figures = [waitMs, floor?.times[2], floor?.waitMs, countElections() - elections, megabytes];
-    yield [name, (times[1]! / 1000).toFixed(1), ...figures.map((figure) => figure?.toFixed(0) ?? "")];
+    const pids = datastore.flags?.includes("--workers") ? undefined : nodes.map(({ pid }) => pid!);
+    for (let round = 0; round < flags.rounds && !stop.aborted; round++) {
+      const elections = countElections();
+      pids?.forEach(resetPeak);
+      const { ms, waitMs } = await measure(nodes, round, large, small, afterMs);
+      table.add([datastore.name, name], {
+        "time, ms": ms,
+        "others' longest wait, ms": waitMs,
+        "at a server alone, ms": alone && (await measure([alone], 0, large, small, 0)).waitMs,
+        "elections": countElections() - elections,
+        "peak of a node, MB": pids && Math.max(...pids.map(peakResidentMb)),
+      });
+    }
+    console.error(`${datastore.name}: ${name}`);
   }
 }
 
@@ -190,17 +200,10 @@ export async function benchLargeValues(flags: BenchFlags, stop: AbortSignal): Pr
   if (flags.baseline !== undefined) {
     contenders.push({ datastore: { ...redis, name: "baseline" }, launcher: baselineLauncher(flags.baseline) });
   }
-  const rows = [
-    "| datastore | request | time, s | others' longest wait, ms | server alone: longest time, ms " +
-    "| server alone: others' longest wait, ms | elections | peak of a node, MB |",
-    "| --- | --- | --: | --: | --: | --: | --: | --: |",
-  ];
+  const table = new SampleTable(["datastore", "request"]);
   for (const { datastore, launcher } of contenders) {
     if (stop.aborted || (flags.contenders.length > 0 && !flags.contenders.includes(datastore.name))) continue;
-    for await (const cells of rowsOf(datastore, launcher, flags, stop)) {
-      rows.push(`| ${[datastore.name, ...cells].join(" | ")} |`);
-      console.error(rows.at(-1));
-    }
+    await addRows(table, datastore, launcher, flags, stop);
   }
-  return `${rows.join("\n")}\n`;
+  return table.toString();
 }

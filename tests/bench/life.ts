@@ -8,6 +8,7 @@ import { RealCluster } from "../support/cluster/real_cluster.ts";
 import type { Arg } from "../support/resp_client.ts";
 import type { BenchFlags } from "./main.ts";
 import { residentMb } from "./process_usage.ts";
+import { SampleTable } from "./sample_table.ts";
 
 const KEY_COUNTS = [1_000_000, 10_000_000];
 const QUICK_KEYS = 5000;
@@ -264,7 +265,7 @@ const steps: Readonly<Record<string, (cluster: Cluster) => Promise<unknown>>> = 
 };
 export const lifeSteps: readonly string[] = Object.keys(steps);
 
-async function measure(keys: number, names: readonly string[], stop: AbortSignal, rows: string[]): Promise<void> {
+async function measure(keys: number, names: readonly string[], stop: AbortSignal, table: SampleTable): Promise<void> {
   await using machines = new RealCluster();
   const cluster = new Cluster(machines, keys, stop);
   const sampler = setInterval(() => cluster.sampleMemory(), POLL_MS);
@@ -279,10 +280,10 @@ async function measure(keys: number, names: readonly string[], stop: AbortSignal
         await steps[name]!(cluster);
         await cluster.drain();
         const { waitMs, errors, megabytes } = cluster.figures;
-        const seconds = ((performance.now() - startedAt) / 1000).toFixed(1);
-        const cells = [keys.toLocaleString("en-US"), name, waitMs.toFixed(0), errors, seconds, megabytes.toFixed(0)];
-        rows.push(`| ${cells.join(" | ")} |`);
-        console.error(rows.at(-1));
+        const seconds = (performance.now() - startedAt) / 1000;
+        const figures = { "longest wait, ms": waitMs, errors, "time, s": seconds, "largest node, MB": megabytes };
+        table.add([keys.toLocaleString("en-US"), name], figures);
+        console.error(`${keys} keys, ${name}: ${seconds.toFixed(1)} s`);
       }
     });
   } catch (error) {
@@ -295,10 +296,9 @@ async function measure(keys: number, names: readonly string[], stop: AbortSignal
 export async function benchLife(flags: BenchFlags, stop: AbortSignal): Promise<string> {
   const counts = flags.keys.length > 0 ? flags.keys : flags.quick ? [QUICK_KEYS] : KEY_COUNTS;
   const names = lifeSteps.filter((name) => name === "load" || flags.steps.length === 0 || flags.steps.includes(name));
-  const rows = [
-    "| keys | step | longest wait, ms | errors | time, s | largest node, MB |",
-    "| --: | --- | --: | --: | --: | --: |",
-  ];
-  for (const keys of counts) if (!stop.aborted) await measure(keys, names, stop, rows);
-  return `${rows.join("\n")}\n`;
+  const table = new SampleTable(["keys", "step"]);
+  for (const keys of counts) {
+    for (let round = 0; round < flags.rounds && !stop.aborted; round++) await measure(keys, names, stop, table);
+  }
+  return table.toString();
 }

@@ -122,20 +122,15 @@ function commitOf(folder: string): string {
 }
 
 /** The head of a report: the command, the date and the machine. */
-function preface(baseline: string | undefined): string {
+function preface({ baseline, rounds }: BenchFlags, isPublished: boolean): string {
   const date = new Date().toISOString().slice(0, 10);
-  const args = Deno.args.filter((arg) => arg !== "--").join(" ");
-  const compared = baseline === undefined ? "" : `, baseline ${commitOf(baseline)}`;
-  const machine = `${navigator.hardwareConcurrency} cores, load average ${
-    Deno.loadavg()[0]!.toFixed(1)
-  } before the run`;
+  const args = Deno.args.filter((arg) => arg !== "--").join(" ").replace(/ --output[ =]\S+/, "");
+  const commit = commitOf(import.meta.dirname!) + (baseline === undefined ? "" : `, baseline ${commitOf(baseline)}`);
+  const machine = `${navigator.hardwareConcurrency} cores${isPublished ? ", otherwise idle" : ""}`;
   return `# Results of \`deno task bench\`
 
-\`deno task bench ${args}\` on ${date}, commit ${
-    commitOf(import.meta.dirname!)
-  }${compared}: Deno ${Deno.version.deno}, ${machine}.
-"CPU us" is the CPU time per request of the process that clients talk to; "of" gives that of all nodes. Compare ratios and
-CPU times; absolute rates depend on the machine.
+\`deno task bench ${args}\` on ${date}, commit ${commit}: Deno ${Deno.version.deno}, ${machine}.
+Medians of ${rounds} rounds, with their ranges in parentheses.
 `;
 }
 
@@ -233,10 +228,10 @@ if (import.meta.main) {
   }
   const stop = new AbortController();
   for (const signal of ["SIGINT", "SIGTERM"] as const) Deno.addSignalListener(signal, () => stop.abort());
-  let file = preface(flags.baseline);
+  const isPublished = args.output !== undefined && !flags.quick;
+  let file = preface(flags, isPublished);
   for (const name of names) {
     if (stop.signal.aborted) break;
-    const isPublished = args.output !== undefined && !flags.quick;
     if (isPublished) await expectQuiet();
     const report = `## ${name}\n\n${await benchmarks[name]!(flags, stop.signal)}`;
     console.log(report);

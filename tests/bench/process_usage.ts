@@ -57,9 +57,12 @@ export async function busyProcessors(ms: number): Promise<number> {
 export function residentMb(pid: number): number {
   return statusMb(pid, /VmRSS:\s+(\d+)/);
 }
-/** The highest `residentMb` since the start of the process. */
+/** The highest `residentMb` since the start of the process, or `resetPeak`. */
 export function peakResidentMb(pid: number): number {
   return statusMb(pid, /VmHWM:\s+(\d+)/);
+}
+export function resetPeak(pid: number): void {
+  Deno.writeTextFileSync(`/proc/${pid}/clear_refs`, "5");
 }
 function statusMb(pid: number, field: RegExp): number {
   try {

@@ -11,6 +11,7 @@ import { type Args, RespClient } from "../support/resp_client.ts";
 import { until } from "../support/until.ts";
 import { median } from "./estimate.ts";
 import type { BenchFlags } from "./main.ts";
+import { SampleTable } from "./sample_table.ts";
 
 const REQUESTS = 11;
 /** A writer pauses this long after each reply, so it writes up to about 150 times per second. */
@@ -19,23 +20,6 @@ const PAUSE_MS = 5;
 const MARGIN_MS = 500;
 const HOMED = "homed:";
 const MERGED = "merged:";
-
-/** The samples of each row, in the order of their first use. */
-class Table {
-  readonly #rows = new Map<string, number[]>();
-
-  add(choice: string, figure: string, value: number): void {
-    const name = `${choice} | ${figure}`;
-    this.#rows.set(name, [...this.#rows.get(name) ?? [], value]);
-  }
-  toString(): string {
-    const format = (value: number) => value.toFixed(value < 10 && !Number.isInteger(value) ? 1 : 0);
-    const rows = [...this.#rows].map(([name, values]) =>
-      `| ${name} | ${[median(values), Math.min(...values), Math.max(...values)].map(format).join(" | ")} |\n`
-    );
-    return `| choice | figure | median | min | max |\n| --- | --- | --: | --: | --: |\n${rows.join("")}`;
-  }
-}
 
 /** Increments a new counter at one node, with one request at a time, until it is stopped or the node is lost. */
 class Writer {
@@ -92,7 +76,7 @@ async function warmUp(writers: readonly Writer[]): Promise<void> {
   await sleep(MARGIN_MS);
 }
 
-async function addLatencies(table: Table, choice: string, where: string, node: ClusterNode, prefix: string) {
+async function addLatencies(table: SampleTable, choice: string, where: string, node: ClusterNode, prefix: string) {
   using client = await RespClient.connect(node.ports.clients);
   const key = `${prefix}latency`;
   const commands: Record<string, Args> = { write: ["SET", key, "value"], read: ["GET", key] };
@@ -103,7 +87,7 @@ async function addLatencies(table: Table, choice: string, where: string, node: C
       assertEquals((await client.call(...command)).text, name === "write" ? "OK" : "value");
       times.push(performance.now() - start);
     }
-    table.add(choice, `${name} ${where}, ms`, median(times));
+    table.add([choice, `${name} ${where}, ms`], { value: median(times) });
   }
 }
 
@@ -128,7 +112,7 @@ function lose({ cluster }: Regions, nodes: readonly ClusterNode[]) {
   return { lostAt, restore };
 }
 
-async function measureDatacenters(table: Table, rounds: number, stop: AbortSignal): Promise<void> {
+async function measureDatacenters(table: SampleTable, rounds: number, stop: AbortSignal): Promise<void> {
   await using regions = await Regions.start("datacenter", TWO_DATACENTERS);
   const [eu, us] = [regions.nodesIn("eu")[0]!, regions.nodesIn("us")[0]!];
   await regions.setHome(HOMED, "us");
@@ -141,7 +125,7 @@ async function measureDatacenters(table: Table, rounds: number, stop: AbortSigna
     assertEquals(writers.flat().map(({ errors }) => errors), [0, 0, 0, 0], "no request fails during a move");
     for (const [i, keys] of ["its keys", "other keys"].entries()) {
       const longestMs = Math.max(...writers[i]!.map(({ longestMs }) => longestMs));
-      table.add("with a home", `slowest write to ${keys} during a move, ms`, longestMs);
+      table.add(["with a home", `slowest write to ${keys} during a move, ms`], { value: longestMs });
     }
 
     await addLatencies(table, "merged", "in any region", us, MERGED);
@@ -154,10 +138,12 @@ async function measureDatacenters(table: Table, rounds: number, stop: AbortSigna
     const { lostAt, restore } = lose(regions, regions.nodesIn("eu"));
     await regions.setHome(HOMED, "us", "--force");
     for (const { name, lost, surviving } of choices) {
-      table.add(name, "from the loss of a region until writes work, ms", await surviving.recoveryMs(lostAt));
-      table.add(name, "acknowledged writes missing", await lost.missingAt(us));
+      table.add([name, "from the loss of a region until writes work, ms"], {
+        value: await surviving.recoveryMs(lostAt),
+      });
+      table.add([name, "acknowledged writes missing"], { value: await lost.missingAt(us) });
       const { length, 0: first } = lost.successes;
-      table.add(name, "writes per second before the loss", 1000 * length / (lostAt - first!.sentAt));
+      table.add([name, "writes per second before the loss"], { value: 1000 * length / (lostAt - first!.sentAt) });
       await surviving.stop();
     }
     await restore();
@@ -167,7 +153,7 @@ async function measureDatacenters(table: Table, rounds: number, stop: AbortSigna
   }
 }
 
-async function measureStretched(table: Table, rounds: number, stop: AbortSignal): Promise<void> {
+async function measureStretched(table: SampleTable, rounds: number, stop: AbortSignal): Promise<void> {
   await using regions = await Regions.start("rack", THREE_RACKS);
   const { nodes } = regions.cluster;
   for (let round = 0; round < rounds && !stop.aborted; round++) {
@@ -179,8 +165,10 @@ async function measureStretched(table: Table, rounds: number, stop: AbortSignal)
     await warmUp([lost, surviving]);
     assertEquals(await findPrimary(nodes), primary, "the primary hasn't changed");
     const { lostAt, restore } = lose(regions, [primary]);
-    table.add("stretched", "from the loss of a region until writes work, ms", await surviving.recoveryMs(lostAt));
-    table.add("stretched", "acknowledged writes missing", await lost.missingAt(other));
+    table.add(["stretched", "from the loss of a region until writes work, ms"], {
+      value: await surviving.recoveryMs(lostAt),
+    });
+    table.add(["stretched", "acknowledged writes missing"], { value: await lost.missingAt(other) });
     await surviving.stop();
     await restore();
     await lost.stop();
@@ -188,7 +176,7 @@ async function measureStretched(table: Table, rounds: number, stop: AbortSignal)
 }
 
 export async function benchRegions({ rounds, contenders }: BenchFlags, stop: AbortSignal): Promise<string> {
-  const table = new Table();
+  const table = new SampleTable(["choice", "figure"]);
   for (const [name, measure] of Object.entries({ datacenters: measureDatacenters, stretched: measureStretched })) {
     const isChosen = contenders.length === 0 || contenders.some((part) => name.includes(part));
     if (isChosen && !stop.aborted) await measure(table, rounds, stop);

@@ -5,12 +5,12 @@
 import { runJobs } from "./bullmq_jobs.ts";
 import { ORIGINAL } from "./contenders.ts";
 import { type Deployment, deployments } from "./deployments.ts";
-import { median } from "./estimate.ts";
 import type { BenchFlags } from "./main.ts";
 import { fillItems, measureItems } from "./memcached_load.ts";
 import { prepareMixed } from "./mixed_load.ts";
 import { cpuTimeUs } from "./process_usage.ts";
 import { measureLimiter, measureValues } from "./redis_benchmark.ts";
+import { SampleTable } from "./sample_table.ts";
 import { setAndWait } from "./waiting_writers.ts";
 
 const CLIENTS = 50;
@@ -50,17 +50,12 @@ const SECONDS = 1;
 /** V8 has optimized the code, and the logs have their size, after this many pipelined writes. */
 const WARM_UP_REQUESTS = 750_000;
 const QUICK_REQUESTS = 300;
-const BAR_WIDTH = 20;
 
 interface Sample {
   readonly requestsPerSecond: number;
-  readonly p50Ms: number;
-  readonly p99Ms: number;
+  readonly p50Ms?: number;
+  readonly p99Ms?: number;
   readonly cpuUs: number;
-}
-interface Medians extends Sample {
-  readonly cpuUsMin: number;
-  readonly cpuUsMax: number;
 }
 
 export async function benchReplicas(flags: BenchFlags, stop: AbortSignal): Promise<string> {
@@ -76,21 +71,21 @@ export async function benchReplicas(flags: BenchFlags, stop: AbortSignal): Promi
   for (const [name, deployment] of flags.quick ? [] : running) {
     if (name !== ORIGINAL) await measure(deployment, CASES[0]!, WARM_UP_REQUESTS, stop);
   }
-  const results = new Map<string, ReadonlyMap<string, Medians>>();
+  const table = new SampleTable(["load", "servers"]);
   for (const load of CASES) {
     const { title, clients } = load;
     if (!isSelected(flags.commands, title)) continue;
     if (flags.loads.length > 0 && !flags.loads.includes(`${clients}x${load.depth}`)) continue;
     const measured = [...running].filter(([, deployment]) => canRun(deployment, load));
     try {
-      results.set(title, await compare(measured, load, flags, stop));
+      await compare(measured, load, flags, stop, table);
     } catch (error) {
       if (stop.aborted) break;
       throw error;
     }
-    console.error(`${title}: ${[...results.get(title)!].map(([name, { cpuUs }]) => `${name} ${cpuUs.toFixed(1)} us`)}`);
+    console.error(title);
   }
-  return reportOf(results, flags.rounds);
+  return `With ${CLIENTS} clients unless noted. "CPU µs" is the time per request of all servers together.\n\n${table}`;
 }
 
 function canRun(deployment: Deployment, { command, clients }: Case): boolean {
@@ -99,38 +94,27 @@ function canRun(deployment: Deployment, { command, clients }: Case): boolean {
   return command === "mixed" ? !speaksMemcached && !isModel : runsJobs || command === "SET" || command === "GET";
 }
 
-/** Returns the medians by name. */
 async function compare(
   running: readonly (readonly [name: string, Deployment])[],
   load: Case,
   { quick, rounds, scale }: BenchFlags,
   stop: AbortSignal,
-): Promise<ReadonlyMap<string, Medians>> {
+  table: SampleTable,
+): Promise<void> {
   const entries = running.map(([name, deployment]) => ({
     name,
     deployment,
     requests: quick ? QUICK_REQUESTS : Math.ceil(load.depth * (load.clients > 1 ? 2e8 : 4e7) / (load.bytes + 20_000)),
-    samples: [] as Sample[],
   }));
   // The rounds before the first one warm up, and find the number of requests.
   for (let round = quick ? 0 : -2; round < rounds; round++) {
     for (const entry of round % 2 === 0 ? entries : entries.toReversed()) {
-      const sample = await measure(entry.deployment, load, entry.requests, stop);
-      if (round < 0) entry.requests = Math.ceil(sample.requestsPerSecond * SECONDS * scale);
-      else entry.samples.push(sample);
+      const { requestsPerSecond, p50Ms, p99Ms, cpuUs } = await measure(entry.deployment, load, entry.requests, stop);
+      const figures = { "requests/s": requestsPerSecond, "p50 ms": p50Ms, "p99 ms": p99Ms, "CPU µs": cpuUs };
+      if (round < 0) entry.requests = Math.ceil(requestsPerSecond * SECONDS * scale);
+      else table.add([load.title, entry.name], figures);
     }
   }
-  return new Map(entries.map(({ name, samples }) => {
-    const of = (field: keyof Sample) => median(samples.map((sample) => sample[field]));
-    return [name, {
-      requestsPerSecond: of("requestsPerSecond"),
-      p50Ms: of("p50Ms"),
-      p99Ms: of("p99Ms"),
-      cpuUs: of("cpuUs"),
-      cpuUsMin: Math.min(...samples.map(({ cpuUs }) => cpuUs)),
-      cpuUsMax: Math.max(...samples.map(({ cpuUs }) => cpuUs)),
-    }];
-  }));
 }
 
 async function measure(
@@ -154,7 +138,7 @@ async function measure(
   if (runMixed !== undefined) return { ...await runMixed(clients, requests), cpuUs: (usedUs() - before) / requests };
   if (command === "job") {
     const requestsPerSecond = await runJobs("mail", requests, { host: "127.0.0.1", port: ports[0]! });
-    return { requestsPerSecond, p50Ms: NaN, p99Ms: NaN, cpuUs: (usedUs() - before) / requests };
+    return { requestsPerSecond, cpuUs: (usedUs() - before) / requests };
   }
   const parts = await Promise.all(
     ports.map((port) => waits ? setAndWait(port, load, share, values) : run({ port }, load, share, stop)),
@@ -165,24 +149,4 @@ async function measure(
     p99Ms: Math.max(...parts.map(({ p99Ms }) => p99Ms)),
     cpuUs: (usedUs() - before) / (share * ports.length),
   };
-}
-
-function reportOf(results: ReadonlyMap<string, ReadonlyMap<string, Medians>>, rounds: number): string {
-  const rows = [...results].flatMap(([title, samples]) => {
-    const most = Math.max(...samples.values().map(({ cpuUs }) => cpuUs));
-    return [...samples].map(([name, { requestsPerSecond, p50Ms, p99Ms, cpuUs, cpuUsMin, cpuUsMax }]) => {
-      const bar = "█".repeat(Math.round(BAR_WIDTH * cpuUs / most) || 0);
-      const rate = Math.round(requestsPerSecond).toLocaleString("en");
-      const latencies = [p50Ms, p99Ms].map((ms) => Number.isNaN(ms) ? "" : ms.toFixed(2)).join(" | ");
-      const range = `${cpuUsMin.toFixed(1)} to ${cpuUsMax.toFixed(1)}`;
-      return `| ${title} | ${name} | ${rate} | ${latencies} | ${cpuUs.toFixed(1)} | ${range} | ${bar} |`;
-    });
-  });
-  return `Medians of ${rounds} rounds, with ${CLIENTS} clients unless noted.
-"CPU us" is that of all servers together, and the bars show it.
-
-| load | three copies | requests/s | p50 ms | p99 ms | CPU us | range | |
-| --- | --- | ---: | ---: | ---: | ---: | ---: | --- |
-${rows.join("\n")}
-`;
 }

@@ -250,5 +250,8 @@ export function reportOf(
   if (toOriginal !== "") parts.push(["Relative to C Dynomite", toOriginal]);
   for (const load of loads) parts.push([load.name, loadTable(results, load, commands, contenders)]);
   parts.push(["Memory after the run", memoryTable(resident)]);
-  return parts.map(([title, text]) => `### ${title}\n\n${text}\n`).join("\n");
+  return [
+    '"CPU us" is the CPU time per request of the process that clients talk to; "of" gives that of all nodes.\n',
+    ...parts.map(([title, text]) => `### ${title}\n\n${text}\n`),
+  ].join("\n");
 }

@@ -6,6 +6,7 @@ import type { RealCluster } from "../support/cluster/real_cluster.ts";
 import { measure as measurePlain } from "./cluster_clients.ts";
 import { median } from "./estimate.ts";
 import type { BenchFlags } from "./main.ts";
+import { SampleTable } from "./sample_table.ts";
 import { runClient, type Step } from "./transactions.ts";
 
 const CLIENTS = 50;
@@ -46,7 +47,7 @@ function start(racks: number, ...options: string[]): Promise<RealCluster> {
 }
 
 export async function benchSpanning(flags: BenchFlags, stop: AbortSignal): Promise<string> {
-  return `${await compareOwners(flags, stop)}\n${await compareOthers(flags, stop)}`;
+  return `${await compareShards(flags, stop)}\n${await compareOthers(flags, stop)}`;
 }
 
 /** The CPU time of all nodes for requests with one key, in clusters that differ in one thing. */
@@ -79,25 +80,20 @@ async function compareOthers(flags: BenchFlags, stop: AbortSignal): Promise<stri
   return `${lines.join("\n")}\n`;
 }
 
-/** Requests with two keys on three racks: with both keys at one owner, and with one at each. */
-async function compareOwners(flags: BenchFlags, stop: AbortSignal): Promise<string> {
+/** Requests with two keys on three racks: with both keys in one shard, and with one in each. */
+async function compareShards(flags: BenchFlags, stop: AbortSignal): Promise<string> {
   await using cluster = await start(3, "write_consistency: dc_quorum");
   const keys = keysByRange();
   const requests = flags.quick ? 200 : Math.ceil(REQUESTS * flags.scale);
-  const lines = ["| request | one owner: requests/s | two owners | ratio |", "| --- | --: | --: | --: |"];
+  const table = new SampleTable(["request"]);
   for (const [name, stepOf] of Object.entries(commands)) {
     const rate = (distance: number) =>
       measure(cluster, requests, (i) => stepOf(keys[i % 2]![2 * i]!, keys[(i + distance) % 2]![2 * i + 1]!));
-    const rounds: [one: number, two: number][] = [];
     // Round 0 warms up.
     for (let round = flags.quick ? 1 : 0; round <= flags.rounds && !stop.aborted; round++) {
-      const rates: [number, number] = [await rate(0), await rate(1)];
-      if (round > 0) rounds.push(rates);
+      const rates = { "one shard: requests/s": await rate(0), "two shards: requests/s": await rate(1) };
+      if (round > 0) table.add([name], rates);
     }
-    if (rounds.length === 0) break;
-    const [one, two] = [0, 1].map((i) => Math.round(median(rounds.map((rates) => rates[i]!))).toLocaleString("en-US"));
-    lines.push(`| ${name} | ${one} | ${two} | ${median(rounds.map(([one, two]) => two / one)).toFixed(2)} |`);
-    console.error(lines.at(-1));
   }
-  return `${lines.join("\n")}\n`;
+  return table.toString();
 }

@@ -19,6 +19,11 @@ async function bench(...args: readonly string[]): Promise<{ rows: string[][]; pr
   return { rows, progress: decode(stderr).trimEnd().split("\n") };
 }
 
+/** NaN for a cell without a number. */
+function figureOf(cell = ""): number {
+  return parseFloat(cell.replaceAll(",", ""));
+}
+
 /** Process ids; empty without /proc. */
 function childrenOf(pid: number): string[] {
   if (Deno.build.os !== "linux") return [];
@@ -44,22 +49,22 @@ testWith([...programs, LOOPBACK_ADDRESSES], "bench cluster_clients prints both k
   assertEquals(row.slice(4, 8).map((cell) => /^[\d,.]+$/.test(cell)), [true, true, true, true]);
 });
 
-testWith([...programs, LOOPBACK_ADDRESSES], "bench spanning prints the rates with one owner and with two", async () => {
+testWith([...programs, LOOPBACK_ADDRESSES], "bench spanning prints the rates with one shard and with two", async () => {
   const { rows } = await bench("spanning");
   const row = rows.find((row) => row[1] === "MULTI INCR INCR EXEC")!;
-  assertEquals(row.slice(2, 5).map((cell) => /^[\d,.]+$/.test(cell)), [true, true, true]);
+  assertEquals(row.slice(2, 4).map((cell) => /^[\d,.]+$/.test(cell)), [true, true]);
 });
 
 testWith([LOOPBACK_ADDRESSES], "bench keep_together prints the jobs per second of BullMQ", async () => {
   const { rows } = await bench("keep_together");
-  assertEquals(rows.filter((row) => /^[\d,]+$/.test(row[2] ?? "")).map((row) => row[1]), ["before", "after"]);
+  assertEquals(rows.filter((row) => /^[\d,.]+$/.test(row[2] ?? "")).map((row) => row[1]), ["before", "after"]);
 });
 
 if (Deno.build.os !== "windows") {
   Deno.test("bench regions prints the round trips of each choice, and what a lost region costs", async () => {
     const { rows } = await bench("regions");
     const figure = (choice: string, name: string) =>
-      Number(rows.find((row) => row[1] === choice && row[2]!.startsWith(name))![3]);
+      figureOf(rows.find((row) => row[1] === choice && row[2]!.startsWith(name))![3]);
     assert(figure("with a home", "write in another region") >= 60);
     assert(figure("stretched", "write in another region") >= 60);
     assertEquals(figure("stretched", "acknowledged writes missing"), 0);
@@ -83,7 +88,7 @@ testWith(programs, "bench replicas compares three racks with Redis and its repli
     "--contenders",
     "TLS,replicas,all nodes,in front,floor",
   );
-  const measured = rows.filter((row) => row[1] === "SET 4 KB" && Number(row[4]) > 0).map((row) => row[2]);
+  const measured = rows.filter((row) => row[1] === "SET 4 KB" && figureOf(row[4]) > 0).map((row) => row[2]);
   const names = [
     "Redis, AOF, TLS, WAIT 1",
     "Redis, 2 replicas",
@@ -102,14 +107,14 @@ testWith(programs, "bench replicas compares three racks with Redis and its repli
 });
 
 testWith(programs, "bench replicas spreads a mixed load over all nodes", async () => {
-  const { rows } = await bench("replicas", "--commands", "at all nodes", "--contenders", "host,AOF");
-  const measured = rows.filter((row) => row[1] === "10% writes, at all nodes" && Number(row[4]) > 0);
-  assertEquals(measured.map((row) => row[2]), ["with --host", "Redis, AOF"]);
+  const { rows } = await bench("replicas", "--commands", "at all nodes", "--contenders", "standard,AOF");
+  const measured = rows.filter((row) => row[1] === "10% writes, at all nodes" && figureOf(row[4]) > 0);
+  assertEquals(measured.map((row) => row[2]), ["standard cluster", "Redis, AOF"]);
 });
 
 testWith(["memcached"], "bench replicas compares a Memcached cluster with Memcached", async () => {
   const { rows } = await bench("replicas", "--commands", "GET 4 KB", "--contenders", "Memcached");
-  const measured = rows.filter((row) => row[1] === "GET 4 KB" && Number(row[4]) > 0).map((row) => row[2]);
+  const measured = rows.filter((row) => row[1] === "GET 4 KB" && figureOf(row[4]) > 0).map((row) => row[2]);
   assertEquals(measured, ["Memcached cluster", "Memcached, one copy"]);
 });
 
@@ -121,7 +126,7 @@ testWith(programs, "bench transfers prints an import and a backup of each size",
 if (Deno.build.os === "linux") {
   testWith(programs, "bench many_keys prints the memory of Redis and of the embedded engine", async () => {
     const { rows } = await bench("many_keys");
-    assertEquals(rows.filter((row) => Number(row[4]) > 0).map((row) => row[1]), ["Redis", "embedded"]);
+    assertEquals(rows.filter((row) => figureOf(row[4]) > 0).map((row) => row[1]), ["Redis", "embedded"]);
   });
 
   testWith(programs, "bench encryption prints the CPU time of two backup agents", async () => {
@@ -131,18 +136,18 @@ if (Deno.build.os === "linux") {
 
   testWith(programs, "bench life takes a cluster through all its steps", async () => {
     const { rows } = await bench("life");
-    assertEquals(rows.filter((row) => Number(row[6]) > 0).map((row) => row[2]), [...lifeSteps]);
+    assertEquals(rows.filter((row) => figureOf(row[6]) > 0).map((row) => row[2]), [...lifeSteps]);
   });
 
   testWith([...programs, "memcached"], "bench large_values stores and reads a value in each datastore", async () => {
     const { rows } = await bench("large_values");
-    assertEquals(rows.filter((row) => Number(row[4]) > 0).length, 20);
-    assertEquals(rows.filter((row) => /^\d+$/.test(row[5] ?? "")).length, 6);
+    assertEquals(rows.filter((row) => figureOf(row[4]) > 0).length, 20);
+    assertEquals(rows.filter((row) => figureOf(row[5]) >= 0).length, 6);
   });
 
   testWith([NAMESPACES, "nft"], "bench datacenters counts the bytes between two datacenters", async () => {
     const { rows } = await bench("datacenters");
-    assertEquals(rows.filter((row) => Number(row[3]) > 0).length, 3);
+    assertEquals(rows.filter((row) => figureOf(row[3]) > 0).length, 3);
   });
 
   testWith([REFERENCE], "bench shapes says whether each target holds", async () => {
@@ -210,7 +215,7 @@ testWith(
     );
     const measured = rows.filter((row) => row[2] === "SET");
     assertEquals(measured.map((row) => row[1]!.split(", ").at(-1)), ["the primary", "another node"]);
-    for (const row of measured) assert(Number(row[3]) > 0 && Number(row[5]) > 0, "a rate of each");
+    for (const row of measured) assert(figureOf(row[3]) > 0 && figureOf(row[5]) > 0, "a rate of each");
   },
 );
 

@@ -2,11 +2,12 @@
  * What clients see during one fault, beside etcd and Redis with Sentinel. docs/concepts/availability.md has the method.
  */
 import { formatServed } from "../../../conf/tools/torture/availability.ts";
-import { formatSeconds } from "../../../conf/tools/torture/format_time.ts";
 import { kill } from "../../../conf/setup/process/child.ts";
 import { isInstalled } from "../../support/real_servers.ts";
 import { runTool } from "../../support/run_tool.ts";
+import { median } from "../estimate.ts";
 import type { BenchFlags } from "../main.ts";
+import { formatSamples } from "../sample_table.ts";
 import type { Cell } from "./cell.ts";
 import { faults, outputOf } from "./faults.ts";
 import { type System, systems } from "./systems.ts";
@@ -22,22 +23,17 @@ async function titleOf({ title, program }: System): Promise<string> {
   return program === undefined ? title : `${title} (${/\d+\.\d+\.\d+/.exec(await outputOf(program, "--version"))})`;
 }
 
-function medianOf(values: readonly number[]): number {
-  return values.toSorted((a, b) => a - b)[values.length >> 1]!;
-}
-
-/** The medians of a cell's runs. The longest wait of all is in parentheses. Undefined stands for a run that failed. */
+/** The medians of a cell's runs, with the range of the wait. Undefined stands for a run that failed. */
 function formatRuns(runs: readonly (Cell | undefined)[]): string {
   const cells = runs.filter((cell) => cell !== undefined);
   if (cells.length === 0) return "no result";
-  const waits = cells.map(({ gapMs }) => gapMs);
-  const ms = medianOf(cells.map(({ medianMs }) => medianMs ?? Infinity));
+  const ms = median(cells.map(({ medianMs }) => medianMs ?? Infinity));
   const byShare = cells.toSorted((a, b) => b.served / b.requests - a.served / a.requests);
   return [
-    formatSeconds(medianOf(waits)) + (runs.length > 1 ? ` (${formatSeconds(Math.max(...waits))})` : ""),
+    `${formatSamples(cells.map(({ gapMs }) => Number((gapMs / 1000).toPrecision(2))))} s`,
     formatServed(byShare[cells.length >> 1]!),
     ms === Infinity ? "failing" : `${ms.toFixed(ms < 10 ? 1 : 0)} ms`,
-    medianOf(cells.map(({ changes }) => changes)),
+    median(cells.map(({ changes }) => changes)),
     ...cells.length < runs.length ? [`no result in ${runs.length - cells.length} of ${runs.length} runs`] : [],
   ].join(" / ");
 }
@@ -113,10 +109,6 @@ export async function benchFaults(flags: BenchFlags, stop: AbortSignal): Promise
       ...cells.map(({ obstacle, runs }) => obstacle ?? formatRuns(runs)),
     ]);
   }
-  const rounds = Math.max(...table.flatMap(({ cells }) => cells.map(({ runs }) => runs.length)));
-  return "Each cell: longest wait / requests that succeed within 1 s / median latency at the end / changes of primary." +
-    `${
-      rounds > 1 ? ` These are the medians of ${rounds} runs, with the longest wait of all in parentheses.` : ""
-    }\n\n` +
+  return "Each cell: longest wait / requests that succeed within 1 s / median latency at the end / changes of primary.\n\n" +
     rows.map((row) => `| ${row.join(" | ")} |\n`).join("");
 }

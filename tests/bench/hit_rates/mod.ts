@@ -4,6 +4,7 @@
  */
 import { sleep } from "../../../core/system/clock.ts";
 import type { BenchFlags } from "../main.ts";
+import { SampleTable } from "../sample_table.ts";
 import { type Cache, pairs, type Start } from "./caches.ts";
 import { AFTER_FAILOVER, createLoads, MEMORY_MB, VALUE_BYTES, WARM_UP } from "./loads.ts";
 
@@ -13,30 +14,28 @@ const QUICK_BATCHES = 3;
 const BATCH_MS = 20;
 
 export async function benchHitRates(flags: BenchFlags, stop: AbortSignal): Promise<string> {
-  const titles = createLoads().map(([title]) => title).filter((title) => title !== WARM_UP);
-  const lines = [["cache", ...titles], ["---", ...titles.map(() => "---:")]];
+  const table = new SampleTable(["cache"]);
   for (const pair of (flags.nodes.length > 0 ? flags.nodes : [3, 6]).flatMap(pairs)) {
     const isSelected = flags.contenders.some((part) => Object.keys(pair).some((name) => name.includes(part)));
     if (stop.aborted || (flags.contenders.length > 0 && !isSelected)) continue;
     try {
-      lines.push(...await compare(pair, flags, stop));
+      for (let round = 0; round < flags.rounds; round++) await compare(pair, flags, stop, table);
     } catch (error) {
       if (!stop.aborted) throw error;
     }
   }
-  return `Hits in percent, with ${MEMORY_MB} MB for each copy and values of ${VALUE_BYTES} bytes.\n\n` +
-    lines.map((cells) => `| ${cells.join(" | ")} |\n`).join("");
+  return `Hits in percent, with ${MEMORY_MB} MB for each copy and values of ${VALUE_BYTES} bytes.\n\n${table}`;
 }
 
-/** Returns the rows of the table. */
 async function compare(
   pair: Readonly<Record<string, Start>>,
   { quick, scale }: BenchFlags,
   stop: AbortSignal,
-): Promise<string[][]> {
+  table: SampleTable,
+): Promise<void> {
   await using stack = new AsyncDisposableStack();
-  const rows: { name: string; cache: Cache; rates: string[] }[] = [];
-  for (const [name, start] of Object.entries(pair)) rows.push({ name, cache: await start(stack), rates: [] });
+  const rows: { name: string; cache: Cache }[] = [];
+  for (const [name, start] of Object.entries(pair)) rows.push({ name, cache: await start(stack) });
   for (const [title, reads, load] of createLoads()) {
     if (title === AFTER_FAILOVER) await Promise.all(rows.map(({ cache }) => cache.failOver?.()));
     const count = quick ? QUICK_BATCHES : scale * reads / BATCH_KEYS;
@@ -54,7 +53,6 @@ async function compare(
     stop.throwIfAborted();
     console.error(`${title}: ${Math.round(1000 * batch * BATCH_KEYS / (performance.now() - startedAt))} reads/s`);
     if (title === WARM_UP) continue;
-    rows.forEach(({ rates }, i) => rates.push((100 * hits[i]! / (batch * BATCH_KEYS)).toFixed(1)));
+    rows.forEach(({ name }, i) => table.add([name], { [title]: 100 * hits[i]! / (batch * BATCH_KEYS) }));
   }
-  return rows.map(({ name, rates }) => [name, ...rates]);
 }

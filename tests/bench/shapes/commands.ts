@@ -3,11 +3,10 @@ import { sleep } from "../../../core/system/clock.ts";
 import { times } from "../../support/complexity/keys.ts";
 import type { Args } from "../../support/resp_client.ts";
 import { runJobs } from "../bullmq_jobs.ts";
-import { median } from "../estimate.ts";
 import {
   BatchClient,
   batchOf,
-  compare,
+  compareOften,
   type Group,
   ratioOf,
   type Row,
@@ -22,9 +21,8 @@ const DEPTH = 16;
 /** V8 needs this long to optimize the code of a command, and four times as long for the first one. */
 const WARM_UP_MS = 2500;
 const ROUND_MS = 200;
-const ROUNDS = 5;
 const JOBS = 4000;
-const [SETTLE_MS, IDLE_MS] = [60_000, 15_000];
+const [SETTLE_MS, IDLE_MS] = [60_000, 2_000];
 
 const VALUE = "x".repeat(100);
 const LIMITER = "local n = redis.call('INCR', KEYS[1]) if n == 1 then redis.call('EXPIRE', KEYS[1], 60) end return n";
@@ -84,11 +82,9 @@ async function send(side: Side, batches: readonly Uint8Array[], ms: number): Pro
   return (side.cpuUs - before) / (sent * DEPTH);
 }
 
-export const commands: Group = async (sides, { scale, isChosen }) => {
-  const medianOf = async (name: string, measure: (side: Side) => Promise<number>): Promise<Row> => {
-    const rounds = await Array.fromAsync({ length: ROUNDS }, () => compare(name, sides, measure));
-    return { name, redis: median(rounds.map(({ redis }) => redis)), ours: median(rounds.map(({ ours }) => ours)) };
-  };
+export const commands: Group = async (sides, { scale, rounds, isChosen }) => {
+  const medianOf = (name: string, measure: (side: Side) => Promise<number>) =>
+    compareOften(rounds, name, sides, measure);
   for (const side of sides) await side.load(fillers.flatMap((fill) => times(KEYS, fill).flat()));
 
   const targets: Target[] = [];
@@ -96,13 +92,13 @@ export const commands: Group = async (sides, { scale, isChosen }) => {
   if (isChosen("idle")) {
     // Compilation and garbage collection continue for a while.
     await sleep(SETTLE_MS * scale);
-    const [redis, ours] = await Promise.all(sides.map(async (side) => {
+    const row = await medianOf("an idle server", async (side) => {
       const [before, start] = [side.cpuUs, performance.now()];
       await sleep(IDLE_MS * scale);
       return (side.cpuUs - before) / side.pids.length / (performance.now() - start) / 10;
-    }));
-    idle.push({ name: "an idle server", redis: redis!, ours: ours! });
-    targets.push({ name: "a node that has been idle for a minute, in % of a core", figure: ours!, max: 1.5 });
+    });
+    idle.push(row);
+    targets.push({ name: "a node that has been idle for a minute, in % of a core", figure: row.ours, max: 1.5 });
   }
 
   const rows: Row[] = [];

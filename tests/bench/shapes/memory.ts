@@ -3,7 +3,7 @@ import { sleep } from "../../../core/system/clock.ts";
 import { times } from "../../support/complexity/keys.ts";
 import type { Args } from "../../support/resp_client.ts";
 import { residentMb } from "../process_usage.ts";
-import { compare, type Group, ratioOf, type Row, type Side, worstOf } from "./sides.ts";
+import { compare, compareOften, type Group, ratioOf, type Row, type Side, worstOf } from "./sides.ts";
 
 const ELEMENTS = 120_000;
 const TEXT = "x".repeat(300);
@@ -38,13 +38,13 @@ async function usedBytes({ client }: Side): Promise<number> {
   return field("used_memory") - buffers;
 }
 
-export const memory: Group = async (sides, { scale, isChosen }) => {
+export const memory: Group = async (sides, { scale, rounds, isChosen }) => {
   const rows: Row[] = [];
   for (const [name, [weight, create]] of Object.entries(shapes)) {
     if (!isChosen(name)) continue;
     const count = Math.ceil(ELEMENTS * scale / weight);
     const commands = times(count, create).flat();
-    const row = await compare(name, sides, async (side) => {
+    const row = await compareOften(rounds, name, sides, async (side) => {
       await side.load(commands);
       // Redis finishes rehashing in the background.
       await sleep(300);

@@ -3,10 +3,11 @@
  * data and the commands that applications have. Each group gets new servers.
  */
 import type { BenchFlags } from "../main.ts";
+import { formatSamples } from "../sample_table.ts";
 import { commands } from "./commands.ts";
 import { large } from "./large.ts";
 import { cache, memory } from "./memory.ts";
-import { type Findings, type Group, ratioOf, startSides } from "./sides.ts";
+import { type Findings, type Group, ratioOf, type Row, startSides } from "./sides.ts";
 
 export const shapeGroups: Readonly<Record<string, Group>> = { memory, cache, commands, large };
 
@@ -22,7 +23,7 @@ export async function benchShapes(flags: BenchFlags, stop: AbortSignal): Promise
     const start = performance.now();
     await using stack = new AsyncDisposableStack();
     try {
-      found.push(await shapeGroups[name]!(await startSides(stack), { scale, isChosen }));
+      found.push(await shapeGroups[name]!(await startSides(stack), { scale, rounds: flags.rounds, isChosen }));
     } catch (error) {
       // An interrupt also ends the servers.
       if (!stop.aborted) throw error;
@@ -33,19 +34,16 @@ export async function benchShapes(flags: BenchFlags, stop: AbortSignal): Promise
 }
 
 function reportOf(found: readonly Findings[]): string {
-  const format = (value: number) => value < 100 ? value.toFixed(1) : Math.round(value).toLocaleString("en");
+  const cellsOf = (row: Row) => {
+    const { name, rounds = [row] } = row;
+    const figures = (["redis", "ours"] as const).map((side) => formatSamples(rounds.map((round) => round[side])));
+    return [name, ...figures, row.redis > 0 ? ratioOf(row).toFixed(2) : ""];
+  };
   const table = (...rows: readonly (readonly unknown[])[]) =>
     rows.toSpliced(1, 0, ["---", "--:", "--:", "--:"]).map((row) => `| ${row.join(" | ")} |\n`).join("");
   const targets = found.flatMap(({ targets }) => targets)
     .map(({ name, figure, max }) => [name, figure.toFixed(2), max, figure <= max ? "yes" : "**no**"]);
   const details = found.flatMap(({ tables }) => Object.entries(tables)).filter(([, rows]) => rows.length > 0)
-    .map(([unit, rows]) =>
-      table(
-        [unit, "Redis", "Dynomite", "ratio"],
-        ...rows.map((
-          row,
-        ) => [row.name, format(row.redis), format(row.ours), row.redis > 0 ? ratioOf(row).toFixed(2) : ""]),
-      )
-    );
+    .map(([unit, rows]) => table([unit, "Redis", "Dynomite", "ratio"], ...rows.map(cellsOf)));
   return [table(["target", "figure", "at most", "holds"], ...targets), ...details].join("\n");
 }

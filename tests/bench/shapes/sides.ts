@@ -5,6 +5,7 @@ import { REFERENCE } from "../../support/real_servers.ts";
 import { type Args, RespClient } from "../../support/resp_client.ts";
 import { ownLauncher } from "../contenders.ts";
 import { AOF, type Deployment, joined, replicatedRedis } from "../deployments.ts";
+import { median } from "../estimate.ts";
 import { exactCpuTimeUs } from "../process_usage.ts";
 
 /** A figure of Redis, and that of this program. */
@@ -12,6 +13,8 @@ export interface Row {
   readonly name: string;
   readonly redis: number;
   readonly ours: number;
+  /** If the figures are medians: those of each round. */
+  readonly rounds?: readonly Row[];
 }
 export interface Target {
   readonly name: string;
@@ -25,6 +28,7 @@ export interface Findings {
 export interface GroupOptions {
   /** A factor on sizes and durations. */
   readonly scale: number;
+  readonly rounds: number;
   /** False for a row that `--commands` excludes, and for all once the run is interrupted. */
   isChosen(name: string): boolean;
 }
@@ -46,6 +50,13 @@ export async function compare(name: string, sides: Sides, measure: (side: Side) 
   } catch (cause) {
     throw new Error(`failed to measure ${name}`, { cause });
   }
+}
+
+/** The medians of `count` comparisons. */
+export async function compareOften(count: number, ...args: Parameters<typeof compare>): Promise<Row> {
+  const rounds = await Array.fromAsync({ length: count }, () => compare(...args));
+  const of = (side: "redis" | "ours") => median(rounds.map((round) => round[side]));
+  return { name: args[0], redis: of("redis"), ours: of("ours"), rounds };
 }
 
 const END = "end of the batch";
