@@ -80,6 +80,8 @@ export const Feature = {
   Homes: 7,
   /** Followers grant read leases, and candidates wait for them (replication/replica/primary/read_lease.ts). */
   ReadLease: 7,
+  /** A Memcached server has items of its node, which 0.6 would copy like any other (memcached/log/own_items.ts). */
+  MemcachedJournal: 7,
 } as const satisfies Record<string, Version>;
 
 export interface VersionGate {

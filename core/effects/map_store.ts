@@ -4,8 +4,8 @@
  */
 export interface MapStore {
   /**
-   * Returns no bytes if there is no map, and undefined while the datastore is unavailable. With `isBrief`, a server is
-   * asked over a connection that is closed afterwards.
+   * Returns no bytes if there is no map, and undefined while the datastore is unavailable. With `isBrief`, a Redis server
+   * is asked over a connection that is closed afterwards.
    */
   read(isBrief?: boolean): Promise<Uint8Array | undefined>;
   /** Replaces the map. Resolves to true when other nodes may be told of it, and to false if the write has failed. */
@@ -15,6 +15,8 @@ export interface MapStore {
    * after `read`.
    */
   readonly isDurable: boolean;
+  /** True if the datastore can lose the map and the stored logs, and keep the keys. */
+  readonly isEvictable?: boolean;
   /**
    * Call when the map contains a vote of this process. Until then, a map that wasn't durable isn't durable at the next
    * start either.

@@ -260,6 +260,8 @@ export interface LogDatastore extends DatastoreStatus {
   readonly lacksLaterCommands?: boolean;
   /** Says whether the other nodes can apply effects with those commands. */
   allowLaterCommands?(isAllowed: boolean): void;
+  /** Called once the cluster version has `Feature.MemcachedJournal`, and perhaps again. */
+  allowJournal?(): void;
   /** An operator may have replaced the data. To be called before the replicas are used again. */
   recheck?(): void;
   /** Set by the node. Called when `findExpired` has new keys whose deletion should be logged soon. */
@@ -339,6 +341,8 @@ export interface ReplicaDatastore {
   followerRoom?: number;
   /** Set by the primary. For these keys, `execute` may fill `EffectList.unchanged`. */
   watched?: WatchFilter | undefined;
+  /** True if any key may be missing, so that having no keys is better than having outdated ones. */
+  readonly isCache?: boolean;
   /** `apply` can refuse effects. Otherwise it applies all of them, unless it fails. */
   readonly canRefuse?: boolean;
   /** Answers a read at once, as it would at this wall time. The reply is borrowed; undefined if it must wait. */
@@ -386,8 +390,8 @@ export interface ReplicaDatastore {
   copyNext(cursor: string | undefined, count: number, task: CopyTask): void;
   /** Applied effects that act at a later time, such as a delayed flush. A full resync begins with them. */
   scheduledEffects?(): readonly Effect[];
-  /** Deletes all keys of the shard. */
-  clear(task: ApplyTask): void;
+  /** Deletes all keys of the shard. `isOutdated`: no resync follows, because no replica has reliable keys (`isCache`). */
+  clear(task: ApplyTask, isOutdated?: boolean): void;
 
   // The log. What is stored here is written in the same transaction as the changes of the data in the same tick, before
   // any message or reply of this tick leaves the node. If a power failure can undo that, `load` returns a state with

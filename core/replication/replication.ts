@@ -456,6 +456,7 @@ export class Replication {
           node.index !== 0 && this.#peers.lastAnnouncementOf(node)?.lacksLaterCommands
         ),
     );
+    if (this.hasLogs && this.version.allows(Feature.MemcachedJournal)) datastore?.allowJournal?.();
     const { running } = this.#logs;
     if (running !== undefined) {
       this.#reports.share(running, this.routing.ids, this.#peers.numbers);

@@ -42,7 +42,7 @@ export interface ServerHost extends UpstreamPoolOptions {
 export interface ServerReplicas extends LogDatastore {
   readonly isStarted: boolean;
   /** Deletes the journal, which no longer matches the data. Undefined if there is none. */
-  readonly deleteRequest?: Request;
+  readonly deleteRequest?: Request | undefined;
   /** What a request counts as; undefined if it is brief. */
   workOf?(request: Request): keyof ServerWork | undefined;
   /** A client has changed settings of the server. */

@@ -12,9 +12,11 @@ Deno.test("Torture passes for Memcached when nodes are killed", async () => {
   ]);
 });
 
-testWith(["memcached"], "Torture passes in front of Memcached when a node is killed", async () => {
+testWith(["memcached"], "Torture passes in front of Memcached when nodes are killed", async () => {
   await assertSurvives((options) => joinLayout({ ...options, memcached: { server: pathOf("memcached")! } }), [
-    { kind: "kill", nodes: [0], deletesData: false },
+    { kind: "kill", nodes: [0, 1], deletesData: false },
+    { kind: "kill", nodes: [0, 1, 2], deletesData: false },
+    { kind: "spare", nodes: [1, 3], wakesUp: true },
   ]);
 });
 

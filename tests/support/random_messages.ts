@@ -369,6 +369,7 @@ export class RandomMessages {
         lacksKeys: this.optional(() => this.flag()),
         isCutOff: this.optional(() => this.flag()),
         leaseMs: this.optional(() => this.integer()),
+        acknowledgedMax: this.optional(this.entryId),
       },
     }),
     refused: () => ({
@@ -382,6 +383,7 @@ export class RandomMessages {
       epoch: this.integer(),
       isDegraded: this.flag(),
       isPreferredPrimary: this.optional(() => this.flag()),
+      mayLackWrites: this.optional(() => this.flag()),
     }),
     join: () => ({
       type: "join",

@@ -24,6 +24,7 @@ import type { SimClock } from "./sim_clock.ts";
 import { SimDisk } from "./sim_disk.ts";
 import type { SimHost } from "./sim_host.ts";
 import { SimMachine } from "./sim_machine.ts";
+import { SimMemcachedServer } from "./sim_memcached_server.ts";
 import { SimRedis } from "./sim_redis.ts";
 import { DATA_FILE } from "./sim_stores.ts";
 import { SimWorld } from "./sim_world.ts";
@@ -69,6 +70,8 @@ export interface SimClusterOptions {
   readonly hasBacklogFiles?: boolean;
   /** Each node has a Redis server, which outlives it. Default: the embedded engine. */
   readonly hasRedis?: boolean;
+  /** Each node has a Memcached server, which outlives it. */
+  readonly hasMemcached?: boolean;
   /** Each node has its data in a file, on a simulated disk. Default: in memory. */
   readonly hasDisks?: boolean;
   /** Indexes of the seeds of node `index`. Default: all nodes. */
@@ -88,6 +91,8 @@ export class SimCluster extends SimWorld {
   readonly started: RunningNode[] = [];
   /** By node, if they have Redis servers. */
   readonly servers: SimRedis[] = [];
+  /** By node, if they have Memcached servers. */
+  readonly memcached: SimMemcachedServer[] = [];
   /** By node, if they have files. */
   readonly disks: SimDisk[] = [];
   readonly #seed: number;
@@ -118,6 +123,7 @@ export class SimCluster extends SimWorld {
     const confs = locations.map((location, i) => {
       const conf = confOf(i, location, seedsOf(i), locations, options.conf);
       if (options.hasDisks === true) return { ...conf, server: cluster.#addDisk(i) };
+      if (options.hasMemcached === true) return { ...conf, server: cluster.#startMemcached(i) };
       return options.hasRedis === true ? { ...conf, server: cluster.#startRedis(i) } : conf;
     });
     await Promise.all(confs.map((conf, i) => cluster.#start(i, conf)));
@@ -133,6 +139,11 @@ export class SimCluster extends SimWorld {
   #startRedis(index: number): Conf["server"] {
     const server = { kind: "tcp", host: `127.0.0.${index + 1}`, port: 6379, name: "redis" } as const;
     this.servers.push(new SimRedis(this.network, this.clock, server));
+    return server;
+  }
+  #startMemcached(index: number): Conf["server"] {
+    const server = { kind: "tcp", host: `127.0.0.${index + 1}`, port: 11211, name: "memcached" } as const;
+    this.memcached.push(new SimMemcachedServer(this.network, this.clock, server));
     return server;
   }
   #addDisk(index: number): Conf["server"] {
@@ -261,7 +272,7 @@ export class SimCluster extends SimWorld {
 
   async [Symbol.asyncDispose](): Promise<void> {
     for (const { host, running } of this.nodes) if (!host.process.hasEnded) await this.#stop(running);
-    for (const server of this.servers) server.stop();
+    for (const server of [...this.servers, ...this.memcached]) server.stop();
     await settled();
   }
 

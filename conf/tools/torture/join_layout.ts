@@ -10,7 +10,6 @@ import { UnsupportedRuntime } from "../../../core/net/tls.ts";
 import { nodeFileOf, readNodeFile } from "../../options/node_file.ts";
 import { tlsOfSecrets } from "../../setup/secret_network.ts";
 import { consistency } from "../../options/value_types.ts";
-import { type Fault, victimsOf } from "./fault.ts";
 import type { Layout, LayoutOptions, Machine } from "./layout.ts";
 import { NODES_MAX, peerAddressOf } from "./ports.ts";
 import {
@@ -87,21 +86,11 @@ export function joinLayout(options: LayoutOptions): Layout {
       if (node.index === 0 && members.includes(node)) return [...flags, "--secret", secret];
       return [...flags, "--join", peerAddressOf(contact), "--secret", secret];
     },
-    planFaults: (options) =>
-      planFaults(indexes.slice(0, count), indexes.slice(count), options, memcached?.server === undefined),
+    planFaults: (options) => planFaults(indexes.slice(0, count), indexes.slice(count), options),
   };
 }
 
-/**
- * `storesState`: the nodes store their votes and ids with their data. Otherwise a restart of a majority can lose
- * writes, and a replaced node doesn't learn that it must stop.
- */
-function planFaults(
-  members: readonly number[],
-  unused: number[],
-  options: ScheduleOptions,
-  storesState: boolean,
-): Schedule {
+function planFaults(members: readonly number[], unused: number[], options: ScheduleOptions): Schedule {
   const { random } = options;
   // A new node joins the first of the racks with the fewest nodes.
   const racks = [...Map.groupBy(members, (index) => index % RACKS).values()];
@@ -110,23 +99,14 @@ function planFaults(
     ...linkCards(() => isolate(pick(racks.flat(), random), racks), 4_000, random),
     blackoutCard(racks, random),
   ], random);
-  const drawChange = deckOf(changeCards(racks, unused, options, storesState), random);
+  const drawChange = deckOf(changeCards(racks, unused, options), random);
   let changeAt = CHANGE_MS.first;
   const draw = withSickNodes(racks, options, (startMs) => {
-    if (startMs < changeAt) {
-      for (;;) {
-        const drawn = drawFault();
-        if (storesState || !killsSeveral(drawn[0])) return drawn;
-      }
-    }
+    if (startMs < changeAt) return drawFault();
     changeAt += CHANGE_MS.interval;
     return drawChange();
   });
   return [planSequence(options, PAUSE_MS, draw)];
-}
-
-function killsSeveral(fault: Fault): boolean {
-  return ["kill", "power", "blackout"].includes(fault.kind) && victimsOf(fault).length > 1;
 }
 
 /** Each card updates `racks` and `unused`. The address of a node that has left is used again as late as possible. */
@@ -134,7 +114,6 @@ function changeCards(
   racks: readonly number[][],
   unused: number[],
   { random, canFreeze }: ScheduleOptions,
-  storesState: boolean,
 ): readonly Card[] {
   const leave = (rack: number[], ...successor: number[]) => {
     const [leaving] = rack.splice(random.below(rack.length), 1, ...successor);
@@ -158,6 +137,6 @@ function changeCards(
     resize,
     resize,
     () => [{ kind: "replace", nodes: swap(), isDown: random.below(2) === 0 }, 6_000, 6_000],
-    () => [{ kind: "spare", nodes: swap(), wakesUp: canFreeze && random.below(2) === 0 && storesState }, 6_000, 6_000],
+    () => [{ kind: "spare", nodes: swap(), wakesUp: canFreeze && random.below(2) === 0 }, 6_000, 6_000],
   ];
 }

@@ -309,11 +309,11 @@ export class Reconfigurator {
     const isWaiting = isAgreed(config) && ownKeys.exist && this.desired.ring.local.tokens.length > 0 &&
       !this.hasOrphanedKeys;
     // Adopting a configuration with logs leads to a resync, which replaces this node's keys and so needs the operator's
-    // consent. The check is skipped if an older version formed the cluster, or if the datastore can't store a cluster
+    // consent. The check is skipped if an older version formed the cluster, or if the datastore may not keep a cluster
     // map, because the keys may then have come from this same cluster.
     const mayLoseOwnKeys = (config.number === 0 || isWaiting) && next.origin !== 0 && next.phase === Phase.Running &&
-      this.movesKeys &&
-      datastore!.mapStore !== undefined && !datastore!.storedLogs?.length && !isReadyFor(this.#state, next);
+      this.movesKeys && datastore!.mapStore !== undefined && !datastore!.mapStore.isEvictable &&
+      !datastore!.storedLogs?.length && !isReadyFor(this.#state, next);
     if (!mayLoseOwnKeys) return true;
     if (ownKeys.existedAtStart === undefined) ownKeys.check();
     return ownKeys.wasChecked && (!ownKeys.existedAtStart || ownKeys.count === 0 || map.dropKeys(ownKeys.count));

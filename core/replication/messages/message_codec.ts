@@ -206,10 +206,11 @@ const message: UnionCodec<WrittenMessage> = union<WrittenMessage>({
       lacksKeys: added(flag),
       isCutOff: added(flag),
       leaseMs: added(integer),
+      acknowledgedMax: added(entryId),
     }),
   },
   refused: { epoch: integer, promised: integer, primary: optional(integer) },
-  elected: { epoch: integer, isDegraded: flag, isPreferredPrimary: added(flag) },
+  elected: { epoch: integer, isDegraded: flag, isPreferredPrimary: added(flag), mayLackWrites: added(flag) },
   join: {
     number: integer,
     epoch: integer,

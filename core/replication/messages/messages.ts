@@ -48,6 +48,8 @@ export interface LogSummary {
   readonly isCutOff?: boolean | undefined;
   /** How long a primary may still have a read lease from this replica, in ms. Undefined means 0. */
   readonly leaseMs?: number | undefined;
+  /** For a cache in a resync: it has acknowledged nothing after this position of a full epoch. Undefined if unknown. */
+  readonly acknowledgedMax?: EntryId | undefined;
 }
 
 /**
@@ -395,6 +397,8 @@ export type Message =
      * it.
      */
     readonly isPreferredPrimary?: boolean | undefined;
+    /** True if a majority of the replicas doesn't know what it has acknowledged. Older versions don't send it. */
+    readonly mayLackWrites?: boolean | undefined;
   }
   // ---- Catch-up
   | {

@@ -6,6 +6,7 @@ import { ByteWriter, decodeLatin1, encode, encodeLatin1 } from "../../../core/li
 import { CONNECT_TIMEOUT_MS } from "../../../core/net/upstream_connection.ts";
 import { type Clock, sleep } from "../../../core/system/clock.ts";
 import type { Address, Connection, Transport } from "../../../core/system/transport.ts";
+import { OWN_KEYS } from "./own_items.ts";
 
 /** Mode `hash` lists each key once. Mode `all` can miss a key that is accessed during the dump. */
 const DUMP = encode("lru_crawler metadump hash\r\n");
@@ -123,7 +124,7 @@ export class KeyDumps {
           if (line.startsWith("END") || line.startsWith("BUSY")) return line.startsWith("END");
           if (!line.startsWith("key=")) throw new DumpRefused(line.trim());
           const key = decodeKey(line.slice("key=".length, line.indexOf(" ")));
-          if (!isWanted(key)) continue;
+          if (OWN_KEYS.includes(key) || !isWanted(key)) continue;
           dump.add(key);
           if (--countMax === 0) return true;
         }

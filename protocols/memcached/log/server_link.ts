@@ -24,10 +24,15 @@ const NO_OPERATION = requestOf(["mn"]);
 export type OnReply = (reply: Reply | undefined) => void;
 
 export class ServerLink {
+  /** Sends what must precede the requests that `hold` has deferred. */
+  beforeHeld = (): void => {};
   readonly #connection: UpstreamConnection;
   readonly #parts: UpstreamParts;
   readonly #requests = new RequestReader();
   #stopSweep: (() => void) | undefined;
+  /** Undefined unless requests are deferred. */
+  #held: { readonly request: Request; readonly onReply: OnReply }[] | undefined;
+  readonly #tickEnd = { flush: () => this.release() };
 
   constructor(
     { address, retryMsMax, stats, hop, kind }: ServerHost,
@@ -71,13 +76,32 @@ export class ServerLink {
   }
   close(): Promise<void> {
     this.#stopSweep?.();
+    this.release();
     return this.#connection.close();
+  }
+
+  /** Defers all requests until `release`, or the end of the tick. */
+  hold(): void {
+    if (this.#held !== undefined) return;
+    this.#held = [];
+    this.#parts.tick.scheduleFirst(this.#tickEnd);
+  }
+  release(): void {
+    const held = this.#held;
+    if (held === undefined) return;
+    this.#held = undefined;
+    this.beforeHeld();
+    for (const { request, onReply } of held) this.#sendNow(request, onReply);
   }
 
   /** Sends a request. Its bytes are copied, so the caller can reuse them. */
   send(request: Request | Uint8Array, onReply: OnReply = () => {}): void {
     const sent = request instanceof Request ? request : this.#parse(request);
-    this.#connection.send(sent, {
+    if (this.#held === undefined) this.#sendNow(sent, onReply);
+    else this.#held.push({ request: sent.copy(), onReply });
+  }
+  #sendNow(request: Request, onReply: OnReply): void {
+    this.#connection.send(request, {
       onReply(_, reply) {
         onReply(reply);
         return true;

@@ -1,18 +1,23 @@
 /**
- * A Memcached server as the datastore of a node with ordered replication. The server stores no replication state, so
- * its contents are unknown after each reconnect, and its replicas need a full resync.
+ * A Memcached server as the datastore of a node with ordered replication. A node that starts resumes from the server's
+ * journal. After a reconnection, the server's contents are unknown, and its replicas need a full resync.
  */
 import type { ClientCommand, Effect, KeyName } from "../../../core/effects/effect.ts";
 import type { DatastoreContent, KeyPage, KeyRange, ReplicaDatastore } from "../../../core/effects/replica_datastore.ts";
+import { NO_BYTES } from "../../../core/lib/bytes.ts";
 import type { UpstreamParts } from "../../../core/net/upstream_options.ts";
+import type { Request } from "../../../core/pipeline/request.ts";
 import type { ServerHost, ServerReplicas } from "../../../core/storage/tcp_datastore.ts";
 import { messageOf } from "../../../core/system/logger.ts";
 import { formatAddress } from "../../../core/system/transport.ts";
 import { CasMask } from "./cas_mask.ts";
-import { createCommand, existsCommand } from "./commands.ts";
+import { createCommand, existsCommand, RequestReader } from "./commands.ts";
 import { deletionOf, requestOf } from "./item_effects.ts";
+import { Journal } from "./journal.ts";
 import { DumpRefused, KeyDumps } from "./key_dump.ts";
 import { KeyScans } from "./key_scans.ts";
+import { MapItem } from "./map_item.ts";
+import { JOURNAL_KEY, readRequest, valueOf, writeRequest } from "./own_items.ts";
 import { ServerLink } from "./server_link.ts";
 import { type Server, ServerReplica } from "./server_replica.ts";
 
@@ -21,6 +26,8 @@ const RETRY_MS = 100;
 const REFUSED_RETRY_MS = 10_000;
 /** Poll interval while a scan waits for keys. */
 const POLL_MS = 5;
+/** How often the node writes its own items, which keeps an idle server from evicting them. */
+const RENEW_MS = 1_000;
 /** A cursor that matches no scan, so the next call starts a new scan. */
 const NEW_SCAN = "new";
 
@@ -28,9 +35,9 @@ export class ServerLogs implements ServerReplicas, Server {
   onAnswers: (() => void) | undefined;
   isServing = false;
   restarts = 0;
-  /** Undefined until a server has shown that it can be a replica. */
-  storedLogs: readonly number[] | undefined;
   readonly link: ServerLink;
+  readonly journal: Journal;
+  readonly mapStore: MapItem;
   readonly dumps: KeyDumps;
   readonly scans: KeyScans;
   mask: CasMask;
@@ -42,6 +49,7 @@ export class ServerLogs implements ServerReplicas, Server {
   #opening: Promise<void> | undefined;
   readonly #cancels = new Set<() => void>();
   #isClosed = false;
+  #isRenewing = false;
 
   constructor(host: ServerHost, parts: UpstreamParts) {
     this.#host = host;
@@ -56,11 +64,16 @@ export class ServerLogs implements ServerReplicas, Server {
       },
       onUp: () => void (this.#opening = this.#open()),
       onDown: () => {
-        if (this.isServing) this.restarts++;
+        if (this.isServing) {
+          this.restarts++;
+          this.journal.closed();
+        }
         this.isServing = false;
         this.onAnswers?.();
       },
     });
+    this.journal = new Journal(this.link, parts.random);
+    this.mapStore = new MapItem(host, this.link, () => this.deleteLogs());
   }
 
   async start(): Promise<void> {
@@ -70,11 +83,19 @@ export class ServerLogs implements ServerReplicas, Server {
   async #open(): Promise<void> {
     const { logger, random } = this.parts;
     const writes = this.#host.stats.write_requests;
+    let item;
     try {
       const reply = await this.link.ask(requestOf(["mn"]));
       if (reply !== "MN") throw new DumpRefused(reply);
       if (await this.dumps.findKey() === undefined) this.#writesWhenEmpty = writes;
-      await this.link.ask(requestOf(["mn"]));
+      const map = await this.mapStore.read();
+      if (map === undefined || !await this.mapStore.admits(map)) throw new Error("its cluster map can't be used");
+      item = await new Promise<Uint8Array>((resolve, reject) =>
+        this.link.send(
+          readRequest(JOURNAL_KEY),
+          (reply) => reply ? resolve(valueOf(reply)) : reject(new Error("the connection has ended")),
+        )
+      );
     } catch (error) {
       if (this.#isClosed) return;
       const isRefused = error instanceof DumpRefused;
@@ -90,9 +111,35 @@ export class ServerLogs implements ServerReplicas, Server {
       });
     }
     this.mask = new CasMask(random);
-    this.storedLogs = [];
-    this.isServing = this.link.up;
+    if (!this.link.up) return;
+    this.journal.isStored ||= this.mapStore.isStored;
+    if (this.journal.opened(item)) this.restarts++;
+    this.isServing = true;
     this.onAnswers?.();
+  }
+  allowJournal(): void {
+    if (this.#isRenewing) return;
+    this.#isRenewing = this.journal.isStored = this.mapStore.isStored = true;
+    const renew = () => {
+      this.renew();
+      this.#after(RENEW_MS, renew);
+    };
+    renew();
+  }
+  renew(): void {
+    if (!this.isServing) return;
+    this.journal.renew();
+    this.mapStore.renew();
+  }
+  /** Undefined until a server has shown that it can be a replica. */
+  get storedLogs(): readonly number[] | undefined {
+    return this.journal.storedLogs;
+  }
+  /** Undefined without a cluster map, because such a server has no journal either. */
+  get deleteRequest(): Request | undefined {
+    if (!this.mapStore.isStored) return undefined;
+    const bytes = writeRequest(JOURNAL_KEY, NO_BYTES);
+    return new RequestReader().first({ bytes, start: 0, end: bytes.length });
   }
   get isStarted(): boolean {
     return this.link.isStarted;
@@ -126,8 +173,9 @@ export class ServerLogs implements ServerReplicas, Server {
   commit(): boolean {
     return true;
   }
-  /** Does nothing: the server stores no replication logs. */
-  deleteLogs(): void {}
+  deleteLogs(except?: ReadonlySet<number>): void {
+    this.journal.deleteLogs(except);
+  }
   /** Returns no keys: each server removes its own expired keys. */
   findExpired(): readonly KeyName[] {
     return [];

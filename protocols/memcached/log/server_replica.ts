@@ -11,19 +11,24 @@ import {
   type CopyTask,
   type ExecuteTask,
   type KeyRange,
+  type LogPosition,
   type ReplicaDatastore,
+  type StoredReplica,
 } from "../../../core/effects/replica_datastore.ts";
 import { SequentialReplica } from "../../../core/effects/sequential_replica.ts";
 import { isBug } from "../../../core/lib/assert.ts";
-import { decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
-import { type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
+import { decodeLatin1, encode, encodeLatin1 } from "../../../core/lib/bytes.ts";
+import { Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import { Access, type Request } from "../../../core/pipeline/request.ts";
 import type { Clock } from "../../../core/system/clock.ts";
+import { type MemcachedCommand, Syntax } from "../commands.ts";
 import type { CasMask } from "./cas_mask.ts";
 import { existsReply, internalError, keyOfExistsCommand, OK, RequestReader } from "./commands.ts";
 import { copyOf, deletionOf, metaRequest, readEffect, requestOf } from "./item_effects.ts";
+import type { Journal, ShardJournal } from "./journal.ts";
 import type { KeyDumps } from "./key_dump.ts";
 import type { KeyScans } from "./key_scans.ts";
+import { isOwnKey, OWN_KEYS } from "./own_items.ts";
 import type { ServerLink } from "./server_link.ts";
 import { effectsOf, flushEffect, flushTimeOf, mayCreate } from "./write_effects.ts";
 
@@ -31,21 +36,29 @@ import { effectsOf, flushEffect, flushTimeOf, mayCreate } from "./write_effects.
 const COPIED_KEYS_MAX = 64;
 const DELETED_AT_ONCE = 1000;
 const NO_EFFECTS = new EffectList();
+const EMPTYING = "emptying a shard: most of its replicas have lost their journal, so its items may be outdated";
+const RESERVED = Reply.of(encode("CLIENT_ERROR this key is reserved for the node\r\n"), ReplyKind.Error);
 
 /** What the replicas of a node share. */
 export interface Server {
   readonly link: ServerLink;
+  readonly journal: Journal;
   readonly dumps: KeyDumps;
   readonly scans: KeyScans;
   /** The CAS mask of the current connection. */
   readonly mask: CasMask;
-  readonly parts: { readonly clock: Clock; readonly logger: Pick<Logger, "error"> };
+  readonly parts: { readonly clock: Clock; readonly logger: Pick<Logger, "error" | "warn"> };
   /** The number of pending calls that may take a long time. */
   slowCalls: number;
+  /** Writes the node's own items again. */
+  renew(): void;
 }
 
 export class ServerReplica extends SequentialReplica implements ReplicaDatastore {
   readonly deletesExpired = true;
+  readonly isCache = true;
+  /** It never refuses, but a follower must acknowledge only what its journal has. */
+  readonly canRefuse = true;
   readonly #server: Server;
   readonly #range: KeyRange;
   readonly #requests = new RequestReader();
@@ -69,8 +82,11 @@ export class ServerReplica extends SequentialReplica implements ReplicaDatastore
     try {
       request = this.#requests.ofCommand(command, now);
     } catch (error) {
-      const reply = this.#replyFor(error);
-      return link.whenAnswered((isAnswered) => isAnswered ? task.executed(reply, NO_EFFECTS) : task.failed());
+      return this.#refuse(this.#replyFor(error), task);
+    }
+    const { bytes, keyArg } = request;
+    if (keyArg > 0 && isOwnKey(bytes, request.argStart(keyArg), request.argEnd(keyArg))) {
+      return this.#refuse(RESERVED, task);
     }
     if (request.command.name !== "flush_all") return this.#run(request, task);
     const time = flushTimeOf(request, now);
@@ -79,10 +95,14 @@ export class ServerReplica extends SequentialReplica implements ReplicaDatastore
   protected readNow(command: ClientCommand, task: ExecuteTask): void {
     this.executeNow(command, task);
   }
+  #refuse(reply: Reply, task: ExecuteTask): void {
+    this.#server.link.whenAnswered((isAnswered) => isAnswered ? task.executed(reply, NO_EFFECTS) : task.failed());
+  }
   #run(request: Request, task: ExecuteTask): void {
     const { link, mask } = this.#server;
     const { name, access } = request.command;
     const write = access === Access.Write ? request.copy() : undefined;
+    const shard = write && this.#willChange(write);
     let existed = false;
     if (write !== undefined && mayCreate(write)) link.exists(decodeLatin1(write.arg(1)), (is) => existed = is === true);
     link.send(mask.toServer(request) ?? request, (reply) => {
@@ -97,10 +117,24 @@ export class ServerReplica extends SequentialReplica implements ReplicaDatastore
         const refusal = this.#replyFor(error);
         const answer = () => task.executed(refusal, NO_EFFECTS);
         if (write === undefined) return answer();
-        return this.answerDamaged([{ database: 0, key: decodeLatin1(write.arg(1)) }], answer);
+        this.answerDamaged([{ database: 0, key: decodeLatin1(write.arg(1)) }], answer);
+        return shard?.answered();
       }
       task.executed(reply, effects);
+      shard?.answered();
     });
+  }
+  get #shard(): ShardJournal | undefined {
+    return this.#server.journal.shard(this.#range.replicaSet);
+  }
+  #willChange(write: Request): ShardJournal | undefined {
+    const shard = this.#shard;
+    if (shard === undefined) return undefined;
+    const { bytes, keyArg, argCount, command } = write;
+    const end = (command as MemcachedCommand).syntax === Syntax.RetrievalTouch ? argCount : keyArg + 1;
+    for (let arg = keyArg; arg < end; arg++) shard.addKey(0, bytes, write.argStart(arg), write.argEnd(arg));
+    this.#server.journal.willWrite(shard);
+    return shard;
   }
   #replyFor(error: unknown): Reply {
     this.#log(error);
@@ -111,10 +145,20 @@ export class ServerReplica extends SequentialReplica implements ReplicaDatastore
   }
 
   protected applyNow(effects: EffectList, task: ApplyTask): void {
+    const { journal, link } = this.#server;
+    // The journal of earlier writes must not wait for these entries.
+    link.release();
+    const shard = this.#shard;
+    if (shard !== undefined) shard.isApplying = true;
     for (effects.rewind(); effects.next();) {
       if (effects.hasKeys) continue;
       const all = effects.decode();
       return this.#inSteps(() => this.#applyWithFlush(all), () => task.applied(false), task);
+    }
+    if (shard !== undefined) {
+      shard.addEffects(effects);
+      journal.willWrite(shard);
+      link.release();
     }
     let damaged: readonly KeyName[] | undefined;
     try {
@@ -123,22 +167,25 @@ export class ServerReplica extends SequentialReplica implements ReplicaDatastore
       this.#log(error);
       damaged = effects.keyNames() ?? [ANY_KEY];
     }
-    this.#server.link.whenAnswered((isAnswered) => {
-      if (!isAnswered) task.failed();
-      else if (damaged === undefined) task.applied(false);
+    journal.endBatch(shard, (isAnswered) => {
+      if (!isAnswered) return task.failed();
+      if (damaged === undefined) task.applied(false);
       else this.answerDamaged(damaged, () => task.applied(false));
+      shard?.answered();
     });
   }
   #apply(bytes: Uint8Array, start: number, end: number): void {
     const { link } = this.#server;
     for (const request of this.#requests.all(bytes, readEffect({ bytes, start, end }).start, end)) {
       const key = decodeLatin1(request.arg(1));
+      if (OWN_KEYS.includes(key)) continue;
       // If the write fails (out of memory, for example), delete the key: its old value is stale.
       link.send(request, (reply) => void (reply?.kind === ReplyKind.Error && link.send(metaRequest("md", key, []))));
     }
   }
   async #applyWithFlush(effects: readonly Effect[]): Promise<void> {
-    const { link, parts: { clock } } = this.#server;
+    const { journal, parts: { clock } } = this.#server;
+    const shard = this.#shard;
     for (const { bytes, keys } of effects) {
       const end = bytes.length;
       if (keys.length > 0) this.#apply(bytes, 0, end);
@@ -147,7 +194,7 @@ export class ServerReplica extends SequentialReplica implements ReplicaDatastore
         await this.#flush(flushTimeOf(flush, clock.wall()));
       }
     }
-    await link.ask(requestOf(["mn"]));
+    if (!await new Promise((resolve) => journal.endBatch(shard, resolve))) throw new Error("the connection has ended");
   }
 
   protected copyKeysNow(keys: readonly KeyName[], task: CopyTask): void {
@@ -165,6 +212,10 @@ export class ServerReplica extends SequentialReplica implements ReplicaDatastore
     link.whenAnswered((isAnswered) => isAnswered ? task.copied(values, cursor) : task.failed());
   }
 
+  override clear(task: ApplyTask, isOutdated = false): void {
+    if (isOutdated) this.#server.parts.logger.warn(EMPTYING, {});
+    super.clear(task);
+  }
   protected clearNow(task: ApplyTask): void {
     this.#inSteps(() => this.#flush(0), () => task.applied(false), task);
   }
@@ -180,7 +231,11 @@ export class ServerReplica extends SequentialReplica implements ReplicaDatastore
     const isAll = this.#range.isWhole;
     // Wait for earlier requests, so that the dump sees their keys. The dump is also the fallback for a server that has
     // `flush_all` disabled.
-    if (await link.ask(requestOf([isAll ? "flush_all" : "mn"])) === "OK") return;
+    const reply = link.ask(requestOf([isAll ? "flush_all" : "mn"]));
+    // The node's own items must follow the flush.
+    link.release();
+    this.#server.renew();
+    if (await reply === "OK") return;
     for (let isTruncated = true; isTruncated;) {
       const { dump, ended } = dumps.begin((key) => this.#owns(key));
       await ended;
@@ -197,9 +252,18 @@ export class ServerReplica extends SequentialReplica implements ReplicaDatastore
   #inSteps(run: () => Promise<void>, answer: () => void, task: { failed(): void }): void {
     this.deferCalls();
     this.#server.slowCalls++;
+    const shard = this.#shard;
+    if (shard !== undefined) {
+      shard.addAllKeys();
+      this.#server.journal.willWrite(shard);
+    }
     const end = (answer: () => void) => {
       this.#server.slowCalls--;
-      this.resumeCalls(answer);
+      this.resumeCalls(() => {
+        answer();
+        shard?.answered();
+        this.saveState();
+      });
     };
     run().then(() => end(answer), (error) => {
       if (isBug(error)) this.#log(error);
@@ -209,11 +273,17 @@ export class ServerReplica extends SequentialReplica implements ReplicaDatastore
     });
   }
 
-  // Returns nothing: the server doesn't store the replication log.
-  load(): undefined {
-    return undefined;
+  // ---- The replication log, of which the server stores only the position
+  load(log: LogPosition): StoredReplica | undefined {
+    return this.#server.journal.load(this.#range.replicaSet, log);
   }
-  saveState(): void {}
+  saveState(): void {
+    this.#server.journal.logChanged(this.#shard);
+  }
   saveEntry(): void {}
-  trimEntries(): void {}
+  /** Stores nothing, but makes the log save these entries in the files of its backlog. */
+  keepEntries(): void {}
+  trimEntries(): void {
+    this.saveState();
+  }
 }

@@ -1,5 +1,5 @@
 /**
- * A node's journal: the replication state in its Redis server (replica_journal.ts), and whether the server can serve.
+ * A node's journal: the replication state in its Redis server (storage/replica_journal.ts), and whether the server can serve.
  *
  * Each new connection begins here. The server may have been replaced, lost its data or loaded an older snapshot, and
  * may still be running commands from the previous connection. So the journal closes that connection, waits until the
@@ -17,7 +17,7 @@ import type { DatastoreStatus, LogPosition, StoredReplica } from "../../../core/
 import { type Reply, ReplyKind, type ReplySink } from "../../../core/pipeline/reply.ts";
 import { KeyList, type Request } from "../../../core/pipeline/request.ts";
 import { KeptEntries, withKeptEntries } from "./kept_entries.ts";
-import { readRecord, ReplicaJournal, withVote } from "./replica_journal.ts";
+import { readRecord, ReplicaJournal, withVote } from "../../../core/storage/replica_journal.ts";
 import { isRefusal, reasonOf, settingOf } from "./server_rights.ts";
 import { readStopNote, runIdOf, type StopNote } from "./stop_note.ts";
 import { WrittenKeys } from "./written_keys.ts";

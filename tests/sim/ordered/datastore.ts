@@ -21,7 +21,7 @@ import { Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import { RecentOverwrites } from "../../../protocols/redis/server/recent_overwrites.ts";
 import { ReportedKeys } from "../../../protocols/redis/server/reported_keys.ts";
 import { KeptEntries, withKeptEntries } from "../../../protocols/redis/server/kept_entries.ts";
-import { readRecord, ReplicaJournal, withVote } from "../../../protocols/redis/server/replica_journal.ts";
+import { readRecord, ReplicaJournal, withVote } from "../../../core/storage/replica_journal.ts";
 import { addsData, apply, copyOf, type Data, evaluate, expiryOf, isLease, keysOf, keysOfEffect } from "./data.ts";
 
 export type DatastoreState =

@@ -108,6 +108,9 @@ export class DatastoreLink implements ExecuteTask, ApplyTask, CopyTask {
   get largeValues(): LargeValues | undefined {
     return this.#datastore.largeValues;
   }
+  get isCache(): boolean {
+    return this.#datastore.isCache === true;
+  }
   get canRefuse(): boolean {
     return this.#datastore.canRefuse === true;
   }
@@ -261,10 +264,10 @@ export class DatastoreLink implements ExecuteTask, ApplyTask, CopyTask {
     this.#sent(call);
     this.#datastore.apply(effects, this);
   }
-  clear(call: DatastoreCall): void {
+  clear(call: DatastoreCall, isOutdated = false): void {
     this.#exclusive = call;
     this.#sent(call);
-    this.#datastore.clear(this);
+    this.#datastore.clear(this, isOutdated);
   }
   copyKeys(keys: readonly KeyName[], call: DatastoreCall): void {
     this.#sent(call);

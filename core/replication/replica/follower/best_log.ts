@@ -1,3 +1,4 @@
+import type { EntryId } from "../../../effects/effect.ts";
 import type { LogSummary } from "../../messages/messages.ts";
 
 /**
@@ -16,7 +17,7 @@ export function bestLog(
   replicas: readonly number[],
   majority: number,
 ): number {
-  const complete = [...promises].filter(([, log]) => log.canVote || (log.isConsistent ?? log.fullEpoch > 0));
+  const complete = [...promises].filter(([, log]) => knowsPosition(log));
   const filled = [...promises].filter(([, { lacksKeys }]) => !lacksKeys);
   const candidates = complete.length > 0 ? complete : filled.length > 0 ? filled : [...promises];
   const unknown = replicas.length - candidates.filter(([, { canVote }]) => canVote).length;
@@ -36,6 +37,29 @@ export function bestLog(
     -replicas.indexOf(peer),
   ];
   return candidates.reduce((best, other) => isHigher(rank(other), rank(best)) ? other : best)[0];
+}
+
+/**
+ * True if the winner may lack a write that a quorum has acknowledged, because a majority of the `count` replicas doesn't
+ * know what it has acknowledged. If a majority is all of them, each had every write.
+ */
+export function mayLackWrites(
+  promises: ReadonlyMap<number, LogSummary>,
+  winner: number,
+  count: number,
+  majority: number,
+): boolean {
+  const { fullEpoch: epoch, fullEpochEnd: position } = promises.get(winner)!;
+  const isCovered = (log: LogSummary) =>
+    knowsPosition(log) || (log.acknowledgedMax !== undefined && reaches({ epoch, position }, log.acknowledgedMax));
+  return count > majority && count - [...promises.values()].filter(isCovered).length >= majority;
+}
+/** True if a log that ends at `end`, in a full epoch, has all acknowledged entries up to `other`. */
+export function reaches(end: EntryId, other: EntryId): boolean {
+  return end.epoch > other.epoch || (end.epoch === other.epoch && end.position >= other.position);
+}
+function knowsPosition(log: LogSummary): boolean {
+  return log.canVote || (log.isConsistent ?? log.fullEpoch > 0);
 }
 
 function isHigher(a: readonly number[], b: readonly number[]): boolean {

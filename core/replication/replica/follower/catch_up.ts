@@ -19,6 +19,7 @@ import { Applying, Copying } from "../base/datastore_link.ts";
 import { isDerived, nameOf, textOf, toKeyName } from "../../log/entry_log.ts";
 import { portionAfter } from "../primary/followers.ts";
 import { type BacklogPlan, planBacklog } from "./backlog_plan.ts";
+import { reaches } from "./best_log.ts";
 import { Resync, type ResyncPlan } from "../primary/resync.ts";
 import { exists } from "../../log/key_names.ts";
 import { beforePlaceholders, keysOfPlaceholders } from "../../log/lost_entries.ts";
@@ -61,6 +62,8 @@ const LISTED_NAMES_MAX = 5000;
 const LISTED_BYTES_MAX = 256 * 1024;
 
 export class CatchUp {
+  /** See `LogSummary.acknowledgedMax`. It is valid until the resync ends. */
+  acknowledgedMax: EntryId | undefined;
   readonly #replica: JoiningReplica;
   #joinCount = 0;
   #notBefore = 0;
@@ -75,7 +78,7 @@ export class CatchUp {
    * What this replica sent in its last `join`. If the data is ahead of the log, `dataEnd` is the position that the data
    * has reached.
    */
-  #joined: Pick<Join, "shared" | "partial"> & { readonly dataEnd: number } | undefined;
+  #joined: Pick<Join, "shared" | "partial"> & { readonly dataEnd: number; readonly isConsistent: boolean } | undefined;
   /**
    * Set while this replica's data is ahead of its log after a restart. It then logs the missing entries without
    * applying them, because it would need them if it became the primary. The log matches the data again when it reaches
@@ -203,7 +206,7 @@ export class CatchUp {
     const partial = log.partial !== undefined && areKeysKnown
       ? { since: Math.min(log.partial.since, shared), lacksKeys: log.partial.lacksKeys }
       : undefined;
-    this.#joined = { shared, partial, dataEnd: hasData ? refill.end : 0 };
+    this.#joined = { shared, partial, dataEnd: hasData ? refill.end : 0, isConsistent };
     const hasUncertain = isLast && (!needsAllKeys || partial !== undefined);
     const uncertainKeys = hasUncertain ? log.uncertainKeys : [];
     const hasMerged = log.initialKeys?.type === "merged";
@@ -425,7 +428,8 @@ export class CatchUp {
       log.append(entry);
       node.timestamps.observe(entry.timestamp);
     }
-    this.#copyIsConsistent = copy.isConsistent;
+    const isCovered = this.#noteAcknowledged(epochs, copy.end ?? log.end, copy.isConsistent);
+    this.#copyIsConsistent = copy.isConsistent && isCovered;
     const canVote = log.canVote && isLast;
     const isConsistent = isLast && this.#copyIsConsistent;
     this.#notePartial(isLast, copy.hasAllKeys, applyAfter);
@@ -443,6 +447,20 @@ export class CatchUp {
     follower.joined(applyAfter, copy.end ?? log.end);
     replica.votesChanged();
   }
+  /**
+   * Updates `acknowledgedMax` from the log of a new primary. Returns false for a cache whose degraded primary may lack
+   * writes that it acknowledged before it lost its position. It then stays inconsistent, which elections must see.
+   */
+  #noteAcknowledged(epochs: PrimaryStatus["epochs"], end: number, isConsistent: boolean): boolean {
+    const { datastore, replicaSet: { replicas }, majority } = this.#replica;
+    if (!datastore.isCache || replicas.length === majority) return true;
+    const last = epochs.findLastIndex(({ isDegraded }) => !isDegraded);
+    const reached = { epoch: epochs[last]!.epoch, position: epochs[last + 1]?.start ?? end };
+    const isCovered = last === epochs.length - 1 || this.#joined!.isConsistent ||
+      (this.acknowledgedMax !== undefined && reaches(reached, this.acknowledgedMax));
+    this.acknowledgedMax = isCovered && isConsistent ? reached : undefined;
+    return isCovered;
+  }
   /** To be called when the log has new entries. */
   onAppended(): void {
     const { log } = this.#replica;
@@ -453,7 +471,7 @@ export class CatchUp {
   }
   /** Called when the log has been reset to what the restarted datastore had stored. */
   datastoreRestarted(): void {
-    this.#refill = undefined;
+    this.#refill = this.acknowledgedMax = undefined;
   }
   /** Records the state from which the resync can resume if it is interrupted. */
   #notePartial(isLast: boolean, hasAllKeys: boolean, applyAfter: number): void {

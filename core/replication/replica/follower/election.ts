@@ -5,10 +5,13 @@
  *
  * A replica *promises* an epoch when it votes in an election. From then on, it helps no older epoch reach a quorum.
  */
+import type { EntryId } from "../../../effects/effect.ts";
+import { ANY_KEY } from "../../../effects/replica_datastore.ts";
+import { Applying } from "../base/datastore_link.ts";
 import type { SharedReplica } from "../base/shared.ts";
 import type { Primary } from "../primary/primary.ts";
 import { nextEpoch, RACKS_MAX } from "../../cluster/epochs.ts";
-import { bestLog } from "./best_log.ts";
+import { bestLog, mayLackWrites } from "./best_log.ts";
 import { PRE_VOTE_EPOCH, PreVote } from "./pre_vote.ts";
 import { dropCutOff, inOrderOfPreference, isAbandoned, isShunned, PATIENCE_MS } from "../base/succession.ts";
 import type { LogSummary, Message } from "../../messages/messages.ts";
@@ -16,8 +19,10 @@ import type { LogSummary, Message } from "../../messages/messages.ts";
 interface ElectingReplica extends SharedReplica {
   readonly primary: Pick<Primary, "begin" | "stepDown" | "flush" | "replies" | "followers">;
   readonly leasePromise: { readonly leftMs: number };
-  readonly catchUp: { onRefused(from: number, epoch: number): void };
+  readonly catchUp: { readonly acknowledgedMax: EntryId | undefined; onRefused(from: number, epoch: number): void };
 }
+
+type Result = Omit<Message & { type: "elected" }, "type">;
 
 interface Ballot {
   readonly epoch: number;
@@ -212,6 +217,7 @@ export class Election {
       lacksKeys: log.isCopying || (log.end === 0 && datastore.keyCount === 0),
       isCutOff: !primary.followers.isMajorityUp || this.#replica.node.health.hasBadNetwork,
       leaseMs: this.#replica.leasePromise.leftMs,
+      acknowledgedMax: log.isCopying ? this.#replica.catchUp.acknowledgedMax : undefined,
     };
   }
 
@@ -370,33 +376,47 @@ export class Election {
     // The primary that has just resigned would win for lack of other votes.
     if (this.#hasResigned(winner) && refusals.values().some(({ isPremature }) => isPremature)) return;
     const isPreferredPrimary = winner === preferredPrimary && replica.isPrimary && replica.sources.isChosenByLoad;
-    if (winner === node.self) return this.#lead(epoch, !isFull, isPreferredPrimary);
+    const isUnsure = isFull && mayLackWrites(promises, winner, replicas.length, replica.majority);
+    const result = { epoch, isDegraded: !isFull, isPreferredPrimary, mayLackWrites: isUnsure || undefined };
+    if (winner === node.self) return this.#lead(result);
     if (replica.isPrimary) this.#noteHandover(epoch);
     this.#handOver();
     this.#notBefore += this.#extraMs;
-    replica.send(winner, { type: "elected", epoch, isDegraded: !isFull, isPreferredPrimary });
+    replica.send(winner, { type: "elected", ...result });
   }
 
-  onElected({ epoch, isDegraded, isPreferredPrimary = false }: Message & { type: "elected" }): void {
+  onElected(result: Result): void {
+    const { epoch } = result;
     const { node, log } = this.#replica;
     const isHandover = this.#handover?.epoch === epoch;
     this.#handover = undefined;
     // If its datastore has restarted since its promise, it no longer has the log that it described.
     const isCandidate = epoch >= log.promised && log.candidateFor === epoch && !node.isDatastoreDown;
-    if (isCandidate) this.#lead(epoch, isDegraded, isPreferredPrimary, isHandover);
+    if (isCandidate) this.#lead(result, isHandover);
   }
   /**
    * Becomes the primary. A partly resynced replica declines if it has no majority, because an unreachable replica may
    * have all keys.
    */
-  #lead(epoch: number, isDegraded: boolean, isPreferredPrimary: boolean, isHandover = false): void {
+  #lead({ epoch, isDegraded, isPreferredPrimary = false, mayLackWrites }: Result, isHandover = false): void {
     const { log, primary, isPrimary } = this.#replica;
     if (isDegraded && log.isCopying) return;
     // If another replica elected this one, its own election may still be open, with answers that name an old primary.
     this.#ballot = undefined;
     const vacancy = log.epoch.epoch === 0 ? "first" : "vacancy";
     this.victory = { epoch, kind: isPrimary ? "renewal" : isHandover ? "handover" : vacancy };
+    if (mayLackWrites && this.#replica.datastore.isCache && !this.#isSource) this.#empty();
     primary.begin(epoch, isDegraded, isPreferredPrimary);
+  }
+  /** True if the log began with this replica's keys, which the others have yet to copy. */
+  get #isSource(): boolean {
+    const { log } = this.#replica;
+    return log.canVote && (log.initialKeys !== undefined || log.epoch.epoch === 0);
+  }
+  /** Deletes the keys of a cache that may have outdated values. The other replicas then need a full resync. */
+  #empty(): void {
+    const { log, datastore } = this.#replica;
+    datastore.whenAnswered(() => datastore.clear(new Applying(() => log.addUncertainKeys([ANY_KEY])), true));
   }
 }
 

@@ -19,19 +19,14 @@
  * them, or within 5 seconds of one that was the last write, can need a full resync. If only this replica has the latest
  * writes, the others resync from it instead.
  */
-import { BinaryReader, type Codec, integer, list, struct } from "../../../core/lib/binary_codec.ts";
-import { ByteWriter } from "../../../core/lib/bytes.ts";
-import type { KeyName } from "../../../core/effects/effect.ts";
-import type { EffectList } from "../../../core/effects/effect_list.ts";
-import { entryId, epochStart, keyName, logBase } from "../../../core/effects/log_codec.ts";
-import type { EpochStart, LogBase } from "../../../core/effects/log_entry.ts";
-import {
-  ANY_KEY,
-  type LogPosition,
-  type StoredReplica,
-  WITHOUT_VOTE,
-} from "../../../core/effects/replica_datastore.ts";
-import { RingBuffer } from "../../../core/lib/ring_buffer.ts";
+import { BinaryReader, type Codec, integer, list, struct } from "../lib/binary_codec.ts";
+import { ByteWriter } from "../lib/bytes.ts";
+import type { EntryId, KeyName } from "../effects/effect.ts";
+import type { EffectList } from "../effects/effect_list.ts";
+import { entryId, epochStart, keyName, logBase } from "../effects/log_codec.ts";
+import type { EpochStart, LogBase } from "../effects/log_entry.ts";
+import { ANY_KEY, type LogPosition, type StoredReplica, WITHOUT_VOTE } from "../effects/replica_datastore.ts";
+import { RingBuffer } from "../lib/ring_buffer.ts";
 
 /** The version of the format. Records of other versions are ignored. */
 const VERSION = 2;
@@ -175,9 +170,13 @@ export class ReplicaJournal {
     integer.write(this.#id, out);
     integer.write(++this.#number, out);
     out.copy(this.#position.bytes, 0, this.#position.length);
-    entryIds.write(this.#log.sent(this.#inFlight.count), out);
+    entryIds.write(this.sentEntries(), out);
     out.copy(this.#names.bytes, 0, this.#names.length);
     this.#notePosition();
+  }
+  /** The last entries that a record counts as applied. */
+  protected sentEntries(): readonly EntryId[] {
+    return this.#log.sent(this.#inFlight.count);
   }
   /** The next record has the current position, and names the keys of all writes that aren't in the log yet. */
   #notePosition(): void {

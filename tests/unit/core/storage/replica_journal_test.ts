@@ -1,11 +1,11 @@
 import { assertEquals } from "@std/assert";
-import { ByteWriter, encode } from "../../../../../core/lib/bytes.ts";
-import { ANY_KEY } from "../../../../../core/effects/replica_datastore.ts";
-import { EffectList } from "../../../../../core/effects/effect_list.ts";
-import type { StoredReplica } from "../../../../../core/effects/replica_datastore.ts";
-import { readRecord, ReplicaJournal } from "../../../../../protocols/redis/server/replica_journal.ts";
-import { overwrite } from "../../../../support/log_entries.ts";
-import { TestPosition } from "../../../../support/log_position.ts";
+import { ByteWriter, encode } from "../../../../core/lib/bytes.ts";
+import { ANY_KEY } from "../../../../core/effects/replica_datastore.ts";
+import { EffectList } from "../../../../core/effects/effect_list.ts";
+import type { StoredReplica } from "../../../../core/effects/replica_datastore.ts";
+import { readRecord, ReplicaJournal } from "../../../../core/storage/replica_journal.ts";
+import { overwrite } from "../../../support/log_entries.ts";
+import { TestPosition } from "../../../support/log_position.ts";
 
 function write(journal: ReplicaJournal, ...keys: readonly string[]): void {
   for (const key of keys.map(encode)) journal.addKey(0, key, 0, key.length);
