@@ -19,7 +19,8 @@ const PAUSE_MS = 5;
 /** The writers run for this long before and after an event. */
 const MARGIN_MS = 500;
 const HOMED = "homed:";
-const MERGED = "merged:";
+const PREFIXES = { "merged": "merged:", "with a home": HOMED };
+const [NEAR, FAR] = ["in the region of the home or primary", "in another region"];
 
 /** Increments a new counter at one node, with one request at a time, until it is stopped or the node is lost. */
 class Writer {
@@ -87,7 +88,7 @@ async function addLatencies(table: SampleTable, choice: string, where: string, n
       assertEquals((await client.call(...command)).text, name === "write" ? "OK" : "value");
       times.push(performance.now() - start);
     }
-    table.add([choice, `${name} ${where}, ms`], { value: median(times) });
+    table.add([`${name} ${where}, ms`], { [choice]: median(times) });
   }
 }
 
@@ -117,33 +118,31 @@ async function measureDatacenters(table: SampleTable, rounds: number, stop: Abor
   const [eu, us] = [regions.nodesIn("eu")[0]!, regions.nodesIn("us")[0]!];
   await regions.setHome(HOMED, "us");
   for (let round = 0; round < rounds && !stop.aborted; round++) {
-    const writers = [HOMED, MERGED].map((prefix) => [eu, us].map((node) => new Writer(node, prefix)));
+    const writers = Object.values(PREFIXES).map((prefix) => [eu, us].map((node) => new Writer(node, prefix)));
     await warmUp(writers.flat());
     await regions.setHome(HOMED, "eu");
     await sleep(MARGIN_MS);
     await Promise.all(writers.flat().map((writer) => writer.stop()));
     assertEquals(writers.flat().map(({ errors }) => errors), [0, 0, 0, 0], "no request fails during a move");
-    for (const [i, keys] of ["its keys", "other keys"].entries()) {
+    for (const [choice, prefix] of Object.entries(PREFIXES)) {
+      await addLatencies(table, choice, NEAR, eu, prefix);
+      await addLatencies(table, choice, FAR, us, prefix);
+    }
+    for (const [i, choice] of Object.keys(PREFIXES).entries()) {
       const longestMs = Math.max(...writers[i]!.map(({ longestMs }) => longestMs));
-      table.add(["with a home", `slowest write to ${keys} during a move, ms`], { value: longestMs });
+      table.add(["slowest write while a home moves, ms"], { [choice]: longestMs });
     }
 
-    await addLatencies(table, "merged", "in any region", us, MERGED);
-    await addLatencies(table, "with a home", "at the home", eu, HOMED);
-    await addLatencies(table, "with a home", "in another region", us, HOMED);
-
-    const choices = Object.entries({ "merged": MERGED, "with a home": HOMED })
+    const choices = Object.entries(PREFIXES)
       .map(([name, prefix]) => ({ name, lost: new Writer(eu, prefix), surviving: new Writer(us, prefix) }));
     await warmUp(choices.flatMap(({ lost, surviving }) => [lost, surviving]));
     const { lostAt, restore } = lose(regions, regions.nodesIn("eu"));
     await regions.setHome(HOMED, "us", "--force");
     for (const { name, lost, surviving } of choices) {
-      table.add([name, "from the loss of a region until writes work, ms"], {
-        value: await surviving.recoveryMs(lostAt),
-      });
-      table.add([name, "acknowledged writes missing"], { value: await lost.missingAt(us) });
+      table.add(["from the loss of a region until writes work, ms"], { [name]: await surviving.recoveryMs(lostAt) });
+      table.add(["acknowledged writes missing"], { [name]: await lost.missingAt(us) });
       const { length, 0: first } = lost.successes;
-      table.add([name, "writes per second before the loss"], { value: 1000 * length / (lostAt - first!.sentAt) });
+      table.add(["writes per second before the loss"], { [name]: 1000 * length / (lostAt - first!.sentAt) });
       await surviving.stop();
     }
     await restore();
@@ -159,16 +158,14 @@ async function measureStretched(table: SampleTable, rounds: number, stop: AbortS
   for (let round = 0; round < rounds && !stop.aborted; round++) {
     const primary = (await findPrimary(nodes))!;
     const other = nodes.find((node) => node !== primary)!;
-    await addLatencies(table, "stretched", "in the primary's region", primary, "");
-    await addLatencies(table, "stretched", "in another region", other, "");
+    await addLatencies(table, "stretched", NEAR, primary, "");
+    await addLatencies(table, "stretched", FAR, other, "");
     const [lost, surviving] = [new Writer(primary, ""), new Writer(other, "")];
     await warmUp([lost, surviving]);
     assertEquals(await findPrimary(nodes), primary, "the primary hasn't changed");
     const { lostAt, restore } = lose(regions, [primary]);
-    table.add(["stretched", "from the loss of a region until writes work, ms"], {
-      value: await surviving.recoveryMs(lostAt),
-    });
-    table.add(["stretched", "acknowledged writes missing"], { value: await lost.missingAt(other) });
+    table.add(["from the loss of a region until writes work, ms"], { "stretched": await surviving.recoveryMs(lostAt) });
+    table.add(["acknowledged writes missing"], { "stretched": await lost.missingAt(other) });
     await surviving.stop();
     await restore();
     await lost.stop();
@@ -176,7 +173,7 @@ async function measureStretched(table: SampleTable, rounds: number, stop: AbortS
 }
 
 export async function benchRegions({ rounds, contenders }: BenchFlags, stop: AbortSignal): Promise<string> {
-  const table = new SampleTable(["choice", "figure"]);
+  const table = new SampleTable([""]);
   for (const [name, measure] of Object.entries({ datacenters: measureDatacenters, stretched: measureStretched })) {
     const isChosen = contenders.length === 0 || contenders.some((part) => name.includes(part));
     if (isChosen && !stop.aborted) await measure(table, rounds, stop);

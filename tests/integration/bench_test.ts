@@ -63,8 +63,9 @@ testWith([LOOPBACK_ADDRESSES], "bench keep_together prints the jobs per second o
 if (Deno.build.os !== "windows") {
   Deno.test("bench regions prints the round trips of each choice, and what a lost region costs", async () => {
     const { rows } = await bench("regions");
+    const head = rows.find((row) => row.includes("stretched"))!;
     const figure = (choice: string, name: string) =>
-      figureOf(rows.find((row) => row[1] === choice && row[2]!.startsWith(name))![3]);
+      figureOf(rows.find((row) => row[1]?.startsWith(name))![head.indexOf(choice)]);
     assert(figure("with a home", "write in another region") >= 60);
     assert(figure("stretched", "write in another region") >= 60);
     assertEquals(figure("stretched", "acknowledged writes missing"), 0);
