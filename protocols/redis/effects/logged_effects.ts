@@ -137,7 +137,7 @@ export class LoggedEffects extends RedisEffects {
   override queryFor(write: Request): Request {
     const form = this.#sharedFormOf(write);
     if (form?.query !== undefined) {
-      form.query(write, this.#streams.clear());
+      form.query(write, this.#streams.clear(), this.isOfServer);
       return this.#streams.finish(write);
     }
     if (!isLaterStreamWrite(write)) return super.queryFor(write);

@@ -25,7 +25,7 @@ export interface SharedForm {
   /** False if this write has its usual effect. */
   applies?(write: Request): boolean;
   /** Writes the reads that run directly after the write, or directly before it with `queriesFirst`. */
-  query?(write: Request, out: CommandWriter): void;
+  query?(write: Request, out: CommandWriter, isOfServer: boolean): void;
   readonly queriesFirst?: true;
   /** `reply` is at a value that isn't an error, and `state` at the reply to the query. */
   write(write: Request, reply: ReplyCursor, state: ReplyCursor | undefined, nowMs: number, out: CommandWriter): Outcome;
@@ -37,10 +37,14 @@ interface GroupState {
   readonly readCount: string;
 }
 
-function writeGroupsQuery(write: Request, keyArg: number, out: CommandWriter): void {
+/** A server can only list all groups of a stream. The embedded engine has a form for the node that lists one. */
+function writeGroupsQuery(write: Request, keyArg: number, groupArg: number, out: CommandWriter, isOfServer: boolean) {
   out.begin("XINFO");
-  out.text("GROUPS");
+  out.text(isOfServer ? "GROUPS" : "STREAM");
   out.copyArg(write, keyArg);
+  if (isOfServer) return;
+  out.text("GROUP");
+  out.copyArg(write, groupArg);
 }
 /** Reads a reply to XINFO GROUPS to its end. */
 function readGroup(state: ReplyCursor, name: Uint8Array): GroupState | undefined {
@@ -90,9 +94,9 @@ function readDelivered(reply: ReplyCursor, isNewest: boolean) {
 
 const xreadgroup: SharedForm = {
   applies: (write) => readOptions(write).streams > 0,
-  query(write, out) {
-    const { firstKey, streams } = readOptions(write);
-    for (let i = 0; i < streams; i++) writeGroupsQuery(write, firstKey + i, out);
+  query(write, out, isOfServer) {
+    const { groupArg, firstKey, streams } = readOptions(write);
+    for (let i = 0; i < streams; i++) writeGroupsQuery(write, firstKey + i, groupArg, out, isOfServer);
   },
   write(write, reply, state, nowMs, out) {
     const { groupArg, hasNoAck, firstKey, streams } = readOptions(write);
@@ -163,7 +167,7 @@ function writeLastId(
 /** XGROUP CREATE key group $ ..., and SETID. Another datacenter's stream may end with later entries. */
 const atEnd: SharedForm = {
   applies: (write) => write.argCount > 4 && write.isWord(4, "$"),
-  query: (write, out) => writeGroupsQuery(write, 2, out),
+  query: (write, out, isOfServer) => writeGroupsQuery(write, 2, 3, out, isOfServer),
   write(write, _reply, state, _nowMs, out) {
     const group = state && readGroup(state, write.arg(3));
     if (group === undefined) return Outcome.AsIs;

@@ -29,6 +29,8 @@ export class Call {
   isDuplicate = false;
   /** Whether the write aborts the transactions that watch its key, if the engine's changes don't tell that. */
   isTouched: boolean | undefined = undefined;
+  /** True for the reads of the node itself, which run beside a client's command. */
+  isQuery = false;
   onEvent: ((kind: string, event: string, database: number, key: Uint8Array) => void) | undefined;
   /** To be called with the keys that patterns name. Throws a CommandError if one has another home. */
   checkKeys: ((keys: Iterable<Uint8Array>, database: number) => void) | undefined;

@@ -166,6 +166,7 @@ export class RedisExecutor implements Executor {
     this.#call = new Call(engine, Object.assign(createWriter(), { formatDouble: formatNumber }), dialects);
     this.#scriptCall = new Call(engine, createWriter(), dialects);
     this.#queryCall = new Call(engine, createWriter(), dialects);
+    this.#queryCall.isQuery = true;
     this.#events = new KeyspaceEvents(engine, {
       findKeys: (request, keys) => protocol.findKeys(request, keys),
       findWrittenKeys: protocol.findWrittenKeys,
@@ -508,7 +509,7 @@ export class RedisExecutor implements Executor {
       if (isObserved) {
         call.events = undefined;
         call.fields = this.#events.namesFields() ? new Map() : undefined;
-        if (call !== this.#queryCall) this.#events.reportMisses(request, request === this.#runningPart);
+        if (!call.isQuery) this.#events.reportMisses(request, request === this.#runningPart);
         this.#events.begin(request);
       }
       handler(call);

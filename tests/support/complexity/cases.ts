@@ -293,6 +293,7 @@ export const cases: readonly Case[] = [
     XCLAIM @consumers g c5 0 #
     XADD @consumers * field 1; XREADGROUP GROUP g c0 STREAMS @consumers >
     XGROUP CREATE @groups new# 0
+    XGROUP SETID @groups g0 $
     XINFO STREAM @groups
     XADD @groups * field 1
     XADD @groups * field 1; XREADGROUP GROUP g0 c COUNT 1 STREAMS @groups >`),

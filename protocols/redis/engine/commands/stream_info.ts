@@ -28,6 +28,10 @@ function progressOf({ dialect }: Call, group: ConsumerGroup, state: StreamState)
 }
 
 export function groups(call: Call): void {
+  listGroups(call);
+}
+/** With `only`, it lists just the group of that name. */
+function listGroups(call: Call, only?: Uint8Array): void {
   const { dataset, dataset: { groups } } = call;
   const id = findExistingKey(call, 2, KeyType.Stream);
   const state = stateOf(dataset, id);
@@ -37,7 +41,8 @@ export function groups(call: Call): void {
     pending: groups.countPending(id, group.name),
     ...progressOf(call, group, state),
   });
-  writeData(call.out, groups.groups(id).map(describe));
+  const listed = only === undefined ? groups.groups(id) : [groups.group(id, only)];
+  writeData(call.out, listed.filter((group) => group !== undefined).map(describe));
 }
 
 export function consumers(call: Call): void {
@@ -55,6 +60,8 @@ export function consumers(call: Call): void {
 }
 
 export function stream(call: Call): void {
+  // XINFO STREAM key GROUP name, for effects/shared.ts.
+  if (call.isQuery && call.argCount === 5 && call.word(3) === "group") return listGroups(call, call.arg(4));
   const { dataset, dataset: { streams, groups }, out } = call;
   const options = call.argCount - 3;
   const isValid = options === 0 || (call.word(3) === "full" && (options === 1 || call.word(4) === "count"));
