@@ -26,7 +26,7 @@ for (const commit of [RELEASE_0_5, PREVIOUS_RELEASE]) {
         const subscribers = await Promise.all(
           [0, 1, 2].map(async (node) => stack.use(await cluster.node(node).connect())),
         );
-        for (const subscriber of subscribers) await subscriber.call("PSUBSCRIBE", "*");
+        for (const subscriber of subscribers) await subscriber.call("PSUBSCRIBE", "news*");
         for (const node of cluster.nodes.keys()) {
           using client = await cluster.node(node).connect();
           const forms = {
