@@ -24,6 +24,8 @@ export interface MapStore {
   confirmVote(): void;
   /** Deletes the map and the stored logs, but no keys. Returns false if the datastore has failed to. */
   erase(): Promise<boolean>;
+  /** Logs a warning if the place that the node reserves for the map also has a user's keys. Never rejects. */
+  warnOfHiddenKeys?(): Promise<void>;
   /**
    * Set by the node. A server may have different data on each new connection, so it is used for logs only if this
    * resolves to true for its map.

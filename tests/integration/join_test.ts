@@ -130,7 +130,7 @@ testOn(
       node.spawn([Deno.env.get("REDIS_SERVER") ?? "redis-server", "--bind", "127.0.0.1", "--save", ""]);
       await node.shell("until redis-cli ping; do sleep 0.1; done");
     }
-    await a.shell("redis-cli set city Porto");
+    await a.shell("redis-cli set city Porto; redis-cli -n 15 set hidden key");
     await b.shell("redis-cli set own key");
     const lineOf = ({ name }: Machine) =>
       `--host ${name} --data node.db --servers 127.0.0.1:6379 ${SECRETS} --join a.example`;
@@ -144,6 +144,9 @@ testOn(
     await c.shell('test "$(redis-cli exists own other)" = 0');
     await Promise.all([a, b, c].map((node) => node.stop()));
     await Promise.all([a, b, c].map((node) => node.start("--data node.db").ready()));
+    await a.says("has keys in database 15, which this node reserves");
+    await a.shell('test "$(redis-cli -n 15 get hidden)" = key');
+    assertEquals(c.output.includes("database 15"), false);
     await c.shell('test "$(redis-cli get city)" = Porto; redis-cli config set maxmemory 1');
     assertStringIncludes((await a.run("status --data node.db")).stdout, "c.example:8101: its memory is full");
   },

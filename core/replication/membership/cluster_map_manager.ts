@@ -257,6 +257,7 @@ export class ClusterMapManager {
     this.#state = { name, map, restored };
     this.#stored = stored;
     this.#store(stored);
+    if (this.#options.joined !== undefined) void this.#parts.datastore?.mapStore?.warnOfHiddenKeys?.();
     this.#parts.onChange();
   }
   #newMap(): ClusterMap {

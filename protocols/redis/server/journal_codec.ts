@@ -32,6 +32,9 @@ const READ_FIELD = `${SELECT}return redis.call('HGET',KEYS[1],ARGV[1])or''`;
 const ADD_ENTRIES = `${SELECT}if ARGV[1]=='1' then redis.call('DEL',KEYS[1])end ` +
   "if ARGV[2] then redis.call('RPUSH',KEYS[1],ARGV[2])end";
 const READ_ENTRIES = `${SELECT}return redis.call('LRANGE',KEYS[1],0,-1)`;
+/** Replies with 1 if the database has a key that no node has written. Nodes have few keys there, so it ends soon. */
+const HAS_OTHER_KEYS = `${SELECT}local at='0' repeat local page=redis.call('SCAN',at,'COUNT',100)at=page[1] ` +
+  "for _,key in ipairs(page[2])do if key:sub(1,9)~='dynomite:' then return 1 end end until at=='0' return 0";
 /** The field of the cluster map. */
 export const MAP = "map";
 /** The field that names the server and the connection of this node. */
@@ -87,6 +90,9 @@ export class RedisJournalCodec {
   }
   get runIdRequest(): Request {
     return buildRequest(this.sizeRequest.command, "INFO", "server");
+  }
+  get otherKeysRequest(): Request {
+    return this.#mapRequest(HAS_OTHER_KEYS);
   }
   writeMapRequest(map: Uint8Array): Request {
     return this.#mapRequest(WRITE, map);

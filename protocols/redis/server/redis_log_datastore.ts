@@ -133,7 +133,8 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
       onInterruption: () => this.#onEventsInterrupted(),
     }, parts);
     const stored = { ...parts, codec: options.journalCodec, datastore: this.#address };
-    this.mapStore = new ServerMapStore({ ...stored, ask: options.ask });
+    const reservedDatabase = credentials.database ? undefined : codec.locksDatabase;
+    this.mapStore = new ServerMapStore({ ...stored, ask: options.ask, reservedDatabase });
     this.journal = new Journal({
       ...stored,
       admits: (map, note) => {

@@ -5,7 +5,7 @@ import { NO_BYTES } from "../../../core/lib/bytes.ts";
 import { ReplyKind } from "../../../core/pipeline/reply.ts";
 import type { ServerHost } from "../../../core/storage/tcp_datastore.ts";
 import type { Logger } from "../../../core/system/logger.ts";
-import { ReplyCursor } from "../wire/reply_cursor.ts";
+import { integerOf, ReplyCursor } from "../wire/reply_cursor.ts";
 import type { RedisJournalCodec } from "./journal_codec.ts";
 import { isRefusal, reasonOf } from "./server_rights.ts";
 import { readStopNote, runIdOf, type StopNote } from "./stop_note.ts";
@@ -15,6 +15,8 @@ export interface ServerMapParts extends Pick<ServerHost, "ask"> {
   readonly logger: Logger;
   /** Address of the server, for the node log. */
   readonly datastore: string;
+  /** The journal's database; undefined with `datastore_database`, where all other databases belong to others. */
+  readonly reservedDatabase: number | undefined;
 }
 
 export class ServerMapStore implements MapStore {
@@ -71,6 +73,17 @@ export class ServerMapStore implements MapStore {
       { datastore, reason: reasonOf(reply) },
     );
     return true;
+  }
+  async warnOfHiddenKeys(): Promise<void> {
+    const { ask, codec, logger, datastore, reservedDatabase: database } = this.#parts;
+    const reply = database === undefined ? undefined : await ask(codec.otherKeysRequest);
+    if (reply?.kind !== ReplyKind.Value || integerOf(reply) !== 1) return;
+    logger.warn(
+      "datastore {datastore} has keys in database {database}, which this node reserves for its journal. Clients " +
+        "can't reach them, and they aren't replicated or backed up. Write them to another database through a " +
+        "node, and then delete them in the datastore. Leave the keys named dynomite:* as they are",
+      { datastore, database: database! },
+    );
   }
   confirmVote(): void {
     this.#isConfirmed = true;
