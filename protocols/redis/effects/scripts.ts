@@ -17,6 +17,7 @@ import { factsOf, type ScriptFacts, UNKNOWN_FACTS } from "../lua/script_facts.ts
 export class Script {
   #facts: ScriptFacts | (() => ScriptFacts);
   #publishes: boolean | undefined;
+  #mayExpireFields: boolean | undefined;
 
   /** `hash` is the SHA-1 of `text`, or empty for a library of functions. */
   constructor(readonly text: Uint8Array, readonly hash: string, facts: ScriptFacts | (() => ScriptFacts)) {
@@ -32,6 +33,10 @@ export class Script {
   /** `facts.publishes`, which is all that most coordinators need. A text that can't spell the word isn't parsed. */
   get publishes(): boolean {
     return this.#publishes ??= /publish|\\/i.test(decode(this.text)) && this.facts.publishes;
+  }
+  /** True if the text names a command that gives the fields of a hash an expiry time. */
+  get mayExpireFields(): boolean {
+    return this.#mayExpireFields ??= /\bh(?:p?expire(?:at)?|[gs]etex)\b/i.test(decode(this.text));
   }
 }
 

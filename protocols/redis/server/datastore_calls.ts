@@ -28,6 +28,7 @@ export abstract class HeldWrite implements ExecuteTask {
 
   constructor(readonly task: ExecuteTask) {}
 
+  abstract readonly query: Uint8Array;
   /** Until this is called, the outcome is passed on at once. */
   hold(): void {
     this.#state = "waiting";

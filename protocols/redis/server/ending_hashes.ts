@@ -1,7 +1,8 @@
 /**
  * Writes to a hash whose last field is just expiring. If the field has gone first, the write creates a new hash, which
- * lacks the old one's expiry time. No event says so, and a follower or a restore may see the other order. So the primary
- * logs such a hash as it logs an expired key (reported_keys.ts).
+ * lacks the old one's expiry time. No event says so, and a restore, or a follower whose clock is behind, may see the
+ * other order. So the primary logs such a hash as it logs an expired key (reported_keys.ts). For a follower that is
+ * late, see hash_times.ts.
  *
  * As in expiring_keys.ts, the times come from the effects, and are kept by a hash of their keys. Those from before the
  * replica became the primary are missed, and so are those whose slot was reused.
@@ -12,7 +13,7 @@ import { equalsIgnoreCase } from "../../../core/lib/bytes.ts";
 import { integerAt, ReplyCursor } from "../wire/reply_cursor.ts";
 import { hashOfKey } from "./recent_overwrites.ts";
 
-/** A write is answered, and a follower applies it, at most this long after it has run. */
+/** A write is answered at most this long after it has run. */
 const NEAR_MS = 250;
 /** The server's clock differs by at most this much. */
 const SKEW_MS = 20;

@@ -25,6 +25,7 @@ import { encodeCommands } from "../wire/build_request.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
 import { HeldWrite } from "./datastore_calls.ts";
 import { EndingHashes } from "./ending_hashes.ts";
+import { HashTimes } from "./hash_times.ts";
 import { hashOfKey } from "./recent_overwrites.ts";
 
 /** A follower may apply a write this much later than the primary, or have a clock that differs by as much. */
@@ -50,6 +51,7 @@ return found`;
 
 export class ExpiringKeys {
   readonly hashes = new EndingHashes();
+  readonly hashTimes: HashTimes;
   /** The lower 32 bits of expiry times (Unix ms), by key hash. Allocated when the first key has an expiry time. */
   #times: Int32Array | undefined;
   /** The expiry time that the current effect sets. */
@@ -61,6 +63,7 @@ export class ExpiringKeys {
   constructor(protocol: RedisProtocol, wall: () => number) {
     this.#protocol = protocol;
     this.#wall = wall;
+    this.hashTimes = new HashTimes(protocol);
   }
 
   /** Records the expiry time that the current effect sets on its keys. 0 and Infinity are ignored. */

@@ -44,6 +44,7 @@ import { sendBefore } from "./deadlines.ts";
 import { NEW_FIELDS_MAX } from "./ending_hashes.ts";
 import { type ExpiringKeys, LoggedWithValues } from "./expiring_keys.ts";
 import { librariesQuery } from "./function_scripts.ts";
+import { LoggedWithTimes } from "./hash_times.ts";
 import { isNearLimit, type MemoryLimit, memoryQuery } from "./memory_limit.ts";
 import { isOutOfMemory } from "./full_server.ts";
 import type { Journal } from "./journal.ts";
@@ -142,13 +143,14 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
         range.away?.has(encodeLatin1(name.key), name.database) ? "away" : range.isHomeOf?.(name) ? "here" : undefined,
       expiryOf: (effect) => codec.expiryOf(effect),
       keysOf: (effect) => parts.protocol.lateEffects!.keysOf(effect),
-      mayFail: (effect) => codec.mayFail(effect),
+      mayMiss: (effects) => codec.mayMiss(effects),
       findMissed: (effects, reply) => codec.findMissed(effects, reply, clock.wall()),
       onChanges: () => parts.onUnlogged(),
       onWrong: () => parts.journal.logChanged(range.replicaSet),
       now: () => clock.now(),
       wall: () => clock.wall(),
       onTime: (effects, expiresAt) => parts.expiring.add(effects, expiresAt ?? timeOfExpiry(effects)),
+      onEffect: (effects) => parts.expiring.hashTimes.learn(effects),
       overwrites,
     });
   }
@@ -168,10 +170,13 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     this.#reported.lead();
     if (command.exceedsLimit === true) return this.#executePastLimit(copyCommand(command), task);
     const { deadline } = command;
-    let request, keys;
+    let request, keys, hashes;
     try {
       request = this.#parse(command);
-      if (command.kind !== CommandKind.Read) keys = expiring.findKeys(request, deadline);
+      if (command.kind !== CommandKind.Read) {
+        keys = expiring.findKeys(request, deadline);
+        hashes = expiring.hashTimes.findKeys(request);
+      }
     } catch (error) {
       return this.#answerInTurn(this.#replyFor(error), task);
     }
@@ -181,24 +186,31 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
       return this.#answerInTurn(Reply.of(codec.transactions.changedReply(command.replyFormat)), task);
     }
     if (command.kind === CommandKind.Read) return this.#read(request, task, true, deadline);
-    if (keys !== undefined) {
-      const write = new LoggedWithValues(keys, this.parts.effects.logsAbsent, task);
-      this.#writeAndAsk(command, request.copy(), write, write.query);
-    } else if (this.watched?.isEmpty === false && writesWatched(request, this.watched)) {
-      const write = new WatchedWrite(request, task);
-      link.sendCommand(changesQuery, sinkOf((answer) => write.begin(answer), () => {}));
-      this.#writeAndAsk(command, request.copy(), write, changesQuery);
-    } else this.#write(command, request, task);
-  }
-  #writeAndAsk(command: ClientCommand, request: Request, task: HeldWrite, query: Uint8Array): void {
-    const { link, journal } = this.parts;
-    this.#write(command, request, task);
+    let held: HeldWrite | undefined;
+    if (keys !== undefined) held = new LoggedWithValues(keys, this.parts.effects.logsAbsent, task);
+    else if (this.watched?.isEmpty === false && writesWatched(request, this.watched)) {
+      held = this.#watch(request, task);
+    }
+    const timed = hashes && new LoggedWithTimes(hashes, held ?? task);
+    if (timed === undefined && held === undefined) return this.#write(command, request, task);
+    request = request.copy();
+    this.#write(command, request, timed ?? held!);
     // A multi-step write either logs the values itself, or is executed again.
     if (this.isBlocked) return;
+    if (timed !== undefined) this.#askAfter(request, timed);
+    if (held !== undefined) this.#askAfter(request, held);
+  }
+  #watch(request: Request, task: ExecuteTask): WatchedWrite {
+    const write = new WatchedWrite(request, task);
+    this.parts.link.sendCommand(changesQuery, sinkOf((answer) => write.begin(answer), () => {}));
+    return write;
+  }
+  #askAfter(request: Request, task: HeldWrite): void {
+    const { link, journal } = this.parts;
     journal.willChange(this.#range.replicaSet, request);
     task.hold();
     const finish = (answer?: Reply) => this.#done(() => task.finish(answer));
-    link.sendCommand(query, sinkOf(finish, () => finish()));
+    link.sendCommand(task.query, sinkOf(finish, () => finish()));
   }
   #write(command: ClientCommand, request: Request, task: ExecuteTask): void {
     const { journal, journal: { writeCount } } = this.parts;
@@ -554,6 +566,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
       derivesKeys ||= effects.readsOtherKeys;
       const time = this.#expirySetBy(effects);
       this.parts.expiring.add(effects, time);
+      this.parts.expiring.hashTimes.learn(effects);
       first = Math.min(first, time);
     }
     if (derivesKeys) this.#reported.noteDerived(effects.decode());

@@ -43,6 +43,7 @@ import { CostEstimator } from "../commands/cost_estimator.ts";
 import { FIRST_COMMAND, hasCommand, readCommand, writeTransaction } from "../transaction_codec.ts";
 import { isMessage } from "../message_codec.ts";
 import type { RequestParser } from "../../../core/frontend/protocol.ts";
+import { isNamed, nameStartOf } from "./effect_names.ts";
 import { isLaterEffect } from "./later_effects.ts";
 
 /** Events are published in the database's own channel: `__keyevent@0__:expired`. The message is the key. */
@@ -60,7 +61,6 @@ const PING = commandOf("PING");
 const SEVEN = ZERO + 7;
 /** The errors of a server that lacks the module, or doesn't read this version of a value. */
 const UNREADABLE = /^ERR (?:Bad data format|DUMP payload version)/;
-const FIELD_EXPIRY = encode("$10\r\nHPEXPIREAT\r\n");
 /** The cursor at the start of a scan, and at its end. */
 export const SCAN_START = "0";
 
@@ -96,6 +96,8 @@ export class RedisReplicaCodec {
   readonly #resp2: Resp2Replies;
   readonly #moduleCalls: ModuleCalls;
   readonly #cursor = new ReplyCursor();
+  /** For `expiryOf`, which is also called while a reply is read. */
+  readonly #effectCursor = new ReplyCursor();
   readonly #deletions = new Deletions();
   /** Stands for the origin of requests that no client has sent. */
   readonly #origin: Request;
@@ -358,11 +360,23 @@ export class RedisReplicaCodec {
     return this.runsScript(effect) || moduleCommandAt(effect.bytes, effect.start) !== undefined ||
       this.#isTooNew(effect);
   }
+  /** True if `findMissed` has to check the reply to the current effect. It always checks `EffectKind.Expiry`. */
+  mayMiss(effects: EffectList): boolean {
+    return (effects.kind === EffectKind.Other && this.mayFail(effects)) || this.#mayLackSource(effects) ||
+      isTimeOfHash(effects);
+  }
+  /** True for RENAME and COPY, whose source can be a hash that has ended with its last field, without an event. */
+  #mayLackSource({ readsOtherKeys, bytes, start }: EffectList): boolean {
+    if (!readsOtherKeys || this.#lacksFieldExpiry) return false;
+    const name = nameStartOf(bytes, start);
+    return isNamed(bytes, name, "rename") || isNamed(bytes, name, "copy");
+  }
   /**
    * The keys that these effects should have changed, but haven't: an expiry time found no key, or an effect for which
    * `mayFail` is true has an error, or was skipped because the server or its module is too old. `reply` is the last one
    * to what `writeEffects` has written. Keys that a later effect replaces are left out. An expiry time before `nowMs`
-   * counts, too: it has deleted its key without an event, although later effects may need the key.
+   * counts, too: it has deleted its key without an event, although later effects may need the key. So does a
+   * RENAME or COPY that found no source, and left its destination as it was.
    */
   findMissed(effects: EffectList, reply: Reply, nowMs = 0): readonly KeyName[] {
     const found = new Map<string, KeyName>();
@@ -373,6 +387,7 @@ export class RedisReplicaCodec {
     const joins = joinsDeletions(effects);
     /** The number of consecutive deletions so far. Combined deletions share one reply. */
     let deletions = 0;
+    let lacksSource = false;
     effects.rewind();
     while (effects.next()) {
       const { kind, database } = effects;
@@ -383,12 +398,15 @@ export class RedisReplicaCodec {
       if (hasReply && !isSingle) cursor.next();
       if (database !== selected) cursor.next();
       if (isModuleRestore(effects.bytes, effects.start)) cursor.next();
+      const isZero = cursor.bytes[cursor.start] === ZERO;
+      // The destination of a COPY to another database is named by the next effect.
+      lacksSource = (lacksSource && effects.readsOtherKeys && database !== selected) ||
+        (this.#mayLackSource(effects) && (cursor.isError || isZero));
       selected = database;
-      const isMissing = cursor.isError ? this.mayFail(effects) : kind === EffectKind.Other
-        ? this.#isTooNew(effects) ||
-          this.#protocol.table.hasOlderModule(moduleCommandAt(effects.bytes, effects.start) ?? "")
-        : kind === EffectKind.Expiry && (cursor.bytes[cursor.start] === ZERO || timeOfExpiry(effects) <= nowMs);
-      const mayReplace = found.size > 0 && (kind === EffectKind.Overwrite || kind === EffectKind.Exact);
+      const isMissing = lacksSource ||
+        (cursor.isError ? this.mayFail(effects) : this.#isMissed(effects, isZero, nowMs));
+      const mayReplace = found.size > 0 &&
+        (kind === EffectKind.Overwrite || (kind === EffectKind.Exact && this.expiryOf(effects) > 0));
       if (isMissing || mayReplace) {
         effects.forEachKey((_, bytes, start, end) => {
           const key = decodeLatin1(bytes, start, end);
@@ -400,9 +418,17 @@ export class RedisReplicaCodec {
     }
     return [...found.values()];
   }
+  /** For an effect whose reply is no error. `isZero`: that reply is 0. */
+  #isMissed(effects: EffectList, isZero: boolean, nowMs: number): boolean {
+    if (effects.kind === EffectKind.Expiry) return isZero || timeOfExpiry(effects) <= nowMs;
+    if (effects.kind !== EffectKind.Other) return !isZero && isTimeOfHash(effects) && timeOfExpiry(effects) <= nowMs;
+    return this.#isTooNew(effects) ||
+      this.#protocol.table.hasOlderModule(moduleCommandAt(effects.bytes, effects.start) ?? "");
+  }
   /**
    * When a key expires after an effect that replaces it: `SET k v PXAT t`, `RESTORE k t ...`. Unix time in ms, Infinity
-   * for never, 0 for `SET k v KEEPTTL`, and for HSET, HDEL and HPEXPIREAT, which replace a single field.
+   * for never, 0 for `SET k v KEEPTTL` and `PEXPIREAT k t NX`, and for HSET, HDEL and HPEXPIREAT, which replace a single
+   * field.
    */
   expiryOf({ bytes, start, end }: ByteRange): number {
     // The command name follows `*4 CR LF $4 CR LF`.
@@ -411,7 +437,7 @@ export class RedisReplicaCodec {
     // DEL k, SET k v
     if (argCount < 4) return Infinity;
     const isRestore = argCount === 6;
-    const cursor = this.#cursor.beginAt(bytes, start).next().next();
+    const cursor = this.#effectCursor.beginAt(bytes, start).next().next();
     let unitMs = 1;
     if (isRestore) cursor.next();
     else {
@@ -536,8 +562,11 @@ function isSingleEffect(effects: EffectList): boolean {
   return effects.next() && effects.database === 0 && !isModuleRestore(effects.bytes, effects.start) && !effects.next();
 }
 function isFieldExpiry(bytes: Uint8Array, start: number): boolean {
-  // The command name follows `*6 CR LF`.
-  return equalBytes(bytes, start + 4, start + 4 + FIELD_EXPIRY.length, FIELD_EXPIRY);
+  return isNamed(bytes, nameStartOf(bytes, start), "hpexpireat");
+}
+/** True for the time that follows a write to a hash (hash_times.ts). */
+function isTimeOfHash({ kind, bytes, start, end }: EffectList): boolean {
+  return kind === EffectKind.Exact && start < end && isNamed(bytes, nameStartOf(bytes, start), "pexpireat");
 }
 /** True for a command of the array type. No other command begins with AR. */
 function isOfArray(bytes: Uint8Array, start: number): boolean {

@@ -36,8 +36,8 @@ export interface ReportedKeysParts {
   expiryOf(effect: ByteRange): number;
   /** All keys that an effect reads or changes. */
   keysOf(effect: Effect): readonly KeyName[];
-  /** True if the effect can fail here although it has succeeded on the primary. */
-  mayFail?(effect: ByteRange): boolean;
+  /** True if the current effect can have another outcome here than on the primary. */
+  mayMiss?(effects: EffectList): boolean;
   /** Returns the keys that the effects should have changed but didn't, according to the server's reply. */
   findMissed(effects: EffectList, reply: Reply): readonly KeyName[];
   /** Called when there are changes to log, and possibly no client command to log them with. */
@@ -48,6 +48,8 @@ export interface ReportedKeysParts {
   wall(): number;
   /** Called for each sent effect that sets an expiry time, with `effects` positioned at that effect. */
   onTime?(effects: EffectList, expiresAt?: number): void;
+  /** Called for each sent effect, with `effects` positioned at it. */
+  onEffect?(effects: EffectList): void;
   readonly overwrites: RecentOverwrites;
 }
 
@@ -256,7 +258,8 @@ export class ReportedKeys {
     this.#expiring.length = 0;
     effects.rewind();
     while (effects.next()) {
-      if (effects.kind === EffectKind.Other && this.#parts.mayFail?.(effects)) mayMiss ||= !this.#isPrimary;
+      this.#parts.onEffect?.(effects);
+      if (this.#parts.mayMiss?.(effects)) mayMiss ||= !this.#isPrimary;
       if (effects.readsOtherKeys) derivesKeys = true;
       else if (effects.kind === EffectKind.Overwrite || effects.kind === EffectKind.Exact) {
         this.#expiresAt = this.#parts.expiryOf(effects);

@@ -24,6 +24,7 @@ export function writesWatched(write: Request, watched: WatchFilter): boolean {
 }
 
 export class WatchedWrite extends HeldWrite {
+  readonly query = changesQuery;
   readonly #keys: readonly KeyName[];
   readonly #isMove: boolean;
   #before: Changes | undefined;
