@@ -267,6 +267,7 @@ export class ByteWriter {
   /** The size of the memory that `recycle` has given up, if many values rather than one may have filled it. */
   #recycledBytes = 0;
 
+  /** A large buffer may get more than `capacity`, with arbitrary content. */
   constructor(capacity = 0) {
     this.bytes = capacity === 0 ? NO_BYTES : allocate(capacity);
   }

@@ -56,7 +56,7 @@ export function payloadOf({ type, body }: Entry): Uint8Array {
   out.byte(type);
   out.copy(body);
   writeFooter(0, out, firstVersionOf(out.bytes));
-  return out.bytes;
+  return out.bytes.subarray(0, out.length);
 }
 
 /** Returns the version of the file that begins with `bytes`; undefined if it isn't an RDB file. */

@@ -1,5 +1,7 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { decodeLatin1, encode, encodeLatin1 } from "../../../../../../core/lib/bytes.ts";
+import { LARGE_BYTES } from "../../../../../../core/lib/large_buffers.ts";
+import { FOOTER_BYTES } from "../../../../../../protocols/redis/engine/dump/payload.ts";
 import { BadPayload, PayloadReader, Truncated } from "../../../../../../protocols/redis/engine/dump/encoding.ts";
 import {
   type Entry,
@@ -92,4 +94,10 @@ Deno.test("crc64() computes the check value in parts", () => {
   const checksum = new Uint8Array(8);
   for (const part of ["1234", "", "56789"]) crc64(encode(part), checksum);
   assertEquals(new DataView(checksum.buffer).getBigUint64(0, true), 0xe9c6d914c4b8d9can);
+});
+
+Deno.test("the payload of a large value ends with its footer", () => {
+  const body = new Uint8Array(LARGE_BYTES + 1);
+  const { length } = payloadOf({ database: 0, key: encode("k"), type: 0, body, expiresAt: 0 });
+  assertEquals(length, 1 + body.length + FOOTER_BYTES);
 });
