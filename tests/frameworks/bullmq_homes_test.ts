@@ -20,9 +20,12 @@ Deno.test("BullMQ runs each job once in two regions, through a planned move", as
 
   const queues = ["eu", "us"].map((region) => {
     const [first, second] = regions.nodesIn(region).map(({ ports }) => ({ host: "127.0.0.1", port: ports.clients }));
-    const worker = new Worker<{ n: number }>("mail", ({ data }) => {
-      phases.add(`${region} ran jobs ${phase}`);
-      return Promise.resolve(++runs[data.n]!);
+    const worker = new Worker<{ n: number }>("mail", async ({ data }) => {
+      const [began, other] = [phase, region === "eu" ? "us" : "eu"];
+      phases.add(`${region} ran jobs ${began}`);
+      // Otherwise the worker at the home could take all jobs.
+      await until(`${other} runs a job`, () => phase !== began || phases.has(`${other} ran jobs ${began}`));
+      return ++runs[data.n]!;
     }, { connection: second!, concurrency: CONCURRENCY });
     worker.on("completed", () => completed++).on("error", ({ message }) => errors.push(message));
     worker.on("stalled", (id) => errors.push(`job ${id} has stalled`));

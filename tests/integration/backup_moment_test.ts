@@ -44,20 +44,21 @@ async function assertOneMoment(node: Pick<TestNode, "port" | "statsUrl">): Promi
     await fill(client, Array.from({ length: ACCOUNTS }, (_, i) => ["SET", `${bank}:account${i}`, 100]));
     await fill(client, [["SET", `${bank}:ticket0`, 0]]);
   }
+  const transfer = (n: number) =>
+    fill(
+      client,
+      BANKS.flatMap((bank) => [
+        ["MULTI"],
+        ["DECRBY", `${bank}:account${n * 7 % ACCOUNTS}`, n],
+        ["INCRBY", `${bank}:account${n * 13 % ACCOUNTS}`, n],
+        ["RENAME", `${bank}:ticket${n - 1}`, `${bank}:ticket${n}`],
+        ["EXEC"],
+      ]),
+    );
+  await transfer(1);
   let isRunning = true;
   const writing = (async () => {
-    for (let n = 1; isRunning; n++) {
-      await fill(
-        client,
-        BANKS.flatMap((bank) => [
-          ["MULTI"],
-          ["DECRBY", `${bank}:account${n * 7 % ACCOUNTS}`, n],
-          ["INCRBY", `${bank}:account${n * 13 % ACCOUNTS}`, n],
-          ["RENAME", `${bank}:ticket${n - 1}`, `${bank}:ticket${n}`],
-          ["EXEC"],
-        ]),
-      );
-    }
+    for (let n = 2; isRunning; n++) await transfer(n);
   })();
   const { code, stderr } = await folder.run("backup", "dump.rdb", ...statsOf(node), "--max-rate=2000");
   isRunning = false;

@@ -40,7 +40,9 @@ Deno.test("a program that embeds the sources runs scripts with any permissions, 
   try {
     const root = new URL("../../", import.meta.url);
     const { imports } = JSON.parse(await Deno.readTextFile(new URL("deno.json", root)));
-    await Deno.writeTextFile(`${folder}/deno.json`, JSON.stringify({ imports, lock: false }));
+    await Deno.writeTextFile(`${folder}/deno.json`, JSON.stringify({ imports }));
+    // Without it, Deno would ask the registry for the versions of the packages.
+    await Deno.copyFile(new URL("deno.lock", root), `${folder}/deno.lock`);
     await Deno.writeTextFile(
       `${folder}/main.ts`,
       `import { EmbeddedRedis } from "${new URL("tests/support/embedded_redis.ts", root)}";
