@@ -10,6 +10,7 @@ import { RespClient } from "../support/resp_client.ts";
 import { seed } from "../support/seed.ts";
 import { racks, SimCluster } from "../support/sim_cluster.ts";
 import { startRacks, untilReady } from "../support/test_node.ts";
+import { until } from "../support/until.ts";
 
 const PIPELINES = 300;
 const conf = { readConsistency: Consistency.Quorum, writeConsistency: Consistency.Quorum };
@@ -60,6 +61,11 @@ for (const program of ["redis-server", REFERENCE, "valkey-server"]) {
     const servers = (await Promise.all([0, 1, 2].map(() => startRedis({ program })))).map((one) => stack.use(one));
     const nodes = await startRacks(servers.slice(1).map((server) => [server]), { ...conf, primaryTimeoutMs: 5000 });
     await untilReady(nodes.map((node) => stack.use(node)));
+    // A handover aborts the transactions that watch keys.
+    await until("the preferred replica is the primary", async () => {
+      const [{ primary, replicas }] = (await (await fetch(`${nodes[0]!.statsUrl}/topology`)).json()).placements;
+      return primary === replicas[0].node;
+    });
     const connect = async ({ port }: { port: number }) => stack.use(await RespClient.connect(port));
     const [client, reference] = [await connect(nodes[0]!), await connect(servers[0]!)];
     for (const database of [0, 1]) {
