@@ -16,7 +16,7 @@ const SLOW_DISK = "its disk is slow";
 const SLOW = "is slow";
 const SLOW_SERVER = "its datastore answers after";
 const UNSTABLE = "is unstable";
-const LEFT_BEHIND = "can't keep up";
+export const LEFT_BEHIND = "can't keep up";
 
 export interface Target {
   readonly world: LivenessWorld;

@@ -21,6 +21,17 @@ export async function shardsAt(machine: Machine): Promise<Shard[]> {
     .filter(({ replicas }) => local.includes(replicas[0]!));
 }
 
+/** The greatest lag that any of the `observers` reports of the machine's replicas. */
+export async function lagMsOf(machine: Machine, observers: readonly Machine[]): Promise<number> {
+  let lagMs = 0;
+  for (const observer of observers) {
+    const { datacenters } = await observer.adminClient().getObject("/topology", topologyBody);
+    const nodes = datacenters.flatMap(({ racks }) => racks.flatMap(({ nodes }) => nodes));
+    lagMs = Math.max(lagMs, nodes.find((node) => addressOf(node) === machine.address)?.replicas?.lag_ms ?? 0);
+  }
+  return lagMs;
+}
+
 /** Finds `count` keys of a shard that begin with `prefix`. */
 export async function keysOf(
   machine: Machine,

@@ -20,6 +20,7 @@ import {
 } from "./checks.ts";
 import { DOWN, faults } from "./faults.ts";
 import { keysOf, type Shard, shardsAt, statusAt } from "./observer.ts";
+import { Overload } from "./overload.ts";
 import { layouts, type Plan } from "./plan.ts";
 import { BULK_HEAP_BYTES, BULK_KEYS, LOAD_KEYS, Workload } from "./workload.ts";
 import { LivenessWorld } from "./world.ts";
@@ -62,6 +63,7 @@ class Run {
   readonly #world: LivenessWorld;
   readonly #plan: Plan;
   readonly #report: Report = (kind, text) => this.#world.report(kind, text);
+  readonly #overload = new Overload();
   #faultAt = 0;
   /** By host. */
   #sites = new Map<string, string>();
@@ -112,12 +114,13 @@ class Run {
     await Promise.all([
       ...observers.values().map((machine) => this.#watchPrimaries(machine)),
       this.#watchStatus(healthy, victims, other),
+      this.#watchOverload(healthy),
     ]);
     await workload.finish(healthy);
     const samples = workload.samples.filter(({ host }) => healthy.some((machine) => machine.host === host));
     this.#checkRing(healthy);
-    // A join leaves some saturated replicas with more work than others, so their clients can't keep their old share.
-    const keepsLatency = !load.startsWith("saturated") || plan.ring !== "join";
+    // The clients of a replica with more work can't keep their old share.
+    const keepsLatency = !this.#isUneven;
     const report: Report = (kind, text) => void ((keepsLatency || kind !== "latency") && this.#report(kind, text));
     this.result.service = checkRequests(samples, this.#faultAt, report);
     for (const { isUp, host, process } of healthy) if (!isUp) this.#report("crash", `${host}: ${process!.error}`);
@@ -137,6 +140,10 @@ class Run {
     const counts = healthy.map(({ node }) => node?.topology.owners.length);
     if (faults.length > 0 || counts.every((count) => count === expected)) return;
     this.#report("ring-change", `the nodes count ${counts.join(", ")} owners, expected ${expected}`);
+  }
+  /** A join leaves some saturated replicas with more work than others. */
+  get #isUneven(): boolean {
+    return (this.#plan.load ?? "light").startsWith("saturated") && this.#plan.ring === "join";
   }
   get #watchMs(): number {
     return (this.#plan.load ?? "light") === "light" && !this.#plan.isBrief ? WATCH_MS : BRIEF_WATCH_MS;
@@ -200,6 +207,11 @@ class Run {
       this.#report("primary-changes", `${changes} changes, beginning with ${history.slice(0, 4).join(" -> ")}`);
     }
   }
+  async #watchOverload(healthy: readonly Machine[]): Promise<void> {
+    for (; this.#isUneven && this.#elapsedMs < this.#watchMs; await this.#world.sleep(STATUS_POLL_MS)) {
+      await this.#overload.sample(healthy, this.#elapsedMs);
+    }
+  }
   /** Asks the healthy nodes in turn. */
   async #watchStatus(healthy: readonly Machine[], victims: readonly Machine[], other: Machine): Promise<void> {
     const world = this.#world;
@@ -227,7 +239,8 @@ class Run {
         };
       });
       const report: Report = (kind, text) => this.#report(kind, `${machine} at ${seconds(this.#elapsedMs)}: ${text}`);
-      checkStatus(findings, expected, world.machines.map(String), report);
+      const unexplained = findings.filter(({ text }) => !this.#overload.explains(text, this.#elapsedMs));
+      checkStatus(unexplained, expected, world.machines.map(String), report);
     }
   }
 }
