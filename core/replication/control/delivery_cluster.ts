@@ -165,18 +165,21 @@ export class ReplicatedCluster implements DeliveryCluster {
     const host = this.#of.logs.running?.node;
     if (host === undefined) return false;
     // The links of this node may be the last ones to fail.
-    return host.health.isShaky(peer) || (this.#verdicts.faults.get(peer)?.kind === "broken-link" &&
+    return host.health.isShaky(peer) || (this.#faultOf(peer)?.kind === "broken-link" &&
       host.peers.filter((other) => other !== peer && !host.health.areConnected(other, peer)).length > 1);
   }
   conditionOf(peer: number): PeerCondition {
-    const { logs: { running }, parts: { clock } } = this.#of;
-    running?.wake();
+    this.#of.logs.running?.wake();
     if (this.#isDown(peer)) return "down";
+    const fault = this.#faultOf(peer);
+    return (fault !== undefined && SLOW.has(fault.kind)) || this.isPaused(peer) ? "unhealthy" : "healthy";
+  }
+  #faultOf(peer: number): Fault | undefined {
+    const { logs: { running }, parts: { clock } } = this.#of;
     if (clock.now() - this.#verdicts.at > VERDICT_MS) {
       this.#verdicts = { at: clock.now(), faults: running?.node.health.findFaults(String) ?? new Map() };
     }
-    const fault = this.#verdicts.faults.get(peer);
-    return (fault !== undefined && SLOW.has(fault.kind)) || this.isPaused(peer) ? "unhealthy" : "healthy";
+    return this.#verdicts.faults.get(peer);
   }
   relaysTo(peer: number): readonly number[] {
     const isOnTheWay = (relay: number) => this.isRemote(peer) || !this.isRemote(relay);

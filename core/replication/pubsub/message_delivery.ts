@@ -309,6 +309,7 @@ export class MessageDelivery implements OutboxNode, InboxNode, FollowingNode {
     if (now - this.#updatedAt > PAUSE_MS) this.#pausedAt = now;
     this.#updatedAt = now;
     for (const source of this.#sources.values()) source.update(now, this.#pausedAt === now);
+    for (const outbox of this.#outboxes.values()) outbox.watchPeer(now);
     if (this.subscribers.areAny && (this.subscribers.areUnconfirmed || this.#isUnannounced)) this.#askForAll();
     this.#forgetOld(now);
   }

@@ -268,6 +268,14 @@ export class Outbox implements MessageRoute {
     for (const route of routes) this.#transmit(route, this.#base, [], this.#probe);
   }
 
+  /** To be called regularly: a failing peer is shaky only now and then, and an idle outbox would miss that. */
+  watchPeer(now: number): void {
+    if (this.#end > 0 && this.#node.cluster.isShaky(this.#peer)) this.#beginDistrust(now);
+  }
+  #beginDistrust(now: number): void {
+    this.process ??= this.#node.cluster.lastProcessOf(this.#peer);
+    this.#distrust = { process: this.process, until: now + DISTRUST_TIMEOUTS * this.#node.timeoutMs };
+  }
   #judge(now: number): void {
     const { cluster, timeoutMs } = this.#node;
     const condition = cluster.conditionOf(this.#peer);
@@ -275,7 +283,7 @@ export class Outbox implements MessageRoute {
     this.#judgedAt = now;
     this.process ??= cluster.lastProcessOf(this.#peer);
     if (cluster.isShaky(this.#peer) || (this.#overdueMs > timeoutMs / 2 && cluster.isOnProbation(this.#peer))) {
-      this.#distrust = { process: this.process, until: now + DISTRUST_TIMEOUTS * timeoutMs };
+      this.#beginDistrust(now);
     }
     const isDistrusted = this.#distrust !== undefined && now < this.#distrust.until &&
       this.#distrust.process === this.process;

@@ -465,3 +465,23 @@ Deno.test("MessageDelivery sets no timer after it is closed", () => {
   delivery.routeTo(1).send(message("a"), noSink, 0, 0);
   assertEquals(clock.timerCount, 0);
 });
+
+Deno.test("MessageDelivery remembers that a peer was shaky while its outbox was idle", () => {
+  const scene = new Scene();
+  const { clock, cluster, delivery } = scene;
+  const outboxes = [1, 2].map((peer) => delivery.routeTo(peer));
+  for (const peer of [1, 2]) {
+    delivery.push(peer, { type: "wantsAll" });
+    cluster.flush();
+    scene.ack(peer, 1);
+  }
+  clock.advance(TIMEOUT_MS);
+  cluster.isShaky = (peer) => peer === 1;
+  clock.advance(TIMEOUT_MS);
+  delivery.update([1, 2]);
+  cluster.isShaky = () => false;
+  clock.advance(10 * TIMEOUT_MS);
+  assertEquals(outboxes.map(({ isAwaited }) => isAwaited), [false, true]);
+  clock.advance(10 * TIMEOUT_MS);
+  assertEquals(outboxes.map(({ isAwaited }) => isAwaited), [true, true]);
+});
