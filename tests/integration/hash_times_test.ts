@@ -1,4 +1,4 @@
-/** Effects that reach a follower's server after a hash has ended there with its last field. */
+/** Effects that find a hash ended with its last field on one server, but not on the other. */
 import { assertEquals } from "@std/assert";
 import { type Effect, EffectKind } from "../../core/effects/effect.ts";
 import { decode } from "../../core/lib/bytes.ts";
@@ -110,20 +110,57 @@ testWith(redis, "writes to other hashes need no query, and no time is logged for
   assertEquals((await primary.client.call("INFO", "commandstats")).text.includes("cmdstat_pexpiretime"), false);
 });
 
-testWith(redis, "a follower asks for the destination of a RENAME or COPY whose hash has ended", async () => {
+testWith(redis, "a follower asks for the destination of a hash that has ended before it was moved", async () => {
   await using stack = new AsyncDisposableStack();
   const [primary, follower] = [await Replica.open(stack), await Replica.open(stack)];
-  const cases = [["COPY h d REPLACE", "0 d"], ["COPY h d DB 2 REPLACE", "2 d"], ["RENAME h d", "0 d"]] as const;
+  const cases = [
+    ["COPY h d REPLACE", "0 d"],
+    ["COPY h d DB 2 REPLACE", "2 d"],
+    ["RENAME h d", "0 d"],
+    ["RENAMENX h d", "0 d"],
+    ["MOVE h 2", "2 h"],
+  ] as const;
   for (const [write, destination] of cases) {
-    await follower.apply(await primary.run(["DEL h", ...HASH, write]));
+    await follower.apply(await primary.run(["DEL h d", ...HASH, write]));
     assertEquals(follower.takeWrong(), [], write);
-    await follower.apply(await primary.run(["DEL h", ...HASH]));
+    await follower.apply(await primary.run(["DEL h d"], 2));
+    await follower.apply(await primary.run(["DEL h d", ...HASH]));
     await follower.endHash();
     const entries = await primary.run([write, "HINCRBY d a 1"]);
     await follower.apply([entries.flat()]);
     assertEquals(follower.takeWrong().includes(destination), true, write);
   }
 });
+
+testWith(
+  redis,
+  "a follower asks for the keys of a write that a hash blocks, which has ended at the primary",
+  async () => {
+    await using stack = new AsyncDisposableStack();
+    const [primary, follower] = [await Replica.open(stack), await Replica.open(stack)];
+    const cases = [
+      [2, ["SET h 1", "MOVE h 0"], ["0 h", "2 h"]],
+      [0, ["SET s 1", "RENAMENX s h"], ["0 h", "0 s"]],
+      [0, ["SET s 1", "COPY s h"], ["0 h"]],
+      [0, ["INCR h"], ["0 h"]],
+      [0, ["SADD h a"], ["0 h"]],
+      [0, ["XADD h * f 1"], ["0 h"]],
+      [0, ["RPUSH s a", "LMOVE s h LEFT LEFT"], ["0 h"]],
+      [0, ["SET s 1", "BITOP OR d s h"], ["0 d"]],
+      [0, ["INCR h", "SET h 5"], []],
+    ] as const;
+    for (const [database, writes, wrong] of cases) {
+      for (const hasEnded of [true, false]) {
+        await follower.apply([...await primary.run(["DEL h"], 2), ...await primary.run(["DEL h s d", ...HASH])]);
+        await primary.endHash();
+        if (hasEnded) await follower.endHash();
+        await follower.apply([(await primary.run(writes, database)).flat()]);
+        assertEquals(follower.takeWrong().sort(), hasEnded ? [] : [...wrong], writes.join());
+        await Promise.all([primary, follower].map(({ client }) => client.call("FLUSHDB")));
+      }
+    }
+  },
+);
 
 testWith(redis, "a follower asks for a hash that its logged expiry time has deleted", async () => {
   await using stack = new AsyncDisposableStack();

@@ -7,6 +7,9 @@
  *
  * Where the hash has survived, NX changes nothing and causes no event.
  *
+ * A hash can also outlast the primary's, because a server removes expired fields only now and then. It then blocks a
+ * write of another type, which the follower sees in the reply (`mayBlock`).
+ *
  * Each replica marks these hashes in a table of bits, which it never clears: a wrong mark only costs a query. It misses
  * a hash whose fields have got no time since the node started, and one that a script doesn't declare.
  */
@@ -49,6 +52,7 @@ export class HashTimes {
   #marks: Uint8Array | undefined;
   /** What `findKeys` has found so far. */
   #found: Map<string, KeyName> | undefined;
+  #isMarked = false;
   readonly #protocol: RedisProtocol;
   readonly #part: Request;
   readonly #cursor = new ReplyCursor();
@@ -112,6 +116,20 @@ export class HashTimes {
       if (this.#has(slot)) this.#mark(slotOf(bytes, cursor.next().start, cursor.end));
     } else if (!isRestore || hasExpiringFields(bytes[cursor.next().next().start]!)) this.#mark(slot);
   }
+  /** True if the current effect can fail with WRONGTYPE because of a marked hash that has ended at the primary. */
+  mayBlock(effects: EffectList): boolean {
+    const { bytes, start, end, kind } = effects;
+    if (this.#marks === undefined || start === end || kind === EffectKind.Overwrite) return false;
+    // An effect lists only the keys that it changes.
+    if (effects.readsOtherKeys) return true;
+    if ((bytes[nameStartOf(bytes, start)]! | 32) === LETTER_H) return false;
+    this.#isMarked = false;
+    effects.forEachKey(this.#findMark);
+    return this.#isMarked;
+  }
+  readonly #findMark = (_database: number, bytes: Uint8Array, start: number, end: number): void => {
+    this.#isMarked ||= this.#has(slotOf(bytes, start, end));
+  };
   #mark(slot: number): void {
     (this.#marks ??= new Uint8Array(1 << SLOT_BITS - 3))[slot >>> 3]! |= 1 << (slot & 7);
   }

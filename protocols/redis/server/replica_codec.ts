@@ -44,6 +44,7 @@ import { FIRST_COMMAND, hasCommand, readCommand, writeTransaction } from "../tra
 import { isMessage } from "../message_codec.ts";
 import type { RequestParser } from "../../../core/frontend/protocol.ts";
 import { isNamed, nameStartOf } from "./effect_names.ts";
+import type { HashTimes } from "./hash_times.ts";
 import { isLaterEffect } from "./later_effects.ts";
 
 /** Events are published in the database's own channel: `__keyevent@0__:expired`. The message is the key. */
@@ -61,6 +62,8 @@ const PING = commandOf("PING");
 const SEVEN = ZERO + 7;
 /** The errors of a server that lacks the module, or doesn't read this version of a value. */
 const UNREADABLE = /^ERR (?:Bad data format|DUMP payload version)/;
+/** These are logged only if they have worked. */
+const TRANSFERS = ["rename", "renamenx", "copy", "move"];
 /** The cursor at the start of a scan, and at its end. */
 export const SCAN_START = "0";
 
@@ -362,23 +365,27 @@ export class RedisReplicaCodec {
   }
   /** True if `findMissed` has to check the reply to the current effect. It always checks `EffectKind.Expiry`. */
   mayMiss(effects: EffectList): boolean {
-    return (effects.kind === EffectKind.Other && this.mayFail(effects)) || this.#mayLackSource(effects) ||
+    return (effects.kind === EffectKind.Other && this.mayFail(effects)) || this.#transfersKey(effects) ||
       isTimeOfHash(effects);
   }
-  /** True for RENAME and COPY, whose source can be a hash that has ended with its last field, without an event. */
-  #mayLackSource({ readsOtherKeys, bytes, start }: EffectList): boolean {
+  /**
+   * True for `TRANSFERS`. A hash ends with its last field without an event, so a follower may lack their source, or
+   * still have their destination.
+   */
+  #transfersKey({ readsOtherKeys, bytes, start }: EffectList): boolean {
     if (!readsOtherKeys || this.#lacksFieldExpiry) return false;
     const name = nameStartOf(bytes, start);
-    return isNamed(bytes, name, "rename") || isNamed(bytes, name, "copy");
+    for (const transfer of TRANSFERS) if (isNamed(bytes, name, transfer)) return true;
+    return false;
   }
   /**
    * The keys that these effects should have changed, but haven't: an expiry time found no key, or an effect for which
    * `mayFail` is true has an error, or was skipped because the server or its module is too old. `reply` is the last one
    * to what `writeEffects` has written. Keys that a later effect replaces are left out. An expiry time before `nowMs`
-   * counts, too: it has deleted its key without an event, although later effects may need the key. So does a
-   * RENAME or COPY that found no source, and left its destination as it was.
+   * counts, too: it has deleted its key without an event, although later effects may need the key. So do one
+   * of `TRANSFERS` that did nothing, and an effect that a hash has blocked.
    */
-  findMissed(effects: EffectList, reply: Reply, nowMs = 0): readonly KeyName[] {
+  findMissed(effects: EffectList, reply: Reply, nowMs = 0, hashes?: Pick<HashTimes, "mayBlock">): readonly KeyName[] {
     const found = new Map<string, KeyName>();
     const cursor = this.#cursor.begin(reply);
     // A single script can reply with an array, too.
@@ -387,7 +394,7 @@ export class RedisReplicaCodec {
     const joins = joinsDeletions(effects);
     /** The number of consecutive deletions so far. Combined deletions share one reply. */
     let deletions = 0;
-    let lacksSource = false;
+    let hasStayed = false;
     effects.rewind();
     while (effects.next()) {
       const { kind, database } = effects;
@@ -399,11 +406,12 @@ export class RedisReplicaCodec {
       if (database !== selected) cursor.next();
       if (isModuleRestore(effects.bytes, effects.start)) cursor.next();
       const isZero = cursor.bytes[cursor.start] === ZERO;
-      // The destination of a COPY to another database is named by the next effect.
-      lacksSource = (lacksSource && effects.readsOtherKeys && database !== selected) ||
-        (this.#mayLackSource(effects) && (cursor.isError || isZero));
+      // The destination of a MOVE or COPY to another database is named by the next effect.
+      hasStayed = (hasStayed && effects.readsOtherKeys && database !== selected) ||
+        (this.#transfersKey(effects) && (cursor.isError || isZero));
       selected = database;
-      const isMissing = lacksSource ||
+      const isBlocked = cursor.isError && hashes?.mayBlock(effects) === true && cursor.text.startsWith("WRONGTYPE");
+      const isMissing = hasStayed || isBlocked ||
         (cursor.isError ? this.mayFail(effects) : this.#isMissed(effects, isZero, nowMs));
       const mayReplace = found.size > 0 &&
         (kind === EffectKind.Overwrite || (kind === EffectKind.Exact && this.expiryOf(effects) > 0));
