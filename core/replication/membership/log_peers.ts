@@ -424,8 +424,12 @@ export class LogPeers {
   refusedAnnouncementOf(node: TopologyNode): Announcement | undefined {
     return this.#outdated.get(this.numberOf(node));
   }
-  /** The `ProtocolLevel` that the peer last announced; undefined if it hasn't connected yet. */
-  readonly levelOf = (peer: number): number | undefined => this.#announcements.get(peer)?.level;
+  /**
+   * The `ProtocolLevel` that the peer last announced; undefined if it hasn't connected yet. A new connection makes the
+   * logs resend their requests before its announcement is stored, so the handshake comes first.
+   */
+  readonly levelOf = (peer: number): number | undefined =>
+    (this.#parts.links.handshakeOf(peer)?.announcement ?? this.#announcements.get(peer))?.level;
   /** The release that the peer last announced; undefined if it hasn't connected yet. */
   programOf(peer: number): Version | undefined {
     const announced = this.#announcements.get(peer);

@@ -398,7 +398,12 @@ export class LogCoordinator {
       replicas.every((other) => other === peer || node.health.areConnected(peer, other));
     return live.find(reachesAll) ?? live[0];
   }
+  /**
+   * A peer that hasn't connected yet is sent nothing: its protocol is unknown, and the oldest form of a request has no
+   * `isRecorded`, on which the order of a pipeline depends. It couldn't reply anyway, and `opened` resends the request.
+   */
   sendRequest(to: number, request: LogRequest): void {
+    if (!this.#node.understands(to, ProtocolLevel.First)) return;
     const { since, command: { client, deadline, isRecorded = false } } = request;
     if (client !== undefined && this.#node.understands(to, ProtocolLevel.Detailed)) {
       return this.send(to, { ...request, type: "detailed", since, isRecorded, client, deadline });
