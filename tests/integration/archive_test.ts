@@ -7,7 +7,7 @@ import { headerOf, writeEntry } from "../../protocols/redis/engine/dump/rdb_file
 import { Catalog } from "../../protocols/redis/transfer/archive/catalog.ts";
 import { checkArchive } from "../../protocols/redis/transfer/archive/check.ts";
 import { findBursts, findFlushes } from "../../protocols/redis/transfer/archive/events.ts";
-import { OtherSource } from "../../protocols/redis/transfer/archive/format.ts";
+import { OtherSource, readRecords } from "../../protocols/redis/transfer/archive/format.ts";
 import { Outbox } from "../../protocols/redis/transfer/archive/outbox.ts";
 import { Recorder } from "../../protocols/redis/transfer/archive/recorder.ts";
 import { findMoment, restoreTo } from "../../protocols/redis/transfer/archive/restoration.ts";
@@ -308,6 +308,33 @@ Deno.test("a full outbox pauses the recorder until an upload makes room", async 
   await upload();
   await paused;
   assert(outbox.count + archive.objects.size === 2);
+});
+
+Deno.test("a crash while a segment is sealed leaves a journal that resumes before or after it", async () => {
+  await using archive = new Archive();
+  const { change, snapshot, outbox, recorder } = await archive.follower();
+  await snapshot(100, 1);
+  await change(200, "INCR a");
+  await recorder.add({ type: "changes", time: START + 300, cursor: "c300", deletions: 0, body: encode("a change") });
+  const journals = new Set<string>();
+  const look = () => {
+    const { records } = readRecords(Deno.readFileSync(`${outbox.folder}/journal`));
+    journals.add(records.map((record) => `${record.type} ${"cursor" in record && record.cursor}`).join(", "));
+  };
+  using stubs = new DisposableStack();
+  for (const method of ["truncateSync", "writeSync"] as const) {
+    const original = Deno.FsFile.prototype[method];
+    stubs.defer(() => Object.assign(Deno.FsFile.prototype, { [method]: original }));
+    Object.assign(Deno.FsFile.prototype, {
+      [method](...args: unknown[]) {
+        look();
+        return Reflect.apply(original, this, args);
+      },
+    });
+  }
+  await recorder.sealAll();
+  look();
+  assertEquals([...journals], ["tip c200, changes c300", "tip c300"]);
 });
 
 Deno.test("findBursts() finds the moment before a burst, and ignores steady deletions", async () => {

@@ -33,6 +33,8 @@ import type { Store } from "../stores/store.ts";
 
 const VERSION = 1;
 const HEAD_BYTES = 12;
+/** Zeros have no valid checksum, so `readRecords` stops at them. */
+export const END_OF_RECORDS: Uint8Array = new Uint8Array(HEAD_BYTES);
 /** The parent of the first segment, and of the first one after a gap. */
 export const NO_PARENT = "0";
 

@@ -4,13 +4,23 @@
  */
 import { crc32 } from "node:zlib";
 import { bytes as formatSize } from "../../../../core/lib/amounts.ts";
+import { concatBytes } from "../../../../core/lib/bytes.ts";
 import { sleep } from "../../../../core/system/clock.ts";
 import { tryLock } from "../../../../core/system/file_lock.ts";
 import { messageOf } from "../../../../core/system/logger.ts";
 import { isSystemError, TransferError } from "../../client/errors.ts";
 import { unlessMissing } from "../files/local_files.ts";
 import { writeAll } from "../files/write_all.ts";
-import { type ArchiveRecord, pack, readRecords, summarize, timeOf, unlessBad, unpack } from "./format.ts";
+import {
+  type ArchiveRecord,
+  END_OF_RECORDS,
+  pack,
+  readRecords,
+  summarize,
+  timeOf,
+  unlessBad,
+  unpack,
+} from "./format.ts";
 
 const POLL_MS = 100;
 /** The least space that a file takes. */
@@ -125,9 +135,11 @@ export class Outbox implements Disposable {
   writeJournal(offset: number, records: Uint8Array): void {
     if (this.#isJournalCut && offset > 0) return;
     try {
-      this.#journal.truncateSync(offset);
+      // The first record says where to resume. It is overwritten in place, so a crash leaves the old or the new one.
+      if (offset > 0) this.#journal.truncateSync(offset);
       this.#journal.seekSync(offset, Deno.SeekMode.Start);
-      writeAll(this.#journal, records);
+      writeAll(this.#journal, offset > 0 ? records : concatBytes(records, END_OF_RECORDS));
+      if (offset === 0) this.#journal.truncateSync(records.length);
       this.#isJournalCut = false;
     } catch (error) {
       if (!isSystemError(error)) throw error;
