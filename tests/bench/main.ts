@@ -124,7 +124,8 @@ function commitOf(folder: string): string {
 /** The head of a report: the command, the date and the machine. */
 function preface({ baseline, rounds }: BenchFlags, isPublished: boolean): string {
   const date = new Date().toISOString().slice(0, 10);
-  const args = Deno.args.filter((arg) => arg !== "--").join(" ").replace(/ --output[ =]\S+/, "");
+  const args = Deno.args.filter((arg) => arg !== "--").map((arg) => arg.includes(" ") ? `"${arg}"` : arg).join(" ")
+    .replace(/ --output[ =](".*?"|\S+)/, "");
   const commit = commitOf(import.meta.dirname!) + (baseline === undefined ? "" : `, baseline ${commitOf(baseline)}`);
   const machine = `${navigator.hardwareConcurrency} cores${isPublished ? ", otherwise idle" : ""}`;
   return `# Results of \`deno task bench\`
