@@ -192,7 +192,7 @@ const classicRows: readonly NodeFlagRow[] = [
     "x",
     "admin-operation",
     integer(1, 2147483647),
-    "there is no admin mode; every node routes every key to its owner",
+    "there is no admin mode; every node routes every key to its replicas",
   ),
 ];
 

@@ -417,7 +417,7 @@ function noticeOfLocks(node: RingNode, { reportOf, stateOf }: RingView): Notice 
   if (locks === undefined || stateOf(node) === "DOWN") return undefined;
   const keys = locks.keys.map((key) => JSON.stringify(key)).join(", ") || "all keys";
   const text = `${placeOf(node)} has ${amount(locks.count, "unfinished transaction")}; the oldest has locked ${keys} ` +
-    `for ${duration(locks.ms)}. It ends when its other owners have a majority, and its datastores accept writes`;
+    `for ${duration(locks.ms)}. It ends when its other shards have a majority, and its datastores accept writes`;
   return { about: "locks", name: addressOf(node), state: "stuck", problem: true, text };
 }
 

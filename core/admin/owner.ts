@@ -112,14 +112,14 @@ export function describeOwners(key: Uint8Array, { topology, stateOf, logs }: Rin
 function explain(origin: string, hasPrimary: boolean, needed: number, { levels }: KeyRules, rule?: HomeRule): string {
   const reads = levels.read === Consistency.One
     ? `go to the ${
-      hasPrimary ? "first owner listed in reads" : "nearest owner"
+      hasPrimary ? "first replica listed in reads" : "nearest replica"
     } that is up, and to the next one if it fails or is slow`
     : hasPrimary
     ? "go to the primary, too"
-    : `go to all owners listed in reads, and need ${needed} replies`;
+    : `go to all replicas listed in reads, and need ${needed} replies`;
   const datacenter = rule?.home ? `${rule.home} (the home of ${describeKeys(rule.keys)})` : "the datacenter";
-  const writes = hasPrimary ? `the primary of ${datacenter}, which sends them to the other owners` : "every owner";
-  return `${origin}. In each rack, the owner is ` +
+  const writes = hasPrimary ? `the primary of ${datacenter}, which sends them to the other replicas` : "every replica";
+  return `${origin}. In each rack, the replica is ` +
     "the node with the first token at or after it, or the lowest token if there is none. " +
     `Writes go to ${writes}. Reads at ${consistencyNames[levels.read]} ${reads}.`;
 }

@@ -57,7 +57,7 @@ export class GroupedKeys {
     if (logs.routing.topology.nodes.length === 1) return "the cluster is a single node, which has all keys";
     if (!logs.ring.canHandOver) return `keys can't move: ${problem}`;
     if (logs.routing.keyspace === "coming") {
-      return `the nodes first move all keys to their owners, but ${logs.router.keyspaceBlockedReason}`;
+      return `the nodes first move all keys to their shards, but ${logs.router.keyspaceBlockedReason}`;
     }
     if (logs.routing.keyspace === "private") {
       return "keeping keys together speeds up Redis transactions over several nodes, which this cluster can't run";

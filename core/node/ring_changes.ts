@@ -64,7 +64,7 @@ export class RingChanges {
       return { text: `ring change blocked: ${change.blockedReason}`, isStuck: true };
     }
     return {
-      text: "the ring is changing; the current owners serve their keys until the move is complete",
+      text: "the ring is changing; the current replicas serve their keys until the move is complete",
       isStuck: false,
     };
   }

@@ -25,7 +25,7 @@ export interface PrivateCopiesParts extends LogParts {
 }
 
 /**
- * Copies the orphaned keys to their owners, and returns their number. It deletes nothing, and can be repeated. Throws a
+ * Copies the orphaned keys to their shards, and returns their number. It deletes nothing, and can be repeated. Throws a
  * CopyError if a node doesn't answer.
  */
 export async function movePrivateCopies(parts: PrivateCopiesParts): Promise<number> {
@@ -52,10 +52,10 @@ export async function movePrivateCopies(parts: PrivateCopiesParts): Promise<numb
       if (cursor !== undefined) await sleep(0, parts.clock);
     } while (cursor !== undefined);
   }
-  if (counts.count > 0) logger.notice("moved {count} orphaned keys to their owners", counts);
+  if (counts.count > 0) logger.notice("moved {count} orphaned keys to their shards", counts);
   if (counts.duplicates > 0) {
     logger.warn(
-      "{duplicates} orphaned keys had a different value at their owner, and were renamed to " +
+      "{duplicates} orphaned keys had a different value in their shard, and were renamed to " +
         `${DUPLICATE_PREFIX}*, such as {example}`,
       counts,
     );

@@ -30,12 +30,12 @@ Deno.test("dynomite keep-together", { ignore: Deno.build.os !== "linux" }, async
     }
   });
   await t.step("moves the keys of a prefix and of a database, lists them, and undoes it", async () => {
-    assertMatch(await run("keep-together", "bull:mail:"), /^0 .*"bull:mail:" have one owner$/s);
+    assertMatch(await run("keep-together", "bull:mail:"), /^0 .*"bull:mail:" are on one shard$/s);
     assertEquals(await countOwners(), 1);
-    assertMatch(await run("keep-together", "--db", "1"), /^0 .*database 1 have one owner$/s);
+    assertMatch(await run("keep-together", "--db", "1"), /^0 .*database 1 are on one shard$/s);
     assertEquals(
       await run("keep-together", "--list"),
-      '0 the keys of database 1 have one owner\nthe keys that begin with "bull:mail:" have one owner',
+      '0 the keys of database 1 are on one shard\nthe keys that begin with "bull:mail:" are on one shard',
     );
     assertMatch(await run("keep-together", "bull:mail:", "--undo"), /^0 .* are spread over the nodes$/s);
     assertEquals([await countOwners(), await countOwners("&db=1")], [2, 1]);

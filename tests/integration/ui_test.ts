@@ -76,7 +76,7 @@ testWith(
     await until("the page shows requests", busy, LIMIT_MS);
 
     // The same owners as in /owner.
-    await page.getByLabel("Find a key’s owners").fill("user:1001");
+    await page.getByLabel("Find a key’s replicas").fill("user:1001");
     await page.getByRole("button", { name: "Find" }).click();
     await page.locator(".owners li").first().waitFor();
     const owner = await (await fetch(`http://${host}:${statsPort}/owner?key=user:1001`)).json();
@@ -400,7 +400,7 @@ testWith([BROWSER], "/ui shows hostile names and keys as plain text", async () =
   await untilText(page, "#usage-body", hostile);
   await untilText(page, "#nodes-body", hostile);
   await untilText(page, "#announcer", "1 node not serving");
-  await page.getByLabel("Find a key’s owners").fill(hostile);
+  await page.getByLabel("Find a key’s replicas").fill(hostile);
   await page.keyboard.press("Enter");
   await untilText(page, "#owner-result code", hostile);
   assertEquals(await page.locator("main img, main script").count(), 0);

@@ -141,7 +141,7 @@ export function fixture(racks: readonly RackSize[], options: FixtureOptions = {}
       reads: topology.datacenters[0]!.racks.map(({ nodes }) => nodes[Math.floor(nodes.length * 0.6)]!.name),
       read_problem: null,
       write_problem: null,
-      why: "murmur of the key is 2576980377; in every rack the owner is the node with the first token at or after it",
+      why: "murmur of the key is 2576980377; in every rack the replica is the node with the first token at or after it",
     }),
   };
 }

@@ -49,7 +49,7 @@ await until("the page shows it as down", async () => await page.locator(".arc.ba
 await new Promise((resolve) => setTimeout(resolve, Number(seconds) * 400));
 await cluster.node(0).fetch("/bigkeys/start");
 await page.locator("#big-body tr").first().waitFor();
-await page.getByLabel("Find a key’s owners").fill("product:1010");
+await page.getByLabel("Find a key’s replicas").fill("product:1010");
 await page.keyboard.press("Enter");
 await page.locator(".owners li").first().waitFor();
 await page.mouse.click(5, 5);

@@ -1,4 +1,4 @@
-/** `dynomite keep-together`: moves a group of keys to one owner, undoes that, or lists the groups. */
+/** `dynomite keep-together`: moves a group of keys to one shard, undoes that, or lists the groups. */
 import { groupsBody } from "../../../core/reports/admin_bodies.ts";
 import { describeAdvice, describeGroup, type GroupName } from "../../../core/contracts/key_groups.ts";
 import { describeGroupStatus } from "../../../core/reports/grouping_report.ts";
@@ -11,8 +11,8 @@ import { printable } from "../shared/text_table.ts";
 
 const POLL_MS = 250;
 const states = {
-  together: "have one owner",
-  gathering: "are moving to one owner",
+  together: "are on one shard",
+  gathering: "are moving to one shard",
   spreading: "are being spread again",
 };
 

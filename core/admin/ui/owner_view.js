@@ -1,6 +1,6 @@
 // @ts-check
 /// <reference lib="dom" />
-/** The search for the owners of a key: the nodes that hold it, and the order in which reads use them. */
+/** The search for the replicas of a key: the nodes that hold it, and the order in which reads use them. */
 import { ApiError } from "./api.js";
 import { byId, element } from "./dom.js";
 import { plural } from "./format.js";
@@ -96,7 +96,7 @@ export class OwnerView {
     if (hashed !== undefined && hashed !== null && hashed !== key) {
       heading.append(", hashed by its tag ", element("code", {}, hashed));
     }
-    heading.append(`. ${plural(owners.length, "owner")}, ${up} up.`);
+    heading.append(`. ${plural(owners.length, "replica")}, ${up} up.`);
     const list = element("ul", { class: "owners" });
     for (const owner of owners) {
       const item = element(
@@ -117,7 +117,7 @@ export class OwnerView {
     this.#result.replaceChildren(heading, list, reason);
     if (isNew) {
       const named = owners.map((owner) => `${this.#nameOf(owner)} in ${owner.rack}, ${owner.state}`).join("; ");
-      this.#status.textContent = `Key ${key} has token ${token}. ${plural(owners.length, "owner")}: ${named}.`;
+      this.#status.textContent = `Key ${key} has token ${token}. ${plural(owners.length, "replica")}: ${named}.`;
     }
   }
 }

@@ -25,7 +25,7 @@ export async function untilReady(
     if (clock.now() < deadline) continue;
     const reason = router.blockedReason ?? "they aren't all ready";
     const text = runsAtCoordinator && cluster().keyspace === "coming"
-      ? `The request may use any key, so the nodes first move all keys to their owners, but ${router.keyspaceBlockedReason}`
+      ? `The request may use any key, so the nodes first move all keys to their shards, but ${router.keyspaceBlockedReason}`
       : `The first cross-shard request needs all nodes of the rack, but ${reason}`;
     return new Failure(FailureKind.State, "Dynomite", text, undefined, true);
   }

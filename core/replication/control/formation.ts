@@ -85,6 +85,6 @@ export class Formation {
     const { keyspace, topology } = this.#reconfigurator;
     const isComing = !this.#isExempt && keyspace === "coming" && topology.replicaSets.sole === undefined;
     return this.whyNoRing ??
-      (isComing ? `keys are moving to their owners, and ${this.#reconfigurator.keyspaceBlockedReason}` : undefined);
+      (isComing ? `keys are moving to their shards, and ${this.#reconfigurator.keyspaceBlockedReason}` : undefined);
   }
 }

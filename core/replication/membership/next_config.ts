@@ -110,7 +110,7 @@ function findStep(view: MembershipView): ChangePlan | BlockedReason | undefined 
   const holder = members.find((node) =>
     hasToMove(announcementOf(node)?.keyspace, announcementOf(topology.local)?.keyspace)
   );
-  if (holder !== undefined) return new BlockedReason(holder, "is moving orphaned keys to their owners");
+  if (holder !== undefined) return new BlockedReason(holder, "is moving orphaned keys to their shards");
   const joining = desired.owners.filter((node) => !includesPlace(members, node));
   for (const node of joining) {
     const status = announcementOf(node)?.status;

@@ -145,7 +145,7 @@ export async function writeInParts(client: Client, entry: Entry, keepsExisting: 
   const stem = isWhole
     ? key
     : neighborOf(key, textOf(elementsOf(await client.probe(["CONFIG", "GET", "hash_tag"]))[1]));
-  if (stem === undefined) throw new NeedsOnePiece("no hash tag gives a temporary key the same owner");
+  if (stem === undefined) throw new NeedsOnePiece("no hash tag puts a temporary key on the same shard");
   if (keepsExisting && await client.probe(["EXISTS", key], database) === 1) return false;
   for (let attempt = 1;; attempt++) {
     const temporary = concatBytes(stem, encode(`:dynomite-import:${randomUUID()}`));

@@ -175,8 +175,8 @@ export function reportConfigChange(
   if (isAgreed(last) && !isOneRange(config.next ?? config.ring)) reportAutomatic(config, last, logger);
   if (config.next !== undefined) {
     const learners = now.replicaSets.replicaSets.flatMap(({ learners = [] }) => learners);
-    const nodes = namesOf(learners.map((node) => now.nodes[node]!)) || "their next owners";
-    logger.notice("moving keys to {nodes}; their current owners serve them meanwhile", { nodes });
+    const nodes = namesOf(learners.map((node) => now.nodes[node]!)) || "their next replicas";
+    logger.notice("moving keys to {nodes}; their current replicas serve them meanwhile", { nodes });
   } else if (promotesLearners(last, config) && last.groups?.moving !== undefined) {
     const { moving } = last.groups;
     const state = isTogether(config.groups, moving) ? "now" : "no longer";
@@ -184,7 +184,7 @@ export function reportConfigChange(
   } else if (promotesLearners(last, config)) {
     logger.notice("the keys have moved; requests use the new ring", {});
   } else if (last.next !== undefined) {
-    logger.notice("ring change cancelled: the keys stay with their current owners", {});
+    logger.notice("ring change cancelled: the keys stay with their current replicas", {});
   } else if (config.phase === Phase.None && config.ring.length > 0) {
     logger.notice("the cluster is a single rack: replication factor 1, no replication log", {});
   } else if (config.phase === Phase.None && last.phase === Phase.None) {

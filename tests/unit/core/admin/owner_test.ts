@@ -74,7 +74,7 @@ Deno.test("describeOwners() names the primary of each datacenter, with ordered r
   assertEquals(all.map(({ name, primary }) => [name, primary]), [["a1", false], ["b1", true], ["c1", true]]);
   assertStringIncludes(
     why,
-    "Writes go to the primary of the datacenter, which sends them to the other owners. Reads at dc_quorum go to the primary",
+    "Writes go to the primary of the datacenter, which sends them to the other replicas. Reads at dc_quorum go to the primary",
   );
 });
 
@@ -93,7 +93,7 @@ Deno.test("describeOwners() returns what the planner says of reads and writes", 
     null,
     "Dynomite: write needs 2 of 2 racks",
   ]);
-  assertStringIncludes(answer.why, "Reads at dc_quorum go to all owners listed in reads, and need 2 replies.");
+  assertStringIncludes(answer.why, "Reads at dc_quorum go to all replicas listed in reads, and need 2 replies.");
 });
 
 Deno.test("showOwners() accepts keys as text or base64", async () => {
