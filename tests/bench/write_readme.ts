@@ -1,38 +1,50 @@
-/**
- * Copies results to the documents: the summary tables of results.md and the tables of faults_results.md and
- * shapes_results.md to the manual, and the main rows of replicas_results.md and faults_results.md to the README.
- *
- *     deno run --allow-read --allow-write tests/bench/write_readme.ts
- */
+/** `deno task docs` copies the tables of the reports in results/ to the manual, and their main rows to the README. */
 import { replaceMarked } from "../../conf/tools/docs/tables.ts";
+import datacenters from "./results/datacenters.md" with { type: "text" };
+import faults from "./results/faults.md" with { type: "text" };
+import hitRates from "./results/hit_rates.md" with { type: "text" };
+import largeValues from "./results/large_values.md" with { type: "text" };
+import life from "./results/life.md" with { type: "text" };
+import memcached from "./results/memcached.md" with { type: "text" };
+import regions from "./results/regions.md" with { type: "text" };
+import replicas from "./results/replicas.md" with { type: "text" };
+import shapes from "./results/shapes.md" with { type: "text" };
+import spanning from "./results/spanning.md" with { type: "text" };
 
-interface Summary {
-  readonly benchmark: string;
-  /** The Markdown table of all commands. */
-  readonly table: string;
-}
+/** The head, and then the rows. */
+type Table = readonly (readonly string[])[];
 
-function summariesIn(results: string): readonly Summary[] {
-  return results.split(/^## /m).slice(1).flatMap((section) => {
-    const benchmark = section.slice(0, section.indexOf("\n"));
-    const table = /^### All commands\n\n((?:\|.*\n)+)/m.exec(section)?.[1];
-    return table === undefined ? [] : [{ benchmark, table }];
-  });
-}
-
-/** The benchmarks of racks.ts set `replication: leaderless`, which is not the default. */
-function modeOf(benchmark: string): string {
-  return benchmark.includes("_racks") ? "`replication: leaderless` (not the default)" : "default replication";
-}
-
-/** For docs/reference/benchmarks.md: how the results were measured, and the summary table of each benchmark. */
-export function summaryOf(results: string): string {
-  const circumstances = results.split("\n\n")[1]!;
-  const tables = summariesIn(results).map(({ benchmark, table }) =>
-    `\`${benchmark}\`, with ${modeOf(benchmark)}:\n\n${table}`
+/** Throws unless the report is fit to be published: five rounds, from a clean commit, on a quiet machine. */
+export function tablesOf(report: string): readonly Table[] {
+  // deno fmt may break a line anywhere between words.
+  if (!/commit \w+: Deno .*, otherwise idle\. Medians of 5 rounds/.test(report.replaceAll(/\s+/g, " "))) {
+    throw new Error(`expected five rounds from a clean commit, written with --output, got ${report.split("\n\n")[1]}`);
+  }
+  return report.split("\n\n").filter((part) => part.startsWith("|")).map((part) =>
+    part.trim().split("\n").toSpliced(1, 1).map((line) => line.split("|").slice(1, -1).map((cell) => cell.trim()))
   );
-  return [circumstances, ...tables].map((part) => part.trim()).join("\n\n") + "\n";
 }
+
+/** A table as `deno fmt` writes it. Columns of figures are aligned to the right. */
+function format(table: Table): string {
+  const columns = table[0]!.map((_, i) => ({
+    width: Math.max(...table.map((row) => row[i]!.length)),
+    isFigure: i > 0 && table.slice(1).every((row) => /^(\d|$)/.test(row[i]!)),
+  }));
+  const rule = columns.map(({ width, isFigure }) => isFigure ? ":".padStart(width, "-") : "-".repeat(width));
+  return table.toSpliced(1, 0, rule).map((row) => {
+    const cells = columns.map(({ width, isFigure }, i) => isFigure ? row[i]!.padStart(width) : row[i]!.padEnd(width));
+    return `| ${cells.join(" | ")} |\n`;
+  }).join("");
+}
+
+/** The first table of a report, without these columns. */
+function without(report: string, ...titles: readonly string[]): Table {
+  const table = tablesOf(report)[0]!;
+  return table.map((row) => row.filter((_, i) => !titles.includes(table[0]![i]!)));
+}
+
+const withoutRange = (cell: string) => cell.replace(/ \([\d.,]+–[\d.,]+\)/, "");
 
 const LOADS = [
   ...["SET", "GET"].flatMap((command) => ["100 B", "100 B, 16 deep", "100 KB"].map((size) => `${command} ${size}`)),
@@ -42,78 +54,50 @@ const LOADS = [
   "SET 100 B, one client",
   "GET 100 B, one client",
 ];
-const CONTENDERS = ["with --host", "Redis, AOF", "Redis, AOF, TLS, WAIT 1", "in front of Redis", "C Dynomite"];
+const CONTENDERS = ["standard cluster", "Redis, AOF", "Redis, AOF, TLS, WAIT 1", "in front of Redis", "C Dynomite"];
 
-/** For README.md: three racks, compared, and how busy the machine was. `results`: those of `bench replicas`. */
-export function headlinesOf(results: string): string {
-  const cells = cellsOf(results);
+/** The rate and the CPU time of each contender, or the median latency of one client. */
+function headlines(): Table {
+  const [table] = tablesOf(replicas);
   const rows = LOADS.map((load) => [
     load,
     ...CONTENDERS.map((name) => {
-      const [, , rate, p50Ms, , cpuUs] = cells.find((row) => row[0] === load && row[1] === name) ?? [];
+      const [, , rate, p50Ms, , cpuUs] = table!.find((row) => row[0] === load && row[1] === name)?.map(withoutRange) ??
+        [];
       if (rate === undefined) return "";
       return load.endsWith("one client") ? `${p50Ms} ms` : `${rate} (${cpuUs})`;
     }),
   ]);
-  return [
-    "Three replicas and 50 clients: requests per second (microseconds of CPU time per request), medians of five.",
-    formatTable(["", ...CONTENDERS], rows),
-    circumstancesOf(results),
-  ].join("\n\n");
+  return [["", ...CONTENDERS], ...rows];
 }
 
-const MAIN_FAULTS = /powered off|stalls|disk|SORT/;
-
-/** For README.md: the longest wait and the final latency in a few faults. `results`: those of `bench faults`. */
-export function mainFaultsOf(results: string): string {
-  const [head, ...rows] = cellsOf(results).map(([fault, _duration, ...systems]) => [fault!, ...systems]);
+/** The longest wait and the final latency in a few faults. */
+function mainFaults(): Table {
+  const [head, ...rows] = without(faults, "Measured for");
   const shorten = (cell: string) => cell.split(" / ").filter((_, i) => i === 0 || i === 2).join(", ");
-  return `${formatTable(head!, rows.filter(([fault]) => MAIN_FAULTS.test(fault!)).map((row) => row.map(shorten)))}\n`;
+  return [head!, ...rows.filter(([fault]) => /powered off|stalls|disk/.test(fault!)).map((row) => row.map(shorten))];
 }
 
-/** The rows of all tables. */
-function cellsOf(results: string): readonly (readonly string[])[] {
-  const rows = results.split("\n").filter((line) => line.startsWith("|"));
-  return rows.map((row) => row.split("|").slice(1, -1).map((cell) => cell.trim()));
-}
+const BENCHMARKS = "docs/reference/benchmarks.md";
 
-/** A table as `deno fmt` writes it. All columns but the first are aligned to the right. */
-function formatTable(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  const widths = head.map((title, i) => Math.max(title.length, ...rows.map((row) => row[i]!.length)));
-  const format = (row: readonly string[]) =>
-    `| ${row.map((cell, i) => i === 0 ? cell.padEnd(widths[i]!) : cell.padStart(widths[i]!)).join(" | ")} |`;
-  const line = widths.map((width, i) => i === 0 ? "-".repeat(width) : `${"-".repeat(width - 1)}:`);
-  return [head, line, ...rows].map(format).join("\n");
-}
-
-function circumstancesOf(results: string): string {
-  // deno fmt may break a line anywhere between words.
-  const [, date, machine] = /on ([\d-]+), [^:]+: (Deno .*? before the run)/.exec(results.replaceAll(/\s+/g, " "))!;
-  return `Measured on ${date} with ${machine}.\n`;
-}
-
-/** For docs/concepts/availability.md: the table, and how busy the machine was. `results`: those of `bench faults`. */
-export function faultsOf(results: string): string {
-  return `${results.split("## faults\n")[1]!.trim()}\n\n${circumstancesOf(results)}`;
-}
-
-/** For docs/reference/benchmarks.md: the tables of memory. `results`: those of `bench shapes`. */
-export function shapesOf(results: string): string {
-  const tables = results.split("\n\n").filter((part) => /^\| (bytes per key|resident MB)/.test(part));
-  return [...tables.map((table) => table.trim()), circumstancesOf(results)].join("\n\n");
-}
+/** Each document has the table between the markers of this name. */
+export const publishedTables: readonly (readonly [path: string, marker: string, table: string])[] = ([
+  ["README.md", "benchmarks", headlines()],
+  ["README.md", "faults", mainFaults()],
+  ["docs/concepts/availability.md", "faults", without(faults, "Measured for")],
+  ["docs/concepts/regions.md", "regions", without(regions)],
+  [BENCHMARKS, "memcached", without(memcached, "p50 ms")],
+  [BENCHMARKS, "spanning", without(spanning)],
+  [BENCHMARKS, "hit_rates", without(hitRates)],
+  [BENCHMARKS, "shapes", tablesOf(shapes).find(([head]) => head![0] === "bytes per key")!],
+  [BENCHMARKS, "life", without(life, "keys", "errors")],
+  [BENCHMARKS, "large_values", without(largeValues, "elections")],
+  [BENCHMARKS, "datacenters", without(datacenters, "version")],
+] as const).map(([path, marker, table]) => [path, marker, format(table)]);
 
 if (import.meta.main) {
-  const read = (name: string) => Deno.readTextFile(new URL(name, import.meta.url));
-  const contents = [
-    ["../../docs/reference/benchmarks.md", "benchmarks", summaryOf(await read("results.md"))],
-    ["../../docs/reference/benchmarks.md", "shapes", shapesOf(await read("shapes_results.md"))],
-    ["../../docs/concepts/availability.md", "benchmarks", faultsOf(await read("faults_results.md"))],
-    ["../../README.md", "benchmarks", headlinesOf(await read("replicas_results.md"))],
-    ["../../README.md", "faults", mainFaultsOf(await read("faults_results.md"))],
-  ] as const;
-  for (const [path, marker, content] of contents) {
-    const readme = new URL(path, import.meta.url);
-    await Deno.writeTextFile(readme, replaceMarked(await Deno.readTextFile(readme), marker, content));
+  for (const [path, marker, table] of publishedTables) {
+    const file = new URL(`../../${path}`, import.meta.url);
+    await Deno.writeTextFile(file, replaceMarked(await Deno.readTextFile(file), marker, table));
   }
 }

@@ -2,12 +2,9 @@
  * What the documents name exists: tasks, flags, programs, files, options. Their commands are run by
  * tests/integration/readme_test.ts.
  */
-import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import faultsResults from "../bench/faults_results.md" with { type: "text" };
-import replicasResults from "../bench/replicas_results.md" with { type: "text" };
-import results from "../bench/results.md" with { type: "text" };
-import shapesResults from "../bench/shapes_results.md" with { type: "text" };
-import { faultsOf, headlinesOf, mainFaultsOf, shapesOf, summaryOf } from "../bench/write_readme.ts";
+import { assert, assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
+import lifeResults from "../bench/results/life.md" with { type: "text" };
+import { publishedTables, tablesOf } from "../bench/write_readme.ts";
 import { replaceMarked } from "../../conf/tools/docs/tables.ts";
 import { isCommand } from "../../conf/cli/shared/command.ts";
 import { parseFlags } from "../../conf/cli/flags.ts";
@@ -82,15 +79,13 @@ Deno.test("docs/start/configuration.md names every sample configuration", () => 
 });
 
 Deno.test("README.md and the manual have the newest benchmark results", () => {
-  const generated = {
-    "README.md": headlinesOf(replicasResults),
-    "docs/reference/benchmarks.md": summaryOf(results),
-    "docs/concepts/availability.md": faultsOf(faultsResults),
-  };
-  for (const [path, content] of Object.entries(generated)) {
-    const document = documents[path]!;
-    assertEquals(document, replaceMarked(document, "benchmarks", content), `${path}: run deno task docs`);
+  for (const [path, marker, table] of publishedTables) {
+    assertEquals(documents[path], replaceMarked(documents[path]!, marker, table), `${path}: run deno task docs`);
   }
-  assertStringIncludes(documents["README.md"]!, mainFaultsOf(faultsResults), "run deno task docs");
-  assertStringIncludes(documents["docs/reference/benchmarks.md"]!, shapesOf(shapesResults), "run deno task docs");
+});
+
+Deno.test("a benchmark's report isn't published from a changed commit, a busy machine or fewer rounds", () => {
+  for (const [good, bad] of [[/commit\s\w+/, "$&-dirty"], [/,\sotherwise\sidle/, ""], [/of\s5/, "of 1"]] as const) {
+    assertThrows(() => tablesOf(lifeResults.replace(good, bad)), Error, "expected five rounds");
+  }
 });
