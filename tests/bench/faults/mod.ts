@@ -66,6 +66,15 @@ async function runScript<T>(args: readonly string[], stop: AbortSignal): Promise
   return success ? JSON.parse(new TextDecoder().decode(stdout)) : undefined;
 }
 
+/** A share of the system's capacity, for each round. A single measurement can be off by half. */
+function loadsOf(system: string, { rounds, quick }: BenchFlags, stop: AbortSignal): Promise<number[]> {
+  return Array.fromAsync({ length: rounds }, async () => {
+    const capacity = await runScript<number>([system, `${quick ? 1 : CAPACITY_SECONDS}`], stop) ?? 0;
+    console.error(`capacity, ${system}: ${Math.round(capacity)} requests per second`);
+    return LOAD_SHARE * capacity;
+  });
+}
+
 export async function benchFaults(flags: BenchFlags, stop: AbortSignal): Promise<string> {
   if (!isInstalled("unshare") || (await runTool("unshare", [...NAMESPACES, "ip", "link"])).code !== 0) {
     throw new Error("faults: failed to create a network namespace; expected Linux, root, unshare and ip");
@@ -79,12 +88,9 @@ export async function benchFaults(flags: BenchFlags, stop: AbortSignal): Promise
   }
   const head = ["Fault", "Measured for", ...await Promise.all(columns.map((name) => titleOf(systems[name]!)))];
   const rows = [head, head.map(() => "---")];
-  const rates = await Array.fromAsync(columns, async (system) => {
-    const capacity = await runScript<number>([system, `${flags.quick ? 1 : CAPACITY_SECONDS}`], stop) ?? 0;
-    console.error(`capacity, ${system}: ${Math.round(capacity)} requests per second`);
-    return Math.round(LOAD_SHARE * capacity);
-  });
-  rows.push(["Requests per second: a third of the capacity", "", ...rates.map((rate) => rate.toLocaleString("en-US"))]);
+  const loads = await Array.fromAsync(columns, (system) => loadsOf(system, flags, stop));
+  const rates = loads.map((samples) => Math.round(median(samples)));
+  rows.push(["Requests per second: a third of the capacity", "", ...loads.map((samples) => formatSamples(samples))]);
   const table = chosen(faults, flags.faults).map((fault) => ({
     fault,
     seconds: flags.quick ? QUICK_SECONDS : faults[fault]!.seconds,
