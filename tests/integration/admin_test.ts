@@ -217,8 +217,13 @@ Deno.test("/loglevelup, /logleveldown and /setloglevel change what the log shows
     await order("/logleveldown");
     await order("/setloglevel/3");
     await order("/setloglevel/4");
-    // Requests are logged as notices (level 5), so the second one isn't logged any more.
-    const text = await Deno.readTextFile(log);
+    // The log is written in the background, in order. Once it has a later line, it has all earlier ones.
+    await order("/setloglevel/5");
+    await order("/setloglevel/6");
+    const read = () => Deno.readTextFile(log);
+    await until("the last request is logged", async () => (await read()).includes("/setloglevel/6"), LIMIT_MS);
+    // Requests are logged as notices (level 5), so those at level 3 aren't.
+    const text = await read();
     assertStringIncludes(text, "stats port: GET /logleveldown from 127.0.0.1");
     assertEquals([text.includes("/setloglevel/3"), text.includes("/setloglevel/4")], [true, false]);
   } finally {
