@@ -94,6 +94,10 @@ export class PartHistory {
   #expiry: { readonly time: Time; readonly effect: Effect } | undefined;
   /** The type of the last change to parts. */
   type = "";
+  /** True once it has a change to a stream. */
+  isStream = false;
+  /** The timestamp of its oldest entry. */
+  oldest = Infinity;
 
   constructor(name: string, codec: PartCodec | undefined) {
     this.#name = name;
@@ -108,6 +112,7 @@ export class PartHistory {
   /** Records an entry. `position` is 0 if it isn't logged yet; it is then recorded again later. */
   add(entry: Entry, position: number): void {
     const time = timeOf(entry);
+    this.oldest = Math.min(this.oldest, time.timestamp);
     for (const { effect, change } of effectsOn(this.#name, entry, this.#codec)) {
       if (effect.kind === EffectKind.Expiry) {
         if (!isNewer(this.#expiry?.time ?? NEVER, time)) this.#expiry = { time, effect };
@@ -118,6 +123,7 @@ export class PartHistory {
   }
   #addChange({ type, verb, parts, sum, owners }: PartChange, time: Time, position: number): void {
     this.#types.note(this.type = type, time);
+    this.isStream ||= owners !== undefined;
     if (owners !== undefined) { for (const owner of owners) this.#addOwned(owner, time, position); }
     if (verb === "remove") this.#removed = newer(this.#removed, time);
     else this.#added = newer(this.#added, time);

@@ -1,7 +1,10 @@
 /** The manual's table of conflicts, and what settling them costs. */
 import { assert, assertEquals } from "@std/assert";
 import { EntryLog } from "../../../core/replication/log/entry_log.ts";
+import { PartHistory } from "../../../core/replication/log/part_history.ts";
+import { AppendOrder } from "../../../core/replication/replica/datacenters/append_orders.ts";
 import { STEP_ENTRIES } from "../../../core/replication/replica/datacenters/key_index.ts";
+import { RecentChanges } from "../../../core/replication/replica/datacenters/recent_changes.ts";
 import { testOrdered } from "../../support/ordered_cluster.ts";
 import { racks, type SimClient, SimCluster } from "../../support/sim_cluster.ts";
 import { countSnapshots } from "./snapshots.ts";
@@ -130,6 +133,54 @@ Deno.test("a new primary indexes a long backlog in steps, and then merges by it"
   assertEquals(await cluster.engines("HMGET", "user", "name", "visits"), ["[new 11001]", "[new 11001]"]);
   assertEquals(longest, STEP_ENTRIES);
 });
+
+Deno.test("a primary reads the changes of many busy keys and of a long stream in steps", async () => {
+  const options = { delayMs: 1, hasDisks: true, hasBacklogFiles: true, heapLimitBytes: 4e6, splitsOnceIn: 1e6 };
+  await using cluster = await SimCluster.start(locations, options);
+  await cluster.ready();
+  await cluster.clock.run(2000);
+  cluster.cut(0, 1);
+  const counters = [..."abc"].map((key) => ["HINCRBY", key, "visits", 1]);
+  const append = ["XADD", "stream", "*", "field", "value"];
+  await (await cluster.connect(1)).pipeline([...counters, append]);
+  const client = await cluster.connect(0);
+  const write = async (commands: typeof counters, times: number) => {
+    const batch = Array.from({ length: 500 }, () => commands).flat();
+    for (let count = 0; count < times; count += 500) await client.pipeline(batch);
+  };
+  await write([append], 12_000);
+  await write(counters, 4500);
+  await cluster.stop(0);
+
+  // The most entries that one call adds to histories, or to the order of the stream.
+  let [added, most, reads] = [0, 0, 0];
+  const count = () => void added++;
+  const endCall = () => [added, most] = [0, Math.max(most, added)];
+  using cleanUp = new DisposableStack();
+  cleanUp.use(afterEachCall(PartHistory.prototype, "add", count));
+  cleanUp.use(afterEachCall(AppendOrder.prototype, "add", count));
+  cleanUp.use(afterEachCall(EntryLog.prototype, "headAt", () => assert(++reads < 2e6, "the reads are linear")));
+  for (const name of ["catchUp", "tick", "merge"] as const) {
+    cleanUp.use(afterEachCall(RecentChanges.prototype, name, endCall));
+  }
+  await cluster.restart(0);
+  cluster.heal(0, 1);
+  const areMerged = async () => (await cluster.engines("HGET", "c", "visits")).join() === "4501,4501";
+  for (let i = 0; i < 30 && !await areMerged(); i++) await cluster.clock.run(1000);
+  for (const key of "abc") assertEquals(await cluster.engines("HGET", key, "visits"), ["4501", "4501"]);
+  assertEquals(await cluster.engines("XLEN", "stream"), ["12001", "12001"]);
+  assert(most > 0 && most <= 2 * STEP_ENTRIES, `${most} entries in one call`);
+});
+
+function afterEachCall<T>(object: T, name: keyof T, task: () => void): Disposable {
+  const method = object[name];
+  object[name] = function (this: T, ...args: unknown[]) {
+    const result = Reflect.apply(method as () => unknown, this, args);
+    task();
+    return result;
+  } as T[keyof T];
+  return { [Symbol.dispose]: () => void (object[name] = method) };
+}
 
 Deno.test("a node in front of Redis that stops before it has noticed a cut keeps its backlog", async () => {
   const options = { delayMs: 1, hasRedis: true, hasBacklogFiles: true, conf: { replication: "ordered" } } as const;

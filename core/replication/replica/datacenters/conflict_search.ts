@@ -6,14 +6,17 @@
  */
 import { type Effect, EffectKind, type EntryId, isExpired } from "../../../effects/effect.ts";
 import type { Entry } from "../../../effects/log_entry.ts";
+import type { Clock } from "../../../system/clock.ts";
+import { runSlice } from "../../../system/slices.ts";
 import { datacenterOf } from "../../cluster/epochs.ts";
 import { isOrdered, isSnapshot, namesOf, sumOf } from "../../log/merge.ts";
 import type { StoredLog } from "../../log/stored_log.ts";
 import { adoptedIn, isRequest, Rank, readRequest } from "./ranks.ts";
 import { FoundKeys, SettledKeys } from "./searched_keys.ts";
 
-/** Number of entries that are searched per heartbeat interval. */
+/** The most entries that are searched per heartbeat interval, and the time limit: entries can be large. */
 const SEARCHED_AT_ONCE = 5_000;
+const STEP_MS = 50;
 /**
  * A new primary settles every key that was computed from other keys, like the destination of SUNIONSTORE, within this
  * many recent entries. The log doesn't show whether the source keys were equal in all datacenters at the time.
@@ -57,9 +60,14 @@ export class ConflictSearch {
     this.#settled = new SettledKeys();
   }
   /** Searches the next batch of entries. */
-  step(): void {
+  step(clock: Pick<Clock, "now">): void {
     const end = Math.max(this.#log.oldest, this.#unsearched - SEARCHED_AT_ONCE);
-    for (; this.#unsearched > end; this.#unsearched--) this.#examine(this.#log.at(this.#unsearched), this.#unsearched);
+    const examineNext = () => {
+      if (this.#unsearched <= end) return false;
+      this.#examine(this.#log.at(this.#unsearched), this.#unsearched--);
+      return true;
+    };
+    runSlice(examineNext, clock, STEP_MS);
     if (this.isDone) this.#forget();
   }
 

@@ -138,7 +138,7 @@ export class ConflictedKeys {
     this.#window = undefined;
     this.#calls = { count: 0 };
     this.#search.begin();
-    this.#search.step();
+    this.#search.step(this.#replica.node.clock);
   }
 
   get #isRanked(): boolean {
@@ -407,7 +407,7 @@ export class ConflictedKeys {
   tick(): void {
     const { now } = this.#replica.node;
     assert(this.#unsettled.size <= KEYS_MAX && this.#received.size <= KEYS_MAX, "the tracked conflicts are bounded");
-    if (!this.#search.isDone) this.#search.step();
+    if (!this.#search.isDone) this.#search.step(this.#replica.node.clock);
     for (const [name, time] of this.#notBefore) if (time <= now) this.#notBefore.delete(name);
     this.#remind();
     this.#step();

@@ -12,6 +12,9 @@ import type { StoredLog } from "../../log/stored_log.ts";
 
 /** A history reaches this much further back than needed, because a third datacenter's changes may be older still. */
 const MARGIN = 1000 * TIMESTAMPS_PER_MS;
+/** A history that is needed for a longer span than this belongs to a backlog, and takes long to build. */
+const BACKLOG_SPAN = 10 * MARGIN;
+const BACKLOG_EXCESS = 32;
 const UNUSED_MS = 2000;
 /** A history takes over 1 KB even without parts. At this number, the half that was used least recently is dropped. */
 const HISTORIES_MAX = 32_768;
@@ -40,6 +43,9 @@ export class PartHistories {
     this.#now = now;
   }
 
+  has(name: string): boolean {
+    return this.#cached.has(name);
+  }
   clear(): void {
     this.#cached.clear();
     this.#size = 0;
@@ -67,17 +73,16 @@ export class PartHistories {
   }
 
   /** Continues the key's history up to the position `end`. If it has none, the new one begins at `timestamp`. */
-  keep(name: string, changes: KeyChanges, timestamp: number, end: number): void {
+  keep(name: string, changes: KeyChanges, timestamp: number, end: number): PartHistory {
     const since = this.#cached.get(name)?.since;
-    this.of(name, changes, since === undefined ? timestamp : since + MARGIN);
+    const history = this.of(name, changes, since === undefined ? timestamp : since + MARGIN);
     this.#cached.get(name)!.end = end;
+    return history;
   }
   /** Returns the history of a key's changes since `timestamp`, including those of the entries `unlogged`. */
   of(name: string, changes: KeyChanges, timestamp: number, unlogged: readonly Entry[] = []): PartHistory {
     let cached = this.#take(name);
-    // Once most of a history is older than needed, a shorter one replaces it.
-    const excess = timestamp - (cached?.since ?? Infinity);
-    if (cached === undefined || excess < 0 || excess > 2 * MARGIN + changes.changed.timestamp - timestamp) {
+    if (cached === undefined || timestamp < cached.since || isMostlyOlder(cached, timestamp, changes)) {
       cached = { history: new PartHistory(name, this.#codec), since: timestamp - MARGIN, end: 0, usedAt: 0, size: 0 };
       for (const entry of unlogged) cached.history.add(entry, 0);
     }
@@ -102,4 +107,11 @@ export class PartHistories {
     }
     for (const position of found.reverse()) history.add(log.at(position), position);
   }
+}
+
+/** True if so much of a history is older than `timestamp` that a shorter one should replace it. */
+function isMostlyOlder({ history, since }: Cached, timestamp: number, { changed }: KeyChanges): boolean {
+  const excess = timestamp - Math.max(since, history.oldest - MARGIN);
+  const needed = changed.timestamp - timestamp;
+  return excess > 2 * MARGIN + (needed > BACKLOG_SPAN ? BACKLOG_EXCESS * needed : needed);
 }

@@ -77,6 +77,8 @@ const REPLAYED_MAX = 20_000;
 const BEHIND_MS = 1000;
 /** How many of a list's last removals are compared with a late push. */
 const REMOVALS_SEARCHED = 64;
+/** A search through more changes than this is worth remembering. */
+const SHORT_SEARCH = 16;
 const NO_EFFECTS: readonly Effect[] = [];
 
 export interface RecentChangesParts extends Pick<LogProtocol, "lateForm" | "keysOf">, KeyIndexParts {
@@ -117,6 +119,13 @@ export class RecentChanges {
   readonly #orders: AppendOrders;
   /** How many more entries the running call may replay. */
   #replaysLeft = 0;
+  /** The most steps that `catchUp` still takes for histories once the index is complete. */
+  #historySteps = 0;
+  /**
+   * For a key's list of positions, the index at which `#areKnown` last found an unknown entry. Without it, each entry of
+   * a backlog would search through all earlier ones.
+   */
+  readonly #unknownAt = new WeakMap<readonly number[], number>();
 
   /**
    * Remembers which keys were recently derived from which source keys. A change to `s` can arrive here after a
@@ -141,11 +150,12 @@ export class RecentChanges {
   reset(): void {
     this.index.reset();
     this.#histories.clear();
+    this.#historySteps = 0;
   }
   /** Called every heartbeat interval. `lagMs` is the age of the oldest entry that another datacenter is missing. */
   tick(lagMs: number): void {
     const { index } = this;
-    if (index.isBehind) return;
+    if (this.#isBehind) return;
     index.advance();
     this.#histories.dropUnused();
     // Once the log has dropped what the other datacenter lacks, a resync takes the place of merging.
@@ -154,12 +164,28 @@ export class RecentChanges {
   }
   /** Reads the next part of a backlog from before this primary's time. Returns true once entries can be merged. */
   catchUp(): boolean {
-    if (this.index.catchUp()) this.#keepHistories(this.#log.archiveBase.timestamp);
-    return !this.index.isBehind;
+    if (this.index.catchUp()) this.#historySteps = this.index.busy.size;
+    if (this.#historySteps > 0) {
+      const hasAll = this.#keepHistories(this.#log.archiveBase.timestamp);
+      this.#historySteps = hasAll ? 0 : this.#historySteps - 1;
+    }
+    return !this.#isBehind;
   }
-  #keepHistories(since: number): void {
+  get #isBehind(): boolean {
+    return this.index.isBehind || this.#historySteps > 0;
+  }
+  /**
+   * Continues the histories of the busy keys, and begins at most one: that reads thousands of entries, and many keys can
+   * become busy at once. Returns false if others have yet to begin.
+   */
+  #keepHistories(since: number): boolean {
     const { index } = this;
-    for (const name of index.busy) this.#histories.keep(name, index.changesOf(name), since, index.end);
+    let missing = 0;
+    for (const name of index.busy) {
+      if (!this.#histories.has(name) && missing++ > 0) continue;
+      if (this.#histories.keep(name, index.changesOf(name), since, index.end).isStream) this.#orders.of(name);
+    }
+    return missing <= 1;
   }
 
   /** The timestamp of the last overwrite of a key that the log has; 0 if there is none. */
@@ -626,8 +652,13 @@ export class RecentChanges {
     isKnown: (id: EntryId) => boolean,
   ): boolean {
     const after = Math.max(known[datacenter] ?? 0, this.#log.oldest);
+    const isUnknown = (position: number) => position > after && !isKnown(this.#log.headAt(position).id);
+    const hint = this.#unknownAt.get(positions);
+    if (hint !== undefined && isUnknown(positions[hint] ?? 0)) return false;
     for (let i = positions.length - 1; i >= 0 && positions[i]! > after; i--) {
-      if (!isKnown(this.#log.headAt(positions[i]!).id)) return false;
+      if (!isUnknown(positions[i]!)) continue;
+      if (positions.length - i > SHORT_SEARCH) this.#unknownAt.set(positions, i);
+      return false;
     }
     known[datacenter] = this.index.end;
     return true;
