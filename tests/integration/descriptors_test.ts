@@ -123,6 +123,7 @@ Deno.test({
   async fn() {
     await using node = await startLimited(400, "embedded", 128);
     assertEquals(await serve(node, 304), "304");
+    await until("the limit is logged", async () => (await node.log()).includes("open files leaves room"));
     assertMatch(await node.log(), /the limit of 400 open files leaves room for about 304 clients/);
   },
 });

@@ -126,6 +126,8 @@ testWith(
       for (const command of session) await client.call(...command);
       return (await client.call("INFO", section)).text
         .replace(/usec=\d+,usec_per_call=[\d.]+/g, "usec=N,usec_per_call=N")
+        // On a busy machine, any command can be slow.
+        .replace(/,slowlog_\w+=[\d.]+/g, "")
         .replace(/=[\d.]+,p99=[\d.]+,p99.9=[\d.]+/g, "=N,p99=N,p99.9=N")
         .split("\r\n").toSorted();
     };

@@ -31,7 +31,9 @@ testWithReleases(BOTH, [], "the cluster version follows the oldest of three rele
     };
     await restart(a);
     await restart(b, previous!.program);
-    await untilStatus(machines, a, "0.5 to 0.7 is unfinished; not upgraded: b.example:8101, c.example:8101\n");
+    // The list is sorted by address, and the ports of a test can be in any order.
+    const outdated = [b, c].sort((x, y) => x.peerPort - y.peerPort).map(({ name }) => `${name}:8101`);
+    await untilStatus(machines, a, `0.5 to 0.7 is unfinished; not upgraded: ${outdated.join(", ")}\n`);
 
     await restart(c);
     await untilStatus(machines, a, "0.6 to 0.7 is unfinished; not upgraded: b.example:8101\n");
