@@ -20,7 +20,7 @@ import { batchModule, withoutPassed } from "./runner/batch.ts";
 import { type Job, planJobs } from "./runner/plan.ts";
 import { findIsolation, runTests } from "./runner/process.ts";
 import { describeProgress, describeRun, type Result, total } from "./runner/report.ts";
-import { ANY_PORTS, findTestFiles, matches, startsCluster } from "./runner/suites.ts";
+import { ALONE, ANY_PORTS, findTestFiles, matches, startsCluster } from "./runner/suites.ts";
 import { corePrograms, redisPackages } from "./support/conda_packages.ts";
 import { LANES } from "./support/program.ts";
 import { isInstalled } from "./support/real_servers.ts";
@@ -97,16 +97,16 @@ async function runJobs(jobs: readonly Job[], options: RunOptions, work: string):
     }));
   }
 
-  const alone = real.filter(({ name }) => isolation === undefined && matches(ANY_PORTS, name));
+  const alone = real.filter(({ name }) =>
+    matches(ALONE, name) || (isolation === undefined && matches(ANY_PORTS, name))
+  );
   const { clusters = [], others = [] } = Object.groupBy(
     real.filter((job) => !alone.includes(job)),
     ({ files }) => files.some(startsCluster) ? "clusters" : "others",
   );
   const clusterLanes = Array(Math.min(cores, LANES - 1)).fill([clusters, others]);
-  await Promise.all([
-    runInLanes([...clusterLanes, [others]]).then(() => runInLanes([[alone]])),
-    runInLanes(Array(cores).fill([virtual])),
-  ]);
+  await Promise.all([runInLanes([...clusterLanes, [others]]), runInLanes(Array(cores).fill([virtual]))]);
+  await runInLanes([[alone]]);
   return results;
 }
 

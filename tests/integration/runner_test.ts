@@ -6,7 +6,7 @@ import { batchModule, withoutPassed } from "../runner/batch.ts";
 import { planJobs } from "../runner/plan.ts";
 import { runTests } from "../runner/process.ts";
 import { describeRun } from "../runner/report.ts";
-import { ANY_PORTS, findTestFiles, matches, ON_WORKERS, SLOW, startsCluster } from "../runner/suites.ts";
+import { ALONE, ANY_PORTS, findTestFiles, matches, ON_WORKERS, SLOW, startsCluster } from "../runner/suites.ts";
 import { CORE, LONG_SIMULATIONS, QUICK, QUICK_RANDOM, tierOf } from "../runner/tiers.ts";
 
 const files = findTestFiles();
@@ -34,7 +34,16 @@ Deno.test("the shards together run each job once", () => {
 
 Deno.test("the lists of the runner name existing files", () => {
   for (
-    const path of [...QUICK, ...QUICK_RANDOM, ...CORE, ...LONG_SIMULATIONS, ...SLOW, ...ANY_PORTS, ...ON_WORKERS.paths]
+    const path of [
+      ...QUICK,
+      ...QUICK_RANDOM,
+      ...CORE,
+      ...LONG_SIMULATIONS,
+      ...SLOW,
+      ...ALONE,
+      ...ANY_PORTS,
+      ...ON_WORKERS.paths,
+    ]
   ) {
     assert(files.some((file) => matches([path], file)), path);
   }

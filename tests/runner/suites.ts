@@ -89,11 +89,14 @@ export const ON_WORKERS: Suite = {
 
 /** These start first, so that a run doesn't end with one of them alone. */
 export const SLOW: readonly string[] = [
-  ...filesIn("upgrade", "rolling_upgrade datacenters_upgrade downgrade checklist"),
+  ...filesIn("upgrade", "rolling_upgrade downgrade checklist"),
   ...filesIn("clients", "libraries"),
   ...filesIn("integration", "join join_life rollout bench readme readme_cluster ui workers"),
   ...["r", "s", "membership", "operator", "ordered"].map((start) => `tests/sim/${start}`),
 ];
+
+/** These keep six nodes busy with steady writes. Beside other tests, the nodes would fall further and further behind. */
+export const ALONE: readonly string[] = filesIn("upgrade", "datacenters_upgrade");
 
 /** These use ports outside their lane (support/program.ts). Without network namespaces, each runs alone. */
 export const ANY_PORTS: readonly string[] = [
