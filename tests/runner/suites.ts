@@ -95,8 +95,14 @@ export const SLOW: readonly string[] = [
   ...["r", "s", "membership", "operator", "ordered"].map((start) => `tests/sim/${start}`),
 ];
 
-/** These keep six nodes busy with steady writes. Beside other tests, the nodes would fall further and further behind. */
-export const ALONE: readonly string[] = filesIn("upgrade", "datacenters_upgrade");
+/**
+ * These keep six or more nodes busy with steady writes. Beside other tests, the nodes would fall further and further
+ * behind, or report each other as slow, which blocks ring changes.
+ */
+export const ALONE: readonly string[] = [
+  ...filesIn("upgrade", "datacenters_upgrade"),
+  ...filesIn("integration", "torture_regions"),
+];
 
 /** These use ports outside their lane (support/program.ts). Without network namespaces, each runs alone. */
 export const ANY_PORTS: readonly string[] = [
