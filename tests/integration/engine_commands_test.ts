@@ -5,6 +5,7 @@ import { type RedisOptions, SEARCH_MODULE, startRedis, testWith } from "../suppo
 import { RespClient } from "../support/resp_client.ts";
 import { showValue } from "../support/resp_value.ts";
 import { startEmbeddedNode, startRacks, type TestNode } from "../support/test_node.ts";
+import { assertTimeLeft } from "../support/time_left.ts";
 
 async function connect(nodes: readonly TestNode[], command: string): Promise<RespClient[]> {
   const clients = await Promise.all([nodes[0]!, nodes.at(-1)!].map(({ port }) => RespClient.connect(port)));
@@ -22,14 +23,12 @@ async function checkValkey(nodes: readonly TestNode[]): Promise<void> {
   using first = clients[0]!;
   using second = clients[1]!;
   await first.call("HSET", "{h}a", "x", 1, "y", 2, "z", 3);
-  const calls = [
-    ["HPEXPIRE", "{h}a", "20", "FIELDS", "1", "x"],
-    ["HSETEX", "{h}a", "EX", "100", "FIELDS", "1", "w", "4"],
-    ["HTTL", "{h}a", "FIELDS", "2", "w", "y"],
-  ];
-  const texts: string[] = [];
-  for (const call of calls) texts.push(JSON.stringify((await first.call(...call)).items?.map(({ text }) => text) ?? 1));
-  assertEquals(texts, ['["1"]', "1", '["100","-1"]']);
+  assertEquals((await first.call("HPEXPIRE", "{h}a", "20", "FIELDS", "1", "x")).items?.map(({ text }) => text), ["1"]);
+  const since = Date.now();
+  assertEquals((await first.call("HSETEX", "{h}a", "EX", "100", "FIELDS", "1", "w", "4")).text, "1");
+  const [timed, lasting] = (await first.call("HPTTL", "{h}a", "FIELDS", "2", "w", "y")).items!;
+  assertTimeLeft(Number(timed!.text), 100_000, since);
+  assertEquals(lasting!.text, "-1");
   await until("the field expires everywhere", async () => (await second.call("HLEN", "{h}a")).text === "3");
   await until("all copies have the new field", async () => (await second.call("HGET", "{h}a", "w")).text === "4");
   // The owner of the key decides, whichever node gets the command.
