@@ -1,23 +1,9 @@
 /** The benchmarks run and report results. With a few hundred requests each, the results themselves mean nothing. */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { lifeSteps } from "../bench/life.ts";
+import { bench, BENCH_MAIN } from "../support/bench.ts";
 import { until, v8Flags } from "../support/program.ts";
 import { LOOPBACK_ADDRESSES, NAMESPACES, REFERENCE, testWith } from "../support/real_servers.ts";
-
-const main = new URL("../bench/main.ts", import.meta.url).pathname;
-
-/** Runs benchmarks with `--quick`. Returns the cells of every table row of the report, and the lines of progress. */
-async function bench(...args: readonly string[]): Promise<{ rows: string[][]; progress: string[] }> {
-  const { code, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
-    args: ["run", "-q", "-A", ...v8Flags, main, ...args, "--quick"],
-    stdin: "null",
-  }).output();
-  const decode = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
-  assertEquals(code, 0, decode(stderr));
-  const rows = decode(stdout).split("\n").map((line) => line.split("|").map((cell) => cell.trim()));
-  assertEquals(rows.flat().includes("no result"), false);
-  return { rows, progress: decode(stderr).trimEnd().split("\n") };
-}
 
 /** NaN for a cell without a number. */
 function figureOf(cell = ""): number {
@@ -241,7 +227,7 @@ testWith(programs, "bench --baseline compares with the checkout in another folde
 testWith(programs, "bench single reports finished rounds when it is interrupted, and stops its servers", async () => {
   const child = new Deno.Command(Deno.execPath(), {
     args: [
-      ...["run", "-A", ...v8Flags, main, "single"],
+      ...["run", "-A", ...v8Flags, BENCH_MAIN, "single"],
       ...["--contenders", "node, Redis", "--commands", "PING_BULK,SET", "--quick", "--rounds", "1000"],
     ],
     stdin: "null",
@@ -263,10 +249,4 @@ testWith(programs, "bench single reports finished rounds when it is interrupted,
   assertStringIncludes(await stdout, "was interrupted");
   if (Deno.build.os === "linux") assert(servers.length >= 3, "Redis and two nodes");
   await until("its servers are gone", () => !servers.some(isAlive));
-});
-
-testWith([NAMESPACES], "bench faults sees the failover from a dead primary", async () => {
-  const { rows } = await bench("faults", "--faults=dead-primary", "--systems=dynomite");
-  const cell = rows.find((row) => row[1] === "The primary is powered off")![3]!;
-  assert(/^[\d.]+ s \/ [1-9]\d*% \/ .+ \/ [1-9]$/.test(cell), cell);
 });

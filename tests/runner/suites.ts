@@ -96,12 +96,12 @@ export const SLOW: readonly string[] = [
 ];
 
 /**
- * These keep six or more nodes busy with steady writes. Beside other tests, the nodes would fall further and further
- * behind, or report each other as slow, which blocks ring changes.
+ * These keep their nodes busy with steady writes. Beside other tests, the nodes would fall further and further behind,
+ * or report each other as slow, which blocks ring changes.
  */
 export const ALONE: readonly string[] = [
   ...filesIn("upgrade", "datacenters_upgrade"),
-  ...filesIn("integration", "torture_regions"),
+  ...filesIn("integration", "bench_faults torture_regions"),
 ];
 
 /** These use ports outside their lane (support/program.ts). Without network namespaces, each runs alone. */
