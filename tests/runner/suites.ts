@@ -91,7 +91,7 @@ export const ON_WORKERS: Suite = {
 export const SLOW: readonly string[] = [
   ...filesIn("upgrade", "rolling_upgrade downgrade checklist"),
   ...filesIn("clients", "libraries"),
-  ...filesIn("integration", "join join_life rollout bench readme readme_cluster ui workers"),
+  ...filesIn("integration", "join join_life rollout bench bench_linux readme readme_cluster ui workers"),
   ...["r", "s", "membership", "operator", "ordered"].map((start) => `tests/sim/${start}`),
 ];
 
@@ -107,6 +107,6 @@ export const ALONE: readonly string[] = [
 /** These use ports outside their lane (support/program.ts). Without network namespaces, each runs alone. */
 export const ANY_PORTS: readonly string[] = [
   "tests/integration/torture_",
-  ...filesIn("integration", "bench"),
+  ...filesIn("integration", "bench bench_linux"),
   ...filesIn("frameworks", "failover bullmq_homes"),
 ];

@@ -16,3 +16,8 @@ export async function bench(...args: readonly string[]): Promise<{ rows: string[
   assertEquals(rows.flat().includes("no result"), false);
   return { rows, progress: decode(stderr).trimEnd().split("\n") };
 }
+
+/** NaN for a cell without a number. */
+export function figureOf(cell = ""): number {
+  return parseFloat(cell.replaceAll(",", ""));
+}
