@@ -5,6 +5,7 @@ import { Consistency } from "../../core/pipeline/consistency.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { CasMask } from "../../protocols/memcached/log/cas_mask.ts";
 import { RequestReader } from "../../protocols/memcached/log/commands.ts";
+import { RealCluster } from "../support/cluster/real_cluster.ts";
 import { InjectedErrors } from "../support/injected_errors.ts";
 import { randomItemWrite } from "../support/item_writes.ts";
 import { MemcachedClient } from "../support/memcached_client.ts";
@@ -157,6 +158,18 @@ testWith(
     assertEquals(await call(node.port, "set k 0 0 1\r\n1\r\n"), ["STORED\r\n"]);
   },
 );
+
+testWith(["memcached"], "a joining node says that its Memcached server doesn't list its keys", async () => {
+  await using listing = await startMemcached();
+  await using refusing = await startMemcached({ args: ["-X"] });
+  await using cluster = new RealCluster();
+  const flags = "--secret a-secret-of-this-test --data node.db --set data_store=memcached --servers 127.0.0.1";
+  await cluster.explain(async () => {
+    await cluster.get("a").start(`--host a.example ${flags}:${listing.port}`).ready();
+    const joiner = cluster.get("b").start(`--host b.example --join a.example ${flags}:${refusing.port}`);
+    await joiner.says("expected Memcached 1.6 that allows lru_crawler metadump hash");
+  });
+});
 
 testWith(["memcached"], "Memcached servers have all of a write or none after an exception in a node", async () => {
   await using stack = new AsyncDisposableStack();

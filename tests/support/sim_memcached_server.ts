@@ -12,7 +12,7 @@ import type { MemoryNetwork } from "./memory_transport.ts";
 import type { SimClock } from "./sim_clock.ts";
 
 const DUMP = "lru_crawler metadump hash\r\n";
-const FIXED_REPLIES: Readonly<Record<string, string>> = { mn: "MN", version: "VERSION 1.6.18", stats: "END" };
+const FIXED_REPLIES: Readonly<Record<string, string>> = { mn: "MN", version: "VERSION 1.6.43", stats: "END" };
 
 export class SimMemcachedServer {
   /** A connection gets no further than to a request for this key, as if its client were killed while it sent that. */
@@ -74,7 +74,7 @@ export class SimMemcachedServer {
         end += count;
         let start = 0;
         if (end === DUMP.length && decodeLatin1(buffer, 0, end) === DUMP) {
-          out.ascii(`${this.keys.map((key) => `key=${encodeURIComponent(key)} exp=-1\n`).join("")}END\r\n`);
+          out.ascii(`OK\r\n${this.keys.map((key) => `key=${encodeURIComponent(key)} exp=-1\n`).join("")}END\r\n`);
           start = end;
         }
         for (let next = 0; start < end && (next = parser.parse(buffer, start, end)) >= 0; start = next) {

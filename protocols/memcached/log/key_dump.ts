@@ -122,6 +122,8 @@ export class KeyDumps {
         rest = lines.pop()!;
         for (const line of lines) {
           if (line.startsWith("END") || line.startsWith("BUSY")) return line.startsWith("END");
+          // Memcached 1.6.43 and later confirm the command before they list the keys.
+          if (line === "OK\r") continue;
           if (!line.startsWith("key=")) throw new DumpRefused(line.trim());
           const key = decodeKey(line.slice("key=".length, line.indexOf(" ")));
           if (OWN_KEYS.includes(key) || !isWanted(key)) continue;

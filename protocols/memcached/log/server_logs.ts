@@ -47,6 +47,8 @@ export class ServerLogs implements ServerReplicas, Server {
   /** The value of the write counter when the server was last found empty. */
   #writesWhenEmpty = -1;
   #opening: Promise<void> | undefined;
+  /** When the server's refusal to list its keys was last logged. */
+  #reportedAt = -Infinity;
   readonly #cancels = new Set<() => void>();
   #isClosed = false;
   #isRenewing = false;
@@ -81,7 +83,7 @@ export class ServerLogs implements ServerReplicas, Server {
     await this.#opening;
   }
   async #open(): Promise<void> {
-    const { logger, random } = this.parts;
+    const { random } = this.parts;
     const writes = this.#host.stats.write_requests;
     let item;
     try {
@@ -99,13 +101,7 @@ export class ServerLogs implements ServerReplicas, Server {
     } catch (error) {
       if (this.#isClosed) return;
       const isRefused = error instanceof DumpRefused;
-      if (isRefused) {
-        logger.error(
-          "datastore {datastore} can't be a replica with replication: ordered: expected Memcached 1.6 that allows " +
-            "lru_crawler metadump hash, got {reason}",
-          { datastore: formatAddress(this.#host.address), reason: messageOf(error) },
-        );
-      }
+      if (isRefused) this.#reportRefusal(error);
       return this.#after(isRefused ? REFUSED_RETRY_MS : RETRY_MS, () => {
         if (!this.isServing) this.link.reset();
       });
@@ -116,6 +112,16 @@ export class ServerLogs implements ServerReplicas, Server {
     if (this.journal.opened(item)) this.restarts++;
     this.isServing = true;
     this.onAnswers?.();
+  }
+  #reportRefusal(error: DumpRefused): void {
+    const { clock, logger } = this.parts;
+    if (clock.now() < this.#reportedAt + REFUSED_RETRY_MS) return;
+    this.#reportedAt = clock.now();
+    logger.error(
+      "datastore {datastore} can't be a replica with replication: ordered: expected Memcached 1.6 that allows " +
+        "lru_crawler metadump hash, got {reason}",
+      { datastore: formatAddress(this.#host.address), reason: messageOf(error) },
+    );
   }
   allowJournal(): void {
     if (this.#isRenewing) return;
@@ -159,8 +165,13 @@ export class ServerLogs implements ServerReplicas, Server {
   get isEmpty(): boolean {
     return this.#host.stats.write_requests === this.#writesWhenEmpty;
   }
-  inspect(): Promise<DatastoreContent | undefined> {
-    return this.dumps.findKey().then((key) => ({ hasKeys: key !== undefined, hasLog: false }), () => undefined);
+  async inspect(): Promise<DatastoreContent | undefined> {
+    try {
+      return { hasKeys: await this.dumps.findKey() !== undefined, hasLog: false };
+    } catch (error) {
+      if (error instanceof DumpRefused) this.#reportRefusal(error);
+      return undefined;
+    }
   }
   recheck(): void {
     this.link.reset();
