@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { type JoinOptions, parseConf, type RunningNode, startNode } from "../../mod.ts";
 import { freeClientPort } from "../support/cluster/real_cluster.ts";
-import { freePort } from "../support/program.ts";
+import { freePort, Program, v8Flags } from "../support/program.ts";
 import { RespClient } from "../support/resp_client.ts";
 import { until } from "../support/until.ts";
 
@@ -34,6 +34,30 @@ Deno.test("startNode() founds a cluster with host, and another node joins it", a
   assertEquals(await call(second, "GET", "city"), "Oslo");
   await first.leave();
   assertEquals(await call(second, "GET", "city"), "Oslo");
+});
+
+Deno.test("a program exits after it has stopped its node with host", async () => {
+  using folder = createFolder();
+  const options: JoinOptions = {
+    host: `127.0.0.1:${freePort()}`,
+    secret: SECRET,
+    data: "node.db",
+    options: { listen: `127.0.0.1:${freeClientPort()}`, stats_listen: `127.0.0.1:${freePort()}` },
+  };
+  // The pause lets the watchdog's thread reach its loop.
+  const source = `import { startNode } from "${import.meta.resolve("../../mod.ts")}";
+    const node = await startNode(${JSON.stringify(options)});
+    await new Promise((resolve) => setTimeout(resolve, 1_000));
+    await node.stop();
+    console.log("stopped");`;
+  Deno.writeTextFileSync(`${folder.path}/program.ts`, source);
+  const config = new URL("../../deno.json", import.meta.url).pathname;
+  const args = ["run", "-A", ...v8Flags, "--config", config, "program.ts"];
+  const command = new Deno.Command(Deno.execPath(), { args, cwd: folder.path, stdout: "piped", stderr: "piped" });
+  await using program = new Program(command.spawn());
+  await until("it has stopped its node", () => program.output.includes("stopped"));
+  await until("it has exited", () => program.hasEnded);
+  assertEquals((await program.ended()).code, 0);
 });
 
 Deno.test("startNode() names what is wrong with host and its options", async () => {

@@ -33,6 +33,8 @@ export interface ThreadUpdate {
   readonly proxyOffset: number;
   /** Undefined if the process isn't the node's to end. */
   readonly log: WatchdogLog | undefined;
+  /** Ends the thread's loop, which `Worker.terminate` can't interrupt. */
+  readonly isClosed?: true;
   /** To be sent once. */
   readonly report?: Omit<StallReport, "address">;
 }
@@ -84,6 +86,7 @@ export class WatchdogThread implements Watchdog {
   readonly useIdentity = (identity: TlsFiles): void => this.#update({ identity });
   readonly close = (): void => {
     removeEventListener("unload", this.#reportCrash);
+    this.#update({ isClosed: true });
     this.#thread.terminate();
   };
 

@@ -41,6 +41,7 @@ async function watch() {
     if (callCount > 0) await sleep(tickMs);
     else Atomics.wait(integers, slot.updates, Atomics.load(integers, slot.updates), tickMs);
     readMailbox();
+    if (known.isClosed) return;
     const [lastSequence, lastBeats] = [sequence, beats];
     [sequence, beats] = [Atomics.load(integers, slot.sequence), Atomics.load(integers, slot.beats)];
     const { settings, log } = known;
