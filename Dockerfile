@@ -4,7 +4,7 @@
 #     docker build --build-arg DYNOMITE_COMMIT=$(git rev-parse HEAD) --tag dynomite .
 #
 # The build stage runs on the platform of the builder and cross-compiles, which needs no emulation.
-FROM --platform=$BUILDPLATFORM denoland/deno:debian-2.9.6 AS build
+FROM --platform=$BUILDPLATFORM denoland/deno:debian-2.9.10 AS build
 WORKDIR /src
 COPY deno.json deno.lock main.ts mod.ts ./
 COPY core core

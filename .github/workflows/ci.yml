@@ -23,7 +23,7 @@ concurrency:
   cancel-in-progress: true
 
 env:
-  DENO_VERSION: 2.9.6
+  DENO_VERSION: 2.9.10
   NO_COLOR: "1"
 
 jobs:

@@ -8,7 +8,7 @@ export interface ProcessInfo {
   readonly platform: string;
   /** The name of the machine. */
   readonly hostname: string;
-  /** The runtime and its version, such as `deno 2.9.6`. */
+  /** The runtime and its version, such as `deno 2.9.10`. */
   readonly runtime: string;
   /** Maximum size of the JavaScript heap. The runtime derives it from the machine's memory unless it is configured. */
   readonly heapLimitBytes: number;
