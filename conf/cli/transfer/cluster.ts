@@ -1,12 +1,12 @@
 /** Finds the client ports of a cluster through the stats port of one node. */
 import { array, looseObject, string } from "valibot";
 import { type RingNode, type TopologyBody, topologyBody } from "../../../core/reports/admin_bodies.ts";
-import { isLocal, isWildcard } from "../../../core/system/transport.ts";
-import type { AdminClient } from "../shared/admin_client.ts";
-import { TransferError } from "../../../protocols/redis/client/errors.ts";
+import { addressOf, isLocal, isWildcard } from "../../../core/system/transport.ts";
 import { Client, type Retries } from "../../../protocols/redis/client/client.ts";
 import { Connection } from "../../../protocols/redis/client/connection.ts";
-import { type Endpoint, nameOf } from "../../../protocols/redis/client/endpoint.ts";
+import type { Endpoint } from "../../../protocols/redis/client/endpoint.ts";
+import { TransferError } from "../../../protocols/redis/client/errors.ts";
+import type { AdminClient } from "../shared/admin_client.ts";
 import { memcachedWire } from "./memcached/wire.ts";
 
 const tokenMapBody = array(
@@ -101,8 +101,8 @@ export async function connectCluster(admin: AdminClient, access: ClusterAccess, 
     );
   });
   const client: Client = new Client("the cluster", () => open(client.generation), retries);
-  const places = nodes.map((node) => `${nameOf(node)} ${node.datacenter} ${node.rack} ${node.tokens}`).sort();
+  const places = nodes.map((node) => `${addressOf(node)} ${node.datacenter} ${node.rack} ${node.tokens}`).sort();
   // The ring of a single machine can look like that of any other.
   const isOneMachine = nodes.length === 1 || nodes.every(({ host }) => host === "localhost");
-  return { client, identity: isOneMachine ? nameOf(addresses[0]!) : places.join() };
+  return { client, identity: isOneMachine ? addressOf(addresses[0]!) : places.join() };
 }

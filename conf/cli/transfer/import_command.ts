@@ -1,21 +1,22 @@
 /** `dynomite import`, and the part of it that `dynomite restore` shares. */
-import { onSignal } from "../../setup/process/early_signals.ts";
-import type { AdminClient } from "../shared/admin_client.ts";
-import type { Command } from "../shared/command.ts";
-import { amount, count } from "../shared/format.ts";
-import { FlagError, type FlagRow, numberArgument, refuseFlags, textArgument } from "../shared/getopt.ts";
-import { integer, oneOf } from "../../options/value_types.ts";
-import { isUrl, nameOf, parseUrl } from "../../../protocols/redis/client/endpoint.ts";
-import { Comparison, withRest } from "../../../protocols/redis/transfer/comparison.ts";
+import { addressOf } from "../../../core/system/transport.ts";
+import { isUrl, parseUrl } from "../../../protocols/redis/client/endpoint.ts";
 import { TransferError, Unfollowable } from "../../../protocols/redis/client/errors.ts";
+import { Comparison, withRest } from "../../../protocols/redis/transfer/comparison.ts";
 import { findFiles, importFiles, type SourceFile } from "../../../protocols/redis/transfer/files/file_import.ts";
 import type { Job } from "../../../protocols/redis/transfer/job.ts";
 import { KeyWriter } from "../../../protocols/redis/transfer/key_writer.ts";
 import { countKeys, Selection, sum } from "../../../protocols/redis/transfer/keys.ts";
 import { importLive } from "../../../protocols/redis/transfer/live/live_import.ts";
 import { findServers } from "../../../protocols/redis/transfer/live/servers.ts";
-import { openSession, readFlagFile, type SessionFlags, sessionFlags } from "./session.ts";
 import { ImportState, nothingSaved } from "../../../protocols/redis/transfer/state.ts";
+import { integer, oneOf } from "../../options/value_types.ts";
+import { onSignal } from "../../setup/process/early_signals.ts";
+import type { AdminClient } from "../shared/admin_client.ts";
+import type { Command } from "../shared/command.ts";
+import { amount, count } from "../shared/format.ts";
+import { FlagError, type FlagRow, numberArgument, refuseFlags, textArgument } from "../shared/getopt.ts";
+import { openSession, readFlagFile, type SessionFlags, sessionFlags } from "./session.ts";
 
 export interface ImportFlags extends SessionFlags {
   readonly match: string;
@@ -152,7 +153,7 @@ async function liveSource(given: Partial<ImportFlags>): Promise<Source> {
   const servers = await findServers({ ...url, endpoints });
   const scanReason = dryRun ? "--dry-run" : keeps ? "--on-conflict keep" : scan ? "--scan" : undefined;
   return {
-    identity: [endpoints.map(nameOf), servers.map(({ name }) => name), scanReason],
+    identity: [endpoints.map(addressOf), servers.map(({ name }) => name), scanReason],
     databases: url.database === undefined ? given.databases : [url.database],
     run: (job, untilInterrupt) =>
       importLive(servers, job, {

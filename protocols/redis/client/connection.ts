@@ -1,11 +1,11 @@
 /** A connection to a Redis server or a node. */
 import { messageOf } from "../../../core/system/logger.ts";
-import type { Connection as Stream } from "../../../core/system/transport.ts";
-import { TransferError, Unavailable } from "./errors.ts";
-import { type Endpoint, nameOf } from "./endpoint.ts";
-import { Input } from "../wire/input.ts";
-import { BadResp, type Command, ErrorReply, type Reply, RespParser } from "./resp.ts";
+import { addressOf, type Connection as Stream } from "../../../core/system/transport.ts";
 import { encodeCommands } from "../wire/build_request.ts";
+import { Input } from "../wire/input.ts";
+import type { Endpoint } from "./endpoint.ts";
+import { TransferError, Unavailable } from "./errors.ts";
+import { BadResp, type Command, ErrorReply, type Reply, RespParser } from "./resp.ts";
 
 const CONNECT_MS_MAX = 10_000;
 /** How long a read waits before the connection counts as lost. It is Redis' default of `repl-timeout`. */
@@ -71,7 +71,7 @@ export class Connection implements Disposable {
     endpoint: Endpoint & { readonly wire?: Wire | undefined },
     silenceMsMax: number = SILENCE_MS_MAX,
   ): Promise<Connection> {
-    const name = nameOf(endpoint);
+    const name = addressOf(endpoint);
     const socket = await connectSocket(endpoint, Math.min(CONNECT_MS_MAX, silenceMsMax)).catch((error) => {
       const reason = error instanceof Deno.errors.ConnectionRefused ? "connection refused" : messageOf(error);
       throw new Unavailable(`can't reach ${name}: ${reason}`);

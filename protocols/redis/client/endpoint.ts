@@ -1,5 +1,5 @@
 /** Where a server is, and how to log in to it. */
-import { formatAddress } from "../../../core/system/transport.ts";
+import { UrlError } from "./errors.ts";
 
 export interface Endpoint {
   readonly host: string;
@@ -26,16 +26,9 @@ const SENTINEL_PORT = 26379;
 const EXPECTED = "expected redis://[user:password@]host[:port][/database], the same with rediss://, or " +
   "redis+sentinel://[user:password@]host[:port][,host[:port]...]/master";
 
-export function nameOf({ host, port }: Pick<Endpoint, "host" | "port">): string {
-  return formatAddress({ kind: "tcp", host, port });
-}
-
 export function isUrl(text: string): boolean {
   return /^[a-z][a-z\d+]+:\/\//i.test(text);
 }
-
-/** An invalid server URL. The message doesn't quote the URL, which may contain a password. */
-export class UrlError extends Error {}
 
 /** Parses the URL of a server or of sentinels. Throws `UrlError`. */
 export function parseUrl(text: string): ServerUrl {

@@ -12,6 +12,9 @@ export class Unavailable extends TransferError {}
 /** The source has changed in a way that an import can't follow, so there is nothing to resume. */
 export class Unfollowable extends TransferError {}
 
+/** An invalid URL of a server or a store. The message doesn't quote a server's URL, which may contain a password. */
+export class UrlError extends Error {}
+
 export const SLOTS_MOVED = "slots of the source were moved during the import; start it again after the resharding";
 
 const SHOWN_BYTES = 100;

@@ -1,11 +1,9 @@
 /** Reads a node's feed of committed changes (feed/frames.ts). */
 import { parse } from "valibot";
-import { type FrameHeader, frameHeader } from "../feed/frames.ts";
+import { type Frame, frameHeader } from "../feed/frames.ts";
 import type { Connection } from "./connection.ts";
 import { TransferError, Unavailable } from "./errors.ts";
 import { elementsOf, textOf } from "./resp.ts";
-
-export type Frame = Exclude<FrameHeader, { type: "unavailable" | "refused" }> & { readonly body: Uint8Array };
 
 export class FeedReader implements Disposable {
   readonly #connection: Connection;

@@ -49,3 +49,5 @@ export const frameHeader = variant("type", [
   object({ type: literal("refused"), reason: string() }),
 ]);
 export type FrameHeader = InferOutput<typeof frameHeader>;
+/** A frame as its reader returns it. The reader throws for the other two types. */
+export type Frame = Exclude<FrameHeader, { type: "unavailable" | "refused" }> & { readonly body: Uint8Array };

@@ -11,9 +11,9 @@ import type { BackupFault } from "../../../../core/contracts/backup.ts";
 import { amount } from "../../../../core/lib/amounts.ts";
 import { decodeLatin1, NO_BYTES } from "../../../../core/lib/bytes.ts";
 import { sleep, SystemClock, within } from "../../../../core/system/clock.ts";
+import { addressOf } from "../../../../core/system/transport.ts";
 import { type BackupSource, sourceReply } from "../../client/backup_source.ts";
 import type { Connection } from "../../client/connection.ts";
-import { nameOf } from "../../client/endpoint.ts";
 import { isSystemError, TransferError, Unavailable } from "../../client/errors.ts";
 import { FeedReader } from "../../client/feed_reader.ts";
 import { elementsOf, ErrorReply, textOf } from "../../client/resp.ts";
@@ -144,7 +144,7 @@ export class BackupAgent {
     const tried = new Set<string>();
     await this.#discover();
     for (let failures = 0; !signal.aborted;) {
-      const address = this.#addresses.find((address) => !tried.has(nameOf(address)));
+      const address = this.#addresses.find((address) => !tried.has(addressOf(address)));
       if (address === undefined) {
         await sleep(Math.min(NODE_PAUSE_MS_MAX, POLL_MS * 2 ** failures++));
         await this.#discover();
@@ -166,7 +166,7 @@ export class BackupAgent {
         failures = 0;
         tried.clear();
       }
-      tried.add(nameOf(address));
+      tried.add(addressOf(address));
     }
   }
   #checkFailures(reason: string): void {
@@ -185,7 +185,7 @@ export class BackupAgent {
     }
   }
   #learn(addresses: readonly Address[]): void {
-    const byName = new Map([...addresses, ...this.#addresses].map((address) => [nameOf(address), address]));
+    const byName = new Map([...addresses, ...this.#addresses].map((address) => [addressOf(address), address]));
     this.#addresses = [...byName.values()].slice(0, ADDRESSES_MAX);
   }
 
@@ -239,7 +239,7 @@ export class BackupAgent {
     if (info instanceof ErrorReply && info.text.startsWith("NOPERM")) this.#uncounted.add(control);
     const reply = await control.expect(["DYNO_BACKUP", "SOURCE"]);
     const { source, settings, options, time } = parse(sourceReply, JSON.parse(textOf(reply)));
-    source.nodes = [address, ...source.nodes.filter((node) => nameOf(node) !== nameOf(address))].slice(
+    source.nodes = [address, ...source.nodes.filter((node) => addressOf(node) !== addressOf(address))].slice(
       0,
       ADDRESSES_MAX,
     );

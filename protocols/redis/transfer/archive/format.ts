@@ -26,8 +26,8 @@ import {
 } from "valibot";
 import { ByteWriter, concatBytes, decode, encode, NO_BYTES } from "../../../../core/lib/bytes.ts";
 import { messageOf } from "../../../../core/system/logger.ts";
+import { addressOf } from "../../../../core/system/transport.ts";
 import { type BackupSource, backupSource, clusterOptions } from "../../client/backup_source.ts";
-import { nameOf } from "../../client/endpoint.ts";
 import { TransferError } from "../../client/errors.ts";
 import type { Store } from "../stores/store.ts";
 
@@ -228,13 +228,13 @@ export async function readTip(store: Store, name: string): Promise<Tip | undefin
 export function isSameSource(earlier: BackupSource, later: BackupSource): boolean {
   if (earlier.datacenter !== later.datacenter) return false;
   if (earlier.cluster !== undefined) return earlier.cluster === later.cluster;
-  return earlier.nodes.some((node) => later.nodes.map(nameOf).includes(nameOf(node)));
+  return earlier.nodes.some((node) => later.nodes.map(addressOf).includes(addressOf(node)));
 }
 
 export class OtherSource extends TransferError {
   constructor(archived: BackupSource, other: BackupSource) {
     const describe = ({ datacenter, cluster, nodes }: BackupSource) =>
-      `${datacenter} of the cluster ${cluster ?? `at ${nameOf(nodes[0]!)}`}`;
+      `${datacenter} of the cluster ${cluster ?? `at ${addressOf(nodes[0]!)}`}`;
     super(`the archive belongs to ${describe(archived)}, not to ${describe(other)}; use another folder or prefix`);
   }
 }

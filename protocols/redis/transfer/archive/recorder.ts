@@ -3,7 +3,7 @@ import { bytes as formatSize } from "../../../../core/lib/amounts.ts";
 import { ByteWriter, NO_BYTES } from "../../../../core/lib/bytes.ts";
 import type { BackupSource } from "../../client/backup_source.ts";
 import { TransferError } from "../../client/errors.ts";
-import type { Frame } from "../../client/feed_reader.ts";
+import type { Frame } from "../../feed/frames.ts";
 import {
   type ArchiveRecord,
   NO_PARENT,

@@ -1,8 +1,9 @@
 /** Finds the servers behind a URL: one server, the master that sentinels name, or the masters of a Redis Cluster. */
+import { addressOf } from "../../../../core/system/transport.ts";
 import { Connection } from "../../client/connection.ts";
-import { type Endpoint, nameOf, type ServerUrl } from "../../client/endpoint.ts";
-import { elementsOf, ErrorReply, textOf } from "../../client/resp.ts";
+import type { Endpoint, ServerUrl } from "../../client/endpoint.ts";
 import { SLOTS_MOVED, TransferError, Unavailable, Unfollowable } from "../../client/errors.ts";
+import { elementsOf, ErrorReply, textOf } from "../../client/resp.ts";
 
 const SLOTS = 16_384;
 
@@ -44,7 +45,7 @@ export async function findServers({ endpoints, master }: ServerUrl): Promise<Sou
 /** True if a server other than the one at `address` is known to be the master now. */
 export async function hasFailedOver(server: SourceServer, address: string): Promise<boolean> {
   try {
-    return nameOf(await server.locate()) !== address;
+    return addressOf(await server.locate()) !== address;
   } catch (error) {
     if (error instanceof Unavailable) return false;
     throw error;
@@ -71,7 +72,7 @@ async function askSentinel(sentinel: Endpoint, master: string): Promise<Endpoint
     reply = await connection.expect(question);
   }
   const [host, port] = elementsOf(reply).map(textOf);
-  if (host === undefined) throw new TransferError(`the sentinel ${nameOf(sentinel)} knows no master "${master}"`);
+  if (host === undefined) throw new TransferError(`the sentinel ${addressOf(sentinel)} knows no master "${master}"`);
   return { ...sentinel, host, port: Number(port) };
 }
 
@@ -88,7 +89,7 @@ async function readSlots(endpoint: Endpoint): Promise<{ masters: Map<string, End
   }).sort((a, b) => a.first - b.first);
   const served = ranges.reduce((sum, { first, last }) => sum + last - first + 1, 0);
   if (served < SLOTS) throw new Unavailable(`${connection.name} knows masters for only ${served} of ${SLOTS} slots`);
-  const groups = [...Map.groupBy(ranges, ({ nodes }) => nameOf(nodes[0]!)).values()];
+  const groups = [...Map.groupBy(ranges, ({ nodes }) => addressOf(nodes[0]!)).values()];
   return {
     masters: new Map(groups.map((own) => [own.map(({ first, last }) => `${first}-${last}`).join(), own[0]!.nodes[0]!])),
     nodes: groups.flatMap((own) => own[0]!.nodes),

@@ -1,7 +1,6 @@
 /** A single backup in a bucket. It passes through a local file, because its header is known only at its end. */
 import { bytes } from "../../../../core/lib/amounts.ts";
-import { UrlError } from "../../client/endpoint.ts";
-import { TransferError } from "../../client/errors.ts";
+import { TransferError, UrlError } from "../../client/errors.ts";
 import { writeAll } from "../files/write_all.ts";
 import { datedName, SHARE_MIN } from "../former_backups.ts";
 import type { Progress } from "../progress.ts";

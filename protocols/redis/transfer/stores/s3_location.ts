@@ -1,6 +1,5 @@
 /** Turns `s3://bucket/key` and the variables of the AWS tools into an address. */
-import { UrlError } from "../../client/endpoint.ts";
-import { TransferError } from "../../client/errors.ts";
+import { TransferError, UrlError } from "../../client/errors.ts";
 
 export interface S3Location {
   /** `s3://bucket/key`, for messages. */

@@ -1,9 +1,10 @@
 import { assertEquals, assertRejects, assertThrows } from "@std/assert";
-import { parseUrl, UrlError } from "../../../../../protocols/redis/client/endpoint.ts";
-import { Input } from "../../../../../protocols/redis/wire/input.ts";
-import { BadResp, ErrorReply, type Reply, RespParser } from "../../../../../protocols/redis/client/resp.ts";
 import { decode, encode } from "../../../../../core/lib/bytes.ts";
+import { parseUrl } from "../../../../../protocols/redis/client/endpoint.ts";
+import { UrlError } from "../../../../../protocols/redis/client/errors.ts";
+import { BadResp, ErrorReply, type Reply, RespParser } from "../../../../../protocols/redis/client/resp.ts";
 import { encodeCommands } from "../../../../../protocols/redis/wire/build_request.ts";
+import { Input } from "../../../../../protocols/redis/wire/input.ts";
 
 /** Reads `bytes` in parts of `size`. */
 async function parse(bytes: Uint8Array, size: number): Promise<Reply[]> {
