@@ -4,9 +4,9 @@
  */
 import { generateX25519Identity, identityToRecipient } from "age-encryption";
 import { NodeProcess } from "../../conf/cli/process/node_process.ts";
+import { Catalog } from "../../core/backup/archive/catalog.ts";
+import { parseName } from "../../core/backup/archive/encrypted_store.ts";
 import { sleep } from "../../core/system/clock.ts";
-import { Catalog } from "../../protocols/redis/transfer/archive/catalog.ts";
-import { parseName } from "../../protocols/redis/transfer/archive/encrypted_store.ts";
 import { runProgram, until } from "../support/program.ts";
 import { RespClient } from "../support/resp_client.ts";
 import { ownLauncher } from "./contenders.ts";

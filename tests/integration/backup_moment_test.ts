@@ -1,9 +1,9 @@
 /** `dynomite backup` while clients write: all keys are those of one moment. */
 import { assert, assertEquals, assertMatch } from "@std/assert";
+import { RdbFile } from "../../conf/transfer/files/rdb_reader.ts";
+import { Selection } from "../../conf/transfer/keys.ts";
+import { liveValueOf } from "../../conf/transfer/values.ts";
 import { decode } from "../../core/lib/bytes.ts";
-import { RdbFile } from "../../protocols/redis/transfer/files/rdb_reader.ts";
-import { Selection } from "../../protocols/redis/transfer/keys.ts";
-import { liveValueOf } from "../../protocols/redis/transfer/values.ts";
 import { Machine } from "../support/cluster/machine.ts";
 import { redisPackages } from "../support/conda_packages.ts";
 import { type RealServer, startRedis, testWith } from "../support/real_servers.ts";

@@ -1,9 +1,9 @@
 /** Backups in a real S3 server, and on standard output. */
 import { randomBytes } from "node:crypto";
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { locateS3 } from "../../core/backup/stores/s3_location.ts";
+import { S3Store } from "../../core/backup/stores/s3_store.ts";
 import { encode, equalBytes } from "../../core/lib/bytes.ts";
-import { locateS3 } from "../../protocols/redis/transfer/stores/s3_location.ts";
-import { S3Store } from "../../protocols/redis/transfer/stores/s3_store.ts";
 import { ownCommand, runProgram } from "../support/program.ts";
 import { testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";

@@ -1,7 +1,7 @@
 /** `dynomite backup` and `dynomite restore` with real processes. */
 import { assertEquals, assertMatch } from "@std/assert";
+import { NameList } from "../../conf/transfer/backup_sources.ts";
 import { decode, encode } from "../../core/lib/bytes.ts";
-import { NameList } from "../../protocols/redis/transfer/backup_sources.ts";
 import { CertificateFolder, TestAuthority } from "../support/certificates.ts";
 import { startConfiguredCluster } from "../support/cluster/configured.ts";
 import type { RealCluster } from "../support/cluster/real_cluster.ts";

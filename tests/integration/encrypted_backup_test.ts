@@ -2,18 +2,11 @@
 import { randomBytes } from "node:crypto";
 import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
 import { generateHybridIdentity, generateX25519Identity, identityToRecipient } from "age-encryption";
+import { Identities, Recipients } from "../../core/backup/age.ts";
+import { EncryptedStore, parseName } from "../../core/backup/archive/encrypted_store.ts";
+import { BadObject, pack, readObject, summarize, unpack, writeRecord } from "../../core/backup/archive/format.ts";
+import { FolderStore } from "../../core/backup/stores/folder_store.ts";
 import { ByteWriter, encode } from "../../core/lib/bytes.ts";
-import { EncryptedStore, parseName } from "../../protocols/redis/transfer/archive/encrypted_store.ts";
-import {
-  BadObject,
-  pack,
-  readObject,
-  summarize,
-  unpack,
-  writeRecord,
-} from "../../protocols/redis/transfer/archive/format.ts";
-import { Identities, Recipients } from "../../protocols/redis/transfer/files/age.ts";
-import { FolderStore } from "../../protocols/redis/transfer/stores/folder_store.ts";
 import { MemoryBucket } from "../support/memory_bucket.ts";
 import { ownCommand, runProgram } from "../support/program.ts";
 import { testWith } from "../support/real_servers.ts";

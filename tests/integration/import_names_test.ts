@@ -1,7 +1,7 @@
 /** The files in which an import keeps the names of its keys. */
 import { assert, assertEquals } from "@std/assert";
+import { NameFiles } from "../../conf/transfer/live/name_files.ts";
 import { SeededRandom } from "../../core/system/random.ts";
-import { NameFiles } from "../../protocols/redis/transfer/live/name_files.ts";
 import releasedParts from "../fixtures/import_names.json" with { type: "json" };
 import { Folder } from "../support/transfers.ts";
 

@@ -12,14 +12,14 @@ const FILES = ".";
  */
 const layers: Readonly<Record<string, readonly string[]>> = {
   "": ["conf", "gossip protocols", "core"],
-  "conf/": ["tools", "cli", "setup cluster", "options"],
+  "conf/": ["tools", "cli", "setup cluster transfer", "options"],
   "protocols/": [FILES, "redis memcached dnode"],
   "core/": [
     "node admin telemetry",
     "verify storage",
     "coordinator net",
     "replication",
-    "frontend ring",
+    "frontend ring backup",
     "pubsub reports",
     "contracts",
     "effects stats",
@@ -46,6 +46,7 @@ const base = "frontend reports contracts effects pipeline system lib";
 const partsOfCore: Readonly<Record<string, string>> = {
   "core/pubsub/": "",
   "core/ring/": "",
+  "core/backup/": "",
   "core/telemetry/": "",
   "core/replication/": "stats ring",
   "core/coordinator/": "stats pubsub ring replication",
@@ -54,16 +55,19 @@ const partsOfCore: Readonly<Record<string, string>> = {
   "core/storage/": "stats ring net",
   "core/admin/": "stats ring",
   "gossip/": "ring",
-  "protocols/redis/transfer/": "storage",
   "protocols/": "stats pubsub net storage",
   "conf/options/": "ring",
   "conf/cluster/": "ring",
+  "conf/transfer/": "storage backup",
 };
 /** Folders that a node doesn't load, and the folders that may import them. */
 const importers: Readonly<Record<string, readonly string[]>> = {
-  "protocols/redis/transfer/": ["conf/cli/", "conf/tools/"],
+  "core/backup/": ["conf/transfer/", "conf/cli/", "conf/tools/"],
+  "conf/transfer/": ["conf/cli/", "conf/tools/"],
   "protocols/redis/oracle/": ["conf/tools/"],
 };
+/** What a protocol shares with the backup agent: the exceptions to `importers`. */
+const backupContracts = ["core/backup/backup_source.ts", "core/backup/errors.ts", "core/backup/frames.ts"];
 /** Where the program meets the machine. Everything else runs in the simulator. */
 const edges = [
   "core/net/deno_transport.ts",
@@ -75,9 +79,9 @@ const edges = [
   "core/system/deno_page_cache.ts",
   "core/system/deno_tools.ts",
   "core/admin/",
+  "core/backup/",
   "protocols/redis/client/",
   "protocols/redis/oracle/resp_client.ts",
-  "protocols/redis/transfer/",
   "gossip/seeds/",
   "conf/",
 ];
@@ -122,6 +126,7 @@ function goesDown({ from, to }: Import): boolean {
 }
 
 function isAllowed({ from, to, typeOnly }: Import): boolean {
+  if (from.startsWith("protocols/") && backupContracts.includes(to)) return true;
   const restricted = Object.keys(importers).find((folder) => to.startsWith(folder) && !from.startsWith(folder));
   if (restricted !== undefined) return importers[restricted]!.some((folder) => from.startsWith(folder));
   if (!to.startsWith("core/")) return true;

@@ -1,14 +1,14 @@
 /** What real object stores and their credential services do. Every endpoint is a server of this test. */
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { Unavailable } from "../../core/backup/errors.ts";
+import { findCredentials } from "../../core/backup/stores/credential_sources.ts";
+import { exchange, exchangeDirectly } from "../../core/backup/stores/http.ts";
+import type { S3Options } from "../../core/backup/stores/s3_client.ts";
+import { locateS3 } from "../../core/backup/stores/s3_location.ts";
+import { S3Store } from "../../core/backup/stores/s3_store.ts";
 import { encode } from "../../core/lib/bytes.ts";
 import { createKey, pemOf, writeCertificate } from "../../core/system/certificate.ts";
 import { sleep } from "../../core/system/clock.ts";
-import { Unavailable } from "../../protocols/redis/client/errors.ts";
-import { findCredentials } from "../../protocols/redis/transfer/stores/credential_sources.ts";
-import { exchange, exchangeDirectly } from "../../protocols/redis/transfer/stores/http.ts";
-import type { S3Options } from "../../protocols/redis/transfer/stores/s3_client.ts";
-import { locateS3 } from "../../protocols/redis/transfer/stores/s3_location.ts";
-import { S3Store } from "../../protocols/redis/transfer/stores/s3_store.ts";
 import { TestAuthority } from "../support/certificates.ts";
 import { MemoryBucket } from "../support/memory_bucket.ts";
 import { runProgram } from "../support/program.ts";

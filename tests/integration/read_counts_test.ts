@@ -1,10 +1,10 @@
 /** No effect spells out a consumer group's `entries-read`, so a replay has to count as each server version does. */
 import { assertEquals } from "@std/assert";
+import { Replay } from "../../conf/transfer/files/replay.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { readPayload } from "../../protocols/redis/engine/dump/payload.ts";
 import { payloadOf } from "../../protocols/redis/engine/dump/rdb_file.ts";
 import { Choose } from "../../protocols/redis/oracle/generators/choose.ts";
-import { Replay } from "../../protocols/redis/transfer/files/replay.ts";
 import { resolvedRequest } from "../../protocols/redis/wire/build_request.ts";
 import { redisPackages } from "../support/conda_packages.ts";
 import { startRedis, testWith } from "../support/real_servers.ts";

@@ -3,10 +3,10 @@
  * channels and connections, so that anything that a node fails to forget adds up.
  */
 import type { Cluster, ClusterNode } from "../../conf/tools/torture/cluster.ts";
+import { Unavailable } from "../../core/backup/errors.ts";
 import { sleep } from "../../core/system/clock.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { Connection, isTemporary } from "../../protocols/redis/client/connection.ts";
-import { Unavailable } from "../../protocols/redis/client/errors.ts";
 import { type Command, elementsOf, ErrorReply, type Reply, textOf } from "../../protocols/redis/client/resp.ts";
 
 const SILENCE_MS_MAX = 5_000;

@@ -1,10 +1,10 @@
 /** What a transfer prints on stderr while it runs, and its speed limit. */
 import { encode } from "../../../core/lib/bytes.ts";
+import { Pacer } from "../../../core/lib/pacer.ts";
+import { sleep } from "../../../core/system/clock.ts";
+import type { Progress as TransferProgress } from "../../transfer/progress.ts";
 import { amount, bytes, count, duration } from "./format.ts";
 import { printable } from "./text_table.ts";
-import { sleep } from "../../../core/system/clock.ts";
-import type { Progress as TransferProgress } from "../../../protocols/redis/transfer/progress.ts";
-import { Pacer } from "../../../core/lib/pacer.ts";
 
 const TERMINAL_INTERVAL_MS = 250;
 /** Without a terminal, each report is a line of its own. */

@@ -1,7 +1,5 @@
 /** `dynomite restore --list` and `--check`. Both return the exit code. */
-import { amount, bytes } from "../../../core/lib/amounts.ts";
-import { type Catalog, describeLastGood } from "../../../protocols/redis/transfer/archive/catalog.ts";
-import { checkArchive } from "../../../protocols/redis/transfer/archive/check.ts";
+import { type Catalog, describeLastGood } from "../../../core/backup/archive/catalog.ts";
 import {
   countAtEnd,
   explainGap,
@@ -9,10 +7,12 @@ import {
   findFlushes,
   type Flush,
   gapsOf,
-} from "../../../protocols/redis/transfer/archive/events.ts";
-import { BadObject, timeOf, unlessBad } from "../../../protocols/redis/transfer/archive/format.ts";
-import { formatTime, timeZone } from "../../../protocols/redis/transfer/archive/times.ts";
-import type { Store } from "../../../protocols/redis/transfer/stores/store.ts";
+} from "../../../core/backup/archive/events.ts";
+import { BadObject, timeOf, unlessBad } from "../../../core/backup/archive/format.ts";
+import { formatTime, timeZone } from "../../../core/backup/archive/times.ts";
+import type { Store } from "../../../core/backup/stores/store.ts";
+import { amount, bytes } from "../../../core/lib/amounts.ts";
+import { checkArchive } from "../../transfer/archive/check.ts";
 import { Progress } from "../shared/progress.ts";
 import { printable } from "../shared/text_table.ts";
 

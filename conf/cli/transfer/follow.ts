@@ -1,12 +1,12 @@
 /** `dynomite backup --follow`: connects the backup agent to its store, its cluster and the signals. */
 import { createHash } from "node:crypto";
+import { Outbox } from "../../../core/backup/archive/outbox.ts";
+import { TransferError, Unavailable } from "../../../core/backup/errors.ts";
 import { topologyBody } from "../../../core/reports/admin_bodies.ts";
 import { Connection } from "../../../protocols/redis/client/connection.ts";
-import { TransferError, Unavailable } from "../../../protocols/redis/client/errors.ts";
-import { BackupAgent, SILENCE_MS } from "../../../protocols/redis/transfer/archive/backup_agent.ts";
-import { Outbox } from "../../../protocols/redis/transfer/archive/outbox.ts";
 import { ConfError } from "../../options/conf_error.ts";
 import { byteSize, duration, mismatch, Problem } from "../../options/value_types.ts";
+import { BackupAgent, SILENCE_MS } from "../../transfer/archive/backup_agent.ts";
 import { AdminError, StatusError } from "../shared/admin_client.ts";
 import { connect } from "../shared/arguments.ts";
 import { FlagError, type FlagRow } from "../shared/getopt.ts";

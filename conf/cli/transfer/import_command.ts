@@ -1,17 +1,17 @@
 /** `dynomite import`, and the part of it that `dynomite restore` shares. */
+import { TransferError, Unfollowable } from "../../../core/backup/errors.ts";
 import { addressOf } from "../../../core/system/transport.ts";
 import { isUrl, parseUrl } from "../../../protocols/redis/client/endpoint.ts";
-import { TransferError, Unfollowable } from "../../../protocols/redis/client/errors.ts";
-import { Comparison, withRest } from "../../../protocols/redis/transfer/comparison.ts";
-import { findFiles, importFiles, type SourceFile } from "../../../protocols/redis/transfer/files/file_import.ts";
-import type { Job } from "../../../protocols/redis/transfer/job.ts";
-import { KeyWriter } from "../../../protocols/redis/transfer/key_writer.ts";
-import { countKeys, Selection, sum } from "../../../protocols/redis/transfer/keys.ts";
-import { importLive } from "../../../protocols/redis/transfer/live/live_import.ts";
-import { findServers } from "../../../protocols/redis/transfer/live/servers.ts";
-import { ImportState, nothingSaved } from "../../../protocols/redis/transfer/state.ts";
 import { integer, oneOf } from "../../options/value_types.ts";
 import { onSignal } from "../../setup/process/early_signals.ts";
+import { Comparison, withRest } from "../../transfer/comparison.ts";
+import { findFiles, importFiles, type SourceFile } from "../../transfer/files/file_import.ts";
+import type { Job } from "../../transfer/job.ts";
+import { KeyWriter } from "../../transfer/key_writer.ts";
+import { countKeys, Selection, sum } from "../../transfer/keys.ts";
+import { importLive } from "../../transfer/live/live_import.ts";
+import { findServers } from "../../transfer/live/servers.ts";
+import { ImportState, nothingSaved } from "../../transfer/state.ts";
 import type { AdminClient } from "../shared/admin_client.ts";
 import type { Command } from "../shared/command.ts";
 import { amount, count } from "../shared/format.ts";

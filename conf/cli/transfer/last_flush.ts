@@ -1,16 +1,16 @@
 /** For `--before-flush latest`: makes sure that the archive's last flush is also the cluster's. */
 import { looseObject, number, parse } from "valibot";
+import type { Catalog } from "../../../core/backup/archive/catalog.ts";
+import { findFlushes, gapsOf } from "../../../core/backup/archive/events.ts";
+import { isSameSource, readTip } from "../../../core/backup/archive/format.ts";
+import { formatTime } from "../../../core/backup/archive/times.ts";
+import { sourceReply } from "../../../core/backup/backup_source.ts";
+import { TransferError } from "../../../core/backup/errors.ts";
+import type { Store } from "../../../core/backup/stores/store.ts";
 import { eventsBody, topologyBody } from "../../../core/reports/admin_bodies.ts";
 import { sleep } from "../../../core/system/clock.ts";
-import { sourceReply } from "../../../protocols/redis/client/backup_source.ts";
-import { TransferError } from "../../../protocols/redis/client/errors.ts";
 import { textOf } from "../../../protocols/redis/client/resp.ts";
-import type { Catalog } from "../../../protocols/redis/transfer/archive/catalog.ts";
-import { findFlushes, gapsOf } from "../../../protocols/redis/transfer/archive/events.ts";
-import { isSameSource, readTip } from "../../../protocols/redis/transfer/archive/format.ts";
-import { readCatalog } from "../../../protocols/redis/transfer/archive/restoration.ts";
-import { formatTime } from "../../../protocols/redis/transfer/archive/times.ts";
-import type { Store } from "../../../protocols/redis/transfer/stores/store.ts";
+import { readCatalog } from "../../transfer/archive/restoration.ts";
 import type { AdminClient } from "../shared/admin_client.ts";
 import { openSession, type SessionFlags } from "./session.ts";
 

@@ -1,17 +1,17 @@
 /** The places that backup and restore accept besides local files, which are folders and buckets, and their keys. */
-import { isUrl } from "../../../protocols/redis/client/endpoint.ts";
-import { TransferError } from "../../../protocols/redis/client/errors.ts";
+import { Identities, isEncrypted, needsKey, Recipients } from "../../../core/backup/age.ts";
+import { type ArchiveKeys, EncryptedStore } from "../../../core/backup/archive/encrypted_store.ts";
+import { TransferError } from "../../../core/backup/errors.ts";
+import { findCredentials } from "../../../core/backup/stores/credential_sources.ts";
+import { FolderStore } from "../../../core/backup/stores/folder_store.ts";
+import { locateS3 } from "../../../core/backup/stores/s3_location.ts";
+import { S3Store } from "../../../core/backup/stores/s3_store.ts";
 import { describeReadError } from "../../../core/system/read_error.ts";
-import { type ArchiveKeys, EncryptedStore } from "../../../protocols/redis/transfer/archive/encrypted_store.ts";
-import { Identities, isEncrypted, needsKey, Recipients } from "../../../protocols/redis/transfer/files/age.ts";
-import { type SourceFile } from "../../../protocols/redis/transfer/files/file_import.ts";
-import { writePlainCopy } from "../../../protocols/redis/transfer/files/plain_copy.ts";
-import { findCredentials } from "../../../protocols/redis/transfer/stores/credential_sources.ts";
-import { FolderStore } from "../../../protocols/redis/transfer/stores/folder_store.ts";
-import { S3File } from "../../../protocols/redis/transfer/stores/s3_file.ts";
-import { locateS3 } from "../../../protocols/redis/transfer/stores/s3_location.ts";
-import { S3Store } from "../../../protocols/redis/transfer/stores/s3_store.ts";
+import { isUrl } from "../../../protocols/redis/client/endpoint.ts";
 import { oneOf } from "../../options/value_types.ts";
+import { type SourceFile } from "../../transfer/files/file_import.ts";
+import { writePlainCopy } from "../../transfer/files/plain_copy.ts";
+import { S3File } from "../../transfer/s3_file.ts";
 import { FlagError, type FlagRow, refuseFlags, textArgument } from "../shared/getopt.ts";
 import { notice } from "../shared/progress.ts";
 import { DEFAULT_RETRY_SECONDS, readFlagFile, type SessionFlags } from "./session.ts";

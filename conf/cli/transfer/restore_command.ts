@@ -1,26 +1,22 @@
 /** `dynomite restore`, from a single backup or from the archive of a continuous one. */
 import { dirname } from "node:path";
+import { parseName } from "../../../core/backup/archive/encrypted_store.ts";
+import type { Flush } from "../../../core/backup/archive/events.ts";
+import { timeOf } from "../../../core/backup/archive/format.ts";
+import { formatTime, parseTime, timeZone } from "../../../core/backup/archive/times.ts";
+import { TransferError } from "../../../core/backup/errors.ts";
+import { temporaryFolder } from "../../../core/backup/local_files.ts";
+import { FolderStore } from "../../../core/backup/stores/folder_store.ts";
 import { amount, duration } from "../../../core/lib/amounts.ts";
 import { type TopologyBody, topologyBody } from "../../../core/reports/admin_bodies.ts";
-import { TransferError } from "../../../protocols/redis/client/errors.ts";
-import type { Flush } from "../../../protocols/redis/transfer/archive/events.ts";
-import { findMoment, readCatalog, restoreTo } from "../../../protocols/redis/transfer/archive/restoration.ts";
-import { formatTime, parseTime, timeZone } from "../../../protocols/redis/transfer/archive/times.ts";
-import {
-  type Content,
-  findFiles,
-  readContent,
-  type SourceFile,
-} from "../../../protocols/redis/transfer/files/file_import.ts";
-import { restoreContent } from "../../../protocols/redis/transfer/files/file_restore.ts";
-import { temporaryFolder } from "../../../protocols/redis/transfer/files/local_files.ts";
-import { isRdbFile, RdbFile } from "../../../protocols/redis/transfer/files/rdb_reader.ts";
-import { parseName } from "../../../protocols/redis/transfer/archive/encrypted_store.ts";
-import { timeOf } from "../../../protocols/redis/transfer/archive/format.ts";
-import type { Job } from "../../../protocols/redis/transfer/job.ts";
-import { Selection } from "../../../protocols/redis/transfer/keys.ts";
-import { FolderStore } from "../../../protocols/redis/transfer/stores/folder_store.ts";
+import { isUrl } from "../../../protocols/redis/client/endpoint.ts";
 import { mismatch } from "../../options/value_types.ts";
+import { findMoment, readCatalog, restoreTo } from "../../transfer/archive/restoration.ts";
+import { type Content, findFiles, readContent, type SourceFile } from "../../transfer/files/file_import.ts";
+import { restoreContent } from "../../transfer/files/file_restore.ts";
+import { isRdbFile, RdbFile } from "../../transfer/files/rdb_reader.ts";
+import type { Job } from "../../transfer/job.ts";
+import { Selection } from "../../transfer/keys.ts";
 import type { AdminClient } from "../shared/admin_client.ts";
 import type { Command } from "../shared/command.ts";
 import { fieldOf, FlagError, type FlagRow, refuseFlags, textArgument } from "../shared/getopt.ts";
@@ -33,7 +29,6 @@ import { restoreItems } from "./memcached/restore.ts";
 import { SetupPlan } from "./restore_setup.ts";
 import { NOT_FOR_MEMCACHED, openSession } from "./session.ts";
 import { onStopSignal } from "./signals.ts";
-import { isUrl } from "../../../protocols/redis/client/endpoint.ts";
 
 interface RestoreFlags extends ImportFlags, LocationFlags {
   /** Unix ms; Infinity for the latest. */

@@ -1,14 +1,14 @@
 /** Compares the options and users of an archive with the cluster's, and restores them. Those that it lacks stay. */
+import type { Setup } from "../../../core/backup/archive/format.ts";
+import { type ClusterOptions, clusterOptionsOf } from "../../../core/backup/backup_source.ts";
 import { amount } from "../../../core/lib/amounts.ts";
 import { decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import { configBody } from "../../../core/reports/admin_bodies.ts";
-import { type ClusterOptions, clusterOptionsOf } from "../../../protocols/redis/client/backup_source.ts";
 import { elementsOf, ErrorReply } from "../../../protocols/redis/client/resp.ts";
-import type { Setup } from "../../../protocols/redis/transfer/archive/format.ts";
-import type { Job } from "../../../protocols/redis/transfer/job.ts";
 import { fieldOfSetting, findField, formatValue, isSettable, readStored } from "../../options/cluster_options.ts";
 import { options } from "../../options/schema.ts";
 import { Problem } from "../../options/value_types.ts";
+import type { Job } from "../../transfer/job.ts";
 import { type AdminClient, StatusError } from "../shared/admin_client.ts";
 
 export interface SetupFlags {

@@ -1,7 +1,7 @@
 /** The connections of the clients to the nodes, with one request at a time. */
+import { Unavailable } from "../../../core/backup/errors.ts";
 import { decodeLatin1 } from "../../../core/lib/bytes.ts";
 import { Connection, type Wire } from "../../../protocols/redis/client/connection.ts";
-import { Unavailable } from "../../../protocols/redis/client/errors.ts";
 import type { ErrorReply, Reply as RawReply } from "../../../protocols/redis/client/resp.ts";
 import type { Login } from "../../../protocols/redis/oracle/resp_client.ts";
 

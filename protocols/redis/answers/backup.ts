@@ -10,9 +10,9 @@
  *     REQUESTED        returns the time of the last such request
  *     FORGET           there is no continuous backup any more
  */
+import { clusterOptionsOf, type SourceReply } from "../../../core/backup/backup_source.ts";
 import { backupFaults } from "../../../core/contracts/backup.ts";
 import { encode } from "../../../core/lib/bytes.ts";
-import { clusterOptionsOf, type SourceReply } from "../client/backup_source.ts";
 import type { Call } from "./call.ts";
 
 export function backup({ args, node, client, out }: Call): void {

@@ -1,9 +1,9 @@
 /** Sends commands to a server or a cluster over one connection per database, and retries while it is unavailable. */
+import { TransferError, Unavailable } from "../../../core/backup/errors.ts";
 import { duration } from "../../../core/lib/amounts.ts";
-import { TransferError, Unavailable } from "./errors.ts";
+import { sleep } from "../../../core/system/clock.ts";
 import { type Connection, isTemporary } from "./connection.ts";
 import { type Command, ErrorReply, type Reply, textOf } from "./resp.ts";
-import { sleep } from "../../../core/system/clock.ts";
 
 const RETRY_INTERVAL_MS = 500;
 /** Errors that all subsequent commands would also fail with. */

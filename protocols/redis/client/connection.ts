@@ -1,10 +1,10 @@
 /** A connection to a Redis server or a node. */
+import { TransferError, Unavailable } from "../../../core/backup/errors.ts";
 import { messageOf } from "../../../core/system/logger.ts";
 import { addressOf, type Connection as Stream } from "../../../core/system/transport.ts";
 import { encodeCommands } from "../wire/build_request.ts";
 import { Input } from "../wire/input.ts";
 import type { Endpoint } from "./endpoint.ts";
-import { TransferError, Unavailable } from "./errors.ts";
 import { BadResp, type Command, ErrorReply, type Reply, RespParser } from "./resp.ts";
 
 const CONNECT_MS_MAX = 10_000;

@@ -1,5 +1,5 @@
 /** Where a server is, and how to log in to it. */
-import { UrlError } from "./errors.ts";
+import { UrlError } from "../../../core/backup/errors.ts";
 
 export interface Endpoint {
   readonly host: string;

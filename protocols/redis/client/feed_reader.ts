@@ -1,8 +1,8 @@
 /** Reads a node's feed of committed changes (feed/frames.ts). */
 import { parse } from "valibot";
-import { type Frame, frameHeader } from "../feed/frames.ts";
+import { TransferError, Unavailable } from "../../../core/backup/errors.ts";
+import { type Frame, frameHeader } from "../../../core/backup/frames.ts";
 import type { Connection } from "./connection.ts";
-import { TransferError, Unavailable } from "./errors.ts";
 import { elementsOf, textOf } from "./resp.ts";
 
 export class FeedReader implements Disposable {

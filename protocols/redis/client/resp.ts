@@ -1,8 +1,8 @@
 /** Values of RESP2, as a client reads them: replies, and the commands of files and of replication. */
+import { describeKey, TransferError } from "../../../core/backup/errors.ts";
 import { CR, decode, LF, MINUS, NINE, ZERO } from "../../../core/lib/bytes.ts";
-import { ARRAY, BULK, INTEGER, STATUS } from "../wire/type_bytes.ts";
-import { describeKey, TransferError } from "./errors.ts";
 import type { Input } from "../wire/input.ts";
+import { ARRAY, BULK, INTEGER, STATUS } from "../wire/type_bytes.ts";
 
 export class ErrorReply {
   constructor(readonly text: string) {}

@@ -1,4 +1,5 @@
 /** Turns the effects of the replication logs into commands for a reader that has all keys. */
+import { Mark } from "../../../core/backup/frames.ts";
 import { type ChangeSink, FeedGap } from "../../../core/contracts/change_feed.ts";
 import type { EffectList } from "../../../core/effects/effect_list.ts";
 import { ByteWriter, CR, equalsIgnoreCase, LF } from "../../../core/lib/bytes.ts";
@@ -8,7 +9,6 @@ import { VALKEY_VERSION } from "../engine/dump/payload.ts";
 import type { Word } from "../spanning/commands.ts";
 import { commandOf, encodeCommands } from "../wire/build_request.ts";
 import { describeFlush, wordsOfEffect } from "./feed_codec.ts";
-import { Mark } from "./frames.ts";
 
 export type ReaderKind = "redis" | "valkey" | "archive";
 

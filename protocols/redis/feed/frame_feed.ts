@@ -2,18 +2,18 @@
  * Sends the frames of frames.ts to one connection. It reads the logs only as fast as the connection takes frames, and
  * ends with it: the reader has the cursor.
  */
+import type { FrameHeader } from "../../../core/backup/frames.ts";
 import { type CommittedChanges, FeedGap, type SnapshotCut } from "../../../core/contracts/change_feed.ts";
+import type { ClientView } from "../../../core/contracts/client_view.ts";
 import { isBug } from "../../../core/lib/assert.ts";
 import { encode, NO_BYTES } from "../../../core/lib/bytes.ts";
-import type { ClientView } from "../../../core/contracts/client_view.ts";
 import { type Clock, sleep } from "../../../core/system/clock.ts";
 import { type Logger, messageOf, stackOf } from "../../../core/system/logger.ts";
 import type { DatastoreVersion } from "../datastore_version.ts";
 import { ChangeWriter } from "./change_writer.ts";
-import type { FrameHeader } from "./frames.ts";
+import type { LibraryWatch } from "./library_watch.ts";
 import type { RackSource } from "./rack_reader.ts";
 import { CHUNK_BYTES } from "./snapshot_file.ts";
-import type { LibraryWatch } from "./library_watch.ts";
 
 interface FrameParts {
   readonly clock: Clock;

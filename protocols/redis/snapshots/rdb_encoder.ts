@@ -1,5 +1,5 @@
+import { describeKey, TransferError } from "../../../core/backup/errors.ts";
 import type { ByteWriter } from "../../../core/lib/bytes.ts";
-import { describeKey, TransferError } from "../client/errors.ts";
 import { convertPayload, firstVersionOf, losslessPayload, portablePayload, reads } from "../engine/dump/conversion.ts";
 import { Type, VALKEY_VERSION, VERSION } from "../engine/dump/payload.ts";
 import { type Entry, entryOf, payloadOf, writeDatabase, writeEntry } from "../engine/dump/rdb_file.ts";

@@ -1,9 +1,9 @@
 /** Reads all items of a Memcached cluster for a backup: first their keys, then each item once. */
+import { TransferError } from "../../../../core/backup/errors.ts";
 import type { TopologyBody } from "../../../../core/reports/admin_bodies.ts";
-import { TransferError } from "../../../../protocols/redis/client/errors.ts";
-import type { WriteKeys } from "../../../../protocols/redis/transfer/backup.ts";
-import { NameList, type SourceParts } from "../../../../protocols/redis/transfer/backup_sources.ts";
-import { RdbWriter } from "../../../../protocols/redis/transfer/files/rdb_writer.ts";
+import type { WriteKeys } from "../../../transfer/backup.ts";
+import { NameList, type SourceParts } from "../../../transfer/backup_sources.ts";
+import { RdbWriter } from "../../../transfer/files/rdb_writer.ts";
 import { localNodesOf } from "../cluster.ts";
 import { BATCH_KEYS, findUnlisted, readItems, scanKeys, statsOf } from "./items.ts";
 

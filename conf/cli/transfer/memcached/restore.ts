@@ -1,11 +1,11 @@
 /** Writes the items of a single backup to a Memcached cluster. */
+import { describeKey, TransferError } from "../../../../core/backup/errors.ts";
 import { equalBytes } from "../../../../core/lib/bytes.ts";
 import type { TopologyBody } from "../../../../core/reports/admin_bodies.ts";
-import { describeKey, TransferError } from "../../../../protocols/redis/client/errors.ts";
 import { textOf } from "../../../../protocols/redis/client/resp.ts";
 import type { Entry } from "../../../../protocols/redis/engine/dump/rdb_file.ts";
-import type { RdbFile } from "../../../../protocols/redis/transfer/files/rdb_reader.ts";
-import { sum } from "../../../../protocols/redis/transfer/keys.ts";
+import type { RdbFile } from "../../../transfer/files/rdb_reader.ts";
+import { sum } from "../../../transfer/keys.ts";
 import { amount, count } from "../../shared/format.ts";
 import type { ImportFlags } from "../import_command.ts";
 import type { TransferSession } from "../session.ts";

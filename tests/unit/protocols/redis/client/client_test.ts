@@ -1,7 +1,7 @@
 import { assertEquals, assertRejects, assertThrows } from "@std/assert";
+import { UrlError } from "../../../../../core/backup/errors.ts";
 import { decode, encode } from "../../../../../core/lib/bytes.ts";
 import { parseUrl } from "../../../../../protocols/redis/client/endpoint.ts";
-import { UrlError } from "../../../../../protocols/redis/client/errors.ts";
 import { BadResp, ErrorReply, type Reply, RespParser } from "../../../../../protocols/redis/client/resp.ts";
 import { encodeCommands } from "../../../../../protocols/redis/wire/build_request.ts";
 import { Input } from "../../../../../protocols/redis/wire/input.ts";

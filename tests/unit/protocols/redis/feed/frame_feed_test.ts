@@ -1,9 +1,9 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
+import type { FrameHeader } from "../../../../../core/backup/frames.ts";
 import { FeedGap, type SnapshotCut } from "../../../../../core/contracts/change_feed.ts";
 import { InvariantError } from "../../../../../core/lib/assert.ts";
 import { encodeLatin1 } from "../../../../../core/lib/bytes.ts";
 import { FrameFeed } from "../../../../../protocols/redis/feed/frame_feed.ts";
-import type { FrameHeader } from "../../../../../protocols/redis/feed/frames.ts";
 import { RecordingLogger } from "../../../../support/recording_logger.ts";
 import { SimClock } from "../../../../support/sim_clock.ts";
 import {

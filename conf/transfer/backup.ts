@@ -1,0 +1,108 @@
+/** Writes all keys of a cluster to an RDB file. The file is renamed into place once it is complete and fsynced. */
+import type { Recipients } from "../../core/backup/age.ts";
+import { TransferError } from "../../core/backup/errors.ts";
+import { replaceFile, temporaryFolder } from "../../core/backup/local_files.ts";
+import { readLibraries } from "../../protocols/redis/engine/dump/libraries.ts";
+import type { Entry } from "../../protocols/redis/engine/dump/rdb_file.ts";
+import { NoSnapshot, readOneByOne, readSnapshots, type SourceParts } from "./backup_sources.ts";
+import { RdbWriter } from "./files/rdb_writer.ts";
+import { retireBackup } from "./former_backups.ts";
+
+export interface BackupParts extends SourceParts {
+  /** Why the keys are read one by one; undefined to take snapshots. */
+  readonly scanReason: string | undefined;
+  /** A rack has several nodes or workers, each with a part of the keys. */
+  readonly isPartitioned: boolean;
+  /** Number of backups to keep, including this one. */
+  readonly keep: number;
+  /** Valkey has to be able to load the file. */
+  readonly isForValkey: boolean;
+  /** Encrypts the file. Until then, its content is in a temporary folder in `stateDir`. */
+  readonly recipients: Recipients | undefined;
+  readonly stateDir: string;
+  /** Replaces the reading of a Redis cluster. */
+  readonly writeKeys?: WriteKeys | undefined;
+}
+
+/** The first attempt can fail because a node or its server restarts. */
+const SNAPSHOT_ATTEMPTS = 2;
+
+/** Writes all keys to `file`. It may create `folder` for temporary files. */
+export type WriteKeys = (file: Deno.FsFile, folder: string, parts: BackupParts) => Promise<RdbWriter>;
+
+/** Returns the number of keys. */
+export function writeBackup(path: string, parts: BackupParts): Promise<number> {
+  return replaceFile(path, async (file) => {
+    const { recipients } = parts;
+    const keys = await (recipients ? writeEncrypted(file, recipients, parts) : writePlain(file, path, parts));
+    const notice = await retireBackup(path, { keys, bytes: (await file.stat()).size }, parts.keep);
+    if (notice !== undefined) parts.progress.notice(notice);
+    return keys;
+  });
+}
+
+async function writePlain(file: Deno.FsFile, path: string, parts: BackupParts): Promise<number> {
+  const folder = `${path}.partial-keys`;
+  const writer = await (parts.writeKeys ?? writeKeys)(file, folder, parts)
+    .finally(() => Deno.remove(folder, { recursive: true }).catch(() => {}));
+  await writer.finish();
+  return writer.keys;
+}
+
+/** An RDB file's header is known only at its end, so it can't be encrypted while it is written. */
+async function writeEncrypted(file: Deno.FsFile, recipients: Recipients, parts: BackupParts): Promise<number> {
+  const path = `${await temporaryFolder(parts.stateDir)}/plain.rdb`;
+  using plain = await Deno.open(path, { createNew: true, read: true, write: true, mode: 0o600 });
+  // Without a name, it doesn't outlast a crash. Windows can't delete an open file.
+  if (Deno.build.os !== "windows") await Deno.remove(path);
+  const keys = await writePlain(plain, path, parts);
+  parts.progress.begin("encrypting");
+  await recipients.encryptFile(plain, file);
+  await file.sync();
+  return keys;
+}
+
+async function writeKeys(file: Deno.FsFile, folder: string, parts: BackupParts): Promise<RdbWriter> {
+  const { client, progress, whileComplete } = parts;
+  const write = async (source: AsyncIterable<readonly Entry[]>) => {
+    await file.truncate();
+    await file.seek(0, Deno.SeekMode.Start);
+    const libraries = readLibraries(await client.expect(0, ["FUNCTION", "DUMP"]) as Uint8Array);
+    const writer = new RdbWriter(file, parts.isForValkey, Date.now());
+    writer.writeLibraries(libraries);
+    for await (const entries of source) await progress.pace(entries.length, writer.write(entries));
+    return writer;
+  };
+  const writeSnapshots = async (isSimultaneous: boolean): Promise<RdbWriter | NoSnapshot> => {
+    for (let attempt = 1;; attempt++) {
+      try {
+        return await whileComplete(() => write(readSnapshots(parts, isSimultaneous)));
+      } catch (error) {
+        if (!(error instanceof NoSnapshot)) throw error;
+        if (attempt === SNAPSHOT_ATTEMPTS) return error;
+      }
+    }
+  };
+  let { scanReason } = parts;
+  if (scanReason === undefined) {
+    const together = await writeSnapshots(true);
+    if (together instanceof RdbWriter) return together;
+    if (together.hadBegun) {
+      throw new TransferError(
+        `${together.message}; --scan saves the keys without a snapshot, but not as of one point in time`,
+      );
+    }
+    const apart = await writeSnapshots(false);
+    if (apart instanceof RdbWriter) {
+      if (parts.isPartitioned) {
+        progress.notice(
+          `each node was saved at a different time, so the backup can have partial transactions: ${together.message}`,
+        );
+      }
+      return apart;
+    }
+    scanReason = apart.message;
+  }
+  progress.notice(`reading the keys one by one, so the backup isn't a point-in-time snapshot: ${scanReason}`);
+  return write(readOneByOne(folder, parts));
+}

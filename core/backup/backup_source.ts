@@ -1,0 +1,34 @@
+/** The reply to `DYNO_BACKUP SOURCE` (answers/backup.ts), in JSON. */
+import { array, boolean, type InferOutput, number, object, optional, record, string } from "valibot";
+import type { ConfigBody } from "../reports/admin_bodies.ts";
+
+export const backupSource = object({
+  /** The cluster's id, if it has one. */
+  cluster: optional(string()),
+  datacenter: string(),
+  /** The client ports of the nodes that are ready. */
+  nodes: array(object({ host: string(), port: number() })),
+});
+export type BackupSource = InferOutput<typeof backupSource>;
+
+/** The cluster's options as a node uses them, by name. A credential's value says only whether there is one. */
+export const clusterOptions = record(string(), object({ value: string(), isDefault: boolean() }));
+export type ClusterOptions = InferOutput<typeof clusterOptions>;
+
+/** Takes the rows of `dynomite config`. A node doesn't know the options that its server has in its place. */
+export function clusterOptionsOf(rows: ConfigBody["options"]): ClusterOptions {
+  return Object.fromEntries(
+    rows.filter(({ scope, source }) => scope === "cluster" && source !== "server")
+      .map(({ name, value, next, source }) => [name, { value: next ?? value, isDefault: source === "default" }]),
+  );
+}
+
+export const sourceReply = object({
+  source: backupSource,
+  /** The values that commands have set for the cluster. */
+  settings: record(string(), string()),
+  /** This and the node's time, in Unix ms, are absent before 0.7.0. */
+  options: optional(clusterOptions),
+  time: optional(number()),
+});
+export type SourceReply = InferOutput<typeof sourceReply>;
