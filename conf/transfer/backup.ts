@@ -2,8 +2,8 @@
 import type { Recipients } from "../../core/backup/age.ts";
 import { TransferError } from "../../core/backup/errors.ts";
 import { replaceFile, temporaryFolder } from "../../core/backup/local_files.ts";
-import { readLibraries } from "../../protocols/redis/engine/dump/libraries.ts";
-import type { Entry } from "../../protocols/redis/engine/dump/rdb_file.ts";
+import { readLibraries } from "../../protocols/redis/rdb/libraries.ts";
+import type { Entry } from "../../protocols/redis/rdb/rdb_file.ts";
 import { NoSnapshot, readOneByOne, readSnapshots, type SourceParts } from "./backup_sources.ts";
 import { RdbWriter } from "./files/rdb_writer.ts";
 import { retireBackup } from "./former_backups.ts";

@@ -4,10 +4,10 @@ import { TransferError } from "../../core/backup/errors.ts";
 import { duration } from "../../core/lib/amounts.ts";
 import { ByteWriter, decodeLatin1 } from "../../core/lib/bytes.ts";
 import { sleep } from "../../core/system/clock.ts";
-import type { Client } from "../../protocols/redis/client/client.ts";
-import { elementsOf, ErrorReply, textOf } from "../../protocols/redis/client/resp.ts";
-import { PayloadReader, writeString } from "../../protocols/redis/engine/dump/encoding.ts";
-import { type Entry, HEADER_BYTES, RdbParser, versionOfFile } from "../../protocols/redis/engine/dump/rdb_file.ts";
+import { PayloadReader, writeString } from "../../protocols/redis/rdb/encoding.ts";
+import { type Entry, HEADER_BYTES, RdbParser, versionOfFile } from "../../protocols/redis/rdb/rdb_file.ts";
+import type { Client } from "../../protocols/redis/wire/client/client.ts";
+import { elementsOf, ErrorReply, textOf } from "../../protocols/redis/wire/client/resp.ts";
 import { countKeys, KeyReader, scanKeys, sum } from "./keys.ts";
 import type { Progress } from "./progress.ts";
 
@@ -38,7 +38,7 @@ export class NoSnapshot extends TransferError {
 }
 
 /**
- * Yields a snapshot of each node of one rack (protocols/redis/snapshots/snapshots.ts). `isSimultaneous`: all begin together,
+ * Yields a snapshot of each node of one rack (protocols/redis/engine/snapshots.ts). `isSimultaneous`: all begin together,
  * and are read in turns, so that none has to keep old values for long. Throws `Unavailable` if a node fails meanwhile.
  */
 export async function* readSnapshots(

@@ -1,7 +1,7 @@
 /** The result of `--verify`. */
 import { describeKey } from "../../core/backup/errors.ts";
 import { amount, count } from "../../core/lib/amounts.ts";
-import type { Entry } from "../../protocols/redis/engine/dump/rdb_file.ts";
+import type { Entry } from "../../protocols/redis/rdb/rdb_file.ts";
 import type { KeyReader } from "./keys.ts";
 import { findDifference } from "./values.ts";
 

@@ -1,5 +1,5 @@
 /** What the parts of one import share. */
-import type { Retries } from "../../protocols/redis/client/client.ts";
+import type { Retries } from "../../protocols/redis/wire/client/client.ts";
 import type { Comparison } from "./comparison.ts";
 import type { KeyWriter } from "./key_writer.ts";
 import type { Selection } from "./keys.ts";

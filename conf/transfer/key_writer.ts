@@ -3,23 +3,23 @@ import { randomUUID } from "node:crypto";
 import { describeKey, TransferError } from "../../core/backup/errors.ts";
 import { amount, formatBytes, parseBytes } from "../../core/lib/amounts.ts";
 import { ByteWriter } from "../../core/lib/bytes.ts";
-import type { Client } from "../../protocols/redis/client/client.ts";
-import { type Command, elementsOf, ErrorReply, textOf } from "../../protocols/redis/client/resp.ts";
 import {
   convertPayload,
   hasExpiringFields,
   losslessPayload,
   portablePayload,
-} from "../../protocols/redis/engine/dump/conversion.ts";
-import { BadPayload, PayloadReader } from "../../protocols/redis/engine/dump/encoding.ts";
+} from "../../protocols/redis/rdb/conversion.ts";
+import { BadPayload, PayloadReader } from "../../protocols/redis/rdb/encoding.ts";
 import {
   FIELD_EXPIRY_VERSION,
   readPayload,
   Type,
   VALKEY_VERSION,
   writePayload,
-} from "../../protocols/redis/engine/dump/payload.ts";
-import { type Entry, payloadOf } from "../../protocols/redis/engine/dump/rdb_file.ts";
+} from "../../protocols/redis/rdb/payload.ts";
+import { type Entry, payloadOf } from "../../protocols/redis/rdb/rdb_file.ts";
+import type { Client } from "../../protocols/redis/wire/client/client.ts";
+import { type Command, elementsOf, ErrorReply, textOf } from "../../protocols/redis/wire/client/resp.ts";
 import { KeyReader, type ReadKey, sum } from "./keys.ts";
 import { isLargeCollection, NeedsOnePiece, writeInParts } from "./large_keys.ts";
 import type { Progress } from "./progress.ts";

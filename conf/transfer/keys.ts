@@ -2,10 +2,10 @@
 import { describeKey, TransferError } from "../../core/backup/errors.ts";
 import { decodeLatin1, encode, encodeLatin1 } from "../../core/lib/bytes.ts";
 import { Glob } from "../../core/lib/glob.ts";
-import type { Client } from "../../protocols/redis/client/client.ts";
-import { type Command, elementsOf, ErrorReply, type Reply, textOf } from "../../protocols/redis/client/resp.ts";
-import { readLibraries } from "../../protocols/redis/engine/dump/libraries.ts";
-import { type Entry, entryOf } from "../../protocols/redis/engine/dump/rdb_file.ts";
+import { readLibraries } from "../../protocols/redis/rdb/libraries.ts";
+import { type Entry, entryOf } from "../../protocols/redis/rdb/rdb_file.ts";
+import type { Client } from "../../protocols/redis/wire/client/client.ts";
+import { type Command, elementsOf, ErrorReply, type Reply, textOf } from "../../protocols/redis/wire/client/resp.ts";
 
 const SCAN_COUNT = "1000";
 /** The number of keys in a request follows the size of the last values. */

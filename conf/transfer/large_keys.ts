@@ -9,20 +9,14 @@ import { Unavailable } from "../../core/backup/errors.ts";
 import { ByteWriter, concatBytes, encode } from "../../core/lib/bytes.ts";
 import { formatId } from "../../core/storage/embedded/data_types/stream_id.ts";
 import { KeyType } from "../../core/storage/embedded/schema.ts";
-import type { Client } from "../../protocols/redis/client/client.ts";
-import { type Command, elementsOf, ErrorReply, type Reply, textOf } from "../../protocols/redis/client/resp.ts";
-import { readArray } from "../../protocols/redis/engine/dump/array.ts";
-import { BadPayload, PayloadReader } from "../../protocols/redis/engine/dump/encoding.ts";
-import {
-  readPayload,
-  readQuicklistNode,
-  streamForms,
-  Type,
-  writePayload,
-} from "../../protocols/redis/engine/dump/payload.ts";
-import { type Entry, payloadOf } from "../../protocols/redis/engine/dump/rdb_file.ts";
-import { inOlderForm, readEntries, skipStream, StreamForm } from "../../protocols/redis/engine/dump/stream.ts";
-import { readZiplist } from "../../protocols/redis/engine/dump/ziplist.ts";
+import { readArray } from "../../protocols/redis/rdb/array.ts";
+import { BadPayload, PayloadReader } from "../../protocols/redis/rdb/encoding.ts";
+import { readPayload, readQuicklistNode, streamForms, Type, writePayload } from "../../protocols/redis/rdb/payload.ts";
+import { type Entry, payloadOf } from "../../protocols/redis/rdb/rdb_file.ts";
+import { inOlderForm, readEntries, skipStream, StreamForm } from "../../protocols/redis/rdb/stream.ts";
+import { readZiplist } from "../../protocols/redis/rdb/ziplist.ts";
+import type { Client } from "../../protocols/redis/wire/client/client.ts";
+import { type Command, elementsOf, ErrorReply, type Reply, textOf } from "../../protocols/redis/wire/client/resp.ts";
 
 const LARGE_BYTES = 512 * 1024;
 /** A part takes a node a few milliseconds. An argument takes about as long as `ARGUMENT_BYTES` of content. */

@@ -2,12 +2,12 @@
 import { decodeLatin1, equalBytes } from "../../core/lib/bytes.ts";
 import { KeyType } from "../../core/storage/embedded/schema.ts";
 import type { DumpedStream, DumpedValue } from "../../core/storage/embedded/values.ts";
-import { withoutCachedCount } from "../../protocols/redis/digests.ts";
-import { hasExpiringFields } from "../../protocols/redis/engine/dump/conversion.ts";
-import { BadPayload } from "../../protocols/redis/engine/dump/encoding.ts";
-import { readPayload } from "../../protocols/redis/engine/dump/payload.ts";
-import { type Entry, payloadOf } from "../../protocols/redis/engine/dump/rdb_file.ts";
-import { inOlderForm } from "../../protocols/redis/engine/dump/stream.ts";
+import { hasExpiringFields } from "../../protocols/redis/rdb/conversion.ts";
+import { withoutCachedCount } from "../../protocols/redis/rdb/digests.ts";
+import { BadPayload } from "../../protocols/redis/rdb/encoding.ts";
+import { readPayload } from "../../protocols/redis/rdb/payload.ts";
+import { type Entry, payloadOf } from "../../protocols/redis/rdb/rdb_file.ts";
+import { inOlderForm } from "../../protocols/redis/rdb/stream.ts";
 
 /**
  * Returns the value as it is written: a hash without its expired fields, a stream in the form of Redis 7.0. Throws

@@ -1,23 +1,23 @@
 /** The Redis protocol of a node, with its datastores: the embedded engine, or a Redis or Valkey server. */
+import type { Engine } from "../../core/storage/embedded/mod.ts";
 import type { NodeProtocol } from "../../core/storage/node_protocol.ts";
 import { SNAPSHOT } from "./commands/rows.ts";
 import { RedisExecutor } from "./engine/executor.ts";
 import { EmbeddedLogDatastore } from "./engine/replica/embedded_log_datastore.ts";
+import { pauseMsOf } from "./engine/scripts/attempt.ts";
+import { Snapshots } from "./engine/snapshots.ts";
 import { EngineChanges } from "./feed/engine_changes.ts";
 import { Feeds } from "./feed/mod.ts";
 import { feedOfServer } from "./feed/server_changes.ts";
-import { RedisProtocol } from "./mod.ts";
+import { EngineSnapshot } from "./feed/snapshots/engine_snapshot.ts";
+import { ServerSnapshot } from "./feed/snapshots/server_snapshot.ts";
+import { RedisProtocol } from "./protocol/mod.ts";
+import { spanningCodec } from "./protocol/spanning_codec.ts";
 import { RedisJournalCodec } from "./server/journal_codec.ts";
 import { RedisLogDatastore } from "./server/redis_log_datastore.ts";
 import { RedisReplicaCodec, scriptChannel } from "./server/replica_codec.ts";
 import { RedisScriptRecorder } from "./server/script_recorder.ts";
 import { ServerCursors } from "./server/server_cursors.ts";
-import { EngineSnapshot } from "./snapshots/engine_snapshot.ts";
-import { ServerSnapshot } from "./snapshots/server_snapshot.ts";
-import { Snapshots } from "./snapshots/snapshots.ts";
-import { spanningCodec } from "./spanning/mod.ts";
-import type { Engine } from "../../core/storage/embedded/mod.ts";
-import { pauseMsOf } from "./engine/scripts/attempt.ts";
 
 export function createRedis(): NodeProtocol {
   const protocol = new RedisProtocol();

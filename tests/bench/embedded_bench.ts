@@ -8,16 +8,16 @@
  * the second shows common commands with 16 requests per tick. All numbers are microseconds per request, medians of 5
  * rounds after a warm-up.
  */
+import { Backpressure } from "../../core/net/backpressure.ts";
+import type { ReplySink } from "../../core/pipeline/reply.ts";
+import type { Request } from "../../core/pipeline/request.ts";
 import { type Synchronous, synchronousLevels } from "../../core/storage/embedded/file/batch_writer.ts";
+import { EmbeddedDataStore, Engine } from "../../core/storage/embedded/mod.ts";
 import { SystemClock, Tick } from "../../core/system/clock.ts";
 import { silentLogger } from "../../core/system/logger.ts";
 import { systemRandom } from "../../core/system/random.ts";
-import type { ReplySink } from "../../core/pipeline/reply.ts";
-import type { Request } from "../../core/pipeline/request.ts";
-import { Backpressure } from "../../core/net/backpressure.ts";
-import { EmbeddedDataStore, Engine } from "../../core/storage/embedded/mod.ts";
 import { RedisExecutor } from "../../protocols/redis/engine/executor.ts";
-import { RedisProtocol } from "../../protocols/redis/mod.ts";
+import { RedisProtocol } from "../../protocols/redis/protocol/mod.ts";
 import { redisRequest } from "../support/redis_request.ts";
 
 const KEYS = 10_000;

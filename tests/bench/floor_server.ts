@@ -12,22 +12,22 @@
  *     --engine        runs the commands with the parser and the embedded engine of a node
  */
 import { parseArgs } from "node:util";
+import { ENTRY_HEAD_BYTES } from "../../core/effects/entry_codec.ts";
 import { ByteWriter, copyBytes, encode } from "../../core/lib/bytes.ts";
 import { Deque } from "../../core/lib/deque.ts";
-import { hashOf } from "../../core/storage/embedded/memory/hash.ts";
-import { ENTRY_HEAD_BYTES } from "../../core/effects/entry_codec.ts";
 import { DenoTransport } from "../../core/net/deno_transport.ts";
 import { Tls } from "../../core/net/tls.ts";
 import { TlsTransport } from "../../core/net/tls_transport.ts";
-import { silentLogger } from "../../core/system/logger.ts";
-import type { Address, Connection } from "../../core/system/transport.ts";
 import { Access } from "../../core/pipeline/request.ts";
-import { UpcomingKeys } from "../../core/storage/embedded/upcoming_keys.ts";
+import { hashOf } from "../../core/storage/embedded/memory/hash.ts";
 import { Engine } from "../../core/storage/embedded/mod.ts";
+import { UpcomingKeys } from "../../core/storage/embedded/upcoming_keys.ts";
 import { SystemClock, Tick } from "../../core/system/clock.ts";
+import { silentLogger } from "../../core/system/logger.ts";
 import { systemRandom } from "../../core/system/random.ts";
+import type { Address, Connection } from "../../core/system/transport.ts";
 import { RedisExecutor } from "../../protocols/redis/engine/executor.ts";
-import { RedisProtocol } from "../../protocols/redis/mod.ts";
+import { RedisProtocol } from "../../protocols/redis/protocol/mod.ts";
 
 const OK = encode("+OK\r\n");
 const NIL = encode("$-1\r\n");

@@ -6,22 +6,22 @@
  *
  * Prints nanoseconds per request: minimum and median of 9 samples after a warm-up.
  */
-import { ByteWriter, encode } from "../../core/lib/bytes.ts";
-import { SystemClock } from "../../core/system/clock.ts";
-import { Consistency } from "../../core/pipeline/consistency.ts";
-import { silentLogger } from "../../core/system/logger.ts";
-import { ClientReplyQueue } from "../../core/net/client_reply_queue.ts";
-import { Reply, ReplyKind, type ReplySink } from "../../core/pipeline/reply.ts";
 import type { Replica } from "../../core/contracts/replica.ts";
+import { ByteWriter, encode } from "../../core/lib/bytes.ts";
+import { ClientReplyQueue } from "../../core/net/client_reply_queue.ts";
+import { Consistency } from "../../core/pipeline/consistency.ts";
+import { Reply, ReplyKind, type ReplySink } from "../../core/pipeline/reply.ts";
 import type { Request } from "../../core/pipeline/request.ts";
 import { buildTopology } from "../../core/ring/topology.ts";
-import { RedisProtocol } from "../../protocols/redis/mod.ts";
-import { testRequestStats } from "../support/test_request_stats.ts";
+import { SystemClock } from "../../core/system/clock.ts";
+import { silentLogger } from "../../core/system/logger.ts";
+import { RedisProtocol } from "../../protocols/redis/protocol/mod.ts";
 import { clientView } from "../support/client_view.ts";
+import { queueParts } from "../support/queue_parts.ts";
 import { testCoordinator } from "../support/test_coordinator.ts";
 import { TestNodeView } from "../support/test_node_view.ts";
+import { testRequestStats } from "../support/test_request_stats.ts";
 import { median } from "./estimate.ts";
-import { queueParts } from "../support/queue_parts.ts";
 
 const CLIENTS = 500;
 const DEPTH = 16;

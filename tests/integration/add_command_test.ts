@@ -29,7 +29,10 @@ testWith([LOOPBACK_ADDRESSES], "a command that is added as the README says works
   const folder = await Deno.makeTempDir({ prefix: "dynomite_add_command_" });
   await using _ = { [Symbol.asyncDispose]: () => Deno.remove(folder, { recursive: true }) };
   await followPage(folder);
-  const check = await new Deno.Command(Deno.execPath(), { args: ["check", "protocols/redis/mod.ts"], cwd: folder })
+  const check = await new Deno.Command(Deno.execPath(), {
+    args: ["check", "protocols/redis/protocol/mod.ts"],
+    cwd: folder,
+  })
     .output();
   assert(check.success, new TextDecoder().decode(check.stderr));
 

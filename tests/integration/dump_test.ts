@@ -1,11 +1,11 @@
 /** Keys can be copied between the embedded engine and a Redis server with DUMP and RESTORE, in both directions. */
 import { assertEquals } from "@std/assert";
+import { convertPayload } from "../../protocols/redis/rdb/conversion.ts";
+import { versionOf } from "../../protocols/redis/rdb/payload.ts";
 import { REDIS_8_8, REFERENCE, startRedis, testWith } from "../support/real_servers.ts";
 import { type Args, RespClient } from "../support/resp_client.ts";
 import { fromLatin1 } from "../support/resp_value.ts";
 import { startEmbeddedNode } from "../support/test_node.ts";
-import { convertPayload } from "../../protocols/redis/engine/dump/conversion.ts";
-import { versionOf } from "../../protocols/redis/engine/dump/payload.ts";
 
 const text = (length: number) => "abcdefgh, and again: ".repeat(length / 20).slice(0, length);
 const LATER = 4_000_000_000_000;

@@ -2,9 +2,9 @@
 import { assertEquals } from "@std/assert";
 import { Replay } from "../../conf/transfer/files/replay.ts";
 import { SeededRandom } from "../../core/system/random.ts";
-import { readPayload } from "../../protocols/redis/engine/dump/payload.ts";
-import { payloadOf } from "../../protocols/redis/engine/dump/rdb_file.ts";
 import { Choose } from "../../protocols/redis/oracle/generators/choose.ts";
+import { readPayload } from "../../protocols/redis/rdb/payload.ts";
+import { payloadOf } from "../../protocols/redis/rdb/rdb_file.ts";
 import { resolvedRequest } from "../../protocols/redis/wire/build_request.ts";
 import { redisPackages } from "../support/conda_packages.ts";
 import { startRedis, testWith } from "../support/real_servers.ts";

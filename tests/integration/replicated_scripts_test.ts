@@ -1,7 +1,7 @@
 /** Scripts on a Redis server whose data is replicated: see protocols/redis/server/script_recorder.ts. */
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { type Effect, EffectKind } from "../../core/effects/effect.ts";
-import { RedisProtocol } from "../../protocols/redis/mod.ts";
+import { RedisProtocol } from "../../protocols/redis/protocol/mod.ts";
 import { commandOf, resolvedRequest } from "../../protocols/redis/wire/build_request.ts";
 import { EffectPair, RedisRunner } from "../support/effects.ts";
 import { parse } from "../support/examples/mod.ts";

@@ -3,19 +3,19 @@
  * on two servers, over a connection of each protocol, and reads on one: examples of every command, then random ones.
  */
 import { assertEquals, fail } from "@std/assert";
-import { SeededRandom } from "../../core/system/random.ts";
 import { Reply, ReplyKind } from "../../core/pipeline/reply.ts";
 import { Access, type Request, Routing } from "../../core/pipeline/request.ts";
+import { SeededRandom } from "../../core/system/random.ts";
 import { commandMetadata } from "../../protocols/redis/commands/command_metadata.ts";
 import type { RedisCommand } from "../../protocols/redis/commands/command_table.ts";
-import { Resp2Replies } from "../../protocols/redis/wire/resp2.ts";
+import { Resp2Replies } from "../../protocols/redis/commands/resp2.ts";
+import { Choose } from "../../protocols/redis/oracle/generators/choose.ts";
+import { generators } from "../../protocols/redis/oracle/generators/mod.ts";
+import { streams } from "../../protocols/redis/oracle/generators/streams.ts";
 import { RedisRunner, requestOf, transactionOf } from "../support/effects.ts";
 import { effectExamples } from "../support/examples/effects.ts";
 import { examples, parse } from "../support/examples/mod.ts";
 import { replyExamples } from "../support/examples/replies.ts";
-import { Choose } from "../../protocols/redis/oracle/generators/choose.ts";
-import { generators } from "../../protocols/redis/oracle/generators/mod.ts";
-import { streams } from "../../protocols/redis/oracle/generators/streams.ts";
 import { startRedis, testWith } from "../support/real_servers.ts";
 import { table } from "../support/redis_requests.ts";
 import { type Args, RespClient, showCommand } from "../support/resp_client.ts";

@@ -1,12 +1,12 @@
 import { assertEquals } from "@std/assert";
+import { Backpressure } from "../../core/net/backpressure.ts";
+import { DenoTransport } from "../../core/net/deno_transport.ts";
+import { datastoreLinks, TcpDataStore } from "../../core/storage/tcp_datastore.ts";
 import { SystemClock, Tick } from "../../core/system/clock.ts";
 import { silentLogger } from "../../core/system/logger.ts";
-import { DenoTransport } from "../../core/net/deno_transport.ts";
-import { Backpressure } from "../../core/net/backpressure.ts";
-import { datastoreLinks, TcpDataStore } from "../../core/storage/tcp_datastore.ts";
 import { systemRandom } from "../../core/system/random.ts";
 import type { Address } from "../../core/system/transport.ts";
-import { RedisProtocol } from "../../protocols/redis/mod.ts";
+import { RedisProtocol } from "../../protocols/redis/protocol/mod.ts";
 import { testDataStore } from "../conformance/datastore.ts";
 import { until } from "../support/program.ts";
 import { startRedis, testWith } from "../support/real_servers.ts";

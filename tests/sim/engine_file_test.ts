@@ -15,22 +15,22 @@ import { assert, assertEquals, assertGreater, assertStringIncludes } from "@std/
 import type { ReplicaState } from "../../core/effects/replica_datastore.ts";
 import { ByteWriter, decode, encode } from "../../core/lib/bytes.ts";
 import { type Synchronous, synchronousLevels } from "../../core/storage/embedded/file/batch_writer.ts";
+import { makeCold } from "../../core/storage/embedded/file/key_state.ts";
 import { Engine } from "../../core/storage/embedded/mod.ts";
 import { KeyType } from "../../core/storage/embedded/schema.ts";
 import { readValue, writeValue } from "../../core/storage/embedded/values.ts";
 import type { FileSystem } from "../../core/system/file_system.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { RedisExecutor } from "../../protocols/redis/engine/executor.ts";
-import { RedisProtocol } from "../../protocols/redis/mod.ts";
+import { RedisProtocol } from "../../protocols/redis/protocol/mod.ts";
 import { ReplyFormat } from "../../protocols/redis/wire/encode.ts";
+import { EmbeddedRedis } from "../support/embedded_redis.ts";
 import { TestPosition } from "../support/log_position.ts";
 import { redisRequest } from "../support/redis_request.ts";
 import { settled } from "../support/settled.ts";
 import { SimClock } from "../support/sim_clock.ts";
 import { ProcessEnded, SimDisk } from "../support/sim_disk.ts";
 import { simSeeds } from "../support/sim_seeds.ts";
-import { makeCold } from "../../core/storage/embedded/file/key_state.ts";
-import { EmbeddedRedis } from "../support/embedded_redis.ts";
 
 const SEEDS = simSeeds(24);
 const ACTIONS = 36;

@@ -1,11 +1,11 @@
 /** What a plain replica gets while nodes fail, links are cut and the ring changes. */
 import { assert, assertEquals } from "@std/assert";
-import { Consistency } from "../../core/pipeline/consistency.ts";
 import { ByteWriter, encode } from "../../core/lib/bytes.ts";
+import { Consistency } from "../../core/pipeline/consistency.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import type { Address, Connection } from "../../core/system/transport.ts";
-import { PayloadReader } from "../../protocols/redis/engine/dump/encoding.ts";
-import { HEADER_BYTES, RdbParser, versionOfFile } from "../../protocols/redis/engine/dump/rdb_file.ts";
+import { PayloadReader } from "../../protocols/redis/rdb/encoding.ts";
+import { HEADER_BYTES, RdbParser, versionOfFile } from "../../protocols/redis/rdb/rdb_file.ts";
 import { Faults } from "../support/cluster_faults.ts";
 import type { Args } from "../support/resp_client.ts";
 import { fromLatin1, latin1, parseReply } from "../support/resp_value.ts";

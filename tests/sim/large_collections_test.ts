@@ -1,18 +1,18 @@
 /** Compaction, snapshots and resyncs read large collections in steps, while clients change them. */
 import { assert, assertEquals, assertGreater, assertLess } from "@std/assert";
 import type { ValuePart } from "../../core/effects/replica_datastore.ts";
+import { encode } from "../../core/lib/bytes.ts";
+import type { EmbeddedDataStore } from "../../core/storage/embedded/embedded_datastore.ts";
+import { completeSegments } from "../../core/storage/embedded/file/segment_names.ts";
 import { EngineParts } from "../../core/storage/embedded/replica/engine_parts.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { SLICE_MS } from "../../core/system/slices.ts";
-import { payloadOf } from "../../protocols/redis/engine/dump/rdb_file.ts";
-import { EngineSnapshot } from "../../protocols/redis/snapshots/engine_snapshot.ts";
+import { EngineSnapshot } from "../../protocols/redis/feed/snapshots/engine_snapshot.ts";
+import { payloadOf } from "../../protocols/redis/rdb/rdb_file.ts";
 import { EmbeddedRedis } from "../support/embedded_redis.ts";
-import { DATA_FILE, racks, SimCluster } from "../support/sim_cluster.ts";
-import { completeSegments } from "../../core/storage/embedded/file/segment_names.ts";
 import { settled } from "../support/settled.ts";
+import { DATA_FILE, racks, SimCluster } from "../support/sim_cluster.ts";
 import { SimDisk } from "../support/sim_disk.ts";
-import { encode } from "../../core/lib/bytes.ts";
-import type { EmbeddedDataStore } from "../../core/storage/embedded/embedded_datastore.ts";
 
 /** On a simulated disk, this is large. */
 const ELEMENTS = 60;

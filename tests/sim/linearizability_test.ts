@@ -1,13 +1,13 @@
 /** The clients and the checker of `dynomite torture`, with three simulated racks that are cut off one after another. */
 import { assert, assertEquals } from "@std/assert";
-import { Histories, type HistoryResults } from "../../conf/tools/torture/histories.ts";
 import { decodeReply, type Reply } from "../../conf/tools/torture/client.ts";
-import { RespParser } from "../../protocols/redis/client/resp.ts";
-import { commandOf } from "../../protocols/redis/wire/build_request.ts";
-import { Input } from "../../protocols/redis/wire/input.ts";
+import { Histories, type HistoryResults } from "../../conf/tools/torture/histories.ts";
 import { Consistency } from "../../core/pipeline/consistency.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import type { Connection } from "../../core/system/transport.ts";
+import { commandOf } from "../../protocols/redis/wire/build_request.ts";
+import { RespParser } from "../../protocols/redis/wire/client/resp.ts";
+import { Input } from "../../protocols/redis/wire/input.ts";
 import { racks, SimCluster } from "../support/sim_cluster.ts";
 
 const NODES = [0, 1, 2];

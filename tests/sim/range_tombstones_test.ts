@@ -11,7 +11,7 @@ import { CHECKED_AT_ONCE } from "../../core/storage/embedded/range_tombstones.ts
 import { removeRange } from "../../core/storage/embedded/replica/engine_replica.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { RedisExecutor } from "../../protocols/redis/engine/executor.ts";
-import { RedisProtocol } from "../../protocols/redis/mod.ts";
+import { RedisProtocol } from "../../protocols/redis/protocol/mod.ts";
 import { redisRequest } from "../support/redis_request.ts";
 import { SimClock } from "../support/sim_clock.ts";
 import { racks, SimCluster } from "../support/sim_cluster.ts";

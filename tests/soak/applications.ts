@@ -6,8 +6,8 @@ import type { Cluster, ClusterNode } from "../../conf/tools/torture/cluster.ts";
 import { Unavailable } from "../../core/backup/errors.ts";
 import { sleep } from "../../core/system/clock.ts";
 import { SeededRandom } from "../../core/system/random.ts";
-import { Connection, isTemporary } from "../../protocols/redis/client/connection.ts";
-import { type Command, elementsOf, ErrorReply, type Reply, textOf } from "../../protocols/redis/client/resp.ts";
+import { Connection, isTemporary } from "../../protocols/redis/wire/client/connection.ts";
+import { type Command, elementsOf, ErrorReply, type Reply, textOf } from "../../protocols/redis/wire/client/resp.ts";
 
 const SILENCE_MS_MAX = 5_000;
 const RECONNECT_MS = 200;

@@ -2,8 +2,8 @@
 import { decodeReply, type Reply } from "../../conf/tools/torture/client.ts";
 import type { Clock } from "../../core/system/clock.ts";
 import type { Address, Connection, Transport } from "../../core/system/transport.ts";
-import { ErrorReply, RespParser } from "../../protocols/redis/client/resp.ts";
 import { commandOf } from "../../protocols/redis/wire/build_request.ts";
+import { ErrorReply, RespParser } from "../../protocols/redis/wire/client/resp.ts";
 import { Input } from "../../protocols/redis/wire/input.ts";
 import { joined } from "./resp_client.ts";
 

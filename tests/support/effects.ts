@@ -6,12 +6,12 @@
  *     await pair.write("SPOP", "set", 2);      // runs SREM set ... on the other engine
  *     await pair.compare();                    // undefined, or the first difference
  */
-import { Needs } from "../../protocols/redis/effects/needs.ts";
+import { ByteWriter } from "../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../core/pipeline/reply.ts";
 import { Access, KeyList, type Request } from "../../core/pipeline/request.ts";
-import { RedisProtocol } from "../../protocols/redis/mod.ts";
-import { QueuedTransaction } from "../../protocols/redis/transaction.ts";
-import { ByteWriter } from "../../core/lib/bytes.ts";
+import { Needs } from "../../protocols/redis/effects/needs.ts";
+import { RedisProtocol } from "../../protocols/redis/protocol/mod.ts";
+import { QueuedTransaction } from "../../protocols/redis/session/transaction.ts";
 import type { EmbeddedRedis } from "./embedded_redis.ts";
 import { redisRequest } from "./redis_request.ts";
 import { type Arg, argBytes, type Args, type RespClient } from "./resp_client.ts";

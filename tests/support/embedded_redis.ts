@@ -12,12 +12,12 @@
 import { assertEquals } from "@std/assert";
 import { ByteWriter } from "../../core/lib/bytes.ts";
 import type { Request } from "../../core/pipeline/request.ts";
+import { Engine } from "../../core/storage/embedded/mod.ts";
 import type { FileSystem } from "../../core/system/file_system.ts";
 import { SeededRandom } from "../../core/system/random.ts";
-import { Engine } from "../../core/storage/embedded/mod.ts";
 import { RedisExecutor } from "../../protocols/redis/engine/executor.ts";
+import { RedisProtocol } from "../../protocols/redis/protocol/mod.ts";
 import { ReplyFormat } from "../../protocols/redis/wire/encode.ts";
-import { RedisProtocol } from "../../protocols/redis/mod.ts";
 import { redisRequest } from "./redis_request.ts";
 import { SimClock } from "./sim_clock.ts";
 

@@ -2,8 +2,8 @@
 import { assert, assertEquals } from "@std/assert";
 import type { FrameHeader } from "../../core/backup/frames.ts";
 import { ExpiryMode } from "../../core/storage/embedded/expiry.ts";
-import { PayloadReader } from "../../protocols/redis/engine/dump/encoding.ts";
-import { HEADER_BYTES, payloadOf, RdbParser, versionOfFile } from "../../protocols/redis/engine/dump/rdb_file.ts";
+import { PayloadReader } from "../../protocols/redis/rdb/encoding.ts";
+import { HEADER_BYTES, payloadOf, RdbParser, versionOfFile } from "../../protocols/redis/rdb/rdb_file.ts";
 import { EmbeddedRedis } from "./embedded_redis.ts";
 import { fromLatin1, parseReply } from "./resp_value.ts";
 import type { SimClient, SimCluster } from "./sim_cluster.ts";

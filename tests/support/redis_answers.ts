@@ -1,12 +1,12 @@
 /** A Redis client of a TestNodeView, for commands that the node answers itself. */
 import type { ClientView } from "../../core/contracts/client_view.ts";
-import { ByteWriter } from "../../core/lib/bytes.ts";
 import type { After } from "../../core/frontend/protocol.ts";
+import { ByteWriter } from "../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../core/pipeline/reply.ts";
-import { answer } from "../../protocols/redis/answers/answer.ts";
-import { RedisProtocol } from "../../protocols/redis/mod.ts";
 import type { Users } from "../../protocols/redis/acl/users.ts";
-import type { RedisSession } from "../../protocols/redis/session.ts";
+import { answer } from "../../protocols/redis/answers/answer.ts";
+import { RedisProtocol } from "../../protocols/redis/protocol/mod.ts";
+import type { RedisSession } from "../../protocols/redis/session/session.ts";
 import { clientView } from "./client_view.ts";
 import { RecordingLogger } from "./recording_logger.ts";
 import { newSession, requestOf, table } from "./redis_requests.ts";

@@ -1,8 +1,8 @@
 import { ByteWriter, encode } from "../../core/lib/bytes.ts";
 import type { Request } from "../../core/pipeline/request.ts";
 import { laterMetadata } from "../../protocols/redis/commands/command_metadata.ts";
+import { RedisProtocol } from "../../protocols/redis/protocol/mod.ts";
 import { ReplyFormat } from "../../protocols/redis/wire/encode.ts";
-import { RedisProtocol } from "../../protocols/redis/mod.ts";
 
 export const protocol = new RedisProtocol();
 protocol.table.learn(laterMetadata);

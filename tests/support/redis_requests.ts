@@ -1,13 +1,13 @@
 /** Redis requests for tests of the parsers. */
-import fc from "./properties.ts";
+import { Request } from "../../core/pipeline/request.ts";
 import { ScriptPermissions } from "../../protocols/redis/acl/script_permissions.ts";
 import { Users } from "../../protocols/redis/acl/users.ts";
-import { Scripts } from "../../protocols/redis/effects/scripts.ts";
-import { RedisRequestParser } from "../../protocols/redis/wire/request_parser.ts";
 import { CommandTable } from "../../protocols/redis/commands/command_table.ts";
-import { RedisSession } from "../../protocols/redis/session.ts";
-import { TransactionPool } from "../../protocols/redis/transaction.ts";
-import { Request } from "../../core/pipeline/request.ts";
+import { RedisRequestParser } from "../../protocols/redis/commands/request_parser.ts";
+import { Scripts } from "../../protocols/redis/effects/scripts.ts";
+import { RedisSession } from "../../protocols/redis/session/session.ts";
+import { TransactionPool } from "../../protocols/redis/session/transaction.ts";
+import fc from "./properties.ts";
 import { fromLatin1, latin1 } from "./resp_value.ts";
 
 export const table = new CommandTable();

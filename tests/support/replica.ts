@@ -1,25 +1,25 @@
 /** The embedded engine as the storage of a replica set's replica, in memory or in a file. */
-import { decode, decodeLatin1 } from "../../core/lib/bytes.ts";
-import { Tick } from "../../core/system/clock.ts";
 import { type ClientCommand, CommandKind, type Effect } from "../../core/effects/effect.ts";
 import { EffectList } from "../../core/effects/effect_list.ts";
-import { silentLogger } from "../../core/system/logger.ts";
-import { Backpressure } from "../../core/net/backpressure.ts";
-import { SeededRandom } from "../../core/system/random.ts";
 import type { LogDatastore, ReplicaDatastore } from "../../core/effects/replica_datastore.ts";
+import { decode, decodeLatin1 } from "../../core/lib/bytes.ts";
+import { Backpressure } from "../../core/net/backpressure.ts";
 import type { Reply } from "../../core/pipeline/reply.ts";
+import { DatastoreStats } from "../../core/stats/upstream_stats.ts";
 import { ExpiryMode } from "../../core/storage/embedded/expiry.ts";
 import { EmbeddedDataStore, Engine } from "../../core/storage/embedded/mod.ts";
+import { Tick } from "../../core/system/clock.ts";
+import { silentLogger } from "../../core/system/logger.ts";
+import { SeededRandom } from "../../core/system/random.ts";
+import { LoggedEffects } from "../../protocols/redis/effects/logged_effects.ts";
 import { RedisExecutor } from "../../protocols/redis/engine/executor.ts";
-import { DatastoreStats } from "../../core/stats/upstream_stats.ts";
-import { readPayload } from "../../protocols/redis/engine/dump/payload.ts";
 import { EmbeddedLogDatastore } from "../../protocols/redis/engine/replica/embedded_log_datastore.ts";
 import { EmbeddedReplica } from "../../protocols/redis/engine/replica/embedded_replica.ts";
+import { RedisProtocol } from "../../protocols/redis/protocol/mod.ts";
+import { readPayload } from "../../protocols/redis/rdb/payload.ts";
 import { ReplyFormat } from "../../protocols/redis/wire/encode.ts";
-import { RedisProtocol } from "../../protocols/redis/mod.ts";
 import { type Args, encodeCommand, joined } from "./resp_client.ts";
 import { SimClock } from "./sim_clock.ts";
-import { LoggedEffects } from "../../protocols/redis/effects/logged_effects.ts";
 
 const protocol = new RedisProtocol();
 

@@ -4,20 +4,20 @@
  * table.
  */
 import { ByteWriter, decode, encode, equalsIgnoreCase, LF } from "../../core/lib/bytes.ts";
-import { sleep } from "../../core/system/clock.ts";
-import { SeededRandom } from "../../core/system/random.ts";
+import type { Request } from "../../core/pipeline/request.ts";
 import { Engine } from "../../core/storage/embedded/mod.ts";
 import type { Watch } from "../../core/storage/embedded/watches.ts";
-import { RedisExecutor } from "../../protocols/redis/engine/executor.ts";
-import type { Request } from "../../core/pipeline/request.ts";
+import { sleep } from "../../core/system/clock.ts";
+import { SeededRandom } from "../../core/system/random.ts";
 import type { Address, Connection, Listener } from "../../core/system/transport.ts";
+import commands from "../../protocols/redis/commands/commands.json" with { type: "json" };
+import { RedisExecutor } from "../../protocols/redis/engine/executor.ts";
+import { RedisProtocol } from "../../protocols/redis/protocol/mod.ts";
+import { embeddedVersion } from "../../protocols/redis/wire/datastore_version.ts";
 import { ReplyFormat, RespWriter } from "../../protocols/redis/wire/encode.ts";
 import { isInteger } from "../../protocols/redis/wire/integers.ts";
-import { RedisProtocol } from "../../protocols/redis/mod.ts";
-import commands from "../../protocols/redis/commands/commands.json" with { type: "json" };
 import type { MemoryNetwork } from "./memory_transport.ts";
 import type { SimClock } from "./sim_clock.ts";
-import { embeddedVersion } from "../../protocols/redis/datastore_version.ts";
 
 interface Refusal {
   /** The whole error. */

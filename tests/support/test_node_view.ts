@@ -1,25 +1,25 @@
 import type { ClientView } from "../../core/contracts/client_view.ts";
-import { type Clock, Tick } from "../../core/system/clock.ts";
-import { Consistency } from "../../core/pipeline/consistency.ts";
-import type { Logger } from "../../core/system/logger.ts";
-import type { NodeView, Setting } from "../../core/frontend/node_view.ts";
 import type { Outage } from "../../core/contracts/outage.ts";
-import { defaultOutputLimits } from "../../core/pipeline/output_limits.ts";
-import type { ProcessInfo } from "../../core/system/process_info.ts";
+import type { NodeView, Setting } from "../../core/frontend/node_view.ts";
 import type { Protocol } from "../../core/frontend/protocol.ts";
+import { RequestGate } from "../../core/frontend/request_gate.ts";
+import { ClusterSettings } from "../../core/node/settings/cluster_settings.ts";
+import { Consistency } from "../../core/pipeline/consistency.ts";
+import { defaultOutputLimits } from "../../core/pipeline/output_limits.ts";
+import { Reply, type ReplySink } from "../../core/pipeline/reply.ts";
 import { PubSub } from "../../core/pubsub/pubsub.ts";
 import { Tracking } from "../../core/pubsub/tracking.ts";
-import { SeededRandom } from "../../core/system/random.ts";
-import { RequestGate } from "../../core/frontend/request_gate.ts";
-import { Reply, type ReplySink } from "../../core/pipeline/reply.ts";
-import { ClusterSettings } from "../../core/node/settings/cluster_settings.ts";
 import { CommandStats } from "../../core/stats/command_stats.ts";
 import { HopStats } from "../../core/stats/hop_stats.ts";
 import { HotKeys } from "../../core/stats/hot_keys.ts";
 import { Measures } from "../../core/stats/measures.ts";
 import { SlowLog } from "../../core/stats/slow_log.ts";
 import { Stats } from "../../core/stats/stats.ts";
-import { RedisProtocol } from "../../protocols/redis/mod.ts";
+import { type Clock, Tick } from "../../core/system/clock.ts";
+import type { Logger } from "../../core/system/logger.ts";
+import type { ProcessInfo } from "../../core/system/process_info.ts";
+import { SeededRandom } from "../../core/system/random.ts";
+import { RedisProtocol } from "../../protocols/redis/protocol/mod.ts";
 
 const processInfo: ProcessInfo = {
   pid: 42,

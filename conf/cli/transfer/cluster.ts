@@ -3,9 +3,9 @@ import { array, looseObject, string } from "valibot";
 import { TransferError } from "../../../core/backup/errors.ts";
 import { type RingNode, type TopologyBody, topologyBody } from "../../../core/reports/admin_bodies.ts";
 import { addressOf, isLocal, isWildcard } from "../../../core/system/transport.ts";
-import { Client, type Retries } from "../../../protocols/redis/client/client.ts";
-import { Connection } from "../../../protocols/redis/client/connection.ts";
-import type { Endpoint } from "../../../protocols/redis/client/endpoint.ts";
+import { Client, type Retries } from "../../../protocols/redis/wire/client/client.ts";
+import { Connection } from "../../../protocols/redis/wire/client/connection.ts";
+import type { Endpoint } from "../../../protocols/redis/wire/client/endpoint.ts";
 import type { AdminClient } from "../shared/admin_client.ts";
 import { memcachedWire } from "./memcached/wire.ts";
 

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { Outbox } from "../../../core/backup/archive/outbox.ts";
 import { TransferError, Unavailable } from "../../../core/backup/errors.ts";
 import { topologyBody } from "../../../core/reports/admin_bodies.ts";
-import { Connection } from "../../../protocols/redis/client/connection.ts";
+import { Connection } from "../../../protocols/redis/wire/client/connection.ts";
 import { ConfError } from "../../options/conf_error.ts";
 import { byteSize, duration, mismatch, Problem } from "../../options/value_types.ts";
 import { BackupAgent, SILENCE_MS } from "../../transfer/archive/backup_agent.ts";

@@ -1,7 +1,7 @@
 /** `dynomite import`, and the part of it that `dynomite restore` shares. */
 import { TransferError, Unfollowable } from "../../../core/backup/errors.ts";
 import { addressOf } from "../../../core/system/transport.ts";
-import { isUrl, parseUrl } from "../../../protocols/redis/client/endpoint.ts";
+import { isUrl, parseUrl } from "../../../protocols/redis/wire/client/endpoint.ts";
 import { integer, oneOf } from "../../options/value_types.ts";
 import { onSignal } from "../../setup/process/early_signals.ts";
 import { Comparison, withRest } from "../../transfer/comparison.ts";

@@ -9,7 +9,7 @@ import { TransferError } from "../../../core/backup/errors.ts";
 import type { Store } from "../../../core/backup/stores/store.ts";
 import { eventsBody, topologyBody } from "../../../core/reports/admin_bodies.ts";
 import { sleep } from "../../../core/system/clock.ts";
-import { textOf } from "../../../protocols/redis/client/resp.ts";
+import { textOf } from "../../../protocols/redis/wire/client/resp.ts";
 import { readCatalog } from "../../transfer/archive/restoration.ts";
 import type { AdminClient } from "../shared/admin_client.ts";
 import { openSession, type SessionFlags } from "./session.ts";

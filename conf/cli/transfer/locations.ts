@@ -7,7 +7,7 @@ import { FolderStore } from "../../../core/backup/stores/folder_store.ts";
 import { locateS3 } from "../../../core/backup/stores/s3_location.ts";
 import { S3Store } from "../../../core/backup/stores/s3_store.ts";
 import { describeReadError } from "../../../core/system/read_error.ts";
-import { isUrl } from "../../../protocols/redis/client/endpoint.ts";
+import { isUrl } from "../../../protocols/redis/wire/client/endpoint.ts";
 import { oneOf } from "../../options/value_types.ts";
 import { type SourceFile } from "../../transfer/files/file_import.ts";
 import { writePlainCopy } from "../../transfer/files/plain_copy.ts";

@@ -9,7 +9,7 @@ import { temporaryFolder } from "../../../core/backup/local_files.ts";
 import { FolderStore } from "../../../core/backup/stores/folder_store.ts";
 import { amount, duration } from "../../../core/lib/amounts.ts";
 import { type TopologyBody, topologyBody } from "../../../core/reports/admin_bodies.ts";
-import { isUrl } from "../../../protocols/redis/client/endpoint.ts";
+import { isUrl } from "../../../protocols/redis/wire/client/endpoint.ts";
 import { mismatch } from "../../options/value_types.ts";
 import { findMoment, readCatalog, restoreTo } from "../../transfer/archive/restoration.ts";
 import { type Content, findFiles, readContent, type SourceFile } from "../../transfer/files/file_import.ts";

@@ -4,7 +4,7 @@ import { type ClusterOptions, clusterOptionsOf } from "../../../core/backup/back
 import { amount } from "../../../core/lib/amounts.ts";
 import { decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import { configBody } from "../../../core/reports/admin_bodies.ts";
-import { elementsOf, ErrorReply } from "../../../protocols/redis/client/resp.ts";
+import { elementsOf, ErrorReply } from "../../../protocols/redis/wire/client/resp.ts";
 import { fieldOfSetting, findField, formatValue, isSettable, readStored } from "../../options/cluster_options.ts";
 import { options } from "../../options/schema.ts";
 import { Problem } from "../../options/value_types.ts";

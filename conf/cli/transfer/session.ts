@@ -1,15 +1,15 @@
 /** The flags that import, backup and restore share, and the cluster connection that those flags configure. */
 import { consistencyNames } from "../../../core/pipeline/consistency.ts";
+import { describeReadError } from "../../../core/system/read_error.ts";
+import { Retries } from "../../../protocols/redis/wire/client/client.ts";
+import type { Conf } from "../../options/schema.ts";
+import { byteSize, integer, mismatch, oneOf, Problem, tcpAddress, type ValueType } from "../../options/value_types.ts";
 import type { AdminClient, TcpAddress } from "../shared/admin_client.ts";
 import type { CommonArguments } from "../shared/arguments.ts";
-import { FlagError, type FlagRow, numberArgument, textArgument } from "../shared/getopt.ts";
 import { findConf } from "../shared/arguments.ts";
-import type { Conf } from "../../options/schema.ts";
-import { describeReadError } from "../../../core/system/read_error.ts";
-import { byteSize, integer, mismatch, oneOf, Problem, tcpAddress, type ValueType } from "../../options/value_types.ts";
-import { Retries } from "../../../protocols/redis/client/client.ts";
-import { type Cluster, type ClusterAccess, connectCluster } from "./cluster.ts";
+import { FlagError, type FlagRow, numberArgument, textArgument } from "../shared/getopt.ts";
 import { Progress, type Rate } from "../shared/progress.ts";
+import { type Cluster, type ClusterAccess, connectCluster } from "./cluster.ts";
 
 export const DEFAULT_RETRY_SECONDS = 300;
 export const NOT_FOR_MEMCACHED = "works only with Redis, and this cluster is for Memcached";

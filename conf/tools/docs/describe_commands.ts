@@ -4,7 +4,7 @@ import { Access, type Command, Routing } from "../../../core/pipeline/request.ts
 import { MemcachedProtocol } from "../../../protocols/memcached/mod.ts";
 import { groupOf, laterMetadata } from "../../../protocols/redis/commands/command_metadata.ts";
 import { CommandTable, type RedisCommand } from "../../../protocols/redis/commands/command_table.ts";
-import { RedisProtocol } from "../../../protocols/redis/mod.ts";
+import { RedisProtocol } from "../../../protocols/redis/protocol/mod.ts";
 import { markdownTable } from "./markdown.ts";
 
 /** The tables as Markdown, by the names of their markers in the document. */

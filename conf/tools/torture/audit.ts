@@ -1,8 +1,8 @@
 /** Reads every key from every node, and compares what it finds with what the clients know. */
 import { Consistency } from "../../../core/pipeline/consistency.ts";
-import type { Finding } from "./ledger.ts";
-import { ErrorReply } from "../../../protocols/redis/client/resp.ts";
+import { ErrorReply } from "../../../protocols/redis/wire/client/resp.ts";
 import type { Reply } from "./client.ts";
+import type { Finding } from "./ledger.ts";
 import type { WrittenKey } from "./workload.ts";
 
 /** What is wrong with a key on some of the nodes. */

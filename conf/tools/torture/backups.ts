@@ -1,10 +1,10 @@
 /** Runs `dynomite backup --follow` beside the cluster, and checks restores to random moments. */
 import { decode, decodeLatin1 } from "../../../core/lib/bytes.ts";
 import type { Random } from "../../../core/system/random.ts";
-import { PayloadReader } from "../../../protocols/redis/engine/dump/encoding.ts";
-import { HEADER_BYTES, RdbParser, versionOfFile } from "../../../protocols/redis/engine/dump/rdb_file.ts";
-import { ClusterError } from "../../cluster/plan.ts";
+import { PayloadReader } from "../../../protocols/redis/rdb/encoding.ts";
+import { HEADER_BYTES, RdbParser, versionOfFile } from "../../../protocols/redis/rdb/rdb_file.ts";
 import { NodeProcess, programCommand } from "../../cli/process/node_process.ts";
+import { ClusterError } from "../../cluster/plan.ts";
 import type { Checklist } from "./checklist.ts";
 import type { Cluster } from "./cluster.ts";
 import { ACCOUNTS, Transfers } from "./transfers.ts";

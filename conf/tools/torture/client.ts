@@ -1,9 +1,9 @@
 /** The connections of the clients to the nodes, with one request at a time. */
 import { Unavailable } from "../../../core/backup/errors.ts";
 import { decodeLatin1 } from "../../../core/lib/bytes.ts";
-import { Connection, type Wire } from "../../../protocols/redis/client/connection.ts";
-import type { ErrorReply, Reply as RawReply } from "../../../protocols/redis/client/resp.ts";
 import type { Login } from "../../../protocols/redis/oracle/resp_client.ts";
+import { Connection, type Wire } from "../../../protocols/redis/wire/client/connection.ts";
+import type { ErrorReply, Reply as RawReply } from "../../../protocols/redis/wire/client/resp.ts";
 
 /** A reply with its strings decoded as latin-1. */
 export type Reply = string | number | null | ErrorReply | readonly Reply[];

@@ -1,18 +1,18 @@
 /** The nodes of a layout as processes on this machine, with the proxies between them. */
+import { decode } from "../../../core/lib/bytes.ts";
 import { type VerifyBody, verifyBody } from "../../../core/reports/admin_bodies.ts";
 import { REGROUPED } from "../../../core/reports/verify_report.ts";
-import { decode } from "../../../core/lib/bytes.ts";
 import { peerPortOf } from "../../../core/ring/worker_tokens.ts";
 import { sleep } from "../../../core/system/clock.ts";
 import { workerDataFile } from "../../../core/system/data_file_names.ts";
-import { ClusterError } from "../../cluster/plan.ts";
+import type { Login } from "../../../protocols/redis/oracle/resp_client.ts";
+import type { Connection } from "../../../protocols/redis/wire/client/connection.ts";
 import { NodeProcess, programCommand } from "../../cli/process/node_process.ts";
 import { AdminClient, AdminError } from "../../cli/shared/admin_client.ts";
-import type { Connection } from "../../../protocols/redis/client/connection.ts";
+import { ClusterError } from "../../cluster/plan.ts";
 import { caFileIn } from "./checklist.ts";
 import { connect } from "./client.ts";
 import { type Dialect, dialectOf } from "./dialect.ts";
-import type { Login } from "../../../protocols/redis/oracle/resp_client.ts";
 import { findLag, findRingChange } from "./health.ts";
 import type { Layout, Machine, NodeName } from "./layout.ts";
 import { Links } from "./links.ts";

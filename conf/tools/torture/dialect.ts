@@ -1,6 +1,6 @@
 /** What the clients of a run do differently for Redis and for Memcached. */
-import type { Connection, Wire } from "../../../protocols/redis/client/connection.ts";
 import type { Random } from "../../../core/system/random.ts";
+import type { Connection, Wire } from "../../../protocols/redis/wire/client/connection.ts";
 import { type AdminClient, AdminError } from "../../cli/shared/admin_client.ts";
 import { memcachedWire } from "../../cli/transfer/memcached/wire.ts";
 import { call } from "./client.ts";

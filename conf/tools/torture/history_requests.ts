@@ -7,10 +7,10 @@
  *     transaction   3      MGET, MSET, DEL; MULTI and scripts that read some keys and write others; WATCH
  */
 import type { Random } from "../../../core/system/random.ts";
+import { ErrorReply } from "../../../protocols/redis/wire/client/resp.ts";
+import type { Reply } from "./client.ts";
 import { type Outcome, outcomeOf } from "./ledger.ts";
 import { PRESENT, type ReadsAndWrites, type Value } from "./linearizability.ts";
-import { ErrorReply } from "../../../protocols/redis/client/resp.ts";
-import type { Reply } from "./client.ts";
 
 export interface HistoryKind {
   /** The keys of the history `name`. */

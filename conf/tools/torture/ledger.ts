@@ -8,9 +8,9 @@
  *
  * Every element is unique, so that one that is lost can't be hidden by another one that counts twice.
  */
-import { formatTime } from "./format_time.ts";
-import { ErrorReply } from "../../../protocols/redis/client/resp.ts";
+import { ErrorReply } from "../../../protocols/redis/wire/client/resp.ts";
 import type { Reply } from "./client.ts";
+import { formatTime } from "./format_time.ts";
 
 export type Outcome = "acknowledged" | "refused" | "unknown";
 

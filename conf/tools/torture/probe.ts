@@ -1,5 +1,5 @@
 /** A client that measures availability: it stays at one node, and sends at a fixed rate, whatever the replies do. */
-import type { Connection } from "../../../protocols/redis/client/connection.ts";
+import type { Connection } from "../../../protocols/redis/wire/client/connection.ts";
 import type { TimedRequest } from "./availability.ts";
 import { call } from "./client.ts";
 import type { Dialect } from "./dialect.ts";

@@ -3,36 +3,36 @@
  *
  *     start the cluster -> clients write while nodes and links fail -> everything works again -> audit
  */
-import type { VerifyBody } from "../../../core/reports/admin_bodies.ts";
 import { Consistency } from "../../../core/pipeline/consistency.ts";
+import type { VerifyBody } from "../../../core/reports/admin_bodies.ts";
 import { SeededRandom } from "../../../core/system/random.ts";
-import { ClusterError } from "../../cluster/plan.ts";
+import type { Connection } from "../../../protocols/redis/wire/client/connection.ts";
+import { ErrorReply } from "../../../protocols/redis/wire/client/resp.ts";
+import { canFreeze } from "../../cli/process/node_process.ts";
 import { AdminError } from "../../cli/shared/admin_client.ts";
 import { amount, count } from "../../cli/shared/format.ts";
+import { ClusterError } from "../../cluster/plan.ts";
 import { auditKey, type CopyFinding } from "./audit.ts";
+import { type BackupResults, Backups } from "./backups.ts";
 import { caFileIn } from "./checklist.ts";
 import { call } from "./client.ts";
-import { type Dialect, dialectOf, type Keys } from "./dialect.ts";
-import type { Connection } from "../../../protocols/redis/client/connection.ts";
+import type { Reply } from "./client.ts";
 import { Cluster, type ClusterNode } from "./cluster.ts";
 import { describeFault, labelFault } from "./describe_fault.ts";
+import { type Dialect, dialectOf, type Keys } from "./dialect.ts";
+import { changesRing, destroysData, type Fault, type HomeMove, isExclusive, keepingData, victimsOf } from "./fault.ts";
 import { formatTime } from "./format_time.ts";
 import { Histories } from "./histories.ts";
+import { injectFault } from "./inject_fault.ts";
+import type { Layout } from "./layout.ts";
 import { type Outcome, outcomeOf } from "./ledger.ts";
 import { moveHome, setHomes } from "./move_home.ts";
-import { canFreeze } from "../../cli/process/node_process.ts";
 import { findPrimary, Observer } from "./observer.ts";
 import { Pipelines } from "./pipelines.ts";
 import type { ObservedFault, Results } from "./report.ts";
-import { ErrorReply } from "../../../protocols/redis/client/resp.ts";
-import type { Reply } from "./client.ts";
-import { changesRing, destroysData, type Fault, type HomeMove, isExclusive, keepingData, victimsOf } from "./fault.ts";
-import { injectFault } from "./inject_fault.ts";
-import type { Layout } from "./layout.ts";
 import type { Schedule, ScheduledFault } from "./schedule.ts";
 import { REQUEST_MS_MAX, Waits } from "./waits.ts";
 import type { Operations } from "./workload.ts";
-import { type BackupResults, Backups } from "./backups.ts";
 
 export interface TortureOptions {
   readonly durationMs: number;

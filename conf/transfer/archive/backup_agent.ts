@@ -20,9 +20,9 @@ import { amount } from "../../../core/lib/amounts.ts";
 import { decodeLatin1, NO_BYTES } from "../../../core/lib/bytes.ts";
 import { sleep, SystemClock, within } from "../../../core/system/clock.ts";
 import { addressOf } from "../../../core/system/transport.ts";
-import type { Connection } from "../../../protocols/redis/client/connection.ts";
-import { FeedReader } from "../../../protocols/redis/client/feed_reader.ts";
-import { elementsOf, ErrorReply, textOf } from "../../../protocols/redis/client/resp.ts";
+import type { Connection } from "../../../protocols/redis/wire/client/connection.ts";
+import { FeedReader } from "../../../protocols/redis/wire/client/feed_reader.ts";
+import { elementsOf, ErrorReply, textOf } from "../../../protocols/redis/wire/client/resp.ts";
 import { keyCountsIn, sum } from "../keys.ts";
 
 /** A node that is silent for this time is left for another one. Leaving costs more during a snapshot. */

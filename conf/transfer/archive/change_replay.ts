@@ -16,10 +16,10 @@ import { ByteWriter, decode, decodeLatin1, encode } from "../../../core/lib/byte
 import { fnv1a } from "../../../core/lib/fnv1a.ts";
 import { KeyList, type Request } from "../../../core/pipeline/request.ts";
 import { OF_MODULES } from "../../../protocols/redis/commands/modules.ts";
-import { isEmptyHash } from "../../../protocols/redis/engine/dump/conversion.ts";
-import { PayloadReader, writeString } from "../../../protocols/redis/engine/dump/encoding.ts";
-import { Type } from "../../../protocols/redis/engine/dump/payload.ts";
-import { type Entry, entryOf, moduleName, payloadOf } from "../../../protocols/redis/engine/dump/rdb_file.ts";
+import { isEmptyHash } from "../../../protocols/redis/rdb/conversion.ts";
+import { PayloadReader, writeString } from "../../../protocols/redis/rdb/encoding.ts";
+import { Type } from "../../../protocols/redis/rdb/payload.ts";
+import { type Entry, entryOf, moduleName, payloadOf } from "../../../protocols/redis/rdb/rdb_file.ts";
 import { resolvedRequest } from "../../../protocols/redis/wire/build_request.ts";
 import { Replay } from "../files/replay.ts";
 import type { Selection } from "../keys.ts";

@@ -15,8 +15,8 @@
  */
 import { decode } from "../../../core/lib/bytes.ts";
 import { KeyList, type Request } from "../../../core/pipeline/request.ts";
-import { otherDatabaseOf } from "../../../protocols/redis/databases.ts";
 import { resolvedRequest } from "../../../protocols/redis/wire/build_request.ts";
+import { otherDatabaseOf } from "../../../protocols/redis/wire/databases.ts";
 import type { Replay } from "../files/replay.ts";
 import { endOf } from "../values.ts";
 

@@ -1,7 +1,7 @@
 /** Reads files of commands: append-only files with their manifest, and the input of `redis-cli --pipe`. */
 import { TransferError } from "../../../core/backup/errors.ts";
 import { decode, encode, LF } from "../../../core/lib/bytes.ts";
-import { BadResp, elementsOf, RespParser } from "../../../protocols/redis/client/resp.ts";
+import { BadResp, elementsOf, RespParser } from "../../../protocols/redis/wire/client/resp.ts";
 import { InlineArguments } from "../../../protocols/redis/wire/inline.ts";
 import { Input } from "../../../protocols/redis/wire/input.ts";
 import { ARRAY } from "../../../protocols/redis/wire/type_bytes.ts";

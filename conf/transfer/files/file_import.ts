@@ -9,7 +9,7 @@ import { describeKey, TransferError } from "../../../core/backup/errors.ts";
 import { amount } from "../../../core/lib/amounts.ts";
 import { decode } from "../../../core/lib/bytes.ts";
 import { describeReadError } from "../../../core/system/read_error.ts";
-import type { Entry } from "../../../protocols/redis/engine/dump/rdb_file.ts";
+import type { Entry } from "../../../protocols/redis/rdb/rdb_file.ts";
 import { compareKeys, type Comparison } from "../comparison.ts";
 import type { Job } from "../job.ts";
 import { sizeOf, type Skipped } from "../key_writer.ts";

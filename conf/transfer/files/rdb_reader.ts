@@ -1,15 +1,15 @@
 /** Reads an RDB file with as much memory as its largest value needs. */
 import { TransferError } from "../../../core/backup/errors.ts";
 import { equalBytes } from "../../../core/lib/bytes.ts";
-import { crc64 } from "../../../protocols/redis/engine/dump/crc64.ts";
-import { BadPayload, Truncated } from "../../../protocols/redis/engine/dump/encoding.ts";
+import { crc64 } from "../../../protocols/redis/rdb/crc64.ts";
+import { BadPayload, Truncated } from "../../../protocols/redis/rdb/encoding.ts";
 import {
   CHECKSUM_VERSION,
   type Entry,
   HEADER_BYTES,
   RdbParser,
   versionOfFile,
-} from "../../../protocols/redis/engine/dump/rdb_file.ts";
+} from "../../../protocols/redis/rdb/rdb_file.ts";
 import { Input } from "../../../protocols/redis/wire/input.ts";
 import type { Job } from "../job.ts";
 import type { Selection } from "../keys.ts";

@@ -1,15 +1,9 @@
 import { writeAll } from "../../../core/backup/write_all.ts";
 import { ByteWriter } from "../../../core/lib/bytes.ts";
-import { crc64 } from "../../../protocols/redis/engine/dump/crc64.ts";
-import { VERSION } from "../../../protocols/redis/engine/dump/payload.ts";
-import {
-  type Entry,
-  headerOf,
-  Opcode,
-  writeFact,
-  writeLibrary,
-} from "../../../protocols/redis/engine/dump/rdb_file.ts";
-import { RdbEncoder } from "../../../protocols/redis/snapshots/rdb_encoder.ts";
+import { RdbEncoder } from "../../../protocols/redis/feed/snapshots/rdb_encoder.ts";
+import { crc64 } from "../../../protocols/redis/rdb/crc64.ts";
+import { VERSION } from "../../../protocols/redis/rdb/payload.ts";
+import { type Entry, headerOf, Opcode, writeFact, writeLibrary } from "../../../protocols/redis/rdb/rdb_file.ts";
 import { Input } from "../../../protocols/redis/wire/input.ts";
 
 /** Writes an RDB file to an empty file that is also open for reading. */

@@ -8,8 +8,8 @@
 import { Unavailable } from "../../../core/backup/errors.ts";
 import { decode } from "../../../core/lib/bytes.ts";
 import { sleep } from "../../../core/system/clock.ts";
-import type { Client } from "../../../protocols/redis/client/client.ts";
-import { type Command, elementsOf, ErrorReply } from "../../../protocols/redis/client/resp.ts";
+import type { Client } from "../../../protocols/redis/wire/client/client.ts";
+import { type Command, elementsOf, ErrorReply } from "../../../protocols/redis/wire/client/resp.ts";
 import type { Job } from "../job.ts";
 import { idOf, type KeyReader, librariesOf, sum } from "../keys.ts";
 import { type Change, changesOf } from "./changes.ts";

@@ -2,11 +2,11 @@
 import { SLOTS_MOVED, Unfollowable } from "../../../core/backup/errors.ts";
 import { decode } from "../../../core/lib/bytes.ts";
 import { KeyList } from "../../../core/pipeline/request.ts";
-import type { Command } from "../../../protocols/redis/client/resp.ts";
 import { CommandTable } from "../../../protocols/redis/commands/command_table.ts";
 import { findWrittenKeys } from "../../../protocols/redis/commands/multi_key.ts";
-import { otherDatabaseOf } from "../../../protocols/redis/databases.ts";
 import { resolvedRequest } from "../../../protocols/redis/wire/build_request.ts";
+import type { Command } from "../../../protocols/redis/wire/client/resp.ts";
+import { otherDatabaseOf } from "../../../protocols/redis/wire/databases.ts";
 
 /** A key has changed. */
 export interface Change {

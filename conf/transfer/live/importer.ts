@@ -1,4 +1,4 @@
-import type { Client } from "../../../protocols/redis/client/client.ts";
+import type { Client } from "../../../protocols/redis/wire/client/client.ts";
 
 /** Copies the keys of one server to the cluster, and then their changes. */
 export interface Importer {

@@ -10,9 +10,9 @@
 import { TransferError, Unavailable } from "../../../core/backup/errors.ts";
 import { amount } from "../../../core/lib/amounts.ts";
 import { sleep } from "../../../core/system/clock.ts";
-import { Client } from "../../../protocols/redis/client/client.ts";
-import { Connection } from "../../../protocols/redis/client/connection.ts";
-import { elementsOf, RespParser, textOf } from "../../../protocols/redis/client/resp.ts";
+import { Client } from "../../../protocols/redis/wire/client/client.ts";
+import { Connection } from "../../../protocols/redis/wire/client/connection.ts";
+import { elementsOf, RespParser, textOf } from "../../../protocols/redis/wire/client/resp.ts";
 import { Input } from "../../../protocols/redis/wire/input.ts";
 import { RdbFile } from "../files/rdb_reader.ts";
 import type { Job } from "../job.ts";

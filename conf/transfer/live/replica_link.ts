@@ -15,10 +15,10 @@ import { TransferError, Unavailable } from "../../../core/backup/errors.ts";
 import { writeAll } from "../../../core/backup/write_all.ts";
 import { encode, equalBytes } from "../../../core/lib/bytes.ts";
 import { sleep } from "../../../core/system/clock.ts";
-import { Connection, isTemporary } from "../../../protocols/redis/client/connection.ts";
-import type { Endpoint } from "../../../protocols/redis/client/endpoint.ts";
-import { ErrorReply } from "../../../protocols/redis/client/resp.ts";
-import { NEWEST_VALKEY } from "../../../protocols/redis/engine/dump/rdb_file.ts";
+import { NEWEST_VALKEY } from "../../../protocols/redis/rdb/rdb_file.ts";
+import { Connection, isTemporary } from "../../../protocols/redis/wire/client/connection.ts";
+import type { Endpoint } from "../../../protocols/redis/wire/client/endpoint.ts";
+import { ErrorReply } from "../../../protocols/redis/wire/client/resp.ts";
 import type { Spool } from "./spool.ts";
 
 /** After a snapshot with a mark, the server sends nothing until it gets an acknowledgement. */

@@ -6,9 +6,9 @@
 import { Unavailable } from "../../../core/backup/errors.ts";
 import { decodeLatin1 } from "../../../core/lib/bytes.ts";
 import { sleep } from "../../../core/system/clock.ts";
-import { Client } from "../../../protocols/redis/client/client.ts";
-import { Connection } from "../../../protocols/redis/client/connection.ts";
-import { elementsOf, ErrorReply, textOf } from "../../../protocols/redis/client/resp.ts";
+import { Client } from "../../../protocols/redis/wire/client/client.ts";
+import { Connection } from "../../../protocols/redis/wire/client/connection.ts";
+import { elementsOf, ErrorReply, textOf } from "../../../protocols/redis/wire/client/resp.ts";
 import type { Job } from "../job.ts";
 import { countKeys, idOf, KeyReader, librariesOf, scanKeys } from "../keys.ts";
 import type { ImportedKeys } from "./imported_keys.ts";

@@ -1,9 +1,9 @@
 /** Finds the servers behind a URL: one server, the master that sentinels name, or the masters of a Redis Cluster. */
 import { SLOTS_MOVED, TransferError, Unavailable, Unfollowable } from "../../../core/backup/errors.ts";
 import { addressOf } from "../../../core/system/transport.ts";
-import { Connection } from "../../../protocols/redis/client/connection.ts";
-import type { Endpoint, ServerUrl } from "../../../protocols/redis/client/endpoint.ts";
-import { elementsOf, ErrorReply, textOf } from "../../../protocols/redis/client/resp.ts";
+import { Connection } from "../../../protocols/redis/wire/client/connection.ts";
+import type { Endpoint, ServerUrl } from "../../../protocols/redis/wire/client/endpoint.ts";
+import { elementsOf, ErrorReply, textOf } from "../../../protocols/redis/wire/client/resp.ts";
 
 const SLOTS = 16_384;
 

@@ -60,7 +60,7 @@ const header = variant("type", [
   object({ type: literal("object"), version: number(), name: string() }),
   tip,
   setup,
-  /** As in feed/frames.ts. `keys` is the datacenter's number of keys, as counted shortly before. */
+  /** As in backup/frames.ts. `keys` is the datacenter's number of keys, as counted shortly before. */
   object({
     type: literal("changes"),
     time: number(),

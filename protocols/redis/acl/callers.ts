@@ -1,11 +1,11 @@
 /** Writes a user into a request, and reads it back (caller_codec.ts). */
 import { ByteWriter, decodeLatin1, encodeLatin1, equalBytes } from "../../../core/lib/bytes.ts";
-import { messageOf } from "../../../core/system/logger.ts";
 import { Request } from "../../../core/pipeline/request.ts";
 import { CommandError } from "../../../core/storage/embedded/command_error.ts";
-import { endOfName, hasCaller } from "../caller_codec.ts";
+import { messageOf } from "../../../core/system/logger.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { writeLine } from "../wire/build_request.ts";
+import { endOfName, hasCaller } from "../wire/caller_codec.ts";
 import { ARRAY, BULK } from "../wire/type_bytes.ts";
 import { KeyAccesses } from "./key_accesses.ts";
 import { Selector } from "./selector.ts";

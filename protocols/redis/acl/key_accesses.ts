@@ -7,8 +7,8 @@ import { KeyList, type Request } from "../../../core/pipeline/request.ts";
 import type { KeySpec } from "../commands/command_metadata.ts";
 import type { RedisCommand } from "../commands/command_table.ts";
 import { findKeysOf } from "../commands/multi_key.ts";
-import { numberAt } from "../transaction_codec.ts";
 import { findWord } from "../wire/build_request.ts";
+import { numberAt } from "../wire/transaction_codec.ts";
 
 export const READ = 1;
 export const WRITE = 2;

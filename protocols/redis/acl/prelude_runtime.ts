@@ -7,7 +7,7 @@
  *
  * script_permissions.ts fills in these placeholders:
  *
- *     SPECS        the functions that find the keys of commands (lua/key_specs.ts)
+ *     SPECS        the functions that find the keys of commands (key_specs.ts)
  *     REASONS      the error for each reason of a denial, in parts that its object joins
  *     SELECTORS    {commands=' get ', allows={}, keys={{needs, pattern}}, channels={pattern}, all=reads all keys}
  *

@@ -3,8 +3,8 @@
  * which the client's node moves to its ACL LOG: `{refused 2 6b6579}`, the reason and its object in hexadecimal.
  */
 import { Buffer } from "node:buffer";
+import type { Dialect } from "../wire/dialect.ts";
 import type { Denial } from "./user.ts";
-import type { Dialect } from "../dialect.ts";
 
 /** The reasons in the order of their numbers, from 1, with the texts of Redis 7.0. */
 const SCRIPT_REASONS = {

@@ -4,22 +4,22 @@
  * that checks each command (prelude_runtime.ts). There, EVALSHA and FCALL become EVAL: the node remembers the
  * source code from SCRIPT LOAD and FUNCTION LOAD.
  */
+import type { NodeView } from "../../../core/frontend/node_view.ts";
 import { ByteWriter, concatBytes, encode, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import { type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import { type Command, Request, Routing } from "../../../core/pipeline/request.ts";
-import { writeRequest } from "../wire/build_request.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
+import { asFunctionError, functionScript } from "../effects/lua/function_script.ts";
+import { luaPattern, luaText } from "../effects/lua/literals.ts";
 import { functionNameOf, type Script, type Scripts, startOfCode } from "../effects/scripts.ts";
-import { asFunctionError, functionScript } from "../lua/function_script.ts";
-import { writeSpecs } from "../lua/key_specs.ts";
+import { writeRequest } from "../wire/build_request.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
-import type { NodeView } from "../../../core/frontend/node_view.ts";
 import { Callers } from "./callers.ts";
-import { AclLog, unknownClient } from "./log.ts";
-import { denialText, reasons, type ScriptDenial } from "./script_denials.ts";
-import { PRELUDE } from "./prelude_runtime.ts";
 import { isFullyDescribed } from "./key_accesses.ts";
-import { luaPattern, luaText } from "../lua/literals.ts";
+import { writeSpecs } from "./key_specs.ts";
+import { AclLog, unknownClient } from "./log.ts";
+import { PRELUDE } from "./prelude_runtime.ts";
+import { denialText, reasons, type ScriptDenial } from "./script_denials.ts";
 import type { Selector } from "./selector.ts";
 import type { User } from "./user.ts";
 

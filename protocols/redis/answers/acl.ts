@@ -1,21 +1,21 @@
 /** ACL and logins (protocols/redis/acl). */
 import type { ClientView } from "../../../core/contracts/client_view.ts";
 import { ChangeKind, isEmbedded } from "../../../core/contracts/datastore.ts";
-import { decode, decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
+import { labelOf } from "../../../core/contracts/users.ts";
 import type { NodeView } from "../../../core/frontend/node_view.ts";
 import { After } from "../../../core/frontend/protocol.ts";
+import { decode, decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
+import { describeClient } from "../../../core/pipeline/flushes.ts";
 import { ChannelKind, Request } from "../../../core/pipeline/request.ts";
+import type { LogEntry } from "../acl/log.ts";
 import type { Selector } from "../acl/selector.ts";
 import { DEFAULT, usersOf } from "../acl/users.ts";
+import type { RedisSession } from "../session/session.ts";
 import type { RespWriter } from "../wire/encode.ts";
 import { isInteger } from "../wire/integers.ts";
-import type { RedisSession } from "../session.ts";
 import { writeAclLog } from "./acl_log.ts";
 import type { Call, Handler } from "./call.ts";
 import { note } from "./denials.ts";
-import type { LogEntry } from "../acl/log.ts";
-import { labelOf } from "../../../core/contracts/users.ts";
-import { describeClient } from "../../../core/pipeline/flushes.ts";
 
 const noFile =
   "ERR This Redis instance is not configured to use an ACL file. Set it with the option aclfile of the node.";

@@ -2,36 +2,36 @@
  * Commands that the node answers itself: those about the connection, the node, subscriptions or the command table, and
  * errors for invalid requests. The handlers are in answers/, one file per subject.
  */
-import { lacksModuleOf, MODULE_ADVICE } from "../commands/modules.ts";
 import type { ClientView } from "../../../core/contracts/client_view.ts";
 import { ChangeKind } from "../../../core/contracts/datastore.ts";
-import { ByteWriter, decode, encode } from "../../../core/lib/bytes.ts";
+import { PROTECTED_MODE } from "../../../core/contracts/users.ts";
 import { healthFailure, type NodeView } from "../../../core/frontend/node_view.ts";
 import { After } from "../../../core/frontend/protocol.ts";
+import { ByteWriter, decode, encode } from "../../../core/lib/bytes.ts";
 import { Access, type Command, type Request, Routing } from "../../../core/pipeline/request.ts";
-import { Call, type Handler } from "./call.ts";
-import { commandHandlers } from "./commands.ts";
+import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
+import { lacksModuleOf, MODULE_ADVICE } from "../commands/modules.ts";
+import { endTransaction, type RedisSession } from "../session/session.ts";
+import { outOfRange } from "../wire/databases.ts";
+import { RespWriter } from "../wire/encode.ts";
+import { errorText } from "../wire/failures.ts";
 import { aclHandlers, receiveUsers } from "./acl.ts";
+import { Call, type Handler } from "./call.ts";
 import { clientHandlers } from "./client.ts";
-import { connectionHandlers } from "./connection.ts";
+import { commandHandlers } from "./commands.ts";
 import { configHandlers } from "./config.ts";
+import { connectionHandlers } from "./connection.ts";
 import { deny } from "./denials.ts";
 import { docsHandlers } from "./docs.ts";
 import { hotKeysHandlers } from "./hot_keys.ts";
 import { pubsubHandlers, subscriberCommands } from "./pubsub.ts";
+import { receiveRedirected, REDIRECTED } from "./redirects.ts";
+import { endsDebugger, missingDatabase, modeOf, refuseMode, scriptDebugger } from "./refused_modes.ts";
 import { sentinelHandlers } from "./sentinel.ts";
 import { serverHandlers } from "./server.ts";
 import { slowLogHandlers } from "./slow_log.ts";
 import { queue, transactionHandlers, unqueuedCommands } from "./transactions.ts";
-import { receiveRedirected, REDIRECTED } from "./redirects.ts";
 import { needsAllWorkers } from "./workers.ts";
-import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
-import { outOfRange } from "../databases.ts";
-import { RespWriter } from "../wire/encode.ts";
-import { errorText } from "../failures.ts";
-import { endsDebugger, missingDatabase, modeOf, refuseMode, scriptDebugger } from "../refused_modes.ts";
-import { endTransaction, type RedisSession } from "../session.ts";
-import { PROTECTED_MODE } from "../../../core/contracts/users.ts";
 
 /** The handlers by name, for every command with Routing.Local or Routing.Subscribers, except those that publish. */
 export const handlers: Readonly<Record<string, Handler>> = {

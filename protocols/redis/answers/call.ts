@@ -1,13 +1,13 @@
 /** The contract of the commands that the node answers itself (answer.ts). */
 import type { ClientView } from "../../../core/contracts/client_view.ts";
-import { decode } from "../../../core/lib/bytes.ts";
 import type { NodeView } from "../../../core/frontend/node_view.ts";
 import { After } from "../../../core/frontend/protocol.ts";
+import { decode } from "../../../core/lib/bytes.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
-import type { CommandTable } from "../commands/command_table.ts";
-import type { RedisSession } from "../session.ts";
-import { RespWriter } from "../wire/encode.ts";
 import type { Extent } from "../../../core/reports/insight.ts";
+import type { CommandTable } from "../commands/command_table.ts";
+import type { RedisSession } from "../session/session.ts";
+import { RespWriter } from "../wire/encode.ts";
 
 /** A handler's context. `args[0]` is the name of the command, `args[1]` may be a subcommand. */
 export class Call {

@@ -1,18 +1,18 @@
 /** CLIENT and MONITOR: the open connections. */
+import type { Query } from "../../../core/contracts/query.ts";
 import { After } from "../../../core/frontend/protocol.ts";
 import { Unblock } from "../../../core/pipeline/blocked_request.ts";
-import type { Query } from "../../../core/contracts/query.ts";
 import { ReplyKind } from "../../../core/pipeline/reply.ts";
 import { Scope } from "../../../core/pipeline/request.ts";
-import { Problem } from "../problem.ts";
-import { type Call, extentFor, type Handler } from "./call.ts";
-import { clientsOf, describeClient, readFilter, textOf } from "./client_list.ts";
-import { buildRequest } from "../wire/build_request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
+import { type RedisSession, Replies } from "../session/session.ts";
+import { buildRequest } from "../wire/build_request.ts";
 import { RespWriter } from "../wire/encode.ts";
 import { isInteger } from "../wire/integers.ts";
+import { Problem } from "../wire/problem.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
-import { type RedisSession, Replies } from "../session.ts";
+import { type Call, extentFor, type Handler } from "./call.ts";
+import { clientsOf, describeClient, readFilter, textOf } from "./client_list.ts";
 import { trackingHandlers } from "./client_tracking.ts";
 
 /** True for printable characters without a space, because names are shown in the lines of CLIENT LIST. */

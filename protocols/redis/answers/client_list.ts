@@ -3,10 +3,10 @@ import type { ClientView } from "../../../core/contracts/client_view.ts";
 import type { NodeView } from "../../../core/frontend/node_view.ts";
 import { ChannelKind } from "../../../core/pipeline/request.ts";
 import { usersOf } from "../acl/users.ts";
-import { Problem } from "../problem.ts";
+import { RedisSession } from "../session/session.ts";
 import { isResp3 } from "../wire/encode.ts";
 import { isInteger } from "../wire/integers.ts";
-import { RedisSession } from "../session.ts";
+import { Problem } from "../wire/problem.ts";
 import type { Call } from "./call.ts";
 
 /** A client's fields, in output order. Features that this node doesn't have are shown as unused. */

@@ -1,8 +1,8 @@
 /** CLIENT TRACKING, CACHING, TRACKINGINFO and GETREDIR: which keys the client caches (core/pubsub/tracking.ts). */
 import { decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import type { TrackingOptions } from "../../../core/pubsub/tracking.ts";
-import { Problem } from "../problem.ts";
 import { isInteger } from "../wire/integers.ts";
+import { Problem } from "../wire/problem.ts";
 import type { Call, Handler } from "./call.ts";
 
 export const NO_SUCH_CLIENT = "ERR The client ID you want redirect to does not exist";

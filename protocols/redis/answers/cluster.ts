@@ -2,9 +2,9 @@
  * CLUSTER, READONLY, READWRITE and ASKING, for clients of Redis Cluster (core/pipeline/slots.ts). The replies have the form of
  * Redis 7.0. Without the option redis_cluster they are those of a server without cluster support.
  */
+import type { Query } from "../../../core/contracts/query.ts";
 import { decode, encode } from "../../../core/lib/bytes.ts";
 import { Consistency } from "../../../core/pipeline/consistency.ts";
-import type { Query } from "../../../core/contracts/query.ts";
 import { Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import {
   SLOT_COUNT,
@@ -14,14 +14,14 @@ import {
   type SlotRange,
   type SlotView,
 } from "../../../core/pipeline/slots.ts";
-import { Problem } from "../problem.ts";
-import type { Call, Handler } from "./call.ts";
 import { commandMetadata } from "../commands/command_metadata.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { buildRequest } from "../wire/build_request.ts";
 import { RespWriter } from "../wire/encode.ts";
 import { isInteger } from "../wire/integers.ts";
+import { Problem } from "../wire/problem.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
+import type { Call, Handler } from "./call.ts";
 
 const emptyReplies: ReadonlyMap<string, Uint8Array> = new Map([
   ["dbsize", encode(":0\r\n")],

@@ -1,21 +1,21 @@
 /** Commands about the client's connection: HELLO, AUTH, SELECT, PING, QUIT, RESET and others. */
-import { modeOf } from "./role.ts";
-import { masterOf } from "./cluster.ts";
+import { PROTECTED_MODE } from "../../../core/contracts/users.ts";
+import { After } from "../../../core/frontend/protocol.ts";
 import { NO_BYTES } from "../../../core/lib/bytes.ts";
 import { consistencyNames, parseConsistency } from "../../../core/pipeline/consistency.ts";
-import { After } from "../../../core/frontend/protocol.ts";
 import { Scope } from "../../../core/pipeline/request.ts";
 import { usersOf } from "../acl/users.ts";
 import { CONNECTION_CONSISTENCY } from "../commands/rows.ts";
-import { endTransaction } from "../session.ts";
+import { endTransaction } from "../session/session.ts";
+import { legacyPeersError, outOfRange } from "../wire/databases.ts";
 import { isResp3, ReplyFormat } from "../wire/encode.ts";
 import { isInteger } from "../wire/integers.ts";
-import { legacyPeersError, outOfRange } from "../databases.ts";
-import { missingDatabase, refuseMode, unknownLevel } from "../refused_modes.ts";
 import { logIn } from "./acl.ts";
 import type { Call, Handler } from "./call.ts";
 import { INVALID_NAME, isClientName } from "./client.ts";
-import { PROTECTED_MODE } from "../../../core/contracts/users.ts";
+import { masterOf } from "./cluster.ts";
+import { missingDatabase, refuseMode, unknownLevel } from "./refused_modes.ts";
+import { modeOf } from "./role.ts";
 
 const INT_MIN = -2147483648;
 const INT_MAX = 2147483647;

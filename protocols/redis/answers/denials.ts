@@ -1,7 +1,7 @@
 /** Error replies and ACL LOG entries for requests and scripts that the client's user may not run. */
 import type { ClientView } from "../../../core/contracts/client_view.ts";
-import { decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import type { NodeView } from "../../../core/frontend/node_view.ts";
+import { decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import { Reply } from "../../../core/pipeline/reply.ts";
 import { Request } from "../../../core/pipeline/request.ts";
 import type { LogEntry } from "../acl/log.ts";
@@ -9,8 +9,8 @@ import { patternText, refusalText, takeMarker } from "../acl/script_denials.ts";
 import type { Denial } from "../acl/user.ts";
 import { usersOf } from "../acl/users.ts";
 import type { CommandTable } from "../commands/command_table.ts";
+import { endTransaction, type RedisSession } from "../session/session.ts";
 import type { RespWriter } from "../wire/encode.ts";
-import { endTransaction, type RedisSession } from "../session.ts";
 import { type Caller, describeClient, textOf } from "./client_list.ts";
 
 /** Adds an entry to ACL LOG. */

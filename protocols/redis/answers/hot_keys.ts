@@ -3,9 +3,9 @@ import type { NodeView } from "../../../core/frontend/node_view.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import { SLOT_COUNT } from "../../../core/pipeline/slots.ts";
 import { type CostMeter, type HeavyKeys, type KeyCostOptions, KeyCosts } from "../../../core/stats/key_costs.ts";
-import { Problem } from "../problem.ts";
 import type { RespWriter } from "../wire/encode.ts";
 import { isInteger } from "../wire/integers.ts";
+import { Problem } from "../wire/problem.ts";
 import type { Call, Handler } from "./call.ts";
 
 /** The numeric options, each with its maximum and the error for an invalid value. */

@@ -2,19 +2,19 @@
  * INFO: the sections that Redis clients and tools read. Statistics about the data come from the datastore, and the rest
  * from this node.
  */
-import type { SlowTotals } from "../../../core/stats/slow_log.ts";
-import { usersOf } from "../acl/users.ts";
-import { isClusterClient } from "./cluster.ts";
-import { modeOf, replicationInfo } from "./role.ts";
+import type { Query, QueryPart } from "../../../core/contracts/query.ts";
+import type { NodeView } from "../../../core/frontend/node_view.ts";
 import { decode } from "../../../core/lib/bytes.ts";
 import { consistencyNames } from "../../../core/pipeline/consistency.ts";
-import type { NodeView } from "../../../core/frontend/node_view.ts";
-import type { Query, QueryPart } from "../../../core/contracts/query.ts";
 import { type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
+import type { SlowTotals } from "../../../core/stats/slow_log.ts";
+import { usersOf } from "../acl/users.ts";
+import { formatDatabaseSize, readKeyspace, readSaving } from "../commands/keyspace.ts";
 import { buildRequest } from "../wire/build_request.ts";
 import { RespWriter } from "../wire/encode.ts";
-import { formatDatabaseSize, readKeyspace, readSaving } from "../keyspace.ts";
 import type { Call } from "./call.ts";
+import { isClusterClient } from "./cluster.ts";
+import { modeOf, replicationInfo } from "./role.ts";
 
 type Entries = readonly (readonly [name: string, value: string | number])[];
 

@@ -2,10 +2,10 @@
  * What ROLE, HELLO and INFO report about replication. A node is a master, and only the readers of its feeds are its
  * replicas. On the port for cluster clients, it reports its role from CLUSTER NODES.
  */
-import { namesOf } from "./sentinel.ts";
-import type { RedisSession } from "../session.ts";
+import type { RedisSession } from "../session/session.ts";
 import type { Call } from "./call.ts";
 import { isClusterClient, masterOf } from "./cluster.ts";
+import { namesOf } from "./sentinel.ts";
 
 type Caller = Pick<Call, "client" | "node">;
 

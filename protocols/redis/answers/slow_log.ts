@@ -1,16 +1,16 @@
 /** SLOWLOG GET, LEN and RESET. The handlers cover this node, for transactions and for peers of earlier releases. */
-import { decode } from "../../../core/lib/bytes.ts";
-import { type Query, waitFor } from "../../../core/contracts/query.ts";
-import type { Request } from "../../../core/pipeline/request.ts";
 import type { ClientView } from "../../../core/contracts/client_view.ts";
-import type { MergedSlowLog } from "../../../core/reports/insight.ts";
+import { type Query, waitFor } from "../../../core/contracts/query.ts";
 import type { NodeView } from "../../../core/frontend/node_view.ts";
+import { decode } from "../../../core/lib/bytes.ts";
+import type { Request } from "../../../core/pipeline/request.ts";
+import type { MergedSlowLog } from "../../../core/reports/insight.ts";
 import type { SlowEntry } from "../../../core/stats/slow_log.ts";
 import type { CommandTable } from "../commands/command_table.ts";
-import { Problem } from "../problem.ts";
 import { buildRequest } from "../wire/build_request.ts";
 import { RespWriter } from "../wire/encode.ts";
 import { isInteger } from "../wire/integers.ts";
+import { Problem } from "../wire/problem.ts";
 import { type Call, extentFor, type Handler } from "./call.ts";
 
 const ENTRIES_DEFAULT = 10;

@@ -1,6 +1,6 @@
 /** SYNC, PSYNC and REPLCONF, with which a Redis replica or a continuous backup requests a feed (feed/mod.ts). */
 import type { ReaderState } from "../feed/feed.ts";
-import { Replies } from "../session.ts";
+import { Replies } from "../session/session.ts";
 import type { Call } from "./call.ts";
 
 export function sync(call: Call): void {

@@ -1,20 +1,20 @@
 /** MULTI, EXEC, DISCARD and UNWATCH, and the queueing of commands in a transaction. */
-import { decode } from "../../../core/lib/bytes.ts";
 import { After } from "../../../core/frontend/protocol.ts";
+import { decode } from "../../../core/lib/bytes.ts";
+import { describeClient, describeFlush, isFlush } from "../../../core/pipeline/flushes.ts";
 import { Access, Request, Routing } from "../../../core/pipeline/request.ts";
 import { UNKNOWN_DATABASE } from "../../../core/pipeline/session.ts";
-import { legacyPeersError, outOfRange } from "../databases.ts";
-import { isInteger } from "../wire/integers.ts";
 import { usersOf } from "../acl/users.ts";
+import { endTransaction } from "../session/session.ts";
+import type { QueuedTransaction } from "../session/transaction.ts";
+import { legacyPeersError, outOfRange } from "../wire/databases.ts";
+import { errorText } from "../wire/failures.ts";
+import { isInteger } from "../wire/integers.ts";
+import { FIRST_COMMAND, readCommand, standalone } from "../wire/transaction_codec.ts";
 import type { Call, Handler } from "./call.ts";
 import { checkShared, storedConfig } from "./config.ts";
 import { denyQueued } from "./denials.ts";
 import { isForServer } from "./hot_keys.ts";
-import { endTransaction } from "../session.ts";
-import type { QueuedTransaction } from "../transaction.ts";
-import { errorText } from "../failures.ts";
-import { FIRST_COMMAND, readCommand, standalone } from "../transaction_codec.ts";
-import { describeClient, describeFlush, isFlush } from "../../../core/pipeline/flushes.ts";
 
 /** The commands that run immediately inside MULTI instead of being queued. */
 export const unqueuedCommands: ReadonlySet<string> = new Set(["exec", "discard", "reset", "quit"]);

@@ -2,14 +2,14 @@
  * WAIT, WAITAOF and SAVE. The coordinator does the waiting (copies_wait.ts, sync_wait.ts). The handlers answer invalid
  * requests, and those that can't wait, as in a transaction.
  */
+import type { NodeView } from "../../../core/frontend/node_view.ts";
 import type { SyncRequest } from "../../../core/frontend/protocol.ts";
 import { encode } from "../../../core/lib/bytes.ts";
 import { majority } from "../../../core/pipeline/consistency.ts";
 import { Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
-import type { NodeView } from "../../../core/frontend/node_view.ts";
-import { NO_FILE } from "../engine/commands/config.ts";
-import { parseWait, parseWaitAof, type Wait } from "../wait_arguments.ts";
+import { NO_FILE } from "../handlers/config.ts";
+import { parseWait, parseWaitAof, type Wait } from "../handlers/wait_arguments.ts";
 import type { Handler } from "./call.ts";
 
 /** Returns undefined unless the request is a valid WAIT. */

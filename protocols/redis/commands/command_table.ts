@@ -4,16 +4,16 @@
  */
 import { Access, type Command, Merge, type Request, Routing, type StatsGroup } from "../../../core/pipeline/request.ts";
 import { buildRequest } from "../wire/build_request.ts";
+import { endOfName, hasCaller } from "../wire/caller_codec.ts";
+import type { DatastoreVersion } from "../wire/datastore_version.ts";
+import { baseDialect, type Dialect, dialectOf } from "../wire/dialect.ts";
+import { isTransaction } from "../wire/transaction_codec.ts";
 import { type CommandMetadata, commandMetadata, noKeys } from "./command_metadata.ts";
-import type { DatastoreVersion } from "../datastore_version.ts";
-import { moduleWriters } from "../effects/modules.ts";
-import type { KnownOptions } from "../effects/options.ts";
-import { endOfName, hasCaller } from "../caller_codec.ts";
+import { moduleWriters } from "./log_rules/modules.ts";
+import type { KnownOptions } from "./log_rules/options.ts";
 import { NameTable } from "./name_table.ts";
-import { isTransaction } from "../transaction_codec.ts";
 import type { EffectRule, Row } from "./row.ts";
 import { rowOf, rows as commandRows, SNAPSHOT } from "./rows.ts";
-import { baseDialect, type Dialect, dialectOf } from "../dialect.ts";
 
 export interface RedisCommand extends Command {
   readonly row: Row;
@@ -64,7 +64,7 @@ export class CommandTable {
   readonly refetch: RedisCommand;
   /** Reports which keys have changed (ChangeKind). Only other nodes and the datastore can send it. */
   readonly changes: RedisCommand;
-  /** A query between nodes about scripts, subscribers or feeds (spanning/queries.ts). Clients can't send it. */
+  /** A query between nodes about scripts, subscribers or feeds (effects/queries.ts). Clients can't send it. */
   readonly ask: RedisCommand;
   /** Rows for this node's own queries to the datastores. */
   readonly info: RedisCommand;

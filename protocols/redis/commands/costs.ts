@@ -7,10 +7,10 @@ import { decodeLatin1, STAR } from "../../../core/lib/bytes.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import type { Dataset } from "../../../core/storage/embedded/dataset.ts";
 import { KeyType } from "../../../core/storage/embedded/schema.ts";
-import type { Call } from "../engine/call.ts";
-import { countCandidates } from "../engine/commands/geo.ts";
-import { clampRange, parseNameRange, parseScoreRange } from "../engine/ranges.ts";
-import { readFirst, readId, readLast } from "../engine/stream_arguments.ts";
+import type { Call } from "../handlers/call.ts";
+import { countCandidates } from "../handlers/geo.ts";
+import { clampRange, parseNameRange, parseScoreRange } from "../handlers/ranges.ts";
+import { readFirst, readId, readLast } from "../handlers/stream_arguments.ts";
 
 /** The keys of the request. Those in a server have unknown sizes, and count as huge. */
 export interface KeySizes {

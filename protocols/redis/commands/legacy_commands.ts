@@ -4,9 +4,9 @@
  */
 import type { Request } from "../../../core/pipeline/request.ts";
 import { buildRequest, findWord } from "../wire/build_request.ts";
+import { hasCaller } from "../wire/caller_codec.ts";
+import { numberAt } from "../wire/transaction_codec.ts";
 import type { CommandTable } from "./command_table.ts";
-import { hasCaller } from "../caller_codec.ts";
-import { numberAt } from "../transaction_codec.ts";
 
 /** Number of arguments after the name, and after the subcommand if there is one. */
 type Arity = readonly [min: number, max: number];

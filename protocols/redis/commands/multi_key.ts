@@ -9,11 +9,11 @@ import { type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import { Access, KeyList, Merge, Request, Routing } from "../../../core/pipeline/request.ts";
 import { writeBulk, writeLine } from "../wire/build_request.ts";
 import { elementsOf, integerAt, integerOf, ReplyCursor } from "../wire/reply_cursor.ts";
+import { FIRST_COMMAND, numberAt, readCommand } from "../wire/transaction_codec.ts";
+import { ARRAY, INTEGER, MAP, NULL } from "../wire/type_bytes.ts";
 import type { KeySpec } from "./command_metadata.ts";
 import type { CommandTable, RedisCommand } from "./command_table.ts";
-import { mergeKeyspace } from "../keyspace.ts";
-import { FIRST_COMMAND, numberAt, readCommand } from "../transaction_codec.ts";
-import { ARRAY, INTEGER, MAP, NULL } from "../wire/type_bytes.ts";
+import { mergeKeyspace } from "./keyspace.ts";
 
 /**
  * Adds the argument indexes of all keys to `keys`, in order. Invalid arguments add none, and the datastore replies with

@@ -1,11 +1,11 @@
 /** The fields of a row in rows.ts. */
 import type { EffectKind } from "../../../core/effects/effect.ts";
 import type { Command, Merge, Request } from "../../../core/pipeline/request.ts";
-import type { KnownOptions } from "../effects/options.ts";
-import type { Handler } from "../engine/call.ts";
+import type { Handler } from "../handlers/call.ts";
 import type { ReplyCursor } from "../wire/reply_cursor.ts";
 import type { CommandMetadata } from "./command_metadata.ts";
 import type { Cost } from "./costs.ts";
+import type { KnownOptions } from "./log_rules/options.ts";
 
 /** The fields that `Command` explains. `ignoresDatabase` of a container applies to its subcommands. */
 type CommandFields = Pick<
@@ -84,7 +84,7 @@ export interface Row extends Partial<CommandFields> {
    * event, which also invalidates client-side caches.
    */
   readonly event?: string;
-  /** How the reply in RESP2 differs from the usual conversion of RESP3 (wire/resp2.ts). */
+  /** How the reply in RESP2 differs from the usual conversion of RESP3 (resp2.ts). */
   readonly resp2?: Resp2Form;
 }
 
@@ -121,8 +121,8 @@ export type WrittenRule =
 /**
  * How a write is turned into effects for the replication log.
  * - `values`: the effect isn't known, so replicas receive the values of the write's keys.
- * - `fields`: replicas receive the hash fields that the write names (effects/fields.ts).
- * - `module`: replicas repeat a module's write (effects/modules.ts).
+ * - `fields`: replicas receive the hash fields that the write names (log_rules/fields.ts).
+ * - `module`: replicas repeat a module's write (log_rules/modules.ts).
  */
 export type EffectRule = AsIsRule | WrittenRule | "script" | "transaction" | "values" | "fields" | "module";
 

@@ -1,12 +1,12 @@
 /** Support for merging late effects, which arrive after newer changes to their keys. */
-import { assert } from "../../../core/lib/assert.ts";
-import { KeyList, type Request } from "../../../core/pipeline/request.ts";
-import { findKeys } from "../commands/multi_key.ts";
-import { decodeLatin1, equalsIgnoreCase } from "../../../core/lib/bytes.ts";
 import { type Effect, EffectKind, type KeyName } from "../../../core/effects/effect.ts";
-import { encodeCommands } from "../wire/build_request.ts";
+import { assert } from "../../../core/lib/assert.ts";
+import { decodeLatin1, equalsIgnoreCase } from "../../../core/lib/bytes.ts";
+import { KeyList, type Request } from "../../../core/pipeline/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
-import { RedisRequestParser } from "../wire/request_parser.ts";
+import { findKeys } from "../commands/multi_key.ts";
+import { RedisRequestParser } from "../commands/request_parser.ts";
+import { encodeCommands } from "../wire/build_request.ts";
 import { SCRIPT_ARGS_MAX } from "./later_streams.ts";
 import { RedisParts } from "./parts.ts";
 import { idArgOf } from "./streams.ts";

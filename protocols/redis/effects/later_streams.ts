@@ -20,11 +20,11 @@
  */
 import type { Request } from "../../../core/pipeline/request.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
-import { FIRST_COMMAND, readCommand } from "../transaction_codec.ts";
+import { hasUnknownOption, options } from "../commands/log_rules/options.ts";
 import type { CommandWriter } from "../wire/command_writer.ts";
 import type { ReplyCursor } from "../wire/reply_cursor.ts";
+import { FIRST_COMMAND, readCommand } from "../wire/transaction_codec.ts";
 import { INTEGER } from "../wire/type_bytes.ts";
-import { hasUnknownOption, options } from "./options.ts";
 import { deletedMessages, exactLimit } from "./streams.ts";
 
 /** Lua's `unpack` returns at most 8,000 values. */

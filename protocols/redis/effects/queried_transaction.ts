@@ -10,11 +10,11 @@ import { ByteWriter } from "../../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import { Request } from "../../../core/pipeline/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
-import { FIRST_COMMAND, hasCommand, numberAt, readCommand } from "../transaction_codec.ts";
 import { writeLine } from "../wire/build_request.ts";
 import type { CommandWriter } from "../wire/command_writer.ts";
 import { elementsOf, ReplyCursor } from "../wire/reply_cursor.ts";
 import { isError } from "../wire/reply_parser.ts";
+import { FIRST_COMMAND, hasCommand, numberAt, readCommand } from "../wire/transaction_codec.ts";
 import { ARRAY } from "../wire/type_bytes.ts";
 
 export class QueriedTransaction {

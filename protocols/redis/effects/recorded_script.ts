@@ -22,14 +22,14 @@ import { createHash } from "node:crypto";
 import { concatBytes, encode, LF } from "../../../core/lib/bytes.ts";
 import { Access } from "../../../core/pipeline/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
+import type { KnownOptions } from "../commands/log_rules/options.ts";
+import { MARK_CHANNEL } from "../commands/message_codec.ts";
 import { rows } from "../commands/rows.ts";
+import { TRY_CHANNEL } from "../wire/try_codec.ts";
 import { laterStreamWrites } from "./later_streams.ts";
 import type { LoggedEffects } from "./logged_effects.ts";
-import type { KnownOptions } from "./options.ts";
 import { type Script, startOfCode } from "./scripts.ts";
 import { MEMBERS_MAX, RANKS_MAX } from "./shared.ts";
-import { MARK_CHANNEL } from "../message_codec.ts";
-import { TRY_CHANNEL } from "../try_codec.ts";
 
 export interface RecordedScript {
   readonly text: Uint8Array;

@@ -3,11 +3,11 @@
  * elements, so a pop removes the elements that the reply names.
  */
 import type { Request } from "../../../core/pipeline/request.ts";
+import { type EffectWriter, findArg, Outcome } from "../commands/log_rules/outcome.ts";
+import { findWord } from "../wire/build_request.ts";
 import type { CommandWriter } from "../wire/command_writer.ts";
 import type { ReplyCursor } from "../wire/reply_cursor.ts";
-import { type EffectWriter, findArg, Outcome } from "./outcome.ts";
 import { popOf } from "./writers.ts";
-import { findWord } from "../wire/build_request.ts";
 
 /** LPOP key [count], RPOP, ZPOPMIN, ZPOPMAX: the reply has the elements only. */
 const pop: EffectWriter = (write, reply, _nowMs, out) => {

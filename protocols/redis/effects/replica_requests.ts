@@ -1,12 +1,12 @@
 /** Request handling that is shared by replicas on the embedded engine and on a server. */
-import type { KeyRange } from "../../../core/effects/replica_datastore.ts";
-import type { ByteRange } from "../../../core/lib/bytes.ts";
 import { LOCKS_DATABASE } from "../../../core/effects/locks.ts";
-import { Request } from "../../../core/pipeline/request.ts";
+import type { KeyRange } from "../../../core/effects/replica_datastore.ts";
 import type { RequestParser, TransactionCodec } from "../../../core/frontend/protocol.ts";
-import { syntaxError } from "../../../core/storage/embedded/command_error.ts";
-import { numberAt, standalone } from "../transaction_codec.ts";
+import type { ByteRange } from "../../../core/lib/bytes.ts";
 import type { Failure } from "../../../core/pipeline/reply.ts";
+import { Request } from "../../../core/pipeline/request.ts";
+import { syntaxError } from "../../../core/storage/embedded/command_error.ts";
+import { numberAt, standalone } from "../wire/transaction_codec.ts";
 
 /**
  * The databases that FLUSHDB or FLUSHALL empties, of `count`; undefined for other commands. A replica deletes only the

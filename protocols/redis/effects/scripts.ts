@@ -10,9 +10,9 @@ import { decode, equalBytes, LF } from "../../../core/lib/bytes.ts";
 import { WordCache } from "../../../core/lib/word_cache.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
-import { integerAt } from "../transaction_codec.ts";
-import { readFirstLine } from "../engine/scripts/flags.ts";
-import { factsOf, type ScriptFacts, UNKNOWN_FACTS } from "../lua/script_facts.ts";
+import { integerAt } from "../wire/transaction_codec.ts";
+import { readFirstLine } from "./lua/flags.ts";
+import { factsOf, type ScriptFacts, UNKNOWN_FACTS } from "./lua/script_facts.ts";
 
 export class Script {
   #facts: ScriptFacts | (() => ScriptFacts);

@@ -16,9 +16,9 @@
  */
 import { decodeLatin1, equalBytes } from "../../../core/lib/bytes.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
+import { findArg, Outcome } from "../commands/log_rules/outcome.ts";
 import type { CommandWriter } from "../wire/command_writer.ts";
 import type { ReplyCursor } from "../wire/reply_cursor.ts";
-import { findArg, Outcome } from "./outcome.ts";
 import { beginClaim, endClaim, NEWEST, writeRefresh } from "./streams.ts";
 
 export interface SharedForm {

@@ -9,10 +9,10 @@
  */
 import { KeyList, type Request } from "../../../core/pipeline/request.ts";
 import type { RedisCommand } from "../commands/command_table.ts";
-import type { CommandWriter } from "../wire/command_writer.ts";
+import { writeFieldsQuery } from "../commands/log_rules/fields.ts";
 import { findWrittenKeys } from "../commands/multi_key.ts";
+import type { CommandWriter } from "../wire/command_writer.ts";
 import { integerAt, type ReplyCursor } from "../wire/reply_cursor.ts";
-import { writeFieldsQuery } from "./fields.ts";
 
 /** The state that an effect needs. */
 export const State = { None: 0, Length: 1, Fields: 2, Values: 3 } as const;

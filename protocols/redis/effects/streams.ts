@@ -13,11 +13,11 @@
  */
 import { decodeLatin1, equalBytes, NINE, ZERO } from "../../../core/lib/bytes.ts";
 import type { Command, Request } from "../../../core/pipeline/request.ts";
+import { integerArg } from "../commands/log_rules/expiry.ts";
+import { type EffectWriter, findArg, Outcome } from "../commands/log_rules/outcome.ts";
+import { findWord } from "../wire/build_request.ts";
 import type { CommandWriter } from "../wire/command_writer.ts";
 import type { ReplyCursor } from "../wire/reply_cursor.ts";
-import { integerArg } from "./expiry.ts";
-import { type EffectWriter, findArg, Outcome } from "./outcome.ts";
-import { findWord } from "../wire/build_request.ts";
 
 export const NEWEST = ">";
 /** A `min-idle-time` that no message has. */

@@ -1,16 +1,16 @@
 /** The functions that implement the rules of `Row.log` that depend on the reply. Streams have a file of their own. */
 import { decodeLatin1, equalBytes, MINUS } from "../../../core/lib/bytes.ts";
-import { Needs } from "./needs.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
+import { integerArg, optionsOf, SetOption, timeArgOf, timeAt } from "../commands/log_rules/expiry.ts";
+import { type EffectWriter, isZero, Outcome } from "../commands/log_rules/outcome.ts";
 import type { WrittenRule } from "../commands/row.ts";
+import { xxh3 } from "../handlers/xxh3.ts";
+import { findWord } from "../wire/build_request.ts";
 import type { CommandWriter } from "../wire/command_writer.ts";
 import { integerAt, type ReplyCursor } from "../wire/reply_cursor.ts";
-import { integerArg, optionsOf, SetOption, timeArgOf, timeAt } from "./expiry.ts";
-import { type EffectWriter, isZero, Outcome } from "./outcome.ts";
-import { deletedMessages, xadd, xautoclaim, xclaim, xreadgroup, xtrim } from "./streams.ts";
-import { findWord } from "../wire/build_request.ts";
-import { xxh3 } from "../engine/xxh3.ts";
+import { Needs } from "./needs.ts";
 import { writtenKeys } from "./state.ts";
+import { deletedMessages, xadd, xautoclaim, xclaim, xreadgroup, xtrim } from "./streams.ts";
 
 /** Options of SET with which the reply shows whether it has set the key. */
 const CONDITIONS = SetOption.Nx | SetOption.Xx | SetOption.Compares | SetOption.Get;

@@ -15,10 +15,10 @@ import type { Engine } from "../../../core/storage/embedded/engine.ts";
 import { ExpiryMode } from "../../../core/storage/embedded/expiry.ts";
 import { KeyType } from "../../../core/storage/embedded/schema.ts";
 import type { RedisCommand } from "../commands/command_table.ts";
-import type { Call } from "./call.ts";
-import { allClasses } from "./commands/config.ts";
-import { fieldMessages, fieldsOf } from "./field_events.ts";
+import type { Call } from "../handlers/call.ts";
+import { allClasses } from "../handlers/config.ts";
 import { findWord } from "../wire/build_request.ts";
+import { fieldMessages, fieldsOf } from "./field_events.ts";
 
 /** Commands that store a result. An empty result deletes the key, and `del` is then the only event. */
 const storing = /store$|^(?:sort|bitop|georadius)/;

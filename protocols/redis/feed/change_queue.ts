@@ -4,7 +4,7 @@ import { ByteWriter, encode } from "../../../core/lib/bytes.ts";
 import { Deque } from "../../../core/lib/deque.ts";
 import { KeyList, type Request } from "../../../core/pipeline/request.ts";
 import { findKeys } from "../commands/multi_key.ts";
-import { type Word, wordsOf } from "../spanning/commands.ts";
+import { type Word, wordsOf } from "../commands/parsed_commands.ts";
 import { writeLine, writeWords } from "../wire/build_request.ts";
 import { ARRAY } from "../wire/type_bytes.ts";
 import { payloadForReplica, UNSUPPORTED_TYPE } from "./change_writer.ts";

@@ -3,11 +3,11 @@ import { Mark } from "../../../core/backup/frames.ts";
 import { type ChangeSink, FeedGap } from "../../../core/contracts/change_feed.ts";
 import type { EffectList } from "../../../core/effects/effect_list.ts";
 import { ByteWriter, CR, equalsIgnoreCase, LF } from "../../../core/lib/bytes.ts";
-import type { DatastoreVersion } from "../datastore_version.ts";
-import { convertPayload, portablePayload } from "../engine/dump/conversion.ts";
-import { VALKEY_VERSION } from "../engine/dump/payload.ts";
-import type { Word } from "../spanning/commands.ts";
+import type { Word } from "../commands/parsed_commands.ts";
+import { convertPayload, portablePayload } from "../rdb/conversion.ts";
+import { VALKEY_VERSION } from "../rdb/payload.ts";
 import { commandOf, encodeCommands } from "../wire/build_request.ts";
+import type { DatastoreVersion } from "../wire/datastore_version.ts";
 import { describeFlush, wordsOfEffect } from "./feed_codec.ts";
 
 export type ReaderKind = "redis" | "valkey" | "archive";

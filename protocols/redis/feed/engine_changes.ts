@@ -1,22 +1,22 @@
 /** Gives feeds snapshots of the embedded engine, and the effects of its writes if they can't read replication logs. */
-import { integerOf, ReplyCursor } from "../wire/reply_cursor.ts";
-import { findWrittenKeys } from "../commands/multi_key.ts";
 import { ByteWriter } from "../../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import { KeyList, type Request } from "../../../core/pipeline/request.ts";
 import type { WriteRecorder } from "../../../core/storage/embedded/embedded_datastore.ts";
 import type { Engine } from "../../../core/storage/embedded/engine.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
+import { findWrittenKeys } from "../commands/multi_key.ts";
+import { commandsOf } from "../commands/parsed_commands.ts";
 import { RedisEffects } from "../effects/effects.ts";
 import { needsOnlyProducers, writeStreamChange } from "../effects/later_streams.ts";
 import { Needs } from "../effects/needs.ts";
 import type { RedisExecutor } from "../engine/executor.ts";
-import { EngineSnapshot } from "../snapshots/engine_snapshot.ts";
-import { commandsOf } from "../spanning/commands.ts";
 import { resolvedRequest } from "../wire/build_request.ts";
 import { CommandWriter } from "../wire/command_writer.ts";
+import { integerOf, ReplyCursor } from "../wire/reply_cursor.ts";
 import type { ChangeQueue } from "./change_queue.ts";
 import type { Tap } from "./exact_snapshot.ts";
+import { EngineSnapshot } from "./snapshots/engine_snapshot.ts";
 
 /** The engine reports all of these in the same way. */
 const CHANGED_ALL = "many keys have changed at once: by a move between nodes, a resync, a flush or SWAPDB";

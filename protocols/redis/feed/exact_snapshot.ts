@@ -9,9 +9,9 @@ import type { FeedLogs, LogPrefix } from "../../../core/contracts/change_feed.ts
 import { assert } from "../../../core/lib/assert.ts";
 import { type Clock, sleep } from "../../../core/system/clock.ts";
 import { messageOf } from "../../../core/system/logger.ts";
-import type { Readiness } from "../snapshots/server_snapshot.ts";
-import type { Snapshot } from "../snapshots/snapshot.ts";
+import type { Snapshot } from "../engine/snapshot.ts";
 import type { ChangeQueue } from "./change_queue.ts";
+import type { Readiness } from "./snapshots/server_snapshot.ts";
 
 export interface Tap {
   readonly snapshot: Snapshot;

@@ -4,9 +4,9 @@ import type { EffectList } from "../../../core/effects/effect_list.ts";
 import { decode, decodeLatin1 } from "../../../core/lib/bytes.ts";
 import type { Reply } from "../../../core/pipeline/reply.ts";
 import type { CommandTable } from "../commands/command_table.ts";
+import { isMessage } from "../commands/message_codec.ts";
 import { LateEffects } from "../effects/late.ts";
-import { isMessage } from "../message_codec.ts";
-import { buildQuery } from "../spanning/queries.ts";
+import { buildQuery } from "../effects/queries.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
 
 /** The words of the current effect. */

@@ -9,7 +9,7 @@ import { isBug } from "../../../core/lib/assert.ts";
 import { encode, NO_BYTES } from "../../../core/lib/bytes.ts";
 import { type Clock, sleep } from "../../../core/system/clock.ts";
 import { type Logger, messageOf, stackOf } from "../../../core/system/logger.ts";
-import type { DatastoreVersion } from "../datastore_version.ts";
+import type { DatastoreVersion } from "../wire/datastore_version.ts";
 import { ChangeWriter } from "./change_writer.ts";
 import type { LibraryWatch } from "./library_watch.ts";
 import type { RackSource } from "./rack_reader.ts";

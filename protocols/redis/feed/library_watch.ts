@@ -5,7 +5,7 @@ import { compareBytes } from "../../../core/lib/bytes.ts";
 import { type Reply, ReplyKind, type ReplySink } from "../../../core/pipeline/reply.ts";
 import type { Clock } from "../../../core/system/clock.ts";
 import type { CommandTable } from "../commands/command_table.ts";
-import { readLibraries } from "../engine/dump/libraries.ts";
+import { readLibraries } from "../rdb/libraries.ts";
 import { resolvedRequest } from "../wire/build_request.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
 import type { ChangeWriter } from "./change_writer.ts";

@@ -5,12 +5,12 @@ import { decode, encode } from "../../../core/lib/bytes.ts";
 import { type Clock, sleep } from "../../../core/system/clock.ts";
 import { messageOf } from "../../../core/system/logger.ts";
 import type { CommandTable } from "../commands/command_table.ts";
-import { HEADER_BYTES } from "../engine/dump/rdb_file.ts";
-import { Problem } from "../problem.ts";
-import type { Readiness } from "../snapshots/server_snapshot.ts";
-import { buildQuery } from "../spanning/queries.ts";
+import { buildQuery } from "../effects/queries.ts";
+import { HEADER_BYTES } from "../rdb/rdb_file.ts";
+import { Problem } from "../wire/problem.ts";
 import type { ExactState } from "./exact_snapshot.ts";
 import { answerOf } from "./feed_codec.ts";
+import type { Readiness } from "./snapshots/server_snapshot.ts";
 import { Part, type SourceQuery, type Sources } from "./sources.ts";
 
 export interface RackParts {

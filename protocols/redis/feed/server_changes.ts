@@ -3,16 +3,16 @@ import type { Credentials } from "../../../core/frontend/protocol.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import type { Clock } from "../../../core/system/clock.ts";
 import type { Connection as Stream } from "../../../core/system/transport.ts";
-import type { Connection } from "../client/connection.ts";
-import { RespParser } from "../client/resp.ts";
 import type { CommandTable } from "../commands/command_table.ts";
-import { hasExpiringFields } from "../engine/dump/conversion.ts";
-import { checkReadiness, ServerSnapshot } from "../snapshots/server_snapshot.ts";
-import { type Word, wordsOf } from "../spanning/commands.ts";
-import { numberAt } from "../transaction_codec.ts";
+import { type Word, wordsOf } from "../commands/parsed_commands.ts";
+import { hasExpiringFields } from "../rdb/conversion.ts";
 import { findWord, resolvedRequest } from "../wire/build_request.ts";
+import type { Connection } from "../wire/client/connection.ts";
+import { RespParser } from "../wire/client/resp.ts";
+import { numberAt } from "../wire/transaction_codec.ts";
 import type { ChangeQueue } from "./change_queue.ts";
 import type { FeedDatastore, Tap } from "./exact_snapshot.ts";
+import { checkReadiness, ServerSnapshot } from "./snapshots/server_snapshot.ts";
 
 /** The ACK interval. The server sends no changes before an ACK. Offset 0 keeps the node out of WAIT and FAILOVER. */
 const ACK_MS = 200;

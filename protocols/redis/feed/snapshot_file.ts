@@ -5,15 +5,15 @@
  *     $length CRLF file
  *     $EOF:mark CRLF file mark
  */
-import { ByteWriter, concatBytes, encode } from "../../../core/lib/bytes.ts";
 import { type Spool, SpoolError } from "../../../core/contracts/rack_data.ts";
+import { ByteWriter, concatBytes, encode } from "../../../core/lib/bytes.ts";
 import type { ArchivedBytes } from "../../../core/system/log_archive.ts";
-import { reads } from "../engine/dump/conversion.ts";
-import { crc64 } from "../engine/dump/crc64.ts";
-import { PayloadReader } from "../engine/dump/encoding.ts";
-import { VALKEY_VERSION } from "../engine/dump/payload.ts";
-import { HEADER_BYTES, headerOf, Opcode, RdbParser, versionOfFile, writeLibrary } from "../engine/dump/rdb_file.ts";
-import { RdbEncoder } from "../snapshots/rdb_encoder.ts";
+import { reads } from "../rdb/conversion.ts";
+import { crc64 } from "../rdb/crc64.ts";
+import { PayloadReader } from "../rdb/encoding.ts";
+import { VALKEY_VERSION } from "../rdb/payload.ts";
+import { HEADER_BYTES, headerOf, Opcode, RdbParser, versionOfFile, writeLibrary } from "../rdb/rdb_file.ts";
+import { RdbEncoder } from "./snapshots/rdb_encoder.ts";
 
 export const CHUNK_BYTES = 1024 * 1024;
 /** The share of free disk space that the temporary file may use, for readers with and without EOF mark support. */

@@ -4,12 +4,12 @@
  * block, and the last query can be retried.
  */
 import { boolean, type InferOutput, number, object, optional, picklist, string } from "valibot";
-import { ByteWriter, concatBytes, encode, NO_BYTES } from "../../../core/lib/bytes.ts";
 import type { RackData } from "../../../core/contracts/rack_data.ts";
+import { ByteWriter, concatBytes, encode, NO_BYTES } from "../../../core/lib/bytes.ts";
 import type { Clock } from "../../../core/system/clock.ts";
-import { writeLibrary } from "../engine/dump/rdb_file.ts";
-import { Problem } from "../problem.ts";
-import { writePart } from "../snapshots/snapshot.ts";
+import { writePart } from "../engine/snapshot.ts";
+import { writeLibrary } from "../rdb/rdb_file.ts";
+import { Problem } from "../wire/problem.ts";
 import { ChangeQueue } from "./change_queue.ts";
 import { ExactSnapshot, type FeedDatastore, type Tap } from "./exact_snapshot.ts";
 

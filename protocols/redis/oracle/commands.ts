@@ -5,7 +5,7 @@
 import { createHash } from "node:crypto";
 import { KeyList, type Request, Routing } from "../../../core/pipeline/request.ts";
 import { laterMetadata } from "../commands/command_metadata.ts";
-import { RedisProtocol } from "../mod.ts";
+import { RedisProtocol } from "../protocol/mod.ts";
 import { ReplyFormat } from "../wire/encode.ts";
 import { comparisonOf } from "./comparisons.ts";
 import type { Choose } from "./generators/choose.ts";

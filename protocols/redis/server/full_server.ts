@@ -10,7 +10,7 @@
 import { concatBytes, encode, equalBytes, LF } from "../../../core/lib/bytes.ts";
 import { Reply, ReplyKind, type ReplySink } from "../../../core/pipeline/reply.ts";
 import { commandOf } from "../wire/build_request.ts";
-import { readOutage } from "../failures.ts";
+import { readOutage } from "../wire/failures.ts";
 import { sinkOf } from "./datastore_calls.ts";
 import { isDenied } from "./server_rights.ts";
 

@@ -5,8 +5,8 @@
  */
 import { decodeLatin1 } from "../../../core/lib/bytes.ts";
 import type { Reply } from "../../../core/pipeline/reply.ts";
+import { functionScript } from "../effects/lua/function_script.ts";
 import { Script } from "../effects/scripts.ts";
-import { functionScript } from "../lua/function_script.ts";
 import { commandOf } from "../wire/build_request.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
 

@@ -17,10 +17,10 @@
 import { type ByteWriter, concatBytes, encode } from "../../../core/lib/bytes.ts";
 import type { Reply } from "../../../core/pipeline/reply.ts";
 import { type KeyList, Request, Routing } from "../../../core/pipeline/request.ts";
+import type { RedisProtocol } from "../protocol/mod.ts";
 import { buildRequest, commandOf, writeBulk, writeWords } from "../wire/build_request.ts";
-import type { RedisProtocol } from "../mod.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
-import { hasCommand } from "../transaction_codec.ts";
+import { hasCommand } from "../wire/transaction_codec.ts";
 
 const SELECT = "redis.call('SELECT',KEYS[2])";
 const READ = `${SELECT}return redis.call('HGETALL',KEYS[1])`;

@@ -2,12 +2,12 @@
  * Recognizes the effects that need Redis 8.8 (`Feature.LaterEffects`). A primary logs them only if it knows of no older
  * server, but one may have been down or been replaced since. Such a server skips them, and its node fetches the keys.
  */
-import { type ByteRange, CR, equalsIgnoreCase, LF } from "../../../core/lib/bytes.ts";
 import type { RequestParser } from "../../../core/frontend/protocol.ts";
+import { type ByteRange, CR, equalsIgnoreCase, LF } from "../../../core/lib/bytes.ts";
 import type { RedisCommand } from "../commands/command_table.ts";
+import { hasUnknownOption } from "../commands/log_rules/options.ts";
 import { rows } from "../commands/rows.ts";
 import { laterStreamWrites } from "../effects/later_streams.ts";
-import { hasUnknownOption } from "../effects/options.ts";
 import { parseLogged } from "../effects/replica_requests.ts";
 
 /** These commands are older, and only some of their options are later. */

@@ -6,10 +6,10 @@
  *     JSON.NUMINCRBY k $ 1   ->   EVAL "return redis.pcall(unpack(ARGV))" 0 JSON.NUMINCRBY k $ 1
  */
 import { Request } from "../../../core/pipeline/request.ts";
-import { commandOf } from "../wire/build_request.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
+import { commandOf } from "../wire/build_request.ts";
 import { CommandWriter } from "../wire/command_writer.ts";
-import { FIRST_COMMAND, numberAt, readCommand } from "../transaction_codec.ts";
+import { FIRST_COMMAND, numberAt, readCommand } from "../wire/transaction_codec.ts";
 
 const CALL = "return redis.pcall(unpack(ARGV))";
 /** A probe that fails if the node's user may not run scripts. */

@@ -7,9 +7,9 @@ import { decode } from "../../../core/lib/bytes.ts";
 import { type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
-import { wordsOf } from "../spanning/commands.ts";
-import { FIRST_COMMAND } from "../transaction_codec.ts";
+import { wordsOf } from "../commands/parsed_commands.ts";
 import { resolvedRequest } from "../wire/build_request.ts";
+import { FIRST_COMMAND } from "../wire/transaction_codec.ts";
 import { sinkOf } from "./datastore_calls.ts";
 import type { WriteLink } from "./write_link.ts";
 

@@ -9,8 +9,6 @@
  */
 import { Kinds } from "../../../core/contracts/node_state.ts";
 import { type ClientCommand, CommandKind, type KeyName, plainCommand } from "../../../core/effects/effect.ts";
-import type { SessionEnd, UpstreamParts } from "../../../core/net/upstream_options.ts";
-import type { Credentials } from "../../../core/frontend/protocol.ts";
 import type {
   DatastoreContent,
   KeyPage,
@@ -18,16 +16,18 @@ import type {
   LogDatastore,
   ReplicaDatastore,
 } from "../../../core/effects/replica_datastore.ts";
+import type { Credentials } from "../../../core/frontend/protocol.ts";
+import type { SessionEnd, UpstreamParts } from "../../../core/net/upstream_options.ts";
 import { type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
-import { formatAddress } from "../../../core/system/transport.ts";
-import type { ServerHost } from "../../../core/storage/tcp_datastore.ts";
 import { DatastoreSubscription } from "../../../core/storage/datastore_subscription.ts";
-import type { RedisProtocol } from "../mod.ts";
+import { patienceFor, type ServerWork } from "../../../core/storage/server_work.ts";
+import type { ServerHost } from "../../../core/storage/tcp_datastore.ts";
+import { formatAddress } from "../../../core/system/transport.ts";
+import type { RedisProtocol } from "../protocol/mod.ts";
 import { buildRequest, commandOf } from "../wire/build_request.ts";
 import { ExpiringKeys } from "./expiring_keys.ts";
 import { Journal } from "./journal.ts";
-import { patienceFor, type ServerWork } from "../../../core/storage/server_work.ts";
 import { MemoryLimit } from "./memory_limit.ts";
 import { OwnTransactions } from "./own_transactions.ts";
 import { RecentOverwrites } from "./recent_overwrites.ts";
@@ -42,7 +42,7 @@ import type { ByteWriter } from "../../../core/lib/bytes.ts";
 import type { RedisJournalCodec } from "./journal_codec.ts";
 import { callQuery } from "./module_calls.ts";
 import { integerOf } from "../wire/reply_cursor.ts";
-import { readOutage } from "../failures.ts";
+import { readOutage } from "../wire/failures.ts";
 
 const RETRY_MS = 100;
 /** How often the node checks that the server sends events, and if its memory is limited. */

@@ -8,7 +8,7 @@
  * A server can't undo a write. If an exception comes before the write is sent, the client gets an error. If it comes
  * afterwards, the node reconnects, and the replicas resume from the journal, which names the write's keys.
  */
-import { decode, decodeLatin1, encode, encodeLatin1 } from "../../../core/lib/bytes.ts";
+import type { Memory } from "../../../core/contracts/capacity.ts";
 import {
   type ClientCommand,
   CommandKind,
@@ -18,10 +18,8 @@ import {
   isBlocking,
   type KeyName,
 } from "../../../core/effects/effect.ts";
-import { Needs } from "../effects/needs.ts";
 import { EffectList } from "../../../core/effects/effect_list.ts";
-import type { RequestParser } from "../../../core/frontend/protocol.ts";
-import { type Logger, stackOf } from "../../../core/system/logger.ts";
+import { LOCKS_DATABASE, STEP_BYTES } from "../../../core/effects/locks.ts";
 import {
   ANY_KEY,
   type ApplyTask,
@@ -35,34 +33,17 @@ import {
   type WrittenKey,
 } from "../../../core/effects/replica_datastore.ts";
 import { SequentialReplica } from "../../../core/effects/sequential_replica.ts";
+import type { RequestParser } from "../../../core/frontend/protocol.ts";
+import { decode, decodeLatin1, encode, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import { noSink, Reply, ReplyKind, type ReplySink } from "../../../core/pipeline/reply.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import { NO_TOUCH } from "../../../core/pipeline/session.ts";
-import { Applying, type CallOwner, type HeldWrite, Reading, sinkOf, UnbatchedWrite } from "./datastore_calls.ts";
-import type { Memory } from "../../../core/contracts/capacity.ts";
-import { sendBefore } from "./deadlines.ts";
-import { NEW_FIELDS_MAX } from "./ending_hashes.ts";
-import { type ExpiringKeys, LoggedWithValues } from "./expiring_keys.ts";
-import { librariesQuery } from "./function_scripts.ts";
-import { LoggedWithTimes } from "./hash_times.ts";
-import { isNearLimit, type MemoryLimit, memoryQuery } from "./memory_limit.ts";
-import { isOutOfMemory } from "./full_server.ts";
-import type { Journal } from "./journal.ts";
-import { LOCKS_DATABASE, STEP_BYTES } from "../../../core/effects/locks.ts";
-import { KeyCopies } from "./key_copies.ts";
-import { wasNotQueued } from "./own_transactions.ts";
-import { BatchedCalls, BatchedKind } from "./batched_calls.ts";
-import type { RecentOverwrites } from "./recent_overwrites.ts";
-import { ReportedKeys } from "./reported_keys.ts";
-import { runScript, type ScriptParts, type ScriptReplica } from "./script_calls.ts";
-import type { ServerCursors } from "./server_cursors.ts";
-import { isDenied, reasonOf, refusalOf } from "./server_rights.ts";
 import type { ServerWork } from "../../../core/storage/server_work.ts";
+import { type Logger, stackOf } from "../../../core/system/logger.ts";
+import type { CommandTable } from "../commands/command_table.ts";
 import { isBriefEffect } from "../commands/cost_estimator.ts";
-import { followed, SlowCall } from "./slow_call.ts";
-import type { DeletedKey } from "./deleted_keys.ts";
-import { SCAN_START, timeOfExpiry } from "./replica_codec.ts";
 import { asWrite, deletionOf } from "../effects/key_commands.ts";
+import { Needs } from "../effects/needs.ts";
 import {
   allDatabases,
   databasesRefusal,
@@ -71,13 +52,32 @@ import {
   parseLogged,
   stallError,
 } from "../effects/replica_requests.ts";
-import { internalError, readOutage } from "../failures.ts";
-import type { CommandTable } from "../commands/command_table.ts";
-import { resolvedRequest } from "../wire/build_request.ts";
-import { integerOf } from "../wire/reply_cursor.ts";
-import { withoutDiscarded } from "../transaction_codec.ts";
-import { changesQuery, WatchedWrite, writesWatched } from "./watched_writes.ts";
 import { isOfConsumer } from "../effects/streams.ts";
+import { resolvedRequest } from "../wire/build_request.ts";
+import { internalError, readOutage } from "../wire/failures.ts";
+import { integerOf } from "../wire/reply_cursor.ts";
+import { withoutDiscarded } from "../wire/transaction_codec.ts";
+import { BatchedCalls, BatchedKind } from "./batched_calls.ts";
+import { Applying, type CallOwner, type HeldWrite, Reading, sinkOf, UnbatchedWrite } from "./datastore_calls.ts";
+import { sendBefore } from "./deadlines.ts";
+import type { DeletedKey } from "./deleted_keys.ts";
+import { NEW_FIELDS_MAX } from "./ending_hashes.ts";
+import { type ExpiringKeys, LoggedWithValues } from "./expiring_keys.ts";
+import { isOutOfMemory } from "./full_server.ts";
+import { librariesQuery } from "./function_scripts.ts";
+import { LoggedWithTimes } from "./hash_times.ts";
+import type { Journal } from "./journal.ts";
+import { KeyCopies } from "./key_copies.ts";
+import { isNearLimit, type MemoryLimit, memoryQuery } from "./memory_limit.ts";
+import { wasNotQueued } from "./own_transactions.ts";
+import type { RecentOverwrites } from "./recent_overwrites.ts";
+import { SCAN_START, timeOfExpiry } from "./replica_codec.ts";
+import { ReportedKeys } from "./reported_keys.ts";
+import { runScript, type ScriptParts, type ScriptReplica } from "./script_calls.ts";
+import type { ServerCursors } from "./server_cursors.ts";
+import { isDenied, reasonOf, refusalOf } from "./server_rights.ts";
+import { followed, SlowCall } from "./slow_call.ts";
+import { changesQuery, WatchedWrite, writesWatched } from "./watched_writes.ts";
 
 export interface RedisReplicaParts extends ScriptParts {
   readonly protocol: ScriptParts["protocol"] & { readonly table: CommandTable };

@@ -2,6 +2,11 @@
  * The commands that replicas send to their Redis server, besides those of clients, and the replies to them: replicas
  * apply effects, copy keys, and learn which keys the server expires or evicts.
  */
+import { type ClientCommand, type Effect, EffectKind, type KeyName } from "../../../core/effects/effect.ts";
+import type { EffectList } from "../../../core/effects/effect_list.ts";
+import { LOCKS_DATABASE } from "../../../core/effects/locks.ts";
+import type { Credentials, Handshake, TransactionCodec } from "../../../core/frontend/protocol.ts";
+import type { RequestParser } from "../../../core/frontend/protocol.ts";
 import {
   type ByteRange,
   ByteWriter,
@@ -16,36 +21,31 @@ import {
   NO_BYTES,
   ZERO,
 } from "../../../core/lib/bytes.ts";
-import { type ClientCommand, type Effect, EffectKind, type KeyName } from "../../../core/effects/effect.ts";
-import type { EffectList } from "../../../core/effects/effect_list.ts";
-import type { Credentials, Handshake, TransactionCodec } from "../../../core/frontend/protocol.ts";
 import { Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import { type Command, Request } from "../../../core/pipeline/request.ts";
+import { parseInteger } from "../../../core/storage/embedded/numbers.ts";
+import { SLOW_COST } from "../../../core/storage/embedded/slow_reads.ts";
+import type { ServerWork } from "../../../core/storage/server_work.ts";
+import { CostEstimator } from "../commands/cost_estimator.ts";
+import { readKeyspace } from "../commands/keyspace.ts";
+import { moduleCommandAt } from "../commands/log_rules/modules.ts";
+import { isMessage } from "../commands/message_codec.ts";
+import { Resp2Replies } from "../commands/resp2.ts";
+import { Deletions, isDeletion, KEYS_MAX } from "../effects/deletions.ts";
+import { asWrite, deletionOf, overwrite } from "../effects/key_commands.ts";
+import type { RedisProtocol } from "../protocol/mod.ts";
+import { convertPayload, isEmptyHash } from "../rdb/conversion.ts";
+import { FIELD_EXPIRY_VERSION, LATEST_VERSION, Type, VALKEY_VERSION, versionOf } from "../rdb/payload.ts";
 import { buildRequest, commandOf, writeWords } from "../wire/build_request.ts";
 import { CommandWriter } from "../wire/command_writer.ts";
-import { Deletions, isDeletion, KEYS_MAX } from "../effects/deletions.ts";
-import { moduleCommandAt } from "../effects/modules.ts";
 import { isResp3, ReplyFormat } from "../wire/encode.ts";
-import { readKeyspace } from "../keyspace.ts";
-import type { RedisProtocol } from "../mod.ts";
-import { ModuleCalls } from "./module_calls.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
-import { isDenied, settingOf } from "./server_rights.ts";
-import { Resp2Replies } from "../wire/resp2.ts";
-import { FIELD_EXPIRY_VERSION, LATEST_VERSION, Type, VALKEY_VERSION, versionOf } from "../engine/dump/payload.ts";
-import { asWrite, deletionOf, overwrite } from "../effects/key_commands.ts";
-import { convertPayload, isEmptyHash } from "../engine/dump/conversion.ts";
-import { parseInteger } from "../../../core/storage/embedded/numbers.ts";
-import { LOCKS_DATABASE } from "../../../core/effects/locks.ts";
-import type { ServerWork } from "../../../core/storage/server_work.ts";
-import { SLOW_COST } from "../../../core/storage/embedded/slow_reads.ts";
-import { CostEstimator } from "../commands/cost_estimator.ts";
-import { FIRST_COMMAND, hasCommand, readCommand, writeTransaction } from "../transaction_codec.ts";
-import { isMessage } from "../message_codec.ts";
-import type { RequestParser } from "../../../core/frontend/protocol.ts";
+import { FIRST_COMMAND, hasCommand, readCommand, writeTransaction } from "../wire/transaction_codec.ts";
 import { isNamed, nameStartOf } from "./effect_names.ts";
 import type { HashTimes } from "./hash_times.ts";
 import { isLaterEffect } from "./later_effects.ts";
+import { ModuleCalls } from "./module_calls.ts";
+import { isDenied, settingOf } from "./server_rights.ts";
 
 /** Events are published in the database's own channel: `__keyevent@0__:expired`. The message is the key. */
 const CHANNEL = /^__keyevent@(\d+)__:(expired|evicted)$/;

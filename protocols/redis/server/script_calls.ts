@@ -3,26 +3,26 @@
  * the changed keys of a watched script are copied, other commands wait, so that these values match the script's
  * position in the replication log.
  */
-import { unloggedMarks } from "./datastore_messages.ts";
+import type { EngineHost } from "../../../core/contracts/engine_host.ts";
 import type { Effect, KeyName } from "../../../core/effects/effect.ts";
-import { ScriptRun } from "../effects/needs.ts";
-import type { LoggedEffects } from "../effects/logged_effects.ts";
 import type { EffectList } from "../../../core/effects/effect_list.ts";
 import type { ExecuteTask } from "../../../core/effects/replica_datastore.ts";
+import type { Protocol } from "../../../core/frontend/protocol.ts";
+import { decode } from "../../../core/lib/bytes.ts";
 import { Reply, ReplyKind, type ReplySink } from "../../../core/pipeline/reply.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
-import type { Protocol } from "../../../core/frontend/protocol.ts";
 import type { Clock } from "../../../core/system/clock.ts";
+import { textOf } from "../commands/parsed_commands.ts";
+import type { LoggedEffects } from "../effects/logged_effects.ts";
+import { ScriptRun } from "../effects/needs.ts";
+import { unloggedMarks } from "../protocol/datastore_messages.ts";
+import { commandOf } from "../wire/build_request.ts";
+import { copyReply } from "./datastore_calls.ts";
+import type { OwnTransactions } from "./own_transactions.ts";
+import type { RedisReplicaCodec } from "./replica_codec.ts";
 import type { RedisScriptRecorder } from "./script_recorder.ts";
 import { reasonOf, refusalOf, type ServerRights } from "./server_rights.ts";
-import type { OwnTransactions } from "./own_transactions.ts";
 import type { WriteLink } from "./write_link.ts";
-import type { RedisReplicaCodec } from "./replica_codec.ts";
-import { decode } from "../../../core/lib/bytes.ts";
-import { commandOf } from "../wire/build_request.ts";
-import { textOf } from "../spanning/commands.ts";
-import { copyReply } from "./datastore_calls.ts";
-import type { EngineHost } from "../../../core/contracts/engine_host.ts";
 
 export interface ScriptParts {
   readonly link: WriteLink;

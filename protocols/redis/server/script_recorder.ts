@@ -6,31 +6,31 @@
  *     Watched     watchCommand                                the server has accepted it
  *                 write, unwatchCommand                       both replies have arrived: takeWatched, and copy these keys
  */
-import { ByteWriter, decode, decodeLatin1, encode, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import type { KeyName } from "../../../core/effects/effect.ts";
-import { Needs, ScriptRun } from "../effects/needs.ts";
-import { LARGE_BYTES } from "../../../core/lib/large_buffers.ts";
-import { Deque } from "../../../core/lib/deque.ts";
 import { EffectList } from "../../../core/effects/effect_list.ts";
+import { ByteWriter, decode, decodeLatin1, encode, encodeLatin1 } from "../../../core/lib/bytes.ts";
+import { Deque } from "../../../core/lib/deque.ts";
+import { LARGE_BYTES } from "../../../core/lib/large_buffers.ts";
 import { Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import { Access, Request } from "../../../core/pipeline/request.ts";
-import { commandOf, resolvedRequest } from "../wire/build_request.ts";
-import { commandsOf, keysOf, wordsOf } from "../spanning/commands.ts";
 import type { CommandTable } from "../commands/command_table.ts";
-import { CommandWriter } from "../wire/command_writer.ts";
-import { hasCaller } from "../caller_codec.ts";
-import { otherDatabaseOf } from "../databases.ts";
+import { commandsOf, keysOf, wordsOf } from "../commands/parsed_commands.ts";
 import { isScript } from "../effects/effects.ts";
+import type { LoggedEffects } from "../effects/logged_effects.ts";
+import { asFunctionError } from "../effects/lua/function_script.ts";
 import { Packed, PackedReader } from "../effects/message_pack.ts";
+import { Needs, ScriptRun } from "../effects/needs.ts";
 import { type RecordedScript, ScriptWriter, UNRECORDED } from "../effects/recorded_script.ts";
 import { hasValidKeys, type Script } from "../effects/scripts.ts";
-import type { LoggedEffects } from "../effects/logged_effects.ts";
-import { asFunctionError } from "../lua/function_script.ts";
-import { canRunAsScript, scriptsOf } from "./function_scripts.ts";
+import { commandOf, resolvedRequest } from "../wire/build_request.ts";
+import { hasCaller } from "../wire/caller_codec.ts";
+import { CommandWriter } from "../wire/command_writer.ts";
+import { otherDatabaseOf } from "../wire/databases.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
 import { isError } from "../wire/reply_parser.ts";
-import { FIRST_COMMAND, hasCommand, numberAt, readCommand } from "../transaction_codec.ts";
-import { readUndone } from "../try_codec.ts";
+import { FIRST_COMMAND, hasCommand, numberAt, readCommand } from "../wire/transaction_codec.ts";
+import { readUndone } from "../wire/try_codec.ts";
+import { canRunAsScript, scriptsOf } from "./function_scripts.ts";
 
 /** Maximum number of recorded forms loaded into the server, which never evicts them. The rest are sent as text. */
 const LOADED_MAX = 1_000;

@@ -16,7 +16,7 @@ import { type Request, Scope } from "../../../core/pipeline/request.ts";
 import { hashOf } from "../../../core/storage/embedded/memory/hash.ts";
 import type { CursorTags } from "../../../core/storage/tcp_datastore.ts";
 import type { Random } from "../../../core/system/random.ts";
-import { isFromCoordinator, scanCodec } from "../scan.ts";
+import { isFromCoordinator, scanCodec } from "../protocol/scan.ts";
 import { CursorAliases } from "./cursor_aliases.ts";
 
 /** The numbers of unfinished scans that are remembered. An older one restarts. */

@@ -7,11 +7,11 @@ import { type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import type { Logger } from "../../../core/system/logger.ts";
 import type { CommandTable } from "../commands/command_table.ts";
-import { readOutage } from "../failures.ts";
-import { hasCommand } from "../transaction_codec.ts";
 import { commandOf } from "../wire/build_request.ts";
-import { isError } from "../wire/reply_parser.ts";
+import { readOutage } from "../wire/failures.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
+import { isError } from "../wire/reply_parser.ts";
+import { hasCommand } from "../wire/transaction_codec.ts";
 
 interface Probe {
   readonly name: string;

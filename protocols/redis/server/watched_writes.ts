@@ -8,7 +8,7 @@ import type { ExecuteTask, WatchFilter } from "../../../core/effects/replica_dat
 import { decode, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import type { Reply } from "../../../core/pipeline/reply.ts";
 import { type Request, Routing } from "../../../core/pipeline/request.ts";
-import { keysOf } from "../spanning/commands.ts";
+import { keysOf } from "../commands/parsed_commands.ts";
 import { commandOf } from "../wire/build_request.ts";
 import { HeldWrite } from "./datastore_calls.ts";
 

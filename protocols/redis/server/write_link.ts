@@ -9,12 +9,14 @@
  *
  * The commands of a tick are sent at its end, preceded by a journal record that lists the keys they may change.
  */
+import type { Handshake, Protocol, TransactionCodec } from "../../../core/frontend/protocol.ts";
 import { assert, halt } from "../../../core/lib/assert.ts";
 import type { ByteWriter } from "../../../core/lib/bytes.ts";
 import { Deque } from "../../../core/lib/deque.ts";
-import type { Flushable } from "../../../core/system/clock.ts";
 import { Throttled } from "../../../core/net/backpressure.ts";
+import { writeRequest } from "../../../core/net/in_flight_queue.ts";
 import { RequestBatch } from "../../../core/net/request_batch.ts";
+import { TransactionReplies } from "../../../core/net/transaction_replies.ts";
 import { UpstreamConnection } from "../../../core/net/upstream_connection.ts";
 import {
   DATASTORE_IDLE_MS,
@@ -26,19 +28,17 @@ import {
   type UpstreamOptions,
   type UpstreamParts,
 } from "../../../core/net/upstream_options.ts";
-import { TransactionReplies } from "../../../core/net/transaction_replies.ts";
 import type { UpstreamSession } from "../../../core/net/upstream_session.ts";
-import { writeRequest } from "../../../core/net/in_flight_queue.ts";
-import type { Handshake, Protocol, TransactionCodec } from "../../../core/frontend/protocol.ts";
 import { noSink, Reply, ReplyKind, type ReplySink } from "../../../core/pipeline/reply.ts";
 import { Access, type Request } from "../../../core/pipeline/request.ts";
 import type { HopStats } from "../../../core/stats/hop_stats.ts";
 import type { DatastoreStats } from "../../../core/stats/upstream_stats.ts";
+import type { Flushable } from "../../../core/system/clock.ts";
 import { formatAddress } from "../../../core/system/transport.ts";
-import { EventReplyParser } from "./event_parser.ts";
-import { asTransaction, isOutOfMemory, queueProbe, stepsOf } from "./full_server.ts";
+import { EventReplyParser } from "../protocol/event_parser.ts";
 import { ReplyFormat } from "../wire/encode.ts";
 import { copyReply, sinkOf } from "./datastore_calls.ts";
+import { asTransaction, isOutOfMemory, queueProbe, stepsOf } from "./full_server.ts";
 
 export interface WriteLinkOptions extends Pick<UpstreamOptions, "address" | "retryMsMax"> {
   readonly protocol: Protocol;

@@ -3,8 +3,8 @@ import { decodeLatin1, encode } from "../../../core/lib/bytes.ts";
 import type { Reply } from "../../../core/pipeline/reply.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import type { Random } from "../../../core/system/random.ts";
+import { dataOf, replyOf, wordOf } from "../commands/parsed_commands.ts";
 import { allDatabases } from "../effects/replica_requests.ts";
-import { dataOf, replyOf, wordOf } from "./commands.ts";
 import type { ScanFilter, ScanPage } from "./fetched_keys.ts";
 
 export interface AllKeys {

@@ -2,15 +2,15 @@
  * What a request that runs on scratch copies has read from the primaries, and what it still needs. A run requests every
  * key that it accesses. If something is missing, it is locked and read, and the request runs again from its start.
  */
+import type { SpanContext } from "../../../core/contracts/spanning.ts";
 import type { KeyName } from "../../../core/effects/effect.ts";
 import { ANY_KEY } from "../../../core/effects/replica_datastore.ts";
 import { decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import { type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import { Access, type Request } from "../../../core/pipeline/request.ts";
-import type { SpanContext } from "../../../core/contracts/spanning.ts";
+import { type Batch, type LaterReply, textOf, type Word } from "../commands/parsed_commands.ts";
 import { encodeCommands } from "../wire/build_request.ts";
 import { integerOf, ReplyCursor } from "../wire/reply_cursor.ts";
-import { type Batch, type LaterReply, textOf, type Word } from "./commands.ts";
 
 /** A collection with more elements stays at its owner, as long as the commands allow that (partial/). */
 export const ELEMENTS_MAX = 64;

@@ -11,12 +11,12 @@
 import type { Neighbors, ScriptContext } from "../../../core/contracts/spanning.ts";
 import { concatBytes, decodeLatin1, encodeLatin1, NO_BYTES } from "../../../core/lib/bytes.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
+import { whenAmong, writeSpecs } from "../acl/key_specs.ts";
 import type { CommandTable } from "../commands/command_table.ts";
+import { keyArgsOf, type Word, wordsOf } from "../commands/parsed_commands.ts";
 import type { Script } from "../effects/scripts.ts";
-import { whenAmong, writeSpecs } from "../lua/key_specs.ts";
-import { numberAt } from "../transaction_codec.ts";
-import { GUARD_START } from "../try_codec.ts";
-import { keyArgsOf, type Word, wordsOf } from "./commands.ts";
+import { numberAt } from "../wire/transaction_codec.ts";
+import { GUARD_START } from "../wire/try_codec.ts";
 import { GuardFlag, RUNTIME } from "./key_guard_runtime.ts";
 
 const FIRST_KEY = 3;

@@ -2,7 +2,7 @@
  * The Lua code of a guard (key_guard.ts), which fills in the names in capitals. It follows the scripts as one line, so
  * it has no comments. `a` is a command with its arguments, and a name is in lower case.
  */
-import { NAMED_BYTES_MAX, TRY_CHANNEL, TryFlag, UNDONE, UNDONE_REASON } from "../try_codec.ts";
+import { NAMED_BYTES_MAX, TRY_CHANNEL, TryFlag, UNDONE, UNDONE_REASON } from "../wire/try_codec.ts";
 
 export const GuardFlag = {
   ...TryFlag,

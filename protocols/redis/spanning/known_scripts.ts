@@ -5,24 +5,24 @@
  * when clients call it by its hash, and sends its text until that is done. For a hash that it doesn't know, it first
  * asks the other nodes of its datacenter.
  */
+import type { KeyTags, PeerQuery, ScriptContext } from "../../../core/contracts/spanning.ts";
 import { decode, decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
-import type { KeyTags, PeerQuery, ScriptContext } from "../../../core/contracts/spanning.ts";
 import { type ScriptPermissions, UNKNOWN_HASH } from "../acl/script_permissions.ts";
-import { renamed } from "../caller_codec.ts";
 import type { CommandTable } from "../commands/command_table.ts";
+import { type Word, wordsOf } from "../commands/parsed_commands.ts";
+import { type ScriptFacts, UNKNOWN_FACTS } from "../effects/lua/script_facts.ts";
+import { buildQuery } from "../effects/queries.ts";
 import { hasValidKeys, type Script, type Scripts } from "../effects/scripts.ts";
-import { readLibraries } from "../engine/dump/libraries.ts";
-import type { RedisSession } from "../session.ts";
-import { numberAt } from "../transaction_codec.ts";
+import { readLibraries } from "../rdb/libraries.ts";
+import type { RedisSession } from "../session/session.ts";
 import { resolvedRequest } from "../wire/build_request.ts";
+import { renamed } from "../wire/caller_codec.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
-import { type Word, wordsOf } from "./commands.ts";
+import { numberAt } from "../wire/transaction_codec.ts";
 import { guardArguments, guardOf } from "./key_guard.ts";
 import { GuardFlag } from "./key_guard_runtime.ts";
-import { buildQuery } from "./queries.ts";
-import { type ScriptFacts, UNKNOWN_FACTS } from "../lua/script_facts.ts";
 
 /** A script in use is loaded again this often, because owners restart and change. */
 const RELOAD_MS = 10_000;

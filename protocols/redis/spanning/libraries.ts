@@ -4,9 +4,9 @@
  */
 import { decodeLatin1 } from "../../../core/lib/bytes.ts";
 import { type Command, Routing } from "../../../core/pipeline/request.ts";
+import type { Word } from "../commands/parsed_commands.ts";
 import { libraryNameOf } from "../effects/scripts.ts";
-import { readLibraries } from "../engine/dump/libraries.ts";
-import type { Word } from "./commands.ts";
+import { readLibraries } from "../rdb/libraries.ts";
 
 /** True for the commands that list or change libraries. */
 export function managesLibraries({ name, routing, interrupts }: Command): boolean {

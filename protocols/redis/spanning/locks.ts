@@ -1,21 +1,29 @@
 /** The `LockCodec` for Redis: the commands that lock keys for cross-shard requests (core/effects/locks.ts). */
 import { type ClientCommand, CommandKind, type KeyName, plainCommand } from "../../../core/effects/effect.ts";
 import type { ExpiringKey, LockCodec } from "../../../core/effects/locks.ts";
-import { decode, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import type { RequestParser } from "../../../core/frontend/protocol.ts";
+import { decode, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import { type Request, Routing } from "../../../core/pipeline/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
+import {
+  commandsOf,
+  encodeTransaction,
+  keyArgsOf,
+  keysOf,
+  textOf,
+  type Word,
+  wordsOf,
+} from "../commands/parsed_commands.ts";
 import { isDeletion } from "../effects/deletions.ts";
 import type { LoggedEffects } from "../effects/logged_effects.ts";
+import type { ScriptFacts } from "../effects/lua/script_facts.ts";
 import { parseLogged } from "../effects/replica_requests.ts";
-import type { ScriptFacts } from "../lua/script_facts.ts";
-import { expiryTimeOf } from "../watched.ts";
+import { isGroupEffect } from "../effects/streams.ts";
+import { expiryTimeOf } from "../session/watched.ts";
 import { commandOf } from "../wire/build_request.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
+import { TRY, undoneError } from "../wire/try_codec.ts";
 import { INTEGER } from "../wire/type_bytes.ts";
-import { commandsOf, encodeTransaction, keyArgsOf, keysOf, textOf, type Word, wordsOf } from "./commands.ts";
-import { TRY, undoneError } from "../try_codec.ts";
-import { isGroupEffect } from "../effects/streams.ts";
 
 /**
  * Temporary errors, such as full memory or disk, or a read-only server. The cause may follow `EXECABORT`. An internal

@@ -9,21 +9,18 @@
  * A command that may share a key with one of the last kind runs on the copies, too. So both groups have keys of their
  * own, and their order doesn't matter.
  */
+import type { Decision, Program, SpanContext } from "../../../core/contracts/spanning.ts";
 import type { KeyName } from "../../../core/effects/effect.ts";
 import { ANY_KEY } from "../../../core/effects/replica_datastore.ts";
 import { ByteWriter, decodeLatin1 } from "../../../core/lib/bytes.ts";
 import { Failure, failureFrom, FailureKind, type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import { Access, type Request, Routing } from "../../../core/pipeline/request.ts";
-import type { Decision, Program, SpanContext } from "../../../core/contracts/spanning.ts";
+import { SLOW_COST } from "../../../core/storage/embedded/slow_reads.ts";
 import type { ScriptDenial } from "../acl/script_denials.ts";
-import { renamed } from "../caller_codec.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
+import { COMPUTED_BYTES } from "../commands/costs.ts";
+import { carrierOf, unwrapped } from "../commands/message_codec.ts";
 import { hasKeyPattern, mergeReplies } from "../commands/multi_key.ts";
-import { Problem } from "../problem.ts";
-import { integerAt } from "../transaction_codec.ts";
-import { resolvedRequest } from "../wire/build_request.ts";
-import { ReplyFormat } from "../wire/encode.ts";
-import { ReplyCursor } from "../wire/reply_cursor.ts";
 import {
   Batch,
   commandsOf,
@@ -36,18 +33,21 @@ import {
   type Word,
   wordOf,
   wordsOf,
-} from "./commands.ts";
+} from "../commands/parsed_commands.ts";
+import { isDeletion, KEYS_MAX } from "../effects/deletions.ts";
+import { UNANNOUNCED_MS } from "../engine/scripts/attempt.ts";
+import { resolvedRequest } from "../wire/build_request.ts";
+import { renamed } from "../wire/caller_codec.ts";
+import { ReplyFormat } from "../wire/encode.ts";
+import { Problem } from "../wire/problem.ts";
+import { ReplyCursor } from "../wire/reply_cursor.ts";
+import { integerAt } from "../wire/transaction_codec.ts";
 import { FetchedKeys, ReadError } from "./fetched_keys.ts";
 import type { KnownScripts } from "./known_scripts.ts";
 import { managesLibraries } from "./libraries.ts";
 import { type Rule, type RuleCall, ruleOf, whole } from "./rules.ts";
 import type { ScratchCommand, ScratchResult, ScratchWork } from "./scratch.ts";
 import { transferOf, UnportableValue } from "./transfer.ts";
-import { SLOW_COST } from "../../../core/storage/embedded/slow_reads.ts";
-import { COMPUTED_BYTES } from "../commands/costs.ts";
-import { UNANNOUNCED_MS } from "../engine/scripts/attempt.ts";
-import { isDeletion, KEYS_MAX } from "../effects/deletions.ts";
-import { carrierOf, unwrapped } from "../message_codec.ts";
 
 export interface ProgramParts {
   readonly table: CommandTable;

@@ -7,12 +7,12 @@
 import { ByteWriter, decode } from "../../../core/lib/bytes.ts";
 import { type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import { type Request, Routing } from "../../../core/pipeline/request.ts";
-import { timeoutMsOf } from "../blocking.ts";
 import type { RedisCommand } from "../commands/command_table.ts";
 import { isNil, mergeReplies } from "../commands/multi_key.ts";
+import { keyArgsOf, type LaterReply, replyOf, type Word, wordsOf } from "../commands/parsed_commands.ts";
+import { timeoutMsOf } from "../session/blocking.ts";
 import { isResp3 } from "../wire/encode.ts";
 import { firstElement, integerOf, ReplyCursor } from "../wire/reply_cursor.ts";
-import { keyArgsOf, type LaterReply, replyOf, type Word, wordsOf } from "./commands.ts";
 
 export interface RuleCall {
   readonly command: Request;

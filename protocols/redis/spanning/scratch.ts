@@ -5,24 +5,24 @@
  * In front of a server, a script sees that server's number formats, Lua globals and errors, except for a few of
  * Valkey's errors, and OBJECT ENCODING of a key that it has written.
  */
+import type { SpanContext } from "../../../core/contracts/spanning.ts";
+import type { AwayKeys } from "../../../core/effects/replica_datastore.ts";
 import { ByteWriter, equalBytes, NO_BYTES } from "../../../core/lib/bytes.ts";
 import { type Failure, type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
-import type { AwayKeys } from "../../../core/effects/replica_datastore.ts";
 import type { ValueWriter } from "../../../core/pipeline/reply_writer.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import { NO_TOUCH } from "../../../core/pipeline/session.ts";
-import type { SpanContext } from "../../../core/contracts/spanning.ts";
 import { Engine, IN_MEMORY } from "../../../core/storage/embedded/engine.ts";
 import { messageOf } from "../../../core/system/logger.ts";
 import { SeededRandom } from "../../../core/system/random.ts";
-import { type RedisCommands, RedisExecutor } from "../engine/executor.ts";
 import type { ScriptDenial } from "../acl/script_denials.ts";
-import { Problem } from "../problem.ts";
-import { transactionOf } from "../transaction.ts";
+import { replyOf, type Word } from "../commands/parsed_commands.ts";
+import { type RedisCommands, RedisExecutor } from "../engine/executor.ts";
+import { transactionOf } from "../session/transaction.ts";
 import { resolvedRequest } from "../wire/build_request.ts";
 import { RespWriter } from "../wire/encode.ts";
+import { Problem } from "../wire/problem.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
-import { replyOf, type Word } from "./commands.ts";
 import type { FetchedKeys } from "./fetched_keys.ts";
 import { libraryChanges } from "./libraries.ts";
 import { type RunParts, ScratchRun, type ScratchWrite } from "./scratch_run.ts";

@@ -3,11 +3,12 @@
  * fetched yet, the run is void. It continues with a guess, to find more keys for the same round trip: what the
  * last command of that name has found, or else nothing. So a loop over similar keys needs few round trips.
  */
-import { type Effect, EffectKind, type KeyName } from "../../../core/effects/effect.ts";
 import { SPANNED_KEYS_MAX } from "../../../core/contracts/spanning.ts";
+import { type Effect, EffectKind, type KeyName } from "../../../core/effects/effect.ts";
 import { EffectList } from "../../../core/effects/effect_list.ts";
-import { ByteWriter, decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
+import { LOCKS_DATABASE } from "../../../core/effects/locks.ts";
 import type { AwayKeys } from "../../../core/effects/replica_datastore.ts";
+import { ByteWriter, decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import { type Failure, Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import { Access, KeyList, type Request, Routing } from "../../../core/pipeline/request.ts";
 import type { WriteRecorder } from "../../../core/storage/embedded/embedded_datastore.ts";
@@ -15,27 +16,26 @@ import type { Engine } from "../../../core/storage/embedded/engine.ts";
 import type { Random } from "../../../core/system/random.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
 import { sortArguments } from "../commands/multi_key.ts";
+import { dataOf, keyArgsOf, keysOf, replyOf, textOf, type Word, wordsOf } from "../commands/parsed_commands.ts";
 import { deletionOf, overwrite } from "../effects/key_commands.ts";
 import type { LoggedEffects } from "../effects/logged_effects.ts";
 import { Needs } from "../effects/needs.ts";
 import { databasesRefusal } from "../effects/replica_requests.ts";
-import { KeyPattern } from "../engine/commands/sort.ts";
 import type { RedisExecutor } from "../engine/executor.ts";
 import { copyOf } from "../engine/replica/key_copies.ts";
 import { findHomeRefusal } from "../engine/scripts/attempt.ts";
-import { integerAt } from "../transaction_codec.ts";
+import { KeyPattern } from "../handlers/sort.ts";
 import { encodeCommands, resolvedRequest } from "../wire/build_request.ts";
+import type { Dialect } from "../wire/dialect.ts";
 import { isResp3, ReplyFormat, RespWriter } from "../wire/encode.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
+import { integerAt } from "../wire/transaction_codec.ts";
 import { type AllKeys, ANY, commandsForAllKeys } from "./all_keys.ts";
-import { dataOf, keyArgsOf, keysOf, replyOf, textOf, type Word, wordsOf } from "./commands.ts";
 import { type FetchedKeys, type LargeValue, type ScanFilter, type ScanPage, textsOf } from "./fetched_keys.ts";
+import { managesLibraries } from "./libraries.ts";
 import type { CopyAccess, PartialCopy, Words } from "./partial/copy.ts";
 import { partialTypes } from "./partial/mod.ts";
-import { managesLibraries } from "./libraries.ts";
 import { ruleOf } from "./rules.ts";
-import type { Dialect } from "../dialect.ts";
-import { LOCKS_DATABASE } from "../../../core/effects/locks.ts";
 
 export interface RunParts {
   readonly engine: Engine;

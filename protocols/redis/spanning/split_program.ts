@@ -6,10 +6,10 @@ import type { Reply } from "../../../core/pipeline/reply.ts";
 import { Access, type Request } from "../../../core/pipeline/request.ts";
 import type { RedisCommand } from "../commands/command_table.ts";
 import { mergeReplies } from "../commands/multi_key.ts";
+import { replyOf } from "../commands/parsed_commands.ts";
 import { writeBulk, writeLine } from "../wire/build_request.ts";
 import { elementsOf } from "../wire/reply_cursor.ts";
 import { ARRAY, BULK } from "../wire/type_bytes.ts";
-import { replyOf } from "./commands.ts";
 
 /** A command for one shard. Its arguments follow the offset `start` of `RangeCommands.args`. */
 interface Part {

@@ -4,10 +4,10 @@
  */
 import { type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
-import { firstVersionOf, portablePayload } from "../engine/dump/conversion.ts";
-import { isKnownVersion, Type, VERSION, versionOf } from "../engine/dump/payload.ts";
+import { dataOf, replyOf } from "../commands/parsed_commands.ts";
+import { firstVersionOf, portablePayload } from "../rdb/conversion.ts";
+import { isKnownVersion, Type, VERSION, versionOf } from "../rdb/payload.ts";
 import { integerOf, ReplyCursor } from "../wire/reply_cursor.ts";
-import { dataOf, replyOf } from "./commands.ts";
 import { type Rule, unlessFailed } from "./rules.ts";
 
 /** The destination might refuse the payload after the source is gone, so the command has to run on copies. */

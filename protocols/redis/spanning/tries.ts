@@ -4,17 +4,17 @@ import { decodeLatin1 } from "../../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import { type Request, Routing } from "../../../core/pipeline/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
+import { unwrapped } from "../commands/message_codec.ts";
+import { commandsOf, joined, replyOf } from "../commands/parsed_commands.ts";
 import { hasValidKeys, type Script } from "../effects/scripts.ts";
-import { QueuedTransaction, transactionOf } from "../transaction.ts";
-import { standalone, withoutDiscarded } from "../transaction_codec.ts";
-import { FLAGS_ARG, isTry, readUndone, TRY, TryFlag } from "../try_codec.ts";
+import { QueuedTransaction, transactionOf } from "../session/transaction.ts";
 import { buildRequest } from "../wire/build_request.ts";
 import { isResp3 } from "../wire/encode.ts";
 import { elementsOf } from "../wire/reply_cursor.ts";
-import { commandsOf, joined, replyOf } from "./commands.ts";
+import { standalone, withoutDiscarded } from "../wire/transaction_codec.ts";
+import { FLAGS_ARG, isTry, readUndone, TRY, TryFlag } from "../wire/try_codec.ts";
 import { fitsGuard } from "./key_guard.ts";
 import { endOfKeys, findTag, type KnownScripts } from "./known_scripts.ts";
-import { unwrapped } from "../message_codec.ts";
 
 const isScript = ({ command }: Request) => command.scripts === "run";
 

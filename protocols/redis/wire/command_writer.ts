@@ -10,10 +10,10 @@
  */
 import { type ByteRange, ByteWriter, digitsOf, ZERO } from "../../../core/lib/bytes.ts";
 import { Request } from "../../../core/pipeline/request.ts";
-import { FIRST_COMMAND } from "../transaction_codec.ts";
 import { type CommandResolver, writeLine } from "./build_request.ts";
+import type { Dialect } from "./dialect.ts";
+import { FIRST_COMMAND } from "./transaction_codec.ts";
 import { ARRAY, BULK } from "./type_bytes.ts";
-import type { Dialect } from "../dialect.ts";
 
 /** Room for `*1048576 CR LF $5 CR LF MULTI CR LF $7 CR LF 1048576 CR LF`. */
 const HEAD_BYTES_MAX = 64;

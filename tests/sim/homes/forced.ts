@@ -3,7 +3,7 @@
  * write follows the other, and the clocks agree, so the order of the writes is that of their timestamps.
  */
 import type { Reply } from "../../../conf/tools/torture/client.ts";
-import { ErrorReply } from "../../../protocols/redis/client/resp.ts";
+import { ErrorReply } from "../../../protocols/redis/wire/client/resp.ts";
 import type { RespReply } from "../../support/resp_value.ts";
 import type { Key } from "../datacenters/key.ts";
 import { familyNames, RedisRegister, type RegisterWorld } from "../datacenters/registers.ts";

@@ -4,7 +4,7 @@ import { Histories } from "../../../conf/tools/torture/histories.ts";
 import { type HistoryKind, redisKinds } from "../../../conf/tools/torture/history_requests.ts";
 import { type Outcome, outcomeOf } from "../../../conf/tools/torture/ledger.ts";
 import { itemOf, memcachedKinds } from "../../../conf/tools/torture/memcached/history_requests.ts";
-import { ErrorReply } from "../../../protocols/redis/client/resp.ts";
+import { ErrorReply } from "../../../protocols/redis/wire/client/resp.ts";
 import { type Client, type Command, describeReply } from "../../support/concurrent_client.ts";
 import type { Machine } from "../operator/machine.ts";
 import { checkCounter, checkList, checkQueue, type Finding, type Sent } from "./ledgers.ts";

@@ -1,7 +1,7 @@
 /** What the nodes of a new cluster with `--host` acknowledge before the others have joined. */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import type { Settings } from "../../../conf/options/settings.ts";
-import { ErrorReply } from "../../../protocols/redis/client/resp.ts";
+import { ErrorReply } from "../../../protocols/redis/wire/client/resp.ts";
 import type { Machine } from "./machine.ts";
 import { World } from "./world.ts";
 

@@ -2,7 +2,7 @@
 import { type ClientCommand, CommandKind } from "../../../core/effects/effect.ts";
 import { decodeLatin1 } from "../../../core/lib/bytes.ts";
 import { Access } from "../../../core/pipeline/request.ts";
-import { TRY, UNDONE } from "../../../protocols/redis/try_codec.ts";
+import { TRY, UNDONE } from "../../../protocols/redis/wire/try_codec.ts";
 import { redisRequest } from "../redis_request.ts";
 import { clientCommand } from "../replica.ts";
 import type { Args } from "../resp_client.ts";

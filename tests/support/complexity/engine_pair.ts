@@ -9,7 +9,7 @@ import type { Clock } from "../../../core/system/clock.ts";
 import { SeededRandom } from "../../../core/system/random.ts";
 import { RedisExecutor } from "../../../protocols/redis/engine/executor.ts";
 import { EmbeddedReplica } from "../../../protocols/redis/engine/replica/embedded_replica.ts";
-import { RedisProtocol } from "../../../protocols/redis/mod.ts";
+import { RedisProtocol } from "../../../protocols/redis/protocol/mod.ts";
 import { foregroundFiles } from "../foreground_files.ts";
 import type { Measured, Subject } from "./check.ts";
 

@@ -2,8 +2,8 @@
 import { describeKey, TransferError } from "../../../../core/backup/errors.ts";
 import { equalBytes } from "../../../../core/lib/bytes.ts";
 import type { TopologyBody } from "../../../../core/reports/admin_bodies.ts";
-import { textOf } from "../../../../protocols/redis/client/resp.ts";
-import type { Entry } from "../../../../protocols/redis/engine/dump/rdb_file.ts";
+import type { Entry } from "../../../../protocols/redis/rdb/rdb_file.ts";
+import { textOf } from "../../../../protocols/redis/wire/client/resp.ts";
 import type { RdbFile } from "../../../transfer/files/rdb_reader.ts";
 import { sum } from "../../../transfer/keys.ts";
 import { amount, count } from "../../shared/format.ts";

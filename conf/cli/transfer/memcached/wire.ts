@@ -8,8 +8,8 @@
  *     STAT pid 7, and END                     [["pid", "7"]]
  */
 import { ByteWriter, decodeLatin1, encode, LF } from "../../../../core/lib/bytes.ts";
-import type { Wire } from "../../../../protocols/redis/client/connection.ts";
-import { BadResp, type Command, ErrorReply, type Reply } from "../../../../protocols/redis/client/resp.ts";
+import type { Wire } from "../../../../protocols/redis/wire/client/connection.ts";
+import { BadResp, type Command, ErrorReply, type Reply } from "../../../../protocols/redis/wire/client/resp.ts";
 import type { Input } from "../../../../protocols/redis/wire/input.ts";
 
 /** The index of the data's length among the words of each storage command. */

@@ -1,10 +1,10 @@
 /** The values of keys as effects: commands that give another replica the same keys. */
 import type { Effect } from "../../../../core/effects/effect.ts";
+import { decodeLatin1 } from "../../../../core/lib/bytes.ts";
 import type { Dataset } from "../../../../core/storage/embedded/dataset.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
-import { decodeLatin1 } from "../../../../core/lib/bytes.ts";
-import { dumpFound } from "../dump/payload.ts";
 import { deletionOf, overwrite } from "../../effects/key_commands.ts";
+import { dumpFound } from "../../rdb/payload.ts";
 
 /** The effect that sets the key to its current value, or deletes it if it doesn't exist. */
 export function copyOf(dataset: Dataset, key: Uint8Array): Effect {

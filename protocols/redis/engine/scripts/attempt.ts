@@ -5,15 +5,15 @@
  *     any request                   meets a key of another home (docs/internals/homes.md)
  *     a request with a short limit  takes longer, so that peers have to be told before it runs again
  */
-import { decodeLatin1 } from "../../../../core/lib/bytes.ts";
 import type { AwayKeys } from "../../../../core/effects/replica_datastore.ts";
+import { decodeLatin1 } from "../../../../core/lib/bytes.ts";
 import { isFlush, swappedBy } from "../../../../core/pipeline/flushes.ts";
 import type { Failure } from "../../../../core/pipeline/reply.ts";
 import { KeyList, type Request, Routing } from "../../../../core/pipeline/request.ts";
-import { findKeys } from "../../commands/multi_key.ts";
-import { otherDatabaseOf } from "../../databases.ts";
-import { FLAGS_ARG, isTry, TryFlag } from "../../try_codec.ts";
 import type { Engine } from "../../../../core/storage/embedded/engine.ts";
+import { findKeys } from "../../commands/multi_key.ts";
+import { otherDatabaseOf } from "../../wire/databases.ts";
+import { FLAGS_ARG, isTry, TryFlag } from "../../wire/try_codec.ts";
 import { WRITING_MS_MIN } from "./runner.ts";
 
 /** The short limit: how long scripts may block a node whose peers don't expect that. */

@@ -3,9 +3,9 @@ import { createHash } from "node:crypto";
 import { equalBytes } from "../../../../core/lib/bytes.ts";
 import { CommandError, fail } from "../../../../core/storage/embedded/command_error.ts";
 import type { Engine } from "../../../../core/storage/embedded/engine.ts";
-import type { Call, Handler } from "../call.ts";
+import { type Header, readHeader } from "../../effects/lua/flags.ts";
+import type { Call, Handler } from "../../handlers/call.ts";
 import type { Lua } from "../lua/interpreter.ts";
-import { type Header, readHeader } from "./flags.ts";
 import type { ScriptHost } from "./redis_library.ts";
 import { ScriptRunner } from "./runner.ts";
 

@@ -7,16 +7,16 @@ import { ByteWriter, decode, decodeToZero, encode } from "../../../../core/lib/b
 import { Glob } from "../../../../core/lib/glob.ts";
 import { CommandError, wrongSubcommand } from "../../../../core/storage/embedded/command_error.ts";
 import type { Engine } from "../../../../core/storage/embedded/engine.ts";
-import type { Call, Handler } from "../call.ts";
-import { readLibraries, writeLibraries } from "../dump/libraries.ts";
+import { readFirstLine, scriptFlags } from "../../effects/lua/flags.ts";
+import type { Call, Handler } from "../../handlers/call.ts";
+import { writeData } from "../../handlers/reply_data.ts";
+import { readLibraries, writeLibraries } from "../../rdb/libraries.ts";
 import type { Lua } from "../lua/interpreter.ts";
 import { cannotWrite, checkKeyCount, refuseKill } from "./eval.ts";
-import { readFirstLine, scriptFlags } from "./flags.ts";
 import type { ScriptHost } from "./redis_library.ts";
 import { type LibraryFunction, readFunction } from "./register_function.ts";
 import { ScriptRunner } from "./runner.ts";
 import { raise } from "./values.ts";
-import { writeData } from "../reply_data.ts";
 
 interface Library {
   readonly name: string;

@@ -3,14 +3,14 @@ import { createHash } from "node:crypto";
 import { decode } from "../../../../core/lib/bytes.ts";
 import type { ReusableValueWriter } from "../../../../core/pipeline/reply_writer.ts";
 import { type Command, Request } from "../../../../core/pipeline/request.ts";
+import type { UndoLog } from "../../../../core/storage/embedded/undo_log.ts";
 import type { Clock } from "../../../../core/system/clock.ts";
 import type { Logger } from "../../../../core/system/logger.ts";
-import { type HostFunction, type Lua, LuaType } from "../lua/interpreter.ts";
-import { pushError, raise } from "./values.ts";
-import type { UndoLog } from "../../../../core/storage/embedded/undo_log.ts";
 import type { Callers } from "../../acl/callers.ts";
 import type { ScriptDenial } from "../../acl/script_denials.ts";
-import type { Dialect } from "../../dialect.ts";
+import type { Dialect } from "../../wire/dialect.ts";
+import { type HostFunction, type Lua, LuaType } from "../lua/interpreter.ts";
+import { pushError, raise } from "./values.ts";
 
 /** What scripts need of the engine. */
 export interface ScriptHost {

@@ -5,8 +5,8 @@
  *     redis.register_function{ function_name = "name", callback = f, description = "...", flags = { "no-writes" } }
  */
 import { decode } from "../../../../core/lib/bytes.ts";
+import { type ScriptFlag, scriptFlags } from "../../effects/lua/flags.ts";
 import { type Lua, LuaType } from "../lua/interpreter.ts";
-import { type ScriptFlag, scriptFlags } from "./flags.ts";
 import { raise } from "./values.ts";
 
 export interface LibraryFunction {

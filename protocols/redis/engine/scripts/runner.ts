@@ -6,18 +6,18 @@ import { assert } from "../../../../core/lib/assert.ts";
 import { ByteWriter, decode, decodeToZero, DOLLAR, STAR } from "../../../../core/lib/bytes.ts";
 import { Access, type Command, Request } from "../../../../core/pipeline/request.ts";
 import { CommandError, outOfMemory } from "../../../../core/storage/embedded/command_error.ts";
-import { writeBulk, writeLine } from "../../wire/build_request.ts";
-import { type HostFunction, type Lua, LuaType } from "../lua/interpreter.ts";
-import { LuaPanic } from "../lua/lua_module.ts";
 import { denialText, markerOf, type ScriptDenial } from "../../acl/script_denials.ts";
 import type { User } from "../../acl/user.ts";
 import type { RedisCommand } from "../../commands/command_table.ts";
-import type { Call } from "../call.ts";
-import type { ScriptFlag } from "./flags.ts";
+import type { ScriptFlag } from "../../effects/lua/flags.ts";
+import type { Call } from "../../handlers/call.ts";
+import { writeBulk, writeLine } from "../../wire/build_request.ts";
+import type { Dialect } from "../../wire/dialect.ts";
+import { type HostFunction, type Lua, LuaType } from "../lua/interpreter.ts";
+import { LuaPanic } from "../lua/lua_module.ts";
 import { logFunction, logLevels, redisLibrary, type ScriptHost } from "./redis_library.ts";
 import { Sandbox } from "./sandbox.ts";
 import { LuaValueWriter, MESSAGE_BYTES_MAX, pushError, raise, writeResult } from "./values.ts";
-import type { Dialect } from "../../dialect.ts";
 
 /** Redis never stops a script that has written, so a low `lua-time-limit` leaves it at least this many ms. */
 export const WRITING_MS_MIN = 5000;

@@ -5,9 +5,9 @@
  */
 import { encodeLatin1 } from "../../../../core/lib/bytes.ts";
 import { type Reply, ReplyKind } from "../../../../core/pipeline/reply.ts";
-import type { ReplyData } from "../../engine/reply_data.ts";
+import { dataOf, replyOf } from "../../commands/parsed_commands.ts";
+import type { ReplyData } from "../../handlers/reply_data.ts";
 import { ReplyCursor } from "../../wire/reply_cursor.ts";
-import { dataOf, replyOf } from "../commands.ts";
 import { textsOf } from "../fetched_keys.ts";
 import { PartialCopy, rounded, spanOf } from "./copy.ts";
 

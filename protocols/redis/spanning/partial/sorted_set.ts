@@ -3,8 +3,8 @@
  * a count or a rank is that of the owner, minus that of the second set, plus that of the first.
  */
 import { type Reply, ReplyKind } from "../../../../core/pipeline/reply.ts";
+import { dataOf, replyOf } from "../../commands/parsed_commands.ts";
 import { integerOf, ReplyCursor } from "../../wire/reply_cursor.ts";
-import { dataOf, replyOf } from "../commands.ts";
 import { textsOf } from "../fetched_keys.ts";
 import { rounded, spanOf, type Words } from "./copy.ts";
 import { MemberCopy } from "./members.ts";

@@ -8,9 +8,9 @@ import {
   parseId,
   type StreamId,
 } from "../../../../core/storage/embedded/data_types/stream_id.ts";
-import { readFirst, readLast } from "../../engine/stream_arguments.ts";
+import { dataOf, joined, replyOf } from "../../commands/parsed_commands.ts";
+import { readFirst, readLast } from "../../handlers/stream_arguments.ts";
 import { elementsOf, integerOf, ReplyCursor } from "../../wire/reply_cursor.ts";
-import { dataOf, joined, replyOf } from "../commands.ts";
 import type { LargeValue } from "../fetched_keys.ts";
 import { type CopyAccess, PartialCopy } from "./copy.ts";
 

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { describeStep } from "../../../../conf/cli/shared/progress.ts";
 import { findDifference } from "../../../../conf/transfer/values.ts";
 import { encode, encodeLatin1 } from "../../../../core/lib/bytes.ts";
-import { type Entry, entryOf } from "../../../../protocols/redis/engine/dump/rdb_file.ts";
+import { type Entry, entryOf } from "../../../../protocols/redis/rdb/rdb_file.ts";
 import { EmbeddedRedis } from "../../../support/embedded_redis.ts";
 
 /** The key `k` after these commands, which are separated by commas. */

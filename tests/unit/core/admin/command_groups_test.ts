@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { type CommandGroup, countGroup } from "../../../../core/admin/stats_snapshot.ts";
 import { serverFields } from "../../../../core/admin/stats_table.ts";
-import { RedisProtocol } from "../../../../protocols/redis/mod.ts";
+import { RedisProtocol } from "../../../../protocols/redis/protocol/mod.ts";
 
 const { commands } = new RedisProtocol();
 const groups = serverFields.filter(({ name }) => name.startsWith("redis_req_"))

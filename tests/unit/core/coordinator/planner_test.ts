@@ -1,17 +1,17 @@
 /** What the planner decides for each kind of request, consistency level and state of the replicas. */
 import { assertEquals, assertMatch } from "@std/assert";
-import { Consistency } from "../../../../core/pipeline/consistency.ts";
-import { createClusterView } from "../../../../core/coordinator/cluster_view.ts";
-import { Action, Plan, Planner } from "../../../../core/coordinator/planner.ts";
-import { nextCursor, scanSteps } from "../../../../core/coordinator/scan.ts";
 import { Kinds } from "../../../../core/contracts/node_state.ts";
 import { type Replica, SendFlags } from "../../../../core/contracts/replica.ts";
+import { createClusterView } from "../../../../core/coordinator/cluster_view.ts";
+import { Action, Plan, Planner } from "../../../../core/coordinator/planner.ts";
 import { NO_VOTE } from "../../../../core/coordinator/quorum/replica_plan.ts";
+import { nextCursor, scanSteps } from "../../../../core/coordinator/scan.ts";
+import { Consistency } from "../../../../core/pipeline/consistency.ts";
 import { type Request, Scope } from "../../../../core/pipeline/request.ts";
 import { hashByName } from "../../../../core/ring/hash/mod.ts";
 import { Partitioner } from "../../../../core/ring/partitioner.ts";
 import { buildTopology } from "../../../../core/ring/topology.ts";
-import { RedisProtocol } from "../../../../protocols/redis/mod.ts";
+import { RedisProtocol } from "../../../../protocols/redis/protocol/mod.ts";
 import { redisRequest } from "../../../support/redis_request.ts";
 import { replyMemory } from "../../../support/reply_memory.ts";
 

@@ -1,13 +1,13 @@
 import { assertEquals, assertNotEquals } from "@std/assert";
-import { decode } from "../../../../core/lib/bytes.ts";
-import { ReadRetries } from "../../../../core/coordinator/read_retries.ts";
-import { Tick } from "../../../../core/system/clock.ts";
 import { type Replica, SendFlags } from "../../../../core/contracts/replica.ts";
+import { ReadRetries } from "../../../../core/coordinator/read_retries.ts";
+import { NO_RETRY } from "../../../../core/frontend/reply_queue.ts";
+import { decode } from "../../../../core/lib/bytes.ts";
 import { Failure, FailureKind, type ReplySink } from "../../../../core/pipeline/reply.ts";
 import type { Request } from "../../../../core/pipeline/request.ts";
-import { NO_RETRY } from "../../../../core/frontend/reply_queue.ts";
 import { Stats } from "../../../../core/stats/stats.ts";
-import { RedisProtocol } from "../../../../protocols/redis/mod.ts";
+import { Tick } from "../../../../core/system/clock.ts";
+import { RedisProtocol } from "../../../../protocols/redis/protocol/mod.ts";
 import { lineReply } from "../../../support/line_protocol.ts";
 import { RecordingSink } from "../../../support/recording_sink.ts";
 import { redisRequest } from "../../../support/redis_request.ts";

@@ -1,16 +1,16 @@
 /** Which requests wait for earlier ones of the same client, and which don't. */
 import { assertEquals } from "@std/assert";
-import { Consistency } from "../../../../core/pipeline/consistency.ts";
 import { createClusterView } from "../../../../core/coordinator/cluster_view.ts";
 import { Action, Plan, Planner } from "../../../../core/coordinator/planner.ts";
 import { RequestOrder } from "../../../../core/coordinator/request_order.ts";
-import { Reply } from "../../../../core/pipeline/reply.ts";
 import { ReplyQueue } from "../../../../core/frontend/reply_queue.ts";
+import { Consistency } from "../../../../core/pipeline/consistency.ts";
+import { Reply } from "../../../../core/pipeline/reply.ts";
 import { Span } from "../../../../core/pipeline/request.ts";
 import { hashByName } from "../../../../core/ring/hash/mod.ts";
 import { Partitioner } from "../../../../core/ring/partitioner.ts";
 import { buildTopology } from "../../../../core/ring/topology.ts";
-import { RedisProtocol } from "../../../../protocols/redis/mod.ts";
+import { RedisProtocol } from "../../../../protocols/redis/protocol/mod.ts";
 import { CollectedOutput } from "../../../support/collected_output.ts";
 import { queueParts } from "../../../support/queue_parts.ts";
 import { redisRequest } from "../../../support/redis_request.ts";

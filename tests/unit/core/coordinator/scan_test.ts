@@ -1,9 +1,9 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "../../../support/properties.ts";
 import { createClusterView } from "../../../../core/coordinator/cluster_view.ts";
 import { nextCursor, scanSteps } from "../../../../core/coordinator/scan.ts";
 import { buildTopology } from "../../../../core/ring/topology.ts";
-import { RedisProtocol } from "../../../../protocols/redis/mod.ts";
+import { RedisProtocol } from "../../../../protocols/redis/protocol/mod.ts";
+import fc from "../../../support/properties.ts";
 import { replyMemory } from "../../../support/reply_memory.ts";
 
 const protocol = new RedisProtocol();

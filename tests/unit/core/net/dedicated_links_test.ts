@@ -1,13 +1,13 @@
 /** Transactions and watched keys on the links to a Redis server, which the test plays. */
 import { assertEquals } from "@std/assert";
-import { Tick } from "../../../../core/system/clock.ts";
-import { silentLogger } from "../../../../core/system/logger.ts";
-import { Backpressure } from "../../../../core/net/backpressure.ts";
-import { SeededRandom } from "../../../../core/system/random.ts";
 import type { DedicatedLink } from "../../../../core/contracts/replica.ts";
+import { Backpressure } from "../../../../core/net/backpressure.ts";
 import { Failure } from "../../../../core/pipeline/reply.ts";
 import { datastoreLinks, TcpDataStore } from "../../../../core/storage/tcp_datastore.ts";
-import { RedisProtocol } from "../../../../protocols/redis/mod.ts";
+import { Tick } from "../../../../core/system/clock.ts";
+import { silentLogger } from "../../../../core/system/logger.ts";
+import { SeededRandom } from "../../../../core/system/random.ts";
+import { RedisProtocol } from "../../../../protocols/redis/protocol/mod.ts";
 import { LineEngine } from "../../../support/line_engine.ts";
 import { MemoryNetwork } from "../../../support/memory_transport.ts";
 import { RecordingSink } from "../../../support/recording_sink.ts";

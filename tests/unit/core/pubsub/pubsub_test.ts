@@ -1,9 +1,9 @@
 import { assertEquals } from "@std/assert";
 import { encode } from "../../../../core/lib/bytes.ts";
-import { Tick } from "../../../../core/system/clock.ts";
-import { PubSub } from "../../../../core/pubsub/pubsub.ts";
 import { ChannelKind } from "../../../../core/pipeline/request.ts";
-import { RedisProtocol } from "../../../../protocols/redis/mod.ts";
+import { PubSub } from "../../../../core/pubsub/pubsub.ts";
+import { Tick } from "../../../../core/system/clock.ts";
+import { RedisProtocol } from "../../../../protocols/redis/protocol/mod.ts";
 import { redisRequest } from "../../../support/redis_request.ts";
 import { SimClock } from "../../../support/sim_clock.ts";
 import { TestSubscriber } from "../../../support/test_subscriber.ts";

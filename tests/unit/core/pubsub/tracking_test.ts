@@ -4,7 +4,7 @@ import type { ClientView } from "../../../../core/contracts/client_view.ts";
 import { encode } from "../../../../core/lib/bytes.ts";
 import { Tracking } from "../../../../core/pubsub/tracking.ts";
 import { Scripts } from "../../../../protocols/redis/effects/scripts.ts";
-import { trackingCodec } from "../../../../protocols/redis/tracking.ts";
+import { trackingCodec } from "../../../../protocols/redis/protocol/tracking.ts";
 import { clientView } from "../../../support/client_view.ts";
 import { newSession, requestOf, table } from "../../../support/redis_requests.ts";
 import { parseReply } from "../../../support/resp_value.ts";

@@ -1,10 +1,10 @@
 import { assert, assertEquals } from "@std/assert";
 import { encode } from "../../../../core/lib/bytes.ts";
+import type { Request } from "../../../../core/pipeline/request.ts";
 import { HotKeys, mergeHotKeys } from "../../../../core/stats/hot_keys.ts";
 import { SeededRandom } from "../../../../core/system/random.ts";
-import type { Request } from "../../../../core/pipeline/request.ts";
 import { MemcachedProtocol } from "../../../../protocols/memcached/mod.ts";
-import { RedisProtocol } from "../../../../protocols/redis/mod.ts";
+import { RedisProtocol } from "../../../../protocols/redis/protocol/mod.ts";
 import { redisRequest } from "../../../support/redis_request.ts";
 import { SimClock } from "../../../support/sim_clock.ts";
 

@@ -1,10 +1,10 @@
 import { assertEquals } from "@std/assert";
-import { Tick } from "../../../../core/system/clock.ts";
 import { SlowLog } from "../../../../core/stats/slow_log.ts";
-import { SimClock } from "../../../support/sim_clock.ts";
+import { Tick } from "../../../../core/system/clock.ts";
+import { RedisProtocol } from "../../../../protocols/redis/protocol/mod.ts";
 import { redisRequest } from "../../../support/redis_request.ts";
+import { SimClock } from "../../../support/sim_clock.ts";
 import { logSlow } from "../../../support/slow_request.ts";
-import { RedisProtocol } from "../../../../protocols/redis/mod.ts";
 
 function logWith(slowerThanUs: number, lengthMax: number) {
   const clock = new SimClock();

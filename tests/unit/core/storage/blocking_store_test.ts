@@ -1,13 +1,13 @@
 import { assertEquals } from "@std/assert";
-import { Unblock } from "../../../../core/pipeline/blocked_request.ts";
-import { fromLatin1 } from "../../../support/resp_value.ts";
 import type { Replica } from "../../../../core/contracts/replica.ts";
+import { Unblock } from "../../../../core/pipeline/blocked_request.ts";
 import { Reply, ReplyKind, type ReplySink } from "../../../../core/pipeline/reply.ts";
 import type { Request } from "../../../../core/pipeline/request.ts";
 import { BlockingStore } from "../../../../core/storage/blocking_store.ts";
-import { RedisProtocol } from "../../../../protocols/redis/mod.ts";
+import { RedisProtocol } from "../../../../protocols/redis/protocol/mod.ts";
 import { RecordingLogger } from "../../../support/recording_logger.ts";
 import { requestOf, wordsOf } from "../../../support/redis_requests.ts";
+import { fromLatin1 } from "../../../support/resp_value.ts";
 import { SimClock } from "../../../support/sim_clock.ts";
 
 const NIL = "*1\r\n*-1\r\n";

@@ -1,10 +1,10 @@
 import { assertEquals } from "@std/assert";
-import { Consistency } from "../../../../../core/pipeline/consistency.ts";
-import { SeededRandom } from "../../../../../core/system/random.ts";
 import { auditKey, isAllowed } from "../../../../../conf/tools/torture/audit.ts";
-import { ErrorReply } from "../../../../../protocols/redis/client/resp.ts";
 import type { Reply } from "../../../../../conf/tools/torture/client.ts";
 import { Workload } from "../../../../../conf/tools/torture/workload.ts";
+import { Consistency } from "../../../../../core/pipeline/consistency.ts";
+import { SeededRandom } from "../../../../../core/system/random.ts";
+import { ErrorReply } from "../../../../../protocols/redis/wire/client/resp.ts";
 
 /** A workload with one key: a list with the elements dc1.1-1 and dc1.1-2. */
 function listWithTwoElements() {

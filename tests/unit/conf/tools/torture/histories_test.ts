@@ -1,9 +1,9 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
+import type { Reply } from "../../../../../conf/tools/torture/client.ts";
 import { Histories } from "../../../../../conf/tools/torture/histories.ts";
 import type { Send } from "../../../../../conf/tools/torture/history_requests.ts";
-import { ErrorReply } from "../../../../../protocols/redis/client/resp.ts";
-import type { Reply } from "../../../../../conf/tools/torture/client.ts";
 import { SeededRandom } from "../../../../../core/system/random.ts";
+import { ErrorReply } from "../../../../../protocols/redis/wire/client/resp.ts";
 
 function setUp() {
   let now = 0;

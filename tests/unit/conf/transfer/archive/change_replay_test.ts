@@ -2,9 +2,9 @@ import { assertEquals, assertThrows } from "@std/assert";
 import { ChangeReplay } from "../../../../../conf/transfer/archive/change_replay.ts";
 import { Selection } from "../../../../../conf/transfer/keys.ts";
 import { ByteWriter, decode, encode } from "../../../../../core/lib/bytes.ts";
-import { PayloadReader, writeString } from "../../../../../protocols/redis/engine/dump/encoding.ts";
-import { readPayload, Type } from "../../../../../protocols/redis/engine/dump/payload.ts";
-import { type Entry, payloadOf } from "../../../../../protocols/redis/engine/dump/rdb_file.ts";
+import { PayloadReader, writeString } from "../../../../../protocols/redis/rdb/encoding.ts";
+import { readPayload, Type } from "../../../../../protocols/redis/rdb/payload.ts";
+import { type Entry, payloadOf } from "../../../../../protocols/redis/rdb/rdb_file.ts";
 import { encodeCommands } from "../../../../../protocols/redis/wire/build_request.ts";
 
 /** Entries are written as `database key value [expiry time]`. The value `module` has the type of a module. */

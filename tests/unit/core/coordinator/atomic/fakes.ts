@@ -19,8 +19,8 @@ import { buildTopology, type TopologyNode } from "../../../../../core/ring/topol
 import { Stats } from "../../../../../core/stats/stats.ts";
 import { silentLogger } from "../../../../../core/system/logger.ts";
 import { SeededRandom } from "../../../../../core/system/random.ts";
-import { RedisProtocol } from "../../../../../protocols/redis/mod.ts";
-import { spanningCodec } from "../../../../../protocols/redis/spanning/mod.ts";
+import { RedisProtocol } from "../../../../../protocols/redis/protocol/mod.ts";
+import { spanningCodec } from "../../../../../protocols/redis/protocol/spanning_codec.ts";
 import { clientView } from "../../../../support/client_view.ts";
 import { CollectedOutput } from "../../../../support/collected_output.ts";
 import { queueParts } from "../../../../support/queue_parts.ts";

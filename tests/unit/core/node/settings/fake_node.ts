@@ -5,7 +5,7 @@ import type { SettingsNode } from "../../../../../core/node/settings/cluster_set
 import type { SettingsPeer } from "../../../../../core/node/settings/users.ts";
 import type { ReplySink } from "../../../../../core/pipeline/reply.ts";
 import type { Request } from "../../../../../core/pipeline/request.ts";
-import { RedisProtocol } from "../../../../../protocols/redis/mod.ts";
+import { RedisProtocol } from "../../../../../protocols/redis/protocol/mod.ts";
 import { RecordingLogger } from "../../../../support/recording_logger.ts";
 import { SimClock } from "../../../../support/sim_clock.ts";
 

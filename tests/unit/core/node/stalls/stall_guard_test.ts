@@ -8,8 +8,8 @@ import { readWords } from "../../../../../core/node/stalls/subject.ts";
 import { KEEP_MS, SUSPECTS_MAX } from "../../../../../core/node/stalls/suspects.ts";
 import type { Request } from "../../../../../core/pipeline/request.ts";
 import { createRedis } from "../../../../../protocols/redis/datastore.ts";
-import type { RedisProtocol } from "../../../../../protocols/redis/mod.ts";
-import { transactionOf } from "../../../../../protocols/redis/transaction.ts";
+import type { RedisProtocol } from "../../../../../protocols/redis/protocol/mod.ts";
+import { transactionOf } from "../../../../../protocols/redis/session/transaction.ts";
 import { resolvedRequest } from "../../../../../protocols/redis/wire/build_request.ts";
 
 const STALLED = "10.0.0.1:8101";

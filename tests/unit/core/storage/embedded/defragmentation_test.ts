@@ -1,8 +1,8 @@
 import { assert, assertEquals, assertGreater, assertLess } from "@std/assert";
 import { SeededRandom } from "../../../../../core/system/random.ts";
 import { SLICE_MS } from "../../../../../core/system/slices.ts";
-import { payloadOf } from "../../../../../protocols/redis/engine/dump/rdb_file.ts";
-import { EngineSnapshot } from "../../../../../protocols/redis/snapshots/engine_snapshot.ts";
+import { EngineSnapshot } from "../../../../../protocols/redis/feed/snapshots/engine_snapshot.ts";
+import { payloadOf } from "../../../../../protocols/redis/rdb/rdb_file.ts";
 import { EmbeddedRedis } from "../../../../support/embedded_redis.ts";
 
 const MB = 1 << 20;

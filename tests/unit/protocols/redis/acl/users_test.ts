@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { encode } from "../../../../../core/lib/bytes.ts";
-import { RedisProtocol } from "../../../../../protocols/redis/mod.ts";
+import { RedisProtocol } from "../../../../../protocols/redis/protocol/mod.ts";
 
 const describe = (rules: readonly string[]) => {
   const users = new RedisProtocol().users.createDirectory(undefined);

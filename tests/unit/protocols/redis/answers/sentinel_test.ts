@@ -1,5 +1,5 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
-import { RedisProtocol } from "../../../../../protocols/redis/mod.ts";
+import { RedisProtocol } from "../../../../../protocols/redis/protocol/mod.ts";
 import { RedisAnswers } from "../../../../support/redis_answers.ts";
 
 Deno.test("SENTINEL names this node as the master, whatever name a client knows, and the others as replicas", () => {

@@ -5,7 +5,7 @@ import { SLOW_COST } from "../../../../../core/storage/embedded/slow_reads.ts";
 import { SeededRandom } from "../../../../../core/system/random.ts";
 import { CostEstimator } from "../../../../../protocols/redis/commands/cost_estimator.ts";
 import { RedisExecutor } from "../../../../../protocols/redis/engine/executor.ts";
-import { RedisProtocol } from "../../../../../protocols/redis/mod.ts";
+import { RedisProtocol } from "../../../../../protocols/redis/protocol/mod.ts";
 import { buildRequest } from "../../../../../protocols/redis/wire/build_request.ts";
 import { SimClock } from "../../../../support/sim_clock.ts";
 

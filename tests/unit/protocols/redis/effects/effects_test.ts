@@ -1,25 +1,25 @@
 /** The effects of Redis commands as text. tests/integration/effects_test.ts compares the data of real engines. */
 import { assert, assertEquals } from "@std/assert";
-import { Needs, ScriptRun } from "../../../../../protocols/redis/effects/needs.ts";
 import { EffectKind } from "../../../../../core/effects/effect.ts";
 import { EffectList } from "../../../../../core/effects/effect_list.ts";
+import { ByteWriter } from "../../../../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../../../../core/pipeline/reply.ts";
 import { Access, type Request } from "../../../../../core/pipeline/request.ts";
 import { commandMetadata } from "../../../../../protocols/redis/commands/command_metadata.ts";
 import { CommandTable } from "../../../../../protocols/redis/commands/command_table.ts";
 import { RedisEffects } from "../../../../../protocols/redis/effects/effects.ts";
+import { overwrite } from "../../../../../protocols/redis/effects/key_commands.ts";
 import { LoggedEffects } from "../../../../../protocols/redis/effects/logged_effects.ts";
 import { PackedReader } from "../../../../../protocols/redis/effects/message_pack.ts";
-import { ByteWriter } from "../../../../../core/lib/bytes.ts";
-import { overwrite } from "../../../../../protocols/redis/effects/key_commands.ts";
-import { RedisProtocol } from "../../../../../protocols/redis/mod.ts";
+import { Needs, ScriptRun } from "../../../../../protocols/redis/effects/needs.ts";
+import { RedisProtocol } from "../../../../../protocols/redis/protocol/mod.ts";
 import { RedisReplicaCodec } from "../../../../../protocols/redis/server/replica_codec.ts";
 import { RedisScriptRecorder } from "../../../../../protocols/redis/server/script_recorder.ts";
-import { QueuedTransaction } from "../../../../../protocols/redis/transaction.ts";
-import { countCommands } from "../../../../../protocols/redis/transaction_codec.ts";
-import { argBytes } from "../../../../support/resp_client.ts";
+import { QueuedTransaction } from "../../../../../protocols/redis/session/transaction.ts";
+import { countCommands } from "../../../../../protocols/redis/wire/transaction_codec.ts";
 import { parse } from "../../../../support/examples/mod.ts";
 import { requestOf, table, wordsOf } from "../../../../support/redis_requests.ts";
+import { argBytes } from "../../../../support/resp_client.ts";
 import { fromLatin1, latin1 } from "../../../../support/resp_value.ts";
 
 const NOW = 1_766_000_000_000;

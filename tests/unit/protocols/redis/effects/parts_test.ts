@@ -5,7 +5,7 @@ import { decodeLatin1 } from "../../../../../core/lib/bytes.ts";
 import { timeOf } from "../../../../../core/replication/log/key_changes.ts";
 import { effectsOn, PartHistory } from "../../../../../core/replication/log/part_history.ts";
 import { laterMetadata } from "../../../../../protocols/redis/commands/command_metadata.ts";
-import { RedisProtocol } from "../../../../../protocols/redis/mod.ts";
+import { RedisProtocol } from "../../../../../protocols/redis/protocol/mod.ts";
 import { commandOf } from "../../../../../protocols/redis/wire/build_request.ts";
 import { entryAt } from "../../../../support/log_entries.ts";
 

@@ -6,9 +6,9 @@
 import { assertEquals } from "@std/assert";
 import { encode } from "../../../../../core/lib/bytes.ts";
 import { formatDouble } from "../../../../../core/lib/format_double.ts";
-import { parseDouble } from "../../../../../core/storage/embedded/numbers.ts";
 import { Glob } from "../../../../../core/lib/glob.ts";
-import { LongDouble } from "../../../../../protocols/redis/engine/long_double.ts";
+import { parseDouble } from "../../../../../core/storage/embedded/numbers.ts";
+import { LongDouble } from "../../../../../protocols/redis/handlers/long_double.ts";
 import recorded from "../../../../fixtures/redis_numbers_and_globs.json" with { type: "json" };
 
 const notFloat = "-ERR value is not a valid float";

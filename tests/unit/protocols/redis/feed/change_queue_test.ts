@@ -1,8 +1,8 @@
 import { assertEquals } from "@std/assert";
 import { decode, decodeLatin1 } from "../../../../../core/lib/bytes.ts";
-import { LATEST_VERSION, Type, VERSION } from "../../../../../protocols/redis/engine/dump/payload.ts";
 import { type ChangeQueue, QUEUED_BYTES_MAX } from "../../../../../protocols/redis/feed/change_queue.ts";
 import { UNSUPPORTED_TYPE } from "../../../../../protocols/redis/feed/change_writer.ts";
+import { LATEST_VERSION, Type, VERSION } from "../../../../../protocols/redis/rdb/payload.ts";
 import { redisRequest } from "../../../../support/redis_request.ts";
 import { arraysOf, MB, payloadOf, queueOf, textOf } from "./fakes.ts";
 

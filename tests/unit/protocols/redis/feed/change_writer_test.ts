@@ -1,9 +1,9 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { FeedGap } from "../../../../../core/contracts/change_feed.ts";
 import { decodeLatin1 } from "../../../../../core/lib/bytes.ts";
-import { baseVersion } from "../../../../../protocols/redis/datastore_version.ts";
-import { LATEST_VERSION, Type, VERSION } from "../../../../../protocols/redis/engine/dump/payload.ts";
 import { ChangeWriter, type ReaderKind } from "../../../../../protocols/redis/feed/change_writer.ts";
+import { LATEST_VERSION, Type, VERSION } from "../../../../../protocols/redis/rdb/payload.ts";
+import { baseVersion } from "../../../../../protocols/redis/wire/datastore_version.ts";
 import { listOf, payloadOf, textOf } from "./fakes.ts";
 
 /** A bar stands for a commit. */

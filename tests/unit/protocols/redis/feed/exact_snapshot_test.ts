@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import type { LogPrefix } from "../../../../../core/contracts/change_feed.ts";
 import { ExactSnapshot } from "../../../../../protocols/redis/feed/exact_snapshot.ts";
-import type { Readiness } from "../../../../../protocols/redis/snapshots/server_snapshot.ts";
+import type { Readiness } from "../../../../../protocols/redis/feed/snapshots/server_snapshot.ts";
 import { settled } from "../../../../support/settled.ts";
 import { SimClock } from "../../../../support/sim_clock.ts";
 import { CUT, FakeDatastore, FakeLogs } from "./fakes.ts";

@@ -12,9 +12,15 @@ import { EffectList } from "../../../../../core/effects/effect_list.ts";
 import { ByteWriter, concatBytes, decodeLatin1, encode, NO_BYTES } from "../../../../../core/lib/bytes.ts";
 import { Reply } from "../../../../../core/pipeline/reply.ts";
 import type { Clock } from "../../../../../core/system/clock.ts";
-import { PayloadReader, writeString } from "../../../../../protocols/redis/engine/dump/encoding.ts";
-import { writeLibraries } from "../../../../../protocols/redis/engine/dump/libraries.ts";
-import { Type, VERSION, writeFooter } from "../../../../../protocols/redis/engine/dump/payload.ts";
+import type { Snapshot } from "../../../../../protocols/redis/engine/snapshot.ts";
+import { ChangeQueue, type QueueOptions } from "../../../../../protocols/redis/feed/change_queue.ts";
+import type { FeedDatastore, Tap } from "../../../../../protocols/redis/feed/exact_snapshot.ts";
+import { LibraryWatch } from "../../../../../protocols/redis/feed/library_watch.ts";
+import type { RackSource } from "../../../../../protocols/redis/feed/rack_reader.ts";
+import type { Readiness } from "../../../../../protocols/redis/feed/snapshots/server_snapshot.ts";
+import { PayloadReader, writeString } from "../../../../../protocols/redis/rdb/encoding.ts";
+import { writeLibraries } from "../../../../../protocols/redis/rdb/libraries.ts";
+import { Type, VERSION, writeFooter } from "../../../../../protocols/redis/rdb/payload.ts";
 import {
   type Entry,
   HEADER_BYTES,
@@ -22,13 +28,7 @@ import {
   RdbParser,
   versionOfFile,
   writeEntry,
-} from "../../../../../protocols/redis/engine/dump/rdb_file.ts";
-import { ChangeQueue, type QueueOptions } from "../../../../../protocols/redis/feed/change_queue.ts";
-import type { FeedDatastore, Tap } from "../../../../../protocols/redis/feed/exact_snapshot.ts";
-import { LibraryWatch } from "../../../../../protocols/redis/feed/library_watch.ts";
-import type { RackSource } from "../../../../../protocols/redis/feed/rack_reader.ts";
-import type { Readiness } from "../../../../../protocols/redis/snapshots/server_snapshot.ts";
-import type { Snapshot } from "../../../../../protocols/redis/snapshots/snapshot.ts";
+} from "../../../../../protocols/redis/rdb/rdb_file.ts";
 import { commandOf } from "../../../../../protocols/redis/wire/build_request.ts";
 import { clientView } from "../../../../support/client_view.ts";
 import { ManualReplica } from "../../../../support/manual_replica.ts";

@@ -2,9 +2,9 @@ import { assert, assertEquals } from "@std/assert";
 import { FeedGap } from "../../../../../core/contracts/change_feed.ts";
 import { InvariantError } from "../../../../../core/lib/assert.ts";
 import { decode, decodeLatin1 } from "../../../../../core/lib/bytes.ts";
-import { LATEST_VERSION, Type } from "../../../../../protocols/redis/engine/dump/payload.ts";
 import { QUEUED_BYTES_MAX } from "../../../../../protocols/redis/feed/change_queue.ts";
 import { Feed, type ReaderState } from "../../../../../protocols/redis/feed/feed.ts";
+import { LATEST_VERSION, Type } from "../../../../../protocols/redis/rdb/payload.ts";
 import { RecordingLogger } from "../../../../support/recording_logger.ts";
 import { SimClock } from "../../../../support/sim_clock.ts";
 import {

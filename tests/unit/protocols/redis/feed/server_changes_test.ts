@@ -1,14 +1,9 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { concatBytes, encode } from "../../../../../core/lib/bytes.ts";
 import type { Connection } from "../../../../../core/system/transport.ts";
-import {
-  FIELD_EXPIRY_VERSION,
-  Type,
-  VALKEY_VERSION,
-  VERSION,
-} from "../../../../../protocols/redis/engine/dump/payload.ts";
-import { type Entry, Opcode } from "../../../../../protocols/redis/engine/dump/rdb_file.ts";
 import { feedOfServer } from "../../../../../protocols/redis/feed/server_changes.ts";
+import { FIELD_EXPIRY_VERSION, Type, VALKEY_VERSION, VERSION } from "../../../../../protocols/redis/rdb/payload.ts";
+import { type Entry, Opcode } from "../../../../../protocols/redis/rdb/rdb_file.ts";
 import { commandOf } from "../../../../../protocols/redis/wire/build_request.ts";
 import { protocol } from "../../../../support/redis_request.ts";
 import { settled } from "../../../../support/settled.ts";

@@ -1,9 +1,9 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { ByteWriter, concatBytes, decode, encode } from "../../../../../core/lib/bytes.ts";
-import { crc64 } from "../../../../../protocols/redis/engine/dump/crc64.ts";
-import { VALKEY_VERSION, VERSION } from "../../../../../protocols/redis/engine/dump/payload.ts";
-import { Opcode, versionOfFile, writeLibrary } from "../../../../../protocols/redis/engine/dump/rdb_file.ts";
 import { CHUNK_BYTES, type FileReader, SnapshotFile } from "../../../../../protocols/redis/feed/snapshot_file.ts";
+import { crc64 } from "../../../../../protocols/redis/rdb/crc64.ts";
+import { VALKEY_VERSION, VERSION } from "../../../../../protocols/redis/rdb/payload.ts";
+import { Opcode, versionOfFile, writeLibrary } from "../../../../../protocols/redis/rdb/rdb_file.ts";
 import { contentsOf, FakeSpool, MB, partOf, stringEntry, valkeyHash } from "./fakes.ts";
 
 const MARK = "m".repeat(40);

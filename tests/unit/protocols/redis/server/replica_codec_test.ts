@@ -1,11 +1,11 @@
 import { assertEquals } from "@std/assert";
-import { ByteWriter, decode, encode, encodeLatin1 } from "../../../../../core/lib/bytes.ts";
 import { type Effect, EffectKind } from "../../../../../core/effects/effect.ts";
 import { EffectList } from "../../../../../core/effects/effect_list.ts";
+import { ByteWriter, decode, encode, encodeLatin1 } from "../../../../../core/lib/bytes.ts";
 import { Reply } from "../../../../../core/pipeline/reply.ts";
-import { buildRequest } from "../../../../../protocols/redis/wire/build_request.ts";
-import { RedisProtocol } from "../../../../../protocols/redis/mod.ts";
+import { RedisProtocol } from "../../../../../protocols/redis/protocol/mod.ts";
 import { RedisReplicaCodec } from "../../../../../protocols/redis/server/replica_codec.ts";
+import { buildRequest } from "../../../../../protocols/redis/wire/build_request.ts";
 
 const codec = new RedisReplicaCodec(new RedisProtocol());
 const request = (...args: readonly string[]) =>

@@ -3,7 +3,7 @@ import { decode, encode } from "../../../../../core/lib/bytes.ts";
 import { Reply } from "../../../../../core/pipeline/reply.ts";
 import { Scope } from "../../../../../core/pipeline/request.ts";
 import { SeededRandom } from "../../../../../core/system/random.ts";
-import { scanCodec } from "../../../../../protocols/redis/scan.ts";
+import { scanCodec } from "../../../../../protocols/redis/protocol/scan.ts";
 import { ServerCursors } from "../../../../../protocols/redis/server/server_cursors.ts";
 import { redisRequest } from "../../../../support/redis_request.ts";
 

@@ -1,13 +1,13 @@
 import { assert, assertEquals, assertNotEquals } from "@std/assert";
-import { ByteWriter } from "../../../../../../core/lib/bytes.ts";
 import { CommandKind, type Effect, EffectKind } from "../../../../../../core/effects/effect.ts";
+import { ByteWriter } from "../../../../../../core/lib/bytes.ts";
 import { SeededRandom } from "../../../../../../core/system/random.ts";
-import { Type, writeFooter } from "../../../../../../protocols/redis/engine/dump/payload.ts";
-import { RedisProtocol } from "../../../../../../protocols/redis/mod.ts";
-import { commandOf } from "../../../../../../protocols/redis/wire/build_request.ts";
 import { Choose } from "../../../../../../protocols/redis/oracle/generators/choose.ts";
 import { laterGenerators } from "../../../../../../protocols/redis/oracle/generators/later.ts";
 import { generators } from "../../../../../../protocols/redis/oracle/generators/mod.ts";
+import { RedisProtocol } from "../../../../../../protocols/redis/protocol/mod.ts";
+import { Type, writeFooter } from "../../../../../../protocols/redis/rdb/payload.ts";
+import { commandOf } from "../../../../../../protocols/redis/wire/build_request.ts";
 import { clientCommand, TestReplica } from "../../../../../support/replica.ts";
 import { SimClock } from "../../../../../support/sim_clock.ts";
 
