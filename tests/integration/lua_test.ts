@@ -35,7 +35,7 @@ Deno.test("what a script builds from many references to one value has a limit", 
   assertEquals(redis.args("EVAL", "return 1", "0"), "1");
 });
 
-Deno.test("a program that embeds the sources runs scripts with any permissions, and is warned without the fixes", async () => {
+Deno.test("a program that embeds the sources runs scripts only with the fixes, which need a flag", async () => {
   const folder = await Deno.makeTempDir();
   try {
     const root = new URL("../../", import.meta.url);
@@ -46,18 +46,17 @@ Deno.test("a program that embeds the sources runs scripts with any permissions, 
     await Deno.writeTextFile(
       `${folder}/main.ts`,
       `import { EmbeddedRedis } from "${new URL("tests/support/embedded_redis.ts", root)}";
-      console.log(new EmbeddedRedis().args("EVAL", "return string.format('%d', 2^31) == '2147483648' and 2 or 1", "0"));`,
+      const redis = new EmbeddedRedis();
+      redis.executor.expectArgument({ command: "eval", length: 2, start: 0, end: 1 });
+      console.log(redis.args("EVAL", "return string.format('%d', 2^31)", "0"));
+      console.log(redis.args("FUNCTION", "LOAD", "#!lua name=lib\\nredis.register_function('f', function() end)"));
+      console.log(redis.args("SET", "key", "value"));`,
     );
-    for (const [flag, reply, isWarned] of [["--allow-net", "1", true], ["--allow-read", "2", false]] as const) {
-      const { stdout, stderr } = await runTool(Deno.execPath(), [
-        "run",
-        "-q",
-        "--no-prompt",
-        flag,
-        `${folder}/main.ts`,
-      ]);
-      assertEquals([stdout.trim(), stderr.includes("Lua lacks its security fixes")], [reply, isWarned], stderr);
-    }
+    const run = (flag: string) => runTool(Deno.execPath(), ["run", "-q", "--no-prompt", flag, `${folder}/main.ts`]);
+    const withFlag = await run("--unstable-raw-imports");
+    assertEquals(withFlag.stdout, "2147483648\nlib\nOK\n", withFlag.stderr);
+    const { stdout, stderr } = await run("--allow-all");
+    assertMatch(stdout, /^(-ERR scripts need Deno's flag --unstable-raw-imports; .*\n){2}OK\n$/, stderr);
   } finally {
     await Deno.remove(folder, { recursive: true });
   }

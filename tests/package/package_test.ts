@@ -5,6 +5,7 @@ import { dirname } from "node:path";
 import denoJson from "../../deno.json" with { type: "json" };
 import packageJson from "../../package.json" with { type: "json" };
 import { PINNED_DENO } from "../../core/net/tls_records.ts";
+import { bomName } from "../../conf/tools/build/bom.ts";
 import { inTemporaryFolder } from "../../conf/tools/build/checkout.ts";
 import { freePort, Program } from "../support/program.ts";
 import { isInstalled, testWith } from "../support/real_servers.ts";
@@ -140,6 +141,13 @@ testWith(["git", "npm", "tar"], "the package starts a node, however it is instal
   const fromGit = await folder("git");
   await install(fromGit, `git+file://${top}/source`);
   await test.step("npm install, from a git URL", () => checkNode(fromGit, [`${fromGit}/node_modules/.bin/dynomite`]));
+
+  await test.step("the bill of materials lists every library of the program", async () => {
+    const bom = await Deno.readTextFile(`${fromGit}/node_modules/${name}/dist/package/${bomName(version)}`);
+    const listed = JSON.parse(bom).components.map((each: Record<string, string>) => `npm:${each.name}@${each.version}`);
+    const libraries = Object.values(denoJson.imports).flatMap((target) => /^npm:.[^@]*@[^/]*/.exec(target) ?? []);
+    assertEquals(libraries.filter((library) => !listed.includes(library)), []);
+  });
 
   await Deno.writeTextFile(`${fromGit}/failover.mjs`, FAILOVER);
   for (const runtime of ["node", "bun"]) {

@@ -4,6 +4,7 @@
  */
 import { join } from "node:path";
 import denoJson from "../../../deno.json" with { type: "json" };
+import type { ModuleGraph } from "./bom.ts";
 import { inTemporaryFolder, root, run } from "./checkout.ts";
 
 /** A bundle contains Lua's bytes, so the module that looks for them at startup is replaced by LUA_AS_BYTES. */
@@ -14,6 +15,24 @@ export default bytes;
 
 /** Bundles each entry into `output`: `main.ts` becomes `main.js`. Dynamic imports become separate chunks. */
 export function bundle(entries: readonly string[], output: string): Promise<void> {
+  return withConfig(async (flags) => {
+    await run(Deno.execPath(), "bundle", ...flags, "--code-splitting", "--outdir", output, ...entries);
+  });
+}
+
+/** The modules and packages that a bundle of `entry` contains. */
+export function graphOfBundle(entry: string): Promise<ModuleGraph> {
+  return withConfig(async (flags) => {
+    const args = ["info", ...flags, "--json", entry];
+    const { success, stdout } = await new Deno.Command(Deno.execPath(), { args, cwd: root, stderr: "inherit" })
+      .output();
+    if (!success) throw new Error("failed to list the modules");
+    return JSON.parse(new TextDecoder().decode(stdout));
+  });
+}
+
+/** Passes the flags that make Deno resolve imports as a bundle does. */
+function withConfig<T>(step: (flags: readonly string[]) => Promise<T>): Promise<T> {
   return inTemporaryFolder(async (work) => {
     const { imports, unstable, nodeModulesDir } = denoJson;
     const config = join(work, "deno.json");
@@ -23,7 +42,6 @@ export function bundle(entries: readonly string[], output: string): Promise<void
       config,
       JSON.stringify({ imports: { ...imports, [LUA]: "./lua.js" }, unstable, nodeModulesDir }),
     );
-    const flags = ["--frozen", "--config", config, "--code-splitting", "--outdir", output];
-    await run(Deno.execPath(), "bundle", ...flags, ...entries);
+    return await step(["--frozen", "--config", config]);
   });
 }

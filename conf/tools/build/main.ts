@@ -15,7 +15,7 @@ import { fileURLToPath } from "node:url";
 import denoJson from "../../../deno.json" with { type: "json" };
 import { COMMIT_FILE, programCommit, shortCommit } from "../../cli/process/commit.ts";
 import { bomName, describeBom } from "./bom.ts";
-import { bundle } from "./bundle.ts";
+import { bundle, graphOfBundle } from "./bundle.ts";
 import { inTemporaryFolder, root as rootUrl } from "./checkout.ts";
 import { checksumsName, writeChecksums } from "./checksums.ts";
 import { compileArguments, EMBEDDED_VARIABLES, fileNameFor, targets } from "./compile_command.ts";
@@ -88,13 +88,10 @@ async function compileAll(folder = join(root, "dist")): Promise<void> {
 
 /** The SBOM of the checkout. */
 async function describeComponents(commit: string): Promise<string> {
-  const args = ["info", "--json", join(root, "main.ts")];
-  const { success, stdout } = await new Deno.Command(Deno.execPath(), { args, stderr: "inherit" }).output();
-  if (!success) throw new Error("failed to list the modules");
   const { name, version, license } = denoJson;
   const product = { name, version, license, commit, denoVersion: Deno.version.deno };
   const lock = JSON.parse(await Deno.readTextFile(join(root, "deno.lock")));
-  return describeBom(product, JSON.parse(new TextDecoder().decode(stdout)), lock);
+  return describeBom(product, await graphOfBundle("main.ts"), lock);
 }
 
 /** Builds the npm package, with an SBOM that lists the packages bundled into it. */

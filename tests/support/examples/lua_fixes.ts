@@ -38,6 +38,8 @@ export const luaFixes: readonly (readonly [script: string, reply: string])[] = [
     "[1.844674407371e+19 1.844674407371e+19 nil]",
   ],
   ["return {('abc'):sub(2, 2^40), ('abc'):sub(2^31), ('abc'):sub(-2^40), ('abc'):byte(3, 2^53)}", '[bc "" abc 99]'],
+  ["return {('abc'):sub(2, math.huge), ('abc'):sub(2^63), ('abc'):sub(2, 0/0)}", '["" abc ""]'],
+  ["return #string.format('%c%c', 2^31, 2^40)", "0"],
   ["return ('a'):rep(9000):byte(1, -1)", "string slice too long"],
   ["return #('a'):rep(-1)", "0"],
 

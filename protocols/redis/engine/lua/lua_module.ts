@@ -2,6 +2,7 @@
  * Lua 5.1 as a WebAssembly module: its memory, its functions, and its system imports. C code handles errors with setjmp
  * and longjmp, which are emulated with an exception here.
  */
+import { CommandError } from "../../../../core/storage/embedded/command_error.ts";
 import { patchLua } from "./patches.ts";
 import bytes from "./wasm.js";
 
@@ -61,8 +62,8 @@ type Functions =
   | "luaopen_debug"
   | "malloc"
   | "free"
-  | "stackSave"
-  | "stackRestore"
+  | "emscripten_stack_get_current"
+  | "_emscripten_stack_restore"
   | "setThrew";
 
 export type LuaFunctions = Readonly<Record<Functions, (...args: number[]) => number>>;
@@ -79,14 +80,15 @@ const longJump = { name: "longjmp" };
 /** Lua has raised an error outside of a protected call, where C would exit the process. */
 export class LuaPanic extends Error {}
 
+/** False if Lua's bytes can't be imported. Creating an interpreter then throws a CommandError that says why. */
+export const hasLua: boolean = bytes instanceof Uint8Array;
+
 let compiled: WebAssembly.Module | undefined;
 /** Compiles the module when the first script needs it. */
 function compile(): WebAssembly.Module {
   if (bytes instanceof Uint8Array) return compiled ??= new WebAssembly.Module(patchLua(bytes));
-  if (compiled === undefined) {
-    console.warn("dynomite: Lua lacks its security fixes; run Deno with --unstable-raw-imports or --allow-read");
-  }
-  return compiled = bytes;
+  const reason = bytes.message.split("\n")[0];
+  throw new CommandError(`ERR scripts need Deno's flag --unstable-raw-imports; failed to import Lua: ${reason}`);
 }
 
 /**
@@ -147,7 +149,6 @@ export class LuaModule {
       _emscripten_throw_longjmp: () => {
         throw longJump;
       },
-      emscripten_memcpy_js: (target, source, count) => void this.memory.copyWithin(target!, source!, source! + count!),
       emscripten_resize_heap: (bytes) => this.#grow(bytes! >>> 0),
       exit: () => {
         throw new LuaPanic("the Lua interpreter has exited");
@@ -158,7 +159,8 @@ export class LuaModule {
     return Object.fromEntries(WebAssembly.Module.imports(module).map(({ module }) => [module, functions]));
   }
   #callProtected(pointer: number, first: number, second: number): void {
-    const { stackSave, stackRestore, setThrew } = this.#exports;
+    const { emscripten_stack_get_current: stackSave, _emscripten_stack_restore: stackRestore, setThrew } =
+      this.#exports;
     const stack = stackSave();
     if (!this.#protected.has(pointer)) this.#protected.set(pointer, this.functionAt(pointer));
     try {
