@@ -332,7 +332,7 @@ export function describeCommonFlags(): readonly HelpEntry[] {
 /**
  * Parses the arguments after the program's name.
  *
- * @throws {FlagError} at the first invalid argument.
+ * @throws {FlagError} for an invalid argument.
  *
  * ```ts
  * import { assertEquals } from "@std/assert";

@@ -1,8 +1,9 @@
 /**
- * Parses arguments as getopt_long does, which existing scripts rely on: `-v5`, `-v 5`, `--verbosity=5`, `--verbosity
- * 5`, combined short flags (`-dt`, `-dv5`), unambiguous prefixes of long names (`--verb=5`), and `--` as the end of the
- * flags. The caller passes the table of flags.
+ * Parses arguments by a table of flags, with `@std/cli`. Existing scripts also rely on these forms of getopt_long, which
+ * it would misread: `-dv5`, `-cnode.yml`, `--verb=5`, `--password -abc`, and `-d false`, where `false` is an operand. So
+ * each flag is first spelled out as `--name=value`.
  */
+import { parseArgs } from "@std/cli/parse-args";
 import { suggest } from "../../options/suggest.ts";
 import { Problem, textLike, type ValueType } from "../../options/value_types.ts";
 import { wrap } from "../../options/wrap.ts";
@@ -57,57 +58,67 @@ export function refuseFlags(given: object, rows: readonly FlagRow[], reason: str
 /**
  * Parses `args`. `onOther` gets each argument that isn't a flag, and may throw.
  *
- * @throws {FlagError} at the first invalid argument.
+ * @throws {FlagError} for an invalid argument.
  */
 export function readArguments(
   rows: readonly FlagRow[],
   args: readonly string[],
   onOther: (argument: string) => void,
 ): ReadArguments {
+  const { spelled, given } = spellOut(rows, args);
+  const fields = rows.map(fieldOf);
+  const parsed = parseArgs(spelled, { string: ["_", ...fields], collect: fields });
   const values: Record<string, unknown> = {};
   const notices: string[] = [];
-  let next = 0;
-
-  /** `written` is the flag as it was given: `-v` or `--verbosity`. */
-  const set = (row: FlagRow, written: string, attached: string | undefined): void => {
+  for (const [row, written] of given) {
     const field = fieldOf(row);
-    if (!row.argument) {
-      if (attached !== undefined) throw new FlagError(`option ${written}: expected no value, got "${attached}"`);
-      values[field] = true;
-      return;
-    }
-    const value = readValue(row.argument.type, written, attached ?? args[next++]);
+    const all = (parsed[field] as string[]).map((text) => readValue(row, written, text));
     if (row.notice) notices.push(`${written} has no effect: ${row.notice}`);
-    else values[field] = row.repeated ? [...(values[field] as unknown[] ?? []), value] : value;
-  };
-
-  while (next < args.length) {
-    const argument = args[next++]!;
-    if (argument === "--") {
-      while (next < args.length) onOther(args[next++]!);
-    } else if (argument.startsWith("--")) {
-      const equals = argument.indexOf("=");
-      const row = findLong(rows, argument.slice(2, equals < 0 ? undefined : equals));
-      set(row, `--${row.long}`, equals < 0 ? undefined : argument.slice(equals + 1));
-    } else if (argument.startsWith("-") && argument.length > 1) {
-      for (let index = 1; index < argument.length; index++) {
-        const letter = argument[index]!;
-        const row = letter === "?" ? findLong(rows, "help") : rows.find((candidate) => candidate.short === letter);
-        if (!row) throw new FlagError(`invalid option -- '${letter}'`);
-        const rest = argument.slice(index + 1);
-        set(row, `-${letter}`, row.argument && rest !== "" ? rest : undefined);
-        if (row.argument) break;
-      }
-    } else {
-      onOther(argument);
-    }
+    else values[field] = row.repeated ? all : all.at(-1);
   }
+  for (const operand of parsed._) onOther(String(operand));
   return { values, notices };
 }
 
-function readValue(type: ValueType<unknown>, flag: string, written: string | undefined): unknown {
-  if (written === undefined) throw new FlagError(`option ${flag} requires ${type.expected}`);
-  const value = type.parse(written);
+/** Rewrites each flag as `--field=value`. `given` has the flags as they were written: `-v` or `--verbosity`. */
+function spellOut(rows: readonly FlagRow[], args: readonly string[]) {
+  const rest = [...args];
+  const spelled: string[] = [];
+  const given = new Map<FlagRow, string>();
+  const add = (row: FlagRow, written: string, attached: string | undefined): void => {
+    if (!row.argument && attached !== undefined) {
+      throw new FlagError(`option ${written}: expected no value, got "${attached}"`);
+    }
+    const value = row.argument ? attached ?? rest.shift() : "";
+    if (value === undefined) throw new FlagError(`option ${written} requires ${row.argument!.type.expected}`);
+    spelled.push(`--${fieldOf(row)}=${value}`);
+    given.set(row, written);
+  };
+
+  while (rest.length > 0 && rest[0] !== "--") {
+    const argument = rest.shift()!;
+    const [, name, attached] = /^--([^=]*)(?:=(.*))?$/s.exec(argument) ?? [];
+    if (name !== undefined) {
+      const row = findLong(rows, name);
+      add(row, `--${row.long}`, attached);
+    } else if (argument.startsWith("-") && argument !== "-") {
+      for (let index = 1; index < argument.length; index++) {
+        const letter = argument[index]!;
+        const row = letter === "?" ? findLong(rows, "help") : rows.find(({ short }) => short === letter);
+        if (!row) throw new FlagError(`invalid option -- '${letter}'`);
+        add(row, `-${letter}`, row.argument && (argument.slice(index + 1) || undefined));
+        if (row.argument) break;
+      }
+    } else {
+      spelled.push(argument);
+    }
+  }
+  return { spelled: [...spelled, ...rest], given };
+}
+
+/** A switch is `true`. */
+function readValue({ argument }: FlagRow, flag: string, text: string): unknown {
+  const value = argument === undefined || argument.type.parse(text);
   if (value instanceof Problem) throw new FlagError(`option ${flag}: ${value.text}`);
   return value;
 }

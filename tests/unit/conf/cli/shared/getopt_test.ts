@@ -24,7 +24,18 @@ Deno.test("readArguments() passes on other arguments, and all after --", () => {
 });
 
 Deno.test("readArguments() throws on unknown flags and invalid values", () => {
-  for (const args of [["--unknown"], ["-x"], ["-n"], ["-n", "0"], ["--n"], ["--help=1"]]) {
+  for (const args of [["--unknown"], ["-x"], ["-n"], ["-n", "0", "-n", "1"], ["-h-"], ["--n"], ["--help=1"]]) {
     assertThrows(() => read(...args), FlagError);
   }
+});
+
+Deno.test("readArguments() changes no value and no operand, whatever it looks like", () => {
+  for (const text of ["-abc", "--", "--help", "false", "007", "1e3", "a=b", "=", "a.b", "a\nb", " "]) {
+    assertEquals(read("--name", text, `--name=${text}`), { values: { names: [text, text] }, others: [] });
+    assertEquals(read("--", text), { values: {}, others: [text] });
+  }
+  assertEquals(read("-h", "false", "007", "", "-hn3", "--num=4"), {
+    values: { help: true, n: 4 },
+    others: ["false", "007", ""],
+  });
 });
