@@ -1,20 +1,7 @@
-/** Writes X.509 certificates. node:crypto can only read them, so node-forge writes their structure. */
+/** Writes X.509 certificates with `@peculiar/x509`, because node:crypto can only read them. */
 import { Buffer } from "node:buffer";
-import {
-  createPrivateKey,
-  createPublicKey,
-  generateKeyPairSync,
-  hkdfSync,
-  type KeyObject,
-  randomBytes,
-  sign,
-} from "node:crypto";
+import { createPrivateKey, createPublicKey, generateKeyPairSync, hkdfSync, type KeyObject } from "node:crypto";
 import { isIP } from "node:net";
-import type { Asn1 } from "node-forge";
-
-/** Kinds of names in a certificate (RFC 5280, 4.2.1.6). */
-const DNS_NAME = 2;
-const IP_ADDRESS = 7;
 
 export interface CertificateRequest {
   /** The common name. */
@@ -30,12 +17,6 @@ export interface CertificateRequest {
   readonly validFrom: Date;
   readonly validUntil: Date;
 }
-
-/** The signature algorithms of RFC 5758 and RFC 8410, by type of key. */
-const signatures = {
-  ec: { id: "1.2.840.10045.4.3.2", digest: "sha256" },
-  ed25519: { id: "1.3.101.112", digest: undefined },
-} as const;
 
 /** A new private key on the curve P-256, which all clients support. */
 export function createKey(): KeyObject {
@@ -72,54 +53,26 @@ export async function identityOfSeed(seed: Uint8Array) {
 
 /** Returns the certificate as PEM. */
 export async function writeCertificate(request: CertificateRequest): Promise<string> {
-  // Loaded on demand, because only nodes that generate a certificate need it.
-  const { default: { asn1, pki } } = await import("node-forge");
-  const { Class: { UNIVERSAL, CONTEXT_SPECIFIC }, Type } = asn1;
+  // Loaded on demand, because only nodes that generate a certificate need it. The library needs this polyfill first.
+  await import("reflect-metadata");
+  const x509 = await import("@peculiar/x509");
   const { name, hosts, key, isAuthority = false, issuer = { name, key } } = request;
-  const signature = signatures[issuer.key.asymmetricKeyType as keyof typeof signatures];
-
-  const sequence = (...items: Asn1[]) => asn1.create(UNIVERSAL, Type.SEQUENCE, true, items);
-  const integer = (bytes: string) => asn1.create(UNIVERSAL, Type.INTEGER, false, bytes);
-  // RFC 5280, 4.1.2.5: two digits for the year until 2049.
-  const time = (date: Date) =>
-    date.getUTCFullYear() < 2050
-      ? asn1.create(UNIVERSAL, Type.UTCTIME, false, asn1.dateToUtcTime(date))
-      : asn1.create(UNIVERSAL, Type.GENERALIZEDTIME, false, asn1.dateToGeneralizedTime(date));
-  const algorithm = sequence(asn1.create(UNIVERSAL, Type.OID, false, asn1.oidToDer(signature.id).getBytes()));
-  const nameOf = (commonName: string) => {
-    const template = pki.createCertificate();
-    template.setSubject([{ name: "commonName", value: commonName }]);
-    return pki.distinguishedNameToAsn1(template.subject);
-  };
-  const template = pki.createCertificate();
-  template.setExtensions([
-    { name: "basicConstraints", critical: true, cA: isAuthority },
-    isAuthority
-      ? { name: "keyUsage", critical: true, keyCertSign: true }
-      : { name: "keyUsage", critical: true, digitalSignature: true },
-    ...(isAuthority ? [] : [{ name: "extKeyUsage", serverAuth: true, clientAuth: true }]),
-    ...(hosts.length === 0 ? [] : [{
-      name: "subjectAltName",
-      altNames: hosts.map((host) => isIP(host) ? { type: IP_ADDRESS, ip: host } : { type: DNS_NAME, value: host }),
-    }]),
-  ]);
-  const publicKey = createPublicKey(key).export({ type: "spki", format: "der" }) as Buffer;
-
-  const content = sequence(
-    asn1.create(CONTEXT_SPECIFIC, 0, true, [integer("\x02")]),
-    // The serial number must be positive and unique.
-    integer(`\x01${randomBytes(15).toString("latin1")}`),
-    algorithm,
-    nameOf(issuer.name),
-    sequence(time(request.validFrom), time(request.validUntil)),
-    nameOf(name),
-    asn1.fromDer(publicKey.toString("latin1")),
-    pki.certificateExtensionsToAsn1(template.extensions),
-  );
-  const signed = sign(signature.digest, Buffer.from(asn1.toDer(content).getBytes(), "latin1"), issuer.key);
-  const bits = asn1.create(UNIVERSAL, Type.BITSTRING, false, `\0${signed.toString("latin1")}`);
-  const certificate = asn1.toDer(sequence(content, algorithm, bits)).getBytes();
-  return `-----BEGIN CERTIFICATE-----\n${
-    Buffer.from(certificate, "latin1").toString("base64").replace(/.{1,64}/g, "$&\n")
-  }-----END CERTIFICATE-----\n`;
+  const { KeyUsageFlags: { keyCertSign, digitalSignature }, ExtendedKeyUsage: { serverAuth, clientAuth } } = x509;
+  const algorithm = issuer.key.asymmetricKeyType === "ed25519" ? "Ed25519" : { name: "ECDSA", namedCurve: "P-256" };
+  const alternativeNames = hosts.map((value) => ({ type: isIP(value) ? "ip" as const : "dns" as const, value }));
+  const certificate = await x509.X509CertificateGenerator.create({
+    subject: [{ CN: [name] }],
+    issuer: [{ CN: [issuer.name] }],
+    notBefore: request.validFrom,
+    notAfter: request.validUntil,
+    publicKey: new Uint8Array(createPublicKey(key).export({ type: "spki", format: "der" })),
+    signingKey: issuer.key.toCryptoKey(algorithm, false, ["sign"]),
+    extensions: [
+      new x509.BasicConstraintsExtension(isAuthority, undefined, true),
+      new x509.KeyUsagesExtension(isAuthority ? keyCertSign : digitalSignature, true),
+      ...isAuthority ? [] : [new x509.ExtendedKeyUsageExtension([serverAuth, clientAuth])],
+      ...hosts.length === 0 ? [] : [new x509.SubjectAlternativeNameExtension(alternativeNames)],
+    ],
+  }, crypto);
+  return `${certificate.toString("pem")}\n`;
 }
