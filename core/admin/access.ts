@@ -15,7 +15,7 @@
  * Requests forwarded by a proxy on this machine count as remote. With a token these checks are unnecessary, because
  * such a page doesn't have it.
  */
-import { createHash, timingSafeEqual } from "node:crypto";
+import { isPassword } from "../lib/password.ts";
 import { isLoopback } from "../system/transport.ts";
 
 /**
@@ -80,14 +80,10 @@ function forbidden(reason: string): Refusal {
   return { status: 403, reason };
 }
 
-/** Takes the same time for every header: digests have the same length, whatever was sent. */
+/** Takes the same time for every header. */
 function hasToken(header: string | null, token: string): boolean {
   const match = /^bearer +(\S+)\s*$/i.exec(header ?? "");
-  return timingSafeEqual(digest(match?.[1] ?? ""), digest(token)) && match !== null;
-}
-
-function digest(value: string): Uint8Array {
-  return createHash("sha256").update(value).digest();
+  return isPassword(token, match?.[1] ?? "") && match !== null;
 }
 
 /** True for a loopback address, localhost, and each of `hostNames`. */
