@@ -1,10 +1,5 @@
-/**
- * Encryption in the age format (https://c2sp.org/age). The library writes the header, and does all decryption. Its
- * cipher is JavaScript, and several times slower than the runtime's, so the payload is encrypted here.
- *
- *     header: a stanza for each recipient, and a MAC | nonce | chunks of 64 KB, each with its tag
- */
-import { createCipheriv, createHash, hkdfSync, randomBytes } from "node:crypto";
+/** Encryption in the age format (https://c2sp.org/age), with the library age-encryption, which is loaded on demand. */
+import { createHash } from "node:crypto";
 import type { Decrypter } from "age-encryption";
 import { ByteWriter, decodeLatin1, NO_BYTES } from "../lib/bytes.ts";
 import { messageOf } from "../system/logger.ts";
@@ -13,7 +8,6 @@ import { writeAll } from "./write_all.ts";
 
 const MAGIC = "age-encryption.org/v1\n";
 const CHUNK_BYTES = 65_536;
-const NONCE_BYTES = 16;
 const TAG_BYTES = 16;
 /** The type of the stanza with a file's note. Other programs skip stanzas that they don't know. */
 const NOTE = "dynomite";
@@ -67,50 +61,33 @@ export class Recipients {
 
   /** `note` stays readable without a key. The result is in the memory of `out`, which must be empty. */
   async encrypt(plain: Uint8Array, note?: Uint8Array, out: ByteWriter = new ByteWriter()): Promise<Uint8Array> {
-    const seal = await this.#begin(out, note);
-    out.reserve(plain.length + TAG_BYTES * (Math.ceil(plain.length / CHUNK_BYTES) + 1));
-    let start = 0;
-    do seal(plain.subarray(start, start += CHUNK_BYTES), start >= plain.length); while (start < plain.length);
+    // Each chunk gets a tag, and the header is usually smaller than a chunk.
+    out.reserve(plain.length + TAG_BYTES * Math.ceil(plain.length / CHUNK_BYTES) + CHUNK_BYTES);
+    function* chunks() {
+      for (let start = 0; start < plain.length; start += CHUNK_BYTES) yield plain.subarray(start, start + CHUNK_BYTES);
+    }
+    for await (const part of await this.#encrypt(chunks(), note)) out.copy(part);
     return out.bytes.subarray(0, out.length);
   }
-  /** Needs only the memory of one chunk. */
+  /** Needs only the memory of a few chunks. */
   async encryptFile(source: Deno.FsFile, target: Deno.FsFile): Promise<void> {
     await source.seek(0, Deno.SeekMode.Start);
-    const [out, buffer, { size }] = [new ByteWriter(), new Uint8Array(CHUNK_BYTES), await source.stat()];
-    const seal = await this.#begin(out);
-    let start = 0;
-    do {
-      seal(await readUpTo(source, buffer), (start += CHUNK_BYTES) >= size);
-      writeAll(target, out.bytes.subarray(0, out.length));
-      out.length = 0;
-    } while (start < size);
+    async function* chunks() {
+      for (let chunk; (chunk = await readUpTo(source, new Uint8Array(CHUNK_BYTES))).length > 0;) yield chunk;
+    }
+    for await (const part of await this.#encrypt(chunks())) writeAll(target, part);
   }
 
-  /** Writes the header and the nonce. The returned function appends the next chunk. */
-  async #begin(out: ByteWriter, note?: Uint8Array): Promise<(chunk: Uint8Array, isLast: boolean) => void> {
+  #encrypt(
+    chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
+    note?: Uint8Array,
+  ): Promise<ReadableStream<Uint8Array>> {
     const { Encrypter, Stanza } = this.#library;
-    const [encrypter, nonce] = [new Encrypter(), randomBytes(NONCE_BYTES)];
-    let key: Uint8Array;
-    encrypter.addRecipient({
-      wrapFileKey(fileKey) {
-        key = new Uint8Array(hkdfSync("sha256", fileKey, nonce, "payload", 32));
-        return note === undefined ? [] : [new Stanza([NOTE], note)];
-      },
-    });
+    const encrypter = new Encrypter();
+    // `readNote` expects the note in the first stanza.
+    if (note !== undefined) encrypter.addRecipient({ wrapFileKey: () => [new Stanza([NOTE], note)] });
     for (const recipient of this.#keys) encrypter.addRecipient(recipient);
-    // An empty file has only a nonce and a tag after its header.
-    out.copy((await encrypter.encrypt(NO_BYTES)).subarray(0, -NONCE_BYTES - TAG_BYTES));
-    out.copy(nonce);
-    const counter = new DataView(new ArrayBuffer(12));
-    let index = 0n;
-    return (chunk, isLast) => {
-      counter.setBigUint64(3, index++);
-      counter.setUint8(11, Number(isLast));
-      const cipher = createCipheriv("chacha20-poly1305", key, new Uint8Array(counter.buffer), {
-        authTagLength: TAG_BYTES,
-      });
-      for (const part of [cipher.update(chunk), cipher.final(), cipher.getAuthTag()]) out.copy(part);
-    };
+    return encrypter.encrypt(ReadableStream.from(chunks));
   }
 }
 

@@ -7,6 +7,7 @@ import { EncryptedStore, parseName } from "../../core/backup/archive/encrypted_s
 import { BadObject, pack, readObject, summarize, unpack, writeRecord } from "../../core/backup/archive/format.ts";
 import { FolderStore } from "../../core/backup/stores/folder_store.ts";
 import { ByteWriter, encode } from "../../core/lib/bytes.ts";
+import stored from "../fixtures/encrypted_objects.json" with { type: "json" };
 import { MemoryBucket } from "../support/memory_bucket.ts";
 import { ownCommand, runProgram } from "../support/program.ts";
 import { testWith } from "../support/real_servers.ts";
@@ -53,6 +54,20 @@ testWith(["age"], "age decrypts files of any size, with or without a note, and r
   await fill(client, [["FLUSHALL"]]);
   await folder.output("restore", "other.age", "--identity=key", ...statsOf(node));
   await assertData(client, data);
+});
+
+Deno.test("EncryptedStore reads the objects that 0.7.0 has encrypted, and their notes", async () => {
+  await using folder = new Folder();
+  const files = new FolderStore(folder.path);
+  for (const [name, text] of Object.entries(stored.objects)) await files.put(name, Uint8Array.fromBase64(text));
+  const reader = new EncryptedStore(files, { role: "reader", identities: await Identities.of(stored.identity, "key") });
+  const recipients = await Recipients.of([await identityToRecipient(stored.identity)]);
+  const agent = new EncryptedStore(files, { role: "agent", recipients });
+  await Promise.all([reader.list(), agent.list()]);
+  for (const [name, length] of [["empty", 0], ["two-chunks", 65_537]] as const) {
+    assertEquals(await reader.get(name), Uint8Array.from({ length }, (_, i) => i % 251));
+    assertEquals([await agent.get(name), agent.hasOtherKeys(name)], [encode("a note"), false]);
+  }
 });
 
 Deno.test("EncryptedStore shows the agent no data, but a change of any byte", async () => {
