@@ -1,6 +1,4 @@
-import java.io.*;
-import java.util.*;
-import java.util.concurrent.*;
+import module java.base;
 
 /** The Java side of application.ts. */
 abstract class Scenario {
@@ -45,13 +43,13 @@ abstract class Scenario {
   }
 
   /** The numbers that are stored under both tags. */
-  static List<String> inBoth(java.util.function.Function<String, Collection<String>> read) {
+  static List<String> inBoth(Function<String, Collection<String>> read) {
     return read.apply(TAGS.get(0)).stream().filter(read.apply(TAGS.get(1))::contains).toList();
   }
 
   static void serve(Map<String, Scenario> scenarios) {
     new BufferedReader(new InputStreamReader(System.in)).lines().map(line -> line.split(",")).forEach(words ->
-        new Thread(() -> System.out.println(scenarios.get(words[1]).answer(words[0], words[2]))).start());
+        new Thread(() -> IO.println(scenarios.get(words[1]).answer(words[0], words[2]))).start());
     Runtime.getRuntime().halt(0);
   }
 

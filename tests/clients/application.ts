@@ -8,7 +8,7 @@
  */
 import { createInterface } from "node:readline";
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
-import { folderOf, type Program } from "./programs.ts";
+import { folderOf, type Program, sourceFolderOf } from "./programs.ts";
 
 const LOG_LENGTH = 16_384;
 
@@ -22,7 +22,8 @@ export class Application implements AsyncDisposable {
 
   constructor(readonly program: Program, env: Readonly<Record<string, string>>) {
     const [command, ...args] = program.start(folderOf(program));
-    const child = this.#child = spawn(command!, args, { env: { ...Deno.env.toObject(), ...env } });
+    const options = { cwd: sourceFolderOf(program), env: { ...Deno.env.toObject(), ...env } };
+    const child = this.#child = spawn(command!, args, options);
     const log = (text: unknown) => this.log = `${this.log}${text}`.slice(-LOG_LENGTH);
     child.on("error", log).stdin.on("error", log);
     child.stderr.on("data", log);

@@ -5,8 +5,10 @@
 import { createHash } from "node:crypto";
 import { existsSync, readdirSync } from "node:fs";
 import { homedir } from "node:os";
+import pythonVersion from "./python/.python-version" with { type: "text" };
 
 const HERE = import.meta.dirname!;
+const PYTHON = `python${pythonVersion.trim()}`;
 type CommandLine = readonly string[];
 
 export interface Program {
@@ -14,26 +16,31 @@ export interface Program {
   readonly name: string;
   /** What it offers to `Application`. */
   readonly scenarios: readonly string[];
-  /** The commands that build it into the folder `out`. They run in its source folder. */
+  /** The commands that build it into the folder `out`. Like that of `start`, they run in its source folder. */
   build(out: string): readonly CommandLine[];
   start(out: string): CommandLine;
 }
 
 const inBothModes = (...libraries: string[]) => libraries.flatMap((name) => [`${name} sentinel`, `${name} cluster`]);
 
-function sourcesOf(name: string): string[] {
-  const own = readdirSync(`${HERE}/${name}`, { withFileTypes: true }).filter((entry) => entry.isFile());
-  return own.map((entry) => `${HERE}/${name}/${entry.name}`).sort();
+export const sourceFolderOf = ({ name }: Program): string => `${HERE}/${name}`;
+
+function sourcesOf(program: Program): string[] {
+  const own = readdirSync(sourceFolderOf(program), { withFileTypes: true }).filter((entry) => entry.isFile());
+  return [
+    ...own.map((entry) => `${entry.parentPath}/${entry.name}`).sort(),
+    `${HERE}/Scenario.java`,
+    `${HERE}/pom.xml`,
+  ];
 }
 
 function javaProgram(name: string, scenarios: readonly string[]): Program {
-  const download = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies";
   return {
     name,
     scenarios,
     build: (out) => [
-      ["mvn", "--batch-mode", "--quiet", download, `-DoutputDirectory=${out}`],
-      ["javac", "-proc:none", "-cp", `${out}/*`, "-sourcepath", ".:..", "-d", out, "Main.java"],
+      ["mvn", "--batch-mode", "--quiet", "validate", "dependency:copy-dependencies", `-DoutputDirectory=${out}`],
+      ["javac", "--release", "25", "-cp", `${out}/*`, "-sourcepath", ".:..", "-d", out, "Main.java"],
     ],
     // The optimizing compiler costs more than it saves in so short a run.
     start: (out) => ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", `${out}:${out}/*`, "Main"],
@@ -52,16 +59,16 @@ export const programs: readonly Program[] = [
   {
     name: "python",
     scenarios: [...inBothModes("redis-py"), "Celery"],
-    build: (out) => [["python3", "-m", "pip", "install", "--quiet", "--target", out, "-r", "requirements.txt"]],
-    start: (out) => ["env", `PYTHONPATH=${out}:${HERE}/python:${HERE}/../frameworks`, "python3", "-B", "-m", "main"],
+    build: (out) => [[PYTHON, "-m", "pip", "install", "--quiet", "--target", out, "-r", "requirements.txt"]],
+    start: (out) => ["env", `PYTHONPATH=${out}:${HERE}/../frameworks`, PYTHON, "-B", "-m", "main"],
   },
 ];
 
 /** Where the program is installed. The name depends on its sources, so an outdated build is never used. */
-export function folderOf({ name }: Program): string {
+export function folderOf(program: Program): string {
   const hash = createHash("sha256");
-  for (const path of [...sourcesOf(name), `${HERE}/Scenario.java`]) hash.update(Deno.readFileSync(path));
-  return `${homedir()}/.cache/dynomite-tests/${name}-${hash.digest("hex").slice(0, 12)}`;
+  for (const path of sourcesOf(program)) hash.update(Deno.readFileSync(path));
+  return `${homedir()}/.cache/dynomite-tests/${program.name}-${hash.digest("hex").slice(0, 12)}`;
 }
 
 export const isBuilt = (program: Program): boolean => existsSync(folderOf(program));
@@ -71,7 +78,7 @@ async function install(program: Program): Promise<void> {
   await Deno.mkdir(out, { recursive: true });
   try {
     for (const [command, ...args] of program.build(out)) {
-      const { code } = await new Deno.Command(command!, { args, cwd: `${HERE}/${program.name}` }).spawn().status;
+      const { code } = await new Deno.Command(command!, { args, cwd: sourceFolderOf(program) }).spawn().status;
       if (code !== 0) throw new Error(`${command} exited with ${code}`);
     }
     await Deno.rename(out, folderOf(program));

@@ -1,8 +1,8 @@
+import module java.base;
 import com.netflix.dyno.connectionpool.*;
 import com.netflix.dyno.connectionpool.impl.*;
 import com.netflix.dyno.connectionpool.impl.lb.*;
 import com.netflix.dyno.jedis.DynoJedisClient;
-import java.util.*;
 import redis.clients.jedis.ScanParams;
 
 class DynoScenario extends Scenario {
@@ -14,7 +14,7 @@ class DynoScenario extends Scenario {
 
   /** The nodes of the token map. Without a host supplier, Dyno would ask Eureka. */
   static HostSupplier hosts() {
-    var seed = new HostBuilder().setHostname(addresses("NODES").get(0).split(":")[0]).setRack("dc1a").createHost();
+    var seed = new HostBuilder().setHostname(addresses("NODES").getFirst().split(":")[0]).setRack("dc1a").createHost();
     var hosts = tokenMap().getTokens(Set.of(seed)).stream().map(HostToken::getHost).distinct().toList();
     return () -> new ArrayList<>(hosts);
   }

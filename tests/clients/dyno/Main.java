@@ -1,11 +1,8 @@
-import java.util.Map;
 import org.apache.log4j.*;
 
-public class Main {
-  public static void main(String[] args) {
-    Logger.getRootLogger().removeAllAppenders();
-    Logger.getRootLogger().addAppender(new ConsoleAppender(new SimpleLayout(), ConsoleAppender.SYSTEM_ERR));
-    Logger.getRootLogger().setLevel(Level.WARN);
-    Scenario.serve(Map.of("Dyno", new DynoScenario(), "dyno-queues", new QueuesScenario()));
-  }
+void main() {
+  Logger.getRootLogger().removeAllAppenders();
+  Logger.getRootLogger().addAppender(new ConsoleAppender(new SimpleLayout(), ConsoleAppender.SYSTEM_ERR));
+  Logger.getRootLogger().setLevel(Level.WARN);
+  Scenario.serve(Map.of("Dyno", new DynoScenario(), "dyno-queues", new QueuesScenario()));
 }

@@ -1,8 +1,7 @@
+import module java.base;
 import com.netflix.dyno.queues.*;
 import com.netflix.dyno.queues.redis.RedisQueues;
 import com.netflix.dyno.queues.shard.DynoShardSupplier;
-import java.util.*;
-import java.util.concurrent.TimeUnit;
 
 /** A queue has a shard per rack, and a consumer pops from that of its own rack. */
 @SuppressWarnings("deprecation") // Conductor uses DynoShardSupplier.
@@ -22,15 +21,15 @@ class QueuesScenario extends Scenario {
     var popped = queue.pop(4, LIMIT_MS, TimeUnit.MILLISECONDS);
     expect(popped.size(), 4);
     for (var message : popped) expect(message.getPayload(), message.getId().replace("job", "payload"));
-    expect(queue.ack(popped.get(0).getId()), true);
-    expect(queue.get(popped.get(0).getId()), null);
+    expect(queue.ack(popped.getFirst().getId()), true);
+    expect(queue.get(popped.getFirst().getId()), null);
 
     // These are scripts with keys that they don't declare.
     expect(queue.atomicRemove(popped.get(1).getId()), true);
     var late = popped.get(2).getId();
     expect(queue.setUnackTimeout(late, -1000), true);
     queue.atomicProcessUnacks();
-    expect(queue.pop(1, LIMIT_MS, TimeUnit.MILLISECONDS).get(0).getId(), late);
+    expect(queue.pop(1, LIMIT_MS, TimeUnit.MILLISECONDS).getFirst().getId(), late);
     expect(queue.size(), count - 4);
   }
 

@@ -1,9 +1,12 @@
-<!-- Dyno needs an old Jedis, so it has a class path of its own. -->
+<!-- Dyno's last releases, with the old libraries that its users have. Its Jedis needs a class path of its own. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
-  <groupId>dynomite.tests</groupId>
+  <parent>
+    <groupId>dynomite.tests</groupId>
+    <artifactId>clients</artifactId>
+    <version>0</version>
+  </parent>
   <artifactId>dyno</artifactId>
-  <version>0</version>
   <dependencies>
     <dependency>
       <groupId>com.netflix.dyno-queues</groupId>

@@ -1,7 +1,4 @@
-import java.time.Duration;
-import java.util.*;
-import java.util.concurrent.*;
-import java.util.stream.Collectors;
+import module java.base;
 import redis.clients.jedis.*;
 import redis.clients.jedis.params.*;
 
@@ -35,7 +32,7 @@ class JedisScenario extends Scenario {
     expect(jedis.set(counter, "1", SetParams.setParams().nx().ex(3600)), "OK");
     expect(jedis.evalsha(jedis.scriptLoad("return redis.call('incr', KEYS[1])"), 1, counter), 2L);
     jedis.zadd(name + "prices", 19.99, "book");
-    expect(jedis.zrangeWithScores(name + "prices", 0, -1).get(0).getScore(), 19.99);
+    expect(jedis.zrangeWithScores(name + "prices", 0, -1).getFirst().getScore(), 19.99);
     var popped = inThread(() -> jedis.blpop(0, name + "list"));
     jedis.rpush(name + "list", "job");
     expect(await(popped), List.of(name + "list", "job"));
@@ -51,8 +48,8 @@ class JedisScenario extends Scenario {
     jedis.xgroupCreate(key, "group", new StreamEntryID(), true);
     var id = jedis.xadd(key, StreamEntryID.NEW_ENTRY, Map.of("a", "1"));
     var from = Map.of(key, StreamEntryID.XREADGROUP_UNDELIVERED_ENTRY);
-    expect(jedis.xreadGroupAsMap("group", "reader", new XReadGroupParams(), from).get(key).get(0).getID(), id);
-    expect(jedis.xinfoStreamFull(key).getGroups().get(0).getPelCount(), 1L);
+    expect(jedis.xreadGroupAsMap("group", "reader", new XReadGroupParams(), from).get(key).getFirst().getID(), id);
+    expect(jedis.xinfoStreamFull(key).getGroups().getFirst().getPelCount(), 1L);
     expect(jedis.xack(key, "group", id), 1L);
   }
 

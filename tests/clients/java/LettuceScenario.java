@@ -1,11 +1,9 @@
+import module java.base;
 import io.lettuce.core.*;
 import io.lettuce.core.api.StatefulRedisConnection;
 import io.lettuce.core.cluster.*;
 import io.lettuce.core.cluster.api.sync.RedisClusterCommands;
 import io.lettuce.core.pubsub.*;
-import java.time.Duration;
-import java.util.*;
-import java.util.concurrent.*;
 
 class LettuceScenario extends Scenario {
   private final boolean isCluster;

@@ -1,15 +1,11 @@
-import java.util.Map;
-
-public class Main {
-  public static void main(String[] args) {
-    System.setProperty("org.slf4j.simpleLogger.defaultLogLevel", "warn");
-    Scenario.serve(Map.of(
-        "Jedis sentinel", new JedisScenario(false),
-        "Jedis cluster", new JedisScenario(true),
-        "Lettuce sentinel", new LettuceScenario(false),
-        "Lettuce cluster", new LettuceScenario(true),
-        "Redisson sentinel", new RedissonScenario(false),
-        "Redisson cluster", new RedissonScenario(true),
-        "Spring Session", new SpringSessionScenario()));
-  }
+void main() {
+  System.setProperty("org.slf4j.simpleLogger.defaultLogLevel", "warn");
+  Scenario.serve(Map.of(
+      "Jedis sentinel", new JedisScenario(false),
+      "Jedis cluster", new JedisScenario(true),
+      "Lettuce sentinel", new LettuceScenario(false),
+      "Lettuce cluster", new LettuceScenario(true),
+      "Redisson sentinel", new RedissonScenario(false),
+      "Redisson cluster", new RedissonScenario(true),
+      "Spring Session", new SpringSessionScenario()));
 }

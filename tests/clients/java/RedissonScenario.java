@@ -1,5 +1,4 @@
-import java.util.*;
-import java.util.concurrent.*;
+import module java.base;
 import org.redisson.Redisson;
 import org.redisson.api.*;
 import org.redisson.client.codec.StringCodec;
@@ -97,12 +96,12 @@ class RedissonScenario extends Scenario {
   private void checkTopics() throws Exception {
     for (var topic : List.of(redisson.getTopic(name + "plain"), redisson.getShardedTopic(name + "sharded"))) {
       var received = new LinkedBlockingQueue<String>();
-      topic.addListener(String.class, (channel, message) -> received.add(message));
+      topic.addListener(String.class, (_, message) -> received.add(message));
       topic.publish("hello");
       expect(next(received), "hello");
       topic.removeAllListeners();
     }
-    redisson.getTopic(name).addListener(String.class, (channel, message) -> messages.get(message).complete(null));
+    redisson.getTopic(name).addListener(String.class, (_, message) -> messages.get(message).complete(null));
   }
 
   void write(String number) throws Exception {

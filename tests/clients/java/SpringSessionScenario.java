@@ -1,6 +1,4 @@
-import java.time.Duration;
-import java.util.*;
-import java.util.concurrent.*;
+import module java.base;
 import org.springframework.data.redis.connection.RedisSentinelConfiguration;
 import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactory;
 import org.springframework.data.redis.core.RedisTemplate;
@@ -43,7 +41,7 @@ class SpringSessionScenario extends Scenario {
   }
 
   private CompletableFuture<Void> event(String type, String id) {
-    return events.computeIfAbsent(type + id, key -> new CompletableFuture<>());
+    return events.computeIfAbsent(type + id, _ -> new CompletableFuture<>());
   }
 
   private String logIn(String user, String number) throws Exception {

@@ -1,9 +1,12 @@
 <!-- The Java libraries under test. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
-  <groupId>dynomite.tests</groupId>
+  <parent>
+    <groupId>dynomite.tests</groupId>
+    <artifactId>clients</artifactId>
+    <version>0</version>
+  </parent>
   <artifactId>java</artifactId>
-  <version>0</version>
   <dependencies>
     <dependency>
       <groupId>redis.clients</groupId>
@@ -18,7 +21,7 @@
     <dependency>
       <groupId>org.redisson</groupId>
       <artifactId>redisson</artifactId>
-      <version>4.8.0</version>
+      <version>4.9.0</version>
     </dependency>
     <dependency>
       <groupId>org.springframework.session</groupId>
@@ -28,12 +31,12 @@
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-api</artifactId>
-      <version>2.0.17</version>
+      <version>2.0.20</version>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-simple</artifactId>
-      <version>2.0.17</version>
+      <version>2.0.20</version>
     </dependency>
   </dependencies>
 </project>
