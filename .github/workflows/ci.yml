@@ -24,6 +24,7 @@ concurrency:
 
 env:
   DENO_VERSION: 2.9.10
+  NODE_VERSION: 26
   NO_COLOR: "1"
 
 jobs:
@@ -42,7 +43,7 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - uses: denoland/setup-deno@667a34cdef165d8d2b2e98dde39547c9daac7282 # v2.0.4
+      - uses: denoland/setup-deno@22d081ff2d3a40755e97629de92e3bcbfa7cf2ed # v2.0.5
         with:
           deno-version: ${{ env.DENO_VERSION }}
       - run: deno task lint
@@ -60,6 +61,33 @@ jobs:
           persist-credentials: false
           # The tests of upgrades start earlier releases.
           fetch-depth: 0
+      - uses: actions/setup-node@8fccf151e3ba8038c300f83b40c8fd1e94f9c5ce # v7.2.0
+        with:
+          node-version: ${{ env.NODE_VERSION }}
+      # The toolchains of tests/clients.
+      - uses: actions/setup-go@d8cbb8045d7f43706b9177cceb36c1f91a6644d5 # v7.1.0
+        if: inputs.all
+        with:
+          go-version: "1.27"
+          cache: false
+      - uses: actions/setup-python@6d4fd22b20465ccc0f7354476588e8df7c9ca0e0 # v7.1.0
+        if: inputs.all
+        with:
+          python-version-file: tests/clients/python/.python-version
+      - uses: actions/setup-java@d1374f8ac74474200d16ef8ecee22c7ae7a51880 # v6.3.0
+        if: inputs.all
+        with:
+          distribution: temurin
+          java-version: 25
+      - name: Install Maven with the runner's older one
+        if: inputs.all
+        working-directory: ${{ runner.temp }}
+        env:
+          VERSION: 3.10.3
+        run: |
+          mvn --batch-mode dependency:copy "-Dartifact=org.apache.maven:apache-maven:$VERSION:tar.gz:bin" -DoutputDirectory=.
+          tar -xf "apache-maven-$VERSION-bin.tar.gz"
+          echo "$PWD/apache-maven-$VERSION/bin" >>"$GITHUB_PATH"
       - name: Choose new seeds
         if: inputs.new-seeds
         shell: bash
@@ -92,9 +120,12 @@ jobs:
           persist-credentials: false
           # The tests of upgrades start earlier releases.
           fetch-depth: 0
-      - uses: denoland/setup-deno@667a34cdef165d8d2b2e98dde39547c9daac7282 # v2.0.4
+      - uses: denoland/setup-deno@22d081ff2d3a40755e97629de92e3bcbfa7cf2ed # v2.0.5
         with:
           deno-version: ${{ env.DENO_VERSION }}
+      - uses: actions/setup-node@8fccf151e3ba8038c300f83b40c8fd1e94f9c5ce # v7.2.0
+        with:
+          node-version: ${{ env.NODE_VERSION }}
       - name: Install engines and add loopback addresses
         if: runner.os == 'macOS'
         run: |
@@ -125,7 +156,7 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - uses: denoland/setup-deno@667a34cdef165d8d2b2e98dde39547c9daac7282 # v2.0.4
+      - uses: denoland/setup-deno@22d081ff2d3a40755e97629de92e3bcbfa7cf2ed # v2.0.5
         with:
           deno-version: ${{ env.DENO_VERSION }}
       - run: deno task compile

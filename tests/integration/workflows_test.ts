@@ -5,6 +5,7 @@ import ci from "../../.github/workflows/ci.yml" with { type: "text" };
 import nightly from "../../.github/workflows/nightly.yml" with { type: "text" };
 import release from "../../.github/workflows/release.yml" with { type: "text" };
 import denoJson from "../../deno.json" with { type: "json" };
+import packageJson from "../../package.json" with { type: "json" };
 import { findTestFiles } from "../runner/suites.ts";
 import { tierOf } from "../runner/tiers.ts";
 import { condaPackages, corePrograms } from "../support/conda_packages.ts";
@@ -41,6 +42,10 @@ Deno.test("the workflows use the Deno version of .ci/run, with read-only permiss
     if (text.includes("setup-deno")) assertEquals(/^ {2}DENO_VERSION: (\S+)$/m.exec(text)?.[1], version, name);
     assert(/^permissions:\n {2}contents: read$/m.test(text), name);
   }
+});
+
+Deno.test("ci.yml uses the oldest Node.js that package.json allows", () => {
+  assertEquals(`>=${/^ {2}NODE_VERSION: (\S+)$/m.exec(ci)?.[1]}`, packageJson.engines.node);
 });
 
 Deno.test("ci.yml runs every shard", () => {
