@@ -209,7 +209,7 @@ export function testProtocol(samples: ProtocolSamples): void {
       }
     });
 
-    Deno.test(`${protocol.name}: random bytes neither crash nor hang a ${noun} parser, nor fill the memory (seed ${SEED})`, () => {
+    Deno.test(`${protocol.name}: random bytes neither crash nor hang a ${noun} parser, nor fill the memory (seed ${SEED})`, async () => {
       const corpus = [...good, ...bad].map(({ bytes }) => bytes);
       const hostile = fc.array(
         fc.oneof(
@@ -224,7 +224,7 @@ export function testProtocol(samples: ProtocolSamples): void {
         ),
         { maxLength: 12 },
       ).map((parts) => bytesOf(parts.join("")));
-      fc.assert(
+      await fc.assert(
         fc.property(hostile, fc.array(fc.nat(), { maxLength: 8 }), (bytes, places) => {
           const whole = run([bytes], samples.heldBytesMax + bytes.length);
           // The limit applies before the last piece, which may have any size.

@@ -121,7 +121,7 @@ for (const [mode, run] of Object.entries(modes)) {
       }, { requirepass: "secret" }));
   }
 
-  testWith(["memcached"], `memjs and @keyv/memcache work with a node ${mode}`, () =>
+  testWith(["memcached"], `memjs works with a node ${mode}`, () =>
     run(async (port) => {
       const client = Client.create(`127.0.0.1:${port}`, { username: "me", password: "secret" });
       assertEquals(await client.set("k", "value", { expires: 100 }), true);
@@ -134,10 +134,16 @@ for (const [mode, run] of Object.entries(modes)) {
       assertEquals([await client.delete("k"), await client.delete("k")], [true, false]);
       assertEquals((await client.get("k")).value, null);
       client.close();
-      const store = new KeyvMemcache(`me:secret@127.0.0.1:${port}`);
-      await store.set("k", '{"value":"keyv"}');
-      assertEquals(await store.get("k"), { value: "keyv" });
-      assert(await store.delete("k"));
-      store.client.close();
     }, { requirepass: "secret" }), { sanitizeOps: false, sanitizeResources: false });
+
+  // Without a password: it would send text commands after binary SASL, which Memcached refuses too.
+  testWith(["memcached"], `@keyv/memcache works with a node ${mode}`, () =>
+    run(async (port) => {
+      const store = new KeyvMemcache(`127.0.0.1:${port}`);
+      assert(await store.set("k", "value", Date.now() + 100_000));
+      assertEquals(await store.getMany(["k", "none"]), ["value", undefined]);
+      assert(await store.delete("k"));
+      assertEquals(await store.get("k"), undefined);
+      await store.disconnect();
+    }), { sanitizeOps: false, sanitizeResources: false });
 }

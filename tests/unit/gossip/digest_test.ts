@@ -55,7 +55,7 @@ const arbitraryHistory = arbitraryState.map(({ generation, values }) => {
   });
 });
 
-Deno.test("one exchange of syn, ack and ack2 gives both nodes the same states", () => {
+Deno.test("one exchange of syn, ack and ack2 gives both nodes the same states", async () => {
   const arbitraryPair = fc.uniqueArray(
     fc.record({
       address: arbitraryAddress,
@@ -65,7 +65,7 @@ Deno.test("one exchange of syn, ack and ack2 gives both nodes the same states", 
     }),
     { selector: ({ address }) => address },
   );
-  fc.assert(fc.property(arbitraryPair, (nodes) => {
+  await fc.assert(fc.property(arbitraryPair, (nodes) => {
     const a = new Map(nodes.filter(({ a }) => a > 0).map(({ address, at, a }) => [address, at(a)]));
     const b = new Map(nodes.filter(({ b }) => b > 0).map(({ address, at, b }) => [address, at(b)]));
     const digests = [...a].map(([address, state]) => digestOf(address, state));

@@ -8,8 +8,8 @@ function normalized(state: ReturnType<typeof merge>) {
   return { ...state, values: [...state.values].sort(([a], [b]) => a - b) };
 }
 
-Deno.test("merge() is commutative, associative and idempotent", () => {
-  fc.assert(fc.property(arbitraryState, arbitraryState, arbitraryState, (a, b, c) => {
+Deno.test("merge() is commutative, associative and idempotent", async () => {
+  await fc.assert(fc.property(arbitraryState, arbitraryState, arbitraryState, (a, b, c) => {
     assertEquals(normalized(merge(a, b)), normalized(merge(b, a)));
     assertEquals(normalized(merge(merge(a, b), c)), normalized(merge(a, merge(b, c))));
     assertStrictEquals(merge(a, a), a);
@@ -18,8 +18,8 @@ Deno.test("merge() is commutative, associative and idempotent", () => {
   }));
 });
 
-Deno.test("merge() returns the newest generation, and never an older version", () => {
-  fc.assert(fc.property(arbitraryState, arbitraryState, (a, b) => {
+Deno.test("merge() returns the newest generation, and never an older version", async () => {
+  await fc.assert(fc.property(arbitraryState, arbitraryState, (a, b) => {
     const merged = merge(a, b);
     assertEquals(merged.generation, Math.max(a.generation, b.generation));
     if (a.generation > b.generation) assertStrictEquals(merged, a);
@@ -30,8 +30,8 @@ Deno.test("merge() returns the newest generation, and never an older version", (
   }));
 });
 
-Deno.test("changesSince() merged with the older state is the whole state", () => {
-  fc.assert(fc.property(arbitraryState, fc.integer({ min: 0, max: 7 }), (state, since) => {
+Deno.test("changesSince() merged with the older state is the whole state", async () => {
+  await fc.assert(fc.property(arbitraryState, fc.integer({ min: 0, max: 7 }), (state, since) => {
     const known = { ...state, values: new Map([...state.values].filter(([, { version }]) => version <= since)) };
     assertEquals(normalized(merge(known, changesSince(state, since))), normalized(state));
   }));

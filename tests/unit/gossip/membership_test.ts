@@ -84,7 +84,7 @@ Deno.test("Membership.onDownReport() ignores the report while the node's link de
   assertEquals(membership.livenessOf(address), Liveness.Alive);
 });
 
-Deno.test("Membership converges for any order and repetition of heartbeats and down reports", () => {
+Deno.test("Membership converges for any order and repetition of heartbeats and down reports", async () => {
   interface Event {
     readonly generation: number;
     readonly version: number;
@@ -111,5 +111,5 @@ Deno.test("Membership converges for any order and repetition of heartbeats and d
   const twice = fc.array(event, { minLength: 1, maxLength: 6 }).chain((events) =>
     fc.tuple(fc.constant(events), fc.shuffledSubarray([...events, ...events], { minLength: 2 * events.length }))
   );
-  fc.assert(fc.property(twice, ([events, shuffled]) => assertEquals(outcomeOf(shuffled), outcomeOf(events))));
+  await fc.assert(fc.property(twice, ([events, shuffled]) => assertEquals(outcomeOf(shuffled), outcomeOf(events))));
 });

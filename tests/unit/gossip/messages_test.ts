@@ -22,8 +22,8 @@ const arbitraryMessage: fc.Arbitrary<GossipMessage> = fc.record({
   down: fc.array(arbitraryDigest, { maxLength: 5 }),
 });
 
-Deno.test("decodeMessage() reads what encodeMessage() wrote, at any offset", () => {
-  fc.assert(fc.property(arbitraryMessage, fc.integer({ min: 0, max: 9 }), (message, offset) => {
+Deno.test("decodeMessage() reads what encodeMessage() wrote, at any offset", async () => {
+  await fc.assert(fc.property(arbitraryMessage, fc.integer({ min: 0, max: 9 }), (message, offset) => {
     const bytes = encodeMessage(message);
     const around = new Uint8Array(offset + bytes.length + 3).fill(255);
     around.set(bytes, offset);
@@ -31,8 +31,8 @@ Deno.test("decodeMessage() reads what encodeMessage() wrote, at any offset", () 
   }));
 });
 
-Deno.test("decodeMessage() rejects a truncated message and trailing bytes", () => {
-  fc.assert(
+Deno.test("decodeMessage() rejects a truncated message and trailing bytes", async () => {
+  await fc.assert(
     fc.property(arbitraryMessage, (message) => {
       const bytes = encodeMessage(message);
       for (let end = 0; end < bytes.length; end++) assertThrows(() => decodeMessage(bytes, 0, end), BinaryError);
@@ -42,7 +42,7 @@ Deno.test("decodeMessage() rejects a truncated message and trailing bytes", () =
   );
 });
 
-Deno.test("decodeMessage() throws nothing but a BinaryError, for any bytes", () => {
+Deno.test("decodeMessage() throws nothing but a BinaryError, for any bytes", async () => {
   const decode = (bytes: Uint8Array) => {
     try {
       decodeMessage(bytes);
@@ -50,8 +50,8 @@ Deno.test("decodeMessage() throws nothing but a BinaryError, for any bytes", () 
       if (!(error instanceof BinaryError)) throw error;
     }
   };
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), decode));
-  fc.assert(fc.property(arbitraryMessage, fc.nat(), fc.nat({ max: 255 }), (message, at, byte) => {
+  await fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), decode));
+  await fc.assert(fc.property(arbitraryMessage, fc.nat(), fc.nat({ max: 255 }), (message, at, byte) => {
     const bytes = encodeMessage(message);
     bytes[at % bytes.length] = byte;
     decode(bytes);
@@ -74,8 +74,8 @@ Deno.test("decodeMessage() checks each count and length against its limit before
   assertThrows(() => decodeMessage(Uint8Array.of(1, 9)), BinaryError, "kind: expected 1 to 3, got 9");
 });
 
-Deno.test("messageBytes(), digestBytes() and deltaBytes() return encoded sizes", () => {
-  fc.assert(fc.property(arbitraryMessage, (message) => {
+Deno.test("messageBytes(), digestBytes() and deltaBytes() return encoded sizes", async () => {
+  await fc.assert(fc.property(arbitraryMessage, (message) => {
     const bytes = encodeMessage(message).length;
     assertEquals(messageBytes(message), bytes);
     const without = encodeMessage({ ...message, digests: [], deltas: [] }).length;

@@ -28,9 +28,9 @@ Deno.test("SortedAddresses.inRange() excludes the start, includes the end and wr
   assertEquals(addresses.inRange({ after: "b", upTo: "b" }), ["c", "d", "a", "b"]);
 });
 
-Deno.test("SortedAddresses.inRange() splits all addresses without gap or overlap, for any bounds", () => {
+Deno.test("SortedAddresses.inRange() splits all addresses without gap or overlap, for any bounds", async () => {
   const address = fc.string({ minLength: 1, maxLength: 2 });
-  fc.assert(fc.property(fc.uniqueArray(address), fc.uniqueArray(address, { minLength: 1 }), (nodes, bounds) => {
+  await fc.assert(fc.property(fc.uniqueArray(address), fc.uniqueArray(address, { minLength: 1 }), (nodes, bounds) => {
     const addresses = sorted(...nodes);
     const sortedBounds = [...sorted(...bounds).startingAfter("")];
     const all = sortedBounds.flatMap((upTo, i) => addresses.inRange({ after: sortedBounds.at(i - 1)!, upTo }));

@@ -8,7 +8,7 @@ import { ConfError } from "../../../../conf/options/conf_error.ts";
 
 const read = (text: string) => parseConf(text, "test.yml").conf;
 
-Deno.test("parseConf() throws only ConfError, for any text", () => {
+Deno.test("parseConf() throws only ConfError, for any text", async () => {
   const keys = optionRows.map(([, option]) => option.key);
   const scalar = fc.oneof(
     fc.constantFrom(
@@ -42,7 +42,7 @@ Deno.test("parseConf() throws only ConfError, for any text", () => {
     fc.string({ unit: "binary", maxLength: 200 }),
     fc.array(fc.oneof(line, scalar), { maxLength: 12 }).map((lines) => `dyn_o_mite:\n${lines.join("\n")}`),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(text, (written) => {
       try {
         parseConf(written, "test.yml");
@@ -89,8 +89,8 @@ const fields = fc.record({
   log_format: fc.constantFrom("text", "json"),
 }, { requiredKeys: ["listen", "dyn_listen", "servers", "tokens"] });
 
-Deno.test("parseConf() reads back what formatField() writes", () => {
-  fc.assert(fc.property(fields, fc.boolean(), (written, flow) => {
+Deno.test("parseConf() reads back what formatField() writes", async () => {
+  await fc.assert(fc.property(fields, fc.boolean(), (written, flow) => {
     // Two seeds with one address are an error.
     const seeds = (written.dyn_seeds ?? []).map((seed) => seed.split(":rack")[0]);
     fc.pre(new Set(seeds).size === seeds.length);

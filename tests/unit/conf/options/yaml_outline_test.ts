@@ -49,14 +49,14 @@ Deno.test("outlineYaml() returns each occurrence of a repeated key", () => {
   assertEquals(show("p:\n  a: 1\n  b: 2\n  a: 3\np: {a: 4}\n"), ["1 p", "2 p/a", "3 p/b", "4 p/a", "5 p", "5 p/a"]);
 });
 
-Deno.test("outlineYaml() finds the lines of generated keys in any style", () => {
+Deno.test("outlineYaml() finds the lines of generated keys in any style", async () => {
   const word = fc.stringMatching(/^[a-z][a-z0-9_]{0,6}$/);
   const style = fc.constantFrom("plain", "quoted", "list", "deeper list", "flow", "literal", "folded quote");
   const entries = fc.array(fc.record({ key: word, value: word, style, comment: fc.boolean() }), {
     minLength: 1,
     maxLength: 8,
   });
-  fc.assert(fc.property(entries, fc.constantFrom("\n", "\r\n"), fc.boolean(), (written, lineBreak, marker) => {
+  await fc.assert(fc.property(entries, fc.constantFrom("\n", "\r\n"), fc.boolean(), (written, lineBreak, marker) => {
     const lines = [...(marker ? ["---"] : []), "pool:"];
     const expected = [`${lines.length} pool`];
     for (const { key, value, style, comment } of written) {
@@ -77,8 +77,8 @@ Deno.test("outlineYaml() finds the lines of generated keys in any style", () => 
   }));
 });
 
-Deno.test("outlineYaml() returns for any text", () => {
-  fc.assert(
+Deno.test("outlineYaml() returns for any text", async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: fc.constantFrom(..."ab:-?[]{},\"'|>#&*!% \n\t\\"), maxLength: 80 }), (text) => {
       const lines = text.split("\n").length;
       for (const key of outlineYaml(text)) assertEquals(key.line >= 1 && key.line <= lines, true);

@@ -147,8 +147,8 @@ const topologies: fc.Arbitrary<Topology> = fc
     return buildTopology(1, self!, others);
   });
 
-Deno.test("dynoTokenMap() lists each token of a datacenter equally often, and leads clients to the owner of each key", () => {
-  fc.assert(fc.property(topologies, (topology) => {
+Deno.test("dynoTokenMap() lists each token of a datacenter equally often, and leads clients to the owner of each key", async () => {
+  await fc.assert(fc.property(topologies, (topology) => {
     const map = dynoTokenMap(topology, onlyOwn, undefined);
     for (const { name, racks } of topology.datacenters) {
       const counts = new Map<string, number>();

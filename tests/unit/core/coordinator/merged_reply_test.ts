@@ -53,9 +53,9 @@ function answer(merged: MergedReply, part: number, line: string): void {
   reply.bytes.fill(0);
 }
 
-Deno.test("MergedReply returns values in the order of the keys, in whatever order the parts reply", () => {
+Deno.test("MergedReply returns values in the order of the keys, in whatever order the parts reply", async () => {
   const keys = fc.array(fc.nat(4), { minLength: 2, maxLength: 12 });
-  fc.assert(fc.property(keys, fc.array(fc.nat(), { minLength: 5, maxLength: 5 }), (owners, picks) => {
+  await fc.assert(fc.property(keys, fc.array(fc.nat(), { minLength: 5, maxLength: 5 }), (owners, picks) => {
     const names = [...new Set(owners)];
     const partOf = owners.map((owner) => names.indexOf(owner));
     const { out, queue, pool, begin } = setUp();

@@ -48,7 +48,7 @@ Deno.test("scanSteps() starts again after the ring has changed, unless nothing m
   assertEquals(stepsAt(cursor, [...names, "a0"], [], false), []);
 });
 
-Deno.test("A scan visits every node of one rack from start to end, whichever nodes get its cursors", () => {
+Deno.test("A scan visits every node of one rack from start to end, whichever nodes get its cursors", async () => {
   const page = fc.uniqueArray(fc.bigInt({ min: 1n, max: 2n ** 40n - 1n }), { maxLength: 5 });
   const views = names.map((_, i) => [...names.slice(i), ...names.slice(0, i)]);
   const clusters = views.map((view) => clusterOf(view));
@@ -67,7 +67,7 @@ Deno.test("A scan visits every node of one rack from start to end, whichever nod
     const rack = names.filter((name) => name[0] === names[entries[0]!]![0]);
     assertEquals(visited, rack.flatMap((name, i) => [0n, ...pages[i]!].map((own) => `${name}:${own}`)));
   });
-  fc.assert(property, { seed: 1 });
+  await fc.assert(property, { seed: 1 });
 });
 
 Deno.test("nextCursor() has 31 bits if the datastore leaves room, and no version misreads it", () => {

@@ -62,8 +62,8 @@ function setUp() {
 const disconnected = new Failure(FailureKind.Disconnected, "Peer", "gone");
 const timedOut = new Failure(FailureKind.Timeout, "Peer", "late");
 
-Deno.test("ReplyQueue writes replies in the order of the requests, however they arrive", () => {
-  fc.assert(fc.property(
+Deno.test("ReplyQueue writes replies in the order of the requests, however they arrive", async () => {
+  await fc.assert(fc.property(
     fc.array(fc.nat(), { minLength: 1, maxLength: 150 }),
     fc.nat(30),
     (choices, inFlightMax) => {

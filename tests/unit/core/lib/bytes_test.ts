@@ -12,7 +12,7 @@ import {
   equalsIgnoreCase,
 } from "../../../../core/lib/bytes.ts";
 
-Deno.test("ByteWriter.decimal() agrees with String()", () => {
+Deno.test("ByteWriter.decimal() agrees with String()", async () => {
   const number = fc.oneof(
     fc.integer(),
     fc.maxSafeInteger(),
@@ -20,7 +20,7 @@ Deno.test("ByteWriter.decimal() agrees with String()", () => {
     fc.nat(31).map((bits) => 2 ** bits),
     fc.nat(15).chain((digits) => fc.constantFrom(10 ** digits, 10 ** digits - 1, -(10 ** digits))),
   );
-  fc.assert(fc.property(number, (value) => {
+  await fc.assert(fc.property(number, (value) => {
     const out = new ByteWriter();
     out.decimal(value);
     assertEquals(decode(out.take()), String(value));
@@ -35,12 +35,12 @@ Deno.test("ByteWriter.decimal() writes integers of every size", () => {
   }
 });
 
-Deno.test("ByteWriter.text() appends UTF-8, whatever the text's length and characters", () => {
+Deno.test("ByteWriter.text() appends UTF-8, whatever the text's length and characters", async () => {
   const text = fc.oneof(
     fc.string({ unit: "binary", maxLength: 100 }),
     fc.string({ unit: "binary-ascii", maxLength: 100 }),
   );
-  fc.assert(fc.property(text, (value) => {
+  await fc.assert(fc.property(text, (value) => {
     const out = new ByteWriter();
     out.byte(43);
     out.text(value);
@@ -48,7 +48,7 @@ Deno.test("ByteWriter.text() appends UTF-8, whatever the text's length and chara
   }));
 });
 
-Deno.test("ByteWriter keeps its content when it grows", () => {
+Deno.test("ByteWriter keeps its content when it grows", async () => {
   const piece = fc.oneof(
     fc.record({ kind: fc.constant("byte" as const), value: fc.nat(127) }),
     fc.record({ kind: fc.constant("ascii" as const), value: fc.stringMatching(/^[ -~]{0,100}$/) }),
@@ -56,7 +56,7 @@ Deno.test("ByteWriter keeps its content when it grows", () => {
     fc.record({ kind: fc.constant("copy" as const), value: fc.string({ maxLength: 300 }) }),
     fc.record({ kind: fc.constant("decimal" as const), value: fc.integer() }),
   );
-  fc.assert(fc.property(fc.array(piece), fc.nat(64), (pieces, capacity) => {
+  await fc.assert(fc.property(fc.array(piece), fc.nat(64), (pieces, capacity) => {
     const out = new ByteWriter(capacity);
     let expected = "";
     for (const { kind, value } of pieces) {

@@ -56,16 +56,16 @@ function matches(parts: readonly Part[], text: string): boolean {
   return fits && matches(rest, text.slice(1));
 }
 
-Deno.test("Glob.matches() agrees with a matcher that tries every combination", () => {
+Deno.test("Glob.matches() agrees with a matcher that tries every combination", async () => {
   const text = fc.string({ unit: fc.constantFrom(...letters, "*", "["), minLength: 1, maxLength: 8 });
-  fc.assert(fc.property(fc.array(part, { maxLength: 7 }), text, (parts, text) => {
+  await fc.assert(fc.property(fc.array(part, { maxLength: 7 }), text, (parts, text) => {
     const glob = new Glob(encode(format(parts)));
     assertEquals(glob.matches(encode(text)), matches(parts, text), `${format(parts)} on ${text}`);
   }));
 });
 
-Deno.test("Glob.literal is true for patterns that match only themselves", () => {
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 6 }), fc.uint8Array({ maxLength: 6 }), (pattern, text) => {
+Deno.test("Glob.literal is true for patterns that match only themselves", async () => {
+  await fc.assert(fc.property(fc.uint8Array({ maxLength: 6 }), fc.uint8Array({ maxLength: 6 }), (pattern, text) => {
     const glob = new Glob(pattern);
     if (glob.literal && glob.matches(text)) assertEquals(text, pattern);
   }));

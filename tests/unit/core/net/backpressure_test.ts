@@ -228,7 +228,7 @@ Deno.test("Budget.finish() of a waiting owner ends its wait", async () => {
 Deno.test("Budget lets every owner finish, and only one at a time exceed the limit", async () => {
   const plan = fc.array(fc.array(fc.integer({ min: 1, max: 150 }), { minLength: 1, maxLength: 4 }), { maxLength: 12 });
   await fc.assert(
-    fc.asyncProperty(plan, async (plans) => {
+    fc.property(plan, async (plans) => {
       const budget = budgetOf(100);
       const beyond = new Set<object>();
       let finished = 0;

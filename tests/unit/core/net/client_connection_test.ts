@@ -56,7 +56,7 @@ Deno.test("ClientConnection reads no more until its role's pause is over", async
 
 Deno.test("ClientConnection sends replies in the order of the requests", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(fc.nat(), { minLength: 1, maxLength: 60 }), fc.integer(), async (choices, seed) => {
+    fc.property(fc.array(fc.nat(), { minLength: 1, maxLength: 60 }), fc.integer(), async (choices, seed) => {
       const { client, sink, leave, measures } = await setUp({
         network: { random: new SeededRandom(seed), capacityBytes: 100 },
         pendingMax: 20,

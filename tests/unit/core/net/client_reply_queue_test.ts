@@ -227,9 +227,9 @@ const textOf = (pending: PendingRequests) =>
     ? undefined
     : readText(pending.bytes, pending.start, pending.argCount).map((arg) => decode(arg)).join(" ");
 
-Deno.test("PendingRequests returns rows and arguments in order, within its limit", () => {
+Deno.test("PendingRequests returns rows and arguments in order, within its limit", async () => {
   const step = fc.record({ push: fc.boolean(), size: fc.oneof(fc.nat(60), fc.nat(400)) });
-  fc.assert(fc.property(fc.array(step, { maxLength: 400 }), (steps) => {
+  await fc.assert(fc.property(fc.array(step, { maxLength: 400 }), (steps) => {
     const log = slowLog();
     const requests = new RequestRing(log);
     const { pending } = requests;

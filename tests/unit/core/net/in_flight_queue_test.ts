@@ -145,14 +145,14 @@ class ArrayQueue {
   }
 }
 
-Deno.test("InFlightQueue behaves like an array", () => {
+Deno.test("InFlightQueue behaves like an array", async () => {
   const step = fc.oneof(
     { weight: 8, arbitrary: fc.record({ do: fc.constant("push" as const), count: fc.integer({ min: 1, max: 40 }) }) },
     { weight: 6, arbitrary: fc.record({ do: fc.constant("pop" as const), count: fc.integer({ min: 1, max: 40 }) }) },
     { weight: 3, arbitrary: fc.record({ do: fc.constant("expire" as const), count: fc.nat(60) }) },
     { weight: 1, arbitrary: fc.record({ do: fc.constant("failAll" as const), count: fc.constant(0) }) },
   );
-  fc.assert(fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
+  await fc.assert(fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
     const queue = new InFlightQueue(1000);
     const model = new ArrayQueue();
     const [actual, expected] = [new RecordingSink(), new RecordingSink()];
@@ -238,14 +238,14 @@ Deno.test("InFlightQueue.take() finds an entry by its number, once", () => {
   assertEquals([queue.take(9), queue.takenKind], [null, EntryKind.Gone]);
 });
 
-Deno.test("InFlightQueue.queues() counts requests and bytes of both queues", () => {
+Deno.test("InFlightQueue.queues() counts requests and bytes of both queues", async () => {
   const step = fc.oneof(
     fc.record({ do: fc.constant("push" as const), count: fc.integer({ min: 1, max: 50 }) }),
     fc.record({ do: fc.constant("send" as const), count: fc.nat(50) }),
     fc.record({ do: fc.constant("take" as const), count: fc.nat(50) }),
     fc.record({ do: fc.constant("failAll" as const), count: fc.constant(0) }),
   );
-  fc.assert(fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
+  await fc.assert(fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
     const queue = new InFlightQueue(1000);
     const hop = new HopStats();
     const sink = new RecordingSink();

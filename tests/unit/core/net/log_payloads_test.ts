@@ -41,7 +41,7 @@ function setUp() {
 Deno.test("LogPayloads sends messages of any size in their order, each in one payload", async () => {
   const size = fc.oneof(fc.integer({ min: 1, max: 5000 }), fc.integer({ min: 60_000, max: 140_000 }));
   await fc.assert(
-    fc.asyncProperty(fc.array(fc.array(size, { maxLength: 5 }), { maxLength: 4 }), async (ticks) => {
+    fc.property(fc.array(fc.array(size, { maxLength: 5 }), { maxLength: 4 }), async (ticks) => {
       const { written, send } = setUp();
       let count = 0;
       for (const sizes of ticks) await send(sizes.map((size) => new Uint8Array(size).fill(++count)));

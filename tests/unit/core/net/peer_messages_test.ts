@@ -100,8 +100,8 @@ for (const [name, create] of Object.entries(sides)) {
     return feedPieces(parser, pieces, describe, HELD_BYTES_MAX + longest);
   };
 
-  Deno.test(`${name}.parse() finds the same frames however malformed bytes are split, and buffers little (seed ${SEED})`, () => {
-    fc.assert(
+  Deno.test(`${name}.parse() finds the same frames however malformed bytes are split, and buffers little (seed ${SEED})`, async () => {
+    await fc.assert(
       fc.property(hostile, fc.array(fc.nat(), { maxLength: 8 }), (bytes, places) => {
         const whole = run([bytes]);
         const apart = run(cut(bytes, places));

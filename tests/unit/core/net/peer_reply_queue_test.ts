@@ -66,9 +66,9 @@ Deno.test("PeerReplyQueue sends nothing for an empty reply", () => {
   assertEquals(out.sent, reply(1, "+1\r\n") + reply(4, "+4\r\n"));
 });
 
-Deno.test(`PeerReplyQueue matches ids and replies in any order of settling (seed ${SEED})`, () => {
+Deno.test(`PeerReplyQueue matches ids and replies in any order of settling (seed ${SEED})`, async () => {
   const ids = fc.oneof(fc.nat(), fc.bigInt(0n, 2n ** 64n - 1n));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(ids, fc.nat(), fc.boolean()), { maxLength: 100 }), fc.nat(40), (requests, ahead) => {
       const { out, queue, push } = setUp();
       const waiting: { slot: QueuedRequest; text: string }[] = [];

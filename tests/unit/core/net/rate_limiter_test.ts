@@ -33,9 +33,9 @@ Deno.test("RateLimiter.take() allows one second's worth at once, and the rest ov
   assertEquals(decode(out.take()), "abcdefghijklmno!");
 });
 
-Deno.test("RateLimiter keeps requests whole and in order, and never exceeds its rate", () => {
+Deno.test("RateLimiter keeps requests whole and in order, and never exceeds its rate", async () => {
   const steps = fc.array(fc.record({ requests: fc.nat(30), waitMs: fc.nat(500) }), { maxLength: 40 });
-  fc.assert(fc.property(steps, fc.integer({ min: 1, max: 100 }), (list, rate) => {
+  await fc.assert(fc.property(steps, fc.integer({ min: 1, max: 100 }), (list, rate) => {
     const { limiter, budget, out, send } = setUp(rate);
     let now = 0;
     let sent = 0;

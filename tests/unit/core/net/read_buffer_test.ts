@@ -181,7 +181,7 @@ Deno.test("ReadBuffer reads a large frame after many small ones", async () => {
 Deno.test("ReadBuffer keeps unparsed bytes when it moves them", async () => {
   const step = fc.record({ send: fc.nat(3000), take: fc.nat(3000), needed: fc.nat(5000) });
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 30 }), fc.integer(), async (steps, seed) => {
+    fc.property(fc.array(step, { minLength: 1, maxLength: 30 }), fc.integer(), async (steps, seed) => {
       const { input, connection, far, budget } = await setUp({ random: new SeededRandom(seed) });
       let sent = 0;
       let taken = 0;

@@ -100,7 +100,7 @@ Deno.test("WriteBuffer keeps the order and releases all memory under random size
   const size = fc.oneof(fc.nat(20), fc.nat(3000), fc.integer({ min: LARGE - 2, max: LARGE + 5000 }));
   const step = fc.record({ size, flush: fc.boolean(), wait: fc.boolean(), byByte: fc.boolean() });
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 25 }), fc.integer(), async (steps, seed) => {
+    fc.property(fc.array(step, { maxLength: 25 }), fc.integer(), async (steps, seed) => {
       const { out, far, budget, seen } = await setUp({ random: new SeededRandom(seed), capacityBytes: 9000 });
       const expected: number[] = [];
       const got: number[] = [];

@@ -8,9 +8,9 @@ import { replyMemory } from "../../../support/reply_memory.ts";
 const { Value } = ReplyKind;
 const textOf = ({ bytes, start, end }: ReplyBuffer) => new TextDecoder().decode(bytes.subarray(start, end));
 
-Deno.test("ReplyBuffer copies replies of any size, and releases the memory", () => {
+Deno.test("ReplyBuffer copies replies of any size, and releases the memory", async () => {
   const lengths = fc.array(fc.oneof(fc.nat(100), fc.integer({ min: 1000, max: 5000 })), { maxLength: 20 });
-  fc.assert(fc.property(lengths, (lengths) => {
+  await fc.assert(fc.property(lengths, (lengths) => {
     const memory = replyMemory();
     const buffer = new ReplyBuffer(memory);
     for (const [i, length] of lengths.entries()) {

@@ -17,8 +17,8 @@ function shortened(args: readonly Uint8Array[]): Uint8Array[] {
 
 const texts = (args: readonly Uint8Array[]) => args.map((arg) => decode(arg));
 
-Deno.test("readText() returns up to 32 arguments of up to 128 bytes unchanged", () => {
-  fc.assert(fc.property(
+Deno.test("readText() returns up to 32 arguments of up to 128 bytes unchanged", async () => {
+  await fc.assert(fc.property(
     fc.array(fc.uint8Array({ maxLength: 128 }), { minLength: 1, maxLength: 32 }),
     (args) => assertEquals(shortened(args), args),
   ));

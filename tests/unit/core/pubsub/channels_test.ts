@@ -10,9 +10,9 @@ const createTable = () => new ChannelTable((name, hash) => new Channel(ChannelKi
 /** Their hashes are equal. */
 const equal = ["dc2e", "12ci8", "2mmij"];
 
-Deno.test("ChannelTable finds what was added and not removed, also among names with equal hashes", () => {
+Deno.test("ChannelTable finds what was added and not removed, also among names with equal hashes", async () => {
   const names = [...equal, "", "a", "b", "\u{1f600}", "x".repeat(1000)];
-  fc.assert(fc.property(fc.array(fc.nat(names.length - 1), { maxLength: 60 }), (choices) => {
+  await fc.assert(fc.property(fc.array(fc.nat(names.length - 1), { maxLength: 60 }), (choices) => {
     const table = createTable();
     const expected = new Set<string>();
     const find = (name: string) => {

@@ -27,7 +27,7 @@ function announce(messages: readonly Uint8Array[], remote: RemoteInterest): numb
 const publish = (name: string) => redisRequest("PUBLISH", name, "x");
 const spublish = (name: string) => redisRequest("SPUBLISH", name, "x");
 
-Deno.test("RemoteInterest follows LocalInterest through summaries and changes", () => {
+Deno.test("RemoteInterest follows LocalInterest through summaries and changes", async () => {
   const names = ["a", "b", "news", "news.1", "other"];
   const all = [
     ...names.map((name) => channel(ChannelKind.Channel, name)),
@@ -35,7 +35,7 @@ Deno.test("RemoteInterest follows LocalInterest through summaries and changes", 
     ...["news*", "?"].map((name) => channel(ChannelKind.Pattern, name)),
   ];
   const step = fc.record({ choice: fc.nat(all.length - 1), announced: fc.boolean() });
-  fc.assert(fc.property(fc.array(step, { maxLength: 60 }), fc.nat(20), (steps, joinsAt) => {
+  await fc.assert(fc.property(fc.array(step, { maxLength: 60 }), fc.nat(20), (steps, joinsAt) => {
     const local = new LocalInterest();
     const [early, late] = [new RemoteInterest(), new RemoteInterest()];
     assertEquals(announce(local.summary(0), early), 0);
@@ -114,8 +114,8 @@ Deno.test("RemoteInterest is concerned with everything until it knows better", (
   assertEquals(remote.concerns(publish("a")), true);
 });
 
-Deno.test("RemoteInterest.read() survives any bytes", () => {
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
+Deno.test("RemoteInterest.read() survives any bytes", async () => {
+  await fc.assert(fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
     const remote = new RemoteInterest();
     remote.read(bytes, 0, bytes.length);
     remote.concerns(publish("a"));

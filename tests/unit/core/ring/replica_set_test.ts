@@ -47,21 +47,23 @@ Deno.test("Topology.replicaSetOf() leaves out racks and datacenters without toke
   assertEquals(topologyOf(node("d1", "r1")).replicaSetOf(1).nearest, []);
 });
 
-Deno.test("Topology.replicaSetOf() agrees with the ring of every rack, and returns one object for the same owners", () => {
+Deno.test("Topology.replicaSetOf() agrees with the ring of every rack, and returns one object for the same owners", async () => {
   const token = fc.integer({ min: 0, max: 4294967295 });
   const rack = fc.uniqueArray(token, { minLength: 1, maxLength: 8 });
-  fc.assert(fc.property(fc.array(rack, { minLength: 1, maxLength: 4 }), rack, token, token, (local, remote, a, b) => {
-    const nodes = [
-      ...local.flatMap((tokens, i) => tokens.map((value) => node("d1", `r${i}`, value))),
-      ...remote.map((value) => node("d2", "x", value)),
-    ];
-    const topology = topologyOf(...nodes);
-    const ownersOf = (at: number) =>
-      [...topology.localRacks, ...topology.remoteRacks.flat()].map(({ ring }) => ring.owner(at));
-    for (const at of [a, b]) assertEquals([...topology.replicaSetOf(at).nearest], ownersOf(at));
-    const together = ownersOf(a).join() === ownersOf(b).join();
-    assertStrictEquals(topology.replicaSetOf(a) === topology.replicaSetOf(b), together);
-  }));
+  await fc.assert(
+    fc.property(fc.array(rack, { minLength: 1, maxLength: 4 }), rack, token, token, (local, remote, a, b) => {
+      const nodes = [
+        ...local.flatMap((tokens, i) => tokens.map((value) => node("d1", `r${i}`, value))),
+        ...remote.map((value) => node("d2", "x", value)),
+      ];
+      const topology = topologyOf(...nodes);
+      const ownersOf = (at: number) =>
+        [...topology.localRacks, ...topology.remoteRacks.flat()].map(({ ring }) => ring.owner(at));
+      for (const at of [a, b]) assertEquals([...topology.replicaSetOf(at).nearest], ownersOf(at));
+      const together = ownersOf(a).join() === ownersOf(b).join();
+      assertStrictEquals(topology.replicaSetOf(a) === topology.replicaSetOf(b), together);
+    }),
+  );
 });
 
 Deno.test("Partitioner.tokenOf() hashes the hash tag, or the whole key if there is none or it is empty", () => {
@@ -86,12 +88,12 @@ Deno.test("Partitioner.tokenOf() hashes only the prefix of keys that begin with 
   assertEquals(token("a{tag}"), token("tag", plain));
 });
 
-Deno.test("Partitioner.tagOf() returns the part that is hashed", () => {
+Deno.test("Partitioner.tagOf() returns the part that is hashed", async () => {
   const partitioner = new Partitioner(hashByName.murmur, "{}", ["ab", "b{a}"]);
   const keys = fc.array(fc.constantFrom(..."{}ab"), { maxLength: 12 }).map((letters) =>
     new TextEncoder().encode(letters.join(""))
   );
-  fc.assert(fc.property(keys, (key) => {
+  await fc.assert(fc.property(keys, (key) => {
     const hashed = partitioner.tagOf(key, 0) ?? key;
     assertEquals(hashByName.murmur(hashed, 0, hashed.length), partitioner.tokenOf(key, 0, key.length, 0));
   }));

@@ -23,8 +23,8 @@ Deno.test("Ring.owner() returns -1 for an empty ring", () => {
   assertEquals(new Ring([]).owner(5), -1);
 });
 
-Deno.test("Ring.owner() agrees with a linear search, with several tokens per node", () => {
-  fc.assert(fc.property(fc.uniqueArray(token, { minLength: 1, maxLength: 40 }), token, (tokens, at) => {
+Deno.test("Ring.owner() agrees with a linear search, with several tokens per node", async () => {
+  await fc.assert(fc.property(fc.uniqueArray(token, { minLength: 1, maxLength: 40 }), token, (tokens, at) => {
     const ring = new Ring(tokens.map((value, index) => ({ token: value, node: index % 5 })));
     const sorted = [...tokens].sort((a, b) => a - b);
     const first = sorted.find((value) => value >= at) ?? sorted[0]!;
@@ -32,8 +32,8 @@ Deno.test("Ring.owner() agrees with a linear search, with several tokens per nod
   }));
 });
 
-Deno.test("Ring.ownership() of all nodes together is the whole ring", () => {
-  fc.assert(fc.property(fc.uniqueArray(token, { minLength: 1, maxLength: 20 }), (tokens) => {
+Deno.test("Ring.ownership() of all nodes together is the whole ring", async () => {
+  await fc.assert(fc.property(fc.uniqueArray(token, { minLength: 1, maxLength: 20 }), (tokens) => {
     const ring = new Ring(entries(...tokens));
     const sum = tokens.reduce((total, _, node) => total + ring.ownership(node), 0);
     assertEquals(Math.abs(sum - 1) < 1e-9, true);

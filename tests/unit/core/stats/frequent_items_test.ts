@@ -2,8 +2,8 @@ import { assert, assertEquals } from "@std/assert";
 import fc from "../../../support/properties.ts";
 import { FrequentItems } from "../../../../core/stats/frequent_items.ts";
 
-Deno.test("FrequentItems counts are never too high, and too low by at most the documented bound", () => {
-  fc.assert(
+Deno.test("FrequentItems counts are never too high, and too low by at most the documented bound", async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 12 }), fc.array(fc.nat(30), { maxLength: 600 }), (capacity, stream) => {
       const table = new FrequentItems(capacity);
       const counts = new Map<string, number>();

@@ -8,9 +8,9 @@ function exactPercentile(values: readonly number[], share: number): number {
   return sorted[Math.max(0, Math.ceil(share * sorted.length) - 1)]!;
 }
 
-Deno.test("Histogram.percentile() is within 3.2 % above the exact value", () => {
+Deno.test("Histogram.percentile() is within 3.2 % above the exact value", async () => {
   const value = fc.oneof(fc.integer({ min: 0, max: 200 }), fc.integer({ min: 0, max: 2 ** 31 - 1 }), fc.nat(100_000));
-  fc.assert(fc.property(fc.array(value, { minLength: 1, maxLength: 200 }), (values) => {
+  await fc.assert(fc.property(fc.array(value, { minLength: 1, maxLength: 200 }), (values) => {
     const histogram = new Histogram();
     for (const one of values) histogram.record(one);
     for (const share of [0.01, 0.5, 0.9, 0.95, 0.99, 0.999, 1]) {
@@ -60,9 +60,9 @@ Deno.test("Histogram.resetWindow() resets the window and keeps the totals", () =
   assertEquals([histogram.totalAtMost(20), histogram.totalCount, histogram.totalSum], [2, 3, 5030]);
 });
 
-Deno.test("Histogram has the same figures for its window as a new histogram with the same values", () => {
+Deno.test("Histogram has the same figures for its window as a new histogram with the same values", async () => {
   const values = fc.array(fc.nat(100_000), { maxLength: 50 });
-  fc.assert(fc.property(values, values, (before, after) => {
+  await fc.assert(fc.property(values, values, (before, after) => {
     const [windowed, fresh] = [new Histogram(), new Histogram()];
     for (const value of before) windowed.record(value);
     windowed.resetWindow();
@@ -97,8 +97,8 @@ Deno.test("Histogram has count, sum and mean", () => {
   assertEquals([histogram.count, histogram.sum, histogram.mean, histogram.max], [3, 90, 30, 60]);
 });
 
-Deno.test("Histogram.totalAtMost() counts whole buckets, at most one too many", () => {
-  fc.assert(fc.property(fc.array(fc.nat(1_000_000), { maxLength: 100 }), fc.nat(1_000_000), (values, limit) => {
+Deno.test("Histogram.totalAtMost() counts whole buckets, at most one too many", async () => {
+  await fc.assert(fc.property(fc.array(fc.nat(1_000_000), { maxLength: 100 }), fc.nat(1_000_000), (values, limit) => {
     const histogram = new Histogram();
     for (const value of values) histogram.record(value);
     const result = histogram.totalAtMost(limit);

@@ -46,8 +46,8 @@ Deno.test("SeededRandom repeats the sequence for the same seed only", () => {
   assertNotEquals(draw(5), draw(6));
 });
 
-Deno.test("SeededRandom.below() stays below its limit", () => {
-  fc.assert(fc.property(fc.integer(), fc.integer({ min: 1, max: 2 ** 31 - 1 }), (seed, limit) => {
+Deno.test("SeededRandom.below() stays below its limit", async () => {
+  await fc.assert(fc.property(fc.integer(), fc.integer({ min: 1, max: 2 ** 31 - 1 }), (seed, limit) => {
     const random = new SeededRandom(seed);
     for (let i = 0; i < 20; i++) {
       const value = random.below(limit);

@@ -36,9 +36,9 @@ Deno.test("parseSeedList() rejects the whole list for one invalid record", () =>
   assertThrows(() => parse("x".repeat(5000)), Error, `got "${"x".repeat(120)}..." (too few fields)`);
 });
 
-Deno.test("parseSeedList() returns nodes or throws an Error, for any text", () => {
+Deno.test("parseSeedList() returns nodes or throws an Error, for any text", async () => {
   const part = fc.oneof(fc.constantFrom(one, two, "|", "\n", ":", "#", ","), fc.string());
-  fc.assert(fc.property(fc.array(part), (parts) => {
+  await fc.assert(fc.property(fc.array(part), (parts) => {
     try {
       const nodes = parseSeedList(parts.join(""), parseSeed);
       return nodes.length > 0 && nodes.every(({ tokens }) => tokens.length > 0);

@@ -30,37 +30,39 @@ function serve(line: string, values: Readonly<Record<string, string>>): string {
   return found.map((key) => `VALUE ${key} 1 ${values[key]!.length}\r\n${values[key]}\r\n`).join("") + "END\r\n";
 }
 
-Deno.test("mergeReplies() returns the same reply as one server with all keys", () => {
+Deno.test("mergeReplies() returns the same reply as one server with all keys", async () => {
   const keys = fc.array(fc.constantFrom("a", "b", "c", "dd", "e"), { minLength: 1, maxLength: 10 });
   const values = fc.dictionary(
     fc.constantFrom("a", "b", "c", "dd"),
     fc.constantFrom("", "x", "END\r\n", "VALUE a 1 0\r\n"),
   );
-  fc.assert(fc.property(keys, values, fc.constantFrom("get", "gat 10"), fc.nat(3), (names, held, name, spread) => {
-    const line = `${name} ${names.join(" ")}\r\n`;
-    const request = parse(line);
-    const list = new KeyList();
-    protocol.findKeys(request, list);
-    assertEquals(list.count, names.length);
-    const owners = names.map((key) => key.charCodeAt(0) % (spread + 1));
-    const used = [...new Set(owners)];
-    const partOf = Int32Array.from(owners, (owner) => used.indexOf(owner));
-    const kept = new KeyCopies();
-    kept.store(request, list);
-    const out = new ByteWriter();
-    const target = new Request(request.command);
-    const parts = used.map((_, part) => {
+  await fc.assert(
+    fc.property(keys, values, fc.constantFrom("get", "gat 10"), fc.nat(3), (names, held, name, spread) => {
+      const line = `${name} ${names.join(" ")}\r\n`;
+      const request = parse(line);
+      const list = new KeyList();
+      protocol.findKeys(request, list);
+      assertEquals(list.count, names.length);
+      const owners = names.map((key) => key.charCodeAt(0) % (spread + 1));
+      const used = [...new Set(owners)];
+      const partOf = Int32Array.from(owners, (owner) => used.indexOf(owner));
+      const kept = new KeyCopies();
+      kept.store(request, list);
+      const out = new ByteWriter();
+      const target = new Request(request.command);
+      const parts = used.map((_, part) => {
+        out.clear();
+        protocol.split.writePart(request, list, partOf, part, target, out);
+        target.bytes = out.bytes;
+        const sent = textOf(out.bytes, 0, out.length);
+        assertEquals(describeRequest(target), describeRequest(parse(sent)));
+        return reply(serve(sent, held));
+      });
       out.clear();
-      protocol.split.writePart(request, list, partOf, part, target, out);
-      target.bytes = out.bytes;
-      const sent = textOf(out.bytes, 0, out.length);
-      assertEquals(describeRequest(target), describeRequest(parse(sent)));
-      return reply(serve(sent, held));
-    });
-    out.clear();
-    protocol.split.mergeReplies(Merge.KeyOrder, parts, partOf, names.length, out, kept);
-    assertEquals(textOf(out.bytes, 0, out.length), serve(line, held));
-  }));
+      protocol.split.mergeReplies(Merge.KeyOrder, parts, partOf, names.length, out, kept);
+      assertEquals(textOf(out.bytes, 0, out.length), serve(line, held));
+    }),
+  );
 });
 
 Deno.test("mergeReplies() returns the first error, else the first reply", () => {

@@ -157,7 +157,7 @@ Deno.test("formatJson() writes the time in UTC", () => {
   );
 });
 
-Deno.test("formatJson() writes one line of valid JSON for any text, and keeps its own fields", () => {
+Deno.test("formatJson() writes one line of valid JSON for any text, and keeps its own fields", async () => {
   const hostile = fc.oneof(
     fc.string({ unit: "binary" }),
     fc.string({ unit: "grapheme" }),
@@ -167,7 +167,7 @@ Deno.test("formatJson() writes one line of valid JSON for any text, and keeps it
     fc.oneof(fc.constantFrom("time", "level", "category", "message", "__proto__"), fc.string()),
     fc.oneof(hostile, fc.double(), fc.boolean(), fc.constant(undefined)),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(hostile, facts, (text, facts) => {
       const line = formatJson(record(text, facts));
       assertEquals(line.indexOf("\n"), line.length - 1);

@@ -36,9 +36,9 @@ Deno.test("arcsOf() returns arcs from the previous token to the own one; that of
   assertEquals(arcsOf(rack()), []);
 });
 
-Deno.test("arcsOf() returns the same ownership as Ring", () => {
+Deno.test("arcsOf() returns the same ownership as Ring", async () => {
   const tokens = fc.uniqueArray(fc.integer({ min: 0, max: 2 ** 32 - 1 }), { minLength: 1, maxLength: 12 });
-  fc.assert(fc.property(tokens, fc.integer({ min: 1, max: 4 }), (tokens, count) => {
+  await fc.assert(fc.property(tokens, fc.integer({ min: 1, max: 4 }), (tokens, count) => {
     const nodes = Array.from({ length: Math.min(count, tokens.length) }, (_, i) => {
       return node(`n${i}`, tokens.filter((_, at) => at % Math.min(count, tokens.length) === i));
     });
@@ -79,7 +79,7 @@ Deno.test("coverage() returns how many copies are up for every key", () => {
   assertEquals(coverage(datacenter()), { total: 0, min: 0 });
 });
 
-Deno.test("coverage() agrees with a check of every token", () => {
+Deno.test("coverage() agrees with a check of every token", async () => {
   const racks = fc.array(
     fc.uniqueArray(fc.tuple(fc.integer({ min: 0, max: 30 }), fc.boolean()), {
       selector: ([token]) => token,
@@ -88,7 +88,7 @@ Deno.test("coverage() agrees with a check of every token", () => {
     }),
     { minLength: 1, maxLength: 4 },
   );
-  fc.assert(fc.property(racks, (racks) => {
+  await fc.assert(fc.property(racks, (racks) => {
     const built = racks.map((nodes) =>
       rack(...nodes.map(([token, up], i) => node(`n${i}`, [token], up ? "NORMAL" : "DOWN")))
     );

@@ -29,14 +29,14 @@ function conclusion(tracker: Pick<QuorumTracker, "verdict" | "answer" | "explain
   return `${tracker.verdict} ${text}`;
 }
 
-Deno.test("QuorumTracker agrees with ReplyComparison after each reply and failure", () => {
+Deno.test("QuorumTracker agrees with ReplyComparison after each reply and failure", async () => {
   const tracker = new QuorumTracker(replyMemory());
   const full = new ReplyComparison(replyMemory());
   const outcome = fc.oneof(
     { weight: 4, arbitrary: fc.constant("a") },
     fc.constantFrom("b", "!e", "lost", "x".repeat(2000)),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.tuple(fc.integer({ min: 1, max: 5 }), fc.nat(2), fc.nat(3)),
       fc.constantFrom(Consistency.Quorum, Consistency.SafeQuorum, Consistency.EachSafeQuorum),

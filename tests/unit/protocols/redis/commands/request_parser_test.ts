@@ -182,8 +182,8 @@ Deno.test("RedisRequestParser.shrink() frees the memory of many arguments, but n
   assert(parser.request.offsets.length <= 2048);
 });
 
-Deno.test("RedisRequestParser gives the same result for any bytes, wherever they are split", () => {
-  fc.assert(
+Deno.test("RedisRequestParser gives the same result for any bytes, wherever they are split", async () => {
+  await fc.assert(
     fc.property(hostileText, fc.array(fc.nat(200), { maxLength: 4 }), (text, cuts) => {
       const bytes = fromLatin1(text);
       const at = [0, ...cuts.filter((cut) => cut < bytes.length).sort((a, b) => a - b), bytes.length];
@@ -217,9 +217,9 @@ Deno.test("RedisRequestParser applies a small max_request_bytes to short request
   );
 });
 
-Deno.test("RedisRequestParser returns any arguments unchanged", () => {
+Deno.test("RedisRequestParser returns any arguments unchanged", async () => {
   const word = fc.uint8Array({ maxLength: 40 }).map(latin1);
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.array(word, { minLength: 1, maxLength: 40 }), { maxLength: 5 }),
       fc.nat(1000),

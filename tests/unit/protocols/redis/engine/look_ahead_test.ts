@@ -23,7 +23,7 @@ Deno.test("findUpcomingKeys() finds the first argument of each request that has 
   assertEquals(keysIn(`GET inline\r\n${pipeline}`), []);
 });
 
-Deno.test("findUpcomingKeys() stays within any bytes", () => {
+Deno.test("findUpcomingKeys() stays within any bytes", async () => {
   const part = fc.constantFrom(
     pipeline,
     "*2\r\n",
@@ -35,5 +35,5 @@ Deno.test("findUpcomingKeys() stays within any bytes", () => {
     "key\r\n",
     "*0\r\n",
   );
-  fc.assert(fc.property(fc.array(part), (parts) => void keysIn(parts.join(""))));
+  await fc.assert(fc.property(fc.array(part), (parts) => void keysIn(parts.join(""))));
 });

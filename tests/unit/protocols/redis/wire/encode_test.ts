@@ -58,8 +58,8 @@ Deno.test("RespWriter can change its reply format between two values", () => {
   assertEquals(latin1(out.take()), "$-1\r\n_\r\n");
 });
 
-Deno.test("RespWriter writes exactly one value, for any text", () => {
-  fc.assert(
+Deno.test("RespWriter writes exactly one value, for any text", async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: "binary" }), fc.constantFrom(0, 1), (text, replyFormat) => {
       const out = new ByteWriter();
       const writer = new RespWriter(out, replyFormat);

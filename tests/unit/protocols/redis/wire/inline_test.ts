@@ -34,15 +34,15 @@ Deno.test("InlineArguments.split() rejects unbalanced quotes", () => {
   }
 });
 
-Deno.test("InlineArguments.split() unquotes what redis-cli quoted", () => {
+Deno.test("InlineArguments.split() unquotes what redis-cli quoted", async () => {
   const word = fc.uint8Array({ maxLength: 60 }).map(latin1);
-  fc.assert(fc.property(fc.array(word, { maxLength: 5 }), (expected) => {
+  await fc.assert(fc.property(fc.array(word, { maxLength: 5 }), (expected) => {
     assertEquals(words(expected.map(quote).join(" ")), expected);
   }));
 });
 
-Deno.test("InlineArguments.split() accepts any bytes", () => {
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
+Deno.test("InlineArguments.split() accepts any bytes", async () => {
+  await fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
     const found = wordsOf(bytes, 0, bytes.length);
     if (found === undefined) return;
     const total = found.reduce((sum, word) => sum + word.length, 0);

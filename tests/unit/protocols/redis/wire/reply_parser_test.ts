@@ -125,8 +125,8 @@ Deno.test("RedisReplyParser limits the size of a reply with many small values", 
   assertEquals(problem, "the reply is above the limit");
 });
 
-Deno.test("RedisReplyParser gives the same result for any bytes, wherever they are split", () => {
-  fc.assert(
+Deno.test("RedisReplyParser gives the same result for any bytes, wherever they are split", async () => {
+  await fc.assert(
     fc.property(hostileText, fc.nat(200), (text, cut) => {
       const bytes = fromLatin1(text);
       const at = Math.min(cut, bytes.length);
@@ -136,7 +136,7 @@ Deno.test("RedisReplyParser gives the same result for any bytes, wherever they a
   );
 });
 
-Deno.test("RedisReplyParser agrees with an independent parser on the end of a value", () => {
+Deno.test("RedisReplyParser agrees with an independent parser on the end of a value", async () => {
   const leaf = fc.oneof(
     fc.integer().map((value) => `:${value}\r\n`),
     fc.uint8Array({ maxLength: 20 }).map((bytes) => `$${bytes.length}\r\n${latin1(bytes)}\r\n`),
@@ -151,7 +151,7 @@ Deno.test("RedisReplyParser agrees with an independent parser on the end of a va
       },
     ),
   }));
-  fc.assert(fc.property(value, hostileText, (text, rest) => {
+  await fc.assert(fc.property(value, hostileText, (text, rest) => {
     const bytes = fromLatin1(text + rest);
     const end = new RedisReplyParser(LIMIT).parse(bytes, 0, bytes.length);
     assertEquals(end, text.length);

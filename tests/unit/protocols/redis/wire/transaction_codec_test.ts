@@ -36,8 +36,8 @@ const command = fc.oneof(
   fc.tuple(fc.constant("MGET"), value, value, value),
 );
 
-Deno.test("a transaction arrives at another node, and at a Redis server, with all of its commands", () => {
-  fc.assert(fc.property(fc.array(command, { maxLength: 40 }), (commands) => {
+Deno.test("a transaction arrives at another node, and at a Redis server, with all of its commands", async () => {
+  await fc.assert(fc.property(fc.array(command, { maxLength: 40 }), (commands) => {
     const received = sent(queued(commands));
     assertEquals(received.command, protocol.table.transaction);
     assertEquals(transactions.countCommands(received), commands.length);
