@@ -66,7 +66,7 @@ export async function writeCertificate(request: CertificateRequest): Promise<str
     notBefore: request.validFrom,
     notAfter: request.validUntil,
     publicKey: new Uint8Array(createPublicKey(key).export({ type: "spki", format: "der" })),
-    signingKey: issuer.key.toCryptoKey(algorithm, false, ["sign"]),
+    signingKey: issuer.key.toCryptoKey(algorithm, false, ["sign"]) as CryptoKey,
     extensions: [
       new x509.BasicConstraintsExtension(isAuthority, undefined, true),
       new x509.KeyUsagesExtension(isAuthority ? keyCertSign : digitalSignature, true),
