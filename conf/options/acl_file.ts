@@ -1,7 +1,7 @@
-import { equalBytes, NO_BYTES } from "../../core/lib/bytes.ts";
-import { toUtf8 } from "../../core/lib/text_encoding.ts";
+import { encode, equalBytes, NO_BYTES } from "../../core/lib/bytes.ts";
+import { decodeText, lacksMark, markedEncodingOf } from "../../core/lib/text_encoding.ts";
 import type { AclFile } from "../../core/contracts/users.ts";
-import { replaceFile, storedName } from "./text_file.ts";
+import { replaceFile } from "./text_file.ts";
 
 /**
  * The file of the option `aclfile`. Changes that clients make to users are stored in a file next to it. `worker` is the number of a
@@ -10,7 +10,11 @@ import { replaceFile, storedName } from "./text_file.ts";
 export function aclFile(path: string, worker?: number): AclFile {
   const suffix = `.new${worker ?? ""}`;
   const changesPath = `${path}.changes`;
-  const read = () => toUtf8(Deno.readFileSync(storedName(path)));
+  const read = () => {
+    const bytes = Deno.readFileSync(path);
+    // Names, passwords and patterns may have any bytes, so only UTF-16 is decoded.
+    return markedEncodingOf(bytes)?.startsWith("utf-16") || lacksMark(bytes) ? encode(decodeText(bytes)) : bytes;
+  };
   /** What was read or written last. */
   let known: Uint8Array = NO_BYTES;
   return {
@@ -20,7 +24,7 @@ export function aclFile(path: string, worker?: number): AclFile {
       return equalBytes(content, 0, content.length, known) ? undefined : content;
     },
     write(content) {
-      replaceFile(storedName(path), suffix, content);
+      replaceFile(path, suffix, content);
       known = content;
     },
     readChanges() {

@@ -6,35 +6,21 @@ import { decodeText } from "../../core/lib/text_encoding.ts";
 
 /** Throws an error that says why the file can't be read, without its path. */
 export async function readTextFile(path: string): Promise<string> {
-  return textOf(await Deno.readFile(storedName(path)).catch(throwReadError));
+  return decodeText(await Deno.readFile(path).catch(throwReadError));
 }
 /** Reads a UTF-8 or UTF-16 file synchronously. An error gives the reason, without the path. */
 export function readTextFileSync(path: string): string {
   let bytes: Uint8Array;
   try {
-    bytes = Deno.readFileSync(storedName(path));
+    bytes = Deno.readFileSync(path);
   } catch (error) {
     throwReadError(error);
   }
-  return textOf(bytes);
+  return decodeText(bytes);
 }
 function throwReadError(error: unknown): never {
   const isFolder = error instanceof Deno.errors.IsADirectory;
   throw new Error(isFolder ? "expected a file, got a directory" : describeReadError(error));
-}
-function textOf(bytes: Uint8Array): string {
-  const text = decodeText(bytes);
-  if (text === undefined) throw new Error("expected text in UTF-8 or UTF-16, got other bytes");
-  return text;
-}
-
-/**
- * An accented letter is one character (NFC) or, as in files from macOS, a letter and a combining accent (NFD). Both look
- * the same. Returns the form of the path that exists, or else the given one.
- */
-export function storedName(path: string): string {
-  const forms = new Set([path, path.normalize("NFC"), path.normalize("NFD")]);
-  return forms.size === 1 ? path : [...forms].find(exists) ?? path;
 }
 
 export function exists(path: string): boolean {

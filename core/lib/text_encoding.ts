@@ -1,24 +1,20 @@
-/** Decodes text files in UTF-8 or UTF-16. Windows editors and shells can write UTF-16. */
-import { encode } from "./bytes.ts";
+/** Text files are in UTF-8, or in UTF-16 with a byte order mark, as Windows editors and shells write it. */
+import { legacyHookDecode } from "@exodus/bytes/encoding-lite";
 
-/** Detects the encoding from a byte order mark, or UTF-16 from the zero byte of the first character. */
-export function markedEncodingOf([first, second, third]: Uint8Array): "utf-8" | "utf-16le" | "utf-16be" | undefined {
-  if (first === 0xef && second === 0xbb && third === 0xbf) return "utf-8";
-  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return "utf-16le";
-  return (first === 0xfe && second === 0xff) || (first === 0 && second !== 0) ? "utf-16be" : undefined;
+export { getBOMEncoding as markedEncodingOf } from "@exodus/bytes/encoding-lite";
+
+const EXPECTED_TEXT = "expected text in UTF-8, or in UTF-16 with a byte order mark";
+
+/** The text of a file, without its byte order mark. Throws for another encoding, and names the first invalid line. */
+export function decodeText(bytes: Uint8Array): string {
+  const text = legacyHookDecode(bytes as Uint8Array<ArrayBuffer>);
+  // The library replaces invalid bytes with U+FFFD. Without its mark, UTF-16 is read as UTF-8 with zeros.
+  const invalid = text.search(/[\0\ufffd]/);
+  if (invalid < 0) return text;
+  throw new Error(`${EXPECTED_TEXT}, got other bytes in line ${text.slice(0, invalid).split("\n").length}`);
 }
 
-/** Converts UTF-16 to UTF-8, and returns other bytes as they are. */
-export function toUtf8(bytes: Uint8Array): Uint8Array {
-  const encoding = markedEncodingOf(bytes) ?? "utf-8";
-  return bytes.length % 2 !== 0 || encoding === "utf-8" ? bytes : encode(new TextDecoder(encoding).decode(bytes));
-}
-
-/** The text of a file in UTF-8 or UTF-16, without a byte order mark. Undefined if it is neither. */
-export function decodeText(bytes: Uint8Array): string | undefined {
-  try {
-    return new TextDecoder("utf-8", { fatal: true }).decode(toUtf8(bytes));
-  } catch {
-    return undefined;
-  }
+/** True if a file begins like UTF-16 without its byte order mark. It gives binary-safe formats a clear error. */
+export function lacksMark(head: Uint8Array): boolean {
+  return head.length >= 2 && (head[0] === 0) !== (head[1] === 0);
 }

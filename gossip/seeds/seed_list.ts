@@ -25,9 +25,7 @@ export async function readSeedList(
     if (out.length + chunk.length > LIST_BYTES_MAX) throw new Error(`the list is larger than ${LIST_BYTES_MAX} bytes`);
     out.copy(chunk);
   }
-  const text = decodeText(out.take());
-  if (text === undefined) throw new Error("the list isn't valid UTF-8 or UTF-16");
-  return parseSeedList(text, parse);
+  return parseSeedList(decodeText(out.take()), parse);
 }
 
 /** Throws if the list is empty, or for the first invalid record. */

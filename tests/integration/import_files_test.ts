@@ -319,7 +319,7 @@ Deno.test("dynomite import reads files as people save them", async (test) => {
   const forms = {
     "with a long line, and no last line break": Buffer.from(text),
     "with a byte order mark": Buffer.from(`\ufeff${text}`),
-    "in UTF-16, big-endian": Buffer.from(text, "utf16le").swap16(),
+    "in UTF-16, big-endian": Buffer.from(`\ufeff${text}`, "utf16le").swap16(),
     "in UTF-16 and gzip": gzipSync(Buffer.from(`\ufeff${text}`, "utf16le")),
     "in two members of gzip": Buffer.concat([gzipSync(text.slice(0, 20)), gzipSync(text.slice(20))]),
   };
@@ -346,6 +346,15 @@ Deno.test("dynomite import reads files as people save them", async (test) => {
     await Deno.writeFile(`${folder.path}/file`, gzipSync(text).subarray(0, -20));
     assertMatch(await folder.error("import", "file", ...stats), /file: can't decompress it with gzip/);
     assertEquals([folder.names, (await client.call("DBSIZE")).text], [["file"], "0"]);
+  });
+  await test.step("UTF-16 without its byte order mark is refused", async () => {
+    for (const bytes of [Buffer.from(text, "utf16le"), gzipSync(Buffer.from(text, "utf16le").swap16())]) {
+      await Deno.writeFile(`${folder.path}/file`, bytes);
+      assertMatch(
+        await folder.error("import", "file", ...stats),
+        /file begins like UTF-16, but has no byte order mark/,
+      );
+    }
   });
   await test.step("XADD with IDMP and an ID, as Redis logs it", async () => {
     await Deno.writeTextFile(

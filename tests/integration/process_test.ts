@@ -149,7 +149,7 @@ Deno.test("an unreadable configuration file has its own error", async () => {
     ["missing.yml", "missing.yml: file not found"],
     [".", ".: expected a file, got a directory"],
     ["empty.yml", "empty.yml: expected a pool"],
-    ["binary.yml", "binary.yml: expected text in UTF-8 or UTF-16"],
+    ["binary.yml", "binary.yml: expected text in UTF-8, or in UTF-16"],
   ] as const;
   for (const [name, message] of cases) {
     const end = await runProgram(["-c", name], here.folder);

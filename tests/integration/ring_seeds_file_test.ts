@@ -25,7 +25,7 @@ Deno.test("changeSeedsFile() reads UTF-16, as nodes do, and writes UTF-8", () =>
 Deno.test("changeSeedsFile() leaves a file in another encoding as it is", async () => {
   const content = new Uint8Array(Buffer.from(`${kept} # Zürich\n`, "latin1"));
   await withFile(content, async (path) => {
-    await assertRejects(() => changeSeedsFile(path, [], [added!]), Error, "expected UTF-8 or UTF-16");
+    await assertRejects(() => changeSeedsFile(path, [], [added!]), Error, "expected text in UTF-8");
     assertEquals(await Deno.readFile(path), content);
   });
 });

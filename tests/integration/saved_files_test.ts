@@ -1,7 +1,8 @@
 /** Files as people save them, and paths as they mistype them. */
-import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { readHosts } from "../../conf/cluster/write.ts";
+import { aclFile } from "../../conf/options/acl_file.ts";
 import { loadConf, parseConf } from "../../mod.ts";
 import { freePort, runProgram } from "../support/program.ts";
 import { RespClient } from "../support/resp_client.ts";
@@ -11,7 +12,6 @@ const utf16 = (text: string) => Buffer.from(text.replaceAll("\n", "\r\n"), "utf1
 const encodings: Readonly<Record<string, (text: string) => Uint8Array>> = {
   "UTF-8 with a byte order mark": (text) => Buffer.from(`\ufeff${text}`),
   "UTF-16": (text) => utf16(`\ufeff${text}`),
-  "UTF-16 without a byte order mark": utf16,
   "UTF-16, big-endian": (text) => utf16(`\ufeff${text}`).swap16(),
 };
 
@@ -21,10 +21,10 @@ async function inFolder(body: (folder: string) => Promise<void>): Promise<void> 
 }
 
 for (const [name, save] of Object.entries(encodings)) {
-  Deno.test(`a configuration, hosts and users are read in ${name}, also if their names are decomposed`, () =>
+  Deno.test(`a configuration, hosts and users are read in ${name}`, () =>
     inFolder(async (folder) => {
       const write = async (name: string, text: string) => {
-        await Deno.writeFile(`${folder}/${name.normalize("NFD")}`, save(text));
+        await Deno.writeFile(`${folder}/${name}`, save(text));
         return `${folder}/${name}`;
       };
       const options = ["listen: 127.0.0.1:8102", "servers: embedded", "data_store: REDIS", "rack: zürich"];
@@ -36,6 +36,33 @@ for (const [name, save] of Object.entries(encodings)) {
       assertEquals((await client.call("AUTH", "zoë", "clé")).text, "OK");
     }));
 }
+
+Deno.test("UTF-16 without its byte order mark, and other encodings, are refused with the first invalid line", () =>
+  inFolder(async (folder) => {
+    const path = `${folder}/file`;
+    const expected = "expected text in UTF-8, or in UTF-16 with a byte order mark, got other bytes in line";
+    const text = "# first\n# zürich\n";
+    const files = [
+      [utf16(text), 1],
+      [utf16(text).swap16(), 1],
+      [utf16(`\ufeff${text}`).subarray(0, -1), 2],
+      [Buffer.from(text, "latin1"), 2],
+    ] as const;
+    for (const [bytes, line] of files) {
+      await Deno.writeFile(path, bytes);
+      await assertRejects(() => loadConf(path), Error, `${expected} ${line}`);
+      await assertRejects(() => readHosts(`@${path}`), Error, `${expected} ${line}`);
+    }
+    await Deno.writeFile(path, utf16("user a on\n"));
+    await assertRejects(() => startEmbeddedNode({ aclFile: path }), Error, `${expected} 1`);
+  }));
+
+Deno.test("a file of users may have bytes that aren't UTF-8", () =>
+  inFolder(async (folder) => {
+    const bytes = new Uint8Array(Buffer.from("user a on ~\xff*\n", "latin1"));
+    await Deno.writeFile(`${folder}/users`, bytes);
+    assertEquals(aclFile(`${folder}/users`).read(), bytes);
+  }));
 
 Deno.test("names of racks that differ only in the form of an accent are reported", () => {
   const seeds = (rack: string) => `dyn_listen: '127.0.0.1:8101', tokens: 0, dyn_seeds: ['10.0.0.2:8101:${rack}:dc:5']`;

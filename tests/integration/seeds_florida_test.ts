@@ -117,7 +117,7 @@ Deno.test("FloridaProvider rejects another status, a body that is too large, and
     );
   await assertRejects(() => getSeeds(provider), Error, "the list is larger than 1048576 bytes");
   server.answer = () => new Response(new Uint8Array([0xc3, 0x28]));
-  await assertRejects(() => getSeeds(provider), Error, "the list isn't valid UTF-8");
+  await assertRejects(() => getSeeds(provider), Error, "expected text in UTF-8");
 });
 
 Deno.test("FloridaProvider cancels an endless body when its signal aborts", async () => {

@@ -28,7 +28,6 @@ export async function changeSeedsFile(
   try {
     const real = await Deno.realPath(path);
     const text = decodeText(await Deno.readFile(real));
-    if (text === undefined) throw new Error("expected UTF-8 or UTF-16");
     const { mode } = await Deno.stat(real);
     const permissions = mode === null || Deno.build.os === "windows" ? undefined : mode & 0o777;
     replaceFile(real, ".next", encode(changeSeeds(text, removed, added)), permissions);

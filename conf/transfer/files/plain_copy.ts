@@ -4,7 +4,7 @@ import { createGunzip } from "node:zlib";
 import { TransferError } from "../../../core/backup/errors.ts";
 import { writeAll } from "../../../core/backup/write_all.ts";
 import { concatBytes, encode, NO_BYTES } from "../../../core/lib/bytes.ts";
-import { markedEncodingOf } from "../../../core/lib/text_encoding.ts";
+import { lacksMark, markedEncodingOf } from "../../../core/lib/text_encoding.ts";
 import { messageOf } from "../../../core/system/logger.ts";
 
 type Chunks = AsyncIterable<Uint8Array>;
@@ -18,7 +18,7 @@ export async function isPlain(path: string): Promise<boolean> {
   using file = await Deno.open(path);
   const bytes = new Uint8Array(HEAD_BYTES);
   const head = bytes.subarray(0, await file.read(bytes) ?? 0);
-  return !isGzip(head) && markedEncodingOf(head) === undefined;
+  return !isGzip(head) && !lacksMark(head) && markedEncodingOf(head) === null;
 }
 
 /** Returns the path of a new file in `folder`, which is deleted when the process exits. `name` is for errors. */
@@ -44,8 +44,11 @@ async function* decompressed(name: string, source: Chunks): Chunks {
 
 async function* inUtf8(name: string, source: Chunks): Chunks {
   const { head, rest, all } = await peek(source);
+  if (lacksMark(head)) {
+    throw new TransferError(`${name} begins like UTF-16, but has no byte order mark; add one, or convert it to UTF-8`);
+  }
   const encoding = markedEncodingOf(head);
-  if (encoding === undefined) return yield* all;
+  if (encoding === null) return yield* all;
   if (encoding === "utf-8") {
     yield head.subarray(HEAD_BYTES);
     return yield* rest;
