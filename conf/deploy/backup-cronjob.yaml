@@ -23,7 +23,7 @@ spec:
             seccompProfile: { type: RuntimeDefault }
           containers:
             - name: backup
-              image: registry.invalid/dynomite:0.7.0 # Replace it with your image.
+              image: registry.invalid/dynomite:0.8.0 # Replace it with your image.
               args: [
                 backup,
                 /backup/dynomite.rdb,

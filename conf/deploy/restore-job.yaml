@@ -21,7 +21,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: restore
-          image: registry.invalid/dynomite:0.7.0 # Replace it with your image.
+          image: registry.invalid/dynomite:0.8.0 # Replace it with your image.
           args:
             - restore
             - /backup/dynomite.rdb

@@ -7,7 +7,7 @@ import { AUTO } from "./value_types.ts";
 
 /** The default of Redis. */
 export const ALL_DATABASES = 16;
-/** What any peer has by default: a Redis server has the journal in database 15, and 0.4.0 lacks that database. */
+/** What any peer has by default: a Redis server has the journal in database 15. */
 export const COMMON_DATABASES = 15;
 
 /** The value of the option, as a number. */

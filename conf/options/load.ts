@@ -168,7 +168,7 @@ export function recallForCommand(data: string): NodeFile | undefined {
   const variables = Object.entries(file.variables ?? {}).filter(([key, text]) =>
     findOption(optionOf(key)) !== undefined && (!key.endsWith("_file") || exists(text))
   );
-  // Releases before 0.7 store no variables.
+  // Old node files have no variables.
   const [host] = file.addresses;
   // A command joins nothing, and may lack the secret that `join` requires.
   const { join: _join, spare: _spare, replace_after: _after, ...flags } = merge(

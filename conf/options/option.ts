@@ -76,7 +76,7 @@ export function commaList<T>(key: string, type: ValueType<T>, row?: Row): Option
   return { ...row, key, type, shape: "comma list" };
 }
 
-/** An option of an older version. Its value is still checked; `notice` is logged when a file sets it. */
+/** An option of C Dynomite that has no effect, or another name. Its value is still checked; `notice` is logged when a file sets it. */
 export function deprecated(key: string, type: ValueType<unknown>, notice: string, row?: Row): Option<never> {
   return { ...row, key, type, shape: "scalar", notice };
 }

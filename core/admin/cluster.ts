@@ -255,7 +255,7 @@ function describeOthers(view: RingView): NonNullable<TopologyBody["other_datacen
   });
 }
 
-/** A node of an earlier version doesn't report whether it has all keys, but its primaries report their resyncs. */
+/** `hasAllKeys` is undefined for a node that has never connected. Its primaries report their resyncs too. */
 function describeReplicas(replicas: NodeReplicas, hasAllKeys: boolean | undefined): NodeReplicas {
   return { ...replicas, complete: hasAllKeys !== false && replicas.keys_copied === null };
 }

@@ -1,5 +1,5 @@
 /** The cluster version for operators: the notice about an unfinished upgrade, and `/upgrade/finish`. */
-import { formatVersion, OWN_VERSION, type UpgradeStatus } from "../contracts/cluster_version.ts";
+import { formatVersion, OWN_VERSION, PREVIOUS_VERSION, type UpgradeStatus } from "../contracts/cluster_version.ts";
 import type { Notice } from "../reports/admin_bodies.ts";
 import { sleep } from "../system/clock.ts";
 import type { AdminNode } from "./admin_node.ts";
@@ -15,7 +15,7 @@ export function noticesOfUpgrade(status: UpgradeStatus): Notice[] {
     name,
     state: "outdated",
     problem: true,
-    text: `${name} runs an earlier release than the cluster version, ${formatVersion(status.version)}, and is refused`,
+    text: `${name} runs a release before ${formatVersion(Math.max(status.version, PREVIOUS_VERSION))}, and is refused`,
     remedy: "Upgrade it.",
   }));
   return [...refusals, ...noticesOfProgress(status)];

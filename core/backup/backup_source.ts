@@ -27,8 +27,8 @@ export const sourceReply = object({
   source: backupSource,
   /** The values that commands have set for the cluster. */
   settings: record(string(), string()),
-  /** This and the node's time, in Unix ms, are absent before 0.7.0. */
   options: optional(clusterOptions),
-  time: optional(number()),
+  /** The node's time, in Unix ms. */
+  time: number(),
 });
 export type SourceReply = InferOutput<typeof sourceReply>;

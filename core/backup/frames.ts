@@ -13,7 +13,7 @@ import { type InferOutput, literal, number, object, optional, string, variant } 
 
 /**
  * In front of servers, the changes have marks, which a replay needs to do as the server did. They are the only messages
- * there, and earlier releases skip them.
+ * there.
  *
  *     PUBLISH server "redis 7.0.15"     precedes the first change of a frame
  *     PUBLISH time 1766000000000        when the next changes were logged

@@ -45,7 +45,7 @@ export const learnedGroupsSchema: GenericSchema<LearnedGroups> = object({
   groups: automaticGroupsSchema,
 });
 
-/** With a token, `text` is empty or a database (`Feature.DatabaseGroups`). Without one, it is the separator. */
+/** With a token, `text` is empty or a database. Without one, it is the separator. */
 type EncodedGroup = Pick<AutomaticGroup, "names" | "prefixes"> & { token: number | undefined; text: string };
 
 /** This form is sent to peers, and stored in data files. */

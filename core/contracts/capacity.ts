@@ -15,7 +15,7 @@ export interface Memory extends Use {
 export interface Capacity {
   /** The datastore's memory. A node report includes it only for the embedded engine. */
   readonly memory?: Memory | undefined;
-  /** The counters of the embedded engine. Undefined before 0.7. */
+  /** The counters of the embedded engine. */
   readonly cache?: Pick<DataUsage, "hits" | "misses" | "evicted"> | undefined;
   /** The usage of the file system that holds the embedded engine's data file. */
   readonly disk?: Use | undefined;

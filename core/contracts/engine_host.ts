@@ -13,8 +13,8 @@ export interface EngineHost {
   readonly guard?: RequestGuard | undefined;
   /** Opens a temporary file beside the node's data. */
   openSpool?(): Spool;
-  /** False while other replicas may run a release before 0.6, whose engine follows Redis 7.0. */
-  isUpgraded(): boolean;
+  /** True while a leaderless replica runs 0.7, whose engine follows Redis 7.0 there. */
+  hasBaseForms(): boolean;
   /** True if each replica runs the clients' requests itself, so that all must come to the same results. */
   isLeaderless(): boolean;
   /** The subscribers of a channel. Another node with subscribers counts as one, because commands can't wait for it. */

@@ -66,10 +66,7 @@ export interface Envelope {
 
 /** The id of the first request on a link. */
 export const HANDSHAKE_ID = 0;
-/**
- * Set in `Envelope.replyFormat` of the handshake reply by a node that takes part in ring changes. Earlier versions
- * ignore it.
- */
+/** Set in `Envelope.replyFormat` of the handshake reply by a node that takes part in ring changes. */
 export const MOVES_KEYS = 1;
 
 /** Finds envelopes, and skips bytes that belong to none, as C Dynomite does. */

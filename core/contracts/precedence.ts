@@ -10,7 +10,7 @@ import { createHash } from "node:crypto";
 /** Orders the changes of one name. Times are Unix times in ms. */
 export interface Stamp {
   readonly at: number;
-  /** The time of the last deletion that the change has seen. It is `at` if absent, as in changes by earlier releases. */
+  /** The time of the last deletion that the change has seen. It is `at` if absent, as in old stored changes. */
   readonly since?: number | undefined;
 }
 interface Overriding {

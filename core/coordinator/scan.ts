@@ -6,8 +6,8 @@
  *     wide     datastore's cursor * 8192 + place          otherwise
  *     raised   wide + 2^31                                if wide would be as small as short
  *
- * 0 begins a scan, and ends it: no place is 0. Wide is the only form before cluster version 0.6. The others have
- * different places, so a node that expects another form restarts the scan.
+ * 0 begins a scan, and ends it: no place is 0. A leaderless ring with a node of 0.7 has only the wide form. The
+ * others have different places, so a node that expects another form restarts the scan.
  *
  * A *place* is the number of a node in a cursor. All nodes number the places alike, so a scan can continue at any of
  * them. The numbers depend on the ring and on the keys that are kept together: after keys have moved, a cursor names no

@@ -44,11 +44,11 @@ export const CommandKind = {
   Lock: 7,
   /** Any other `step` that doesn't wait for a key. */
   Step: 8,
-  /** The primary hands its role to another replica (`Feature.RequestedHandover`). The reply is empty if none is fit. */
+  /** The primary hands its role to another replica. The reply is empty if none is fit. */
   HandOver: 9,
-  /** Replies with a `FenceReport`, for a move of a home (`Feature.Homes`). */
+  /** Replies with a `FenceReport`, for a move of a home. */
   Fence: 10,
-  /** Deletes the `awaited` key, which a follower's server has evicted, but not at its home (`Feature.Homes`). */
+  /** Deletes the `awaited` key, which a follower's server has evicted, but not at its home. */
   Discard: 11,
 } as const;
 export type CommandKind = typeof CommandKind[keyof typeof CommandKind];
@@ -99,8 +99,7 @@ export interface ClientCommand {
   readonly replyFormat: number;
   /**
    * For `Block`: the keys that it waits for. For `Watch`: the watched keys, if `bytes` is a read whose reply tells
-   * which of them exist. For a transaction: the watched keys that didn't exist; before `Feature.MissingWatches`, only
-   * if none did. Otherwise empty.
+   * which of them exist. For a transaction: the watched keys that didn't exist. Otherwise empty.
    */
   readonly awaited: readonly KeyName[];
   /** A transaction isn't run if one of these keys has changed. */
@@ -207,10 +206,7 @@ export interface WatchedKeys {
   readonly since: EntryId;
   /** The reply if a key has changed: null. */
   readonly changedReply: Uint8Array;
-  /**
-   * Replaces `since` if the keys were watched at several positions, or in a log that has ended
-   * (`Feature.CarriedWatches`).
-   */
+  /** Replaces `since` if the keys were watched at several positions, or in a log that has ended. */
   readonly byLog?: readonly LogWatch[];
 }
 /** The keys that were watched in the log with the id `log`. */

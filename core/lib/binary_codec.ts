@@ -222,10 +222,32 @@ export function optional<T>(codec: Codec<T>): Codec<T | undefined> {
   };
 }
 
-/** A trailing field that earlier versions don't write. It reads as undefined if the message ends before it. */
+/** A trailing field that the previous release may not write. It reads as undefined if the message ends before it. */
 export function added<T>(codec: Codec<T>): Codec<T | undefined> {
   const { write, read } = optional(codec);
   return { write, read: (input) => input.offset === input.end ? undefined : read(input) };
+}
+
+/** A field that began as `added`, and so has a flag, but that every supported release writes. */
+export function required<T>(codec: Codec<T>): Codec<T> {
+  const { write, read } = added(codec);
+  return {
+    write,
+    read(input) {
+      const value = read(input);
+      if (value === undefined) throw new BinaryError("a field is missing; the sender's release may be too old");
+      return value;
+    },
+  };
+}
+
+/** A field, and after it a fixed `value` that only the previous release reads. Fields are known by their position. */
+export function followedBy<T, U>(codec: Codec<T>, unused: Codec<U>, value: U): Codec<T> {
+  return converted(
+    struct({ first: codec, second: unused }),
+    (first) => ({ first, second: value }),
+    ({ first }) => first,
+  );
 }
 
 export function list<T>(codec: Codec<T>, countMax = Infinity): Codec<readonly T[]> {

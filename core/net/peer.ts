@@ -245,15 +245,14 @@ export class Peer implements Replica {
 
   sendReport(report: Uint8Array): void {
     if (this.#identity.legacy) return;
-    const previous = this.report?.readsChanges ? this.#sentReport : undefined;
-    const payload = previous === undefined ? report : writeChanges(previous, report);
+    const payload = this.#sentReport === undefined ? report : writeChanges(this.#sentReport, report);
     const isSent = this.#firstLink.sendNotice((out) => writeNotice(this.#codec, PeerMessage.Report, payload, out));
     if (isSent && !this.sameDatacenter) this.#sentReport = report;
   }
 
-  /** Returns false if the message can't be sent soon, or the peer's release doesn't know it. */
+  /** Returns false if the message can't be sent soon. */
   sendInsight(payload: Uint8Array): boolean {
-    return this.report?.hasInsight === true && this.up && !this.#identity.legacy && this.#contact !== "lost" &&
+    return this.report !== undefined && this.up && !this.#identity.legacy && this.#contact !== "lost" &&
       this.#firstLink.sendNotice((out) => writeNotice(this.#codec, PeerMessage.Insight, payload, out));
   }
 

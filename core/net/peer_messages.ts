@@ -307,7 +307,7 @@ function readNodeError({ bytes, start, end }: Reply, node: string, retryCode: st
   if (match === null) return undefined;
   const [, code, source, text] = match as unknown as [string, string, FailureSource, string];
   if (text.startsWith(REFUSAL_TEXT)) return readRefusal(text, source, node);
-  // Earlier versions and C Dynomite don't say whether the request has run.
+  // C Dynomite doesn't say whether the request has run.
   let kind: FailureKind = code === retryCode ? FailureKind.NotConnected : FailureKind.Disconnected;
   if (text.startsWith(DEFERRAL_TEXT)) kind = FailureKind.Deferred;
   else if (text.includes("did not answer within")) kind = FailureKind.Timeout;

@@ -356,9 +356,7 @@ export class DatacenterWatches<N extends RingNode> {
     const { datacenter } = ring.local;
     // A datacenter without replicas of its own has no primaries.
     if (ring.servedBy(name) !== name || ring.servedBy(datacenter) !== datacenter) return true;
-    // Nodes before 0.7 don't report their shipments.
     return [[datacenter, name], [name, datacenter]].every(([from, to]) =>
-      this.#reportsOf(from!).some((report) => report !== undefined && report.settling === undefined) ||
       (sumOfUnsent(this.#unsentBetween(from!, to!)).streams ?? Infinity) >= status.logCount
     );
   }

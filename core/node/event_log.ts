@@ -127,11 +127,8 @@ export class EventLog implements EventRecorder {
     if (!isDue) return;
     this.#dueAt = now + PERIOD_MS;
     const snapshot = this.#read();
-    // A winner records its own election, unless it runs an earlier release.
-    const changes = changesBetween(this.#last ?? snapshot, snapshot).reverse().filter(({ type, node }) => {
-      const report = this.#node.peers.find(node)?.report;
-      return type !== "primary" || (report !== undefined && !report.hasInsight);
-    });
+    // A winner records its own election.
+    const changes = changesBetween(this.#last ?? snapshot, snapshot).reverse().filter(({ type }) => type !== "primary");
     this.#last = snapshot;
     if (changes.length === 0) return;
     const time = Math.round(this.#node.clock.wall());
@@ -153,7 +150,7 @@ export class EventLog implements EventRecorder {
     const news = [...this.#unsent].reverse();
     this.#unsent.clear();
     for (const peer of this.#node.peers.list()) {
-      if (!peer.up || !peer.report?.hasInsight) this.#outdated.add(peer);
+      if (!peer.up || peer.report === undefined) this.#outdated.add(peer);
       else {
         const events = this.#outdated.delete(peer) ? this.#recorded : news;
         if (events.length > 0 && !peer.sendInsight(writeMessage({ type: "events", events }))) this.#outdated.add(peer);

@@ -1,30 +1,32 @@
 /** The other nodes, as this node connects to them, and what they tell each other. */
+import { BASE_VERSION, describeTooOld, OWN_VERSION, PREVIOUS_VERSION } from "../contracts/cluster_version.ts";
+import { digestOf } from "../contracts/precedence.ts";
 import type { NodeView } from "../frontend/node_view.ts";
-import type { Replication } from "../replication/replication.ts";
-import type { Topology, TopologyNode } from "../ring/topology.ts";
-import { withFields } from "../system/logger.ts";
 import { Peer } from "../net/peer.ts";
 import type { PeerNode, Peers } from "../net/peers.ts";
-import type { AutoGrouping } from "./groups/auto_grouping.ts";
-import type { DatacenterView } from "./insight/datacenter_view.ts";
-import type { EventLog } from "./event_log.ts";
-import type { DatacenterWatches } from "./datacenters.ts";
-import { linkOptionsOf, type NodeOptions, type NodeParts } from "./options.ts";
+import type { ClusterMapManager } from "../replication/membership/cluster_map_manager.ts";
+import type { Replication } from "../replication/replication.ts";
 import {
   describeHashing,
   describeRejection,
   type NodeReport,
   readReport,
   type Rejection,
+  releaseOf,
   type ReportedClientPorts,
   writeReport,
 } from "../reports/node_report.ts";
-import type { ClusterMapManager } from "../replication/membership/cluster_map_manager.ts";
-import { addressOf } from "../system/transport.ts";
-import type { ClusterSettings } from "./settings/cluster_settings.ts";
-import { digestOf } from "../contracts/precedence.ts";
-import type { Workers } from "./workers.ts";
+import type { Topology, TopologyNode } from "../ring/topology.ts";
 import { sleep } from "../system/clock.ts";
+import { withFields } from "../system/logger.ts";
+import { addressOf } from "../system/transport.ts";
+import type { DatacenterWatches } from "./datacenters.ts";
+import type { EventLog } from "./event_log.ts";
+import type { AutoGrouping } from "./groups/auto_grouping.ts";
+import type { DatacenterView } from "./insight/datacenter_view.ts";
+import { linkOptionsOf, type NodeOptions, type NodeParts } from "./options.ts";
+import type { ClusterSettings } from "./settings/cluster_settings.ts";
+import type { Workers } from "./workers.ts";
 
 /** What these functions need of their node. */
 export interface PeersNode extends Pick<NodeView, "clock" | "logger" | "metrics" | "dataStore" | "pubsub"> {
@@ -37,7 +39,7 @@ export interface PeersNode extends Pick<NodeView, "clock" | "logger" | "metrics"
   readonly workers: Workers | undefined;
   readonly timeouts: { readonly multiplier: number };
   readonly autoGrouping: Pick<AutoGrouping, "report" | "receive" | "advice">;
-  readonly logs: Pick<Replication, "hasLogs" | "routing" | "ring" | "members" | "status" | "update">;
+  readonly logs: Pick<Replication, "hasLogs" | "routing" | "ring" | "members" | "status" | "version" | "update">;
   readonly contention: Pick<NodeReport, "contested">;
   readonly map: ClusterMapManager;
   readonly ports: { readonly serving: boolean };
@@ -114,6 +116,7 @@ export function createOwnReport(node: PeersNode, isFirst = false): NodeReport {
     advice: node.autoGrouping.advice.length > 0 ? node.autoGrouping.advice : undefined,
     grouping: node.autoGrouping.report,
     contested: node.contention.contested,
+    release: OWN_VERSION,
     hasInsight: true,
     readsChanges: true,
     isFirst,
@@ -200,6 +203,10 @@ function useReport(node: PeersNode, peer: Peer | undefined, report: NodeReport |
   if (report !== undefined) node.map.confirm();
   if (peer === undefined) return;
   peer.report = report;
+  node.logs.version.oldestPeer = Math.min(...node.peers.list().map(lastReleaseOf));
+  if (report!.isFirst && isTooOld(peer)) {
+    node.logger.error("peer {peer} runs a release that is too old; upgrade it", { category: "peers", peer: peer.name });
+  }
   // The peer's requests follow, which a new node must not answer from its empty datastore.
   if (report!.isFirst && report!.handsOver && !node.logs.routing.isAgreed && !node.logs.routing.mayBeJoining) {
     node.logs.update();
@@ -218,6 +225,12 @@ function useReport(node: PeersNode, peer: Peer | undefined, report: NodeReport |
   const next = hasLogs || joins ? "it will receive a full resync" : lackOf(node);
   const fields = { category: "peers", peer: peer.name, next };
   node.logger.warn("peer {peer} has no keys, unlike this node: {next}", fields);
+}
+function lastReleaseOf({ report }: Peer): number {
+  return report === undefined ? OWN_VERSION : releaseOf(report);
+}
+function isTooOld(peer: Peer): boolean {
+  return lastReleaseOf(peer) < PREVIOUS_VERSION;
 }
 /** Describes a mismatch of the hash or the worker layout, which makes nodes look for keys at the wrong owners. */
 function hashingProblem({ options, parts }: PeersNode, { report, name }: Peer): string | undefined {
@@ -240,7 +253,7 @@ function lackOf({ logs, parts: { protocol } }: PeersNode): string {
 
 /**
  * Settles when the other nodes that are up have connected to this one, or after `limitMs`: before that, it misses
- * writes. Throws if they have a different hash or worker layout.
+ * writes. Throws if they have a different hash or worker layout, or run a release that is too old.
  */
 export async function awaitPeers(node: PeersNode, limitMs: number): Promise<void> {
   const { clock } = node;
@@ -251,6 +264,10 @@ export async function awaitPeers(node: PeersNode, limitMs: number): Promise<void
   }
   const problem = node.peers.list().map((peer) => hashingProblem(node, peer)).find((problem) => problem !== undefined);
   if (problem !== undefined) throw new Error(problem);
+  // Once the members have agreed on a later version, such a peer is the one that has to go.
+  const { agreed = BASE_VERSION } = node.map.restored?.agreement?.version ?? {};
+  const tooOld = agreed < PREVIOUS_VERSION ? node.peers.list().filter(isTooOld) : [];
+  if (tooOld.length > 0) throw new Error(describeTooOld(tooOld.map(({ name }) => name)));
 }
 
 /** Warns if this node is empty although its peers have keys. To be called when the node is ready. */

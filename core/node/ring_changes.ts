@@ -54,7 +54,7 @@ export class RingChanges {
     const { options, logs, parts: { gossip } } = this.#node;
     if (options.workerLayout !== undefined && gossip === undefined) return "with workers, that needs enable_gossip";
     if (!logs.routing.handsOver) return "that needs replication: ordered";
-    return logs.ring.canHandOver ? undefined : "a node has an earlier version, or replication: leaderless";
+    return logs.ring.canHandOver ? undefined : "a node runs C Dynomite, or has replication: leaderless";
   }
   /** The notice for operators about a pending ring change. */
   get notice(): { readonly text: string; readonly isStuck: boolean } | undefined {

@@ -24,7 +24,7 @@ const PATIENCE_MS = 1_000;
 const WATCH = 87; // W
 const CONFIRM = 67; // C
 export const watchMessage: Uint8Array = encode("W");
-/** Like `watchMessage`, but also asks for the names of shard channels. Earlier versions read only the first byte. */
+/** Like `watchMessage`, but also asks for the names of shard channels. */
 export const watchShardsMessage: Uint8Array = encode("WS");
 
 /** The message that confirms a version. */

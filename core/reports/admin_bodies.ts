@@ -107,11 +107,11 @@ export const topologyBody = looseObject({
   ),
   /** The option `copies` (the replication factor), if the node has the option `host`. */
   copies: optional(number()),
-  /** The cluster version, such as "0.6". Absent before 0.6.0. */
+  /** The cluster version, such as "0.8". */
   cluster_version: optional(string()),
-  /** The age of the newest moment that a continuous backup can restore; null without one. Absent before 0.6.0. */
+  /** The age of the newest moment that a continuous backup can restore; null without one. */
   backup_age_ms: optional(nullable(number())),
-  /** The time since its latest gap, and since damage was last found. Absent before 0.7.0. */
+  /** The time since its latest gap, and since damage was last found. */
   backup_fault_ages_ms: optional(object({ gap: optional(number()), damage: optional(number()) })),
   /** The datacenters that are the home of any keys. Absent if there are none. */
   homes: optional(array(string())),
@@ -126,7 +126,7 @@ export const topologyBody = looseObject({
     /** The number of writes that the datacenter is missing, and the age of the oldest; null if unknown. */
     writes: nullable(number()),
     lag_ms: nullable(number()),
-    /** The next six are absent before 0.7. The size of those writes and its limit are those of the fullest node. */
+    /** The size of those writes and its limit are those of the fullest node. */
     backlog_bytes: optional(nullable(number())),
     backlog_limit_bytes: optional(nullable(number())),
     /** The keys that may differ because of conflicts, and the conflicts since the nodes started. */
@@ -205,7 +205,7 @@ export const groupsBody = looseObject({
   groups: array(looseObject({ name: groupName, state: picklist(["gathering", "together", "spreading"]) })),
   /** Groups that would benefit from being kept together. `rate` is in requests per second. */
   advice: array(looseObject({ name: groupName, rate: number() })),
-  /** The groups that the cluster has formed by itself. Earlier versions don't have them. */
+  /** The groups that the cluster has formed by itself. */
   automatic: optional(automaticBody),
   /** Why the ring change is blocked. */
   obstacle: nullable(string()),
@@ -249,7 +249,7 @@ export const ringBody = looseObject({
   problem: nullable(string()),
   /** The estimated size of the data set, counting each key once; null if no rack can report it. */
   size: nullable(looseObject({ keys: number(), bytes: number() })),
-  /** By `host:port`: the free memory of the nodes whose datastores refuse writes at a limit. Since 0.4.0. */
+  /** By `host:port`: the free memory of the nodes whose datastores refuse writes at a limit. */
   room: optional(record(string(), number())),
 });
 
@@ -314,9 +314,9 @@ export const verifyBody = looseObject({
   repaired_keys: number(),
   changing_keys: number(),
   missing_nodes: array(looseObject({ ...location, node: string(), reason: string() })),
-  /** The settings, users, function libraries and search indexes that differ. Absent before 0.7.0. */
+  /** The settings, users, function libraries and search indexes that differ. */
   different_state: optional(array(string())),
-  /** Orphaned keys, by node. Absent before 0.4.0. */
+  /** Orphaned keys, by node. */
   stray_keys: optional(array(looseObject({
     ...location,
     node: string(),

@@ -12,10 +12,10 @@ export interface DatacenterBacklog {
   readonly writes: number;
   /** The age of the oldest of these writes, in ms. */
   readonly ms: number;
-  /** Their size, and its limit. Of several nodes, those of the fullest. Undefined before version 0.7. */
+  /** Their size, and its limit. Of several nodes, those of the fullest. */
   readonly bytes?: number | undefined;
   readonly bytesMax?: number | undefined;
-  /** The number of shards whose primaries are connected. Undefined before version 0.7. */
+  /** The number of shards whose primaries are connected. */
   readonly streams?: number | undefined;
   /** True if the replication log no longer has all of the writes, so the datacenter needs a partial resync. */
   readonly exceedsLog: boolean;

@@ -5,7 +5,7 @@ import type { SlowEntry } from "../stats/slow_log.ts";
 /** The nodes that a query covers: this process, the workers of its machine, or all nodes of its datacenter. */
 export type Extent = "node" | "machine" | "datacenter";
 
-/** The `host:port` of the nodes that a result lacks: they are down, too slow, or of an earlier release. */
+/** The `host:port` of the nodes that a result lacks: they are down, too slow, or run C Dynomite. */
 type Missing = readonly string[];
 
 /** @internal */

@@ -22,12 +22,13 @@ import {
   union,
 } from "valibot";
 import type { Capacity } from "../contracts/capacity.ts";
+import type { Version } from "../contracts/cluster_version.ts";
 import { type Credential, credentialsSchema } from "../contracts/credential.ts";
 import { type ContestedKeys, exclusiveKinds } from "../contracts/exclusive_uses.ts";
+import { type OptionSummary, type Setting, settingsSchema } from "../contracts/setting.ts";
+import { decode, encode } from "../lib/bytes.ts";
 import type { DatacenterLink, Settling, Unsent } from "./datacenter_status.ts";
 import { type GroupingReport, groupingReportSchema } from "./grouping_report.ts";
-import { decode, encode } from "../lib/bytes.ts";
-import { type OptionSummary, type Setting, settingsSchema } from "../contracts/setting.ts";
 
 export interface NodeReport {
   /** The datacenter, the rack and one of its tokens identify the node in the ring. */
@@ -40,7 +41,7 @@ export interface NodeReport {
   readonly options?: Readonly<Record<string, string>> | undefined;
   /** The id of the node's cluster, if it has one (replication/membership/). */
   readonly cluster?: string | undefined;
-  /** The node's member id and peer address. Earlier versions don't report them. */
+  /** The node's member id and peer address. Undefined until its map is read, and without a roster. */
   readonly member?: { readonly id: string; readonly address: string } | undefined;
   /** Only in the response to a report: why the sender of that report is rejected. */
   readonly rejection?: Rejection | undefined;
@@ -48,9 +49,10 @@ export interface NodeReport {
   readonly workers?: string | undefined;
   /** True if the node takes part in ring changes (replication/membership/). */
   readonly handsOver?: boolean | undefined;
-  /** True if the node understands `PeerMessage.Insight`. */
+  /** The node's release. Use `releaseOf`, because 0.7 doesn't report it. */
+  readonly release?: Version | undefined;
+  /** Without these two, 0.7 sends a peer no insight, and only whole reports. */
   readonly hasInsight?: boolean | undefined;
-  /** True if the node understands the short form of reports (report_changes.ts). */
   readonly readsChanges?: boolean | undefined;
   /** True for the first report on a connection. */
   readonly isFirst: boolean;
@@ -64,13 +66,13 @@ export interface NodeReport {
   readonly links: readonly DatacenterLink[];
   /** By datacenter name: the backlog of the shards that this node is the primary of. */
   readonly unsent?: Readonly<Record<string, Unsent>> | undefined;
-  /** The conflicts between datacenters at this node's primaries. Undefined with one datacenter, and before 0.7. */
+  /** The conflicts between datacenters at this node's primaries. Undefined with one datacenter. */
   readonly settling?: Settling | undefined;
   /** A digest of the node's users (node/settings/users.ts). Undefined if the node doesn't share its users. */
   readonly users?: string | undefined;
   /** The cluster-wide settings that clients have changed; undefined if there are none. */
   readonly settings?: readonly Setting[] | undefined;
-  /** Digests of the values that the node's own configuration has for those settings. Undefined before version 0.6. */
+  /** Digests of the values that the node's own configuration has for those settings. */
   readonly configured?: Readonly<Record<string, string>> | undefined;
   readonly summary?: OptionSummary | undefined;
   /** The newest moment that a continuous backup can restore, in Unix ms. */
@@ -98,6 +100,11 @@ export interface NodeReport {
   readonly clients?: ReportedClientPorts | undefined;
   /** How much the node serves (node/service_level.ts). Undefined without `host`, and before 0.7. */
   readonly serviceLevel?: number | undefined;
+}
+
+/** The release of a report's sender; 0 for one that is too old to run beside this one. */
+export function releaseOf({ release, readsChanges }: NodeReport): Version {
+  return release ?? (readsChanges ? 7 : 0);
 }
 
 export interface Rejection {
@@ -150,17 +157,14 @@ const orUndefined = <S extends GenericSchema>(schema: S) => fallback(optional(sc
 
 const portPair = object({ plain: orNull(pipe(number(), integer())), tls: orNull(pipe(number(), integer())) });
 const host = nullable(pipe(string(), regex(/^\S+$/)));
-const clientPorts = pipe(
-  object({
-    ...portPair.entries,
-    host: fallback(host, null),
-    tlsHost: fallback(optional(host), (given) => given?.value === undefined ? undefined : null),
-    cluster: orUndefined(portPair),
-    sentinel: orUndefined(portPair),
-    isReady: fallback(boolean(), true),
-  }),
-  transform(({ tlsHost, ...ports }) => ({ ...ports, tlsHost: tlsHost === undefined ? ports.host : tlsHost })),
-);
+const clientPorts = object({
+  ...portPair.entries,
+  host: fallback(host, null),
+  tlsHost: fallback(host, null),
+  cluster: orUndefined(portPair),
+  sentinel: orUndefined(portPair),
+  isReady: fallback(boolean(), true),
+});
 
 const unsent = {
   writes: number(),
@@ -214,6 +218,7 @@ const report = object({
       uses: number(),
     }),
   )),
+  release: orUndefined(number()),
   hasInsight: orUndefined(boolean()),
   readsChanges: orUndefined(boolean()),
   isFirst: fallback(boolean(), false),

@@ -57,7 +57,6 @@ export class Refetch {
       }
       throw new CopyError(node, "a replica is still catching up");
     };
-    // Releases before 0.6 reply with an error.
     const states = await Promise.all(found.map(({ node }) => ask(node, false).catch(() => "unable")));
     const primaries = found.filter((_, i) => states[i] === "primary");
     const [source] = primaries;

@@ -37,9 +37,9 @@ const joinRequestSchema = object({
   replaceAfterMs: optional(number()),
   /** For a node that was removed: the places to which its data belongs, one for each worker. */
   former: optional(array(placeSchema)),
-  /** False if database 15 is reserved in the node's server. Earlier versions lack it too, and don't send this. */
+  /** False if database 15 is reserved in the node's server. */
   acceptsDatabase15: optional(boolean()),
-  /** The node's release, as a cluster version. Releases before 0.6 don't send it. */
+  /** The node's release, as a cluster version. A node that sends none is refused. */
   version: optional(number()),
 });
 /** The place of a node. With several workers, it is that of the first, and `workerTokens` has the tokens of each. */
@@ -63,7 +63,7 @@ export const callSchema = variant("type", [
   object({ type: literal("grow"), ...sender }),
   /** An operator wants the next new node to replace `node`. */
   object({ type: literal("replace"), ...sender, node: string(), losesKeys: optional(boolean()) }),
-  /** A `StallReport` from a member's watchdog. Releases before 0.7 don't answer it. */
+  /** A `StallReport` from a member's watchdog. */
   object({
     type: literal("stall"),
     ...sender,
@@ -90,7 +90,7 @@ export const answerSchema = object({
   isSpare: optional(literal(true)),
   /** Sent by a node without a place. A cluster is founded with database 15 only if all founders accept it. */
   acceptsDatabase15: optional(boolean()),
-  /** Not sent by earlier versions, which take each worker for a machine, and would replace or remove it alone. */
+  /** Only for 0.7, which admits workers only if all members send it. */
   knowsWorkers: optional(literal(true)),
   /** Sent by a node that has a place, even if it is still starting. */
   datacenter: optional(string()),

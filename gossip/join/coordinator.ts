@@ -9,7 +9,6 @@ import type { Random } from "../../core/system/random.ts";
 import { addressOf } from "../../core/system/transport.ts";
 import { type Answer, type Call, CallError, type Grant, JoinBlocked, type JoinParts, type Place } from "./calls.ts";
 import { choosePlace, type ClusterState, findSuccessor, firstWorkers, grownPlace, lossAt, rackOf } from "./places.ts";
-import { hasWorkers } from "./workers.ts";
 
 /** How long a place stays reserved. After that, a node that hasn't taken its place no longer blocks other joins. */
 const RESERVED_MS = 30_000;
@@ -20,10 +19,9 @@ const WAITING_MS = 8_000;
 const WAITING_MAX = 256;
 const SALT_MAX = 65_536;
 const LACKS_DATABASE = new JoinBlocked(
-  "the cluster has 16 databases, and this node 15. Run the cluster's version here; with a Redis server, give it 17 " +
+  "the cluster has 16 databases, and this node 15. With a Redis server, give it 17 " +
     "databases and add --set databases=16. Or, if database 15 is empty, restart each member with --set databases=15",
 );
-const LACKS_WORKERS = new JoinBlocked("the cluster has machines with workers; run the cluster's version here");
 
 export interface CoordinatorParts extends JoinParts {
   readonly datacenter: string;
@@ -117,7 +115,6 @@ export class JoinCoordinator {
     if (reached instanceof CallError) return new JoinBlocked(`${self.address} says: ${reached.message}; ${hint}`);
     if (reached.id !== call.id) return new JoinBlocked(`${self.address} reaches another node at ${address}; ${hint}`);
     const { state } = this;
-    if (!reached.knowsWorkers && hasWorkers(state.members)) return LACKS_WORKERS;
     const isMember = call.type === "place" && state.members.some((node) => addressOf(node) === address);
     const obstacle = isMember ? undefined : this.#findTurn(state, address);
     if (obstacle !== undefined) return new JoinBlocked(obstacle);

@@ -13,26 +13,21 @@ const inScript = (args: Args): Args => ["EVAL", "return redis.call(unpack(ARGV))
 
 async function open(stack: AsyncDisposableStack, program = REFERENCE) {
   const server = stack.use(await startRedis({ program }));
-  const replica = stack.use(await TestRedisReplica.open(server));
-  replica.effects.repeatsModules = () => true;
-  return replica;
+  return stack.use(await TestRedisReplica.open(server));
 }
 
-testWith([REFERENCE], "a module's write is logged as the command once all nodes are upgraded", async () => {
+testWith([REFERENCE], "a module's write is logged as the command", async () => {
   await using stack = new AsyncDisposableStack();
   const [primary, follower] = [await open(stack), await open(stack)];
   const writes = [add("a", 1), add("b", 2), [...add("a", 3), "CAS"], ["VSETATTR", "v", "a", "{}"], ["VREM", "v", "b"]];
-  for (const isUpgraded of [false, true]) {
-    primary.effects.repeatsModules = () => isUpgraded;
-    for (const form of [(args: Args) => args, inTransaction, inScript]) {
-      for (const write of writes) {
-        const { effects } = await primary.execute(form(write));
-        assertEquals(decode(effects[0]!.bytes).split("\r\n")[2], isUpgraded ? write[0] : "RESTORE");
-        assertEquals(effects[0]!.keys, ["v"]);
-        assertEquals(await follower.apply(effects), false);
-        for (const read of [["VCARD", "v"], ["VEMB", "v", "a"], ["VGETATTR", "v", "a"]]) {
-          assertEquals(await follower.read(...read), await primary.read(...read));
-        }
+  for (const form of [(args: Args) => args, inTransaction, inScript]) {
+    for (const write of writes) {
+      const { effects } = await primary.execute(form(write));
+      assertEquals(decode(effects[0]!.bytes).split("\r\n")[2], write[0]);
+      assertEquals(effects[0]!.keys, ["v"]);
+      assertEquals(await follower.apply(effects), false);
+      for (const read of [["VCARD", "v"], ["VEMB", "v", "a"], ["VGETATTR", "v", "a"]]) {
+        assertEquals(await follower.read(...read), await primary.read(...read));
       }
     }
   }

@@ -73,46 +73,13 @@ async function checkProgram(
   assertStringIncludes((await client.call("INFO", "server")).text, "process_id:4711");
   assertEquals((await client.call("SET", "city", "Lisbon")).text, "OK");
   const event = new Promise<dynomite.NodeEvent>((resolve) => node.subscribe(resolve));
-  node.node.setState("STANDBY" satisfies dynomite.NodeState);
+  node.setState("STANDBY" satisfies dynomite.NodeState);
   assertEquals((await event).type, "state");
   const expected = ["seeds", "trace SET", "hop engine", "state changed from NORMAL to STANDBY"];
   await until("all parts were used", () => expected.every((text) => seen.includes(text)));
 }
 
-Deno.test("a program that was written for cd91e55 runs", async () => {
-  const seen: string[] = [];
-  const { conf }: dynomite.ReadConf = dynomite.parseConf(CONF, "node.yml");
-  class Provider implements dynomite.SeedsProvider {
-    readonly name = "own";
-    readonly #text = "seeds";
-    ask() {
-      seen.push(this.#text);
-      return Promise.resolve([]);
-    }
-  }
-  const notice = (text: string, facts?: dynomite.LogFields) => void seen.push(dynomite.fillText(text, facts));
-  await checkProgram(conf, {
-    logger: { ...dynomite.silentLogger, notice },
-    clock: new dynomite.SystemClock(),
-    facts: processInfo,
-    seeds: new Provider(),
-    tracer: {
-      records: true,
-      begin({ command }) {
-        seen.push(`trace ${command}`);
-        return { hop: ({ kind }) => ({ end: () => void seen.push(`hop ${kind}`) }), end() {} };
-      },
-    },
-  }, seen);
-
-  const error = assertThrows(() => dynomite.parseConf(CONF.replace("every: 1", "every: 5x"), "node.yml"));
-  assert(error instanceof dynomite.ConfError);
-  assertEquals(error.faults.map(({ key, value, problem }) => [key, value, problem]), [
-    ["trace_sample_every", "5x", error.problems[0]!.text],
-  ]);
-});
-
-Deno.test("a program that was written for cffb1bb runs", async () => {
+Deno.test("a program that follows the manual of 0.7.0 runs", async () => {
   const seen: string[] = [];
   const { conf }: dynomite.ParsedConf = dynomite.parseConf(CONF, "node.yml");
   const notice = (text: string, fields?: dynomite.LogFields) => void seen.push(dynomite.formatMessage(text, fields));

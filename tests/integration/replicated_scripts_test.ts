@@ -319,7 +319,7 @@ testWith(["redis-server"], "a follower doesn't skip an effect that its server de
     await other.call("ACL", "SETUSER", "default", "-incr");
     assertEquals(await follower.apply((await primary.execute(["INCR", "n"])).effects), true);
     assertMatch(follower.logger.lines.join("\n"), /refuses a command that replication needs: NOPERM/);
-    // Earlier versions log some scripts as they are.
+    // Stored logs can have scripts as they are.
     const own = "redis.call('SET', KEYS[1], 1) return redis.error_reply('NOPERM of the script itself')";
     const effect = { kind: EffectKind.Other, database: 0, keys: ["k"], elements: [], readsOtherKeys: false };
     for (const script of ["return redis.call('INCR', KEYS[1])", own]) {

@@ -3,7 +3,6 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { examine } from "../../conf/cli/status/status.ts";
 import { describeTopology, ringOf } from "../../core/admin/cluster.ts";
 import { Consistency } from "../../core/pipeline/consistency.ts";
-import { foundAtBaseVersion } from "../support/base_version.ts";
 import { restartAll } from "../support/faulty_run.ts";
 import { racks, show, SimCluster, type SimClusterOptions } from "../support/sim_cluster.ts";
 import { exec, findMove, keysOf, untilGrouped } from "../support/spanning_keys.ts";
@@ -62,13 +61,10 @@ function requestGroup(cluster: SimCluster): void {
 }
 
 Deno.test("three nodes learn groups without a ring change, keep them over a restart, and form them at a join", async () => {
-  // At a later version, the format of the map would show the cluster version instead of the groups.
-  await using cluster = await foundAtBaseVersion(() =>
-    start(racks(3), { hasDisks: true, conf: { ...GOSSIP, holdUpgrade: true } })
-  );
+  await using cluster = await start(racks(3), { hasDisks: true, conf: GOSSIP });
   const { ids } = nodeOf(cluster, 0).logs.routing;
   const rounds = await runUntil(cluster, () => groupsIn(cluster, "learned").length === 2, 200);
-  assertEquals([nodeOf(cluster, 0).logs.routing.ids, nodeOf(cluster, 0).map.map!.format], [ids, 1]);
+  assertEquals(nodeOf(cluster, 0).logs.routing.ids, ids);
   await restartAll(cluster);
   await cluster.ready();
   await cluster.add({ ...racks(1)[0]!, tokens: [2 ** 31] }, [0]);
@@ -76,7 +72,7 @@ Deno.test("three nodes learn groups without a ring change, keep them over a rest
 
   nodeOf(cluster, 3).states.set("LEAVING");
   await untilGrouped(cluster);
-  assertEquals([groupsIn(cluster, "learned"), nodeOf(cluster, 0).map.map!.format], [BOTH, 1]);
+  assertEquals(groupsIn(cluster, "learned"), BOTH);
   assertEquals(await cluster.engine(0, "DBSIZE"), String(4 * rounds + 2));
 });
 

@@ -3,7 +3,6 @@ import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/
 import { renderMetrics } from "../../core/admin/metrics.ts";
 import { BASE_VERSION, OWN_VERSION, PREVIOUS_VERSION } from "../../core/contracts/cluster_version.ts";
 import { writeMap } from "../../core/replication/cluster/cluster_map.ts";
-import { foundAtBaseVersion } from "../support/base_version.ts";
 import { racks, SimCluster } from "../support/sim_cluster.ts";
 import { nodeOf } from "../support/state_cluster.ts";
 
@@ -41,24 +40,6 @@ for (const [name, store] of Object.entries(stores)) {
   }
 }
 
-for (const [name, store] of Object.entries(stores)) {
-  Deno.test(`a hold keeps a cluster of 0.5 at that version while nodes restart and join (${name})`, async () => {
-    await using cluster = await foundAtBaseVersion(() => SimCluster.start(racks(3), { ...store, conf: HELD }));
-    await cluster.call(0, "SET", "key", "value");
-    for (const index of [0, 1, 2]) {
-      await cluster.reconfigure(index, { enableGossip: true });
-      await cluster.ready();
-    }
-    await cluster.add(racks(4)[3]!, [0, 1, 2], { enableGossip: true });
-    await cluster.ready();
-    await cluster.clock.run(1_000);
-    assertEquals(versionsOf(cluster), [BASE_VERSION]);
-    assertEquals(cluster.nodes.map(({ running }) => running.node.map.map!.format), [1, 1, 1, 1]);
-    await cluster.clock.until(() => nodeOf(cluster, 0).logs.version.finish() === undefined);
-    await untilRaised(cluster);
-  });
-}
-
 Deno.test("a single node with a hold keeps the previous version when it gets a peer", async () => {
   const conf = { enableGossip: true };
   await using cluster = await SimCluster.start(racks(1), { hasDisks: true, conf });
@@ -79,10 +60,10 @@ Deno.test("finish() is refused while a node is down, and isn't remembered", asyn
   await cluster.restart(2);
   await cluster.clock.run(3_000);
   const metrics = () => renderMetrics(nodeOf(cluster, 1)).match(/^dynomite_(cluster_version|upgrade_holding).*/gm);
-  assertEquals(metrics(), ['dynomite_cluster_version_info{version="0.6"} 1', "dynomite_upgrade_holding_nodes 3"]);
+  assertEquals(metrics(), ['dynomite_cluster_version_info{version="0.7"} 1', "dynomite_upgrade_holding_nodes 3"]);
   assertEquals(nodeOf(cluster, 0).logs.version.finish(), undefined);
   await untilRaised(cluster);
-  assertEquals(metrics(), ['dynomite_cluster_version_info{version="0.7"} 1', "dynomite_upgrade_holding_nodes 0"]);
+  assertEquals(metrics(), ['dynomite_cluster_version_info{version="0.8"} 1', "dynomite_upgrade_holding_nodes 0"]);
 });
 
 Deno.test("a version that was in use survives a crash of all nodes at any moment", async () => {
@@ -118,7 +99,7 @@ Deno.test("a node refuses the data of a later cluster version", async () => {
   const version = { accepted: OWN_VERSION + 1, agreed: OWN_VERSION };
   void dataStore.logDatastore!.mapStore!.write(writeMap({ ...map!, agreement: { ...map!.agreement!, version } }));
   await cluster.stop(0);
-  await assertRejects(() => cluster.restart(0), Error, "this node runs a release before 0.8, the cluster version");
+  await assertRejects(() => cluster.restart(0), Error, "this node runs a release before 0.9, the cluster version");
 });
 
 Deno.test("without an agreed ring, only a single node without a hold has its own version", async () => {

@@ -113,12 +113,6 @@ Deno.test("a read times out if the writes of the other datacenter can't be appli
   assertMatch(await cluster.call(0, "GET", "key"), /can't get the latest writes of all datacenters: timed out/);
 });
 
-Deno.test("below the cluster version 0.7, reads send no barriers", async () => {
-  await using cluster = await start(SHARDED, { conf: { holdUpgrade: true } });
-  await cluster.call(FAR, "SET", "key", "new");
-  assertEquals([await cluster.call(0, "GET", "key"), await cluster.call(0, "DBSIZE")], ["nil", "0"]);
-});
-
 for (const seed of [1, 2]) {
   Deno.test(`no read is stale in three datacenters whose primaries fail, seed ${seed}`, async () => {
     const names = ["asia", "eu", "us"];

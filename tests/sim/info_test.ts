@@ -86,16 +86,13 @@ Deno.test("INFO counts saves, rewrites, replicas and socket calls, until CONFIG 
   assertEquals(await numbersOf(cluster, "rdb_last_load_keys_loaded"), [100]);
 });
 
-Deno.test("the percentiles of INFO are a setting of the cluster, except during an upgrade", async () => {
+Deno.test("the percentiles of INFO are a setting of the cluster", async () => {
   const name = "latency-tracking-info-percentiles";
   await using cluster = await SimCluster.start(racks(3));
   await cluster.ready();
   await cluster.clock.run(3000);
   assertEquals(await cluster.call(0, "CONFIG", "SET", name, "25 75"), "OK");
   assertEquals(await cluster.call(2, "CONFIG", "GET", name), `[${name} 25 75]`);
-  await using held = await SimCluster.start(racks(3), { conf: { holdUpgrade: true } });
-  await held.ready();
-  assertMatch(await held.call(0, "CONFIG", "SET", name, "25 75"), /needs cluster version 0.7/);
 });
 
 Deno.test("CONFIG GET shows limits that apply, and CONFIG SET refuses them", async () => {

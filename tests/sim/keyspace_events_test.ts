@@ -1,5 +1,5 @@
 /** The keyspace notifications about hash fields and misses, in a cluster. */
-import { assertEquals, assertMatch } from "@std/assert";
+import { assertEquals } from "@std/assert";
 import { Consistency } from "../../core/pipeline/consistency.ts";
 import { racks, SimCluster } from "../support/sim_cluster.ts";
 
@@ -46,12 +46,6 @@ Deno.test("the fields of a large hash that expires at once are all named", async
   );
   assertEquals(events.filter((event) => event.includes("hexpired")).join().match(/:f/g)!.length, 3000);
   assertEquals(await cluster.engines("DBSIZE"), ["0", "0", "0"]);
-});
-
-Deno.test("the classes of Redis 8 are refused during an upgrade", async () => {
-  await using cluster = await SimCluster.start(racks(3), { delayMs: 1, conf: { holdUpgrade: true } });
-  await cluster.ready();
-  assertMatch(await cluster.call(0, "CONFIG", "SET", "notify-keyspace-events", "Eo"), /cluster version 0.7/);
 });
 
 for (const locations of [racks(1, 2), racks(3), racks(3, 2)]) {

@@ -265,12 +265,3 @@ Deno.test("another datacenter's small writes pass a large value on its way to th
   client.close();
   bystander.close();
 });
-
-Deno.test("a cluster whose upgrade is held sends a large value inside its entry", async () => {
-  await using scene = await Scene.start({ conf: { holdUpgrade: true } });
-  for (const follower of scene.followers) scene.limit(follower, LINK_RATE);
-  const [replies, longestMs] = await scene.run(scene.primary, [["SET", "k", valueOf("aa")]], scene.primary);
-  assertEquals(replies, ["OK"]);
-  assertGreater(longestMs, 300);
-  await scene.assertStored(valueOf("aa"));
-});

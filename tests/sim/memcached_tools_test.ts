@@ -1,6 +1,5 @@
 /** `verify`, big keys and hot keys in a Memcached cluster. */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { PREVIOUS_VERSION } from "../../core/contracts/cluster_version.ts";
 import { encodeLatin1 } from "../../core/lib/bytes.ts";
 import type { EmbeddedDataStore } from "../../core/storage/embedded/mod.ts";
 import { findKeyCodec } from "../../core/verify/cluster_copies.ts";
@@ -87,9 +86,8 @@ Deno.test("the largest and the hottest items are found, and clients can't inspec
 
 Deno.test("findKeyCodec() says why items can't be listed", () => {
   const protocol = new MemcachedProtocol();
-  assertMatch(String(findKeyCodec(protocol, {}, { allows: () => true })), /works only with the embedded engine/);
-  const version = { allows: (feature: number) => feature <= PREVIOUS_VERSION };
-  assertMatch(String(findKeyCodec(protocol, { keyCount: () => 0 }, version)), /cluster version 0\.7/);
+  assertMatch(String(findKeyCodec(protocol, {}, true)), /works only with the embedded engine/);
+  assertMatch(String(findKeyCodec(protocol, { keyCount: () => 0 }, false)), /needs ordered replication/);
 });
 
 Deno.test("dynomite.keys lists the items of all nodes, and both commands refuse bad arguments", async () => {

@@ -2,7 +2,6 @@
 import { assert, assertEquals } from "@std/assert";
 import type { AutomaticGroups } from "../../core/contracts/automatic_groups.ts";
 import { Consistency } from "../../core/pipeline/consistency.ts";
-import { foundAtBaseVersion } from "../support/base_version.ts";
 import { racks, SimCluster, type SimClusterOptions } from "../support/sim_cluster.ts";
 import { exec, findMove, keysOf, untilGrouped } from "../support/spanning_keys.ts";
 
@@ -77,17 +76,6 @@ Deno.test("WATCH aborts a transaction after a regrouping if the entry of a chang
   request(cluster, [GROUP]);
   await untilGrouped(cluster);
   assertEquals(await exec(client, ["INCR", a]), ABORTED);
-});
-
-Deno.test("a regrouping replaces all logs, and aborts WATCH, while the cluster version is 0.5", async () => {
-  await using cluster = await foundAtBaseVersion(() => start({ conf: { holdUpgrade: true } }));
-  const { routing } = cluster.nodes[0]!.running.node.logs;
-  const [{ ids }, client] = [routing, await watch(cluster, 0, "a")];
-  request(cluster, [GROUP]);
-  await cluster.clock.until(() => routing.ids !== ids);
-  assert(!routing.ids.some((id) => ids.includes(id)));
-  await untilGrouped(cluster);
-  assertEquals(await exec(client, ["INCR", "a"]), ABORTED);
 });
 
 Deno.test("a step of a regrouping doesn't pause a shard whose keys stay the same", async () => {

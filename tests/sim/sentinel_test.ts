@@ -76,10 +76,10 @@ Deno.test("SENTINEL FAILOVER moves the primary of each shard", async () => {
   assertEquals(leaders().map((index) => before.includes(index)), [false, false]);
 });
 
-for (const [shards, isHeld] of [[1, false], [2, false], [2, true]] as const) {
-  const name = `every node announces each new master once: ${3 * shards} nodes${isHeld ? ", during an upgrade" : ""}`;
+for (const shards of [1, 2]) {
+  const name = `every node announces each new master once: ${3 * shards} nodes`;
   Deno.test(name, async () => {
-    await using cluster = await SimCluster.start(racks(3, shards), { delayMs: 1, conf: { holdUpgrade: isHeld } });
+    await using cluster = await SimCluster.start(racks(3, shards), { delayMs: 1 });
     await cluster.ready();
     await cluster.clock.run(3000);
     const subscribers = new Map<number, Awaited<ReturnType<SimCluster["connect"]>>>();
@@ -98,7 +98,7 @@ for (const [shards, isHeld] of [[1, false], [2, false], [2, true]] as const) {
       }
     };
     let former = await master();
-    for (const node of isHeld ? [] : [0, 2]) {
+    for (const node of [0, 2]) {
       assertEquals(await cluster.call(node, "SENTINEL", "FAILOVER", "mymaster"), "OK");
       const next = await master();
       assertNotEquals(next, former);
@@ -117,14 +117,11 @@ for (const [shards, isHeld] of [[1, false], [2, false], [2, true]] as const) {
   });
 }
 
-Deno.test("SENTINEL FAILOVER is refused without a fit replica, and during an upgrade", async () => {
+Deno.test("SENTINEL FAILOVER is refused without a fit replica", async () => {
   await using cluster = await SimCluster.start(racks(3), { delayMs: 1 });
   await cluster.ready();
   const primary = primaryAmong(cluster, [0, 1, 2]);
   for (const node of [0, 1, 2]) if (node !== primary) await cluster.crash(node);
   await cluster.clock.run(5000);
   assertMatch(await cluster.call(primary, "SENTINEL", "FAILOVER", "any"), /^-NOGOODSLAVE/);
-  await using held = await SimCluster.start(racks(3), { delayMs: 1, conf: { holdUpgrade: true } });
-  await held.ready();
-  assertMatch(await held.call(0, "SENTINEL", "FAILOVER", "any"), /cluster version 0.7/);
 });

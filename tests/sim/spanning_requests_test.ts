@@ -262,7 +262,10 @@ Deno.test("a node that can't keep records makes such requests fail with its addr
   assertEquals(await cluster.call(0, "MSETNX", a, 1, b, 1), "1");
   await cluster.reconfigure(3, { datastoreDatabase: 2 });
   await cluster.ready();
-  assertMatch(await cluster.call(0, "RENAME", a, b), /cannot span multiple nodes, because \S+ has an earlier version/);
+  assertMatch(
+    await cluster.call(0, "RENAME", a, b),
+    /cannot span multiple nodes, because \S+ has the option datastore_database/,
+  );
 });
 
 testOrdered("MSET with a key that lacks its value sets none of the others", async (start) => {

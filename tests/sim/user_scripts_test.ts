@@ -3,7 +3,6 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { OWN_VERSION } from "../../core/contracts/cluster_version.ts";
 import { Consistency } from "../../core/pipeline/consistency.ts";
 import { usersOf } from "../../protocols/redis/acl/users.ts";
-import { foundAtBaseVersion } from "../support/base_version.ts";
 import { racks, show, type SimClient, SimCluster } from "../support/sim_cluster.ts";
 import { SimRedis } from "../support/sim_redis.ts";
 
@@ -101,13 +100,12 @@ Deno.test("a script has the rules of its client's node, through a relay and afte
   assert(!await hasPrelude(client));
 });
 
-Deno.test("scripts get the prelude at cluster version 0.5, and in a leaderless cluster", async () => {
-  for (const conf of [{ holdUpgrade: true }, { replication: "leaderless" }] as const) {
-    await using cluster = await foundAtBaseVersion(() => SimCluster.start(racks(2), { ...options, conf }));
-    const client = await logIn(cluster, 1);
-    await checkAllForms(client, "holdUpgrade" in conf);
-    assert(await hasPrelude(client));
-  }
+Deno.test("scripts get the prelude in a leaderless cluster", async () => {
+  await using cluster = await SimCluster.start(racks(2), { ...options, conf: { replication: "leaderless" } });
+  await cluster.ready();
+  const client = await logIn(cluster, 1);
+  await checkAllForms(client, false);
+  assert(await hasPrelude(client));
 });
 
 Deno.test("scripts get the prelude once a node with a server has joined", async () => {

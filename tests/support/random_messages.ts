@@ -57,7 +57,6 @@ export class RandomMessages {
       datacenter: "dc",
       tokens: this.list(() => this.integer()),
     }));
-    const [canAbstain, hasGroups] = [this.flag(), this.flag()];
     const group = () => ({ name: this.flag() ? this.integer() : `\u00e4${this.integer()}`, token: this.integer() });
     const config = (): ClusterConfig => ({
       number: this.integer(),
@@ -68,8 +67,15 @@ export class RandomMessages {
       next: this.optional(() => ring),
       excluded: this.optional(() => ring),
       kept: this.optional(() => this.list(() => this.integer())),
-      ...canAbstain && this.flag() && { changing: `dc${this.integer()}` },
-      ...hasGroups && this.flag() && { groups: { together: this.list(group), moving: this.optional(group) } },
+      ...this.flag() && { changing: `dc${this.integer()}` },
+      ...this.flag() && {
+        groups: {
+          together: this.list(group),
+          moving: this.optional(group),
+          automatic: undefined,
+          nextAutomatic: undefined,
+        },
+      },
     });
     const logEnd = () => ({
       id: this.integer(),
@@ -82,20 +88,23 @@ export class RandomMessages {
       hasMerged: this.flag(),
       hasRepaired: this.flag(),
       hasLegacyPeer: this.flag(),
-      hasAllKeys: this.optional(() => this.flag()),
-      level: this.integer(),
+      hasAllKeys: this.flag(),
       cluster: this.optional(() => this.integer().toString(16)),
       ring: this.integer(),
       config: config(),
-      ready: this.integer(),
-      canLock: this.optional(() => this.flag()),
-      isSpanning: this.optional(() => this.flag()),
-      readsAtPrimaries: this.optional(() => this.flag()),
-      keyspace: this.optional(() => this.#random.below(5) as 0),
-      ...canAbstain && { canAbstain },
-      ...hasGroups && { groupRequests: this.list(() => ({ group: group(), isTogether: this.flag() })) },
+      canLock: this.flag(),
+      isSpanning: this.flag(),
+      readsAtPrimaries: this.flag(),
+      keyspace: this.#random.below(5) as 0,
+      hasRollback: this.flag(),
+      lacksLaterCommands: this.optional(() => this.flag()),
+      addressee: undefined,
+      admission: undefined,
+      groupRequests: this.list(() => ({ group: group(), isTogether: this.flag() })),
+      regrouping: { wanted: undefined },
+      version: { program: this.integer(), isHeld: this.flag(), accepted: this.integer(), agreed: this.integer() },
       isFresh: this.optional(() => this.flag()),
-      membership: this.optional(() => ({
+      membership: {
         isOrdered: this.flag(),
         movesKeys: this.flag(),
         hadDataAtStart: this.flag(),
@@ -114,16 +123,13 @@ export class RandomMessages {
         })),
         ack: this.optional(() => ({ ballot: this.integer(), stage: Stage.Ready, logs: this.list(logEnd) })),
         forcedRemovals: this.list(() => ({ identity: `dc/r/${this.integer()}`, losesKeys: this.flag() })),
-      })),
-      status: this.optional(() => ({
+      },
+      status: {
         isLeaving: this.flag(),
         hasOwnKeys: this.optional(() => this.flag()),
         isComplete: this.flag(),
-        isInterrupted: this.flag(),
-        proposed: this.integer(),
-        idle: this.integer(),
         entered: this.integer(),
-      })),
+      },
     };
   }
   nodeMessage(): NodeMessage {
@@ -133,13 +139,13 @@ export class RandomMessages {
       return {
         type: "heartbeat",
         isDatastoreDown: this.flag(),
-        clock: this.optional(() => ({ wall: this.integer(), receiverAheadMs: this.integer() })),
-        pace: this.optional(() => ({ restMs: this.integer(), attention: this.flag() ? 2 as const : 0 as const })),
-        echo: this.optional(() => ({
+        clock: { wall: this.integer(), receiverAheadMs: this.integer() },
+        pace: { restMs: this.integer(), attention: this.flag() ? 2 as const : 0 as const },
+        echo: {
           sentAt: this.integer(),
           receiverTime: this.optional(() => this.integer()),
           silentMs: this.integer(),
-        })),
+        },
         report: this.optional(() => ({
           speed: {
             lagMs: this.integer(),
@@ -353,7 +359,6 @@ export class RandomMessages {
       type: "prepare",
       epoch: this.integer(),
       fullEpoch: this.integer(),
-      comparesAllLogs: this.optional(() => this.flag()),
     }),
     promise: () => ({
       type: "promise",
@@ -365,7 +370,7 @@ export class RandomMessages {
         end: this.integer(),
         acknowledged: this.optional(() => this.integer()),
         isUnfit: this.optional(() => this.flag()),
-        isConsistent: this.optional(() => this.flag()),
+        isConsistent: this.flag(),
         lacksKeys: this.optional(() => this.flag()),
         isCutOff: this.optional(() => this.flag()),
         leaseMs: this.optional(() => this.integer()),
@@ -438,7 +443,7 @@ export class RandomMessages {
       isLast: this.flag(),
       isConsistent: this.flag(),
       round: this.integer(),
-      end: this.optional(() => this.integer()),
+      end: this.integer(),
       dataBytes: this.optional(() => this.integer()),
       shared: this.optional(() => this.integer()),
     }),
@@ -496,7 +501,7 @@ export class RandomMessages {
       number: this.integer(),
       copies: this.list(this.effect),
       overwrittenAt: this.list(() => this.integer()),
-      claims: this.optional(() => this.list(() => this.integer())),
+      claims: this.list(() => this.integer()),
       times: this.optional(() =>
         this.list(() => ({
           ...this.entryId(),
@@ -510,7 +515,7 @@ export class RandomMessages {
       version: this.list(this.entryId),
       isLast: this.flag(),
       hasAllKeys: this.flag(),
-      timestamp: this.optional(() => this.integer()),
+      timestamp: this.integer(),
     }),
   };
 

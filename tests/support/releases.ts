@@ -1,9 +1,11 @@
-/** Earlier releases of the program, taken from the history of the repository. */
+/** Other releases of the program, taken from the history of the repository. */
 import { type Launch, v8Flags } from "./program.ts";
 import { isInstalled, LOOPBACK_ADDRESSES, testWith } from "./real_servers.ts";
 
-/** The commit of 0.6.0, to which a node can return during an upgrade. */
-export const PREVIOUS_RELEASE = "69919bd2";
+/** The commit of 0.7.0, to which a node can return during an upgrade. */
+export const PREVIOUS_RELEASE = "9eac2d6a";
+/** The commit of a release that can't run beside this one. */
+export const TOO_OLD_RELEASE = "69919bd2";
 /** The commit of 0.5.0, the last release without a cluster version. */
 export const RELEASE_0_5 = "2f73d507";
 

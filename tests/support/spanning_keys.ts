@@ -1,7 +1,6 @@
 /** For tests of requests whose keys are on both nodes of a simulated rack. */
 import { assert } from "@std/assert";
 import { type AutomaticGroup, automaticText } from "../../core/contracts/automatic_groups.ts";
-import { Feature } from "../../core/contracts/cluster_version.ts";
 import { automaticOf } from "../../core/contracts/key_groups.ts";
 import type { Node } from "../../core/node/node.ts";
 import type { Random } from "../../core/system/random.ts";
@@ -25,7 +24,7 @@ export function regroupAtRandom({ topology, logs, map }: Node, prefixes: readonl
     if (random.below(2) === 0) return current.filter(({ prefixes }) => prefixes.includes(prefix));
     return place === undefined ? [] : { names: [], prefixes: [prefix], place };
   });
-  if (random.below(3) === 0 && logs.version.allows(Feature.DatabaseGroups)) {
+  if (random.below(3) === 0) {
     groups.push({ names: [], prefixes: [], place: random.below(2 ** 32), database: random.below(2) });
   }
   if (topology.replicaSets.sole !== undefined) {

@@ -86,13 +86,13 @@ testWithRelease(
     };
     await machines.explain(async () => {
       await jobs.progress();
-      await a.says("the cluster version is 0.6");
+      await a.says("the cluster version is 0.7");
       for (const node of [a, b, c]) await restart(node, "new");
-      assertStringIncludes((await c.run("status")).stdout, "from cluster version 0.6 to 0.7 is unfinished");
+      assertStringIncludes((await c.run("status")).stdout, "from cluster version 0.7 to 0.8 is unfinished");
       // Each node is killed, so the primary is too.
       for (const node of [a, b, c]) await restart(node, "previous", "SIGKILL");
       for (const node of [c, b, a]) await restart(node, "new");
-      assertEquals(await b.succeed("finish-upgrade"), "the cluster version is 0.7\n");
+      assertEquals(await b.succeed("finish-upgrade"), "the cluster version is 0.8\n");
       await jobs.progress();
       await restart(a, "new", "SIGKILL");
       await jobs.assertComplete();

@@ -1,4 +1,4 @@
-/** Two datacenters of 0.6 are upgraded node by node, with a cut in the middle, while both write to the same keys. */
+/** Two datacenters of 0.7 are upgraded node by node, with a cut in the middle, while both write to the same keys. */
 import { assertEquals } from "@std/assert";
 import type { Machine } from "../support/cluster/machine.ts";
 import { NamespaceCluster } from "../support/cluster/namespaces.ts";
@@ -15,18 +15,13 @@ const LATER = Date.UTC(2100, 0);
 /** Two writes to the key `%` during a cut: how it begins, the earlier and the later write, a read and its reply. */
 type Race = readonly [begin: string, earlier: string, later: string, read: string, reply: string];
 
-/** An upgraded datacenter writes first. 0.6 logs neither write, and would apply them after the later ones. */
-const UNCHANGING: readonly Race[] = [
-  ["SADD % a b", "SADD % a", "SREM % a", "SMEMBERS %", "[b]"],
-  ["SET % 1", "PERSIST %", `PEXPIREAT % ${LATER}`, "PEXPIRETIME %", `${LATER}`],
-];
-/** 0.6 writes first, and would never learn that the upgraded datacenter has kept the expiry time. */
-const DELETED_COUNTER: Race = [`SET % 5 PXAT ${LATER}`, "DEL %", "INCR %", "PEXPIRETIME %", "-1"];
 const LATER_WINS: readonly Race[] = [
   ["HSET % f 0", "HSET % f 1 g 1", "HSET % f 2", "HMGET % f g", "[2 1]"],
   ["ZADD % 0 m", "ZADD % 1 m", "ZADD % 2 m", "ZSCORE % m", "2"],
   ["SADD % a b", "SREM % a", "SADD % a", "SISMEMBER % a", "1"],
   ["ZADD % 1 a 2 b", "ZREMRANGEBYSCORE % 0 1", "ZADD % 0 c", "ZRANGE % 0 -1", "[c b]"],
+  ["SADD % a b", "SADD % a", "SREM % a", "SMEMBERS %", "[b]"],
+  ["SET % 1", "PERSIST %", `PEXPIREAT % ${LATER}`, "PEXPIRETIME %", `${LATER}`],
   ["SET % 1", `PEXPIREAT % ${LATER}`, "PERSIST %", "PEXPIRETIME %", "-1"],
   [`SET % 5 PXAT ${LATER}`, "DEL %", "INCR %", "PEXPIRETIME %", `${LATER}`],
 ];
@@ -89,14 +84,14 @@ for (const [first, datastore] of halfInTurn("datacenters", cases)) {
       const dc1 = await startDatacenter("dc1", "a.dc1.example,b.dc1.example,c.dc1.example");
       const dc2 = await startDatacenter("dc2", "a.dc1.example");
       const [early, late] = first === "dc1" ? [dc1, dc2] : [dc2, dc1];
-      await dc1[0].says("the cluster version is 0.6");
+      await dc1[0].says("the cluster version is 0.7");
       {
         using client = await dc1[0].connect();
         await client.call("XGROUP", "CREATE", "stream", "group", 0, "MKSTREAM");
       }
       const mixed = [
-        new Races("unchanging", UNCHANGING, early[0], late[0]),
-        new Races("deleted", [DELETED_COUNTER], late[0], early[0]),
+        new Races("early", LATER_WINS, early[0], late[0]),
+        new Races("late", LATER_WINS, late[0], early[0]),
       ];
       const finished = [new Races("one", LATER_WINS, dc1[0], dc2[0]), new Races("other", LATER_WINS, dc2[0], dc1[0])];
       for (const races of [...mixed, ...finished]) await races.begin();
@@ -120,11 +115,11 @@ for (const [first, datastore] of halfInTurn("datacenters", cases)) {
       await load.progress();
 
       for (const node of late) await restart(node);
-      // 0.6 reads the files, and follows the entries, of an upgraded primary.
+      // 0.7 reads the files, and follows the entries, of an upgraded primary.
       await restart(early[2], previous);
       await restart(early[2]);
       await until("the upgrade is finished", async () => (await dc1[0].run("finish-upgrade")).code === 0);
-      for (const node of network.nodes) await node.says("the cluster version is 0.7");
+      for (const node of network.nodes) await node.says("the cluster version is 0.8");
       await load.progress();
 
       heal = await network.cut(dc1, dc2);

@@ -1,4 +1,4 @@
-/** Nodes can return to 0.5 or 0.6 with their data until the cluster version rises, and not afterwards. */
+/** Nodes can return to the previous release with their data until the cluster version rises, and not afterwards. */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { Choose } from "../../protocols/redis/oracle/generators/choose.ts";
 import { laterGenerators } from "../../protocols/redis/oracle/generators/later.ts";
@@ -9,7 +9,7 @@ import { startConfiguredCluster } from "../support/cluster/configured.ts";
 import type { Machine } from "../support/cluster/machine.ts";
 import { RealCluster } from "../support/cluster/real_cluster.ts";
 import { startRedis } from "../support/real_servers.ts";
-import { PREVIOUS_RELEASE, RELEASE_0_5, testWithRelease } from "../support/releases.ts";
+import { PREVIOUS_RELEASE, testWithRelease } from "../support/releases.ts";
 import type { Arg, Args, RespClient } from "../support/resp_client.ts";
 import { showValue } from "../support/resp_value.ts";
 import { seed } from "../support/seed.ts";
@@ -17,7 +17,7 @@ import { until } from "../support/until.ts";
 
 const REDIS = "redis-server-8.8";
 const JOIN = `--data node.db --join a.example,b.example,c.example --secret ${"5e".repeat(20)}`;
-const OUTDATED = "this node runs a release before 0.7, the cluster version; upgrade it";
+const OUTDATED = "this node runs a release before 0.8, the cluster version; upgrade it";
 const LATER = Date.UTC(2100, 0);
 const PIPELINE = 100;
 const SMALL = 3;
@@ -117,16 +117,9 @@ async function compact(machine: Machine): Promise<void> {
   await until("the compaction has ended", isDone);
 }
 
-/** `refusal` is what the release says about the data of this cluster version. */
-const RELEASES = [
-  { commit: RELEASE_0_5, version: "0.5", refusal: "was written by a later version" },
-  { commit: PREVIOUS_RELEASE, version: "0.6", refusal: OUTDATED },
-];
-const cases = RELEASES.flatMap((release) => [false, true].map((hasServers) => ({ ...release, hasServers })));
-
-for (const { commit, version, refusal, hasServers } of cases) {
-  const name = `nodes return to ${version} until the upgrade is finished (${hasServers ? "Redis" : "files"})`;
-  testWithRelease(commit, hasServers ? [REDIS] : [], name, async ({ program: previous }) => {
+for (const hasServers of [false, true]) {
+  const name = `nodes return to 0.7 until the upgrade is finished (${hasServers ? "Redis" : "files"})`;
+  testWithRelease(PREVIOUS_RELEASE, hasServers ? [REDIS] : [], name, async ({ program: previous }) => {
     await using stack = new AsyncDisposableStack();
     const machines = stack.use(new RealCluster());
     const nodes = [..."abc"].map((letter) => machines.get(letter)) as [Machine, Machine, Machine];
@@ -144,10 +137,10 @@ for (const { commit, version, refusal, hasServers } of cases) {
         node.start(`--host ${node.name} ${JOIN}${server}`, previous);
       }
       await Promise.all(nodes.map((node) => node.ready()));
-      if (commit !== RELEASE_0_5) await a.says(`the cluster version is ${version}`);
+      await a.says("the cluster version is 0.7");
       await restart(a, " --hold-upgrade");
       await restart(b);
-      await untilStatus(b, `${version} to 0.7 is unfinished; not upgraded: c.example:8101; held by: a.example:8101\n`);
+      await untilStatus(b, "0.7 to 0.8 is unfinished; not upgraded: c.example:8101; held by: a.example:8101\n");
       assertStringIncludes(machines.toShown((await b.run("finish-upgrade")).stderr), "upgrade c.example:8101 first");
       await restart(c);
       // The hold is remembered.
@@ -167,15 +160,12 @@ for (const { commit, version, refusal, hasServers } of cases) {
       await a.succeed("verify --timeout=30000");
 
       for (const node of nodes) await restart(node);
-      // Only 0.5 forgets the hold.
-      if (commit !== RELEASE_0_5) {
-        await untilStatus(c, "Run dynomite finish-upgrade");
-        await c.succeed("finish-upgrade");
-      }
-      for (const node of nodes) await node.says("the cluster version is 0.7");
+      await untilStatus(c, "Run dynomite finish-upgrade");
+      await c.succeed("finish-upgrade");
+      for (const node of nodes) await node.says("the cluster version is 0.8");
       await c.stop();
       assertEquals(await c.start("--data node.db", previous).ended, 1);
-      assertStringIncludes(c.output, refusal);
+      assertStringIncludes(c.output, OUTDATED);
       await c.start("--data node.db").ready();
       assertEquals(await contentsAt(c, keys), expected);
       await machines.get("d").start(`--host d.example ${JOIN}`, previous)
@@ -184,31 +174,9 @@ for (const { commit, version, refusal, hasServers } of cases) {
   });
 }
 
-testWithRelease(RELEASE_0_5, [], "a node without files is refused after a late downgrade to 0.5", async (release) => {
+testWithRelease(PREVIOUS_RELEASE, [], "a node without files ends after a late downgrade to 0.7", async (release) => {
   await using cluster = await startConfiguredCluster([..."abc"].map((rack) => ({ rack, tokens: [0] })), []);
-  const untilShown = (index: number, path: string, text: string) =>
-    until(`${path} has ${text}`, async () => (await cluster.node(index).fetch(path)).body.includes(text));
-  for (const index of [0, 1, 2]) await untilShown(index, "/metrics", 'dynomite_cluster_version_info{version="0.7"}');
-  using client = await cluster.node(0).connect();
-  await succeed(client, [["SET", "key", "1"]]);
-  await cluster.node(2).stop();
-  await cluster.node(2).startFromFile(release);
-  await untilShown(0, "/topology", "runs an earlier release than the cluster version, 0.7, and is refused");
-  await untilShown(0, "/metrics", "dynomite_upgrade_outdated_nodes 1");
-  await untilShown(2, "/topology", '"primary"');
-  using outdated = await cluster.node(2).connect();
-  for (const command of [["GET", "key"], ["INCR", "key"]]) assertEquals((await outdated.call(...command)).type, "-");
-  assertEquals((await cluster.node(2).fetch("/readyz")).status, 503);
-  assertEquals((await client.call("INCR", "key")).text, "2");
-  await cluster.node(2).stop();
-  await cluster.node(2).startFromFile();
-  await untilShown(2, "/readyz", "OK");
-  await untilShown(0, "/metrics", "dynomite_upgrade_outdated_nodes 0");
-});
-
-testWithRelease(PREVIOUS_RELEASE, [], "a node without files ends after a late downgrade to 0.6", async (release) => {
-  await using cluster = await startConfiguredCluster([..."abc"].map((rack) => ({ rack, tokens: [0] })), []);
-  for (const node of cluster.nodes) await node.says("the cluster version is 0.7");
+  for (const node of cluster.nodes) await node.says("the cluster version is 0.8");
   const node = cluster.node(2);
   await node.stop();
   assertEquals(await node.start("-c node.yml", release.program).ended, 1);

@@ -3,7 +3,7 @@ import { assertEquals, assertStringIncludes } from "@std/assert";
 import { CheckedLoad } from "../support/checked_load.ts";
 import type { Machine } from "../support/cluster/machine.ts";
 import { RealCluster } from "../support/cluster/real_cluster.ts";
-import { PREVIOUS_RELEASE, RELEASE_0_5, testWithRelease } from "../support/releases.ts";
+import { PREVIOUS_RELEASE, testWithRelease } from "../support/releases.ts";
 import { until } from "../support/until.ts";
 
 const HEALTHY = "healthy: dc1 has 3 nodes and 3 copies of each key";
@@ -19,7 +19,7 @@ testWithRelease(
     await machines.explain(async () => {
       const join = "--data node.db --join a.example --secret 0123456789abcdef --password pw";
       for (const node of nodes) await node.start(`--host ${node.name} ${join}`, program).ready();
-      for (const node of nodes) await node.says("the cluster version is 0.6");
+      for (const node of nodes) await node.says("the cluster version is 0.7");
       await using load = new CheckedLoad(nodes, "pw");
       const restart = async (node: Machine, version?: readonly string[]) => {
         await node.succeed("healthcheck --safe-to-stop --wait=60");
@@ -29,20 +29,19 @@ testWithRelease(
       };
       for (const node of nodes) await restart(node);
       await a.shell("echo second-0123456789 > new.txt");
-      // This needs cluster version 0.6.
       await a.succeed("rotate secret new.txt");
       await restart(b, program);
       assertStringIncludes(machines.toShown((await a.run("finish-upgrade")).stderr), "upgrade b.example:8101 first");
       await restart(b);
       await until("only the hold remains", async () => (await c.run("status")).stdout.includes("finish-upgrade"));
-      assertEquals(await c.succeed("finish-upgrade"), "the cluster version is 0.7\n");
+      assertEquals(await c.succeed("finish-upgrade"), "the cluster version is 0.8\n");
       await load.check(a);
       await a.reports(HEALTHY);
     });
   },
 );
 
-testWithRelease(RELEASE_0_5, [], "settings, users and credentials survive an upgrade from 0.5", async ({ program }) => {
+testWithRelease(PREVIOUS_RELEASE, [], "settings, users and credentials survive an upgrade", async ({ program }) => {
   await using machines = new RealCluster();
   const [a, b, c] = [..."abc"].map((letter) => machines.get(letter)) as [Machine, Machine, Machine];
   const start = (node: Machine, version?: readonly string[]) =>
@@ -78,12 +77,11 @@ testWithRelease(RELEASE_0_5, [], "settings, users and credentials survive an upg
     await start(b);
     await b.succeed("config set timeout=7s");
     await b.succeed("config set data_store_maxmemory_policy=allkeys-lru");
-    assertStringIncludes((await b.run("rotate secret new.txt")).stderr, "once the upgrade is finished");
     const all = { ...settings, "maxmemory-policy": "allkeys-lru", "timeout": "0" };
     for (const node of [a, b]) await check(node, all);
 
     await Promise.all([a, b, c].map((node) => node.stop()));
-    // The first node has nothing but the files that 0.5 wrote.
+    // The first node has nothing but the files that the previous release wrote.
     await start(a);
     await check(a, all);
     assertStringIncludes(await a.succeed("config get timeout --token second-0123456789"), "7000");

@@ -1,4 +1,4 @@
-/** Clusters of earlier releases are upgraded node by node, while clients write at `dc_quorum`. */
+/** Static clusters of the previous release are upgraded node by node, while clients write at `dc_quorum`. */
 import { assert, assertEquals } from "@std/assert";
 import type { TopologyBody } from "../../core/reports/admin_bodies.ts";
 import { sleep } from "../../core/system/clock.ts";
@@ -22,6 +22,7 @@ async function startCluster(
   racks: readonly string[],
   datastore: Datastore,
   release: Launch,
+  lines: readonly string[] = [],
 ) {
   const locations = await Promise.all(racks.map(async (datacenter, i): Promise<NodeLocation> => ({
     datacenter,
@@ -29,10 +30,9 @@ async function startCluster(
     tokens: [0],
     ...datastore === "Redis" ? { redisPort: stack.use(await startRedis()).port } : { isDurable: true },
   })));
-  return stack.use(await startConfiguredCluster(locations, QUORUM, release));
+  return stack.use(await startConfiguredCluster(locations, [...QUORUM, ...lines], release));
 }
 
-/** Earlier releases are ready before their replicas are complete, so their primaries are asked, too. */
 async function untilHealthy(cluster: RealCluster, hasLogs: boolean): Promise<void> {
   for (const index of cluster.nodes.keys()) {
     await until(`node ${index} is healthy`, async () => {
@@ -46,8 +46,8 @@ async function untilHealthy(cluster: RealCluster, hasLogs: boolean): Promise<voi
 }
 
 /**
- * A writer sends at most this many requests while another one waits for a reply. In front of Redis, earlier releases
- * starve their own clients if another datacenter writes faster than they merge.
+ * A writer sends at most this many requests while another one waits for a reply. In front of Redis, a node
+ * starves its own clients if another datacenter writes faster than they merge.
  */
 const LEAD_MAX = 4;
 /** For each unanswered request: how many requests each writer has sent since. */
@@ -137,7 +137,7 @@ async function upgrade(
   for (const index of order) {
     await cluster.node(index).stop();
     await cluster.node(index).startFromFile();
-    await untilHealthy(cluster, hasLogs || index === order.at(-1));
+    await untilHealthy(cluster, hasLogs);
     await letWrite();
     if (hasLogs) await checkScans(cluster);
   }
@@ -161,129 +161,68 @@ const cases: readonly [name: string, racks: readonly string[], order: readonly n
   ["two datacenters, the second one first", twoDatacenters, [3, 2, 1, 0], "a file"],
 ];
 
-/** Each turn has half of a release's cases. The first two releases together have all. */
-const casesByRelease = {
-  "cffb1bb": cases,
-  "e9b09821": cases.toReversed(),
-  "56150d35": cases.slice(0, 2),
-  [PREVIOUS_RELEASE]: cases,
-};
-
-for (const [commit, ownCases] of Object.entries(casesByRelease)) {
-  for (const [name, racks, order, datastore] of halfInTurn("upgrades", ownCases)) {
-    const needs = datastore === "Redis" ? ["redis-server"] : [];
-    testWithRelease(
-      commit,
-      needs,
-      `an upgrade from ${commit} keeps all writes: ${name}, with ${datastore}`,
-      async (release) => {
-        await using stack = new AsyncDisposableStack();
-        const cluster = await startCluster(stack, racks, datastore, release);
-        await untilHealthy(cluster, true);
-        const last = racks.length - 1;
-        const push = (value: string, n: number) => ["RPUSH", `shared${n % LISTS}`, value];
-        const script = (
-          value: string,
-          n: number,
-        ) => ["EVAL", PUSH_TWICE, 2, `own${n % LISTS}`, `other${n % LISTS}`, value];
-        const writers = [
-          stack.use(new Writer(cluster, 0, "a", push)),
-          stack.use(new Writer(cluster, last, "b", push)),
-          stack.use(new Writer(cluster, last, "c", script)),
-        ];
-        const counters = [0, last].map((index) => stack.use(new Writer(cluster, index, "n", () => ["INCR", "n"])));
-        await upgrade(cluster, order, [...writers, ...counters], true);
-        await until("all nodes have the same id of their cluster", async () => {
-          const bodies = await Promise.all(racks.map((_, index) => cluster.node(index).fetch("/topology")));
-          const ids = new Set(bodies.map(({ body }) => (JSON.parse(body) as TopologyBody).cluster_id));
-          return ids.size === 1 && !ids.has(undefined);
-        });
-        let lists: string[][][] = [];
-        await until("all replicas are equal", async () => {
-          lists = await Promise.all(racks.map((_, index) => listsAt(cluster, index)));
-          return new Set(lists.map((one) => JSON.stringify(one))).size === 1;
-        });
-        const elements = lists[0]!.flat();
-        const present = new Set(elements);
-        assertEquals(writers.flatMap(({ acknowledged }) => acknowledged).filter((value) => !present.has(value)), []);
-        assertEquals(elements.length, present.size, "a write was done twice");
-        const [min, max] = [(c: Writer) => c.acknowledged.length, (c: Writer) => c.attempts].map((countOf) =>
-          countOf(counters[0]!) + countOf(counters[1]!)
-        );
-        for (const index of racks.keys()) {
-          using client = await cluster.node(index).connect();
-          const count = async () => Number((await client.call("GET", "n")).text);
-          await until(`node ${index} has ${min} increments`, async () => await count() >= min!);
-          assert(await count() <= max!, "an increment was done twice");
-        }
-      },
-    );
-  }
-}
-
-// This release has no logs. Its replicas can miss writes, so only writes of new keys are exact.
-for (const [name, racks, order, datastore] of halfInTurn("cd91e55", cases.slice(0, 3))) {
+for (const [name, racks, order, datastore] of halfInTurn("upgrades", cases)) {
   const needs = datastore === "Redis" ? ["redis-server"] : [];
   testWithRelease(
-    "cd91e55",
+    PREVIOUS_RELEASE,
     needs,
-    `an upgrade from cd91e55 keeps all keys: ${name}, with ${datastore}`,
+    `an upgrade keeps all writes: ${name}, with ${datastore}`,
     async (release) => {
       await using stack = new AsyncDisposableStack();
       const cluster = await startCluster(stack, racks, datastore, release);
-      await untilHealthy(cluster, false);
-      const writers = [0, racks.length - 1].map((index) =>
-        stack.use(new Writer(cluster, index, `w${index}`, (value) => ["SET", value, 1]))
+      await untilHealthy(cluster, true);
+      const last = racks.length - 1;
+      const push = (value: string, n: number) => ["RPUSH", `shared${n % LISTS}`, value];
+      const script = (
+        value: string,
+        n: number,
+      ) => ["EVAL", PUSH_TWICE, 2, `own${n % LISTS}`, `other${n % LISTS}`, value];
+      const writers = [
+        stack.use(new Writer(cluster, 0, "a", push)),
+        stack.use(new Writer(cluster, last, "b", push)),
+        stack.use(new Writer(cluster, last, "c", script)),
+      ];
+      const counters = [0, last].map((index) => stack.use(new Writer(cluster, index, "n", () => ["INCR", "n"])));
+      await upgrade(cluster, order, [...writers, ...counters], true);
+      await until("all nodes have the same id of their cluster", async () => {
+        const bodies = await Promise.all(racks.map((_, index) => cluster.node(index).fetch("/topology")));
+        const ids = new Set(bodies.map(({ body }) => (JSON.parse(body) as TopologyBody).cluster_id));
+        return ids.size === 1 && !ids.has(undefined);
+      });
+      let lists: string[][][] = [];
+      await until("all replicas are equal", async () => {
+        lists = await Promise.all(racks.map((_, index) => listsAt(cluster, index)));
+        return new Set(lists.map((one) => JSON.stringify(one))).size === 1;
+      });
+      const elements = lists[0]!.flat();
+      const present = new Set(elements);
+      assertEquals(writers.flatMap(({ acknowledged }) => acknowledged).filter((value) => !present.has(value)), []);
+      assertEquals(elements.length, present.size, "a write was done twice");
+      const [min, max] = [(c: Writer) => c.acknowledged.length, (c: Writer) => c.attempts].map((countOf) =>
+        countOf(counters[0]!) + countOf(counters[1]!)
       );
-      await upgrade(cluster, order, writers, false);
-      const keys = writers.flatMap(({ acknowledged }) => acknowledged);
-      assert(keys.length > 0);
       for (const index of racks.keys()) {
         using client = await cluster.node(index).connect();
-        await client.call("DYNO_CONFIG:CONN_CONSISTENCY", "dc_one");
-        await until(
-          `node ${index} has all keys`,
-          async () => (await client.call("EXISTS", ...keys)).text === `${keys.length}`,
-        );
+        const count = async () => Number((await client.call("GET", "n")).text);
+        await until(`node ${index} has ${min} increments`, async () => await count() >= min!);
+        assert(await count() <= max!, "an increment was done twice");
       }
     },
   );
 }
 
-for (const [racks, datastore] of [[1, "a file"], [2, "Redis"]] as const) {
-  const name =
-    `an upgrade from e9b09821 moves the undeclared keys of scripts to their owners: ${racks} racks, with ${datastore}`;
-  testWithRelease("e9b09821", datastore === "Redis" ? ["redis-server"] : [], name, async (release) => {
-    await using stack = new AsyncDisposableStack();
-    const locations = await Promise.all(Array.from({ length: 2 * racks }, async (_, i): Promise<NodeLocation> => ({
-      datacenter: "dc1",
-      rack: `r${i >> 1}`,
-      tokens: [i % 2 * 2 ** 31],
-      ...datastore === "Redis" ? { redisPort: stack.use(await startRedis()).port } : { isDurable: true },
-    })));
-    const cluster = stack.use(await startConfiguredCluster(locations, QUORUM, release));
-    const queues = Array.from({ length: 20 }, (_, i) => i * 7919);
-    const assertAll = async (expected: number, commandOf: (queue: number) => Args) => {
-      await untilHealthy(cluster, racks > 1);
-      using client = await cluster.node(0).connect();
-      assertEquals(
-        (await client.pipeline(queues.map(commandOf))).map(({ text }) => text),
-        queues.map(() => String(expected)),
-      );
-    };
-    const script = "local queue = KEYS[1] .. ARGV[1] return redis.call('RPUSH', queue, 'job')";
-    const push = (queue: number) => ["EVAL", script, 1, "jobs", queue];
-    await assertAll(1, push);
-    for (const index of cluster.nodes.keys()) {
-      await cluster.node(index).stop();
-      await cluster.node(index).startFromFile();
-      await assertAll(index + 2, push);
-    }
-    using client = await cluster.node(0).connect();
-    const keys = queues.map((queue) => `jobs${queue}`);
-    await until("the owners have the keys", async () => (await client.call("EXISTS", ...keys)).text === "20");
-    await assertAll(2 * racks + 2, push);
-    await assertAll(2 * racks + 2, (queue) => ["LLEN", `jobs${queue}`]);
-    assertEquals((await client.call("DBSIZE")).text, "20");
-  });
-}
+testWithRelease(PREVIOUS_RELEASE, [], "an upgrade of a leaderless cluster keeps all keys", async (release) => {
+  await using stack = new AsyncDisposableStack();
+  const cluster = await startCluster(stack, ["dc1", "dc1", "dc1"], "a file", release, ["replication: leaderless"]);
+  await untilHealthy(cluster, false);
+  // Its replicas can miss writes, so only writes of new keys are exact.
+  const writers = [0, 2].map((index) => stack.use(new Writer(cluster, index, `w${index}`, (key) => ["SET", key, 1])));
+  await upgrade(cluster, [0, 1, 2], writers, false);
+  const keys = writers.flatMap(({ acknowledged }) => acknowledged);
+  assert(keys.length > 0);
+  for (const node of cluster.nodes) {
+    using client = await node.connect();
+    const replies = await client.pipeline(keys.map((key) => ["GET", key]));
+    assertEquals(keys.filter((_, i) => replies[i]!.text !== "1"), []);
+  }
+});

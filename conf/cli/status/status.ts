@@ -24,7 +24,6 @@ export const status: Command<{ json: true }> = {
   async run({ json }, client) {
     let verdict: StatusBody;
     try {
-      // Nodes of earlier releases don't have /status.
       const topology = await client.getObject("/topology", topologyBody);
       verdict = judge(topology, await client.getObject("/capacity", capacityBody).catch((error: Error) => error));
     } catch (error) {

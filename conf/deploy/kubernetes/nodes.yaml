@@ -47,7 +47,7 @@ spec:
             matchLabels: { app.kubernetes.io/name: dynomite-db }
       containers:
         - name: dynomite
-          image: registry.invalid/dynomite:0.7.0 # Replace it with your image.
+          image: registry.invalid/dynomite:0.8.0 # Replace it with your image.
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }

@@ -20,18 +20,18 @@ export interface StartTask {
 /** What `parseStartTask` reads of a deno.json. */
 export interface TaskFile {
   readonly tasks: { readonly start: { readonly command: string } };
-  readonly permissions?: Readonly<Record<string, Readonly<Record<string, boolean | readonly string[]>>>>;
+  readonly permissions: Readonly<Record<string, Readonly<Record<string, boolean | readonly string[]>>>>;
 }
 
 /**
  * Parses the command of a start task: `NAME=value ... deno run -P=set --flag ... main.ts`. The permission set becomes
- * `--allow-` flags, which also work without deno.json. Earlier versions have these flags in the command.
+ * `--allow-` flags, which also work without deno.json.
  */
 export function parseStartTask({ tasks, permissions }: TaskFile): StartTask {
   const words = tasks.start.command.split(" ");
   const assignments = words.slice(0, words.indexOf("deno")).map((word) => word.split("=") as [string, string]);
-  const set = words.find((word) => word.startsWith("-P="))?.slice("-P=".length);
-  const allowed = Object.entries(set === undefined ? {} : permissions![set]!).flatMap(([name, value]) =>
+  const set = words.find((word) => word.startsWith("-P="))!.slice("-P=".length);
+  const allowed = Object.entries(permissions[set]!).flatMap(([name, value]) =>
     value === false ? [] : value === true ? `--allow-${name}` : `--allow-${name}=${value.join()}`
   );
   const flags = [...words.filter((word) => word.startsWith("--")), ...allowed];

@@ -118,7 +118,7 @@ async function tell(report) {
 
 /**
  * Makes a call of the join protocol (conf/setup/join/peer_port.ts). Returns the client that the peer names. A peer that
- * fails, or has an earlier version, is skipped.
+ * fails is skipped.
  *
  * @type {(peer: string, report: StallReport) => Promise<string | undefined>}
  */

@@ -29,7 +29,7 @@ export interface Product {
   readonly denoVersion: string;
 }
 
-/** The file name of the SBOM, such as `dynomite-0.4.0.cdx.json`. */
+/** The file name of the SBOM, such as `dynomite-1.2.3.cdx.json`. */
 export function bomName(version: string): string {
   return `dynomite-${version}.cdx.json`;
 }

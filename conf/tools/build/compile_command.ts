@@ -17,7 +17,7 @@ export const targets: readonly Target[] = [
   { triple: "x86_64-pc-windows-msvc", name: "windows-x64", suffix: ".exe" },
 ];
 
-/** The file name of an executable, such as `dynomite-0.4.0-linux-x64`. */
+/** The file name of an executable, such as `dynomite-1.2.3-linux-x64`. */
 export function fileNameFor(target: Target, version: string): string {
   return `dynomite-${version}-${target.name}${target.suffix}`;
 }

@@ -2,7 +2,7 @@
 import type { KeyName } from "../../effects/effect.ts";
 import type { UsageSample } from "../../reports/grouping_report.ts";
 import { type Use, withoutChancePairs } from "./proposals.ts";
-import { isInternal, thin } from "./sampler.ts";
+import { thin } from "./sampler.ts";
 
 export const PERIOD_MS = 2_000;
 const PERIODS = 5;
@@ -28,8 +28,7 @@ export class RecentUses {
   endPeriod(): void {
     const samples = thin(this.#arrived, PERIOD_SAMPLES_MAX);
     const uses = samples.flatMap(({ database, keys, count, isBatch, isPartial, pair }) => {
-      // Earlier releases report internal keys.
-      const names = keys.filter((key) => !isInternal(key)).map((key) => this.nameOf({ database, key }));
+      const names = keys.map((key) => this.nameOf({ database, key }));
       if (names.length === 0 || !names.every((name) => name !== undefined)) return [];
       const rate = 1000 * count / (PERIODS * PERIOD_MS);
       return { database, names: [...new Set(names)], rate, isBatch: isBatch && !pair, isPartial, pair };

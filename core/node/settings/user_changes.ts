@@ -148,7 +148,7 @@ export class UserChanges {
 function digestOf(text: string): string {
   return text === "" ? "" : createHash("sha256").update(text, "latin1").digest("hex").slice(0, 16);
 }
-/** Earlier releases break a tie by the lines themselves, and all nodes have to agree. */
+/** A tie is broken by the lines themselves, as at all other nodes. */
 function isNewer(a: Change, b: Change): boolean {
   const order = compareChanges({ ...a, value: null }, { ...b, value: null });
   return order === 0 ? (a.value ?? "") > (b.value ?? "") : order > 0;

@@ -42,7 +42,7 @@ export interface ClusterConfig {
   readonly attempt: number;
   /**
    * The bootstrap id, which tells apart groups of nodes that formed a cluster independently of each other. It is the
-   * time at which the first ring was agreed, with random low bits. 0 if an older version agreed on that ring.
+   * time at which the first ring was agreed, with random low bits. 0 without an agreed ring, and in old stored maps.
    */
   readonly origin: number;
   readonly phase: Phase;
@@ -66,7 +66,7 @@ export interface ClusterConfig {
   readonly groups?: KeyGroups | undefined;
   /**
    * Records which data belongs to each member, so that a node with an empty disk isn't mistaken for the member whose
-   * tokens it has (roster.ts). Undefined while no member has an id, or a member runs an older version.
+   * tokens it has (roster.ts). Undefined while no member has an id, or a member is leaderless.
    */
   readonly roster?: Roster | undefined;
 }
@@ -130,7 +130,7 @@ export function findChanging(config: ClusterConfig, next: ClusterConfig): string
 export const ringId: (nodes: readonly Place[]) => number = memoized((nodes: readonly Place[]) =>
   hash48(nodes.filter(({ tokens }) => tokens.length > 0).map(locationOf).sort().join(";"))
 );
-/** Identifies the change to this configuration. Older versions compute the same id, so it must not change. */
+/** Identifies the change to this configuration. It is stored and sent, so it must not change. */
 export function changeId({ number, phase, ring, next, excluded, groups }: ClusterConfig): number {
   const rings = [ring, next, excluded].flatMap((nodes) => nodes === undefined ? [] : ringId(nodes));
   return hash48([number, phase, ...rings].join(" ") + groupsText(groups));

@@ -36,7 +36,7 @@ function splitByToken(location: string): string[] {
   return location.slice(start).split(",").map((token) => location.slice(0, start) + token);
 }
 
-/** Classifies a node that claims this location with this id. `id` is undefined for an older version. */
+/** Classifies a node that claims this location with this id. `id` is undefined for a leaderless node. */
 export function standingOf(roster: Roster | undefined, location: string, id: string | undefined): Standing {
   if (roster === undefined || id === undefined) return "unlisted";
   const member = memberAt(roster, location);

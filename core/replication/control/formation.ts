@@ -56,7 +56,7 @@ export class Formation {
     }
     if (keyspace === "whole") return;
     this.#isExempt ||= peers.hasCDynomitePeer || peers.hasSilentPeer ||
-      peers.all.some(({ membership }) => membership?.isOrdered !== true) ||
+      peers.all.some(({ membership }) => !membership.isOrdered) ||
       (isOneRack(topology.owners) && !peers.allMoveKeys);
   }
 

@@ -44,7 +44,7 @@ export class ClockOffsets {
     if (isFar !== wasFar) this.#onChange(peer, aheadMs - behindMs, isFar);
   }
 
-  /** True if the peer's clock is too far from this node's. False if unknown, as for an older version. */
+  /** True if the peer's clock is too far from this node's. False if unknown. */
   isFar(peer: number): boolean {
     return this.#peers.get(peer)?.isFar === true;
   }

@@ -199,10 +199,9 @@ export class Contacts {
     };
   }
   /** Handles a heartbeat. Returns its round trip in ms, if it shows one. */
-  receive(peer: number, hasDatastore: boolean, echo: Echo | undefined, now: number): number | undefined {
+  receive(peer: number, hasDatastore: boolean, echo: Echo, now: number): number | undefined {
     const contact = this.add(peer, now);
     contact.hasDatastore = hasDatastore;
-    if (echo === undefined) return void (contact.isDeaf = false);
     const { sentAt, receiverTime = Infinity, silentMs } = echo;
     contact.offset = sentAt - now;
     // The heartbeat may have been queued for long, and may be about a time in which this node sent nothing.

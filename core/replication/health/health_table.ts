@@ -188,10 +188,10 @@ export class HealthTable {
     const { now } = this.#node;
     const row = this.#row(peer);
     const ms = this.contacts.receive(peer, !isDatastoreDown, echo, now);
-    const report = row.report = echo && (sent ?? row.report);
+    const report = row.report = sent ?? row.report;
     if (report !== undefined && ms !== undefined) {
       row.delay.addRoundTrip(ms, this.report, report, this.#own.periods(now));
-      if (now - ms - echo!.silentMs > row.misdirectedAt) row.misdirectedAt = -Infinity;
+      if (now - ms - echo.silentMs > row.misdirectedAt) row.misdirectedAt = -Infinity;
     }
     // A datastore is down for a moment whenever its node starts.
     if (row.state === "starting") row.state = this.contacts.isDown(peer, now) ? "starting" : "working";

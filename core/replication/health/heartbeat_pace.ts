@@ -26,7 +26,7 @@ const WATCH: Pace = { restMs: 0, attention: Attention.Watching };
 const ALARM: Pace = { restMs: 0, attention: Attention.Alarm };
 
 class PeerPace {
-  /** True if the peer's heartbeats include a `Pace`, so its version understands rests. */
+  /** True once a heartbeat of the peer has arrived on the current connection. */
   canRest = false;
   /** When the peer's next heartbeat is due. `dueAt` is when this node's next heartbeat to the peer is due. */
   restsUntil = -Infinity;
@@ -76,11 +76,10 @@ export class HeartbeatPace {
   }
 
   /** Handles a heartbeat. Returns true if the sender wants a heartbeat sooner than the next one is due. */
-  receive(peer: number, pace: Pace | undefined, now: number): boolean {
+  receive(peer: number, pace: Pace, now: number): boolean {
     const state = this.#of(peer);
     const { primaryTimeout } = this.#timings;
-    state.canRest = pace !== undefined;
-    if (pace === undefined) return false;
+    state.canRest = true;
     state.restsUntil = now + pace.restMs;
     // The peer has announced a rest because it doesn't know yet that this node is watching it. Ignore the rest, so that
     // a failure of the peer is still detected in time.

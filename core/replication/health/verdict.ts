@@ -13,7 +13,7 @@ export interface Observation {
   readonly rack: string | undefined;
   /** True if nothing arrives from the node. Its report is then out of date. */
   readonly isSilent: boolean;
-  /** Undefined for a node of an earlier version. */
+  /** Undefined until its first heartbeat. */
   readonly report: Omit<HealthReport, "speed" | "rate" | "isBusy"> | undefined;
   readonly isMisdirected: boolean;
   /** True if the node is unhealthy, or has failed recently. */

@@ -111,8 +111,8 @@ export class VersionVector {
   }
   /**
    * Marks the oldest epochs of one datacenter as complete. Other datacenters are left alone, because their current
-   * epoch may be older still. With exactly `epochsMax` epochs, either there are no earlier ones or an older release has
-   * forgotten them.
+   * epoch may be older still. With exactly `epochsMax` epochs, either there are no earlier ones or a stored
+   * vector lacks them.
    */
   #forgetOldest(datacenter: number): void {
     const epochs = [...this.#last.keys()].filter((epoch) => datacenterOf(epoch) === datacenter);

@@ -61,15 +61,15 @@ interface RosterView extends LossView {
 /** Returns the roster for a next configuration with this ring, or the current roster object if nothing changes. */
 export function nextRoster(view: RosterView, ring: readonly RingNode[]): Roster | undefined {
   const { config: { roster }, topology, candidates, announcementOf, lastAnnouncementOf } = view;
-  // An older version would drop the roster when it relays the configuration.
-  const isUpgraded = (node: TopologyNode) =>
+  // A node with `replication: leaderless` would drop the roster when it relays the configuration.
+  const keepsRoster = (node: TopologyNode) =>
     lastAnnouncementOf(node) === undefined ? roster !== undefined : lastAnnouncementOf(node)!.admission !== undefined;
-  if (!topology.voters.every(isUpgraded)) return undefined;
+  if (!topology.voters.every(keepsRoster)) return undefined;
   const admitted = candidates.filter(({ isEligible }) => isEligible);
   assert(admitted.every(({ node }) => topology.voters.includes(node)), "a candidate replaces only a member");
   const ids = new Map<string, string | undefined>();
   for (const node of topology.nodes) {
-    const id = announcementOf(node)?.status?.entered ? announcementOf(node)!.admission?.id : undefined;
+    const id = announcementOf(node)?.status.entered ? announcementOf(node)!.admission?.id : undefined;
     ids.set(identityOf(node), id).set(locationOf(node), id);
   }
   for (const { node, id } of admitted) ids.set(identityOf(node), id).set(locationOf(node), id);

@@ -76,12 +76,12 @@ export class DesiredState {
       const isOver = member === undefined || (live.has(identity) && this.#peers.heardAt(member) !== heardAt);
       if (isOver) this.#forcedRemovals.delete(identity);
     }
-    const announced = live.values().flatMap(({ membership }) => membership?.forcedRemovals ?? []);
+    const announced = live.values().flatMap(({ membership }) => membership.forcedRemovals);
     const forcedRemovals = new Set([...this.#forcedRemovals.keys(), ...announced.map(({ identity }) => identity)]);
     const leaves = (node: TopologyNode) =>
       node.index === 0
         ? isLeaving
-        : this.#peers.lastAnnouncementOf(node)?.status?.isLeaving || forcedRemovals.has(identityOf(node));
+        : this.#peers.lastAnnouncementOf(node)?.status.isLeaving || forcedRemovals.has(identityOf(node));
     const leaving = agreed === undefined ? [] : listed.nodes.filter(leaves);
     const indexes = leaving.map(({ index }) => index).join();
     if (indexes !== this.#leaving) this.ring = withoutLeaving(listed, (node) => leaving.includes(node));

@@ -16,5 +16,5 @@ export function reportRoster({ ring, roster }: ClusterConfig, last: ClusterConfi
 }
 
 export function warnOfLeaderless(logger: Logger): void {
-  logger.warn("ring changes won't move keys: a node has an earlier version, or replication: leaderless", {});
+  logger.warn("ring changes won't move keys: a node runs C Dynomite, or has replication: leaderless", {});
 }

@@ -25,9 +25,8 @@ const LEVEL = 3;
 const WRITE = 4;
 const SETTINGS = 8;
 const REPEATABLE = 16;
-/** The reply is logged even if the command changes nothing. Older versions ignore this flag. */
+/** The reply is logged even if the command changes nothing. */
 const RECORDED = 32;
-/** Needs `Feature.ValidatedReads`. */
 const CONDITION = 64;
 const hashes = list(integer);
 const NO_KEYS: readonly KeyName[] = [];

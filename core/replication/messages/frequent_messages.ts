@@ -61,7 +61,7 @@ export const requests: CodecOf<"requests"> = {
     origin: integer.read(input),
     first: integer.read(input),
     requests: byteRange.read(input),
-    oldest: input.offset < input.end ? integer.read(input) : Infinity,
+    oldest: integer.read(input),
     clients: input.offset < input.end ? integers.read(input) : undefined,
   }),
 };

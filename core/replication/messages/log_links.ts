@@ -376,9 +376,8 @@ export class LogLinks implements RunningLogsLinks, Flushable {
     this.#latest = value;
     const after = memoized((last: Announcement) => ({ type: "abridged", ...abridge(value, last) } as const));
     for (const [number, peer] of this.#peers.entries()) {
-      const { announced, handshake } = peer;
-      const isKnown = announced !== undefined && handshake?.announcement.membership !== undefined;
-      if (this.#tell(number, isKnown ? after(announced) : { type: "announcement", value })) peer.announced = value;
+      const message = peer.announced === undefined ? { type: "announcement", value } as const : after(peer.announced);
+      if (this.#tell(number, message)) peer.announced = value;
     }
     this.scheduleFlush();
   }

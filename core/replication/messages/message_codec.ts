@@ -9,8 +9,13 @@
  * whole, such as heartbeats, carry the id 0 and have their own list of types.
  *
  * Newer versions can append fields and types, because readers skip trailing fields and messages of unknown types.
- * `added(...)` marks such a field, which is read as undefined if an older sender has left it out.
+ * `added(...)` marks such a field, which is read as undefined if the sender has left it out.
  */
+import { entry, noEntries } from "../../effects/entry_codec.ts";
+import { clientCommand, effect, entryId, epochStart, keyName, logBase, requestId } from "../../effects/log_codec.ts";
+import type { ValuePart } from "../../effects/replica_datastore.ts";
+import type { SampledKey } from "../../effects/replica_memory.ts";
+import type { CopyRate } from "../../frontend/node_view.ts";
 import {
   added,
   BinaryError,
@@ -20,11 +25,13 @@ import {
   choice,
   type Codec,
   flag,
+  followedBy,
   integer,
   keptBytes,
   latin1,
   list,
   optional,
+  required,
   struct,
   text,
   union,
@@ -33,14 +40,8 @@ import {
 import type { ByteWriter } from "../../lib/bytes.ts";
 import { STEP_BYTES } from "../../lib/large_buffers.ts";
 import { Consistency } from "../../pipeline/consistency.ts";
-import { entry, noEntries } from "../../effects/entry_codec.ts";
-import { clientCommand, effect, entryId, epochStart, keyName, logBase, requestId } from "../../effects/log_codec.ts";
-import type { ValuePart } from "../../effects/replica_datastore.ts";
-import type { SampledKey } from "../../effects/replica_memory.ts";
 import type { Fault, FaultKind } from "../../reports/health.ts";
-import type { CopyRate } from "../../frontend/node_view.ts";
 import { announcement } from "../cluster/announcement.ts";
-import { flush, timesPart } from "./times_parts.ts";
 import * as frequent from "./frequent_messages.ts";
 import {
   Attention,
@@ -64,6 +65,7 @@ import {
   type ValueTime,
 } from "./messages.ts";
 import { dependencies, packet } from "./packets.ts";
+import { flush, timesPart } from "./times_parts.ts";
 import { type CutMessage, CuttingWriter, type ValueBytes } from "./value_cuts.ts";
 import { type ValueMessage, valueMessage } from "./value_messages.ts";
 
@@ -84,7 +86,7 @@ const outcome = union<Outcome>({
   notAtHome: {},
 });
 
-/** `Progress` on the wire: the followers' resync rates come last, after the fields that older versions know. */
+/** `Progress` on the wire: the followers' resync rates come last. */
 type WrittenProgress = Progress & { readonly rates: readonly (CopyRate | undefined)[] | undefined };
 /** Only the links see this one. */
 type WrappedValue = { readonly type: "value"; readonly message: ValueMessage };
@@ -97,9 +99,9 @@ type WrittenNodeMessage = Exclude<NodeMessage, Progress> | WrittenProgress | Wra
 const nodeMessage: UnionCodec<WrittenNodeMessage> = union<WrittenNodeMessage>({
   heartbeat: {
     isDatastoreDown: flag,
-    clock: added(struct<ClockReading>({ wall: integer, receiverAheadMs: integer })),
-    pace: added(struct<Pace>({ restMs: integer, attention: choice<Attention>(Attention.Alarm) })),
-    echo: added(struct<Echo>({ sentAt: integer, receiverTime: optional(integer), silentMs: integer })),
+    clock: required(struct<ClockReading>({ wall: integer, receiverAheadMs: integer })),
+    pace: required(struct<Pace>({ restMs: integer, attention: choice<Attention>(Attention.Alarm) })),
+    echo: required(struct<Echo>({ sentAt: integer, receiverTime: optional(integer), silentMs: integer })),
     report: added(struct<HealthReport>({
       speed: struct<Speed>({
         lagMs: integer,
@@ -192,7 +194,7 @@ const message: UnionCodec<WrittenMessage> = union<WrittenMessage>({
   reply: { id: requestId, attempt: integer, outcome, primary: optional(integer) },
   append: () => frequent.append,
   ack: () => frequent.ack,
-  prepare: { epoch: integer, fullEpoch: integer, comparesAllLogs: added(flag) },
+  prepare: { epoch: integer, fullEpoch: followedBy(integer, added(flag), true) },
   promise: {
     epoch: integer,
     summary: struct<LogSummary>({
@@ -202,7 +204,7 @@ const message: UnionCodec<WrittenMessage> = union<WrittenMessage>({
       end: integer,
       acknowledged: optional(integer),
       isUnfit: added(flag),
-      isConsistent: added(flag),
+      isConsistent: required(flag),
       lacksKeys: added(flag),
       isCutOff: added(flag),
       leaseMs: added(integer),
@@ -239,7 +241,7 @@ const message: UnionCodec<WrittenMessage> = union<WrittenMessage>({
     isLast: flag,
     isConsistent: flag,
     round: integer,
-    end: added(integer),
+    end: required(integer),
     dataBytes: added(integer),
     shared: added(integer),
   },
@@ -266,8 +268,8 @@ const message: UnionCodec<WrittenMessage> = union<WrittenMessage>({
     version: list(entryId),
     isLast: flag,
     hasAllKeys: flag,
-    timestamp: added(integer),
-    claims: added(list(integer)),
+    timestamp: required(integer),
+    claims: required(list(integer)),
     times: added(
       list(
         struct<ValueTime>({
@@ -341,7 +343,7 @@ export function writeValueMessage(message: ValueMessage, out: ByteWriter): void 
   write(NO_REPLICA_SET, nodeMessage, { type: "value", message }, out);
 }
 
-/** All releases encode `rejoin` as an empty `append` with this value in place of its position. */
+/** On the wire, `rejoin` is an empty `append` with this value in place of its position. */
 const REJOIN = Number.MAX_SAFE_INTEGER;
 type WrittenMessage = Exclude<Message, { type: "rejoin" }>;
 

@@ -40,8 +40,8 @@ export interface LogSummary {
    * full. Undefined means false.
    */
   readonly isUnfit: boolean | undefined;
-  /** True if the replica's data is exactly the result of its log. Older versions don't send it. */
-  readonly isConsistent: boolean | undefined;
+  /** True if the replica's data is exactly the result of its log. */
+  readonly isConsistent: boolean;
   /** True if the replica is being resynced, or has never had any keys. Undefined means false. */
   readonly lacksKeys?: boolean | undefined;
   /** True if the replica has no good links to a majority. Undefined means false. */
@@ -104,13 +104,11 @@ export interface Heartbeat {
   readonly type: "heartbeat";
   /** The sender's datastore is unreachable, silent, or refuses everything. */
   readonly isDatastoreDown: boolean;
-  /** A sample of the sender's clock. Older versions don't send it. */
-  readonly clock: ClockReading | undefined;
-  /** The sender's heartbeat schedule. Older versions don't send it. */
-  readonly pace?: Pace | undefined;
-  /** These two fields fill the table of health (health/). Versions before 0.6 don't send them. */
-  readonly echo?: Echo | undefined;
-  /** Version 0.6 also leaves it out if it hasn't changed since the last heartbeat on this connection. */
+  readonly clock: ClockReading;
+  readonly pace: Pace;
+  /** These two fields fill the table of health (health/). */
+  readonly echo: Echo;
+  /** Undefined if it hasn't changed since the last heartbeat on this connection. */
   readonly report?: HealthReport | undefined;
 }
 
@@ -241,12 +239,9 @@ export type Message =
      * full. Undefined means false.
      */
     readonly isUnfit: boolean | undefined;
-    /**
-     * Bytes of new data that the replica's disk can still take. Undefined if there is plenty of space, and from older
-     * versions.
-     */
+    /** Bytes of new data that the replica's disk can still take. Undefined if there is plenty of space. */
     readonly room: number | undefined;
-    /** Undefined if all its fields would be 0, and from versions before 0.6. */
+    /** Undefined if all its fields would be 0. */
     readonly memory?: MemoryStatus | undefined;
   }
   | RequestAttempt & { readonly type: "request" }
@@ -286,12 +281,9 @@ export type Message =
     readonly origin: number;
     readonly first: number;
     readonly requests: ByteRange;
-    /**
-     * The number of the sender's oldest request that has no outcome yet. Infinity from older versions, which don't send
-     * it.
-     */
+    /** The number of the sender's oldest request that has no outcome yet. */
     readonly oldest: number;
-    /** The `ClientCommand.client` of each request. Undefined from older versions, and unless clients may wait. */
+    /** The `ClientCommand.client` of each request. Undefined unless clients may wait. */
     readonly clients: readonly number[] | undefined;
   }
   /** Replies to batched requests (replica/primary/waiting_replies.ts). */
@@ -372,13 +364,7 @@ export type Message =
   /** The keys that clients have recently read at the sender, as `RangeMemory.listReads` returns them. */
   | { readonly type: "reads"; readonly keys: Uint8Array }
   // ---- Elections
-  | {
-    readonly type: "prepare";
-    readonly epoch: number;
-    readonly fullEpoch: number;
-    /** Undefined from older versions, which prefer any replica with a vote to one without, whatever their logs. */
-    readonly comparesAllLogs: boolean | undefined;
-  }
+  | { readonly type: "prepare"; readonly epoch: number; readonly fullEpoch: number }
   | { readonly type: "promise"; readonly epoch: number; readonly summary: LogSummary }
   /** Rejects `epoch`, which is that of a candidate or of a stale primary. */
   | {
@@ -392,12 +378,9 @@ export type Message =
     readonly type: "elected";
     readonly epoch: number;
     readonly isDegraded: boolean;
-    /**
-     * True if the receiver coordinates most requests, and should therefore stay the primary. Older versions don't send
-     * it.
-     */
+    /** True if the receiver coordinates most requests, and should therefore stay the primary. */
     readonly isPreferredPrimary?: boolean | undefined;
-    /** True if a majority of the replicas doesn't know what it has acknowledged. Older versions don't send it. */
+    /** True if a majority of the replicas doesn't know what it has acknowledged. */
     readonly mayLackWrites?: boolean | undefined;
   }
   // ---- Catch-up
@@ -427,11 +410,11 @@ export type Message =
      * need from it later.
      */
     readonly needsEarlier: boolean;
-    /** Set if a resync was interrupted. The primary resumes it, unless its version is too old for that. */
+    /** Set if a resync was interrupted. The primary resumes it. */
     readonly partial: PartialCopy | undefined;
     /** True if the replica can apply the `parts` of a `copy`. */
     readonly takesParts?: boolean | undefined;
-    /** Undefined with one datacenter, and from older versions. */
+    /** Undefined with one datacenter. */
     readonly backlog?: JoinBacklog | undefined;
   }
   /** The answer to the last part of a `join`. Entries that don't fit into it follow as `append`, keys as `copy`. */
@@ -458,11 +441,11 @@ export type Message =
     /** True if the primary's data is exactly the result of its log. The follower inherits this flag. */
     readonly isConsistent: boolean;
     readonly round: number;
-    /** The end of the primary's log. Undefined from an earlier version. */
-    readonly end: number | undefined;
-    /** The size of the primary's data on disk. Undefined without a disk, and from older versions. */
+    /** The end of the primary's log. */
+    readonly end: number;
+    /** The size of the primary's data on disk. Undefined without a disk. */
     readonly dataBytes: number | undefined;
-    /** As in `shared`. Undefined if the primary won't send those messages. */
+    /** As in `shared`. Undefined with one datacenter. */
     readonly shared?: number | undefined;
   }
   /** The next batch of values in a resync. These messages are interleaved with `append`s. */
@@ -529,13 +512,13 @@ export type Message =
     readonly isLast: boolean;
     /** All keys are copied, not only those that changed in the sender's datacenter. */
     readonly hasAllKeys: boolean;
-    /** A timestamp later than every change that the values include. Older versions don't send it. */
-    readonly timestamp: number | undefined;
-    /** For each value, the sender's `Claim`, which decides whose value wins. Older versions don't send it. */
-    readonly claims: readonly number[] | undefined;
-    /** For each value, its time. Undefined below `Feature.KeyTimes`. */
+    /** A timestamp later than every change that the values include. */
+    readonly timestamp: number;
+    /** For each value, the sender's `Claim`, which decides whose value wins. */
+    readonly claims: readonly number[];
+    /** For each value, its time. Undefined from a held cluster of 0.7. */
     readonly times?: readonly ValueTime[] | undefined;
-    /** The flushes in `version` that the receiver was missing. Undefined below `Feature.KeyTimes`. */
+    /** The flushes in `version` that the receiver was missing. Undefined from a held cluster of 0.7. */
     readonly flushes?: readonly Flush[] | undefined;
   }
   | {

@@ -1,6 +1,6 @@
 /**
  * The messages that carry large values in parts: those of requests (staged_values.ts) and of replies
- * (stepped_replies.ts). They need `Feature.StagedValues`.
+ * (stepped_replies.ts).
  */
 import { byteRange, byteString, type Codec, integer, latin1, list, struct, union } from "../../lib/binary_codec.ts";
 import type { ByteRange } from "../../lib/bytes.ts";

@@ -100,7 +100,7 @@ export class PeerInput {
     this.#heard(peer);
     this.#node.transfers.onMessage(peer);
     if (this.#node.pace.receive(peer, pace, this.#node.now)) this.#heartbeats.send(peer, true);
-    if (clock !== undefined) this.#node.clocks.receive(peer, clock, this.#node.timestamps.wall);
+    this.#node.clocks.receive(peer, clock, this.#node.timestamps.wall);
     const wasDown = this.#node.isDown(peer);
     this.#node.health.onHeartbeat(peer, heartbeat);
     if (!wasDown && heartbeat.isDatastoreDown) this.#lost(peer);

@@ -116,7 +116,7 @@ export const sentinelHandlers: Readonly<Record<string, Handler>> = {
   },
   // The coordinator takes the requests that can succeed.
   "sentinel|failover": ({ out }) =>
-    out.error("ERR SENTINEL FAILOVER needs ordered replication and cluster version 0.7, and no open transaction"),
+    out.error("ERR SENTINEL FAILOVER needs ordered replication, and no open transaction"),
   "sentinel|myid": ({ node, out }) => out.bulkText(node.processInfo.runId),
 };
 

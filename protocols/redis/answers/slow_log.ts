@@ -1,4 +1,4 @@
-/** SLOWLOG GET, LEN and RESET. The handlers cover this node, for transactions and for peers of earlier releases. */
+/** SLOWLOG GET, LEN and RESET. The handlers cover this node, for transactions. */
 import type { ClientView } from "../../../core/contracts/client_view.ts";
 import { type Query, waitFor } from "../../../core/contracts/query.ts";
 import type { NodeView } from "../../../core/frontend/node_view.ts";

@@ -213,7 +213,7 @@ export class CommandTable {
     this.#reported = new Set(commands.keys());
     this.generation++;
   }
-  /** True if the datastore is known to be too old for `Feature.LaterEffects`. */
+  /** True if the datastore is known to be too old for effects with the commands of Redis 8.8. */
   get lacksLaterCommands(): boolean {
     return this.generation > 0 && (!this.dialect.hasLaterEffects || this.isMissing("xidmprecord"));
   }

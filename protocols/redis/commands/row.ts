@@ -71,7 +71,7 @@ export interface Row extends Partial<CommandFields> {
   readonly kind?: EffectKind;
   /** It removes keys or elements, so it may be logged even if they were absent (`logsAbsent`). */
   readonly removes?: true;
-  /** Like `removes`, for another command whose result doesn't depend on what it found (`logsParts`). */
+  /** Like `removes`, for another command whose result doesn't depend on what it found (`logsAbsent`). */
   readonly assigns?: true;
   /** The command's options, if its effect depends on them. */
   readonly options?: KnownOptions;

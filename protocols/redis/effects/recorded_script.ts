@@ -298,7 +298,7 @@ function returning(name: string, { from, keyCountArg, words, endAtValue }: Known
   return `if name=='${name.toUpperCase()}' then return {${[from + 1, ...fields].join(",")}} end`;
 }
 
-type EffectForms = Pick<LoggedEffects, "usesLaterCommands" | "repeatsModules" | "logsParts">;
+type EffectForms = Pick<LoggedEffects, "usesLaterCommands" | "logsAbsent">;
 
 export class ScriptWriter {
   readonly #table: CommandTable;
@@ -309,8 +309,7 @@ export class ScriptWriter {
   /** What `#runtime` was built for. */
   #rowCount = 0;
   #usesLaterCommands = false;
-  #repeatsModules = false;
-  #logsParts = false;
+  #logsAbsent = false;
   #runtime: Uint8Array = new Uint8Array(0);
 
   /** Scripts can use the first `databases` of the server. */
@@ -337,13 +336,11 @@ export class ScriptWriter {
   /** Returns the Lua runtime. It is rebuilt when the known commands of this server or the others change. */
   #findRuntime(): Uint8Array {
     const { byName } = this.#table;
-    const { usesLaterCommands, logsParts } = this.#effects;
-    const repeatsModules = this.#effects.repeatsModules();
-    const hasSameForms = this.#usesLaterCommands === usesLaterCommands && this.#repeatsModules === repeatsModules &&
-      this.#logsParts === logsParts;
+    const { usesLaterCommands, logsAbsent } = this.#effects;
+    const hasSameForms = this.#usesLaterCommands === usesLaterCommands &&
+      this.#logsAbsent === logsAbsent;
     if (this.#rowCount === byName.size && hasSameForms) return this.#runtime;
-    this.#repeatsModules = repeatsModules;
-    this.#logsParts = logsParts;
+    this.#logsAbsent = logsAbsent;
     this.#usesLaterCommands = usesLaterCommands;
     this.#rowCount = byName.size;
     const reads: string[] = [];
@@ -352,7 +349,7 @@ export class ScriptWriter {
     for (const { name, access, effect } of byName.values()) {
       const word = name.split("|")[0]!.toUpperCase();
       if (effect === "fields") fields.push(word);
-      const isCopied = effect === "values" || (effect === "module" && !repeatsModules);
+      const isCopied = effect === "values";
       if (access === Access.Write) { if (!isCopied && !writes.includes(word)) writes.push(word); }
       else if (!writes.includes(word) && !reads.includes(word)) reads.push(word);
     }
@@ -363,7 +360,7 @@ export class ScriptWriter {
       OPTIONS: optionsOf(usesLaterCommands),
       LATER_STREAMS,
       DATABASES: String(this.#databases),
-      IS_SHARED: String(logsParts),
+      IS_SHARED: String(logsAbsent),
       USES_LATER: String(usesLaterCommands),
       FIELD_WRITES: `' ${fields.join(" ")} '`,
     };

@@ -1,6 +1,6 @@
 /**
  * Effects for a cluster with several datacenters, in which a value may differ from the one that a command found. They
- * name what the command did, where a single datacenter, or a cluster below `Feature.PartEffects`, just repeats it:
+ * name what the command did, where a single datacenter just repeats it:
  *
  *     XREADGROUP GROUP g c STREAMS s >    XCLAIM s g c 0 1-0 2-0 TIME 1766000000000 RETRYCOUNT 1 FORCE JUSTID,
  *                                         XGROUP SETID s g 2-0 ENTRIESREAD 2

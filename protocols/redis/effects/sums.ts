@@ -13,7 +13,7 @@ import { integerAt, type ReplyCursor } from "../wire/reply_cursor.ts";
 /** The sum of the increments of floats. Their order always matters, because each step is rounded. */
 export const FLOAT_SUM = "float";
 
-/** The name of the sum of each command. It is empty for INCR and the like, as in the logs of earlier versions. */
+/** The name of the sum of each command. It is empty for INCR and the like, as in stored logs. */
 export const sums: ReadonlyMap<string, string> = new Map([
   ["hincrby", "h"],
   ["pfadd", "p"],

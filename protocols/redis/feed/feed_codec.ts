@@ -25,7 +25,7 @@ export function describeFlush(effects: EffectList): string | undefined {
 
 export function answerOf(reply: Reply): Uint8Array {
   const answer = new ReplyCursor().begin(reply);
-  if (answer.isError || answer.isNull) throw new Error("it runs an earlier version");
+  if (answer.isError || answer.isNull) throw new Error("it has no log to read");
   return answer.value;
 }
 

@@ -27,6 +27,6 @@ export class Dialects {
   }
   /** The dialect for state that no effect spells out, so that each replica has to compute it in the same way. */
   get shared(): Dialect {
-    return this.host?.isUpgraded() === false ? baseDialect : this.announced;
+    return this.host?.hasBaseForms() ? baseDialect : this.announced;
   }
 }

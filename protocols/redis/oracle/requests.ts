@@ -101,7 +101,7 @@ export class Requests {
     const { args, keyIndexes, command } = this.#command();
     if (this.#mix.hasScripts && choose.onceIn(12)) return this.#loop();
     if (this.#mix.hasScripts && comparisonOf(args) === "exact" && choose.onceIn(6)) {
-      // Read-only scripts refuse PFCOUNT, except in the embedded engine of version 0.6.
+      // Read-only scripts refuse PFCOUNT.
       const isRead = command.access === Access.Read && command.name !== "pfcount";
       return [this.#inScript(args, keyIndexes.map((i) => args[i]!), isRead)];
     }

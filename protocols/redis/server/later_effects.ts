@@ -1,5 +1,5 @@
 /**
- * Recognizes the effects that need Redis 8.8 (`Feature.LaterEffects`). A primary logs them only if it knows of no older
+ * Recognizes the effects that need Redis 8.8. A primary logs them only if it knows of no older
  * server, but one may have been down or been replaced since. Such a server skips them, and its node fetches the keys.
  */
 import type { RequestParser } from "../../../core/frontend/protocol.ts";

@@ -4,7 +4,7 @@
  *
  *     3f6c...9a 17 {"map":2211560331,"promises":{"281474976710655":1843200512}}
  *
- * The note is valid only while that server keeps running. Any new connection erases it, even from an older version.
+ * The note is valid only while that server keeps running. Any new connection erases it.
  */
 import { number, object, optional, parseJson, pipe, record, safeParse, string } from "valibot";
 import { decode } from "../../../core/lib/bytes.ts";

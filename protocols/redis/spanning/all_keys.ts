@@ -24,7 +24,7 @@ export interface AllKeys {
 export const ANY = encode("*");
 /** COUNT is only a hint. Larger pages would exceed what Lua's `unpack` can pass to a command. */
 const SCANNED_MIN = 1000;
-/** Earlier versions have lower cursors, and start again at these. */
+/** A lower cursor, such as that of a plain SCAN, starts the scan again. */
 const CURSOR_MIN = 2n ** 31n;
 const RING_TAGS = 1021;
 

@@ -65,7 +65,7 @@ export function guardOf(scripts: readonly Script[], table: CommandTable): Uint8A
   };
   const runtime = RUNTIME.replace(
     /\b(?:SPECS|COUNTERS|LIBRARY|SELECT|MOVE|COPY|PUBLISH)\b/g,
-    (name) => disguised(parts[name] ?? `'${name.toLowerCase()}'`),
+    (name) => parts[name] ?? `'${name.toLowerCase()}'`,
   );
   return encodeLatin1(`${shebang}${GUARD_START}{${functions.join()}}${runtime}`);
 }
@@ -99,9 +99,4 @@ export function guardArguments(
       return [String(number), ...list(wordsOf(command, FIRST_KEY, end)), ...list(wordsOf(command, end))];
     }),
   ];
-}
-
-/** Primaries before 0.6 search the text for these words, and would replicate the whole values of a guard's keys. */
-function disguised(code: string): string {
-  return code.replace(/select|copy|move|publish|load/g, (word) => `\\${word.charCodeAt(0)}${word.slice(1)}`);
 }

@@ -442,21 +442,14 @@ export class ScratchRun implements AllKeys, WriteRecorder {
    * middle of them. So such a key gets its time last, or its whole value if the run has replaced that anyway.
    */
   get writes(): readonly ScratchWrite[] {
-    if (this.#timed.size === 0 && this.#loadedTimes.size === 0) return this.#writes;
+    if (this.#timed.size === 0) return this.#writes;
     const idOf = ({ database, keys }: ScratchWrite) => textOf({ database, key: keys[0]! });
     const replaced = new Set(this.#writes.filter(({ kind }) => kind === EffectKind.Overwrite).map(idOf));
     const kept = this.#writes.filter((write) =>
       !this.#timed.has(idOf(write)) || (!replaced.has(idOf(write)) && write.kind !== EffectKind.Expiry)
     );
-    // An owner of an earlier version lets locked keys expire. The writes mustn't leave one that stays for ever.
-    const changed = new Set(kept.filter(({ kind }) => kind !== EffectKind.Overwrite).map(idOf));
-    const expiring = [...this.#fetched.all].filter((name) =>
-      name.expiresAt > 0 && changed.has(textOf(name)) && !this.#timed.has(textOf(name)) && this.#expiryOf(name) > 0
-    );
-    return kept.concat([...this.#timed.values(), ...expiring].map((name) => {
-      if (this.#timed.has(textOf(name)) && replaced.has(textOf(name))) {
-        return copyOf(this.#parts.engine.dataset(name.database), encodeLatin1(name.key));
-      }
+    return kept.concat([...this.#timed.values()].map((name) => {
+      if (replaced.has(textOf(name))) return copyOf(this.#parts.engine.dataset(name.database), encodeLatin1(name.key));
       const expiresAt = this.#expiryOf(name);
       return expiresAt === 0 ? overwrite(name, "PERSIST") : overwrite(name, "PEXPIREAT", String(expiresAt));
     }));

@@ -5,7 +5,7 @@
  *     evalsha["app",["~*","&*","+@all","-flushall"]]  HASH  1  KEY
  *
  * So the rules stay with the request in transactions, relays and retries, and the node that runs it needn't know the
- * user. A server or an earlier release doesn't know such a command, and runs nothing. Clients can't send it.
+ * user. A server doesn't know such a command, and runs nothing. Clients can't send it.
  *
  * Code that rewrites a script's command must keep the caller (`renamed`), or apply it (`ScriptPermissions.withPrelude`).
  */

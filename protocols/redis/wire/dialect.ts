@@ -89,10 +89,7 @@ export function dialectOf(datastore: DatastoreVersion): Dialect {
   };
 }
 
-/**
- * The dialect of Redis 7.0, and of the embedded engine before 0.6. Logged effects keep the meaning that they have in
- * it.
- */
+/** The dialect of Redis 7.0. Logged effects keep the meaning that they have in it. */
 export const baseDialect: Dialect = dialectOf(baseVersion);
 
 function numberOf(version: string): number {

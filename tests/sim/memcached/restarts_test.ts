@@ -17,9 +17,7 @@ async function start(seed = 1, locations = racks(3), more: Partial<Conf> = {}): 
   const options = { seed, conf, hasMemcached: true, delayMs: 1, jitterMs: 1, splitsOnceIn: 8, hasBacklogFiles: true };
   const cluster = await SimCluster.start(locations, options);
   await cluster.ready();
-  if (!conf.holdUpgrade) {
-    await cluster.clock.until(() => cluster.memcached.every((server) => server.get(JOURNAL_KEY) !== undefined));
-  }
+  await cluster.clock.until(() => cluster.memcached.every((server) => server.get(JOURNAL_KEY) !== undefined));
   await call(cluster, 0, set("changed", "old") + set("deleted", "old") + set("kept", "old"));
   await cluster.clock.run(100);
   return cluster;
@@ -146,14 +144,6 @@ Deno.test("an idle node replaces the items that its server has evicted, and clie
   for (const { keys } of cluster.memcached) assert(keys.includes(JOURNAL_KEY) && keys.includes(MAP_KEY));
   const replies = await call(cluster, 0, `${set(MAP_KEY, "x")}delete ${JOURNAL_KEY}\r\n`);
   assertEquals(replies, Array(2).fill("CLIENT_ERROR this key is reserved for the node"));
-});
-
-Deno.test("while the upgrade is held, servers get no journal, and a restarted majority starts empty", async () => {
-  await using cluster = await start(1, racks(3), { holdUpgrade: true });
-  const others = await writeWithout(cluster, 0);
-  assertEquals(cluster.memcached[1]!.keys.sort(), ["changed", "kept"]);
-  await restart(cluster, others);
-  await assertItems(cluster, undefined, undefined);
 });
 
 Deno.test("a datacenter whose nodes are killed keeps the writes that another one has yet to get", async () => {

@@ -158,22 +158,6 @@ testOn("users and libraries outlast all servers", { store: "redis" }, async (wor
   assertEquals(await versions(world), ["1", "1", "1"]);
 });
 
-testOn("an upgrade adopts the libraries and users", { flags: { hold_upgrade: "true" } }, async (world, a, b, c) => {
-  await call(a, load(1), load(7, "other", "f"), "ACL SETUSER ann on");
-  assertEquals(a.volume!.nodeFile!.state, undefined);
-  assertMatch(await a.run("config set notify-keyspace-events=Ko", 30_000) ?? "", /400/);
-  await a.adminClient().getText("/upgrade/finish");
-  assert(
-    await world.until(() => [a, b, c].every(({ volume }) => volume!.nodeFile!.state?.isComplete === true), 30_000),
-  );
-  await c.stop();
-  await call(b, load(2), "ACL SETUSER ann ~a");
-  await start(world, c);
-  await add(world);
-  assertEquals(await versions(world), Array(4).fill("2,7"));
-  assertMatch(await call(world.machines[3]!, "ACL LIST"), /user ann on .*~a/);
-});
-
 testOn("verify names a user that differs between nodes", {}, async (world, a, b) => {
   // As a different ACL file does.
   b.node!.auth.users!.replace("ann", "user ann on nopass ~* +@all");

@@ -62,7 +62,6 @@ export interface NodeOptions {
   readonly tickMs: number;
   /** The datastore deletes expired keys by itself. */
   readonly hasExpiry: boolean;
-  readonly isUpgrading: boolean;
   readonly hasReadLeases: boolean;
   readonly clock: ClockOptions;
 }
@@ -107,7 +106,6 @@ export class SimNode implements Process<Packet> {
         this.#datastores.set(replicaSet, opened);
         return opened;
       },
-      allows: () => !options.isUpgrading,
       timings: TIMINGS,
       leases: { startedAt: options.hasReadLeases ? this.clock.now() : -Infinity, areUsed: options.hasReadLeases },
       sizes,

@@ -1,18 +1,12 @@
 /** No script fails a check. bugs_test.ts shows that each can. */
 import { assertEquals } from "@std/assert";
 import { bugs } from "./bugs.ts";
-import { runScript, type Script } from "./script.ts";
+import { runScript } from "./script.ts";
 import { scripts } from "./scripts/mod.ts";
 
 for (const [name, script] of Object.entries(scripts)) {
   Deno.test(`${name}: no violation`, () => {
     assertEquals(runScript(script, 1), [], `more: deno task sim --script ${name}`);
-    const { settings } = script as Script;
-    if (settings === undefined || (settings.datacenters ?? 1) === 1) return;
-    // The script needs a feature of the current version.
-    if (settings.isUpgrading === false) return;
-    const other = { ...script, settings: { ...settings, isUpgrading: !settings.isUpgrading } };
-    assertEquals(runScript(other, 1), [], "with the other cluster version");
   });
 }
 

@@ -52,8 +52,6 @@ export interface Settings {
   readonly hasLongTicks: boolean;
   /** A few requests from one node move the primary there. */
   readonly hasMovingPrimaries?: boolean;
-  /** The cluster version is below that of the nodes, so the first datacenter settles all conflicts. */
-  readonly isUpgrading?: boolean;
   /** Primaries answer reads under a lease. Clients read often, clocks drift, and nodes pause at any step. */
   readonly hasReadLeases?: boolean;
   /** All messages on a link take the same time. */
@@ -130,7 +128,7 @@ export function settingsOf(seed: number): Settings {
   const hasResets = seed % 51 < 18;
   const hasArchive = hasShortLogs && (seed % 8 === 1 || (several.datacenters === 3 && !hasResets));
   const hasReadLeases = several.level === Consistency.Quorum && seed % 17 > 10;
-  return { ...several, hasShortLogs, hasArchive, hasResets, hasReadLeases, isUpgrading: seed % 13 < 3 };
+  return { ...several, hasShortLogs, hasArchive, hasResets, hasReadLeases };
 }
 
 export function describe(settings: Settings): string {
@@ -138,7 +136,6 @@ export function describe(settings: Settings): string {
   const details = [
     consistencyNames[level],
     datacenters > 1 && `${datacenters} datacenters`,
-    settings.isUpgrading && "upgrading",
     `${racks} racks`,
     `storage: ${storage}${settings.hasJournal ? " with a journal" : ""}`,
     `faults: ${faults}`,

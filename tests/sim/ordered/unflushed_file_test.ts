@@ -77,19 +77,6 @@ Deno.test("replicas that were killed keep their writes against the only one with
   run.assertAllKept();
 });
 
-Deno.test("a replica without a vote makes no promise to a candidate that would pass over its log", () => {
-  const run = new StaleVoter(5);
-  run.kill(0, false);
-  run.kill(1, false);
-  run.cluster.start(0);
-  const replica = run.cluster.nodes.get(0)!.replicaOf(REPLICA_SET);
-  const answers: string[] = [];
-  replica.send = (_, { type }) => void answers.push(type);
-  const prepare = { type: "prepare", epoch: replica.log.promised + 1, fullEpoch: 1 } as const;
-  for (const comparesAllLogs of [undefined, true]) replica.receive(2, { ...prepare, comparesAllLogs });
-  assertEquals(answers, ["refused", "promise"]);
-});
-
 Deno.test("a replica that has forgotten more entries than fit in a message votes when it has all of them", () => {
   const run = new StaleVoter(400);
   const { end } = run.logOf(0);

@@ -3,7 +3,7 @@
  * is based, and the later one wins, as if the entries had been merged.
  *
  * A log may not know some keys (log/key_times.ts). It then states a *bound*: the key may have been overwritten until
- * that time. A comparison that the bounds leave open is decided as in earlier versions (copied_keys.ts).
+ * that time. A comparison that the bounds leave open is a guess (copied_keys.ts).
  */
 import { isNewer } from "../../log/key_changes.ts";
 import { flushOf, type KeyRecord, KeyTimes, withFlush } from "../../log/key_times.ts";
@@ -90,9 +90,6 @@ export class ResyncTimes {
   // ---- What this datacenter has done since the entries that the other one has
   hasChanged(name: string): boolean {
     return this.#tables.some((table) => (table.get(name)?.lastOwn ?? 0) > this.#shared);
-  }
-  get hasFlushed(): boolean {
-    return this.#tables.some(({ flushed }) => flushed > this.#shared);
   }
   /** False if it may have changed other keys than those of `walk`, apart from flushes. */
   get knowsChanged(): boolean {

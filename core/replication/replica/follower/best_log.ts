@@ -59,7 +59,7 @@ export function reaches(end: EntryId, other: EntryId): boolean {
   return end.epoch > other.epoch || (end.epoch === other.epoch && end.position >= other.position);
 }
 function knowsPosition(log: LogSummary): boolean {
-  return log.canVote || (log.isConsistent ?? log.fullEpoch > 0);
+  return log.canVote || log.isConsistent;
 }
 
 function isHigher(a: readonly number[], b: readonly number[]): boolean {

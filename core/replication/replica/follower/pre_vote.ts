@@ -34,7 +34,7 @@ export class PreVote {
     if (awaited !== undefined) return false;
     [this.#awaited, this.#startedAt] = [new Set(witnesses), now];
     for (const peer of witnesses) {
-      this.#replica.send(peer, { type: "prepare", epoch: PRE_VOTE_EPOCH, fullEpoch, comparesAllLogs: true });
+      this.#replica.send(peer, { type: "prepare", epoch: PRE_VOTE_EPOCH, fullEpoch });
     }
     return false;
   }

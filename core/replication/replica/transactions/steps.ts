@@ -44,7 +44,7 @@ export function renewalOf(transaction: string): ClientCommand {
 
 /**
  * Begins the id of a *blind* transaction, in which each key's outcome depends on no other key, as in MSET and DEL. Its
- * keys may expire while they are locked. Older versions suspend their expiry anyway.
+ * keys may expire while they are locked.
  */
 export const BLIND = "=";
 

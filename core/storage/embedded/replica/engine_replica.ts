@@ -101,7 +101,7 @@ export abstract class EngineReplica extends SequentialReplica implements Replica
 
   /** The logged form of a removal that no client has asked for. */
   protected removal(effect: Effect, isEvicted = false): Effect {
-    return !isEvicted && this.#range.marksExpired ? asExpired(effect) : effect;
+    return !isEvicted && this.#range.isShared ? asExpired(effect) : effect;
   }
   expiredPart(removal: Effect, wallMs: number): readonly Effect[] {
     const { engine } = this.#parts;

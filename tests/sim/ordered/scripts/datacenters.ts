@@ -118,7 +118,7 @@ export const datacenters = {
     },
   },
   "read-asks-a-deposed-primary": {
-    settings: { datacenters: 2, isUpgrading: false },
+    settings: { datacenters: 2 },
     play(s) {
       s.cut("YZ", "ABCX");
       s.freeze("X");
@@ -129,7 +129,7 @@ export const datacenters = {
     },
   },
   "read-overtakes-the-entries": {
-    settings: { datacenters: 2, racks: 1, storage: "datastore", isUpgrading: false },
+    settings: { datacenters: 2, racks: 1, storage: "datastore" },
     play(s) {
       s.setDatastore("A", "full");
       s.call("X", Quorum, incr);
@@ -137,7 +137,7 @@ export const datacenters = {
     },
   },
   "read-follows-an-older-barrier": {
-    settings: { datacenters: 2, racks: 1, isUpgrading: false },
+    settings: { datacenters: 2, racks: 1 },
     play(s) {
       s.send("A", EachSafeQuorum, get, 0);
       s.untilSent("X", "A", "barrierEnd");
@@ -151,7 +151,7 @@ export const datacenters = {
     },
   },
   "winner-has-begun-a-copy": {
-    settings: { datacenters: 2, racks: 2, isUpgrading: true },
+    settings: { datacenters: 2, racks: 2 },
     play(s) {
       // Only A gets these entries. They make its log the longest, and it gives them up when it joins B.
       s.cut("B", "AXY");

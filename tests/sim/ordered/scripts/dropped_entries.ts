@@ -4,7 +4,7 @@ import { incr, incrOther, One, Quorum, reset, set } from "./commands.ts";
 
 export const droppedEntries = {
   "old-overwrite-meets-an-archived-one": {
-    settings: { datacenters: 2, racks: 2, hasArchive: true, isUpgrading: true },
+    settings: { datacenters: 2, racks: 2, hasArchive: true },
     play(s) {
       s.cut("AB", "XY");
       s.write("X", Quorum, set("old"));
@@ -49,7 +49,7 @@ export const droppedEntries = {
     },
   },
   "copy-has-increments-around-a-deletion": {
-    settings: { datacenters: 2, racks: 1, isUpgrading: true },
+    settings: { datacenters: 2, racks: 1 },
     play(s) {
       s.write("A", Quorum, incr);
       s.cut("A", "X");
@@ -70,7 +70,7 @@ export const droppedEntries = {
     },
   },
   "third-datacenter-has-an-old-copy": {
-    settings: { datacenters: 3, racks: 1, isUpgrading: true },
+    settings: { datacenters: 3, racks: 1 },
     play(s) {
       s.cut("X", "AP");
       s.write("P", Quorum, set("old"));
@@ -85,7 +85,7 @@ export const droppedEntries = {
     },
   },
   "two-values-are-larger-than-the-logs": {
-    settings: { datacenters: 2, racks: 2, hasShortLogs: true, isUpgrading: true },
+    settings: { datacenters: 2, racks: 2, hasShortLogs: true },
     play(s) {
       s.cut("AB", "XY");
       s.write("X", Quorum, set("x".repeat(50_000)));

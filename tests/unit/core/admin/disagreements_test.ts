@@ -16,9 +16,3 @@ Deno.test("findDisagreements() names the nodes of each value, and shows no diges
 Deno.test("findDisagreements() waits for a change of users", () => {
   assertEquals(find({ options: { requirepass: "1" }, users: "x" }, { options: { requirepass: "2" }, users: "" }), []);
 });
-
-Deno.test("findDisagreements() reports an earlier version only after a change", () => {
-  assertEquals(find({ options: { databases: "15" }, credentials: [] }, {}), []);
-  const change = { name: "admin_token", value: "t", at: 1, madeAt: 1, overrides: [] } as const;
-  assertEquals(find({ credentials: [change] }, {}).length, 1);
-});

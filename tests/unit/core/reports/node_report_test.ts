@@ -28,9 +28,9 @@ Deno.test("readReport() replaces fields that are missing or invalid, and ignores
   assertEquals(read({ ...place, links }).links, [link, { ...link, backlog: { writes: 1, ms: 2, exceedsLog: false } }]);
 });
 
-Deno.test("readReport() takes the host for TLS from earlier versions, and no host with spaces", () => {
+Deno.test("readReport() takes no port with a fraction, and no host with spaces", () => {
   const clientsOf = (clients: unknown) => read({ ...place, clients }).clients;
-  assertEquals(clientsOf({ host: "a", plain: 1, tls: 1.5 }), {
+  assertEquals(clientsOf({ host: "a", tlsHost: "a", plain: 1, tls: 1.5 }), {
     host: "a",
     tlsHost: "a",
     plain: 1,

@@ -42,7 +42,7 @@ Deno.test("a database's group wins over other automatic groups, and yields to ru
   assertEquals(partitioner.neighborsOf([encode("x")], 0).prefixes, []);
 });
 
-Deno.test("automaticGroupsCodec keeps the form of release 0.5", () => {
+Deno.test("automaticGroupsCodec keeps its stored form", () => {
   const groups = [{ names: ["n"], prefixes: ["p"], place: 7 }, { names: [], prefixes: ["q"], place: ":" }];
   const stored = Uint8Array.of(2, 1, 1, 110, 1, 1, 112, 1, 7, 0, 0, 1, 1, 113, 0, 1, 58);
   const out = new ByteWriter();

@@ -1,4 +1,4 @@
-import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import { BASE_VERSION } from "../../../../core/contracts/cluster_version.ts";
 import { CallError, type CallNetwork, type Member } from "../../../../gossip/join/calls.ts";
 import { Joiner } from "../../../../gossip/join/joiner.ts";
@@ -79,56 +79,6 @@ Deno.test("nodes that join one name with all their addresses found one cluster",
 Deno.test("a node without database 15 can found a cluster, but can't join one that has it", async () => {
   assertEquals((await start(1, { a: "abc", b: "abc", c: "abc" }, "c")).length, 3);
   assertEquals((await start(1, { a: "ab", b: "ab", c: "ab" }, "c")).map(({ host }) => host), ["a", "b"]);
-});
-
-/** The members a, b and c, as the node `host` sees them. c is down, or runs this version or an earlier one. */
-function mixedCluster(host: string, state: { c: "down" | "earlier" | "current" }, hosts = "abc") {
-  const members: Member[] = [...hosts].map((host) => ({ host, port: 1, datacenter: "dc1", rack: host, tokens: [0] }));
-  const call: CallNetwork["call"] = async (address, call) => {
-    if (address === "c:1" && state.c === "down") return new CallError("no answer");
-    const isEarlier = address === "c:1" && state.c === "earlier";
-    return { ...await coordinator.answer(call), id: address[0]!, address, ...isEarlier && { knowsWorkers: undefined } };
-  };
-  const parts = { listed: ["a:1"], call, resolve: () => Promise.resolve([]), clock: new SimClock(), logger };
-  const coordinator = new JoinCoordinator({
-    ...parts,
-    self: { id: "a", address: "a:1" },
-    datacenter: "dc1",
-    random: new SeededRandom(1),
-    readState: () => ({ members, downMs: new Map(), activity: undefined, lossOf: () => undefined }),
-    readOptions: () => ({ copies: "3" }),
-    clusterId: () => "1",
-    requiredVersion: () => BASE_VERSION,
-    judge: () => undefined,
-  });
-  return { ...parts, members, self: { id: host, address: `${host}:1` } };
-}
-
-for (const [host, name] of [["b", "a member"], ["d", "a new machine"]] as const) {
-  Deno.test(`${name} gets workers only if all members are known to support them`, async () => {
-    const state: Parameters<typeof mixedCluster>[1] = { c: "earlier" };
-    const parts = mixedCluster(host, state);
-    const file = { ...emptyNodeFile, cluster: "1", place: parts.members.find((node) => node.host === host) };
-    const arrive = () =>
-      new Joiner(file, { request: { workers: 2 }, ignoresSearches: true, onMembers() {} }, parts).arrive();
-    await assertRejects(arrive, Error, "c:1 runs an earlier version");
-    state.c = "down";
-    let hasArrived = false;
-    void arrive().then(() => hasArrived = true);
-    await parts.clock.run(5_000);
-    assert(!hasArrived);
-    state.c = "current";
-    await parts.clock.until(() => hasArrived);
-  });
-}
-
-Deno.test("an earlier version gets no place in a cluster with workers", async () => {
-  const { call, self, members } = mixedCluster("c", { c: "earlier" }, "ab");
-  const ask = async () =>
-    JSON.stringify(await call("a:1", { type: "place", ...self, wish: { datacenter: "dc1", copies: 3 } }));
-  assertStringIncludes(await ask(), '"place":');
-  members[1] = { ...members[1]!, worker: 1, machinePort: 1 };
-  assertStringIncludes(await ask(), "the cluster has machines with workers");
 });
 
 /** Why each node has waited, in the first 10 seconds. `cut` is a caller and the node that it can't reach. */

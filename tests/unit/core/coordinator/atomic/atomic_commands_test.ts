@@ -1,5 +1,4 @@
 import { assertEquals, assertStrictEquals } from "@std/assert";
-import { OWN_VERSION } from "../../../../../core/contracts/cluster_version.ts";
 import { AtomicCommands, atomicSupportOf } from "../../../../../core/coordinator/atomic/atomic_commands.ts";
 import { Consistency } from "../../../../../core/pipeline/consistency.ts";
 import { settled } from "../../../../support/settled.ts";
@@ -14,32 +13,21 @@ function setUp(isStrict = false) {
 }
 
 Deno.test("atomicSupportOf() offers what all nodes of the datacenter can do", () => {
-  const usual = {
-    hasLogs: true,
-    handsOver: false,
-    canHandOver: true,
-    haveLocks: true,
-    validate: true,
-    oldest: OWN_VERSION,
-  };
+  const usual = { hasLogs: true, handsOver: false, canHandOver: true, haveLocks: true };
   const cases: [name: string, changes: Partial<typeof usual>, support: string][] = [
-    ["logs on current nodes", {}, "validation"],
+    ["logs", {}, "validation"],
     ["no logs", { hasLogs: false }, "nothing"],
     ["logs on demand", { hasLogs: false, handsOver: true }, "locks"],
     ["logs on demand that can't start", { hasLogs: false, handsOver: true, canHandOver: false }, "nothing"],
     ["a node without locks", { haveLocks: false }, "nothing"],
-    ["an upgrade that isn't finalized", { validate: false }, "locks"],
-    ["a member of 0.6", { validate: false, oldest: 6 }, "locks"],
-    ["a member of 0.5", { validate: false, oldest: 5 }, "nothing"],
   ];
   for (const [name, changes, support] of cases) {
-    const { hasLogs, handsOver, canHandOver, haveLocks, validate, oldest } = { ...usual, ...changes };
+    const { hasLogs, handsOver, canHandOver, haveLocks } = { ...usual, ...changes };
     const cluster = clusterOf(hasLogs ? {} : { ids: [], handsOver });
     const router = new FakeRouter();
     router.canHandOver = canHandOver;
     if (!haveLocks) router.nodeWithoutLocks = cluster.topology.nodes[1];
-    const version = { allows: () => validate, hasMemberWithout: (feature: number) => oldest < feature };
-    assertEquals(atomicSupportOf(router, version)(cluster), support, name);
+    assertEquals(atomicSupportOf(router)(cluster), support, name);
   }
 });
 

@@ -63,7 +63,6 @@ interface ReadPart {
 export class FakeRouter implements LogRouter {
   canHandOver = true;
   hasPausedClients = false;
-  readonly carriesWatches = true;
   readonly blockedReason = undefined;
   readonly keyspaceBlockedReason = "";
   nodeWithoutLocks: TopologyNode | undefined;
@@ -142,7 +141,6 @@ export class FakeRouter implements LogRouter {
   readonly readsAtPrimary = unused;
   readonly awaitLatestWrites = unused;
   readonly cancel = unused;
-  readonly allUnderstand = unused;
   readonly allRollBack = unused;
   readonly pause = unused;
 }

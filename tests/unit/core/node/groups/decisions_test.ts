@@ -9,7 +9,6 @@ import {
   type Situation,
 } from "../../../../../core/node/groups/decisions.ts";
 import type { Use } from "../../../../../core/node/groups/proposals.ts";
-import { RecentUses } from "../../../../../core/node/groups/recent_uses.ts";
 import { thin } from "../../../../../core/node/groups/sampler.ts";
 import { hashByName } from "../../../../../core/ring/hash/mod.ts";
 
@@ -25,7 +24,7 @@ const whole = (prefix: string, place = 1): AutomaticGroup => ({ names: [], prefi
 /** Unless `savings` are given, groups have always saved what they save now. */
 function situation(given: Partial<Situation>): Situation {
   const ring = { hash: hashByName.murmur, rangeOf: (token: number) => token >>> 31, free: [2048 * MB, 2048 * MB] };
-  const conditions = { banned: [], recentMoves: 0, mayMove: true, allowsDatabases: true, swapped: [] };
+  const conditions = { banned: [], recentMoves: 0, mayMove: true, swapped: [] };
   const observed = { groups: [], uses: [], stored: [], ...conditions, ...ring, ...given };
   return { savings: measureGroups(observed).map(({ saving }) => saving), ...observed };
 }
@@ -177,10 +176,9 @@ Deno.test("decide() moves nothing for rare requests, for a burst, or for a group
   assertEquals(formed({ uses: queue("a"), banned: [whole("bull:a:")] }), []);
 });
 
-Deno.test("decide() demands more of each further move, and waits for a backup or an upgrade", () => {
+Deno.test("decide() demands more of each further move, and waits for a backup", () => {
   assertEquals([0, 10].map((recentMoves) => formed({ uses: queue("a"), recentMoves }).length), [1, 0]);
   assertEquals(formed({ uses: queue("a"), mayMove: false }), []);
-  assertEquals(formed({ uses: files(1), allowsDatabases: false }), ['"d*", "i*", "totalInodes" and 1 more']);
 });
 
 Deno.test("decide() groups the keys of a database that clients swap by their names", () => {
@@ -249,13 +247,6 @@ Deno.test("decide() keeps a group for scripts whose other keys a server doesn't 
   const count = (isPartial: boolean) =>
     formed({ groups: [whole("a:")], uses: requests((i) => [`a:${i}`], 100, { isPartial }) }).length;
   assertEquals([count(true), count(false)], [1, 0]);
-});
-
-Deno.test("RecentUses omits internal keys", () => {
-  const recent = new RecentUses(({ key }) => key);
-  recent.add([{ database: 0, keys: ["a", "dynomite:message"], count: 1 }]);
-  recent.endPeriod();
-  assertEquals(recent.uses.map(({ names }) => names), [["a"]]);
 });
 
 Deno.test("thin() keeps the number of requests, and the samples of a quiet application", () => {

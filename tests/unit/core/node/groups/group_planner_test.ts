@@ -34,7 +34,6 @@ Deno.test("GroupPlanner ends a group within an hour of its last use, without a c
       groups = await planner.plan(groups, topology, {
         mayMove: true,
         recentMoves: 0,
-        allowsDatabases: true,
         swapped: [],
       });
     }

@@ -181,13 +181,11 @@ Deno.test("ClusterSettings.reported has the changes, the node's own values as di
   assertEquals([settings.reported.settings, settings.reported.backupAt], [[change("5", 1)], 77]);
 });
 
-Deno.test("ClusterSettings reaches the peers that are up and not legacy, and knows if one is of an earlier version", () => {
+Deno.test("ClusterSettings reaches the peers that are up and not legacy", () => {
   const { settings, node } = new Scene();
   node.others.push(new FakePeer(), new FakePeer({ up: false, report: {} }), new FakePeer({ legacy: true, report: {} }));
   for (const peer of settings.peers) peer.send(redisRequest("CONFIG", "GET", "hz"), noSink, 0, 0);
-  assertEquals([node.others.map(({ received }) => received.length), settings.hasEarlierPeers], [[1, 0, 0], false]);
-  node.others.push(new FakePeer({ report: {} }));
-  assertEquals(settings.hasEarlierPeers, true);
+  assertEquals(node.others.map(({ received }) => received.length), [1, 0, 0]);
 });
 
 Deno.test("ClusterSettings without a node file takes the credentials of each reload", () => {

@@ -1,5 +1,4 @@
 import { assertEquals, assertNotEquals } from "@std/assert";
-import { Feature } from "../../../../../core/contracts/cluster_version.ts";
 import type { MessageRoute } from "../../../../../core/contracts/message_delivery.ts";
 import { Phase } from "../../../../../core/replication/cluster/cluster_config.ts";
 import { processOf, ReplicatedCluster } from "../../../../../core/replication/control/delivery_cluster.ts";
@@ -7,7 +6,6 @@ import type { FaultKind } from "../../../../../core/reports/health.ts";
 import { SimClock } from "../../../../support/sim_clock.ts";
 import { message } from "../pubsub/fake_node.ts";
 
-const [CURRENT, EARLIER] = [Feature.NumberedMessages, Feature.NumberedMessages - 1];
 const [REMOTE, GUEST] = [3, 4];
 const LOG = 7;
 const nodes = ["dc1", "dc1", "dc1", "dc2"].map((datacenter, index) => ({
@@ -20,8 +18,6 @@ type Node = typeof nodes[number];
 
 /** Peer 0 is this node. The table of health has 1 and 2. `REMOTE` is in another datacenter, and `GUEST` in no ring. */
 class Facts {
-  required: number = EARLIER;
-  programs: Record<number, number | undefined> = { 1: CURRENT, 2: CURRENT, [REMOTE]: CURRENT };
   hasLogs = true;
   peers = [1, 2];
   racks = 3;
@@ -75,13 +71,12 @@ function create(changes: Partial<Facts> = {}) {
     reconfigurator: {
       topology,
       config: facts.config,
-      version: { required: facts.required, allows: (feature: number) => facts.required >= feature },
     },
     peers: {
       numbers: [1, 2, REMOTE],
+      hasAnnounced: () => true,
       numberOf: ({ index }: Node) => index,
       nodeOf: (peer: number) => peer === 0 ? undefined : nodes[peer],
-      programOf: (peer: number) => facts.programs[peer],
     },
     links: {
       numberOf: () => 0,
@@ -115,38 +110,30 @@ function create(changes: Partial<Facts> = {}) {
   return { cluster, facts, clock, calls, routed };
 }
 
-Deno.test("ReplicatedCluster.update() gives delivery to the peers whose version has them", () => {
-  const cases: [string, Partial<Facts>, members: number[], allHaveInboxes: boolean][] = [
-    ["all are current", {}, [1, 2, REMOTE], true],
-    ["one is earlier", { programs: { 1: EARLIER, 2: CURRENT } }, [2], false],
-    ["only a remote one is earlier", { programs: { 1: CURRENT, 2: CURRENT, [REMOTE]: EARLIER } }, [1, 2], true],
-    ["one has never connected", { programs: { 2: CURRENT } }, [2], true],
-    ["one has no link", { unlinked: [1] }, [2, REMOTE], true],
-    ["the cluster requires delivery", { required: CURRENT, programs: { 1: EARLIER } }, [1, 2, REMOTE], true],
-  ];
-  for (const [name, facts, members, allHaveInboxes] of cases) {
-    const { cluster, routed } = create(facts);
+Deno.test("ReplicatedCluster.update() gives routes to all peers, but in a leaderless ring only to linked ones", () => {
+  const leaderless = { number: 0, phase: Phase.None, ring: [], next: [] };
+  for (
+    const [facts, members] of [[{}, [1, 2, REMOTE]], [{ config: leaderless }, [2, REMOTE]]] as [object, number[]][]
+  ) {
+    const { cluster, routed } = create({ ...facts, unlinked: [1] });
     const updates: (readonly number[])[] = [];
     cluster.update({
       routeTo: () => ({ wantsAll: false, isAwaited: true, send() {} }),
       update: (members) => updates.push(members),
     });
-    assertEquals([updates, routed, cluster.allHaveInboxes], [[members], members, allHaveInboxes], name);
+    assertEquals([updates, routed], [[members], members]);
   }
 });
 
-Deno.test("ReplicatedCluster.logsEvent() holds if all nodes have delivery, and the datacenter has a subscriber", () => {
-  for (
-    const [subscriber, allHaveInboxes, logs] of [[1, true, true], [REMOTE, true, false], [1, false, false]] as const
-  ) {
+Deno.test("ReplicatedCluster.logsEvent() holds if the datacenter has a subscriber", () => {
+  for (const [subscriber, logs] of [[1, true], [REMOTE, false]] as const) {
     const { cluster, calls } = create({ subscribed: [subscriber] });
-    cluster.allHaveInboxes = allHaveInboxes;
     assertEquals([cluster.logsEvent(message("a")), calls], [logs, ["onEvent"]]);
   }
 });
 
 Deno.test("ReplicatedCluster places a peer in the ring, and assumes that a guest wants all messages", () => {
-  const { cluster } = create({ required: CURRENT, subscribed: [1] });
+  const { cluster } = create({ subscribed: [1] });
   const peers = [1, 2, REMOTE, GUEST];
   assertEquals(peers.filter((peer) => cluster.isMember(peer)), [1, 2, REMOTE]);
   assertEquals(peers.filter((peer) => cluster.isRemote(peer)), [REMOTE]);
@@ -225,12 +212,11 @@ Deno.test("ReplicatedCluster.isInMinority holds if most peers have no direct lin
   }
 });
 
-Deno.test("ReplicatedCluster.relaysTo() lists reachable nodes with delivery, and keeps local traffic local", () => {
+Deno.test("ReplicatedCluster.relaysTo() lists reachable nodes, and keeps local traffic local", () => {
   const cases: [number, Partial<Facts>, number[]][] = [
     [1, {}, [2]],
     [REMOTE, {}, [1, 2]],
     [REMOTE, { unreachable: [1] }, [2]],
-    [REMOTE, { programs: { 1: CURRENT, 2: EARLIER } }, [1]],
   ];
   for (const [peer, facts, relays] of cases) assertEquals(create(facts).cluster.relaysTo(peer), relays);
 });

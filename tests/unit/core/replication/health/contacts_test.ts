@@ -1,6 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { Contacts } from "../../../../../core/replication/health/contacts.ts";
 import type { Echo } from "../../../../../core/replication/messages/messages.ts";
+import { HEARTBEAT } from "../../../../support/heartbeat.ts";
 
 function create(primaryTimeout = 1000, restsUntil = (_peer: number) => -Infinity): Contacts {
   return new Contacts({ primaryTimeout, heartbeatInterval: 100 }, { restsUntil });
@@ -110,12 +111,11 @@ Deno.test("Contacts tells the ways apart in which a peer can fail", () => {
     ["refuses connections", (c) => c.refused(1, 10), 10, `${LOST}, stopped`],
     ["heard after a refusal", (c) => (c.refused(1, 10), c.heard(1, 20)), 20, ""],
     ["refuses after a timeout", (c) => (c.echoFor(1, 1500), c.refused(1, 1600)), 1600, LOST],
-    ["reports a failed datastore", (c) => c.receive(1, false, undefined, 0), 0, "down"],
+    ["reports a failed datastore", (c) => c.receive(1, false, HEARTBEAT.echo, 0), 0, "down"],
     ["hears nothing for the timeout", (c) => receive(c, 2000, { silentMs: 1000 }), 2000, ""],
     ["hears nothing for longer", deaf, 2000, "down, unreachable"],
     ["hears nothing, and refuses", (c) => (deaf(c), c.refused(1, 2000)), 2000, "down, unreachable"],
     ["hears again", (c) => (deaf(c), receive(c, 2100)), 2100, ""],
-    ["restarts with an older version", (c) => (deaf(c), c.receive(1, true, undefined, 2100)), 2100, ""],
     ["stopped hearing before it fell silent", (c) => receive(c, 2000, { silentMs: 800 }), 2501, "down"],
     ["has just announced a pause", (c) => c.pauses(1, 100, 5000), 400, ""],
     ["doesn't repeat the announcement", (c) => c.pauses(1, 100, 5000), 500, "paused"],

@@ -2,6 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import { type HealthNode, HealthTable } from "../../../../../core/replication/health/health_table.ts";
 import type { Sample } from "../../../../../core/replication/health/self_check.ts";
 import type { HealthReport, Heartbeat } from "../../../../../core/replication/messages/messages.ts";
+import { HEARTBEAT } from "../../../../support/heartbeat.ts";
 import { TIMINGS } from "./timings.ts";
 
 const MINUTE = 60_000;
@@ -84,7 +85,7 @@ class TestNode implements HealthNode {
     const echo = { sentAt: now, receiverTime: now - roundTripMs, silentMs };
     const report = { ...HEALTHY, ...changes };
     table.contacts.heard(peer, now);
-    table.onHeartbeat(peer, { type: "heartbeat", isDatastoreDown, clock: undefined, echo, report, ...fields });
+    table.onHeartbeat(peer, { ...HEARTBEAT, isDatastoreDown, echo, report, ...fields });
   }
   /** These peers time out for a second, and are then heard for a second. */
   stall(...peers: number[]): this {
@@ -136,12 +137,10 @@ Deno.test("HealthTable restarts a peer's timeout when the peer connects", () => 
   assertEquals(node.run(500, { 1: SILENT, 2: SILENT }).table.report.unreachable, ids(2));
 });
 
-Deno.test("HealthTable keeps a peer's report until it changes, or the peer has an older version", () => {
+Deno.test("HealthTable keeps a peer's report until it changes", () => {
   const node = new TestNode().run(100, { 1: { fault: SLOW_DISK } });
   node.hear(1, {}, { report: undefined });
   assertEquals(node.faults, ["1 slow-disk"]);
-  node.hear(1, {}, { report: undefined, echo: undefined });
-  assertEquals(node.run(900, { 1: SILENT }).faults, []);
 });
 
 Deno.test("HealthTable believes either end that reports a loss of contact", () => {

@@ -30,7 +30,6 @@ Deno.test("HeartbeatPace rests only while neither node depends on the other", ()
     ["another peer watches this node", (pace) => pace.receive(2, WATCH, 0), 0, REST],
     ["another peer has raised an alarm", (pace) => pace.receive(2, ALARM, 0), 2999, WATCH],
     ["that alarm is over", (pace) => pace.receive(2, ALARM, 0), 3000, REST],
-    ["an older version", (pace) => pace.receive(1, undefined, 0), 0, ANSWER],
     ["a new connection", (pace) => pace.forget(1), 0, ANSWER],
   ];
   for (const [name, event, now, expected] of cases) {
@@ -61,7 +60,7 @@ Deno.test("HeartbeatPace sends only urgent heartbeats during its rest", () => {
 Deno.test("HeartbeatPace ends its rest for a peer that begins to watch it", () => {
   const pace = resting();
   next(pace, 0);
-  assertEquals([undefined, REST, WATCH].map((received) => pace.receive(1, received, 100)), [false, false, true]);
+  assertEquals([REST, WATCH].map((received) => pace.receive(1, received, 100)), [false, true]);
   assertEquals(next(pace, 100), ANSWER);
   assertEquals(pace.receive(1, WATCH, 200), false);
   // The peer expects the usual interval now, so the next rest has to be announced.

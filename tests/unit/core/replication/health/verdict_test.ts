@@ -30,7 +30,7 @@ Deno.test("faultsOf() calls a node down only if no other node reaches it", () =>
   const silent = { isSilent: true };
   assertEquals(textsOf({ unreachable: [1] }, silent, { unreachable: [1] }), ["n1 is down: no node hears it"]);
   assertEquals(textsOf({ unreachable: [1] }, silent, {}), ["n1 has a broken link to n0"]);
-  // A node of an earlier version is no witness.
+  // A node that has sent no report is no witness.
   assertEquals(textsOf({ unreachable: [1] }, silent, { report: undefined }), ["n1 is down: no node hears it"]);
 });
 

@@ -30,7 +30,7 @@ Deno.test("VersionVector still has the epochs that it has forgotten when later o
     copy.add({ epoch: 4096, position: 2 });
     assertEquals(copy.ids.some(({ epoch }) => epoch === 4096), false);
   }
-  // An earlier version of this program has forgotten those before its 64 epochs.
+  // A stored vector can lack those before its 64 epochs.
   assertEquals(new VersionVector(ids.slice(6)).has(ids[0]!), true);
 });
 

@@ -1,9 +1,11 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { ByteWriter } from "../../../../../core/lib/bytes.ts";
-import { Tick } from "../../../../../core/system/clock.ts";
 import { type LogInput, LogLinks, type PeerLink } from "../../../../../core/replication/messages/log_links.ts";
-import { NO_CONFIG } from "../../../../../core/replication/cluster/cluster_config.ts";
 import { writeMessage } from "../../../../../core/replication/messages/message_codec.ts";
+import { Tick } from "../../../../../core/system/clock.ts";
+import { SeededRandom } from "../../../../../core/system/random.ts";
+import { HEARTBEAT } from "../../../../support/heartbeat.ts";
+import { RandomMessages } from "../../../../support/random_messages.ts";
 import { settled } from "../../../../support/settled.ts";
 import { SimClock } from "../../../../support/sim_clock.ts";
 
@@ -27,19 +29,7 @@ class ManualLink implements PeerLink {
 }
 
 const address = { host: "10.0.0.1", port: 8101, datacenter: "dc" };
-const announcement = {
-  offersLog: true,
-  hasMerged: true,
-  hasRepaired: false,
-  hasLegacyPeer: false,
-  hasAllKeys: true,
-  level: 3,
-  ring: 5,
-  config: { ...NO_CONFIG, number: 3 },
-  ready: 0,
-  isFresh: true,
-  status: undefined,
-};
+const announcement = new RandomMessages(new SeededRandom(1)).announcement();
 
 function createNode(location: string, startedAt = 1, datacenter = "dc") {
   const clock = new SimClock();
@@ -50,7 +40,6 @@ function createNode(location: string, startedAt = 1, datacenter = "dc") {
     clock,
     tick,
     staging: {
-      isAllowed: () => true,
       idPrefix: () => location,
       bytesMax: 2 ** 26,
       primaryTimeout: 1000,
@@ -85,7 +74,7 @@ function handshakeOf(links: LogLinks): Uint8Array {
   return out.take();
 }
 const receive = (input: LogInput, bytes: Uint8Array) => input.receive(bytes, 0, bytes.length);
-const prepare = { type: "prepare", epoch: 5, fullEpoch: 1, comparesAllLogs: true } as const;
+const prepare = { type: "prepare", epoch: 5, fullEpoch: 1 } as const;
 
 Deno.test("LogLinks delivers what another node sends, with its number", async () => {
   const [a, b] = [createNode("dc/rack1/0"), createNode("dc/rack2/0")];
@@ -96,7 +85,7 @@ Deno.test("LogLinks delivers what another node sends, with its number", async ()
   const input = b.links.openInput();
   assertEquals(receive(input, handshakeOf(a.links)), undefined);
   a.links.send(peer, 77, prepare);
-  a.links.sendHeartbeat(peer, { type: "heartbeat", isDatastoreDown: false, clock: undefined });
+  a.links.sendHeartbeat(peer, { ...HEARTBEAT, isDatastoreDown: false });
   a.links.announce(announcement);
   await settled();
   assertEquals(link.sent.length, 1);
@@ -156,7 +145,7 @@ Deno.test("LogLinks sends heartbeats, but no votes, while the disk fails", async
   link.isOpen = true;
   links.send(peer, 1, prepare);
   links.announce(announcement);
-  links.sendHeartbeat(peer, { type: "heartbeat", isDatastoreDown: true, clock: undefined });
+  links.sendHeartbeat(peer, { ...HEARTBEAT, isDatastoreDown: true });
   await settled();
   const input = other.links.openInput();
   for (const payload of [handshakeOf(links), ...link.sent]) receive(input, payload);

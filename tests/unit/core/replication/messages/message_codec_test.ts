@@ -1,14 +1,15 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
+import { noEntries } from "../../../../../core/effects/entry_codec.ts";
 import { BinaryError } from "../../../../../core/lib/binary_codec.ts";
 import { ByteWriter } from "../../../../../core/lib/bytes.ts";
-import { noEntries } from "../../../../../core/effects/entry_codec.ts";
-import { SeededRandom } from "../../../../../core/system/random.ts";
 import {
   readMessages,
   writeMessage,
   writeNodeMessage,
 } from "../../../../../core/replication/messages/message_codec.ts";
 import type { Message, NodeMessage } from "../../../../../core/replication/messages/messages.ts";
+import { SeededRandom } from "../../../../../core/system/random.ts";
+import { HEARTBEAT } from "../../../../support/heartbeat.ts";
 import { RandomMessages } from "../../../../support/random_messages.ts";
 
 type Received = NodeMessage | readonly [replicaSet: number, message: Message];
@@ -57,7 +58,7 @@ Deno.test("readMessages() returns what was written, in order", () => {
   }
 });
 
-Deno.test("writeMessage() encodes a rejoin as earlier releases do", () => {
+Deno.test("writeMessage() encodes a rejoin as the previous release does", () => {
   const [current, earlier] = [new ByteWriter(), new ByteWriter()];
   writeMessage(7, { type: "rejoin", epoch: 3, round: 5 }, current);
   writeMessage(
@@ -88,7 +89,7 @@ Deno.test("readMessages() owns the memory of its messages", () => {
 
 Deno.test("readMessages() skips types and fields of later versions", () => {
   const out = new ByteWriter();
-  writeMessage(7, { type: "prepare", epoch: 5, fullEpoch: 4, comparesAllLogs: true }, out);
+  writeMessage(7, { type: "prepare", epoch: 5, fullEpoch: 4 }, out);
   const known = out.take();
   const extended = Uint8Array.of(...known, 99);
   extended[3]!++;
@@ -97,7 +98,7 @@ Deno.test("readMessages() skips types and fields of later versions", () => {
   assertEquals(read(extended), read(known));
   assertEquals(read(unknown), []);
   out.clear();
-  writeNodeMessage({ type: "heartbeat", isDatastoreDown: true, clock: undefined }, out);
+  writeNodeMessage({ ...HEARTBEAT, isDatastoreDown: true }, out);
   const unknownHeartbeat = out.take();
   unknownHeartbeat[10] = 200;
   assertEquals(read(unknownHeartbeat), []);

@@ -99,7 +99,6 @@ export class FakeSubscribers implements Subscribers {
   watcherCount = Infinity;
   receivers = 1;
   readonly delivered: string[] = [];
-  readonly deliveredInRack: string[] = [];
   readonly losses: string[] = [];
 
   deliver({ bytes }: Request): number {
@@ -108,9 +107,6 @@ export class FakeSubscribers implements Subscribers {
   }
   count(): number {
     return this.receivers;
-  }
-  deliverInRack({ bytes }: Request): void {
-    this.deliveredInRack.push(decode(bytes));
   }
   disconnect(loss: Loss, reason: string): void {
     this.losses.push(loss === Loss.Any ? reason : `events: ${reason}`);
@@ -121,7 +117,6 @@ export class FakeCluster implements DeliveryCluster {
   self = 0;
   logs: readonly number[] = [];
   configNumber = 1;
-  allHaveInboxes = true;
   needsQuorum = true;
   isCutOff = false;
   isInMinority = false;
@@ -131,7 +126,6 @@ export class FakeCluster implements DeliveryCluster {
   readonly known = new Map<number, KnownLog>();
   readonly conditions = new Map<number, PeerCondition>();
   readonly processes = new Map<number, number | undefined>();
-  readonly withoutInbox = new Set<number>();
   readonly outside = new Set<number>();
   readonly remote = new Set<number>();
   readonly paused = new Set<number>();
@@ -146,6 +140,7 @@ export class FakeCluster implements DeliveryCluster {
   peerWith = (id: number) => id < 20 ? id - 10 : undefined;
   processOf = (peer: number) => this.processes.has(peer) ? this.processes.get(peer) : PROCESS + peer;
   lastProcessOf = this.processOf;
+  readonly withoutInbox = new Set<number>();
   hasInbox = (peer: number) => !this.withoutInbox.has(peer);
   isMember = (peer: number) => !this.outside.has(peer);
   isRemote = (peer: number) => this.remote.has(peer);

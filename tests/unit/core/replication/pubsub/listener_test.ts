@@ -47,16 +47,6 @@ Deno.test("Listener polls a new log at once, and follows an ended one up to its 
   assertEquals([...listener.logs.keys()], [3]);
 });
 
-Deno.test("Listener follows no log while the datacenter has a node without delivery", () => {
-  const { node, listener } = create([1]);
-  const useLogs = (allHaveInboxes: boolean) => {
-    node.cluster.allHaveInboxes = allHaveInboxes;
-    listener.useLogs();
-    return [listener.logs.size, listener.hasDelivered(logDependency(1, OLD, 1))];
-  };
-  assertEquals([useLogs(false), useLogs(true)], [[0, true], [1, false]]);
-});
-
 Deno.test("Listener.hasDelivered() waits for a log that is still to come, or has passed unnoticed", () => {
   const cases = [
     { name: "an ended log", rings: [5], log: 4, isDelivered: true },

@@ -216,9 +216,6 @@ Deno.test("LogSource logs the dependencies of other sources with the next messag
   const dependencies = () => scene.records().flatMap((record) => record.type === "entry" ? [record.dependencies] : []);
   node.dependencies.add(dependency);
   isUnchanged(EffectList.of([write]));
-  node.cluster.allHaveInboxes = false;
-  isUnchanged(EffectList.of([published("a")]));
-  node.cluster.allHaveInboxes = true;
   scene.publish("a");
   assertEquals(scene.records(), [{
     type: "entry",
@@ -313,20 +310,6 @@ Deno.test("LogSource keeps its messages until after an outage or a pause", () =>
     source.update(now + 90_000);
     assertEquals(scene.memory.bytes, 0);
   }
-});
-
-Deno.test("LogSource delivers new messages in its rack while a node has no delivery", () => {
-  const { node, replica, source } = new Scene();
-  node.cluster.allHaveInboxes = false;
-  replica.append("new");
-  replica.append("old", { timestamp: node.now - 5000 });
-  node.clock.advance(10_000);
-  source.replaced({ version: [], timestamp: 0 });
-  replica.append("before the resync", { timestamp: node.now - 5000 });
-  replica.isLearner = true;
-  replica.append("at a learner");
-  node.cluster.flush();
-  assertEquals([node.subscribers.deliveredInRack, node.dependencies.version], [["new"], 0]);
 });
 
 Deno.test("LogSource ends a tail with its epoch, its entries or its session", () => {

@@ -306,18 +306,15 @@ Deno.test("MessageDelivery listens on after a loss of keyspace events, until 30 
   assertEquals([delivery.listenedMs, clock.timerCount], [-Infinity, 0]);
 });
 
-Deno.test("MessageDelivery.followedMs counts from the confirmation, or from the last node without delivery", () => {
+Deno.test("MessageDelivery.followedMs counts from the confirmation", () => {
   const scene = new Scene();
-  const { delivery, cluster } = scene;
+  const { delivery } = scene;
   delivery.listen();
   scene.update(100);
   assertEquals(delivery.followedMs, 0);
   delivery.whenListening(() => {});
   scene.update(100);
   assertEquals(delivery.followedMs, 100);
-  cluster.allHaveInboxes = false;
-  scene.update(100);
-  assertEquals(delivery.followedMs, 0);
 });
 
 Deno.test("MessageDelivery asks for all messages before it confirms a subscription that a node can't know", async () => {

@@ -19,7 +19,7 @@ function start() {
     timings: { requestTimeout: 5000, outageWait: 5000 },
     nextRequestId: () => ({ origin: 2, number: number++ }),
     timestamps: { wall: 0 },
-    understands: () => true,
+    hasAnnounced: () => true,
     isDown: () => false,
     transfers: new Set(),
     isPaused: () => false,

@@ -11,13 +11,12 @@ const effects = [{ ...small.effects[0]!, bytes: new Uint8Array(LARGE_BYTES) }];
 const large = { ...small, effects, operations: effects };
 
 /** `delivered` has the numbers of the messages. A staging ends when its function in `staged` is called. */
-function setUp({ isPrimary = true, isAllowed = true } = {}) {
+function setUp({ isPrimary = true } = {}) {
   const clock = new SimClock();
   const state = { delivered: [] as number[], staged: [] as (() => void)[], released: 0 };
   const values = new RemoteValues({
     node: {
       after: (ms, task) => void clock.after(ms, task),
-      allows: () => isAllowed,
       sizes: logSizes(LARGE_BYTES),
       timings: { primaryTimeout: 1000 } as RemoteValuesParts["node"]["timings"],
     },
@@ -57,10 +56,8 @@ Deno.test("RemoteValues stops waiting when too much has arrived, or a connection
   assertEquals([state.delivered, state.released], [[1, 2, 3], 2]);
 });
 
-Deno.test("RemoteValues stages nothing on a follower, or in a cluster of an older version", () => {
-  for (const options of [{ isPrimary: false }, { isAllowed: false }]) {
-    const { state, receive } = setUp(options);
-    receive(large);
-    assertEquals([state.delivered, state.staged], [[1], []]);
-  }
+Deno.test("RemoteValues stages nothing on a follower", () => {
+  const { state, receive } = setUp({ isPrimary: false });
+  receive(large);
+  assertEquals([state.delivered, state.staged], [[1], []]);
 });

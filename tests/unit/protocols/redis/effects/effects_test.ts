@@ -443,7 +443,6 @@ Deno.test("addEffects() logs the known writes of modules as commands, with the p
   const metadata = { ...commandMetadata["append"]!, arity: -2, flags: ["write", "module"] };
   own.learn(new Map(cases.map(([line]) => [line.split(" ")[0]!.toLowerCase(), metadata])));
   const effects = new LoggedEffects(own);
-  effects.repeatsModules = () => true;
   for (const [line, answer, expected] of cases) {
     const write = request(line);
     own.resolve(write);

@@ -23,17 +23,14 @@ const WRITES = [
 ];
 
 for (const [name, form] of Object.entries(forms)) {
-  Deno.test(`addEffects() logs no effects for merging by parts before the cluster version has them (${name})`, () => {
-    const effectsOf = (write: string, logsAbsent: boolean, allowsParts: boolean) => {
+  Deno.test(`addEffects() logs effects for merging by parts only with other datacenters (${name})`, () => {
+    const effectsOf = (write: string, logsAbsent: boolean) => {
       using primary = new TestReplica();
-      Object.assign(primary.effects, { logsAbsent, allowsParts: () => allowsParts });
+      primary.effects.logsAbsent = logsAbsent;
       for (const line of SETUP) primary.execute(line.split(" "));
       return primary.execute(form(write.split(" "))).effects;
     };
-    for (const write of WRITES) {
-      assertEquals(effectsOf(write, true, false), effectsOf(write, false, true), write);
-      assertNotEquals(effectsOf(write, true, true), effectsOf(write, false, true), write);
-    }
-    assertEquals(effectsOf("SREM a absent", true, false).length, 1);
+    for (const write of WRITES) assertNotEquals(effectsOf(write, true), effectsOf(write, false), write);
+    assertEquals(effectsOf("SREM a absent", true).length, 1);
   });
 }

@@ -38,10 +38,10 @@ Deno.test("feedCodec().keysOf() includes the keys that an effect reads, and no c
   assertEquals(codec.keysOf(effectOf("PUBLISH a 1")), []);
 });
 
-Deno.test("feedCodec() wraps a query, and recognizes a peer that doesn't know it", () => {
+Deno.test("feedCodec() wraps a query, and recognizes a peer that can't answer it", () => {
   assertEquals(wordsOf(codec.queryOf(encode("query"))).slice(1), ["log", "query"]);
   assertEquals(codec.answerOf(bulkReply(encode("answer"))), encode("answer"));
   for (const reply of [Reply.of(encode("$-1\r\n")), Reply.of(encode("-ERR unknown\r\n"), ReplyKind.Error)]) {
-    assertThrows(() => codec.answerOf(reply), Error, "earlier version");
+    assertThrows(() => codec.answerOf(reply), Error, "no log to read");
   }
 });

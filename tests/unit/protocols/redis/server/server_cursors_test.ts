@@ -68,7 +68,7 @@ Deno.test("ServerCursors.adapt() returns no cursor that an embedded peer would a
   assertEquals(call(cursors, `SSCAN k ${cursor}`, 0n)[0], 9n);
 });
 
-Deno.test("ServerCursors.adapt() adds no tag to the SCAN of a node of an earlier version", () => {
+Deno.test("ServerCursors.adapt() adds no tag to the SCAN of a C Dynomite node", () => {
   const cursors = new ServerCursors(new SeededRandom(1));
   assertEquals(call(cursors, "SCAN 5", 9n, Scope.Node), [5n, 9n]);
   assertEquals(call(cursors, "SCAN 00", 9n, Scope.Node)[1] % 16384n, 8192n);

@@ -1,7 +1,6 @@
 import { assertEquals } from "@std/assert";
 import type { Effect, EntryId } from "../../../../../../core/effects/effect.ts";
 import type { Entry } from "../../../../../../core/effects/log_entry.ts";
-import { ProtocolLevel } from "../../../../../../core/replication/cluster/protocol_level.ts";
 import { TIMESTAMPS_PER_MS } from "../../../../../../core/replication/log/hybrid_clock.ts";
 import { versionOf } from "../../../../../../core/replication/log/merge.ts";
 import { ConflictedKeys } from "../../../../../../core/replication/replica/datacenters/conflicted_keys.ts";
@@ -33,7 +32,6 @@ function setUp(datacenter = A, datacenterCount = 2) {
     further: [] as readonly Effect[] | undefined,
     included: [] as EntryId[],
     acknowledged: ["", "", ""],
-    takeSnapshots: true,
   };
   const conflicts = new ConflictedKeys(replica.with(() => ({
     changes: {
@@ -45,7 +43,6 @@ function setUp(datacenter = A, datacenterCount = 2) {
     copied: { includedIn: () => state.included },
     shipping: {
       receivedFrom: (other: number) => vectorOf(state.acknowledged[other]!),
-      takeSnapshots: state.takeSnapshots,
     },
   })));
   function loggedBy(action: () => void): string[] {
@@ -69,24 +66,15 @@ function setUp(datacenter = A, datacenterCount = 2) {
     keys.forEach((key) => conflicts.receive(effectOf(`ASK ${key} * #0`), idsOf("C1:1")[0]!));
   return { replica, conflicts, state, loggedBy, tick, receive, ask };
 }
-/** A datacenter below `Feature.RankedValues`. */
-function upgrading(datacenter = A, datacenterCount = 2) {
-  const test = setUp(datacenter, datacenterCount);
-  test.replica.node.isUpgrading = true;
-  return test;
-}
 
 // ---- Conflicts
-const delays: [name: string, start: typeof setUp, datacenter: number, rank: number, ms: number, logged: string][] = [
-  ["a datacenter that doubts its value ask after a pause", setUp, A, 50, 500, "request k at 50"],
-  ["a datacenter that trusts its value send it if no request comes", setUp, B, Rank.Trusted, 3000, "snapshot k"],
-  ["the first datacenter send its value during an upgrade", upgrading, A, 50, 500, "snapshot k"],
-  ["another datacenter ask the first during an upgrade", upgrading, B, 50, 500, "request k from A"],
-  ["another datacenter ask later if it trusts its value", upgrading, B, Rank.Trusted, 3000, "request k from A"],
+const delays: [name: string, datacenter: number, rank: number, ms: number, logged: string][] = [
+  ["a datacenter that doubts its value ask after a pause", A, 50, 500, "request k at 50"],
+  ["a datacenter that trusts its value send it if no request comes", B, Rank.Trusted, 3000, "snapshot k"],
 ];
-for (const [name, start, datacenter, rank, ms, logged] of delays) {
+for (const [name, datacenter, rank, ms, logged] of delays) {
   Deno.test(`ConflictedKeys.add() makes ${name}`, () => {
-    const { conflicts, tick } = start(datacenter);
+    const { conflicts, tick } = setUp(datacenter);
     conflicts.add("0:k", rank);
     conflicts.add(LOCK, rank);
     assertEquals([tick(ms - 1), conflicts.unsettledCount], [[], 1]);
@@ -128,15 +116,12 @@ Deno.test("ConflictedKeys spaces the snapshots of one key", () => {
   assertEquals([tick(400), tick(2)], [[], ["snapshot k"]]);
 });
 
-Deno.test("ConflictedKeys keeps keys due without a majority, and until the others are upgraded", () => {
-  const { replica, state, tick, ask } = setUp();
+Deno.test("ConflictedKeys keeps keys due without a majority", () => {
+  const { replica, tick, ask } = setUp();
   ask("k");
   replica.elect("A2", { isDegraded: true });
   assertEquals(tick(), []);
   replica.elect("A3");
-  state.takeSnapshots = false;
-  assertEquals(tick(), []);
-  state.takeSnapshots = true;
   assertEquals(tick(), ["snapshot k"]);
 });
 
@@ -221,38 +206,25 @@ Deno.test("ConflictedKeys doesn't let a renewed request delay the reminder of an
   assertEquals([tick(1000), tick(2000)], [["request a at 1"], ["request b at 1"]]);
 });
 
-Deno.test("ConflictedKeys requests one repair per new request while only the first datacenter is down", () => {
-  const { replica: { node }, conflicts, tick } = upgrading(B, 3);
-  const repairsWhileDown = (...peers: number[]) => {
-    node.down.clear();
-    for (const peer of peers) node.down.add(peer);
-    tick();
-    return node.repairs.splice(0).length;
-  };
-  assertEquals(repairsWhileDown(0, 1), 0);
-  conflicts.settle("0:k", 0);
-  assertEquals([repairsWhileDown(0), repairsWhileDown(0, 1, 20, 21)], [0, 0]);
-  assertEquals([repairsWhileDown(0, 1), repairsWhileDown(0, 1)], [1, 0]);
-});
-
 /** What B logs for a received entry, if its own value has this rank. */
-const messages: [name: string, start: typeof setUp, rank: number | undefined, text: string, logged: string[]][] = [
-  ["answers a request with a value that it trusts", setUp, undefined, "A1 ASK k * #50", ["snapshot k"]],
-  ["answers a request with a better value", setUp, 60, "A1 ASK k * #50", ["snapshot k at 60"]],
-  ["asks a datacenter that has a better value", setUp, 40, "A1 ASK k * #50", ["request k at 40"]],
-  ["asks an earlier datacenter with the same rank", setUp, 50, "A1 ASK k * #50", ["request k at 50"]],
-  ["answers a later datacenter with the same rank", setUp, 50, "C1 ASK k * #50", ["snapshot k at 50"]],
-  ["adopts a better value", setUp, 40, "A1 SNAPSHOT k B1:1 #50", ["value k"]],
-  ["adopts a trusted value", setUp, undefined, "C1 SNAPSHOT k B1:1 #Infinity", ["value k"]],
-  ["answers a worse value with its own", setUp, 60, "A1 SNAPSHOT k B1:1 #50", ["snapshot k at 60"]],
-  ["ignores a request for the first datacenter", upgrading, undefined, "C1 ASK k", []],
-  ["answers a request that names it", upgrading, undefined, "A1 ASK k 1", ["snapshot k"]],
-  ["ignores a request that names another datacenter", upgrading, undefined, "A1 ASK k 2", []],
-  ["adopts the first datacenter's value", upgrading, 40, "A1 SNAPSHOT k B1:1", ["value k"]],
+const messages: [name: string, rank: number | undefined, text: string, logged: string[]][] = [
+  ["answers a request with a value that it trusts", undefined, "A1 ASK k * #50", ["snapshot k"]],
+  ["answers a request with a better value", 60, "A1 ASK k * #50", ["snapshot k at 60"]],
+  ["asks a datacenter that has a better value", 40, "A1 ASK k * #50", ["request k at 40"]],
+  ["asks an earlier datacenter with the same rank", 50, "A1 ASK k * #50", ["request k at 50"]],
+  ["answers a later datacenter with the same rank", 50, "C1 ASK k * #50", ["snapshot k at 50"]],
+  ["adopts a better value", 40, "A1 SNAPSHOT k B1:1 #50", ["value k"]],
+  ["adopts a trusted value", undefined, "C1 SNAPSHOT k B1:1 #Infinity", ["value k"]],
+  ["answers a worse value with its own", 60, "A1 SNAPSHOT k B1:1 #50", ["snapshot k at 60"]],
+  // Stored entries can lack a rank.
+  ["ignores a request for the first datacenter", undefined, "C1 ASK k", []],
+  ["answers a request that names it", undefined, "A1 ASK k 1", ["snapshot k"]],
+  ["ignores a request that names another datacenter", undefined, "A1 ASK k 2", []],
+  ["adopts the first datacenter's value", 40, "A1 SNAPSHOT k B1:1", ["value k"]],
 ];
-for (const [name, start, rank, text, logged] of messages) {
+for (const [name, rank, text, logged] of messages) {
   Deno.test(`ConflictedKeys.receive() ${name}`, () => {
-    const { conflicts, tick, receive } = start(B, 3);
+    const { conflicts, tick, receive } = setUp(B, 3);
     if (rank !== undefined) conflicts.add("0:k", rank);
     receive(text);
     assertEquals([tick(500), tick(10_000)], [logged, []]);
@@ -260,9 +232,9 @@ for (const [name, start, rank, text, logged] of messages) {
   });
 }
 
-Deno.test("ConflictedKeys answers requests and a stand-in's snapshot in the first datacenter, during an upgrade", () => {
+Deno.test("ConflictedKeys answers requests and snapshots without a rank in the first datacenter", () => {
   for (const text of ["B1 ASK k", "B1 SNAPSHOT k A1:1"]) {
-    const { tick, receive } = upgrading(A, 3);
+    const { tick, receive } = setUp(A, 3);
     receive(text);
     assertEquals([...tick(), ...tick(500)], ["snapshot k"]);
   }
@@ -307,7 +279,7 @@ const obstacles: Record<string, [(test: ReturnType<typeof setUp>) => void, logge
   "a copied value included more": [({ state }) => state.included = idsOf("C1:1"), ["request k at 1"]],
   "the datastore is full": [({ replica }) => replica.store.isFull = true, ["request k at 1"]],
   "the primary has stepped down": [({ replica }) => replica.isPrimary = false, []],
-  "a resync has brought the value": [({ conflicts }) => conflicts.copied("0:k", A), []],
+  "a resync has brought the value": [({ conflicts }) => conflicts.copied("0:k"), []],
 };
 for (const [name, [prepare, logged]] of Object.entries(obstacles)) {
   Deno.test(`ConflictedKeys doesn't adopt a snapshot if ${name}`, () => {
@@ -324,91 +296,59 @@ Deno.test("ConflictedKeys.copied() settles a key again if a copy may have undone
   const { conflicts, tick, ask } = setUp(A);
   ask("k");
   tick();
-  for (const name of ["0:k", "0:other"]) conflicts.copied(name, B);
+  for (const name of ["0:k", "0:other"]) conflicts.copied(name);
   assertEquals(tick(1000), ["request k at 1"]);
-
-  const second = upgrading(B, 3);
-  second.conflicts.copied("0:k", A);
-  second.conflicts.copied("0:k", C);
-  assertEquals(second.tick(500), ["request k from A"]);
 });
 
-// ---- Keys that expired early, during an upgrade
-const askable: [name: string, asked: number, level: number, logged: string][] = [
-  ["asks the datacenter that may have the key", B, ProtocolLevel.Detailed, "request k from B"],
-  ["asks a datacenter whose version isn't known yet", B, 0, "request k from B"],
-  ["doesn't ask a datacenter that is too old", B, ProtocolLevel.Recorded, "snapshot k"],
-  ["doesn't ask its own datacenter", A, ProtocolLevel.Detailed, "snapshot k"],
-];
-for (const [name, asked, level, logged] of askable) {
-  Deno.test(`ConflictedKeys.expiredEarly() ${name}`, () => {
-    const { replica, conflicts, tick } = upgrading();
-    conflicts.expiredEarly("0:k", asked);
-    replica.node.levels.set(11, level);
+// ---- Keys that expired early
+for (
+  const [name, datacenter, logged] of [["another", B, "request k at 0"], ["its own", A, "request k at 1"]] as const
+) {
+  Deno.test(`ConflictedKeys.expiredEarly() asks for a key that may still exist in ${name} datacenter`, () => {
+    const { conflicts, tick } = setUp();
+    conflicts.expiredEarly("0:k", datacenter);
     assertEquals(tick(500), [logged]);
   });
 }
 
-/** A datacenter that has asked C for a key that expired early. */
-function waiting(datacenter = A) {
-  const test = upgrading(datacenter, 3);
-  test.conflicts.expiredEarly("0:k", C);
-  assertEquals(test.tick(500), ["request k from C"]);
-  return test;
-}
-
-Deno.test("ConflictedKeys restores a key that expired early, and then settles it as usual", () => {
-  const { conflicts, tick, receive } = waiting();
-  receive("C1 SNAPSHOT k A1:1");
-  assertEquals([tick(), tick(500), conflicts.isSettled], [["value k"], ["snapshot k"], true]);
-});
-
-Deno.test("ConflictedKeys stops waiting for a key when the first datacenter's value arrives", () => {
-  const { conflicts, tick } = waiting(B);
-  conflicts.copied("0:k", A);
-  conflicts.settle("0:k");
-  assertEquals(tick(500), ["request k from A"]);
-});
-
-Deno.test("ConflictedKeys both answers and asks if a key has expired early on both sides", () => {
-  const { tick, receive } = waiting();
-  receive("C1 ASK k 0");
-  assertEquals(tick(), ["snapshot k", "request k from C"]);
+Deno.test("ConflictedKeys restores a key that expired early", () => {
+  const { conflicts, tick, receive } = setUp(A, 3);
+  conflicts.expiredEarly("0:k", C);
+  tick(500);
+  receive("C1 SNAPSHOT k A1:1 #Infinity");
+  assertEquals([tick(), tick(10_000), conflicts.isSettled], [["value k"], [], true]);
 });
 
 Deno.test("ConflictedKeys still answers a request that names it after it has adopted a snapshot", () => {
-  const { tick, receive } = upgrading(B, 3);
+  const { tick, receive } = setUp(B, 3);
   receive("C1 ASK k 1");
   receive("A1 SNAPSHOT k B1:1");
   assertEquals(tick(), ["value k", "snapshot k"]);
 });
 
 // ---- Repair
-const deciders: [name: string, datacenter: number, mayStandIn: boolean, down: number[], decides: boolean][] = [
-  ["the first datacenter", A, false, [], true],
-  ["the second while the first is down", B, true, [0, 1], true],
-  ["the second while a replica of the first is up", B, true, [0], false],
-  ["the second if it may not stand in", B, false, [0, 1], false],
-  ["the third while the second is up", C, true, [0, 1], false],
+const deciders: [name: string, datacenter: number, down: number[], decides: boolean][] = [
+  ["the first datacenter", A, [], true],
+  ["the second while the first is down", B, [0, 1], true],
+  ["the second while a replica of the first is up", B, [0], false],
+  ["the third while the second is up", C, [0, 1], false],
 ];
-for (const [name, datacenter, mayStandIn, down, decides] of deciders) {
+for (const [name, datacenter, down, decides] of deciders) {
   Deno.test(`ConflictedKeys.decides() is ${decides} for ${name}`, () => {
     const { replica, conflicts } = setUp(datacenter, 3);
     for (const peer of down) replica.node.down.add(peer);
-    assertEquals(conflicts.decides({ database: 0, key: "k" }, mayStandIn), decides);
+    assertEquals(conflicts.decides({ database: 0, key: "k" }), decides);
   });
 }
 
 Deno.test("ConflictedKeys.repair() logs the value for followers, for datacenters, or for both", () => {
-  const { replica, conflicts, state, loggedBy } = setUp();
+  const { replica, conflicts, loggedBy } = setUp();
   const repair = (to: Partial<typeof EVERYWHERE>) => {
     assertEquals(conflicts.repair(KEY, { ...EVERYWHERE, ...to }), true);
     return loggedBy(() => replica.advance(0));
   };
   assertEquals(repair({}), ["value k", "snapshot k"]);
   assertEquals([repair({ followers: false }), repair({ datacenters: false })], [["snapshot k"], ["value k"]]);
-  state.takeSnapshots = false;
-  assertEquals(repair({}), ["value k"]);
 });
 
 const refusals: Record<string, (replica: TestReplica) => void> = {
@@ -431,7 +371,7 @@ for (const [name, prepare] of Object.entries(refusals)) {
 Deno.test("ConflictedKeys.repair() refuses a key that is waiting for a better value", () => {
   const { conflicts } = setUp();
   conflicts.add("0:k", 50);
-  assertEquals([conflicts.repair(KEY, EVERYWHERE), waiting().conflicts.repair(KEY, EVERYWHERE)], [false, false]);
+  assertEquals(conflicts.repair(KEY, EVERYWHERE), false);
 });
 
 // ---- A new primary

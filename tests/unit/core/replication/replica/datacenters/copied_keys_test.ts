@@ -17,7 +17,7 @@ function setUp(datacenter = A, isFilled = true) {
   const conflicts = {
     copyEnded: () => void calls.push("ended"),
     settle: (name: string) => void calls.push(`settle ${name}`),
-    copied: (name: string, from: number) => void calls.push(`copied ${name} from ${from}`),
+    copied: (name: string) => void calls.push(`copied ${name}`),
   };
   const copied = new CopiedKeys(replica.with(() => ({ conflicts, isFilled })));
   /** Returns what was applied, what was logged as effects and as operations, and the calls that were made. */
@@ -34,7 +34,7 @@ function setUp(datacenter = A, isFilled = true) {
       isLast: false,
       hasAllKeys: false,
       timestamp: 100 * TIMESTAMPS_PER_MS,
-      claims: undefined,
+      claims: [Claim.None],
       ...changes,
     };
     copied.take(message, from, (isRefused) => calls.push(isRefused ? "refused" : "done"));
@@ -258,7 +258,7 @@ for (const [name, { logged, has = "", dropped = 0, applied, isSettled }] of Obje
     assertEquals(take({ version: idsOf(has), overwrittenAt: [10 * TIMESTAMPS_PER_MS], claims: [Claim.None] }), {
       applied,
       logged: [["", applied]],
-      calls: [isSettled ? "settle 0:k" : "copied 0:k from 1", "done"],
+      calls: [isSettled ? "settle 0:k" : "copied 0:k", "done"],
     });
   });
 }

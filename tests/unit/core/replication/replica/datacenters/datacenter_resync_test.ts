@@ -7,9 +7,8 @@ import {
 } from "../../../../../../core/replication/replica/datacenters/datacenter_resync.ts";
 import { effectOf, idsOf, LOCK, TestReplica, textsOf, vectorOf } from "./test_replica.ts";
 
-function setUp(logged: readonly string[], { has = "", hasAllKeys = false, dropped = 0, isUpgrading = false } = {}) {
+function setUp(logged: readonly string[], { has = "", hasAllKeys = false, dropped = 0 } = {}) {
   const replica = new TestReplica();
-  replica.node.isUpgrading = isUpgrading;
   const parts = replica.resyncParts();
   replica.add(...logged);
   if (dropped > 0) replica.log.drop(dropped);
@@ -72,15 +71,6 @@ Deno.test("DatacenterResync of all keys sends deleted keys, a scan, and what any
   const last = next();
   assertEquals([...summaryOf(last), last.hasAllKeys], ["VALUE x", [false], true, true]);
 });
-
-for (const when of ["before", "after"]) {
-  Deno.test(`DatacenterResync scans all keys if a flush ${when} its start hides which have changed`, () => {
-    const { replica, next } = setUp(when === "before" ? ["A1 FLUSHALL"] : [], { isUpgrading: true });
-    if (when === "after") replica.add("A1 FLUSHALL");
-    assertEquals(summaryOf(next()), ["VALUE x; VALUE y", [undefined, undefined], false]);
-    assertEquals(summaryOf(next()), ["", [], true]);
-  });
-}
 
 Deno.test("DatacenterResync sends a flush in place of a scan", () => {
   const { next } = setUp(["A1 SET a", "A1 FLUSHDB 0", "A1 INCR b"], { dropped: 2 });

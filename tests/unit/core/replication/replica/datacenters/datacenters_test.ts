@@ -2,6 +2,7 @@ import { assertEquals } from "@std/assert";
 import type { EntryId } from "../../../../../../core/effects/effect.ts";
 import { TIMESTAMPS_PER_MS } from "../../../../../../core/replication/log/hybrid_clock.ts";
 import type { Message } from "../../../../../../core/replication/messages/messages.ts";
+import { Claim } from "../../../../../../core/replication/replica/datacenters/claims.ts";
 import { Datacenters } from "../../../../../../core/replication/replica/datacenters/datacenters.ts";
 import { settled } from "../../../../../support/settled.ts";
 import { A, B, effectOf, epochOf, idsOf, TestReplica, textsOf } from "./test_replica.ts";
@@ -42,7 +43,7 @@ function setUp(replica = new TestReplica()) {
     isLast: true,
     hasAllKeys: false,
     timestamp: 1,
-    claims: undefined,
+    claims: [Claim.None],
   });
   /** Returns the effects that a heartbeat after `ms` logs. */
   function tick(ms = 0): string[] {
@@ -348,7 +349,8 @@ Deno.test("Datacenters.primaryChanged() looks for conflicts, and forgets copied 
   replica.log.truncate(replica.log.end - 1);
   replica.elect("A2");
   datacenters.primaryChanged();
-  assertEquals([datacenters.copied.includedIn("0:k"), datacenters.changes.overwrittenAt("0:truncated")], [[], 0]);
+  datacenters.changes.index.include(0, 0);
+  assertEquals([datacenters.copied.includedIn("0:k"), datacenters.changes.index.get("0:truncated")], [[], undefined]);
   assertEquals(tick(3000), ["VALUE q"]);
 });
 
@@ -418,20 +420,6 @@ Deno.test("Datacenters makes a follower keep the entries that its primary hasn't
   replica.advance(1e7);
   datacenters.watch();
   assertEquals(replica.log.sharedWithOthers(), 2);
-});
-
-Deno.test("Datacenters makes a follower keep its log for 600 timeouts after a cut, during an upgrade", () => {
-  const { replica, datacenters } = setUp(new TestReplica(A, 3));
-  replica.node.isUpgrading = true;
-  replica.isPrimary = false;
-  replica.add("A1 SET k");
-  assertEquals(replica.log.sharedWithOthers(), 1);
-  replica.node.down.add(20).add(21);
-  datacenters.watch();
-  replica.advance(599_999);
-  assertEquals(replica.log.sharedWithOthers(), 0);
-  replica.advance(1);
-  assertEquals(replica.log.sharedWithOthers(), 1);
 });
 
 Deno.test("Datacenters.isFilled is false from a loss of data until it is recovered", () => {

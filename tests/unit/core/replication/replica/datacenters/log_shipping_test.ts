@@ -1,5 +1,4 @@
 import { assert, assertEquals } from "@std/assert";
-import { ProtocolLevel } from "../../../../../../core/replication/cluster/protocol_level.ts";
 import { LogShipping } from "../../../../../../core/replication/replica/datacenters/log_shipping.ts";
 import { A, B, C, effectOf, epochOf, idsOf, TestReplica, textsOf } from "./test_replica.ts";
 
@@ -111,15 +110,6 @@ Deno.test("LogShipping.flush() waits while the link has over 16 MB to send", () 
   assertEquals(flush(), []);
   replica.node.unsentBytes--;
   assertEquals(flush(), ["SET a"]);
-});
-
-Deno.test("LogShipping.flush() withholds snapshots from an old primary, and settles their keys again", () => {
-  const { replica, shipping, settled, pull, flush } = setUp(["A1 SNAPSHOT k A1:1"]);
-  pull();
-  assertEquals([flush(), settled, shipping.takeSnapshots], [["SNAPSHOT k A1:1"], [], true]);
-  replica.node.levels.set(10, ProtocolLevel.First);
-  pull("", { number: 2 });
-  assertEquals([flush(), settled, shipping.takeSnapshots], [[""], ["0:k"], false]);
 });
 
 Deno.test("LogShipping.flush() without a majority sends only degraded epochs, until they are declared final", () => {

@@ -553,12 +553,6 @@ Deno.test("RecentChanges.reset() forgets the changes of a truncated log", () => 
   assertEquals(receive("B1 50 SET k", "B1 51 SET j"), ["", "SET j"]);
 });
 
-Deno.test("RecentChanges.overwrittenAt() is the time of the key's last overwrite or flush", () => {
-  const { changes } = setUp(["A1 10 SET a", "A1 20 FLUSHDB 0", "A1 30 SET b", "A1 40 INCR b"]);
-  changes.reset();
-  assertEquals(["0:a", "0:b", "1:a"].map((name) => changes.overwrittenAt(name) / TIMESTAMPS_PER_MS), [20, 30, 0]);
-});
-
 /** The operations after a snapshot of B with this version; undefined if it can't be adopted. */
 const replays: [name: string, logged: string[], version: string, operations?: string, takesChanges?: false][] = [
   ["nothing if the value has all changes", ["A1 10 RPUSH k a", "A1 20 SET j", "A1 30 SNAPSHOT k A1:1"], "A1:1", ""],

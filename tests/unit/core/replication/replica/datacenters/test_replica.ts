@@ -26,7 +26,6 @@ import type {
 import { decodeLatin1, encode, NO_BYTES } from "../../../../../../core/lib/bytes.ts";
 import { datacenterOf, RACKS_MAX, REPLICAS_MAX } from "../../../../../../core/replication/cluster/epochs.ts";
 import type { LogReplicaSet } from "../../../../../../core/replication/cluster/log_types.ts";
-import { OWN_LEVEL } from "../../../../../../core/replication/cluster/protocol_level.ts";
 import { nameOf, toKeyName } from "../../../../../../core/replication/log/entry_log.ts";
 import { HybridClock, TIMESTAMPS_PER_MS } from "../../../../../../core/replication/log/hybrid_clock.ts";
 import { LogMemory } from "../../../../../../core/replication/log/log_memory.ts";
@@ -169,13 +168,9 @@ class TestNode {
   readonly counters = { keysCopied: 0 };
   readonly resyncThrottle = { delayAfter: () => 5 };
   readonly down = new Set<number>();
-  /** The protocol levels of the peers that don't have the current one. */
-  readonly levels = new Map<number, number>();
   unsentBytes = 0;
   readonly links = { unsentBytes: () => this.unsentBytes };
   isChangingRing = false;
-  /** True if the cluster version is below that of the node. */
-  isUpgrading = false;
   /** The reasons for which a full repair was requested. */
   readonly repairs: string[] = [];
   readonly keys;
@@ -214,12 +209,6 @@ class TestNode {
   }
   isDown(peer: number): boolean {
     return this.down.has(peer);
-  }
-  understands(peer: number, level: number): boolean {
-    return (this.levels.get(peer) ?? OWN_LEVEL) >= level;
-  }
-  allows(): boolean {
-    return !this.isUpgrading;
   }
   onMayDiffer(reason: string): void {
     this.repairs.push(reason);
@@ -324,7 +313,6 @@ export class TestReplica {
     this.log.isOwn = this.isOwn;
     this.log.sharedWithOthers = () => 0;
     return {
-      changes: { overwrittenAt: () => 7 },
       changedSince(position) {
         const changes = ownSince(position).flatMap(changesOf);
         return changes.some(changesAllKeys) ? undefined : new Set(changes.flatMap(namesOf));

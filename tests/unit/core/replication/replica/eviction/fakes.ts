@@ -1,5 +1,4 @@
 /** A replica and its memory, whose state the tests of eviction set directly. */
-import { OWN_VERSION } from "../../../../../../core/contracts/cluster_version.ts";
 import { EffectKind } from "../../../../../../core/effects/effect.ts";
 import { EffectList } from "../../../../../../core/effects/effect_list.ts";
 import type { DatastoreMemory, KeySample, RangeMemory } from "../../../../../../core/effects/replica_memory.ts";
@@ -23,7 +22,6 @@ export class FakeReplica implements EvictingReplica {
   readonly peers = [1, 2];
   readonly replicaSet = { learners: [] as number[], remote: [] as { peer: number; datacenter: number }[] };
   readonly unsentBytes = new Map<number, number>();
-  version = OWN_VERSION;
   readonly down = new Set<number>();
   readonly node: EvictingReplica["node"];
   readonly log = {
@@ -49,7 +47,6 @@ export class FakeReplica implements EvictingReplica {
       },
       timings: TIMINGS,
       isDown: (peer) => this.down.has(peer),
-      allows: (feature) => feature <= this.version,
       links: { unsentBytes: (peer) => this.unsentBytes.get(peer) ?? 0 },
       after: (ms, task) => void clock.after(ms, task),
       evictionSlices: new SpacedSlices(clock),

@@ -1,5 +1,4 @@
 import { assertEquals } from "@std/assert";
-import { PREVIOUS_VERSION } from "../../../../../../core/contracts/cluster_version.ts";
 import { ReadSharing } from "../../../../../../core/replication/replica/eviction/read_sharing.ts";
 import { FakeRange, FakeReplica } from "./fakes.ts";
 
@@ -35,11 +34,4 @@ Deno.test("ReadSharing passes on only the reads of other datacenters", () => {
   sharing.receive(5, { type: "reads", keys });
   assertEquals(receivers(), [1, 2, 3]);
   assertEquals(range.counted, [keys, keys]);
-});
-
-Deno.test("ReadSharing waits for the cluster version", () => {
-  const { replica, sharing } = setUp();
-  assertEquals(sharing.isPossible, true);
-  replica.version = PREVIOUS_VERSION;
-  assertEquals(sharing.isPossible, false);
 });

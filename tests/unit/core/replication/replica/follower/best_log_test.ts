@@ -8,7 +8,7 @@ const replicas = [7, 8, 9];
 function winnerOf(summaries: Readonly<Record<number, Partial<LogSummary>>>, majority = 2): number {
   const promises = Object.entries(summaries).map(([peer, summary]): [number, LogSummary] => {
     const { fullEpoch = 1, end = 0, fullEpochEnd = end, canVote = true, acknowledged, isUnfit, lacksKeys } = summary;
-    const isConsistent = "isConsistent" in summary ? summary.isConsistent : true;
+    const isConsistent = summary.isConsistent ?? true;
     return [Number(peer), { canVote, fullEpoch, fullEpochEnd, end, acknowledged, isUnfit, isConsistent, lacksKeys }];
   });
   return bestLog(new Map(promises), replicas, majority);
@@ -48,7 +48,6 @@ Deno.test("bestLog() returns a replica without a vote if only such replicas have
   const killed = { end: 90, canVote: false };
   assertEquals(winnerOf({ 7: { end: 10 }, 8: { end: 85, canVote: false }, 9: killed }), 9);
   assertEquals(winnerOf({ 7: { end: 500 }, 8: { ...killed, fullEpoch: 2 } }), 8);
-  assertEquals(winnerOf({ 7: { end: 10 }, 8: { ...killed, isConsistent: undefined } }), 8);
 });
 
 Deno.test("bestLog() prefers a replica with a vote if its log is as long", () => {
@@ -64,7 +63,6 @@ Deno.test("bestLog() knows that an entry wasn't acknowledged if too many voters 
 Deno.test("bestLog() ignores replicas that have lost their data, unless all have", () => {
   const empty = { fullEpoch: 0, fullEpochEnd: 0, canVote: false, isConsistent: false };
   assertEquals(winnerOf({ 7: { ...empty, end: 90 }, 8: { fullEpoch: 0, canVote: false } }), 8);
-  assertEquals(winnerOf({ 7: { ...empty, end: 90, isConsistent: undefined }, 8: { fullEpoch: 0 } }), 8);
   assertEquals(winnerOf({ 7: { ...empty, end: 10 }, 8: { ...empty, end: 90 } }), 8);
 });
 
