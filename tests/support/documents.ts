@@ -42,7 +42,6 @@ import operateKeepTogether from "../../docs/operate/keep-together.md" with { typ
 import operateImport from "../../docs/operate/import.md" with { type: "text" };
 import operateReplicas from "../../docs/operate/replicas.md" with { type: "text" };
 import operateUpgrade from "../../docs/operate/upgrade.md" with { type: "text" };
-import operateUpgradeOlder from "../../docs/operate/upgrade-older.md" with { type: "text" };
 import operateFromCDynomite from "../../docs/operate/from-c-dynomite.md" with { type: "text" };
 import referenceOptions from "../../docs/reference/options.md" with { type: "text" };
 import referenceCli from "../../docs/reference/cli.md" with { type: "text" };
@@ -119,7 +118,6 @@ export const documents: Readonly<Record<string, string>> = {
   "docs/operate/import.md": operateImport,
   "docs/operate/replicas.md": operateReplicas,
   "docs/operate/upgrade.md": operateUpgrade,
-  "docs/operate/upgrade-older.md": operateUpgradeOlder,
   "docs/operate/from-c-dynomite.md": operateFromCDynomite,
   "docs/reference/options.md": referenceOptions,
   "docs/reference/cli.md": referenceCli,
