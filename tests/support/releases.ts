@@ -25,7 +25,7 @@ function hasCommit(commit: string): boolean {
 /** By commit. Tests share a folder, because Deno transpiles the sources again in each new one. */
 const releases = new Map<string, Launch>();
 
-async function checkOut(commit: string): Promise<Launch> {
+export async function checkOut(commit: string): Promise<Launch> {
   const folder = await Deno.makeTempDir({ prefix: `dynomite_${commit}_` });
   addEventListener("unload", () => Deno.removeSync(folder, { recursive: true }));
   await run("git", ["archive", "--output", `${folder}/sources.tar`, commit, "--", ".", ":!tests"]);

@@ -1,94 +1,100 @@
-/** The data files of earlier releases, and ours in their hands. */
-import { assertEquals } from "@std/assert";
-import { RealCluster } from "../support/cluster/real_cluster.ts";
-import { EmbeddedRedis } from "../support/embedded_redis.ts";
-import { PREVIOUS_RELEASE, RELEASE_0_5, testWithRelease } from "../support/releases.ts";
-import type { RespValue } from "../support/resp_value.ts";
+/** This release opens the stopped clusters of earlier ones. write_fixtures.ts has stored them. */
+import { assert, assertEquals } from "@std/assert";
+import {
+  BASE_VERSION,
+  formatVersion,
+  OWN_VERSION,
+  PREVIOUS_VERSION,
+  type Version,
+} from "../../core/contracts/cluster_version.ts";
+import type { Machine } from "../support/cluster/machine.ts";
+import { MemcachedClient } from "../support/memcached_client.ts";
+import { testWith } from "../support/real_servers.ts";
+import { type Fixture, listFixtures, parseFixture, unpack } from "../support/stopped/fixture.ts";
+import { type Layout, layouts } from "../support/stopped/layouts.ts";
+import { StoredCluster } from "../support/stopped/stored_cluster.ts";
 import { until } from "../support/until.ts";
 
-const KEYS_PER_RUN = 25;
-const valueOf = (i: number) => `${i}=`.padEnd(200_000, ".");
-
-testWithRelease(
-  "56150d35",
-  [],
-  "both versions open the segments that the other one has written",
-  async ({ program }) => {
-    await using machines = new RealCluster();
-    const a = machines.get("a");
-    const countSegments = () => [...Deno.readDirSync(a.disk)].filter(({ name }) => /\.\d+$/.test(name)).length;
-    await machines.explain(async () => {
-      let count = 0;
-      for (const [run, version] of [program, undefined, program, undefined].entries()) {
-        await a.start("--host a.example --data node.db", version).ready();
-        using client = await a.connect();
-        assertEquals(Number((await client.call("LLEN", "list")).text), count);
-        for (let i = 0; i < count; i++) assertEquals((await client.call("GET", `key${i}`)).text, valueOf(i));
-        const segments = countSegments();
-        for (const end = count + KEYS_PER_RUN; count < end; count++) {
-          await client.call("SET", `key${count}`, valueOf(count));
-          await client.call("RPUSH", "list", `${count}`);
-        }
-        await until("another segment has begun", () => countSegments() > segments);
-        await a.stop(run === 2 ? "SIGKILL" : "SIGTERM");
-      }
-    });
-  },
-);
-
-/** `%` is the size of the collection, `#` an index, and `@` an element. */
-const WRITES = ["HSET h% @ #", "SADD i% #", "SADD s% @", "ZADD z% #.5 @", "RPUSH l% @", "XADD x% #-1 a @ b #"];
-const LAST_WRITES = ["HPEXPIREAT h% 4000000000000 FIELDS 1 -1", "XDEL x% 1-1", "XGROUP CREATE x% g 0"];
-const READS = [
-  "HGETALL h%",
-  "HPEXPIRETIME h% FIELDS 3 0 -1 02",
-  "SORT i%",
-  "SORT s% ALPHA",
-  "ZRANGE z% 0 -1 WITHSCORES",
-  "LRANGE l% 0 -1",
-  "XRANGE x% - +",
-  "XPENDING x% g",
+const VERSIONS = { held: PREVIOUS_VERSION, leaderless: BASE_VERSION };
+/** A starting cluster mostly waits, so this many run at once. */
+const LANES = 3;
+/** The fixtures that cover the most. The others need `LAYOUTS=all`. */
+const QUICK = [
+  "0.1-static",
+  "0.3-static",
+  "0.4-standard",
+  "0.5-memcached",
+  "0.6-held",
+  "0.7-datacenters",
+  "0.7-static",
 ];
-const SIZES = [3, 128, 129, 512, 513];
-const elementOf = (i: number) => [`${i}`, `-${i}`, `0${i}`, `${2n ** 63n - 9n + BigInt(i)}`][i % 4]!;
-const forSizes = (lines: (size: number) => string[]) =>
-  SIZES.flatMap((size) => lines(size).map((line) => line.replace("%", `${size}`).split(" ")));
-const flatten = (reply: RespValue): string[] => reply.items?.flatMap(flatten) ?? [reply.text];
 
-for (const commit of [RELEASE_0_5, PREVIOUS_RELEASE]) {
-  testWithRelease(commit, [], `this release and ${commit} find the same collections in a file`, async (release) => {
-    await using machines = new RealCluster();
-    const a = machines.get("a");
-    const readAfter = async (program: typeof release.program | undefined, writes: string[][] = []) => {
-      await a.start(`--host a.example --data node.db${program ? "" : " --hold-upgrade"}`, program).ready();
-      using client = await a.connect();
-      const replies = await client.pipeline([...writes, ...forSizes(() => READS)]);
-      assertEquals(replies.filter(({ type }) => type === "-"), []);
-      await a.stop("SIGTERM");
-      return replies.slice(writes.length).map(flatten);
-    };
-    await machines.explain(async () => {
-      const fill = (i: number) => WRITES.map((line) => line.replace("@", elementOf(i)).replaceAll("#", `${i}`));
-      const writes = forSizes((
-        size,
-      ) => [...Array(size).keys().flatMap(fill), ...LAST_WRITES, "XREADGROUP GROUP g c STREAMS x% >"]);
-      const expected = await readAfter(release.program, writes);
-      assertEquals(await readAfter(undefined), expected);
-      {
-        // This version writes each key again, and undoes the removal of a field.
-        await using redis = new EmbeddedRedis(`${a.disk}/node.db`);
-        for (const [key] of forSizes(() => [..."hiszlx"].map((type) => `${type}%`))) {
-          redis.check([[`COPY ${key} copy`, "1"], [`RENAME copy ${key}`, "OK"]]);
-        }
-        const savepoint = redis.engine.undo.open();
-        redis.check([["HDEL h3 0", "1"]]);
-        redis.engine.undo.rollBack(savepoint);
-        redis.engine.undo.close();
-        redis.engine.commit();
-      }
-      assertEquals(await readAfter(undefined), expected);
-      const [fields, ...others] = await readAfter(release.program);
-      assertEquals([fields!.sort(), others], [expected[0]!.toSorted(), expected.slice(1)]);
-    });
+async function untilVersion({ nodes }: StoredCluster, version: Version): Promise<void> {
+  const series = `dynomite_cluster_version_info{version="${formatVersion(version)}"}`;
+  for (const node of nodes) {
+    await until(`${node.name} has ${series}`, async () => (await node.fetch("/metrics")).body.includes(series));
+  }
+}
+
+/** Adds to the counter of a node, and returns the result. */
+async function increment(cluster: StoredCluster, { protocol }: Layout, node: Machine): Promise<string> {
+  if (protocol === "memcached") {
+    using client = await MemcachedClient.connect(node.port);
+    const [reply] = await client.call(`ma ${node.name} N0 J1 v\r\n`);
+    return reply!.split("\r\n")[1] || reply!;
+  }
+  using client = await cluster.connect(node);
+  return (await client.call("INCR", node.name)).text;
+}
+
+async function open(fixture: Fixture): Promise<void> {
+  const layout = layouts[fixture.layout]!;
+  await using cluster = await StoredCluster.open(layout, fixture.release);
+  cluster.password = layout.password;
+  await unpack(fixture, cluster.folder);
+  const check = async (count: number) => {
+    await cluster.untilReady();
+    await layout.check(cluster);
+    for (const node of cluster.nodes) assertEquals(await increment(cluster, layout, node), `${count}`);
+    await untilVersion(cluster, layout.staysBehind ? VERSIONS[layout.staysBehind] : OWN_VERSION);
+  };
+  await cluster.explain(async () => {
+    // The first nodes run without their peers for a while.
+    for (const node of cluster.nodes) await cluster.start(node);
+    await check(1);
+    await Promise.all(cluster.nodes.map((node) => cluster.stop(node)));
+    await Promise.all(cluster.nodes.map((node) => cluster.start(node)));
+    await check(2);
+    // The reads have seen only the values of the primaries.
+    await cluster.operate("verify");
+    if (layout.staysBehind !== "held") return;
+    await cluster.operate("finish-upgrade");
+    await untilVersion(cluster, OWN_VERSION);
+    await layout.check(cluster);
   });
 }
+
+testWith(["tar", "redis-server"], "a stopped cluster opens whole, takes writes, and restarts", async (test) => {
+  const chosen = Deno.env.get("LAYOUTS") === "all" ? listFixtures() : QUICK.map(parseFixture);
+  // The fixtures of a layout have the same ports.
+  const queue = [...Map.groupBy(chosen, ({ layout }) => layout).values()].sort((a, b) => b.length - a.length);
+  await Promise.all(Array.from({ length: LANES }, async () => {
+    while (queue.length > 0) {
+      for (const fixture of queue.shift()!) {
+        const name = `${formatVersion(fixture.release)}, ${fixture.layout}`;
+        await test.step({
+          name,
+          fn: () => open(fixture),
+          sanitizeOps: false,
+          sanitizeResources: false,
+          sanitizeExit: false,
+        });
+      }
+    }
+  }));
+});
+
+Deno.test("the previous release has stored a stopped cluster", () => {
+  const isStored = listFixtures().some(({ release }) => release === PREVIOUS_VERSION);
+  assert(isStored, `run: deno task fixtures ${formatVersion(PREVIOUS_VERSION)} COMMIT`);
+});
