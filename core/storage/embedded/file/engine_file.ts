@@ -21,7 +21,7 @@ import { ChangeReader } from "./change_reader.ts";
 import { Compaction } from "./compaction.ts";
 import { DataFile } from "./data_file.ts";
 import type { DiskSpace } from "./disk_space.ts";
-import { OldDatabase } from "./migration.ts";
+import { OldDatabase } from "../../conversions/sqlite_reader.ts";
 import type { NodeChanges } from "./node_changes.ts";
 import { Repair } from "./repair.ts";
 import { RequestedSyncs } from "./requested_syncs.ts";

@@ -7,13 +7,13 @@
  *     replicas, log_entries            the logs of replicas
  */
 import { DatabaseSync, type SQLInputValue, type StatementSync } from "node:sqlite";
-import { idOfBytes } from "../data_types/stream_id.ts";
-import type { StringForm } from "../data_types/strings.ts";
-import type { Dataset } from "../dataset.ts";
-import { type DumpedStream, writeValue } from "../values.ts";
-import type { Contents } from "./contents.ts";
-import type { StoredLogs } from "./stored_logs.ts";
-import { KeyType } from "../schema.ts";
+import { idOfBytes } from "../embedded/data_types/stream_id.ts";
+import type { StringForm } from "../embedded/data_types/strings.ts";
+import type { Dataset } from "../embedded/dataset.ts";
+import { type DumpedStream, writeValue } from "../embedded/values.ts";
+import type { Contents } from "../embedded/file/contents.ts";
+import type { StoredLogs } from "../embedded/file/stored_logs.ts";
+import { KeyType } from "../embedded/schema.ts";
 
 /** `PRAGMA application_id`: "DynD". */
 const APPLICATION_ID = 0x44796e44;
