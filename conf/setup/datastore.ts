@@ -7,7 +7,8 @@ import { readMap } from "../../core/replication/cluster/cluster_map.ts";
 import type { DataStore } from "../../core/contracts/datastore.ts";
 import { CONNECT_TIMEOUT_MS } from "../../core/net/upstream_connection.ts";
 import { REQUEST_HEAD_BYTES } from "../../core/frontend/protocol.ts";
-import { EmbeddedDataStore, Engine } from "../../core/storage/embedded/mod.ts";
+import { convertAndOpen } from "../../core/storage/conversions/mod.ts";
+import { EmbeddedDataStore, type Engine } from "../../core/storage/embedded/mod.ts";
 import type { NodeProtocol } from "../../core/storage/node_protocol.ts";
 import { datastoreLinks, TcpDataStore } from "../../core/storage/tcp_datastore.ts";
 import type { Overrides } from "./running_node.ts";
@@ -32,7 +33,7 @@ export function openDataStore(
     const replyBytesMax = Math.max(backpressure.limitBytes, conf.maxRequestBytes + REQUEST_HEAD_BYTES);
     // The engine never opens the SQLite file that a conversion has left.
     if (files === undefined && server.path !== undefined) restrictToOwner(backupPath(server.path));
-    const engine = new Engine({
+    const engine = convertAndOpen({
       files,
       path: server.path ?? ":memory:",
       synchronous: conf.dataStoreSync,

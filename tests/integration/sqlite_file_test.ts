@@ -1,8 +1,10 @@
-/** The data file of an earlier build, an SQLite database, is converted at the start, and kept as a backup. */
+/** The data file of 0.1, an SQLite database, is converted at the start, and kept as a backup. */
 import { assertEquals, assertThrows } from "@std/assert";
 import { dirname } from "node:path";
 import { DatabaseSync } from "node:sqlite";
-import { Engine } from "../../core/storage/embedded/mod.ts";
+import { encode } from "../../core/lib/bytes.ts";
+import { convertAndOpen } from "../../core/storage/conversions/mod.ts";
+import { KeyType } from "../../core/storage/embedded/schema.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { EmbeddedRedis } from "../support/embedded_redis.ts";
 import { SimClock } from "../support/sim_clock.ts";
@@ -57,6 +59,54 @@ Deno.test("an engine converts an SQLite file, and keeps it as a backup", async (
     assertEquals(Deno.readFileSync(`${path}.backup`), old);
     await using redis = new EmbeddedRedis(path);
     redis.check([["GET number", "43"], ["DBSIZE", "9"]]);
+  });
+});
+
+Deno.test("an engine can reload the file that it has just converted", async () => {
+  await inFolder(async (path) => {
+    await using redis = new EmbeddedRedis(path);
+    redis.engine.file!.reload();
+    redis.check(steps);
+  });
+});
+
+Deno.test("a conversion keeps the keys of all its batches", async () => {
+  await inFolder(async (path) => {
+    change(
+      path,
+      `WITH RECURSIVE numbers(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM numbers WHERE i < 30)
+       INSERT INTO keys (id, key, type, count, value)
+       SELECT -i, CAST('large' || i AS BLOB), type, count, zeroblob(100000 + i)
+       FROM numbers, keys WHERE key = CAST('changed' AS BLOB)`,
+    );
+    await using redis = new EmbeddedRedis(path);
+    for (let i = 1; i <= 30; i++) redis.check([[`STRLEN large${i}`, `${100_000 + i}`], [`DEL large${i}`, "1"]]);
+    redis.check(steps);
+  });
+});
+
+Deno.test("a conversion keeps Memcached's items, and the limit of their CAS values", async () => {
+  await inFolder(async (path) => {
+    change(
+      path,
+      `INSERT INTO keys (id, key, type, count, value) VALUES (-1, CAST('item' AS BLOB), ${KeyType.Item}, 0, x'0102');
+       INSERT INTO items (key_id, flags, marks, cas) VALUES (-1, 123, 0, 77);
+       INSERT OR REPLACE INTO item_facts (name, value) VALUES ('cas_limit', 1000)`,
+    );
+    await using redis = new EmbeddedRedis(path);
+    const { items } = redis.engine;
+    items.load(encode("item"));
+    assertEquals([[...items.value], items.flags, items.cas, items.metadata.casLimit], [[1, 2], 123, 77, 1000]);
+  });
+});
+
+Deno.test("a conversion that lacks only its last step is completed, even in a copy of the folder", async () => {
+  await inFolder(async (path) => {
+    await new EmbeddedRedis(path)[Symbol.asyncDispose]();
+    Deno.copyFileSync(path, `${path}.next`);
+    Deno.removeSync(path);
+    await using redis = new EmbeddedRedis(path);
+    redis.check(steps);
   });
 });
 
@@ -125,7 +175,7 @@ Deno.test("a conversion that loses power at any step leaves the old file, or the
     disk.files.open(path, "create").write(old, 0);
     disk.losePower(1);
     const open = ({ files }: SimDisk) =>
-      new Engine({ files, path, clock: new SimClock(), random: new SeededRandom(1) });
+      convertAndOpen({ files, path, clock: new SimClock(), random: new SeededRandom(1) });
     const remains: SimDisk[] = [];
     disk.onStep = () => void remains.push(...Array.from({ length: 6 }, () => disk.afterPowerFailure(0.5)));
     const expected = contentsOf(open(disk));

@@ -12,7 +12,8 @@
 import { assertEquals } from "@std/assert";
 import { ByteWriter } from "../../core/lib/bytes.ts";
 import type { Request } from "../../core/pipeline/request.ts";
-import { Engine } from "../../core/storage/embedded/mod.ts";
+import { convertAndOpen } from "../../core/storage/conversions/mod.ts";
+import type { Engine } from "../../core/storage/embedded/mod.ts";
 import type { FileSystem } from "../../core/system/file_system.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { RedisExecutor } from "../../protocols/redis/engine/executor.ts";
@@ -32,7 +33,7 @@ export class EmbeddedRedis implements Disposable {
   database = 0;
 
   constructor(path = ":memory:", seed = 1, files?: FileSystem) {
-    this.engine = new Engine({
+    this.engine = convertAndOpen({
       path,
       files,
       clock: this.clock,

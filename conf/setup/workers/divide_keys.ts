@@ -8,7 +8,8 @@ import { hashByName } from "../../../core/ring/hash/mod.ts";
 import { Partitioner } from "../../../core/ring/partitioner.ts";
 import { Ring } from "../../../core/ring/ring.ts";
 import type { Dataset } from "../../../core/storage/embedded/dataset.ts";
-import { Engine } from "../../../core/storage/embedded/engine.ts";
+import { convertAndOpen } from "../../../core/storage/conversions/mod.ts";
+import type { Engine } from "../../../core/storage/embedded/engine.ts";
 import { KeyType } from "../../../core/storage/embedded/schema.ts";
 import { readValue, writeValue } from "../../../core/storage/embedded/values.ts";
 import { SystemClock } from "../../../core/system/clock.ts";
@@ -101,7 +102,7 @@ function checkAtRest(source: Engine, { adoptData }: Conf): void {
 /** Opens a data file outside of a node. */
 export function openEngine(files: FileSystem, path: string, maxMemoryBytes: number, logger: Logger): Engine {
   const [clock, random] = [new SystemClock(), systemRandom()];
-  return new Engine({
+  return convertAndOpen({
     files,
     path,
     synchronous: "off",

@@ -1,5 +1,5 @@
 /**
- * Reads the data file of an earlier build, which is an SQLite database. Its tables:
+ * Reads the data file of 0.1, which is an SQLite database. Its tables:
  *
  *     keys, keys_1, ...                one row per key of a database; the value of a string or Memcached item
  *     list_items, set_members, ...     one row per element of a collection, bound to its key by `key_id`
@@ -12,7 +12,7 @@ import type { StringForm } from "../embedded/data_types/strings.ts";
 import type { Dataset } from "../embedded/dataset.ts";
 import { type DumpedStream, writeValue } from "../embedded/values.ts";
 import type { Contents } from "../embedded/file/contents.ts";
-import type { StoredLogs } from "../embedded/file/stored_logs.ts";
+import { NodeChanges } from "../embedded/file/node_changes.ts";
 import { KeyType } from "../embedded/schema.ts";
 
 /** `PRAGMA application_id`: "DynD". */
@@ -34,7 +34,7 @@ interface StatementModes {
   setReturnArrays(enabled: boolean): void;
 }
 
-export class OldDatabase implements Disposable {
+export class SqliteReader implements Disposable {
   readonly #connection: DatabaseSync;
   /** The prepared statements by their SQL. */
   readonly #statements = new Map<string, StatementSync & StatementModes>();
@@ -57,8 +57,8 @@ export class OldDatabase implements Disposable {
     }
   }
 
-  /** Creates everything in `engine`. Calls `onKey` after each key. */
-  copyTo(engine: Contents, logs: StoredLogs, onKey: () => void): void {
+  /** Creates everything in `engine`, which records it as changes. Calls `onKey` after each key. */
+  copyTo(engine: Contents, onKey: () => void): void {
     const tables = this.#all<[string]>("SELECT name FROM sqlite_schema WHERE type = 'table'").map(([name]) => name);
     for (const name of tables) {
       const number = /^keys(?:_(\d+))?$/.exec(name);
@@ -72,9 +72,9 @@ export class OldDatabase implements Disposable {
     const metadata = new Map(this.#all<[string, number]>("SELECT name, value FROM item_facts"));
     engine.items.restoreMetadata(metadata.get("cas_limit") ?? 0, metadata.get("flush_at") ?? 0);
     engine.items.record();
-    // Files of the first versions lack these tables.
+    // Only builds between 0.1 and 0.2 wrote these tables.
     if (tables.includes("functions")) this.#copyLibraries(engine);
-    if (tables.includes("replicas")) this.#copyLogs(logs);
+    if (tables.includes("replicas")) this.#copyLogs(new NodeChanges(engine.changes));
   }
   #copyLibraries({ libraries }: Contents): void {
     const rows = this.#all<[string, Uint8Array]>("SELECT library, code FROM functions");
@@ -147,15 +147,15 @@ export class OldDatabase implements Disposable {
     return { lastId: idOfBytes(lastId), deletedId: idOfBytes(deletedId), added, entries, groups };
   }
 
-  #copyLogs(logs: StoredLogs): void {
+  #copyLogs(changes: NodeChanges): void {
     const replicas = this.#all<[number, Uint8Array, number]>("SELECT placement, state, after FROM replicas");
     for (const [replicaSet, state, after] of replicas) {
-      logs.create(replicaSet, after, state);
+      changes.logState(replicaSet, after, state);
       const entries = this.#iterate<[number, Uint8Array]>(
         "SELECT position, entry FROM log_entries WHERE placement = ? ORDER BY position",
         replicaSet,
       );
-      for (const [position, entry] of entries) logs.saveEntry(replicaSet, position, entry);
+      for (const [position, entry] of entries) changes.logEntry(replicaSet, position, entry, 0, entry.length);
     }
   }
 

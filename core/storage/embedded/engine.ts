@@ -52,6 +52,10 @@ export interface EngineOptions {
   readonly logger?: Logger | undefined;
 }
 
+export function unusableFile(path: string, cause: unknown): Error {
+  return new Error(`cannot use the data file ${path}: ${messageOf(cause)}`, { cause });
+}
+
 /**
  * The databases that clients can select. Independent of wire protocols.
  *
@@ -162,7 +166,7 @@ export class Engine {
       return file;
     } catch (error) {
       void file?.close();
-      throw new Error(`cannot use the data file ${path}: ${messageOf(error)}`, { cause: error });
+      throw unusableFile(path, error);
     }
   }
 

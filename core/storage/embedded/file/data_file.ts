@@ -26,7 +26,7 @@ import { Rotation } from "./rotation.ts";
 import { Seal } from "./seal.ts";
 import type { Segment } from "./segment.ts";
 import { SegmentChain } from "./segment_chain.ts";
-import { createReplacement, isOldFile, openSegments } from "./segment_names.ts";
+import { openSegments } from "./segment_names.ts";
 
 /** Time between two checks of the file, which also fsync it. */
 const CHECK_PERIOD_MS = 1000;
@@ -63,13 +63,12 @@ export class DataFile {
     this.#buffer = buffer;
     const [steps, background] = [this.#steps, this.#background];
     const space = this.space = new DiskSpace(files, path, () => this.segments.all, background);
-    let seal: Seal | undefined, isOld, foundNext, opened;
+    let seal: Seal | undefined, foundNext, opened;
     try {
       if (!space.tryLock()) throw new Error("it is in use by another process");
       this.#seal = seal = new Seal(files, path);
-      isOld = isOldFile(files, path);
       foundNext = files.stat(nextPath(path));
-      opened = isOld ? [createReplacement(files, path)] : openSegments(files, path);
+      opened = openSegments(files, path);
     } catch (error) {
       // The system reports a failed fsync only once.
       seal?.distrustCache();
@@ -83,7 +82,7 @@ export class DataFile {
     this.addresses = new FileAddresses(buffer, segments, condition);
     this.writer = new BatchWriter(parts, synchronous);
     this.rotation = new Rotation(parts, this.writer);
-    this.loader = new FileLoader(parts, this.rotation, isOld, foundNext);
+    this.loader = new FileLoader(parts, this.rotation, foundNext);
   }
 
   /** To be called often, but not within a tick that has made changes. `now`: monotonic ms. */

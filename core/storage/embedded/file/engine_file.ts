@@ -3,8 +3,6 @@
  *
  *     data types -- Changes --> ChangeBuffer -- commit --> BatchWriter         while the engine runs
  *     data types <-- ChangeReader <-- load ---------------- FileLoader         at the start
- *
- * A file of an earlier version is copied to the current form, and kept as `FILE.backup`.
  */
 import type { DiskHealth } from "../../../effects/replica_datastore.ts";
 import { rethrowIfBug } from "../../../lib/assert.ts";
@@ -21,7 +19,6 @@ import { ChangeReader } from "./change_reader.ts";
 import { Compaction } from "./compaction.ts";
 import { DataFile } from "./data_file.ts";
 import type { DiskSpace } from "./disk_space.ts";
-import { OldDatabase } from "../../conversions/sqlite_reader.ts";
 import type { NodeChanges } from "./node_changes.ts";
 import { Repair } from "./repair.ts";
 import { RequestedSyncs } from "./requested_syncs.ts";
@@ -31,8 +28,6 @@ import type { JobRuns } from "../../../stats/job_runs.ts";
 const MB = 1 << 20;
 /** Time between two log lines about a long start. */
 const LOG_PERIOD_MS = 1000;
-/** While a file is migrated, the changes are written when there are this many bytes. */
-const MIGRATED_BYTES = MB;
 /** Any healthy disk writes this many bytes per ms. */
 const WRITE_RATE_MIN = 20_000;
 
@@ -169,8 +164,7 @@ export class EngineFile {
         megabytes: Math.ceil(all / MB),
       });
     };
-    if (this.#data.loader.isOld) this.#migrate();
-    else this.#read(report);
+    this.#read(report);
     // Copies that were interrupted start over.
     this.#engine.staging?.removal.clear();
     this.#changes.isRecording = true;
@@ -210,20 +204,6 @@ export class EngineFile {
     );
     if (cut === 0) return;
     this.#logger.notice("removed {cut} bytes of an incomplete write from {file}", { cut, file: this.path });
-  }
-  #migrate(): void {
-    this.#logger.notice("converting {file} to the format of this version", { file: this.path });
-    this.#changes.isRecording = true;
-    this.#engine.expiry.ignoreDuring(() => {
-      // SQLite removes its other files when it is closed, unless the database was renamed.
-      using old = new OldDatabase(this.path);
-      old.copyTo(this.#engine, this.logs, () => {
-        if (this.#changes.out.length > MIGRATED_BYTES) this.#data.writer.commit();
-      });
-    });
-    this.#data.writer.commit();
-    const backup = this.#data.loader.replaceOld();
-    this.#logger.notice("converted {file}; the old file is {backup}", { file: this.path, backup });
   }
 
   // ---- Ticks

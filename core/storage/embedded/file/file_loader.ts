@@ -13,11 +13,9 @@ import { joined, type Provenance, type Seal } from "./seal.ts";
 import { type BatchVisitor, Segment } from "./segment.ts";
 import { type SegmentChain, slotOfSegment } from "./segment_chain.ts";
 import { FORMAT_VERSION } from "./segment_format.ts";
-import { freeNextPath, hasSuccessor, replaceOldFile } from "./segment_names.ts";
+import { freeNextPath, hasSuccessor } from "./segment_names.ts";
 
 export class FileLoader {
-  /** The file is of an earlier version, and `replaceOld` replaces it. Then there is nothing to load. */
-  readonly isOld: boolean;
   /** The status of the last segment at startup. */
   found: FileStatus;
   /** The status of `node.db.next` at startup. */
@@ -31,8 +29,7 @@ export class FileLoader {
   readonly #condition: FileCondition;
   readonly #rotation: Rotation;
 
-  constructor(parts: FileParts, rotation: Rotation, isOld: boolean, foundNext: FileStatus | undefined) {
-    this.isOld = isOld;
+  constructor(parts: FileParts, rotation: Rotation, foundNext: FileStatus | undefined) {
     this.found = parts.segments.last.status;
     this.#foundNext = foundNext;
     this.#files = parts.files;
@@ -102,11 +99,5 @@ export class FileLoader {
     const last = { number, size, synced, status: wasNext ? this.#foundNext! : this.found };
     const isJoined = wasNext && former !== undefined && former.number === this.#seal.number;
     return this.#seal.check(this.#segments.sealed, isJoined ? joined(former, last) : last);
-  }
-
-  /** Replaces the old SQLite file once all its data is migrated. Returns the path of the backup. */
-  replaceOld(): string {
-    this.#segments.last.sync();
-    return replaceOldFile(this.#files, this.#path, this.#segments.last);
   }
 }

@@ -11,9 +11,7 @@
  * are never loaded or deleted. If a segment needs the name of one, that file is renamed to `NAME-foreign`.
  */
 import { basename, dirname } from "node:path";
-import { encode, equalBytes } from "../../../lib/bytes.ts";
 import {
-  backupPath,
   damagedPath,
   foreignPath,
   nextPath,
@@ -87,8 +85,7 @@ export function hasSuccessor(files: FileSystem, path: string, former = path): bo
 function awaitsName(files: FileSystem, path: string): boolean {
   const next = peekHeader(files, nextPath(path));
   if (next === undefined) return false;
-  const isMigrated = next.number === 1 && files.stat(backupPath(path)) !== undefined;
-  return !next.isCopy || isMigrated || hasSuccessor(files, path, numberedPath(path, next.number - 1));
+  return !next.isCopy || hasSuccessor(files, path, numberedPath(path, next.number - 1));
 }
 
 /** Gives the new segment the name `path`, which `renameFormer` frees. The segment must be on the disk. */
@@ -172,28 +169,4 @@ export function retire(files: FileSystem, path: string, segment: Segment, mayLag
   if (segment.damage !== undefined) segment.rename(`${createDamageFolder(files, path)}/${basename(segment.path)}`);
   else if (mayLag && segment.size > files.unitBytes) return files.removeInBackground(segment.path);
   else files.remove(segment.path);
-}
-
-// ---- Files of earlier versions
-const SQLITE = encode("SQLite format 3\0");
-
-export function isOldFile(files: FileSystem, path: string): boolean {
-  if (!files.stat(path)?.size) return false;
-  using file = files.open(path, "read");
-  const start = new Uint8Array(SQLITE.length);
-  return file.read(start, 0) === start.length && equalBytes(start, 0, start.length, SQLITE);
-}
-/** Creates the segment that will replace an old SQLite file. */
-export function createReplacement(files: FileSystem, path: string): Segment {
-  const backup = backupPath(path);
-  if (files.stat(backup) !== undefined) {
-    throw new Error(`it must be converted, but the backup file ${backup} already exists: move the backup elsewhere`);
-  }
-  return Segment.create(files, freeNextPath(files, path));
-}
-/** Returns the new path of the old file. */
-export function replaceOldFile(files: FileSystem, path: string, segment: Segment): string {
-  const backup = backupPath(path);
-  takeName(files, segment, path, () => files.rename(path, backup));
-  return backup;
 }
