@@ -38,7 +38,7 @@ const schema = object({
   members: array(memberSchema),
   /** The workers of this machine in their order, if it has several. */
   workers: optional(array(memberSchema)),
-  /** The ids of its cluster and of its data, while it has a place. Earlier versions don't write them. */
+  /** The ids of its cluster and of its data, while it has a place. Files of 0.4 lack them. */
   cluster: optional(string()),
   memberId: optional(string()),
   /** The nodes that found the cluster together, while it is forming. */
@@ -46,8 +46,8 @@ const schema = object({
 });
 
 /**
- * A release refuses unknown options, which would prevent a downgrade. So those added after 0.5 are stored apart,
- * where unknown ones are dropped.
+ * A release refuses unknown options in `flags` and `inherited`, which would prevent a downgrade. So files since 0.6
+ * have the options with `isLater` apart, where unknown ones are dropped.
  */
 const storedSchema = object({
   ...schema.entries,
@@ -60,7 +60,7 @@ export type NodeFile = InferOutput<typeof schema>;
 
 export const emptyNodeFile: NodeFile = { format: 1, flags: {}, inherited: {}, addresses: [], members: [] };
 
-/** The path of the node file for a data file. Versions up to 0.4.0 wrote it beside a symbolic link, not its target. */
+/** The path of the node file for a data file. That of 0.4 is beside a symbolic link, not beside its target. */
 export function nodeFileOf(data: string): string {
   return exists(nodeFilePath(data)) ? nodeFilePath(data) : nodeFilePath(followLinks(data));
 }

@@ -5,7 +5,7 @@
  *     node.db.5                  a complete segment
  *     node.db.next               a new segment, until it is fsynced
  *     node.db.5-foreign          another program's file, whose name a segment needed
- *     node.db.backup             the SQLite file of an earlier version, after its conversion
+ *     node.db.backup             the SQLite file of 0.1, after its conversion
  *     node.db-reserve            space for a full disk; locked while a process uses the files
  *     node.db-seal               distinguishes the original files from a copy
  *     node.db-damaged/           damaged segments that were replaced

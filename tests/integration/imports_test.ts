@@ -43,6 +43,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     "system",
     "lib",
   ],
+  "core/storage/": ["conversions", FILES, "embedded"],
   "core/replication/": [
     FILES,
     "control",

@@ -58,7 +58,7 @@ export interface Agreement {
   readonly hasOrphanedKeys: boolean;
   /** All members have moved the keys that scripts wrote on non-owners to their owners (keyspace.ts). */
   readonly hasOneKeyspace?: boolean | undefined;
-  /** This node's vote on the cluster version. Releases before 0.6 store none. */
+  /** This node's vote on the cluster version. Maps from before 0.6 have none. */
   readonly version?: VersionVote | undefined;
 }
 
@@ -150,7 +150,7 @@ const schema: GenericSchema<unknown, ClusterMap> = object({
 
 /**
  * The format that makes a release refuse a map which it would misread: 2 with `keep-together` groups, 3 with automatic
- * ones, and 4 with a cluster version. From 0.6 on, a release checks that version instead.
+ * ones, and 4 with a cluster version, which decides from then on.
  */
 export function formatOf(agreement: Agreement | undefined): ClusterMap["format"] {
   if ((agreement?.version?.accepted ?? BASE_VERSION) > BASE_VERSION) return 4;

@@ -6,8 +6,8 @@ import type { LogDatastore } from "../../effects/replica_datastore.ts";
 import type { Clock } from "../../system/clock.ts";
 
 /**
- * Version 0.3.0 stores an empty log with this id while a node joins. If that log exists, the datastore's keys are left
- * over from an unfinished join, and don't count as the node's own.
+ * Data of 0.3 has an empty log with this id if its node was joining. Its keys are then left over from the unfinished
+ * join, and don't count as the node's own.
  */
 const JOINING_LOG = 1;
 const INTERVAL_MS = 200;

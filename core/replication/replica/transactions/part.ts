@@ -27,11 +27,11 @@ export type PartRecord =
     readonly commands: Uint8Array;
     readonly database: number;
     readonly replyFormat: number;
-    /** The name of the coordinating node. Older versions don't store it. */
+    /** The name of the coordinating node. Records of 0.4 lack it. */
     readonly coordinator: string | undefined;
     /**
-     * The expiry times that were removed from the keys until the transaction ends. Older versions leave them on the
-     * keys.
+     * The expiry times that were removed from the keys until the transaction ends. Records of 0.4 lack them: the
+     * times are still on the keys.
      */
     readonly times: readonly ExpiringKey[] | undefined;
   }

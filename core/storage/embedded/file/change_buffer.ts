@@ -59,9 +59,8 @@ export const ChangeKind = {
   RemoveLog: 38,
   /** Since version 2 of the format: see shared_values.ts. */
   SharedLogEntry: 39,
-  /** Appears only in files with expiring hash fields, so older releases can still read all other files. */
   FieldExpiry: 40,
-  /** Like `Pending`, without a consumer. Only files with such an entry have it. */
+  /** Like `Pending`, without a consumer. */
   Released: 41,
   // Arrays
   Position: 42,
@@ -183,11 +182,11 @@ export class ChangeBuffer {
 
 /**
  * `ChangeKind.Consumer` has the time of the consumer's last command. If its last delivery has another time, a change
- * with that time plus this offset comes first. Releases before 0.6 read both, and keep the second.
+ * with that time plus this offset comes first.
  */
 export const ACTIVE_TIME_OFFSET = 2 ** 52;
 /**
  * `ChangeKind.FieldExpiry` with this time moves the last field before the named one. A change with the field's real
- * time follows, so releases before 0.6 miss only the move.
+ * time follows.
  */
 export const FIELD_PLACE_TIME = 2 ** 52 + 1;

@@ -107,7 +107,7 @@ export class DataFile {
       return condition.fail(error);
     }
     condition.maintainSpace();
-    // The header of an earlier version has no room for `markFlushed`.
+    // A segment from before 0.5 has no room in its header for `markFlushed`, so it is rotated once it has grown.
     const isOutdated = segments.last.header.extension === undefined && segments.last.size > this.loader.found.size;
     const isComplete = (isOutdated || segments.lastBytes > this.space.segmentBytes) && segments.hasFreeSlot;
     // With `full`, batches written before the option changed may still need an fsync.

@@ -140,8 +140,7 @@ export class EngineFile {
       );
     }
     this.logs.setDurable(this.synchronous === "full");
-    // An earlier version may have stopped before it had written the beginning of the last segment. Files of such
-    // versions have no cluster map.
+    // In a file from before 0.4, which has no cluster map, the last segment may lack what each one begins with.
     if (this.segments.firstNumber < this.segments.lastNumber && this.logs.map.length === 0) this.#recordNode();
     try {
       this.#data.writer.commit();

@@ -61,7 +61,7 @@ export class FileLoader {
       if (this.#segments.all[i + 1]?.follows(segment) === false) throw FileDamage.at(segment.path, segment.size);
     }
     if (this.#steps.isEmpty && hasSuccessor(this.#files, this.#path)) cut += this.#loadSuccessor(visit);
-    // Upgrade the header first, so that older versions refuse a file that may contain newer kinds of changes.
+    // A segment of 0.2 has format 1. Its header must name the current format before it gets later kinds of changes.
     if (this.#segments.last.header.version < FORMAT_VERSION) this.#segments.last.writeHeader();
     this.#segments.useLast();
     this.#condition.maintainSpace();

@@ -37,7 +37,7 @@ export type Provenance =
   | "complete"
   /** The files are the originals, and contain every fsynced write. */
   | "flushed"
-  /** The files have no seal, or something else has written to them: perhaps an earlier version. */
+  /** The files have no seal, like those from before 0.5, or something else has written to them. */
   | "unknown"
   /** The files are missing fsynced writes, or the seal is corrupt. */
   | "outdated";

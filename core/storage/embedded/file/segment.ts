@@ -7,7 +7,7 @@
  *
  * Most of the time for writing a large batch goes into mapping the pages of the system's cache. That can be done
  * beforehand in steps, by writing zeros, the "hole", at the end of the file. Reading a sparse range would map small
- * pages, which take three times as long to fill. To every release, the hole looks like an incomplete batch:
+ * pages, which take three times as long to fill. To a reader, the hole looks like an incomplete batch:
  *
  *     header | batch | batch | head of an endless batch | hole
  */

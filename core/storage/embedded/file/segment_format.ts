@@ -4,8 +4,8 @@
  *     header     "DynoData" | version (4 bytes) | number (7) | first (7) | keys (7) | CRC-32 of that (4) | extension
  *     batch      length (4) | CRC-32 of what follows (4) | offset (7) | synced (7) | changes (change_buffer.ts)
  *
- * Each field of the extension has the form of an empty batch, with its value in place of `synced`. So versions up to
- * 0.4.0, which write no extension, can still read the file. The whole header fits into one sector of a disk.
+ * Each field of the extension has the form of an empty batch, with its value in place of `synced`. Segments from
+ * before 0.5 have no extension. The whole header fits into one sector of a disk.
  */
 import { crc32 } from "node:zlib";
 import { readFixed, readLength, writeFixed, writeLength } from "../../../lib/binary_codec.ts";

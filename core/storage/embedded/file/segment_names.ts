@@ -56,7 +56,7 @@ export function openSegments(files: FileSystem, path: string): Segment[] {
       segments.unshift(Segment.open(files, name, true));
       if (!segments[1]!.mayFollow(segments[0]!)) throw new FileDamage(name, `${name} was replaced by another file`);
     }
-    // A segment that was cut within its header can look like an empty one of an earlier version.
+    // A segment that was cut within its header can look like an empty one from before 0.5.
     const isCut = last.fileBytes > last.size && last.fileBytes < last.size + BATCH_HEAD_BYTES;
     if (isCut && segments.at(-2)?.header.extension && !last.header.extension) throw FileDamage.at(path, last.fileBytes);
     last.sync();

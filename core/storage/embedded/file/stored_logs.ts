@@ -48,13 +48,13 @@ const stateCodec = struct<ReplicaState>({
   base: logBase,
 });
 
-/** The codec of the two flags that follow the state. Earlier versions write fewer flags, and ignore unknown ones. */
+/** The codec of the two flags that follow the state. Files of 0.4 have only the first, and earlier ones neither. */
 const addedFlag = added(flag);
 
 interface StoredState {
   readonly state: ReplicaState;
   readonly isDurable: boolean;
-  /** True if the state was written by a version that seals its files. */
+  /** False in files from before 0.5, which have no seal. */
   readonly isSealed: boolean;
 }
 
@@ -79,12 +79,9 @@ interface StoredLog {
 /** Entries that `move` looks at in a step, and the bytes after which a step ends. */
 const STEP_ENTRIES = 100;
 const STEP_BYTES = 2 ** 20;
-/**
- * The cluster map is stored as the state of a log with this id, so the format of the file stays the same. To 0.3.0 it
- * is a log of an unknown ring, which it deletes.
- */
+/** The cluster map is stored as the state of a log with this id. */
 const MAP = 2 ** 16;
-/** Stored as `after` of the map. Earlier versions write 0. `Copied`: the vote in the map may be an old one. */
+/** Stored as `after` of the map. Files of 0.4 have 0. `Copied`: the vote in the map may be an old one. */
 const MapMark = { Unsealed: 0, Sealed: 1, Copied: 2 } as const;
 
 /** Writes changes that remove the logs of all shards. The cluster map stays. */
