@@ -83,9 +83,6 @@ async function ask<S extends GenericSchema>(client: AdminClient, path: string, s
     return await client.getObject(path, schema);
   } catch (error) {
     if (!(error instanceof StatusError)) throw error;
-    if (error.status === 404) {
-      throw new AdminError(`${client.name} runs a release without homes; expected 0.7 or later`);
-    }
     throw [400, 409].includes(error.status) ? new AdminError(printable(error.reason)) : error;
   }
 }

@@ -46,8 +46,8 @@ const schema = object({
 });
 
 /**
- * A release refuses unknown options in `flags` and `inherited`, which would prevent a downgrade. So files since 0.6
- * have the options with `isLater` apart, where unknown ones are dropped.
+ * A release refuses unknown options, which would prevent a downgrade. So those that the previous release lacks are
+ * stored apart, where unknown ones are dropped.
  */
 const storedSchema = object({
   ...schema.entries,
@@ -93,5 +93,5 @@ function splitLater(options: Settings): [first: Settings, later: Settings | unde
   return [Object.fromEntries(first), later && Object.fromEntries(later)];
 }
 function withLater(first: Settings, later: Settings = {}): Settings {
-  return { ...first, ...Object.fromEntries(Object.entries(later).filter(isLater)) };
+  return { ...first, ...Object.fromEntries(Object.entries(later).filter(([key]) => findOption(key))) };
 }

@@ -28,7 +28,7 @@ interface Row {
   readonly secret?: true;
   /** C Dynomite reads 0 as unset: it is accepted, and the default applies. */
   readonly zeroIsUnset?: true;
-  /** The node file stores the option where a release that lacks it drops it. Every new option has this. */
+  /** The previous release refuses the option, so the node file stores it where that release ignores it. */
   readonly isLater?: true;
 }
 

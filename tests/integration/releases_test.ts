@@ -10,6 +10,7 @@ import * as dynomite from "../../mod.ts";
 import releases from "../fixtures/releases.json" with { type: "json" };
 import { freePort, until } from "../support/program.ts";
 import { parseMetrics } from "../support/prometheus_text.ts";
+import { PREVIOUS_RELEASE } from "../support/releases.ts";
 import { RespClient } from "../support/resp_client.ts";
 import { startEmbeddedNode } from "../support/test_node.ts";
 
@@ -44,8 +45,8 @@ for (const [commit, release] of Object.entries(releases)) {
   });
 }
 
-Deno.test("exactly the options that 0.5.0 lacks are marked as later, so that it can read the node file", () => {
-  const known = releases["2f73d507"].options.split(" ");
+Deno.test("exactly the options that the previous release lacks are marked, so that it can read the node file", () => {
+  const known = releases[PREVIOUS_RELEASE].options.split(" ");
   assertEquals(optionRows.filter(([, { key, isLater = false }]) => isLater === known.includes(key)), []);
 });
 

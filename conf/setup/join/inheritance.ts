@@ -9,8 +9,7 @@ import type { Settings } from "../../options/settings.ts";
 import { settingsSchema } from "../../../core/contracts/setting.ts";
 import type { StoredSettings } from "../../../core/node/settings/cluster_settings.ts";
 
-/** These are passed on even if they have their default values, which earlier versions expect. */
-const always = ["copies", "requirepass", "adminToken", "readConsistency", "writeConsistency", "strictOrder"] as const;
+const credentialFields = ["requirepass", "adminToken"] as const;
 
 function textOf(conf: Conf, field: ConfField): string | undefined {
   return field === "databases" ? String(configuredDatabases(conf)) : formatValue(field, conf[field]);
@@ -21,9 +20,8 @@ export function sharedOptions(conf: Conf, { settings, credentials }: StoredSetti
   const hasDatabases = conf.dataStore === "redis" && conf.datastoreDatabase === 0;
   const fields = [
     ...layoutFields.filter((field) => field !== "databases" || hasDatabases),
-    ...always,
-    // Version 0.4.0 would refuse a file that has remembered `standalone_port`.
-    ...settableFields.filter((field) => field === "standalonePort" ? conf[field] : sourceOf(conf, field) !== "default"),
+    ...credentialFields,
+    ...settableFields.filter((field) => sourceOf(conf, field) !== "default"),
   ];
   return {
     ...Object.fromEntries(fields.map((field) => [options[field].key, textOf(conf, field)]).filter(([, text]) => text)),
@@ -62,12 +60,12 @@ export function withoutClusterOptions(inherited: Settings): Settings {
 export function inherit(shared: Settings, { conf, chosen }: Pick<ProgramConf, "conf" | "chosen">): Settings {
   for (const field of layoutFields) {
     const { key } = options[field];
-    // A member without databases, or of an earlier version, doesn't pass it on.
+    // A member without databases doesn't pass it on.
     if (field === "databases" && !(key in shared)) continue;
     if (!chosen.has(key) || textOf(conf, field) === shared[key]) continue;
     throw new Error(`${key}: expected ${shared[key] ?? "none"}, as the cluster has, got ${textOf(conf, field)}`);
   }
-  const keys = [...layoutFields, ...always, ...settableFields].map((field) => options[field].key);
+  const keys = [...layoutFields, ...credentialFields, ...settableFields].map((field) => options[field].key);
   // A node in front of a server has to set `databases`, and still has to know that its cluster passes it on.
   const isInherited = (key: string) => keys.includes(key) && (key === "databases" || !chosen.has(key));
   return Object.fromEntries(Object.entries(shared).filter(([key]) => isInherited(key)));

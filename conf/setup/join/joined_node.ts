@@ -337,7 +337,7 @@ export class JoinedNode implements RunningNode {
       if (!chosen.has(key) || conf[key] === place[key]) continue;
       throw new Error(`${key}: expected ${place[key]}, where this node is, got ${conf[key]}; remove it to move it`);
     }
-    // A cluster that is founded with the options of 0.4.0 must admit nodes of that version, and nodes with a server.
+    // Other clusters must admit nodes in front of a Redis server, whose 16 databases include the reserved one.
     const getsDatabase15 = this.#arrival.hasDatabase15 && conf.standalonePort && !chosen.has("databases");
     const inherited = {
       ...getsDatabase15 && withDatabases({}, true),
