@@ -380,7 +380,7 @@ export const bugs: readonly LogBug[] = [
     script: "primary-loses-its-datastore",
     check: "unavailable",
     edits: [
-      ["replica/follower/election.ts", "isPassedOver || node.isDatastoreDown", "isPassedOver"],
+      ["replica/follower/election.ts", "isUnwanted || node.isDatastoreDown", "isUnwanted"],
       [
         "replica/follower/election.ts",
         " && !node.isDatastoreDown",
@@ -652,17 +652,6 @@ export const bugs: readonly LogBug[] = [
     edits: [["replica/datacenters/recent_changes.ts", " || entry.id.epoch < this.#derivedEpoch", ""]],
   },
   {
-    name: "empty-archive-early",
-    description: "the archive drops entries that are needed to merge older ones of another datacenter",
-    script: "old-overwrite-meets-an-archived-one",
-    check: "lost-write",
-    edits: [[
-      "replica/datacenters/log_shipping.ts",
-      "sharedEnd(log, shipment.known)",
-      "sharedEnd(log, shipment.received)",
-    ]],
-  },
-  {
     name: "take-incomplete-snapshot",
     description: "a datacenter takes a snapshot that lacks an entry which has left its log",
     script: "snapshot-lacks-a-dropped-entry",
@@ -712,17 +701,6 @@ export const bugs: readonly LogBug[] = [
     ],
   },
   {
-    name: "claim-copied-values",
-    description: "a datacenter takes the values that it has copied for its own changes",
-    script: "third-datacenter-has-an-old-copy",
-    check: "lost-write",
-    edits: [[
-      "log/key_times.ts",
-      "if (stamp !== undefined) this.#update(operations, stamp, (record) => this.#addChange(record, stamp, true));",
-      "this.#update(operations, NO_STAMP, (record) => this.#addOwn(record, this.end, this.end));",
-    ]],
-  },
-  {
     name: "never-give-way",
     description: "two datacenters both keep a value that is too large for their logs",
     script: "two-values-are-larger-than-the-logs",
@@ -734,7 +712,7 @@ export const bugs: readonly LogBug[] = [
     description: "a copy from before a snapshot replaces the settled value for good",
     script: "copy-arrives-after-a-snapshot",
     check: "replicas-differ",
-    edits: [["replica/datacenters/conflicted_keys.ts", "!settles && this.#last.delete(name)", "false"]],
+    edits: [["replica/datacenters/conflicted_keys.ts", "(this.#last.delete(name))", "(false)"]],
   },
   {
     name: "retry-on-unknown-data",

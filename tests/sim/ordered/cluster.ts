@@ -104,10 +104,10 @@ export class Cluster {
     const logStorage: LogStorage = storage === "file" ? "log" : hasJournal ? "journal" : "none";
     const { hasExpiry, hasArchive } = settings;
     const options = { network, id, nodes, replicaSets, datastore, logStorage, sizes, hasArchive, tickMs, hasExpiry };
-    const { hasReadLeases = false } = settings;
+    const { hasReadLeases = false, copiesWithoutTimes = false } = settings;
     const clock = { rate: hasReadLeases ? 1 + this.#driftOf(id) : 1, wallDrifts: settings.datacenters === 1 };
     network.start(id, () => {
-      const node = new SimNode({ ...options, hasReadLeases, clock });
+      const node = new SimNode({ ...options, hasReadLeases, copiesWithoutTimes, clock });
       this.nodes.set(id, node);
       return node;
     });

@@ -63,6 +63,7 @@ export interface NodeOptions {
   /** The datastore deletes expired keys by itself. */
   readonly hasExpiry: boolean;
   readonly hasReadLeases: boolean;
+  readonly copiesWithoutTimes: boolean;
   readonly clock: ClockOptions;
 }
 
@@ -91,6 +92,9 @@ export class SimNode implements Process<Packet> {
       random: network.random,
       links: {
         send: (to, replicaSet, sent) => {
+          if (sent.type === "copied" && options.copiesWithoutTimes) {
+            sent = { ...sent, times: undefined, flushes: undefined };
+          }
           const { message, byteCount } = transferred(sent);
           network.send(id, to, { replicaSet, message }, byteCount);
         },

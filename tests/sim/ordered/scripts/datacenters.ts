@@ -168,6 +168,9 @@ export const datacenters = {
       s.hold("A", "B");
       s.untilSent("A", "B", "promise");
       s.release("A", "B");
+      // Before the datacenters can settle the key.
+      s.wait(2 * SPREAD_MS);
+      s.call("A", Quorum, { name: "get", key: "key0" });
       s.wait(FAILOVER_MS);
     },
   },
