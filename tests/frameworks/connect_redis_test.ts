@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import { assertEquals } from "@std/assert";
 import { RedisStore } from "connect-redis";
 import session from "express-session";
-import { createClient } from "redis5";
+import { createClient } from "redis6";
 import { type Ports, testFramework } from "../support/framework_nodes.ts";
 import { until } from "../support/program.ts";
 

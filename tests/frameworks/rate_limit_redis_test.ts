@@ -2,7 +2,7 @@
 import { assertEquals } from "@std/assert";
 import type { Options } from "express-rate-limit";
 import { RedisStore } from "rate-limit-redis";
-import { createClient } from "redis5";
+import { createClient } from "redis6";
 import { type Ports, testFramework } from "../support/framework_nodes.ts";
 import { until } from "../support/program.ts";
 import { assertTimeLeft } from "../support/time_left.ts";

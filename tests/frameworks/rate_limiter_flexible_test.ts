@@ -1,8 +1,8 @@
 /** rate-limiter-flexible: servers that use different nodes share one limit. */
 import { assertEquals } from "@std/assert";
-import { Redis } from "ioredis5";
+import { Redis } from "ioredis6";
 import { RateLimiterRedis, RateLimiterRes } from "rate-limiter-flexible";
-import { createClient } from "redis5";
+import { createClient } from "redis6";
 import { type Ports, testFramework } from "../support/framework_nodes.ts";
 import { until } from "../support/program.ts";
 import { assertTimeLeft } from "../support/time_left.ts";

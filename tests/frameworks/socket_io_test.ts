@@ -6,7 +6,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { assertEquals } from "@std/assert";
 import { createAdapter, createShardedAdapter } from "@socket.io/redis-adapter";
-import { createClient } from "redis4";
+import { createClient } from "redis6";
 import { Server } from "socket.io";
 import { io, type Socket } from "socket.io-client";
 import { testFramework } from "../support/framework_nodes.ts";
