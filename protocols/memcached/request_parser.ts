@@ -7,6 +7,9 @@
  *
  * A `set` or `ms` above the size limit becomes two requests: a quiet `delete`, because memcached deletes the old value
  * too, and the error.
+ *
+ * Since 1.6.40, Memcached doesn't reply exactly once to two valid requests, so they are forwarded in another form: a
+ * line that starts with spaces, and `delete noreply`.
  */
 import { ByteWriter, CR, LF, SPACE } from "../../core/lib/bytes.ts";
 import { INCOMPLETE, INVALID, type ParserLimits, type RequestParser } from "../../core/frontend/protocol.ts";
@@ -95,7 +98,9 @@ export class MemcachedRequestParser implements RequestParser {
     request.bytes = bytes;
     request.start = frame;
     request.end = after;
+    if (bytes[frame] === SPACE) removeIndent(request);
     if (this.#hasPendingError) this.#replaceByDelete(request);
+    else if (deletesNoreply(request)) this.#writeDelete(request);
     else if (this.#line.keyBytes > 0 && (request.command as MemcachedCommand).fixedReply === undefined) {
       this.#appendDecodedKey(request);
     }
@@ -208,14 +213,20 @@ export class MemcachedRequestParser implements RequestParser {
   /** Replaces a write that is too large by a quiet delete of its key. */
   #replaceByDelete(request: Request): void {
     this.#pendingErrorQuiet = request.quiet;
+    request.command = deleteCommand;
+    request.quiet = Quiet.Everything;
+    this.#writeDelete(request);
+  }
+
+  /** Gives a `delete` a frame of its own. */
+  #writeDelete(request: Request): void {
     const out = this.#scratch;
     out.clear();
     out.ascii("delete ");
     const start = out.length;
     out.copy(request.bytes, request.argStart(1), request.argEnd(1));
     const end = out.length;
-    out.ascii("\r\n");
-    request.command = deleteCommand;
+    out.ascii(deletesNoreply(request) ? " 0\r\n" : "\r\n");
     request.bytes = out.bytes;
     request.start = 0;
     request.end = out.length;
@@ -223,7 +234,7 @@ export class MemcachedRequestParser implements RequestParser {
     request.setArg(0, 0, start - 1);
     request.setArg(1, start, end);
     request.keyArg = 1;
-    request.quiet = Quiet.Everything;
+    request.cutStart = request.cutEnd = 0;
   }
 
   /** Appends the decoded key to a copy of the frame, so that the key's argument is the key that routing needs. */
@@ -244,4 +255,20 @@ export class MemcachedRequestParser implements RequestParser {
     this.problem = problem;
     return INVALID;
   }
+}
+
+/** True for a `delete` of the key "noreply". Its frame ends with the optional 0, so that the key isn't last. */
+export function deletesNoreply(request: Request): boolean {
+  return request.command === deleteCommand && request.isWord(1, "noreply");
+}
+
+/** Makes the frame start at its first word. */
+function removeIndent(request: Request): void {
+  const { offsets } = request;
+  const indent = offsets[0]!;
+  request.start += indent;
+  for (let i = 0; i < 2 * request.argCount; i++) offsets[i]! -= indent;
+  if (request.cutEnd === 0) return;
+  request.cutStart -= indent;
+  request.cutEnd -= indent;
 }

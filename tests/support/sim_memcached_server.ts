@@ -1,5 +1,8 @@
-/** A Memcached server in the simulated network, on the embedded engine. */
-import { ByteWriter, decodeLatin1, encodeLatin1 } from "../../core/lib/bytes.ts";
+/**
+ * A Memcached server in the simulated network, on the embedded engine. Like 1.6.40 and later, it doesn't know a command
+ * after a space, takes the key of `delete noreply` for the option too, and ignores the b of `me` if it comes last.
+ */
+import { ByteWriter, decodeLatin1, encodeLatin1, LF } from "../../core/lib/bytes.ts";
 import type { Request } from "../../core/pipeline/request.ts";
 import { Engine } from "../../core/storage/embedded/mod.ts";
 import { SeededRandom } from "../../core/system/random.ts";
@@ -78,7 +81,12 @@ export class SimMemcachedServer {
           start = end;
         }
         for (let next = 0; start < end && (next = parser.parse(buffer, start, end)) >= 0; start = next) {
-          if (!this.#execute(parser.request, out)) return;
+          const line = decodeLatin1(buffer, start, buffer.indexOf(LF, start) + 1);
+          if (line.startsWith(" ")) {
+            out.ascii("ERROR\r\n");
+            next = start + line.length;
+          } else if (/^me \S+ b\r\n$/.test(line)) out.ascii("EN\r\n");
+          else if (!this.#execute(parser.request, line === "delete noreply\r\n" ? new ByteWriter() : out)) return;
         }
         parser.reset();
         buffer.copyWithin(0, start, end);

@@ -49,8 +49,11 @@ export function partsOf(words: readonly string[], data?: Uint8Array): Uint8Array
 }
 /** Encodes a meta command, with the key in base64 if necessary. For `ms`, `flags` starts with the data length. */
 export function metaRequest(name: string, key: string, flags: readonly string[], data?: Uint8Array, isBinary = false) {
-  const needsBase64 = isBinary || encodeLatin1(key).some((byte) => byte <= SPACE);
-  return requestOf(needsBase64 ? [name, btoa(key), ...flags, "b"] : [name, key, ...flags], data);
+  return requestOf(isBinary || needsBase64(key) ? [name, btoa(key), ...flags, "b"] : [name, key, ...flags], data);
+}
+/** True if a key (latin-1) can't be a word of a command line. */
+export function needsBase64(key: string): boolean {
+  return encodeLatin1(key).some((byte) => byte <= SPACE);
 }
 
 /** Encodes the `ms` request that stores an item. `more` holds additional flags. */

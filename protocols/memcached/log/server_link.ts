@@ -15,7 +15,7 @@ import type { ServerHost } from "../../../core/storage/tcp_datastore.ts";
 import { formatAddress } from "../../../core/system/transport.ts";
 import { fixedReplies } from "../commands.ts";
 import { RequestReader } from "./commands.ts";
-import { type Item, metaRequest, requestOf } from "./item_effects.ts";
+import { type Item, metaRequest, needsBase64, requestOf } from "./item_effects.ts";
 
 const SWEEP_MS = 1_000;
 const NO_OPERATION = requestOf(["mn"]);
@@ -131,8 +131,10 @@ export class ServerLink {
   /** Checks whether a key exists. `done` receives undefined if the connection has ended. */
   exists(key: string, done: (exists: boolean | undefined) => void): void {
     // Prefer `me`, because `mg` would win the right to recache a stale item. But `me` can echo a line break in a key
-    // unescaped.
-    const request = /[\r\n]/.test(key) ? metaRequest("mg", key, ["u"]) : metaRequest("me", key, []);
+    // unescaped. Since 1.6.40, it ignores its flag b unless another word follows, so it gets the flag twice.
+    const request = /[\r\n]/.test(key)
+      ? metaRequest("mg", key, ["u"])
+      : metaRequest("me", key, needsBase64(key) ? ["b"] : []);
     this.send(request, (reply) => done(reply && reply.kind !== ReplyKind.Error && !lineOf(reply).startsWith("EN")));
   }
   /** `found` is called if the item exists. Its value is borrowed. */

@@ -1,6 +1,8 @@
+import { assertEquals } from "@std/assert";
 import { Kinds } from "../../../../core/contracts/node_state.ts";
+import { encode } from "../../../../core/lib/bytes.ts";
 import { MemcachedProtocol } from "../../../../protocols/memcached/mod.ts";
-import { limitBytes, type RequestSample, testProtocol } from "../../../conformance/protocol.ts";
+import { describeRequest, limitBytes, type RequestSample, testProtocol } from "../../../conformance/protocol.ts";
 
 const key250 = "k".repeat(250);
 
@@ -35,6 +37,7 @@ const storage: RequestSample[] = [
   one("prepend k 1 0 1\n\0\r\n", "prepend(prepend, k, 1, 0, 1, \0) key 1"),
   one("cas k 1 0 1 18446744073709551615\r\nx\r\n", "cas(cas, k, 1, 0, 1, 18446744073709551615, x) key 1"),
   one("cas k 1 0 1 7 noreply\r\nx\r\n", "cas(cas, k, 1, 0, 1, 7, x) key 1 quiet 1", "cas k 1 0 1 7\r\nx\r\n"),
+  one("  set k 1 0 1 noreply\r\nx\r\n", "set(set, k, 1, 0, 1, x) key 1 quiet 1", "set k 1 0 1\r\nx\r\n"),
   // The data block has the announced length; the bytes after it are the next line.
   { bytes: "set k 0 0 1\r\nxyz\r\n", requests: ["badDataChunk(set, k, 0, 0, 1)", "unknown()"] },
   {
@@ -209,4 +212,14 @@ testProtocol({
     ["ERROR\r\n", undefined],
   ],
   heldBytesMax: 8192 + 16,
+});
+
+Deno.test("legacyForm() deletes the key noreply in the only form that C Dynomite accepts", () => {
+  const protocol = new MemcachedProtocol();
+  const parser = protocol.createRequestParser({ maxRequestBytes: limitBytes });
+  const bytes = encode("delete noreply\r\n");
+  parser.parse(bytes, 0, bytes.length);
+  const sent = protocol.peers.legacyForm(parser.request)!;
+  assertEquals([parser.request, sent].map(protocol.peers.isLegacy), [false, true]);
+  assertEquals(describeRequest(sent), 'delete(delete, noreply) key 1 sends "delete noreply\\r\\n"');
 });
