@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { concatBytes } from "../../../core/lib/bytes.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
-import { rotate, xxh128 } from "./xxh3.ts";
+import { xxh128 } from "./xxh3.ts";
 
 const TAG_BYTES = 16;
 
@@ -26,7 +26,12 @@ export function serverTagOf(write: Request, firstField: number): Uint8Array {
     lowBits ^= low;
     highBits ^= high;
   }
-  return bytesOf(lowSum ^ rotate(highBits, 1n), highSum ^ rotate(lowBits, 1n));
+  return bytesOf(lowSum ^ rotateLeft(highBits), highSum ^ rotateLeft(lowBits));
+}
+
+/** Rotates 64 bits by one. */
+function rotateLeft(word: bigint): bigint {
+  return BigInt.asUintN(64, word << 1n) | word >> 63n;
 }
 
 function bytesOf(...words: bigint[]): Uint8Array {
