@@ -10,6 +10,9 @@
  * It handles the syntax that determines where keys are: indentation, quotes, comments, block scalars, flow collections
  * and document markers. The YAML parser has already accepted the text, so an unsupported form only leads to a wrong
  * line number.
+ *
+ * The library `yaml` (2.9.1) has positions, but reads the variables LOG_TOKENS and LOG_STREAM while it parses. So
+ * `parseConf` would throw in a program without that permission. It would also add 50 ms of CPU time to every start.
  */
 
 /** One occurrence of a key; a repeated key has several. */
