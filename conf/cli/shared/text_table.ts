@@ -1,5 +1,5 @@
 /** Tables for a terminal. Widths are terminal columns: a wide character, such as 日, takes two. */
-import { eastAsianWidth } from "get-east-asian-width";
+import stringWidth from "string-width";
 
 export interface Column<Row> {
   readonly title: string;
@@ -15,18 +15,11 @@ export interface Column<Row> {
 
 const GAP = "  ";
 
-/** Number of columns of a string without control characters. A combining mark takes none. */
-export function textWidth(text: string): number {
-  let width = 0;
-  for (const character of text) if (!/^\p{M}$/u.test(character)) width += eastAsianWidth(character.codePointAt(0)!);
-  return width;
-}
-
 /** The titles and one line per row. Drops columns, then truncates lines, to fit into `maxWidth`. */
 export function formatTable<Row>(columns: readonly Column<Row>[], rows: readonly Row[], maxWidth = Infinity): string[] {
   const shown = columns.map((column) => {
     const cells = [column.title, ...rows.map((row) => printable(column.cell(row)))];
-    return { column, cells, width: Math.max(column.minWidth ?? 0, ...cells.map((cell) => textWidth(cell))) };
+    return { column, cells, width: Math.max(column.minWidth ?? 0, ...cells.map((cell) => stringWidth(cell))) };
   });
   const totalWidth = () => shown.reduce((sum, { width }) => sum + width, 0) + GAP.length * (shown.length - 1);
   while (totalWidth() > maxWidth) {
@@ -41,18 +34,18 @@ export function formatTable<Row>(columns: readonly Column<Row>[], rows: readonly
 }
 
 function pad(text: string, width: number, alignRight = false): string {
-  const blanks = " ".repeat(Math.max(0, width - textWidth(text)));
+  const blanks = " ".repeat(Math.max(0, width - stringWidth(text)));
   return alignRight ? blanks + text : text + blanks;
 }
 
 /** Replaces the end of a string that is wider than `maxWidth` by an ellipsis. */
 export function truncate(text: string, maxWidth: number): string {
-  if (textWidth(text) <= maxWidth) return text;
+  if (stringWidth(text) <= maxWidth) return text;
   if (maxWidth < 1) return "";
   let start = "";
   let width = 0;
-  for (const character of text) {
-    width += textWidth(character);
+  for (const { segment: character } of new Intl.Segmenter().segment(text)) {
+    width += stringWidth(character);
     if (width > maxWidth - 1) break;
     start += character;
   }

@@ -44,3 +44,7 @@ Deno.test("truncate() keeps wide characters whole", () => {
 Deno.test("printable() replaces control characters", () => {
   assertEquals(printable("a\x1b[2Jb\n\u202ec\x9b"), "a?[2Jb??c?");
 });
+
+Deno.test("truncate() counts an emoji of several code points as two columns, and never splits it", () => {
+  assertEquals([truncate("👍🏽ab", 4), truncate("👍🏽abc", 4), truncate("a🇵🇹bc", 3)], ["👍🏽ab", "👍🏽a…", "a…"]);
+});

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import { textWidth } from "../../../../../../conf/cli/shared/text_table.ts";
+import stringWidth from "string-width";
 import { type ClusterSample, ClusterSampler } from "../../../../../../conf/cli/status/top/sampler.ts";
 import { renderPage } from "../../../../../../conf/cli/status/top/page.ts";
 import {
@@ -84,7 +84,7 @@ Deno.test("renderPage() fits any terminal and shows nodes that are down first", 
     for (const rows of [50, 24, 16, 12, 8, 5, 1]) {
       const page = renderPage(sample, frame, { columns, rows });
       assert(page.length <= rows, `${page.length} lines in ${rows}`);
-      for (const { text } of page) assert(textWidth(text) <= columns, `${text} in ${columns}`);
+      for (const { text } of page) assert(stringWidth(text) <= columns, `${text} in ${columns}`);
     }
   }
   const narrow = renderPage(sample, frame, { columns: 60, rows: 12 }).map(({ text }) => text);
